@@ -31,7 +31,7 @@ step_client_sample() {
     chat::third_party_clients_can_chat_through_any_member \
     files::boto3_works_over_http \
     files::every_operation_respects_every_kind_of_key \
-    others::jayson_calls_our_server \
+    interop::jayson_calls_our_server \
     queue::beanstalkd_clients_see_the_same_tasks \
     queue::redis_clients_authenticate_over_tls \
     robustness::unmodified_redis_clients_work \

@@ -21,7 +21,7 @@ pub struct Profile {
     pub measures_throughput: bool,
 }
 
-const USUAL: Profile = Profile {
+const DEFAULT_PROFILE: Profile = Profile {
     only_faults: None,
     optional_faults: &[],
     rates: &[5, 20, 20, 50, 100, 400],
@@ -38,10 +38,11 @@ const BALANCE: Profile = Profile {
     rates: &[5, 20, 70, 130, 400],
     seconds: &[20, 40, 60],
     measures_throughput: true,
-    ..USUAL
+    ..DEFAULT_PROFILE
 };
 
-/// The exceptions to [`USUAL`]: a workload, optionally one of its built-in nodes, and the profile.
+/// The exceptions to [`DEFAULT_PROFILE`]: a workload, optionally one of its built-in nodes, and the
+/// profile.
 const PROFILES: &[(&str, Option<&str>, Profile)] = &[
     ("balance", None, BALANCE),
     // This node has no limit on requests in flight, so it collapses under a lasting overload.
@@ -54,7 +55,7 @@ const PROFILES: &[(&str, Option<&str>, Profile)] = &[
             rates: &[2, 5],
             seconds: &[60, 100, 300],
             fault_intervals_ms: &[12_000, 30_000, 60_000],
-            ..USUAL
+            ..DEFAULT_PROFILE
         },
     ),
     (
@@ -65,20 +66,20 @@ const PROFILES: &[(&str, Option<&str>, Profile)] = &[
             rates: &[5, 20],
             seconds: &[40, 60],
             fault_intervals_ms: &[3_000, 10_000],
-            ..USUAL
+            ..DEFAULT_PROFILE
         },
     ),
     // A diary is kept in memory only.
-    ("clocks", None, Profile { optional_faults: &["kill"], ..USUAL }),
+    ("clocks", None, Profile { optional_faults: &["kill"], ..DEFAULT_PROFILE }),
     // The other nodes forward each request once, and the first does not detect a duplicate.
-    ("store", Some("single"), Profile { optional_faults: &["dup"], ..USUAL }),
+    ("store", Some("single"), Profile { optional_faults: &["dup"], ..DEFAULT_PROFILE }),
     // The write with the latest timestamp wins.
-    ("store", Some("r1w1"), Profile { optional_faults: &["clock-skew"], ..USUAL }),
+    ("store", Some("r1w1"), Profile { optional_faults: &["clock-skew"], ..DEFAULT_PROFILE }),
 ];
 
 /// Returns the profile for a workload, when it runs on the built-in `node` or on a program.
 #[must_use]
-pub fn profile(workload: &str, node: Option<&str>) -> &'static Profile {
+pub fn find_profile(workload: &str, node: Option<&str>) -> &'static Profile {
     let find = |node| PROFILES.iter().find(|it| it.0 == workload && it.1 == node);
-    find(node).or_else(|| find(None)).map_or(&USUAL, |(.., profile)| profile)
+    find(node).or_else(|| find(None)).map_or(&DEFAULT_PROFILE, |(.., profile)| profile)
 }

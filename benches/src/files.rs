@@ -190,7 +190,7 @@ impl porcupine_rs::Model for Text {
 }
 
 pub(crate) fn time_texts(path: &Path, history: &History) -> bool {
-    let spec = linear::named("kv").expect("the kv model exists");
+    let spec = linear::find_spec("kv").expect("the kv model exists");
     let briefly = Options { explains: false, ..Options::register() };
     let ours = timed(|| spec.check(history, &briefly));
     let mut by_key: BTreeMap<Value, Vec<porcupine_rs::Operation<Text>>> = BTreeMap::new();
@@ -238,7 +238,7 @@ pub(crate) fn print_register(path: &Path, history: &History, options: &Options) 
 }
 
 pub(crate) fn print_texts(path: &Path, history: &History) -> bool {
-    let spec = linear::named("kv").expect("the kv model exists");
+    let spec = linear::find_spec("kv").expect("the kv model exists");
     let verdict = spec.check(history, &Options::register()).verdict;
     let list = history.operations().list;
     let operations = list.iter().enumerate().map(|(number, operation)| {

@@ -164,10 +164,10 @@ const CONTRADICTED: &str = "adya takes the longest read of a key as its version 
      order can neither prove nor rule out a write cycle";
 
 fn judge(history: &History, kind: Kind, model: &str) -> Outcome {
-    let model = Model::named(model).expect("both checkers support the model");
+    let model = Model::from_name(model).expect("both checkers support the model");
     let options = isolation::Options::models([model]);
     match kind {
         Kind::ListAppend => isolation::list_append(history, &options),
-        Kind::RwRegister => isolation::rw_register(history, &options, &Registers::usual()),
+        Kind::RwRegister => isolation::rw_register(history, &options, &Registers::standard()),
     }
 }

@@ -7,11 +7,15 @@ use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=../../lessons");
-    embed("lessons", "../../lessons", scan::lesson_paths)?;
-    embed("projects", "../../lessons/projects", scan::project_paths)
+    embed_files("lessons", "../../lessons", scan::lesson_paths)?;
+    embed_files("projects", "../../lessons/projects", scan::project_paths)
 }
 
-fn embed(name: &str, home: &str, paths: fn(&Path) -> io::Result<Vec<String>>) -> io::Result<()> {
+fn embed_files(
+    name: &str,
+    home: &str,
+    paths: fn(&Path) -> io::Result<Vec<String>>,
+) -> io::Result<()> {
     let home = Path::new(home).canonicalize()?;
     let entry = |path: String| format!("({path:?}, include_str!({:?})),\n", home.join(&path));
     let entries: String = paths(&home)?.into_iter().map(entry).collect();

@@ -8,7 +8,7 @@ pub(crate) const LANGUAGES: &[(&str, &str)] =
     &[("python", "node.py"), ("typescript", "node.ts"), ("go", "main.go"), ("rust", "main.rs")];
 
 /// The files that only some lessons have.
-const OPTIONAL: &[&str] = &["rules.lua", "spec.md"];
+const OPTIONAL_FILES: &[&str] = &["rules.lua", "spec.md"];
 
 /// Returns the sorted paths, relative to `home`, of the files that learners see.
 pub(crate) fn lesson_paths(home: &Path) -> io::Result<Vec<String>> {
@@ -18,7 +18,9 @@ pub(crate) fn lesson_paths(home: &Path) -> io::Result<Vec<String>> {
         let Ok(files) = directory.read_dir() else { continue };
         let mut own = vec!["lesson.md".to_owned(), "lesson.toml".to_owned()];
         let names = files.flatten().map(|file| file.file_name().to_string_lossy().into_owned());
-        own.extend(names.filter(|name| name.ends_with(".svg") || OPTIONAL.contains(&&**name)));
+        own.extend(
+            names.filter(|name| name.ends_with(".svg") || OPTIONAL_FILES.contains(&&**name)),
+        );
         for (language, file) in LANGUAGES {
             own.extend(["starter", "solution"].map(|kind| format!("{kind}/{language}/{file}")));
         }
@@ -31,7 +33,7 @@ pub(crate) fn lesson_paths(home: &Path) -> io::Result<Vec<String>> {
 }
 
 /// The names in a project that learners never see: those for authors, and tools' leftovers.
-const HIDDEN: &[&str] =
+const HIDDEN_NAMES: &[&str] =
     &["mistakes.toml", "__pycache__", "node_modules", ".mypy_cache", ".ruff_cache", ".DS_Store"];
 
 /// Returns the sorted paths, relative to `home`, of the projects' files. Follows symbolic links.
@@ -42,7 +44,7 @@ pub(crate) fn project_paths(home: &Path) -> io::Result<Vec<String>> {
             let name = entry?.file_name().to_string_lossy().into_owned();
             let path = format!("{directory}{name}");
             match home.join(&path).is_dir() {
-                _ if HIDDEN.contains(&name.as_str()) => {}
+                _ if HIDDEN_NAMES.contains(&name.as_str()) => {}
                 true => directories.push(path + "/"),
                 false => paths.push(path),
             }

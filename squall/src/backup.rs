@@ -12,7 +12,7 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{format_thousands, print_stdout, shell_quote};
 
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
-use crate::systems::{RESCUERS, SYSTEMS};
+use crate::systems::{RESCUE_READERS, SYSTEMS};
 
 /// Writes the backup under a temporary name, and renames it once it is complete and durable.
 pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
@@ -46,7 +46,7 @@ fn write_backup(args: &BackupArgs, path: &Path) -> Result<(String, &'static str)
         (args.at.as_deref().unwrap_or_default(), &args.store);
     let (system, bytes) = match (&args.data[..], args.members_tls.load()?) {
         (data @ [_, ..], _) => {
-            operations::save_survivors(SYSTEMS, RESCUERS, data, args.skip_lost, path)?
+            operations::save_survivors(SYSTEMS, RESCUE_READERS, data, args.skip_lost, path)?
         }
         ([], security @ Some(_)) => {
             operations::save(SYSTEMS, Session::connect(at, security)?, path)?

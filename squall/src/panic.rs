@@ -18,11 +18,11 @@ pub(crate) fn report_panic(info: &PanicHookInfo<'_>) {
     writeln!(report, "arguments: {args:?}").ok();
     writeln!(report, "{}", std::backtrace::Backtrace::force_capture()).ok();
     let file = tempfile::Builder::new().prefix("squall-report-").suffix(".txt").tempfile();
-    let kept = file.and_then(|file| {
+    let saved = file.and_then(|file| {
         std::fs::write(&file, report)?;
         Ok(file.keep()?.1)
     });
-    let place = match kept {
+    let place = match saved {
         Ok(path) => format!("please report it and attach {}", path.display()),
         Err(_) => "please report it and include this line and your command".to_owned(),
     };

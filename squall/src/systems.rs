@@ -13,7 +13,7 @@ pub(crate) static SYSTEMS: &[&Descriptor] = &[
 ];
 
 /// The systems that keep data outside their replicated state, and how to read it from survivors.
-pub(crate) static RESCUERS: &[(&str, RescueContents)] = &[("files", squall_files::rescue)];
+pub(crate) static RESCUE_READERS: &[(&str, RescueContents)] = &[("files", squall_files::rescue)];
 
 /// The systems without replicated state, each with its own flags.
 #[derive(Debug, clap::Subcommand)]

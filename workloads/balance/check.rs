@@ -17,7 +17,7 @@ use super::server::{self, SERVERS, TIME_TO_LIVE};
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// The time allowed for working off the backlog of a stall.
-const RECOVERY: Duration = Duration::from_secs(15);
+const RECOVERY_TIME: Duration = Duration::from_secs(15);
 const GOODPUT_PERCENT_MIN: u64 = 80;
 /// Goodput is not judged on fewer requests, since a few failures may be chance.
 const REQUESTS_MIN: u64 = 50;
@@ -84,23 +84,23 @@ fn check_goodput(seen: &CheckerInput<'_>, all: &[Operation<'_>]) -> (Option<u64>
     let (Some(first), Some(last)) = (all.first(), all.last()) else { return (None, None) };
     let (recovered, end) = (server::stall_interval(seen.plan), last.invocation.time);
     let middle = first.invocation.time.midpoint(end);
-    let start = recovered.map_or(middle, |(_, end)| middle.max((end + RECOVERY).0));
+    let start = recovered.map_or(middle, |(_, end)| middle.max((end + RECOVERY_TIME).0));
     let late: Vec<_> = all.iter().filter(|op| op.invocation.time >= start).collect();
     let is_undisturbed = |op: &&&Operation<'_>| {
         op.completion.is_some_and(|done| !in_force(seen.faults, op.invocation.time, done.time))
     };
-    let judged: Vec<_> = late.iter().filter(is_undisturbed).collect();
-    let offered = judged.len() as u64;
+    let measured: Vec<_> = late.iter().filter(is_undisturbed).collect();
+    let offered = measured.len() as u64;
     let duration_ns = end.saturating_sub(start) / (late.len() as u64).max(1) * offered;
     if offered < REQUESTS_MIN || duration_ns < SECOND_NS {
         return (None, None);
     }
     let servers = 0..SERVERS.names(seen.plan).len() as u64;
     let capacity: u64 = servers.map(|at| duration_ns / server::service_time(seen.plan, at).0).sum();
-    let succeeded = judged.iter().filter(|op| op.outcome() == Kind::Ok).count() as u64;
+    let succeeded = measured.iter().filter(|op| op.outcome() == Kind::Ok).count() as u64;
     let rate = |count: u64| (count * 1_000).div_ceil(duration_ns / 1_000_000);
     let is_low = succeeded * 100 < offered.min(capacity) * GOODPUT_PERCENT_MIN;
-    let failed = judged.iter().find(|op| op.outcome() != Kind::Ok).filter(|_| is_low);
+    let failed = measured.iter().find(|op| op.outcome() != Kind::Ok).filter(|_| is_low);
     let anomaly = failed.map(|op| {
         let title = format!(
             "from {} s on, {} of {} requests per second succeeded, although the servers can \

@@ -24,7 +24,7 @@ const TWO_CHOICES: Rule = Rule {
     anomaly: "low-goodput",
     flags: "--rate 70 --servers 3 --slow-servers 1",
 };
-const BUDGET: Rule = Rule {
+const RETRY_BUDGET: Rule = Rule {
     name: "budget",
     without: "every timeout is retried, up to three times",
     anomaly: "low-goodput",
@@ -44,7 +44,7 @@ const EXPIRY: Rule = Rule {
 };
 
 pub(super) const RULES: &[Rule] = &[BACKPRESSURE, EXPIRY];
-pub(super) const RETRYING_RULES: &[Rule] = &[BUDGET, TWO_CHOICES];
+pub(super) const RETRYING_RULES: &[Rule] = &[RETRY_BUDGET, TWO_CHOICES];
 
 #[derive(Clone, Debug)]
 pub(super) struct Balancer {
@@ -144,7 +144,8 @@ impl Balancer {
     }
 
     fn can_retry(&mut self, attempt: Attempt) -> bool {
-        attempt.number < ATTEMPTS_MAX && (self.budget.withdraw() || !self.rules.is_enabled(&BUDGET))
+        attempt.number < ATTEMPTS_MAX
+            && (self.budget.withdraw() || !self.rules.is_enabled(&RETRY_BUDGET))
     }
 }
 

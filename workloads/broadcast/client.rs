@@ -38,7 +38,7 @@ pub(crate) static BROADCAST: Workload = Workload {
         };
         seen.with_counterexamples("set-full", set_full::check(seen.history, &options))
     },
-    figures: FIGURES,
+    figures: METRICS,
     options: &[],
     promise: "every acknowledged value eventually reaches every node",
     rpcs: "broadcast {\"message\":int} -> broadcast_ok; read -> read_ok {\"messages\":[int]}; \
@@ -46,7 +46,7 @@ pub(crate) static BROADCAST: Workload = Workload {
 };
 
 /// The metrics of grow-only set workloads.
-pub(crate) const FIGURES: &[&str] =
+pub(crate) const METRICS: &[&str] =
     &["stable-p50", "stable-p95", "stable-p99", "stable-max", "stable-count", "lost-count"];
 
 const PROTOCOL: SetProtocol =

@@ -30,7 +30,7 @@ use squall_workload::rules::{Rule, Rules};
 
 /// How long the hub batches values before it pushes them. With 25 nodes a push costs 48 messages,
 /// including acknowledgments; the scorecard shows the savings.
-const GATHER: Duration = Duration::from_millis(100);
+const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// Initial timeout for a push.
 const ACK_TIMEOUT_MIN: Duration = Duration::from_millis(600);
 /// Maximum timeout for a push.
@@ -39,13 +39,13 @@ const ACK_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 const PUSH_VALUES_MAX: usize = 20_000;
 const LOG: &str = "values";
 
-const PUSH_AGAIN: Rule = Rule {
+const RETRY_PUSH: Rule = Rule {
     name: "push-again",
     without: "an unacknowledged push is never retried",
     anomaly: "not-converged",
     flags: "--nemesis partition",
 };
-const BRING_ON: Rule = Rule {
+const HUB_FORWARDS: Rule = Rule {
     name: "bring-on",
     without: "the hub does not forward values from other nodes",
     anomaly: "not-converged",
@@ -57,7 +57,7 @@ const DURABLE: Rule = Rule {
     anomaly: "lost",
     flags: "--nemesis kill",
 };
-const ONCE: Rule = Rule {
+const NO_DUPLICATES: Rule = Rule {
     name: "once",
     without: "a read also returns the values in the outbox, duplicating them",
     anomaly: "duplicated",
@@ -65,7 +65,7 @@ const ONCE: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[PUSH_AGAIN, BRING_ON, DURABLE, ONCE];
+pub(crate) const RULES: &[Rule] = &[RETRY_PUSH, HUB_FORWARDS, DURABLE, NO_DUPLICATES];
 
 /// The broadcast node.
 #[derive(Clone, Debug)]
@@ -205,7 +205,7 @@ impl Broadcast {
         self.known.extend(&news);
         // Values from clients must be forwarded, and values that are new to the hub are new to most
         // nodes.
-        let brings_on = self.hub == Some(ctx.me()) && self.rules.is_enabled(&BRING_ON);
+        let brings_on = self.hub == Some(ctx.me()) && self.rules.is_enabled(&HUB_FORWARDS);
         if from.is_none() || brings_on {
             self.outbox.extend(news.iter().map(|&value| (value, from)));
             self.schedule_push(ctx);
@@ -219,7 +219,7 @@ impl Broadcast {
             self.push(ctx);
         } else if !self.is_batching {
             self.is_batching = true;
-            ctx.arm(GATHER, BatchTimer);
+            ctx.arm(BATCH_INTERVAL, BatchTimer);
         }
     }
 
@@ -269,7 +269,7 @@ impl Broadcast {
         let is_hub = self.hub == Some(push.to);
         let Some(peer) = self.peers.get_mut(&push.to) else { return };
         peer.in_flight = peer.in_flight.saturating_sub(1);
-        if outcome.is_ok() || !self.rules.is_enabled(&PUSH_AGAIN) {
+        if outcome.is_ok() || !self.rules.is_enabled(&RETRY_PUSH) {
             peer.acknowledge(push.from, push.upto);
             peer.is_unresponsive = false;
             let round_trip = ctx.now().since(push.sent_at);
@@ -312,7 +312,7 @@ impl Broadcast {
             // seen must not be lost.
             Message::Read => {
                 let mut values: Vec<i64> = self.known.iter().copied().collect();
-                if !self.rules.is_enabled(&ONCE) {
+                if !self.rules.is_enabled(&NO_DUPLICATES) {
                     values.extend(self.outbox.iter().map(|(value, _)| value));
                 }
                 ctx.reply(from, &Message::ReadOk { values, key: self.key });

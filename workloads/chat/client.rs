@@ -46,13 +46,13 @@ pub(crate) static CHAT: Workload = Workload {
 const ROOMS: [&str; 8] =
     ["lobby", "garden", "kitchen", "library", "attic", "cellar", "studio", "terrace"];
 /// Maximum number of messages per response.
-const LIMIT: u64 = 10;
+const MESSAGES_MAX: u64 = 10;
 /// One in this many messages may be resent even though it was acknowledged.
-const REPEATED: u64 = 8;
+const RESEND_ONE_IN: u64 = 8;
 /// In the final phase, the number of retries after a read finds nothing new, and the pause before
 /// each.
-const LAST_MAX: u32 = 2;
-const PAUSE: Duration = Duration::from_millis(200);
+const FINAL_RETRIES_MAX: u32 = 2;
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, Default)]
 struct ChatClients {
@@ -88,7 +88,7 @@ pub(crate) fn post_request(room: &str, user: &str, text: &Value, id: &str) -> Re
 
 /// Builds a request for the messages after `since`.
 pub(crate) fn history_request(room: &str, since: u64) -> Request {
-    Request::from_map("history", &json!({ "room": room, "since": since, "limit": LIMIT }))
+    Request::from_map("history", &json!({ "room": room, "since": since, "limit": MESSAGES_MAX }))
 }
 
 impl ChatClients {
@@ -100,8 +100,8 @@ impl ChatClients {
     /// Queues the worker's last post for resending if it was not acknowledged.
     fn handle_unfinished(&mut self, at: Turn) {
         let is_mine = |(_, (worker, _)): &(&i64, &(usize, Request))| *worker == at.worker;
-        let asked = self.pending.iter().find(is_mine).map(|(process, _)| *process);
-        if let Some((_, request)) = asked.and_then(|process| self.pending.remove(&process))
+        let unfinished = self.pending.iter().find(is_mine).map(|(process, _)| *process);
+        if let Some((_, request)) = unfinished.and_then(|process| self.pending.remove(&process))
             && request.f == "say"
         {
             self.to_resend.insert(at.worker, request);
@@ -154,9 +154,9 @@ impl Machine for ChatClients {
         let mut pause = Duration::ZERO;
         if !std::mem::take(&mut end.has_progressed) {
             end.empty_reads += 1;
-            pause = PAUSE;
+            pause = RETRY_DELAY;
             // Late messages have had time to arrive while the first two rooms were read.
-            if end.empty_reads > LAST_MAX || end.room >= 2 {
+            if end.empty_reads > FINAL_RETRIES_MAX || end.room >= 2 {
                 *end = FinalRead { room: end.room + 1, ..FinalRead::default() };
                 pause = Duration::ZERO;
             }
@@ -183,44 +183,44 @@ impl Machine for ChatClients {
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let name = if request.f == "say" { "sequence" } else { "messages" };
-        let told = field(reply, name)?.get();
+        let text = field(reply, name)?.get();
         reply.deny_unknown_keys(&[name])?;
-        let mut told = told.to_owned();
+        let mut text = text.to_owned();
         if request.f == "say" {
-            if !told.parse::<i64>().is_ok_and(|sequence| sequence > 0) {
-                let told = truncate_for_display(&told);
-                return Err(format!("\"sequence\" must be an integer, 1 or greater, got {told}"));
+            if !text.parse::<i64>().is_ok_and(|sequence| sequence > 0) {
+                let text = truncate_for_display(&text);
+                return Err(format!("\"sequence\" must be an integer, 1 or greater, got {text}"));
             }
         } else {
-            let list: Value = serde_json::from_str(&told).unwrap_or_default();
+            let list: Value = serde_json::from_str(&text).unwrap_or_default();
             let is_message = |it: &Value| {
                 it.as_array().is_some_and(|it| it.len() == 3 && it[0].is_u64() && it[1].is_string())
             };
             match &list {
                 // Go encodes a nil slice as null.
-                Value::Null if told == "null" => "[]".clone_into(&mut told),
+                Value::Null if text == "null" => "[]".clone_into(&mut text),
                 Value::Array(list) if list.iter().all(is_message) => {}
                 _ => {
                     return Err(format!(
                         "\"messages\" must be a list of [number, user, text], got {}",
-                        truncate_for_display(&told)
+                        truncate_for_display(&text)
                     ));
                 }
             }
         }
-        Ok(format!("{},\"{name}\":{told}}}", request.value.trim_end_matches('}')))
+        Ok(format!("{},\"{name}\":{text}}}", request.value.trim_end_matches('}')))
     }
 
     fn more(&mut self, process: i64, request: &Request, reply: &Body<'_>) -> Option<Request> {
-        let (worker, asked) = self.pending.remove(&process)?;
+        let (worker, original) = self.pending.remove(&process)?;
         if request.f == "say" {
             let sequence: u64 = reply.field("sequence")?.get().parse().ok()?;
             // Occasionally resend an acknowledged message, to test deduplication.
-            if sequence.is_multiple_of(REPEATED)
+            if sequence.is_multiple_of(RESEND_ONE_IN)
                 && self.post_counts.get(&worker)? % 2 == 0
-                && (!self.has_servers || self.resent.insert(asked.value.clone()))
+                && (!self.has_servers || self.resent.insert(original.value.clone()))
             {
-                self.to_resend.insert(worker, asked);
+                self.to_resend.insert(worker, original);
             }
             return None;
         }

@@ -12,7 +12,7 @@ use squall_workload::{Dialect, gateway, replicated};
 
 use squall_workload::rules::{self, Rule};
 
-/// The node: `Replicated<Lines>`.
+/// The node: `Replicated<JsonLinesService>`.
 pub type Node = Replicated<JsonLinesService>;
 
 const fn rule(law: Law, anomaly: &'static str, flags: &'static str) -> Rule {

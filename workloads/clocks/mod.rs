@@ -40,7 +40,7 @@ const NODES: &[BuiltInNode] = &[
         )
     },
     BuiltInNode {
-        rules: node::RULES_OF_VECTORS,
+        rules: node::VECTOR_RULES,
         ..built_in!(
             "clocks",
             "vector-clocks",

@@ -20,13 +20,13 @@ const MERGE: Rule = Rule {
     anomaly: "effect-before-cause",
     flags: "",
 };
-const COUNT: Rule = Rule {
+const TICK_ON_RECEIVE: Rule = Rule {
     name: "count",
     without: "receiving a letter does not advance the clock",
     anomaly: "effect-before-cause",
     flags: "",
 };
-const OWN: Rule = Rule {
+const OWN_COUNTER: Rule = Rule {
     name: "own",
     without: "all nodes increment the first node's counter",
     anomaly: "false-order",
@@ -34,8 +34,8 @@ const OWN: Rule = Rule {
 };
 
 /// The rules that can be disabled, for Lamport clocks and for vector clocks.
-pub(crate) const RULES: &[Rule] = &[MERGE, COUNT];
-pub(crate) const RULES_OF_VECTORS: &[Rule] = &[MERGE, COUNT, OWN];
+pub(crate) const RULES: &[Rule] = &[MERGE, TICK_ON_RECEIVE];
+pub(crate) const VECTOR_RULES: &[Rule] = &[MERGE, TICK_ON_RECEIVE, OWN_COUNTER];
 
 /// A vector clock, keyed by node name. A Lamport clock is a single entry with an empty name.
 type Clock = BTreeMap<String, u64>;
@@ -65,12 +65,12 @@ impl Clocks {
     /// # Errors
     /// See [`Clocks::new`].
     pub fn with_vector_clock(args: &[String]) -> Result<Self, String> {
-        let rules = Rules::parse(args, RULES_OF_VECTORS)?;
+        let rules = Rules::parse(args, VECTOR_RULES)?;
         Ok(Self { rules, has_vectors: true, clock: Clock::new(), events: Vec::new() })
     }
 
     fn increment_clock(&mut self, ctx: &Ctx<'_, Self>) {
-        let whose = if self.rules.is_enabled(&OWN) { ctx.me() } else { ctx.members()[0] };
+        let whose = if self.rules.is_enabled(&OWN_COUNTER) { ctx.me() } else { ctx.members()[0] };
         let name = ctx.name(whose).filter(|_| self.has_vectors).unwrap_or_default();
         *self.clock.entry(name.to_owned()).or_default() += 1;
     }
@@ -136,7 +136,7 @@ impl Node for Clocks {
                     let known = self.clock.entry(node).or_default();
                     *known = number.max(*known);
                 }
-                if self.rules.is_enabled(&COUNT) {
+                if self.rules.is_enabled(&TICK_ON_RECEIVE) {
                     self.increment_clock(ctx);
                 }
                 self.record_event("got", letter);

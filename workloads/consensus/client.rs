@@ -63,9 +63,9 @@ impl Machine for Proposers {
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        let asked = self.revisited_keys.entry(at.worker).or_default();
-        let key = *asked * self.workers + at.worker as u64;
-        *asked += 1;
+        let count = self.revisited_keys.entry(at.worker).or_default();
+        let key = *count * self.workers + at.worker as u64;
+        *count += 1;
         (key < self.keys).then(|| (Duration::ZERO, propose_request(key, at.slot + 1)))
     }
 

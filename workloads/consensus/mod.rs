@@ -10,7 +10,7 @@ use squall_history::Value;
 use squall_workload::manual::{self, ManualFunctions};
 use squall_workload::{BuiltInNode, Descriptor, built_in, handler_launcher};
 
-use self::naive::{Naive, Protocol};
+use self::naive::{NaiveConsensus, Protocol};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
@@ -33,13 +33,13 @@ const NODES: &[BuiltInNode] = &[
         "consensus",
         "two-generals",
         "exchanges messages for one second, then decides; unsafe if they are lost",
-        |args| Naive::new(Protocol::TwoGenerals, args).map(handler_launcher)
+        |args| NaiveConsensus::new(Protocol::TwoGenerals, args).map(handler_launcher)
     ),
     built_in!(
         "consensus",
         "lowest-id",
         "the reachable node with the lowest id decides; unsafe in a partition",
-        |args| Naive::new(Protocol::LowestId, args).map(handler_launcher)
+        |args| NaiveConsensus::new(Protocol::LowestId, args).map(handler_launcher)
     ),
     BuiltInNode {
         rules: naive::RULES,
@@ -47,7 +47,7 @@ const NODES: &[BuiltInNode] = &[
             "consensus",
             "two-phase-commit",
             "the first node decides once all nodes have voted; blocks while any node is away",
-            |args| Naive::new(Protocol::TwoPhaseCommit, args).map(handler_launcher)
+            |args| NaiveConsensus::new(Protocol::TwoPhaseCommit, args).map(handler_launcher)
         )
     },
 ];

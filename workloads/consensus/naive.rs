@@ -19,7 +19,7 @@ const TICK: Duration = Duration::from_millis(250);
 /// The time after which a silent node is presumed dead, and after which a general decides.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of times that a general sends its value.
-const MESSENGERS: u32 = 3;
+const SEND_COUNT: u32 = 3;
 
 const BLOCK: Rule = Rule {
     name: "block",
@@ -60,7 +60,7 @@ struct UndecidedKey {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Naive {
+pub(super) struct NaiveConsensus {
     protocol: Protocol,
     rules: Rules,
     undecided: BTreeMap<u64, UndecidedKey>,
@@ -70,7 +70,7 @@ pub(super) struct Naive {
     is_leader: bool,
 }
 
-impl Naive {
+impl NaiveConsensus {
     pub(super) fn new(protocol: Protocol, args: &[String]) -> Result<Self, String> {
         if protocol != Protocol::TwoPhaseCommit {
             reject_args(args)?;
@@ -130,7 +130,7 @@ impl Naive {
         open.attempts += 1;
         match self.protocol {
             Protocol::TwoGenerals if is_late => self.choose(ctx, key, value),
-            Protocol::TwoGenerals if open.attempts > MESSENGERS => {}
+            Protocol::TwoGenerals if open.attempts > SEND_COUNT => {}
             Protocol::TwoGenerals => Self::broadcast(ctx, &Message::Offer { key, value }),
             _ if is_late && !self.rules.is_enabled(&BLOCK) => self.choose(ctx, key, value),
             _ if leader != ctx.me() => ctx.send(leader, &Message::Offer { key, value }),
@@ -189,7 +189,7 @@ impl Naive {
     }
 }
 
-impl Node for Naive {
+impl Node for NaiveConsensus {
     type Message = Message;
     type Timer = ();
     type Pending = Never;

@@ -20,7 +20,8 @@ use squall_workload::model::{persist, recover};
 use squall_workload::rules::Rules;
 
 use super::rules::{
-    self, ADOPT, CURRENT_BALLOT, DURABLE_ACCEPT, DURABLE_PROMISE, HIGHEST, MAJORITY, PROMISE,
+    self, ADOPT_VALUE, CURRENT_BALLOT, DURABLE_ACCEPT, DURABLE_PROMISE, HIGHEST_BALLOT, MAJORITY,
+    PROMISE,
 };
 
 /// The shortest time before a proposer tries a higher ballot. The longest starts at twice this, and
@@ -88,7 +89,7 @@ pub(crate) fn next_ballot<N: Node>(ctx: &Ctx<'_, N>, seen: u64) -> u64 {
 }
 
 /// Returns the number of acceptors that form a quorum.
-pub(crate) fn quorum(rules: Rules, size: usize) -> usize {
+pub(crate) fn quorum_size(rules: Rules, size: usize) -> usize {
     if rules.is_enabled(&MAJORITY) { size / 2 + 1 } else { size.min(2) }
 }
 
@@ -202,16 +203,18 @@ impl Synod {
     ) {
         let rules = self.rules;
         let Some(Proposer { value, round, .. }) = self.proposer((key, ballot)) else { return };
-        if let Some(new) = accepted.filter(|_| rules.is_enabled(&ADOPT))
+        if let Some(new) = accepted.filter(|_| rules.is_enabled(&ADOPT_VALUE))
             && round
                 .reported
                 .as_ref()
-                .is_none_or(|old| (new.0 > old.0) == rules.is_enabled(&HIGHEST))
+                .is_none_or(|old| (new.0 > old.0) == rules.is_enabled(&HIGHEST_BALLOT))
         {
             round.reported = Some(new);
         }
         round.promises.insert(from);
-        if round.proposed.is_none() && round.promises.len() >= quorum(rules, ctx.members().len()) {
+        if round.proposed.is_none()
+            && round.promises.len() >= quorum_size(rules, ctx.members().len())
+        {
             let value = round.reported.as_ref().map_or(&*value, |(_, adopted)| adopted).clone();
             round.proposed = Some(value.clone());
             let ballot = round.ballot;
@@ -225,7 +228,7 @@ impl Synod {
         from: ActorId,
         (key, ballot): (u64, u64),
     ) {
-        let quorum = quorum(self.rules, ctx.members().len());
+        let quorum = quorum_size(self.rules, ctx.members().len());
         let Some(Proposer { clients, round, .. }) = self.proposer((key, ballot)) else { return };
         round.accepts.insert(from);
         let Some(value) = round.proposed.clone().filter(|_| round.accepts.len() >= quorum) else {

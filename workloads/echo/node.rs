@@ -9,19 +9,19 @@ use squall_node::{Ctx, Form, Input, Never, Node, Wire, WireError};
 use squall_workload::decode;
 use squall_workload::rules::{Rule, Rules};
 
-const OWN_ANSWER: Rule = Rule {
+const SAME_PAYLOAD: Rule = Rule {
     name: "own-answer",
     without: "each reply contains the payload of the previous request",
     anomaly: "request-mismatch",
     flags: "",
 };
-const OWN_TYPE: Rule = Rule {
+const REPLY_TYPE: Rule = Rule {
     name: "own-type",
     without: "the reply has the request's type instead of echo_ok",
     anomaly: "not-answered",
     flags: "",
 };
-const EVERY_ONE: Rule = Rule {
+const ALWAYS_REPLY: Rule = Rule {
     name: "every-one",
     without: "every tenth request is dropped",
     anomaly: "not-answered",
@@ -29,7 +29,7 @@ const EVERY_ONE: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[OWN_ANSWER, OWN_TYPE, EVERY_ONE];
+pub(crate) const RULES: &[Rule] = &[SAME_PAYLOAD, REPLY_TYPE, ALWAYS_REPLY];
 
 /// A node that echoes every request.
 #[derive(Clone, Debug)]
@@ -103,14 +103,14 @@ impl Node for Echo {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         if let Input::Message { from, body: Message::Echo(mut echo) } = input {
             self.count += 1;
-            if !self.rules.is_enabled(&EVERY_ONE) && self.count.is_multiple_of(10) {
+            if !self.rules.is_enabled(&ALWAYS_REPLY) && self.count.is_multiple_of(10) {
                 return;
             }
-            if !self.rules.is_enabled(&OWN_ANSWER) {
+            if !self.rules.is_enabled(&SAME_PAYLOAD) {
                 std::mem::swap(&mut self.previous_payload, &mut echo);
             }
-            let is_right = self.rules.is_enabled(&OWN_TYPE);
-            let answer = if is_right { Message::EchoOk(echo) } else { Message::Echo(echo) };
+            let is_correct = self.rules.is_enabled(&REPLY_TYPE);
+            let answer = if is_correct { Message::EchoOk(echo) } else { Message::Echo(echo) };
             ctx.reply(from, &answer);
         }
     }

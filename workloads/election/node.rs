@@ -23,7 +23,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// The minimum election timeout, and the maximum random jitter added to it.
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
 const ELECTION_JITTER: Duration = Duration::from_millis(500);
-const CELL: &str = "vote";
+const VOTE_CELL: &str = "vote";
 
 const ONE_VOTE: Rule = Rule {
     name: "one-vote",
@@ -119,11 +119,12 @@ impl Election {
     /// Durably sets the term and vote. Returns `false` if the disk is full.
     fn persist_vote(&mut self, ctx: &mut Ctx<'_, Self>, vote: Vote) -> bool {
         let bytes = serde_json::to_vec(&vote).expect("a term and a vote serialize to JSON");
-        let is_kept = !self.rules.is_enabled(&DURABLE) || ctx.disk().put(CELL, &bytes).is_ok();
-        if is_kept {
+        let is_stored =
+            !self.rules.is_enabled(&DURABLE) || ctx.disk().put(VOTE_CELL, &bytes).is_ok();
+        if is_stored {
             self.vote = vote;
         }
-        is_kept
+        is_stored
     }
 
     fn become_role(&mut self, ctx: &mut Ctx<'_, Self>, role: Role) {
@@ -177,12 +178,12 @@ impl Election {
         if term <= self.vote.term || stays {
             return true;
         }
-        let is_kept = self.persist_vote(ctx, Vote { term, for_whom: None });
-        if is_kept {
+        let is_stored = self.persist_vote(ctx, Vote { term, for_whom: None });
+        if is_stored {
             self.become_role(ctx, Role::Follower);
             self.leader = None;
         }
-        is_kept
+        is_stored
     }
 
     /// Handles a message from another node.
@@ -198,7 +199,7 @@ impl Election {
         let is_current = term == self.vote.term;
         match *body {
             Message::RequestVote(_) => {
-                let is_free = self.vote.for_whom.is_none_or(|whom| whom == from.0);
+                let is_free = self.vote.for_whom.is_none_or(|voted| voted == from.0);
                 let may_vote = is_current && (is_free || !self.rules.is_enabled(&ONE_VOTE));
                 let grants =
                     may_vote && self.persist_vote(ctx, Vote { term, for_whom: Some(from.0) });
@@ -241,7 +242,7 @@ impl Node for Election {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => {
-                match ctx.disk().get(CELL) {
+                match ctx.disk().get(VOTE_CELL) {
                     Ok(None) => {}
                     Ok(Some(bytes)) => match serde_json::from_slice(&bytes) {
                         Ok(vote) => self.vote = vote,

@@ -6,7 +6,7 @@ use squall_node::{Ctx, DiskError, Node};
 use squall_shards::{Bytes, ShardError, ShardName, ShardRequest, decode, encode, seal};
 use squall_workload::rules::Rules;
 
-use super::rules::{CHECKSUMS, COLLECTION, REPAIR, SYNC};
+use super::rules::{CHECKSUMS, GARBAGE_COLLECTION, REPAIR, SYNC};
 
 /// Each record is a name, followed by the shard unless it was removed.
 const LOG: &str = "shards";
@@ -36,7 +36,7 @@ impl Shards {
         self.stored.keys().copied().collect()
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn total_bytes(&self) -> usize {
         self.stored.values().map(Bytes::len).sum()
     }
 
@@ -55,7 +55,7 @@ impl Shards {
             ShardRequest::Has(name) => drop(found(name)?),
             ShardRequest::Put(name) if self.damaged.contains(&name) => {}
             ShardRequest::Put(name) => self.write(ctx, name, bytes)?,
-            ShardRequest::Remove(name) if self.rules.is_enabled(&COLLECTION) => {
+            ShardRequest::Remove(name) if self.rules.is_enabled(&GARBAGE_COLLECTION) => {
                 self.write(ctx, name, Bytes::new())?;
             }
             ShardRequest::Remove(_) | ShardRequest::Ping => {}

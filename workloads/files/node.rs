@@ -37,7 +37,7 @@ const CONFIG: Config = Config {
     repairs_max: 256,
 };
 /// How long a node without [`SYNC`] holds shards back.
-const WRITE_BACK: Duration = Duration::from_secs(5);
+const WRITE_BACK_DELAY: Duration = Duration::from_secs(5);
 
 pub(super) fn launch(args: &[String]) -> Result<Launcher, String> {
     let rules = Rules::parse(args, RULES)?;
@@ -89,7 +89,7 @@ impl RunningMember {
         let mut options = squall_workload::replicated::with_frequent_snapshots();
         (options.patience, options.wait) = (Duration::from_secs(2), Duration::from_secs(1));
         if !rules.is_enabled(&SYNC) {
-            ctx.arm(WRITE_BACK, Timer::WriteBack);
+            ctx.arm(WRITE_BACK_DELAY, Timer::WriteBack);
         }
         let (index_replies, shard_replies, sleeps) = Default::default();
         let (index, last_id) = (
@@ -112,7 +112,7 @@ impl RunningMember {
 
     fn handle_request(&mut self, ctx: &mut Cx<'_>, from: Sender, request: Json) {
         let response = match request.kind() {
-            "usage" => json!({ "type": "usage_ok", "bytes": self.shards.bytes() }),
+            "usage" => json!({ "type": "usage_ok", "bytes": self.shards.total_bytes() }),
             "damage" if self.shards.damage(ctx, request["how"] == "wipe").is_ok() => {
                 json!({ "type": "damage_ok" })
             }
@@ -238,7 +238,7 @@ impl Node for Member {
             }
             Input::Timer(Timer::WriteBack) => {
                 node.shards.flush(ctx);
-                ctx.arm(WRITE_BACK, Timer::WriteBack);
+                ctx.arm(WRITE_BACK_DELAY, Timer::WriteBack);
             }
             Input::Synced(_) => ctx.notify_inner_synced(&mut node.index),
             Input::PeerGone { peer, hint } => {

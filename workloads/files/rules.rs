@@ -33,7 +33,7 @@ pub(super) const REPAIR: Rule = Rule {
     anomaly: "lost-file",
     flags: "--node-count 3",
 };
-pub(super) const COLLECTION: Rule = Rule {
+pub(super) const GARBAGE_COLLECTION: Rule = Rule {
     name: "collection",
     without: "the shards of replaced files are never removed",
     anomaly: "orphan-data",
@@ -52,5 +52,13 @@ pub(super) const ATOMIC_CONDITIONS: Rule = Rule {
     flags: "--node-count 3 --latency 50 --rate 20 --time-limit 30",
 };
 
-pub(super) const RULES: &[Rule] =
-    &[SYNC, CHECKSUMS, ALL_SHARDS, OPEN_WRITES, REPAIR, COLLECTION, FRESH_READS, ATOMIC_CONDITIONS];
+pub(super) const RULES: &[Rule] = &[
+    SYNC,
+    CHECKSUMS,
+    ALL_SHARDS,
+    OPEN_WRITES,
+    REPAIR,
+    GARBAGE_COLLECTION,
+    FRESH_READS,
+    ATOMIC_CONDITIONS,
+];

@@ -2,12 +2,12 @@
 
 use squall_workload::Workload;
 
-use crate::pn_counter::client::{COUNTER, Counter};
+use crate::pn_counter::client::{COUNTER, CounterClients};
 
 /// A counter that only grows.
 pub(crate) static G_COUNTER: Workload = Workload {
     name: "g-counter",
     help: "all nodes converge on the same value of a grow-only counter",
-    machine: |_| Box::new(Counter { allows_decrements: false }),
+    machine: |_| Box::new(CounterClients { allows_decrements: false }),
     ..COUNTER
 };

@@ -2,7 +2,7 @@
 
 use squall_check::set_full;
 
-use crate::broadcast::client::{FIGURES, SetClients, SetProtocol};
+use crate::broadcast::client::{METRICS, SetClients, SetProtocol};
 use squall_workload::{Function, Workload};
 
 /// The `g-set` workload.
@@ -26,7 +26,7 @@ pub(crate) static G_SET: Workload = Workload {
         };
         seen.with_counterexamples("set-full", set_full::check(seen.history, &options))
     },
-    figures: FIGURES,
+    figures: METRICS,
     options: &[],
     promise: "every added element eventually reaches every node",
     rpcs: "add {\"element\":int} -> add_ok; read -> read_ok {\"value\":[int]}",

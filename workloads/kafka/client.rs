@@ -2,7 +2,7 @@
 //! offsets.
 //!
 //! A client tracks its position in each of its keys. It starts with no keys, and an
-//! `assign_request` gives it some, starting at their committed offsets. A poll completes only after
+//! `assign` gives it some, starting at their committed offsets. A poll completes only after
 //! its offsets are committed. In the final phase, every worker restarts as a new client, is
 //! assigned all keys from offset 0, and polls until it has seen every acknowledged message.
 
@@ -44,13 +44,13 @@ pub(crate) static KAFKA: Workload = Workload {
            -> list_committed_offsets_ok {\"offsets\":{str:int}}",
 };
 
-/// One in this many operations is an `assign_request`.
+/// One in this many operations is an `assign`.
 const ASSIGN_EVERY: u64 = 64;
 /// Mean time between crashes of a worker.
 const CRASH_EVERY_NS: u64 = 30_000_000_000;
 /// In the final phase, the pause after an empty poll and the maximum number of empty polls.
-const PAUSE: Duration = Duration::from_millis(200);
-const LAST_POLLS_MAX: u32 = 50;
+const POLL_DELAY: Duration = Duration::from_millis(200);
+const FINAL_POLLS_MAX: u32 = 50;
 const ASSIGN: &str = "list_committed_offsets";
 
 /// Offsets by key.
@@ -171,8 +171,8 @@ impl Machine for KafkaClients {
         *in_vain += u32::from(!is_fresh);
         *all += 1;
         let is_over =
-            *in_vain > LAST_POLLS_MAX || *all > self.sent.saturating_add(2 * LAST_POLLS_MAX);
-        let (is_first, pause) = (*in_vain == 1, if is_fresh { Duration::ZERO } else { PAUSE });
+            *in_vain > FINAL_POLLS_MAX || *all > self.sent.saturating_add(2 * FINAL_POLLS_MAX);
+        let (is_first, pause) = (*in_vain == 1, if is_fresh { Duration::ZERO } else { POLL_DELAY });
         if is_first {
             return Some((Duration::ZERO, self.assign_all_request(at.process)));
         }

@@ -96,9 +96,9 @@ fn committed_offset_key(key: &str) -> Value {
 
 async fn handle_request(
     cx: &Cx<KafkaNaive>,
-    asked: kafka::Message,
+    request: kafka::Message,
 ) -> Result<kafka::Message, Refusal> {
-    Ok(match asked {
+    Ok(match request {
         kafka::Message::Send { key, msg } => {
             let longer = |old: &Value| {
                 let old = old.as_array().into_iter().flatten();
@@ -143,8 +143,8 @@ impl AsyncNode for KafkaNaive {
     type Message = Message;
 
     async fn handle(cx: Cx<Self>, client: Sender, body: Message) {
-        let Message::Client(asked) = body else { return };
-        match handle_request(&cx, asked).await {
+        let Message::Client(request) = body else { return };
+        match handle_request(&cx, request).await {
             Ok(answer) => cx.reply(client, Message::Client(answer)),
             Err(refusal) => cx.refuse(client, refusal.code, refusal.text),
         }

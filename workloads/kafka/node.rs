@@ -26,10 +26,10 @@ use squall_workload::rules::{Rule, Rules};
 const CALL_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum number of messages per key in one poll.
 const POLLED_MAX: usize = 1_000;
-const MESSAGES: &str = "messages";
-const COMMITTED: &str = "committed";
+const MESSAGE_LOG: &str = "messages";
+const OFFSETS_CELL: &str = "committed";
 
-const OWNER: Rule = Rule {
+const SINGLE_OWNER: Rule = Rule {
     name: "owner",
     without: "every node writes its own log",
     anomaly: "inconsistent-offsets",
@@ -41,25 +41,25 @@ const DURABLE: Rule = Rule {
     anomaly: "inconsistent-offsets",
     flags: "--nemesis kill",
 };
-const ONCE: Rule = Rule {
+const DEDUPLICATE: Rule = Rule {
     name: "once",
     without: "a duplicated message is appended twice",
     anomaly: "duplicate",
     flags: "--nemesis dup",
 };
-const FROM: Rule = Rule {
+const POLL_FROM_OFFSET: Rule = Rule {
     name: "from",
     without: "a poll starts one past the requested offset",
     anomaly: "poll-skip",
     flags: "",
 };
-const ORDER: Rule = Rule {
+const POLL_IN_ORDER: Rule = Rule {
     name: "order",
     without: "a poll returns the newest message first",
     anomaly: "int-nonmonotonic-poll",
     flags: "",
 };
-const COMMITS: Rule = Rule {
+const STORE_COMMITS: Rule = Rule {
     name: "commits",
     without: "a committed offset is acknowledged but not stored",
     anomaly: "committed-regression",
@@ -67,7 +67,8 @@ const COMMITS: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[OWNER, DURABLE, ONCE, FROM, ORDER, COMMITS];
+pub(crate) const RULES: &[Rule] =
+    &[SINGLE_OWNER, DURABLE, DEDUPLICATE, POLL_FROM_OFFSET, POLL_IN_ORDER, STORE_COMMITS];
 
 /// Offsets by key.
 type Offsets = BTreeMap<String, u64>;
@@ -169,7 +170,7 @@ impl Kafka {
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         let mut wrong = false;
-        let read = ctx.disk().read_all(MESSAGES, |record| {
+        let read = ctx.disk().read_all(MESSAGE_LOG, |record| {
             match serde_json::from_slice::<LogRecord>(record.payload) {
                 Ok(LogRecord { key, msg, from, id }) => {
                     self.store_message(key, msg, (from, id));
@@ -177,7 +178,7 @@ impl Kafka {
                 Err(_) => wrong = true,
             }
         });
-        let cell = ctx.disk().get(COMMITTED);
+        let cell = ctx.disk().get(OFFSETS_CELL);
         let cell = cell.map(|cell| cell.map(|cell| serde_json::from_slice(&cell)));
         match (read, cell) {
             (Ok(_), Ok(None)) if !wrong => {}
@@ -207,7 +208,7 @@ impl Kafka {
     fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         let parts = match body {
             Message::Send { key, msg } => match Self::owner(ctx, &key) {
-                owner if owner == ctx.me() || !self.rules.is_enabled(&OWNER) => {
+                owner if owner == ctx.me() || !self.rules.is_enabled(&SINGLE_OWNER) => {
                     return self.handle_send(ctx, from, key, msg);
                 }
                 owner => {
@@ -257,15 +258,15 @@ impl Kafka {
     fn handle_send(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, key: String, msg: Value) {
         let name = ctx.name(from.actor).map_or_else(|| format!("{:?}", from.actor), str::to_owned);
         let request = (name, from.msg_id.unwrap_or(0));
-        let is_known = from.msg_id.is_some() && self.rules.is_enabled(&ONCE);
+        let is_known = from.msg_id.is_some() && self.rules.is_enabled(&DEDUPLICATE);
         let offset = match self.assigned_offsets.get(&request).filter(|_| is_known) {
             Some(&offset) => offset,
             None => {
                 let (name, id) = request.clone();
-                let kept = LogRecord { key: key.clone(), msg: msg.clone(), from: name, id };
-                let record = serde_json::to_vec(&kept).expect("a log record serializes to JSON");
+                let entry = LogRecord { key: key.clone(), msg: msg.clone(), from: name, id };
+                let record = serde_json::to_vec(&entry).expect("a log record serializes to JSON");
                 if self.rules.is_enabled(&DURABLE)
-                    && ctx.disk().append(MESSAGES, 0, 0, &record).is_err()
+                    && ctx.disk().append(MESSAGE_LOG, 0, 0, &record).is_err()
                 {
                     return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
                 }
@@ -280,19 +281,20 @@ impl Kafka {
         Some(match part {
             Message::Poll { offsets } => {
                 let found = offsets.into_iter().filter_map(|(key, from)| {
-                    let from = if self.rules.is_enabled(&FROM) { from } else { from + 1 };
+                    let from =
+                        if self.rules.is_enabled(&POLL_FROM_OFFSET) { from } else { from + 1 };
                     let log = self.logs.get(&key)?;
                     let rest = log.get(usize::try_from(from).ok()?..)?;
                     let mut messages: Vec<_> =
                         (from..).zip(rest.iter().cloned()).take(POLLED_MAX).collect();
-                    if !self.rules.is_enabled(&ORDER) {
+                    if !self.rules.is_enabled(&POLL_IN_ORDER) {
                         messages.reverse();
                     }
                     (!messages.is_empty()).then_some((key, messages))
                 });
                 Message::PollOk { msgs: found.collect() }
             }
-            Message::CommitOffsets { .. } if !self.rules.is_enabled(&COMMITS) => {
+            Message::CommitOffsets { .. } if !self.rules.is_enabled(&STORE_COMMITS) => {
                 Message::CommitOffsetsOk
             }
             Message::CommitOffsets { offsets } => {
@@ -302,7 +304,7 @@ impl Kafka {
                     *committed = offset.max(*committed);
                 }
                 let cell = serde_json::to_vec(&self.committed).expect("offsets serialize to JSON");
-                if self.committed != before && ctx.disk().put(COMMITTED, &cell).is_err() {
+                if self.committed != before && ctx.disk().put(OFFSETS_CELL, &cell).is_err() {
                     self.committed = before;
                     return None;
                 }

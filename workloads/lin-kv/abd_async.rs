@@ -55,10 +55,10 @@ async fn store(cx: &Cx<Abd>, message: &Message) -> Result<(), RequestError> {
 }
 
 async fn read(cx: &Cx<Abd>, key: String) -> Result<kv::Message, RequestError> {
-    let asked = call_quorum(cx, Message::Query { key: key.clone() }).await?;
-    let (tag, value) = cx.with(|abd| abd.replica.latest(&key, &asked.answers));
+    let outcome = call_quorum(cx, Message::Query { key: key.clone() }).await?;
+    let (tag, value) = cx.with(|abd| abd.replica.latest(&key, &outcome.answers));
     let answer = kv::Message::ReadOk { value: value.clone() };
-    cx.sometimes(Replica::has_incomplete_write(tag, &asked.answers), HALF_DONE);
+    cx.sometimes(Replica::has_incomplete_write(tag, &outcome.answers), HALF_DONE);
     if tag == Tag::default() || !cx.with(|abd| abd.options.write_back) {
         return Ok(answer);
     }
@@ -67,10 +67,10 @@ async fn read(cx: &Cx<Abd>, key: String) -> Result<kv::Message, RequestError> {
 }
 
 async fn write(cx: &Cx<Abd>, key: String, value: String) -> Result<kv::Message, RequestError> {
-    let asked = call_quorum(cx, Message::Query { key: key.clone() }).await?;
+    let outcome = call_quorum(cx, Message::Query { key: key.clone() }).await?;
     let me = cx.me();
     let tag = cx.with(|abd| {
-        let (latest, _) = abd.replica.latest(&key, &asked.answers);
+        let (latest, _) = abd.replica.latest(&key, &outcome.answers);
         abd.replica.next_tag(latest, me, abd.incarnation)
     });
     replicate(cx, Message::Store { key, tag, value }).await?;

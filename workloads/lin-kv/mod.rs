@@ -52,7 +52,7 @@ const NODES: &[BuiltInNode] = &[
         )
     },
     BuiltInNode {
-        promises: RAFT_PROMISES,
+        promises: RAFT_COMMITMENTS,
         ..built_in!(
             "lin-kv",
             "raft",
@@ -61,13 +61,13 @@ const NODES: &[BuiltInNode] = &[
         )
     },
     BuiltInNode {
-        promises: RAFT_PROMISES,
+        promises: RAFT_COMMITMENTS,
         ..built_in!("lin-kv", "raft-kv", "the server that `squall run raft-kv` runs", |args| {
             store::node::launch_raft_kv(args)
         })
     },
     BuiltInNode {
-        promises: RAFT_PROMISES,
+        promises: RAFT_COMMITMENTS,
         ..built_in!(
             "lin-kv",
             "store",
@@ -113,7 +113,7 @@ const NODES: &[BuiltInNode] = &[
 ];
 
 /// The messages by which a Raft member makes a commitment.
-pub(crate) const RAFT_PROMISES: &[&str] = &["vote-reply", "append-reply"];
+pub(crate) const RAFT_COMMITMENTS: &[&str] = &["vote-reply", "append-reply"];
 
 /// Builds a request about one key.
 pub(crate) fn build_request(f: &'static str, args: &[Value]) -> Request {

@@ -24,19 +24,19 @@ pub struct Proxy {
 
 const SERVICES: [&str; 3] = ["lin-kv", "seq-kv", "lww-kv"];
 
-const ASK: Rule = Rule {
+const READ_FROM_SERVICE: Rule = Rule {
     name: "ask",
     without: "nodes share their writes and serve reads from a local cache",
     anomaly: "not-linearizable",
     flags: "--nemesis partition",
 };
-const COMPARE: Rule = Rule {
+const COMPARE_VALUE: Rule = Rule {
     name: "compare",
     without: "a cas writes without comparing the value",
     anomaly: "future-read",
     flags: "",
 };
-const REFUSE: Rule = Rule {
+const REPORT_REJECTION: Rule = Rule {
     name: "refuse",
     without: "a cas that the service rejects is reported as successful",
     anomaly: "future-read",
@@ -44,7 +44,7 @@ const REFUSE: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[ASK, COMPARE, REFUSE];
+pub(crate) const RULES: &[Rule] = &[READ_FROM_SERVICE, COMPARE_VALUE, REPORT_REJECTION];
 
 /// Timeout for service calls. The node cannot know the link latency and a late response is better
 /// than none, so it waits longer than any client.
@@ -75,7 +75,7 @@ impl Proxy {
         let Some(service) = self.service else {
             return ctx.refuse(client, code::NODE_NOT_FOUND, "there is no such service");
         };
-        if !self.rules.is_enabled(&ASK) {
+        if !self.rules.is_enabled(&READ_FROM_SERVICE) {
             if let Message::Read { key } = &body
                 && let Some(value) = self.cache.get(key).cloned()
             {
@@ -86,7 +86,7 @@ impl Proxy {
         }
         let is_cas = matches!(body, Message::Cas { .. });
         if let Message::Cas { key, to, .. } = &body
-            && !self.rules.is_enabled(&COMPARE)
+            && !self.rules.is_enabled(&COMPARE_VALUE)
         {
             body = Message::Write { key: key.clone(), value: to.clone() };
         }
@@ -120,7 +120,7 @@ impl Node for Proxy {
                 ctx.reply(client, if is_cas { &Message::CasOk } else { &answer });
             }
             Input::Reply { pending: (client, is_cas), outcome: Err(error) } => match error {
-                CallError::Refused(_) if is_cas && !self.rules.is_enabled(&REFUSE) => {
+                CallError::Refused(_) if is_cas && !self.rules.is_enabled(&REPORT_REJECTION) => {
                     ctx.reply(client, &Message::CasOk);
                 }
                 CallError::Refused(refusal) => ctx.refuse(client, refusal.code, refusal.text),

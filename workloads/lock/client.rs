@@ -29,7 +29,7 @@ pub(crate) static LOCK: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_| Box::new(Lock::default()),
+    machine: |_| Box::new(LockClients::default()),
     check: |seen| seen.run_checker("owner-mutex", &CheckSettings::standard()),
     figures: &[],
     options: &["byzantine"],
@@ -38,12 +38,12 @@ pub(crate) static LOCK: Workload = Workload {
 };
 
 #[derive(Clone, Default)]
-struct Lock {
+struct LockClients {
     /// Processes that have acquired the lock and not yet released it.
     holders: BTreeSet<i64>,
 }
 
-impl Machine for Lock {
+impl Machine for LockClients {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
         if at.is_down {
             return None;

@@ -18,21 +18,21 @@ use squall_workload::rules::{Rule, Rules};
 /// [`crate::lin_kv::proxy`].
 const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 const KEY: &str = "\"lock\"";
-const NOBODY: &str = "null";
+const NO_HOLDER: &str = "null";
 
-const ONE: Rule = Rule {
+const SINGLE_LOCK: Rule = Rule {
     name: "one",
     without: "every node has its own lock",
     anomaly: "mutual-exclusion",
     flags: "",
 };
-const REFUSE: Rule = Rule {
+const REPORT_REJECTION: Rule = Rule {
     name: "refuse",
     without: "a request that the service rejects is reported as successful",
     anomaly: "mutual-exclusion",
     flags: "",
 };
-const COMPARE: Rule = Rule {
+const COMPARE_HOLDER: Rule = Rule {
     name: "compare",
     without: "every client that asks gets the lock",
     anomaly: "mutual-exclusion",
@@ -40,7 +40,7 @@ const COMPARE: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[ONE, REFUSE, COMPARE];
+pub(crate) const RULES: &[Rule] = &[SINGLE_LOCK, REPORT_REJECTION, COMPARE_HOLDER];
 
 /// The lock node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -89,16 +89,16 @@ impl Node for Lock {
                 };
                 let name = ctx.name(client.actor).map(to_json_string);
                 let name = name.unwrap_or_else(|| to_json_string(&format!("{:?}", client.actor)));
-                let key = if self.rules.is_enabled(&ONE) {
+                let key = if self.rules.is_enabled(&SINGLE_LOCK) {
                     KEY.to_owned()
                 } else {
                     ctx.me().0.to_string()
                 };
                 let (from, to) = match body {
-                    Message::Lock => (NOBODY.to_owned(), name),
-                    _ => (name, NOBODY.to_owned()),
+                    Message::Lock => (NO_HOLDER.to_owned(), name),
+                    _ => (name, NO_HOLDER.to_owned()),
                 };
-                let change = if self.rules.is_enabled(&COMPARE) {
+                let change = if self.rules.is_enabled(&COMPARE_HOLDER) {
                     kv::Message::Cas { key, from, to, create: true }
                 } else {
                     kv::Message::Write { key, value: to }
@@ -114,7 +114,7 @@ impl Node for Lock {
                 ctx.reply(client, if takes { &Message::LockOk } else { &Message::UnlockOk });
             }
             Input::Reply { pending: (client, takes), outcome: Err(error) } => match error {
-                CallError::Refused(_) if !self.rules.is_enabled(&REFUSE) => {
+                CallError::Refused(_) if !self.rules.is_enabled(&REPORT_REJECTION) => {
                     ctx.reply(client, if takes { &Message::LockOk } else { &Message::UnlockOk });
                 }
                 CallError::Refused(refusal) if refusal.code == code::PRECONDITION_FAILED => {

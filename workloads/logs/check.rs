@@ -79,11 +79,11 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     Outcome::from_anomaly(anomaly, checker.writes.len()).with_metric("memory-growth-mb", growth)
 }
 
-fn host<'h>(op: Op<'h>) -> &'h str {
+fn node_name<'h>(op: Op<'h>) -> &'h str {
     op.invocation.node.as_deref().unwrap_or_default()
 }
 
-fn anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
+fn build_anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
     Some(Anomaly::new(class, title, ops.iter().map(|op| OpRef::from_operation(op)).collect()))
 }
 
@@ -96,28 +96,28 @@ impl<'h> Checker<'h> {
         for (reported, found) in &lines {
             let (id, write) = match self.find_write(reported, found) {
                 Ok(known) => known,
-                Err(title) => return anomaly(&CORRUPT_LINE, title, &[op]),
+                Err(title) => return build_anomaly(&CORRUPT_LINE, title, &[op]),
             };
             let (count, copies) = (counts.entry(id).or_default(), Line(id).copies());
             *count += 1;
-            let (later, other) = *newest.entry(host(write)).or_insert((id, write));
+            let (later, other) = *newest.entry(node_name(write)).or_insert((id, write));
             let line = || format!("line {id} of {reported}");
-            if !filter.matches(Line(id), host(write) == host(op)) {
+            if !filter.matches(Line(id), node_name(write) == node_name(op)) {
                 let title = format!("{} does not match the search that returned it", line());
-                return anomaly(&WRONG_MATCH, title, &[op]);
+                return build_anomaly(&WRONG_MATCH, title, &[op]);
             } else if *count > copies {
                 let title =
                     format!("{} was returned {count} times, but the log has {copies}", line());
-                return anomaly(&DUPLICATE_LINE, title, &[write, op]);
+                return build_anomaly(&DUPLICATE_LINE, title, &[write, op]);
             } else if write.outcome() == Kind::Ok && write.end < Some(other.start) {
                 let title =
                     format!("{} was written before line {later}, but returned after it", line());
-                return anomaly(&OUT_OF_ORDER, title, &[write, other, op]);
+                return build_anomaly(&OUT_OF_ORDER, title, &[write, other, op]);
             } else if write.start > other.start {
-                newest.insert(host(write), (id, write));
+                newest.insert(node_name(write), (id, write));
             }
         }
-        let omission = self.find_omission(op, &filter, &counts);
+        let omission = self.find_missing_line(op, &filter, &counts);
         counts.into_keys().for_each(|id| _ = self.first_seen.entry(id).or_insert(op));
         omission
     }
@@ -128,7 +128,7 @@ impl<'h> Checker<'h> {
         match found {
             RowContents::Corrupt(text) => Err(format!("host {name} never wrote the line {text:?}")),
             RowContents::Intact(id) => {
-                let write = self.writes.get(id).filter(|write| host(write) == reported);
+                let write = self.writes.get(id).filter(|write| node_name(write) == reported);
                 write
                     .map(|it| (*id, *it))
                     .ok_or_else(|| format!("host {name} never wrote line {id}"))
@@ -137,14 +137,16 @@ impl<'h> Checker<'h> {
     }
 
     /// Looks for a line that a search had to return, given how often it returned each.
-    fn find_omission(
+    fn find_missing_line(
         &self,
         op: Op<'h>,
         filter: &Filter,
         counts: &BTreeMap<u64, usize>,
     ) -> Option<Anomaly> {
         let matching = || {
-            self.writes.iter().filter(|(id, it)| filter.matches(Line(**id), host(it) == host(op)))
+            self.writes
+                .iter()
+                .filter(|(id, it)| filter.matches(Line(**id), node_name(it) == node_name(op)))
         };
         let count = |id| counts.get(id).copied().unwrap_or(0);
         // Only the final read has no time range.
@@ -157,16 +159,18 @@ impl<'h> Checker<'h> {
                 let title = format!(
                     "the aggregator lacks {lost} of the {total} lines of {}, starting with {which} \
                      {id}",
-                    host(op)
+                    node_name(op)
                 );
-                return anomaly(&LOST_LINE, title, &[write, op]);
+                return build_anomaly(&LOST_LINE, title, &[write, op]);
             }
         }
         matching().filter(|(id, _)| count(*id) == 0).find_map(|(id, write)| {
             let earlier = self.first_seen.get(id).filter(|it| it.end < Some(op.start))?;
-            let title =
-                format!("a search returned line {id} of {}, but a later one did not", host(write));
-            anomaly(&VANISHED_LINE, title, &[earlier, op])
+            let title = format!(
+                "a search returned line {id} of {}, but a later one did not",
+                node_name(write)
+            );
+            build_anomaly(&VANISHED_LINE, title, &[earlier, op])
         })
     }
 }

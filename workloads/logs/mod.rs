@@ -28,7 +28,7 @@ static LOGS: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_| Box::new(Writers { written: 0 }),
+    machine: |_| Box::new(LogClients { written: 0 }),
     check: check::check,
     figures: &["memory-growth-mb"],
     options: &[],
@@ -39,20 +39,20 @@ static LOGS: Workload = Workload {
 };
 
 /// One request in this many is a search.
-const SEARCH_EVERY: u64 = 20;
+const SEARCH_ONE_IN: u64 = 20;
 /// A search covers the time of this many lines, which bounds its cost.
 const WINDOW_LINES: u64 = 60;
 
 #[derive(Clone)]
-struct Writers {
+struct LogClients {
     written: u64,
 }
 
-impl Machine for Writers {
+impl Machine for LogClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         if at.is_down {
             return None;
-        } else if random.below(SEARCH_EVERY) > 0 {
+        } else if random.below(SEARCH_ONE_IN) > 0 {
             self.written += 1;
             return Some(Request::from_map("write", &json!({ "id": self.written })));
         }

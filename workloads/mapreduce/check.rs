@@ -38,7 +38,7 @@ static JOB_STUCK: Class = Class::new(
 
 /// The value of a successful operation.
 #[derive(Deserialize)]
-pub(super) struct Output {
+pub(super) struct JobOutput {
     pub(super) job: u64,
     pub(super) counts: Vec<(String, u64)>,
 }
@@ -64,7 +64,7 @@ fn duration_ns(op: &Operation<'_>) -> u64 {
 }
 
 fn check_counts(seed: u64, op: &Operation<'_>) -> Option<Anomaly> {
-    let Output { job, counts } = from_history_value(op.value())?;
+    let JobOutput { job, counts } = from_history_value(op.value())?;
     // Each word's reported and true count.
     let mut both: BTreeMap<_, _> = counts.iter().map(|(word, n)| (&**word, (*n, 0))).collect();
     for word in (0..SPLITS).flat_map(|split| words_in_split(seed, job, split)) {

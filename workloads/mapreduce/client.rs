@@ -17,7 +17,7 @@ pub(super) static MAPREDUCE: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: Some(|latency_ms| (200 * latency_ms).max(15_000)),
-    machine: |_| Box::new(Submitters::default()),
+    machine: |_| Box::new(JobClients::default()),
     check: super::check::check,
     figures: &["job-p50", "job-p90"],
     options: &["stall"],
@@ -29,17 +29,17 @@ pub(super) static MAPREDUCE: Workload = Workload {
 };
 
 #[derive(Clone, Default)]
-struct Submitters {
+struct JobClients {
     started: u64,
     /// Each worker's unfinished job.
     jobs: BTreeMap<usize, u64>,
 }
 
-pub(super) fn run_request(job: u64) -> Request {
+pub(super) fn job_request(job: u64) -> Request {
     Request::from_map("run", &json!({ "job": job, "splits": SPLITS }))
 }
 
-impl Machine for Submitters {
+impl Machine for JobClients {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
         if at.is_down { None } else { self.last(at) }
     }
@@ -49,7 +49,7 @@ impl Machine for Submitters {
             self.started += 1;
             self.started
         });
-        Some(run_request(*job))
+        Some(job_request(*job))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
@@ -60,7 +60,7 @@ impl Machine for Submitters {
     }
 
     fn more(&mut self, _process: i64, request: &Request, _reply: &Body<'_>) -> Option<Request> {
-        self.jobs.retain(|_, job| run_request(*job) != *request);
+        self.jobs.retain(|_, job| job_request(*job) != *request);
         None
     }
 

@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 use squall_node::{ActorId, Duration, Instant, Sender, code};
 use squall_workload::rules::Rules;
 
-use super::messages::{Counts, Location, Message, REDUCERS, merge_counts};
-use super::node::Step;
+use super::messages::{Message, OutputLocation, REDUCERS, WordCounts, merge_counts};
+use super::node::StepContext;
 use super::rules::{BACKUPS, BARRIER, COMMIT_ONCE, LEASES, RERUN_MAPS};
 
 const LEASE: Duration = Duration::from_secs(1);
 /// A task gets another attempt once its newest one has run for this long.
-const BACKUP_AFTER: Duration = Duration::from_millis(1_200);
+const BACKUP_DELAY: Duration = Duration::from_millis(1_200);
 /// Maximum number of concurrent attempts of a task. Under load every attempt looks slow, and more
 /// backups would only add to that load.
 const ATTEMPTS_MAX: usize = 3;
@@ -46,7 +46,7 @@ struct Job {
     running: BTreeMap<u64, Attempt>,
     committed: BTreeMap<u64, Attempt>,
     /// The sum of the committed reduce outputs.
-    counts: Counts,
+    counts: WordCounts,
 }
 
 #[derive(Clone, Debug)]
@@ -63,17 +63,17 @@ impl Job {
         self.committed.values().any(|attempt| attempt.task == task)
     }
 
-    fn maps_left(&self) -> Vec<Task> {
+    fn remaining_maps(&self) -> Vec<Task> {
         let maps = (0..self.splits).map(|split| Task::Map { split });
         maps.filter(|task| !self.is_committed(*task)).collect()
     }
 
-    fn reduces_left(&self) -> Vec<Task> {
+    fn remaining_reduces(&self) -> Vec<Task> {
         let reduces = (0..REDUCERS).map(|partition| Task::Reduce { partition });
         reduces.filter(|task| !self.is_committed(*task)).collect()
     }
 
-    fn inputs(&self, step: &Step<'_, '_>) -> Vec<Location> {
+    fn inputs(&self, step: &StepContext<'_, '_>) -> Vec<OutputLocation> {
         let maps = self.committed.iter().filter(|(_, it)| matches!(it.task, Task::Map { .. }));
         maps.filter_map(|(id, it)| Some((step.ctx.name(it.worker)?.to_owned(), *id))).collect()
     }
@@ -88,11 +88,20 @@ impl Coordinator {
         self.jobs.len()
     }
 
-    pub(super) fn tasks_left(&self) -> usize {
-        self.jobs.values().map(|job| job.maps_left().len() + job.reduces_left().len()).sum()
+    pub(super) fn remaining_task_count(&self) -> usize {
+        self.jobs
+            .values()
+            .map(|job| job.remaining_maps().len() + job.remaining_reduces().len())
+            .sum()
     }
 
-    pub(super) fn submit(&mut self, step: &mut Step<'_, '_>, client: Sender, id: u64, splits: u64) {
+    pub(super) fn submit_job(
+        &mut self,
+        step: &mut StepContext<'_, '_>,
+        client: Sender,
+        id: u64,
+        splits: u64,
+    ) {
         if !(1..=SPLITS_MAX).contains(&splits) {
             let text = format!("splits must be from 1 to {SPLITS_MAX}");
             return step.ctx.refuse(client, code::MALFORMED_REQUEST, text);
@@ -102,10 +111,15 @@ impl Coordinator {
             .or_insert_with(|| Job { splits, ..Job::default() })
             .clients
             .push(client);
-        self.advance(step, id);
+        self.advance_job(step, id);
     }
 
-    pub(super) fn renew_leases(&mut self, step: &Step<'_, '_>, worker: ActorId, attempts: &[u64]) {
+    pub(super) fn renew_leases(
+        &mut self,
+        step: &StepContext<'_, '_>,
+        worker: ActorId,
+        attempts: &[u64],
+    ) {
         self.failed_at.remove(&worker);
         let running = self.jobs.values_mut().flat_map(|job| &mut job.running);
         for (_, attempt) in running.filter(|(id, _)| attempts.contains(id)) {
@@ -114,11 +128,11 @@ impl Coordinator {
     }
 
     /// Commits a finished attempt, unless its lease has expired or another one finished first.
-    pub(super) fn commit(
+    pub(super) fn commit_attempt(
         &mut self,
-        step: &mut Step<'_, '_>,
+        step: &mut StepContext<'_, '_>,
         (id, attempt): (u64, u64),
-        output: Option<Counts>,
+        output: Option<WordCounts>,
     ) {
         let Some(job) = self.jobs.get_mut(&id) else { return };
         let Some(finished) = job.running.remove(&attempt) else { return };
@@ -128,13 +142,13 @@ impl Coordinator {
             job.committed.insert(attempt, finished);
             merge_counts(&mut job.counts, &output.unwrap_or_default());
         }
-        self.advance(step, id);
+        self.advance_job(step, id);
     }
 
     /// Handles a reduce attempt that could not fetch the outputs of the `lost` map attempts.
     pub(super) fn handle_lost_outputs(
         &mut self,
-        step: &mut Step<'_, '_>,
+        step: &mut StepContext<'_, '_>,
         (id, attempt): (u64, u64),
         lost: &[u64],
     ) {
@@ -146,11 +160,11 @@ impl Coordinator {
                 self.failed_at.insert(map.worker, step.ctx.now());
             }
         }
-        self.advance(step, id);
+        self.advance_job(step, id);
     }
 
     /// Expires leases, and starts the attempts that have become due.
-    pub(super) fn tick(&mut self, step: &mut Step<'_, '_>) {
+    pub(super) fn tick(&mut self, step: &mut StepContext<'_, '_>) {
         let now = step.ctx.now();
         self.failed_at.retain(|_, at| now.since(*at) < QUARANTINE);
         for job in self.jobs.values_mut().filter(|_| self.rules.is_enabled(&LEASES)) {
@@ -162,14 +176,14 @@ impl Coordinator {
             });
         }
         for id in self.jobs.keys().copied().collect::<Vec<_>>() {
-            self.advance(step, id);
+            self.advance_job(step, id);
         }
     }
 
     /// Finishes a job, or starts an attempt of each task that needs one.
-    fn advance(&mut self, step: &mut Step<'_, '_>, id: u64) {
+    fn advance_job(&mut self, step: &mut StepContext<'_, '_>, id: u64) {
         let Some(job) = self.jobs.get(&id) else { return };
-        let (mut tasks, reduces) = (job.maps_left(), job.reduces_left());
+        let (mut tasks, reduces) = (job.remaining_maps(), job.remaining_reduces());
         if reduces.is_empty() {
             let response = Message::RunOk { counts: job.counts.clone() };
             job.clients.iter().for_each(|client| step.ctx.reply(*client, &response));
@@ -185,7 +199,7 @@ impl Coordinator {
         let now = step.ctx.now();
         let is_straggler = |it: &Attempt| {
             self.rules.is_enabled(&BACKUPS)
-                && it.renewed.since(it.started) >= BACKUP_AFTER
+                && it.renewed.since(it.started) >= BACKUP_DELAY
                 && now.since(it.renewed) < LEASE
         };
         tasks.retain(|task| {
@@ -195,7 +209,7 @@ impl Coordinator {
         tasks.into_iter().for_each(|task| self.start_attempt(step, id, task));
     }
 
-    fn start_attempt(&mut self, step: &mut Step<'_, '_>, id: u64, task: Task) {
+    fn start_attempt(&mut self, step: &mut StepContext<'_, '_>, id: u64, task: Task) {
         let Some(job) = self.jobs.get_mut(&id) else { return };
         let (me, now, mut workers) = (step.ctx.me(), step.ctx.now(), step.ctx.members().to_vec());
         step.ctx.random().shuffle(&mut workers);

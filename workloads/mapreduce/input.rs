@@ -16,7 +16,7 @@ pub(super) const SERVERS: Servers = Servers {
     },
 };
 /// The name of the file server.
-pub(super) const SERVER: &str = "s1";
+pub(super) const SERVER_NAME: &str = "s1";
 /// The number of splits in a job's input.
 pub(super) const SPLITS: u64 = 8;
 
@@ -28,7 +28,7 @@ const VOCABULARY: &[&str] = &[
 /// The time that a node needs to read one split. It reads one at a time.
 const READ_TIME: Duration = Duration::from_millis(100);
 /// One read in this many is a straggler, which takes `--stall` seconds longer.
-const STALL_EVERY: u64 = 20;
+const STALL_ONE_IN: u64 = 20;
 const STALL_SECONDS: u64 = 2;
 
 /// Returns the words of a split.
@@ -64,7 +64,7 @@ impl Node for FileServer {
                 let idle_at = self.idle_at.entry(from.actor).or_insert(Instant(0));
                 *idle_at = ctx.now().max(*idle_at) + READ_TIME;
                 self.reads += 1;
-                let is_stalled = mix(mix(self.seed) ^ self.reads).is_multiple_of(STALL_EVERY);
+                let is_stalled = mix(mix(self.seed) ^ self.reads).is_multiple_of(STALL_ONE_IN);
                 let done_at = if is_stalled { *idle_at + self.stall } else { *idle_at };
                 ctx.arm(done_at.since(ctx.now()), (self.reads, from, job, split));
             }

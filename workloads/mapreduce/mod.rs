@@ -16,10 +16,10 @@ use squall_workload::{BuiltInNode, Descriptor, built_in, from_history_value, han
 pub static DESCRIPTOR: Descriptor = Descriptor {
     servers: Some(input::SERVERS),
     manual: ManualFunctions::new(&[("run", &["number"])], |_, args| {
-        client::run_request(args[0].as_u64().unwrap_or(0))
+        client::job_request(args[0].as_u64().unwrap_or(0))
     }),
     wording: |f, value| {
-        let check::Output { job, counts } = from_history_value(value).filter(|_| f == "run")?;
+        let check::JobOutput { job, counts } = from_history_value(value).filter(|_| f == "run")?;
         let total = counts.iter().fold(0, |sum, (_, count)| count.saturating_add(sum));
         Some(format!("counted {total} words in job {job}"))
     },

@@ -12,7 +12,7 @@ use super::rules;
 use super::worker::Worker;
 
 /// The interval of heartbeats and of the coordinator's checks, while there is work.
-const TICK: Duration = Duration::from_millis(200);
+const TICK_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug)]
 pub(super) struct MapReduce {
@@ -22,12 +22,12 @@ pub(super) struct MapReduce {
 }
 
 /// The context of one step, and the messages that the node has sent to itself in it.
-pub(super) struct Step<'s, 'c> {
+pub(super) struct StepContext<'s, 'c> {
     pub(super) ctx: &'s mut Ctx<'c, MapReduce>,
     local: Vec<Message>,
 }
 
-impl Step<'_, '_> {
+impl StepContext<'_, '_> {
     pub(super) fn send(&mut self, to: ActorId, message: Message) {
         if to == self.ctx.me() { self.local.push(message) } else { self.ctx.send(to, &message) }
     }
@@ -43,17 +43,17 @@ impl MapReduce {
         })
     }
 
-    fn receive(&mut self, step: &mut Step<'_, '_>, from: Sender, message: Message) {
+    fn receive(&mut self, step: &mut StepContext<'_, '_>, from: Sender, message: Message) {
         match message {
-            Message::Run { job, splits } => self.coordinator.submit(step, from, job, splits),
+            Message::Run { job, splits } => self.coordinator.submit_job(step, from, job, splits),
             Message::Heartbeat { attempts } => {
                 self.coordinator.renew_leases(step, from.actor, &attempts);
             }
             Message::MapDone { job, attempt } => {
-                self.coordinator.commit(step, (job, attempt), None);
+                self.coordinator.commit_attempt(step, (job, attempt), None);
             }
             Message::ReduceDone { job, attempt, counts } => {
-                self.coordinator.commit(step, (job, attempt), Some(counts));
+                self.coordinator.commit_attempt(step, (job, attempt), Some(counts));
             }
             Message::ReduceFailed { job, attempt, lost } => {
                 self.coordinator.handle_lost_outputs(step, (job, attempt), &lost);
@@ -70,7 +70,7 @@ impl Node for MapReduce {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let me = Sender { actor: ctx.me(), msg_id: None };
-        let mut step = Step { ctx, local: Vec::new() };
+        let mut step = StepContext { ctx, local: Vec::new() };
         match input {
             Input::Message { from, body } => self.receive(&mut step, from, body),
             Input::Timer(()) => {
@@ -87,13 +87,13 @@ impl Node for MapReduce {
         }
         if !self.is_ticking && self.coordinator.job_count() + self.worker.running_count() > 0 {
             self.is_ticking = true;
-            ctx.arm(TICK, ());
+            ctx.arm(TICK_INTERVAL, ());
         }
     }
 
     fn view(&self, out: &mut View) {
         out.set("jobs", self.coordinator.job_count() as u64);
-        out.set("tasks left", self.coordinator.tasks_left() as u64);
+        out.set("tasks left", self.coordinator.remaining_task_count() as u64);
         out.set("running", self.worker.running_count() as u64);
     }
 }

@@ -20,7 +20,7 @@ use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_history::{Kind, Operation};
 use squall_workload::CheckerInput;
 
-use super::faults::{self, Effect, Fault};
+use super::faults::{self, Fault, FaultEffect};
 
 const SECOND_NS: u64 = 1_000_000_000;
 const SECONDS_PER_DIGIT: u64 = 10;
@@ -39,7 +39,7 @@ static FALSE_DEATH: Class = Class::new(
 );
 
 /// What the faults in a period require of the views.
-struct Expected<'h> {
+struct ExpectedView<'h> {
     healthy: BTreeSet<&'h str>,
     /// Whether a view must have all healthy nodes.
     is_settled: bool,
@@ -51,7 +51,7 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let (faults, operations) = (faults::relevant_faults(seen), seen.history.operations());
     let failed: Vec<_> = faults.iter().map(|fault| failed_nodes(&nodes, fault)).collect();
     // Many views share their faults, and working out the connectivity takes quadratic time.
-    let mut known: BTreeMap<Vec<usize>, Expected<'_>> = BTreeMap::new();
+    let mut known: BTreeMap<Vec<usize>, ExpectedView<'_>> = BTreeMap::new();
     let (mut anomaly, mut detection_ns, mut views) = (None, 0, 0);
     for op in operations.list.iter().filter(|op| op.outcome() == Kind::Ok) {
         let (begin, end) = (op.invocation.time, op.last_event().time);
@@ -108,33 +108,33 @@ fn anomaly_for_op(class: &'static Class, title: String, op: &Operation<'_>) -> A
 /// Returns the nodes from which the majority receives nothing while the fault lasts.
 fn failed_nodes<'h>(nodes: &BTreeSet<&'h str>, fault: &Fault<'h>) -> BTreeSet<&'h str> {
     match &fault.effect {
-        Effect::Kill(targets) | Effect::Pause(targets) => targets.clone(),
-        Effect::Cut(links) => {
+        FaultEffect::Kill(targets) | FaultEffect::Pause(targets) => targets.clone(),
+        FaultEffect::Cut(links) => {
             let majority = faults::majority_connected_nodes(nodes, links, nodes.len());
             let minority = nodes - &majority;
             let is_mute = |from: &&str| majority.iter().all(|to| links.contains(&(*from, *to)));
             if minority.iter().all(is_mute) { minority } else { BTreeSet::new() }
         }
-        Effect::Asynchrony => BTreeSet::new(),
+        FaultEffect::Asynchrony => BTreeSet::new(),
     }
 }
 
 fn expected_view<'f, 'h: 'f>(
     nodes: &BTreeSet<&'h str>,
-    effects: impl Iterator<Item = &'f Effect<'h>>,
-) -> Expected<'h> {
+    effects: impl Iterator<Item = &'f FaultEffect<'h>>,
+) -> ExpectedView<'h> {
     let (mut running, mut cut, mut has_pause) = (nodes.clone(), BTreeSet::new(), false);
     for effect in effects {
         match effect {
-            Effect::Kill(targets) => running = &running - targets,
-            Effect::Pause(targets) => (running, has_pause) = (&running - targets, true),
-            Effect::Cut(links) => cut.extend(links),
-            Effect::Asynchrony => running.clear(),
+            FaultEffect::Kill(targets) => running = &running - targets,
+            FaultEffect::Pause(targets) => (running, has_pause) = (&running - targets, true),
+            FaultEffect::Cut(links) => cut.extend(links),
+            FaultEffect::Asynchrony => running.clear(),
         }
     }
     let mut healthy = faults::majority_connected_nodes(&running, &cut, nodes.len());
     if 2 * healthy.len() <= nodes.len() {
         healthy.clear();
     }
-    Expected { is_settled: !has_pause && healthy == running, healthy }
+    ExpectedView { is_settled: !has_pause && healthy == running, healthy }
 }

@@ -16,7 +16,7 @@ pub(super) static MEMBERSHIP: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(Clients { nodes: plan.nodes.iter().cloned().collect() }),
+    machine: |plan| Box::new(MembershipClients { nodes: plan.nodes.iter().cloned().collect() }),
     check: super::check::check,
     figures: &["detection-ms"],
     options: &[],
@@ -27,11 +27,11 @@ pub(super) static MEMBERSHIP: Workload = Workload {
 };
 
 #[derive(Clone)]
-struct Clients {
+struct MembershipClients {
     nodes: BTreeSet<String>,
 }
 
-impl Machine for Clients {
+impl Machine for MembershipClients {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
         (!at.is_down).then(|| Request::without_fields("members"))
     }

@@ -14,10 +14,10 @@ pub(super) struct Fault<'h> {
     /// The earliest and the latest end. They differ if several faults began at the same time, or
     /// if a kill may have ended a pause.
     pub(super) end_ns: [u64; 2],
-    pub(super) effect: Effect<'h>,
+    pub(super) effect: FaultEffect<'h>,
 }
 
-pub(super) enum Effect<'h> {
+pub(super) enum FaultEffect<'h> {
     Kill(BTreeSet<&'h str>),
     Pause(BTreeSet<&'h str>),
     /// These links are cut, each given as its sender and its receiver.
@@ -37,15 +37,15 @@ pub(super) fn relevant_faults<'h>(seen: &CheckerInput<'h>) -> Vec<Fault<'h>> {
         let targets = event.value.as_list()?;
         let mut kinds = squall_world::faults::FAULTS.iter();
         let effect = match kinds.find(|kind| kind.ops.0 == event.f)?.name {
-            "kill" | "torn-write" => Effect::Kill(node_names(targets).collect()),
-            "pause" => Effect::Pause(node_names(targets).collect()),
+            "kill" | "torn-write" => FaultEffect::Kill(node_names(targets).collect()),
+            "pause" => FaultEffect::Pause(node_names(targets).collect()),
             "drop" if is_light_loss(seen, end_ns[1] - event.time) => return None,
-            "drop" | "delay" | "reorder" | "clock-skew" => Effect::Asynchrony,
+            "drop" | "delay" | "reorder" | "clock-skew" => FaultEffect::Asynchrony,
             "dup" => {
                 end_ns[1] = end_ns[1].saturating_add(longest_duplicate_delay(seen)?);
-                Effect::Asynchrony
+                FaultEffect::Asynchrony
             }
-            _ => Effect::Cut(parse_blocked_links(targets.get(1)?)?),
+            _ => FaultEffect::Cut(parse_blocked_links(targets.get(1)?)?),
         };
         Some(Fault { begin_ns: event.time, end_ns, effect })
     };
@@ -59,7 +59,8 @@ pub(super) fn relevant_faults<'h>(seen: &CheckerInput<'h>) -> Vec<Fault<'h>> {
 
 /// Returns the time at which a kill hits a paused node, which then restarts without the pause.
 fn pause_interrupted_at(pause: &Fault<'_>, kill: &Fault<'_>) -> Option<u64> {
-    let (Effect::Pause(paused), Effect::Kill(killed)) = (&pause.effect, &kill.effect) else {
+    let (FaultEffect::Pause(paused), FaultEffect::Kill(killed)) = (&pause.effect, &kill.effect)
+    else {
         return None;
     };
     let is_hit = kill.end_ns[1] > pause.begin_ns && !paused.is_disjoint(killed);

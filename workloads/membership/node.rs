@@ -9,7 +9,7 @@ use squall_swim::{Body, Claim, Config, Identity, Output, Packet, State, Swim};
 use squall_workload::rules::{Rule, Rules};
 
 /// The number of nodes through which the others join.
-const SEEDS: usize = 5;
+const SEED_COUNT: usize = 5;
 const NEVER: u64 = 100_000;
 const STATES: [State; 4] = [State::Alive, State::Suspect, State::Dead, State::Left];
 
@@ -43,7 +43,7 @@ pub(super) struct Member {
 
 /// The timer for [`Swim::tick`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Tick;
+pub(super) struct TickTimer;
 
 impl Member {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
@@ -67,7 +67,7 @@ impl Member {
         let mut swim = Swim::new(identity, self.config, ctx.random().next_u64(), ctx.now());
         ctx.members()
             .iter()
-            .take(SEEDS)
+            .take(SEED_COUNT)
             .filter_map(|it| ctx.name(*it))
             .for_each(|it| swim.join(it));
         self.swim = Some(swim);
@@ -88,7 +88,7 @@ fn handle_message(swim: &mut Swim, ctx: &mut Ctx<'_, Member>, from: Sender, body
 
 impl Node for Member {
     type Message = Json;
-    type Timer = Tick;
+    type Timer = TickTimer;
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
@@ -98,7 +98,7 @@ impl Node for Member {
         let Some(swim) = &mut self.swim else { return };
         match input {
             Input::Message { from, body } => handle_message(swim, ctx, from, &body),
-            Input::Timer(Tick) => swim.tick(ctx.now()),
+            Input::Timer(TickTimer) => swim.tick(ctx.now()),
             _ => {}
         }
         for output in swim.take_output() {
@@ -114,7 +114,7 @@ impl Node for Member {
                 _ => {}
             }
         }
-        ctx.arm(swim.next_tick().since(ctx.now()), Tick);
+        ctx.arm(swim.next_tick().since(ctx.now()), TickTimer);
     }
 
     fn view(&self, out: &mut View) {

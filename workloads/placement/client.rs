@@ -31,7 +31,7 @@ pub(crate) static PLACEMENT: Workload = Workload {
 
 const SERVERS: [&str; 5] = ["a", "b", "c", "d", "e"];
 /// Each key is placed twice without the last server, and once with it.
-const QUESTIONS: [usize; 3] = [4, 4, 5];
+const SERVER_COUNTS: [usize; 3] = [4, 4, 5];
 
 #[derive(Clone)]
 struct PlacementClients {
@@ -46,8 +46,8 @@ pub(crate) fn place_request(key: &str, servers: usize) -> Request {
 
 impl Machine for PlacementClients {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
-        let count = QUESTIONS.len() as u64;
-        let servers = QUESTIONS[usize::try_from(at.slot % count).unwrap_or(0)];
+        let count = SERVER_COUNTS.len() as u64;
+        let servers = SERVER_COUNTS[usize::try_from(at.slot % count).unwrap_or(0)];
         (!at.is_down)
             .then(|| place_request(&format!("key-{}", at.slot / count % self.keys), servers))
     }
@@ -55,14 +55,14 @@ impl Machine for PlacementClients {
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let text = field(reply, "server")?.get();
         reply.deny_unknown_keys(&["server"])?;
-        let mut asked: Value = serde_json::from_str(&request.value).unwrap_or_default();
+        let mut value: Value = serde_json::from_str(&request.value).unwrap_or_default();
         let server: Value = serde_json::from_str(text).unwrap_or_default();
-        if !asked["servers"].as_array().is_some_and(|servers| servers.contains(&server)) {
-            let (servers, text) = (&asked["servers"], truncate_for_display(text));
+        if !value["servers"].as_array().is_some_and(|servers| servers.contains(&server)) {
+            let (servers, text) = (&value["servers"], truncate_for_display(text));
             return Err(format!("\"server\" must be one of {servers}, got {text}"));
         }
-        asked["server"] = server;
-        Ok(asked.to_string())
+        value["server"] = server;
+        Ok(value.to_string())
     }
 
     fn copy(&self) -> Box<dyn Machine> {

@@ -8,7 +8,7 @@ use squall_stdio::Json;
 use squall_workload::rules::{Rule, Rules};
 
 /// Number of points per server.
-const POINTS: u64 = 128;
+const POINTS_PER_SERVER: u64 = 128;
 
 const SAME_HASH: Rule = Rule {
     name: "same-hash",
@@ -50,7 +50,7 @@ impl Ring {
         if !self.rules.is_enabled(&RING) {
             return Some(servers[usize::try_from(at.checked_rem(servers.len() as u64)?).ok()?]);
         }
-        let points = if self.rules.is_enabled(&MANY_POINTS) { POINTS } else { 1 };
+        let points = if self.rules.is_enabled(&MANY_POINTS) { POINTS_PER_SERVER } else { 1 };
         let distance = |server: &&str| (0..points).map(|n| hash(server, n).wrapping_sub(at)).min();
         servers.iter().copied().min_by_key(distance)
     }

@@ -23,7 +23,7 @@ pub(crate) const COUNTER: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_| Box::new(Counter { allows_decrements: true }),
+    machine: |_| Box::new(CounterClients { allows_decrements: true }),
     check: |seen| seen.run_checker("counter", &CheckSettings::standard()),
     figures: &[],
     options: &[],
@@ -34,13 +34,13 @@ pub(crate) const COUNTER: Workload = Workload {
 /// The workload state for a counter. Half of the slots add a number from -5 to 4, and the rest
 /// read.
 #[derive(Clone)]
-pub(crate) struct Counter {
+pub(crate) struct CounterClients {
     pub(crate) allows_decrements: bool,
 }
 
 const READ: Request = Request { f: "read", value: String::new(), fields: String::new() };
 
-impl Machine for Counter {
+impl Machine for CounterClients {
     fn next(&mut self, _at: Turn, random: &mut Random) -> Option<Request> {
         loop {
             if random.below(2) == 0 {

@@ -21,19 +21,19 @@ use squall_workload::decode;
 use squall_workload::rules::{Rule, Rules};
 
 /// How long a node batches additions before it sends its totals.
-const GATHER: Duration = Duration::from_millis(100);
+const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// Initial and maximum timeout for an acknowledgment.
 const ACK_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 const ACK_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 const TOTALS: &str = "totals";
 
-const GREATER: Rule = Rule {
+const MERGE_BY_MAX: Rule = Rule {
     name: "greater",
     without: "received totals are added instead of merged by maximum",
     anomaly: "counter-out-of-bounds",
     flags: "",
 };
-const PUSH_AGAIN: Rule = Rule {
+const RETRY_PUSH: Rule = Rule {
     name: "push-again",
     without: "totals are sent once and never retried",
     anomaly: "counter-out-of-bounds",
@@ -45,7 +45,7 @@ const DURABLE: Rule = Rule {
     anomaly: "counter-out-of-bounds",
     flags: "--nemesis kill",
 };
-const OWN: Rule = Rule {
+const PER_NODE_TOTALS: Rule = Rule {
     name: "own",
     without: "all nodes add to the same totals",
     anomaly: "counter-out-of-bounds",
@@ -53,7 +53,7 @@ const OWN: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[GREATER, PUSH_AGAIN, DURABLE, OWN];
+pub(crate) const RULES: &[Rule] = &[MERGE_BY_MAX, RETRY_PUSH, DURABLE, PER_NODE_TOTALS];
 
 /// The sum of increments and the sum of decrements.
 type Totals = [u64; 2];
@@ -120,7 +120,7 @@ impl Counter {
         }
         let peer = Peer { acked: [0; 2], is_push_in_flight: false, timeout: ACK_TIMEOUT_MIN };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
-        self.push(ctx);
+        self.push_totals(ctx);
     }
 
     /// Durably sets the totals of `node`. Returns `false` if the disk is full.
@@ -140,7 +140,7 @@ impl Counter {
 
     /// Returns the node whose totals this node updates.
     fn totals_owner(&self, ctx: &Ctx<'_, Self>) -> ActorId {
-        if self.rules.is_enabled(&OWN) { ctx.me() } else { ctx.members()[0] }
+        if self.rules.is_enabled(&PER_NODE_TOTALS) { ctx.me() } else { ctx.members()[0] }
     }
 
     fn local_totals(&self, ctx: &Ctx<'_, Self>) -> Totals {
@@ -148,7 +148,7 @@ impl Counter {
     }
 
     /// Sends this node's totals to every peer that has not acknowledged them.
-    fn push(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn push_totals(&mut self, ctx: &mut Ctx<'_, Self>) {
         let totals = self.local_totals(ctx);
         for (&to, peer) in &mut self.peers {
             if peer.acked != totals && !peer.is_push_in_flight {
@@ -168,7 +168,7 @@ impl Counter {
     ) {
         let Some(peer) = self.peers.get_mut(&push.to) else { return };
         peer.is_push_in_flight = false;
-        if outcome.is_ok() || !self.rules.is_enabled(&PUSH_AGAIN) {
+        if outcome.is_ok() || !self.rules.is_enabled(&RETRY_PUSH) {
             (peer.acked, peer.timeout) = (push.totals, ACK_TIMEOUT_MIN);
         } else {
             peer.timeout = peer.timeout.saturating_mul(2).min(ACK_TIMEOUT_MAX);
@@ -179,7 +179,7 @@ impl Counter {
     fn schedule_push(&mut self, ctx: &mut Ctx<'_, Self>) {
         if !self.is_batching {
             self.is_batching = true;
-            ctx.arm(GATHER, BatchTimer);
+            ctx.arm(BATCH_INTERVAL, BatchTimer);
         }
     }
 
@@ -204,10 +204,14 @@ impl Counter {
                 ctx.reply(from, &Message::ReadOk(self.totals.values().map(sum).sum()));
             }
             Message::Merge(totals) => {
-                let whose = if self.rules.is_enabled(&OWN) { from.actor } else { place };
+                let whose =
+                    if self.rules.is_enabled(&PER_NODE_TOTALS) { from.actor } else { place };
                 let known = self.totals.get(&whose).copied().unwrap_or_default();
-                let merge =
-                    if self.rules.is_enabled(&GREATER) { u64::max } else { u64::saturating_add };
+                let merge = if self.rules.is_enabled(&MERGE_BY_MAX) {
+                    u64::max
+                } else {
+                    u64::saturating_add
+                };
                 let merged = [merge(known[0], totals[0]), merge(known[1], totals[1])];
                 if merged == known || self.persist_totals(ctx, whose, merged) {
                     ctx.reply(from, &Message::MergeOk);
@@ -231,7 +235,7 @@ impl Node for Counter {
             Input::Message { from, body } => self.handle_message(ctx, from, &body),
             Input::Timer(BatchTimer) => {
                 self.is_batching = false;
-                self.push(ctx);
+                self.push_totals(ctx);
             }
             Input::Reply { pending, outcome } => self.handle_push_outcome(ctx, pending, &outcome),
             Input::Synced(_)

@@ -34,13 +34,13 @@ service! {
     }
 }
 
-struct Sum {
+struct SumService {
     total: Arc<AtomicI64>,
     /// The ids and deltas that the node has to save.
     adds: mpsc::Sender<(u64, i64)>,
 }
 
-impl Counter for Sum {
+impl Counter for SumService {
     async fn add(&self, _: Context, id: u64, delta: i64) -> Result<(), Error> {
         self.total.fetch_add(delta, Relaxed);
         self.adds.send((id, delta)).ok();
@@ -96,7 +96,7 @@ impl RpcCounter {
         }
         let mut random = ctx.random();
         let mut endpoint = Endpoint::new(random.next_u64());
-        let sum = Sum { total: Arc::clone(&self.sum), adds: self.adds.0.clone() };
+        let sum = SumService { total: Arc::clone(&self.sum), adds: self.adds.0.clone() };
         endpoint.serve(Server::new(sum.dispatcher(), random.next_u64()));
         // Every call must end before the workload's client gives up, and faults are frequent.
         let mut policy = Policy::default();
@@ -143,7 +143,7 @@ impl RpcCounter {
     }
 
     /// Runs the tasks, and sends their messages. These leave only once the adds are on disk.
-    fn advance(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn run_tasks(&mut self, ctx: &mut Ctx<'_, Self>) {
         let (Some((endpoint, _)), now) = (&mut self.running, ctx.now()) else { return };
         let output = endpoint.advance(now);
         for (id, delta) in self.adds.1.try_iter() {
@@ -185,7 +185,7 @@ impl Node for RpcCounter {
             Input::Message { from, body } => self.handle_message(ctx, from, body),
             _ => {}
         }
-        self.advance(ctx);
+        self.run_tasks(ctx);
     }
 
     fn view(&self, out: &mut View) {

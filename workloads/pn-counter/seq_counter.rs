@@ -19,9 +19,9 @@ use squall_workload::rules::{Rule, Rules};
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`crate::lin_kv::proxy`].
 const CALL_TIMEOUT: Duration = Duration::from_secs(600);
-const SUM: &str = "\"sum\"";
+const SUM_KEY: &str = "\"sum\"";
 
-const COMPARE: Rule = Rule {
+const COMPARE_SUM: Rule = Rule {
     name: "compare",
     without: "the sum is overwritten even if it has changed since it was read",
     anomaly: "counter-out-of-bounds",
@@ -35,7 +35,7 @@ const CATCH_UP: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[COMPARE, CATCH_UP];
+pub(crate) const RULES: &[Rule] = &[COMPARE_SUM, CATCH_UP];
 
 /// The counter node that uses `seq-kv`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -79,7 +79,7 @@ async fn call_service(cx: &Cx<SeqCounter>, question: kv::Message) -> Result<Mess
 
 /// Reads the sum from the service, or returns 0 if it does not exist.
 async fn read_sum(cx: &Cx<SeqCounter>) -> Result<i128, Refusal> {
-    match call_service(cx, kv::Message::Read { key: SUM.to_owned() }).await {
+    match call_service(cx, kv::Message::Read { key: SUM_KEY.to_owned() }).await {
         Ok(Message::Service(kv::Message::ReadOk { value })) => value
             .parse()
             .map_err(|_| Refusal { code: code::CRASH, text: format!("the sum is {value}") }),
@@ -105,10 +105,10 @@ async fn add(cx: &Cx<SeqCounter>, delta: i64) -> Result<counter::Message, Refusa
     loop {
         let sum = read_sum(cx).await?;
         let (from, to) = (sum.to_string(), (sum + i128::from(delta)).to_string());
-        let change = if cx.with(|node| node.rules.is_enabled(&COMPARE)) {
-            kv::Message::Cas { key: SUM.to_owned(), from, to, create: true }
+        let change = if cx.with(|node| node.rules.is_enabled(&COMPARE_SUM)) {
+            kv::Message::Cas { key: SUM_KEY.to_owned(), from, to, create: true }
         } else {
-            kv::Message::Write { key: SUM.to_owned(), value: to }
+            kv::Message::Write { key: SUM_KEY.to_owned(), value: to }
         };
         match call_service(cx, change).await {
             Ok(_) => return Ok(counter::Message::AddOk),

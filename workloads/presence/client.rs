@@ -26,7 +26,7 @@ pub(crate) static PRESENCE: Workload = Workload {
         let usual = presence::Options::default();
         let options = presence::Options {
             faults: seen.faults.to_vec(),
-            spread_ns: usual.spread_ns + HOPS * latency_ns(seen.plan),
+            spread_ns: usual.spread_ns + HOPS_MAX * latency_ns(seen.plan),
         };
         seen.with_counterexamples("presence", presence::check(seen.history, &options))
     },
@@ -39,9 +39,9 @@ pub(crate) static PRESENCE: Workload = Workload {
 };
 
 /// Maximum number of hops that an update may need to reach every node.
-const HOPS: u64 = 4;
+const HOPS_MAX: u64 = 4;
 /// How long a user stays online, and then how long they stay offline.
-const STAY_NS: u64 = 15_000_000_000;
+const ONLINE_PERIOD_NS: u64 = 15_000_000_000;
 
 fn latency_ns(plan: &Plan) -> u64 {
     plan.network.latency_us.saturating_mul(1_000)
@@ -69,7 +69,7 @@ impl Machine for PresenceClients {
             return None;
         }
         // Half of the users come online when the other half leave.
-        let stays = at.slot * self.slot_ns / STAY_NS + at.worker as u64;
+        let stays = at.slot * self.slot_ns / ONLINE_PERIOD_NS + at.worker as u64;
         let is_there = stays.is_multiple_of(2);
         let user = format!("user-{}", at.worker);
         Some(if is_there && random.below(2) == 0 {

@@ -17,28 +17,28 @@ use squall_workload::decode;
 use squall_workload::rules::{Rule, Rules};
 
 /// The gossip interval.
-const REPEAT: Duration = Duration::from_millis(1_000);
+const GOSSIP_INTERVAL: Duration = Duration::from_millis(1_000);
 /// A user goes offline when their counter has not grown for this long.
 const OFFLINE_AFTER: Duration = Duration::from_millis(5_500);
-const CELL: &str = "counts";
+const COUNTS_CELL: &str = "counts";
 
-const TELL: Rule = Rule {
+const GOSSIP: Rule = Rule {
     name: "tell",
     without: "a node shows only the users that contacted it directly",
     anomaly: "not-shown",
     flags: "",
 };
-const GROW: Rule = Rule {
+const REQUIRE_INCREASE: Rule = Rule {
     name: "grow",
     without: "every user mentioned in gossip counts as just seen",
     anomaly: "ghost",
     flags: "",
 };
-const FORGET: Rule =
+const EXPIRE_USERS: Rule =
     Rule { name: "forget", without: "users never go offline", anomaly: "ghost", flags: "" };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[TELL, GROW, FORGET];
+pub(crate) const RULES: &[Rule] = &[GOSSIP, REQUIRE_INCREASE, EXPIRE_USERS];
 
 /// The presence node.
 #[derive(Clone, Debug, Default)]
@@ -85,7 +85,7 @@ impl Presence {
         let (now, mut has_news) = (ctx.now(), false);
         for (user, count) in counts {
             let known = self.heartbeats.entry(user).or_insert((0, now));
-            if count > known.0 || !self.rules.is_enabled(&GROW) {
+            if count > known.0 || !self.rules.is_enabled(&REQUIRE_INCREASE) {
                 has_news |= count > known.0;
                 *known = (count, now);
             }
@@ -94,7 +94,7 @@ impl Presence {
             let bytes = serde_json::to_vec(&self.heartbeat_counts())
                 .expect("a map of strings to numbers serializes to JSON");
             // If the disk is full, the counters stay in memory only, like the timestamps.
-            ctx.disk().put(CELL, &bytes).ok();
+            ctx.disk().put(COUNTS_CELL, &bytes).ok();
         }
     }
 
@@ -104,7 +104,7 @@ impl Presence {
 
     fn online_users(&self, now: Instant) -> Vec<String> {
         let is_there = |(_, (_, at)): &(&String, &(u64, Instant))| {
-            now.0 - at.0 < OFFLINE_AFTER.0 || !self.rules.is_enabled(&FORGET)
+            now.0 - at.0 < OFFLINE_AFTER.0 || !self.rules.is_enabled(&EXPIRE_USERS)
         };
         self.heartbeats.iter().filter(is_there).map(|(user, _)| user.clone()).collect()
     }
@@ -132,19 +132,19 @@ impl Node for Presence {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => {
-                ctx.arm(REPEAT, GossipTimer);
+                ctx.arm(GOSSIP_INTERVAL, GossipTimer);
                 // No user has been seen in this incarnation yet.
                 let long_ago = Instant(0);
-                let bytes = ctx.disk().get(CELL).ok().flatten().unwrap_or_default();
+                let bytes = ctx.disk().get(COUNTS_CELL).ok().flatten().unwrap_or_default();
                 let counts: BTreeMap<_, _> = serde_json::from_slice(&bytes).unwrap_or_default();
                 let known = counts.into_iter().map(|(user, count)| (user, (count, long_ago)));
                 self.heartbeats = known.collect();
             }
             Input::Message { from, body } => self.handle_message(ctx, from, body),
             Input::Timer(GossipTimer) => {
-                ctx.arm(REPEAT, GossipTimer);
+                ctx.arm(GOSSIP_INTERVAL, GossipTimer);
                 let counts = Message::Counts(self.heartbeat_counts());
-                for peer in ctx.peers().into_iter().filter(|_| self.rules.is_enabled(&TELL)) {
+                for peer in ctx.peers().into_iter().filter(|_| self.rules.is_enabled(&GOSSIP)) {
                     ctx.send(peer, &counts);
                 }
             }

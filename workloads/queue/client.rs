@@ -50,19 +50,19 @@ pub(crate) static QUEUE: Workload = Workload {
 };
 
 /// The lease time as a number of worker operations, and its bounds in ms.
-const LEASE: u64 = 4;
+const LEASE_OPS: u64 = 4;
 const LEASE_MS_MIN: u64 = 100;
 const LEASE_MS_MAX: u64 = 3_000;
 /// Maximum attempts per job, and maximum number of waiting jobs.
-const ATTEMPTS: u64 = 3;
-const LIMIT: u64 = 10;
+const ATTEMPTS_MAX: u64 = 3;
+const WAITING_JOBS_MAX: u64 = 10;
 /// One in this many jobs is enqueued again even though it was acknowledged.
-const REPEATED: u64 = 8;
+const DUPLICATE_ONE_IN: u64 = 8;
 /// Maximum number of requests for a job before a worker gives up on completing or failing it.
 const REPORTS_MAX: u32 = 2;
 /// In the final phase, the pause after an empty dequeue and the maximum number of retries.
-const PAUSE: Duration = Duration::from_millis(200);
-const LAST_MAX: u32 = 50;
+const FINAL_PAUSE: Duration = Duration::from_millis(200);
+const FINAL_RETRIES_MAX: u32 = 50;
 
 #[derive(Clone, Debug)]
 struct QueueClients {
@@ -114,7 +114,7 @@ impl QueueClients {
         }
         Self {
             omitted,
-            lease_ms: gap_ms.saturating_mul(LEASE).clamp(LEASE_MS_MIN, LEASE_MS_MAX),
+            lease_ms: gap_ms.saturating_mul(LEASE_OPS).clamp(LEASE_MS_MIN, LEASE_MS_MAX),
             jobs_count: 0,
             leases: BTreeMap::new(),
             pending: BTreeMap::new(),
@@ -161,11 +161,11 @@ impl QueueClients {
 
     /// Handles a worker's last request if it did not succeed. An enqueue is retried. A job whose
     /// completion has an unknown outcome is no longer waited for.
-    fn handle_unfinished(&mut self, at: Turn) {
+    fn handle_unfinished_request(&mut self, at: Turn) {
         let Some((process, request)) = self.pending.remove(&at.worker) else { return };
         match request.f {
             "enqueue" => drop(self.to_resend.insert(at.worker, request)),
-            "complete" if process != at.process => self.mark_finished(request_job(&request)),
+            "complete" if process != at.process => self.mark_finished(requested_job(&request)),
             _ => {}
         }
     }
@@ -194,9 +194,9 @@ fn enqueue_fields(job: &Value, priority: u64, delay_ms: u64) -> [(&'static str, 
         ("job", job.to_string()),
         ("priority", priority.to_string()),
         ("delay_ms", delay_ms.to_string()),
-        ("attempts", ATTEMPTS.to_string()),
+        ("attempts", ATTEMPTS_MAX.to_string()),
         ("key", json!(format!("k{job}")).to_string()),
-        ("limit", LIMIT.to_string()),
+        ("limit", WAITING_JOBS_MAX.to_string()),
     ]
 }
 
@@ -214,7 +214,7 @@ fn build_request(f: &'static str, fields: &[(&str, String)], omitted: &[&str]) -
 }
 
 /// Returns the job that a request refers to, as JSON.
-fn request_job(request: &Request) -> Option<String> {
+fn requested_job(request: &Request) -> Option<String> {
     let value: Value = serde_json::from_str(&request.value).ok()?;
     value.get("job").map(Value::to_string)
 }
@@ -239,7 +239,7 @@ impl Machine for QueueClients {
         if at.is_down {
             return None;
         }
-        self.handle_unfinished(at);
+        self.handle_unfinished_request(at);
         if let Some(held) = self.leases.get_mut(&at.process) {
             if held.slots_to_skip > 0 {
                 held.slots_to_skip -= 1;
@@ -268,13 +268,13 @@ impl Machine for QueueClients {
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
-        self.handle_unfinished(at);
+        self.handle_unfinished_request(at);
         self.leases.remove(&at.process);
         Some(self.next_dequeue_request())
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        self.handle_unfinished(at);
+        self.handle_unfinished_request(at);
         if self.leases.contains_key(&at.process) {
             let request = self.report_request(at.process, "complete")?;
             return Some((Duration::ZERO, self.track_request(at, request)));
@@ -282,7 +282,7 @@ impl Machine for QueueClients {
         if self.just_completed.remove(&at.process) {
             // A node that hands out completed jobs again would keep the workers going forever.
             self.drained += 1;
-            let known = self.unfinished.len() + self.finished.len() + LAST_MAX as usize;
+            let known = self.unfinished.len() + self.finished.len() + FINAL_RETRIES_MAX as usize;
             let jobs = known.saturating_add(usize::try_from(self.jobs_count).unwrap_or(usize::MAX));
             return (self.drained <= jobs).then(|| (Duration::ZERO, self.next_dequeue_request()));
         }
@@ -293,8 +293,8 @@ impl Machine for QueueClients {
             let request = Request::without_fields("dead_letters");
             return Some((Duration::ZERO, request));
         }
-        let is_over = self.unfinished.is_empty() || *empty_responses > 2 * LAST_MAX;
-        (!is_over).then(|| (PAUSE, self.next_dequeue_request()))
+        let is_over = self.unfinished.is_empty() || *empty_responses > 2 * FINAL_RETRIES_MAX;
+        (!is_over).then(|| (FINAL_PAUSE, self.next_dequeue_request()))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
@@ -328,36 +328,38 @@ impl Machine for QueueClients {
     }
 
     fn more(&mut self, process: i64, request: &Request, reply: &Body<'_>) -> Option<Request> {
-        let asked = self.pending.iter().find(|(_, (other, _))| *other == process);
-        let worker = asked.map(|(worker, _)| *worker);
-        let asked = worker.and_then(|worker| self.pending.remove(&worker));
+        let found = self.pending.iter().find(|(_, (other, _))| *other == process);
+        let worker = found.map(|(worker, _)| *worker);
+        let found = worker.and_then(|worker| self.pending.remove(&worker));
         let value =
             |key: &str| -> Option<Value> { serde_json::from_str(reply.field(key)?.get()).ok() };
         match request.f {
             "enqueue" => {
-                let job = request_job(request)?;
-                let is_chosen = job.parse().is_ok_and(|job: u64| job.is_multiple_of(REPEATED));
+                let job = requested_job(request)?;
+                let is_chosen =
+                    job.parse().is_ok_and(|job: u64| job.is_multiple_of(DUPLICATE_ONE_IN));
                 let is_new = !self.finished.contains(&job) && self.unfinished.insert(job);
                 // Occasionally enqueue an accepted job again, to test deduplication.
-                if let Some((worker, (_, asked))) = worker.zip(asked)
+                if let Some((worker, (_, found))) = worker.zip(found)
                     && is_new
                     && is_chosen
                 {
-                    self.to_resend.insert(worker, asked);
+                    self.to_resend.insert(worker, found);
                 }
             }
             "dequeue" => {
                 let (job, id, token) = (value("job")?, value("id")?, value("token")?);
                 // One lease in eight simulates a slow worker, and expires before the worker
                 // responds.
-                let slots_to_skip = if token.as_u64()?.is_multiple_of(8) { 2 * LEASE } else { 0 };
+                let slots_to_skip =
+                    if token.as_u64()?.is_multiple_of(8) { 2 * LEASE_OPS } else { 0 };
                 self.leases
                     .insert(process, LeasedJob { job, id, token, slots_to_skip, report_count: 0 });
             }
             "complete" => {
                 self.leases.remove(&process);
                 self.just_completed.insert(process);
-                self.mark_finished(request_job(request));
+                self.mark_finished(requested_job(request));
             }
             "fail" => drop(self.leases.remove(&process)),
             "dead_letters" => {

@@ -8,7 +8,7 @@ use squall_workload::manual::ManualFunctions;
 use squall_workload::wording::{format_field, format_list};
 use squall_workload::{BuiltInNode, Descriptor, Request, Starter, built_in, starters};
 
-use crate::lin_kv::RAFT_PROMISES;
+use crate::lin_kv::RAFT_COMMITMENTS;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
@@ -31,7 +31,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
 const NODES: &[BuiltInNode] = &[BuiltInNode {
-    promises: RAFT_PROMISES,
+    promises: RAFT_COMMITMENTS,
     rules: node::RULES,
     ..built_in!("queue", "queue", "the replicated work queue behind `squall run queue`", |args| {
         node::launch(args)

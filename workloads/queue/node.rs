@@ -12,29 +12,29 @@ use squall_workload::{Dialect, gateway, replicated};
 
 use squall_workload::rules::{self, Rule};
 
-/// The node: `Replicated<Jobs>`.
+/// The node: `Replicated<JsonLinesService>`.
 pub type Node = Replicated<JsonLinesService>;
 
-const fn rule(law: Law, anomaly: &'static str, flags: &'static str) -> Rule {
+const fn define_rule(law: Law, anomaly: &'static str, flags: &'static str) -> Rule {
     let known = law.known();
     Rule { name: known.name, without: known.without, anomaly, flags }
 }
 
 /// The rules that can be disabled.
 pub(crate) const RULES: &[Rule] = &[
-    rule(Law::TakeAway, "two-workers", ""),
-    rule(Law::Tokens, "late-worker", ""),
-    rule(Law::RunOut, "lost-job", ""),
-    rule(Law::Priorities, "wrong-priority", ""),
-    rule(Law::Age, "order", ""),
-    rule(Law::Delays, "too-early", ""),
-    rule(Law::Attempts, "too-many-attempts", ""),
-    rule(Law::DeadLetters, "lost-job", ""),
-    rule(Law::Keys, "duplicate", ""),
-    rule(Law::Refuse, "lost-job", ""),
-    rule(Law::GiveBack, "lost-job", ""),
-    rule(Law::Heartbeats, "two-workers", ""),
-    rule(Law::KeepReserved, "lost-job", "--nemesis kill"),
+    define_rule(Law::TakeAway, "two-workers", ""),
+    define_rule(Law::Tokens, "late-worker", ""),
+    define_rule(Law::RunOut, "lost-job", ""),
+    define_rule(Law::Priorities, "wrong-priority", ""),
+    define_rule(Law::Age, "order", ""),
+    define_rule(Law::Delays, "too-early", ""),
+    define_rule(Law::Attempts, "too-many-attempts", ""),
+    define_rule(Law::DeadLetters, "lost-job", ""),
+    define_rule(Law::Keys, "duplicate", ""),
+    define_rule(Law::Refuse, "lost-job", ""),
+    define_rule(Law::GiveBack, "lost-job", ""),
+    define_rule(Law::Heartbeats, "two-workers", ""),
+    define_rule(Law::KeepReserved, "lost-job", "--nemesis kill"),
 ];
 
 /// Creates the node from its arguments: those of every replicated node, or `--without` and one of

@@ -42,24 +42,24 @@ static UNDELIVERED: Class = Class::new(
 
 type Op<'h> = &'h Operation<'h>;
 /// A message's sender and number.
-type Id<'h> = (&'h str, &'h Value);
+type MessageId<'h> = (&'h str, &'h Value);
 
 fn node_name(op: Op<'_>) -> &str {
     op.invocation.node.as_deref().unwrap_or_default()
 }
 
-fn delivered_messages(read: Op<'_>) -> impl Iterator<Item = (Id<'_>, &Value)> {
+fn delivered_messages(read: Op<'_>) -> impl Iterator<Item = (MessageId<'_>, &Value)> {
     read.value().as_list().unwrap_or_default().iter().filter_map(|message| {
         let [sender, seq, value] = message.as_list()? else { return None };
         Some(((sender.as_text()?, seq), value))
     })
 }
 
-fn format_message_id((sender, seq): Id<'_>) -> String {
+fn format_message_id((sender, seq): MessageId<'_>) -> String {
     format!("message {} of {sender}", seq.to_edn())
 }
 
-fn anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
+fn build_anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
     Some(Anomaly::new(class, title, ops.iter().copied().map(OpRef::from_operation).collect()))
 }
 
@@ -70,8 +70,8 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     for op in &operations.list {
         let Some(node) = node_id(nodes, node_name(op)) else { continue };
         let is_trusted = op.outcome() == Kind::Ok && !twins.is_byzantine(node);
-        let asked = &op.invocation.value;
-        if let (Some(seq), Some(value)) = (asked.get("seq"), asked.get("value")) {
+        let request = &op.invocation.value;
+        if let (Some(seq), Some(value)) = (request.get("seq"), request.get("value")) {
             let id = (nodes[twins.identity(node).index()].as_str(), seq);
             log.sent.entry((id, value)).or_insert(op.start);
             log.acknowledged.extend(is_trusted.then_some((id, op)));
@@ -86,20 +86,20 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
 #[derive(Default)]
 struct Log<'h> {
     /// The position in the history at which each message was first sent.
-    sent: BTreeMap<(Id<'h>, &'h Value), usize>,
+    sent: BTreeMap<(MessageId<'h>, &'h Value), usize>,
     /// The messages that honest senders have acknowledged.
-    acknowledged: Vec<(Id<'h>, Op<'h>)>,
+    acknowledged: Vec<(MessageId<'h>, Op<'h>)>,
     /// The successful reads from honest nodes.
     reads: Vec<Op<'h>>,
     /// The first read that contains each message, and the value in it.
-    delivered: BTreeMap<Id<'h>, (Op<'h>, &'h Value)>,
+    delivered: BTreeMap<MessageId<'h>, (Op<'h>, &'h Value)>,
 }
 
 impl Log<'_> {
     fn check_safety(&mut self) -> Option<Anomaly> {
         for &read in &self.reads {
             for (id, value) in delivered_messages(read) {
-                let told = || {
+                let describe = || {
                     format!(
                         "{} delivered {} as {}",
                         node_name(read),
@@ -108,9 +108,9 @@ impl Log<'_> {
                     )
                 };
                 if self.sent.get(&(id, value)).is_none_or(|&start| Some(start) > read.end) {
-                    return anomaly(
+                    return build_anomaly(
                         &FORGED_MESSAGE,
-                        format!("{}, which it never sent", told()),
+                        format!("{}, which it never sent", describe()),
                         &[read],
                     );
                 }
@@ -118,11 +118,11 @@ impl Log<'_> {
                 if other != value {
                     let title = format!(
                         "{}, but {} delivered {}",
-                        told(),
+                        describe(),
                         node_name(first),
                         other.to_edn()
                     );
-                    return anomaly(&EQUIVOCATION, title, &[first, read]);
+                    return build_anomaly(&EQUIVOCATION, title, &[first, read]);
                 }
             }
         }
@@ -131,12 +131,12 @@ impl Log<'_> {
 
     fn check_liveness(&self) -> Option<Anomaly> {
         self.reads.iter().filter(|read| read.is_final()).find_map(|&read| {
-            let has: BTreeSet<Id<'_>> = delivered_messages(read).map(|(id, _)| id).collect();
+            let has: BTreeSet<MessageId<'_>> = delivered_messages(read).map(|(id, _)| id).collect();
             let node = node_name(read);
             if let Some(&(id, send)) = self.acknowledged.iter().find(|(id, _)| !has.contains(id)) {
                 let title =
                     format!("{node} never delivered {}, an honest sender", format_message_id(id));
-                return anomaly(&UNDELIVERED, title, &[send, read]);
+                return build_anomaly(&UNDELIVERED, title, &[send, read]);
             }
             let (&id, &(first, _)) = self.delivered.iter().find(|(id, _)| !has.contains(id))?;
             let title = format!(
@@ -144,7 +144,7 @@ impl Log<'_> {
                 node_name(first),
                 format_message_id(id)
             );
-            anomaly(&PARTIAL_DELIVERY, title, &[first, read])
+            build_anomaly(&PARTIAL_DELIVERY, title, &[first, read])
         })
     }
 }

@@ -23,7 +23,10 @@ pub(super) static RELIABLE_BROADCAST: Workload = Workload {
     concurrency_per_node: 1,
     timeout_ms: None,
     machine: |plan| {
-        Box::new(Senders { twins: Twins::from_plan(plan), sent: vec![0; plan.nodes.len()] })
+        Box::new(BroadcastClients {
+            twins: Twins::from_plan(plan),
+            sent: vec![0; plan.nodes.len()],
+        })
     },
     check: super::check::check,
     figures: &[],
@@ -34,23 +37,23 @@ pub(super) static RELIABLE_BROADCAST: Workload = Workload {
 };
 
 #[derive(Clone)]
-struct Senders {
+struct BroadcastClients {
     twins: Twins,
     /// The number of messages that each node has been asked to send.
     sent: Vec<u64>,
 }
 
-impl Senders {
-    fn node(&self, at: Turn) -> usize {
+impl BroadcastClients {
+    fn node_index(&self, at: Turn) -> usize {
         at.worker % self.sent.len()
     }
 
     fn is_honest(&self, at: Turn) -> bool {
-        !self.twins.is_byzantine(ActorId(u32::try_from(self.node(at)).unwrap_or(u32::MAX)))
+        !self.twins.is_byzantine(ActorId(u32::try_from(self.node_index(at)).unwrap_or(u32::MAX)))
     }
 }
 
-impl Machine for Senders {
+impl Machine for BroadcastClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         if at.is_down {
             return None;
@@ -58,7 +61,7 @@ impl Machine for Senders {
         if self.is_honest(at) && random.below(2) == 0 {
             return Some(Request::without_fields("delivered"));
         }
-        let node = self.node(at);
+        let node = self.node_index(at);
         self.sent[node] += 1;
         Some(Request::from_map("send", &json!({ "seq": self.sent[node], "value": at.slot + 1 })))
     }

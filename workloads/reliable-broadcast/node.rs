@@ -18,14 +18,14 @@ use squall_workload::messages;
 use squall_workload::model::{persist, recover};
 use squall_workload::rules::{Rule, Rules};
 
-const RETRY: Policy = Policy::forever(Duration::from_millis(500));
+const RETRY_POLICY: Policy = Policy::forever(Duration::from_millis(500));
 
-const TWINS: &str = "--node-count 4 --byzantine 1 --rate 10 --time-limit 5 --latency 50";
+const BYZANTINE_FLAGS: &str = "--node-count 4 --byzantine 1 --rate 10 --time-limit 5 --latency 50";
 const ECHO_ONCE: Rule = Rule {
     name: "echo-once",
     without: "a node echoes every value that a sender gives it",
     anomaly: "partial-delivery",
-    flags: TWINS,
+    flags: BYZANTINE_FLAGS,
 };
 const ECHO_QUORUM: Rule = Rule {
     name: "echo-quorum",
@@ -37,13 +37,13 @@ const READY_PHASE: Rule = Rule {
     name: "ready-phase",
     without: "a node delivers a value as soon as a quorum has echoed it",
     anomaly: "partial-delivery",
-    flags: TWINS,
+    flags: BYZANTINE_FLAGS,
 };
 const AMPLIFY: Rule = Rule {
     name: "amplify",
     without: "a node does not join f + 1 nodes that are ready",
     anomaly: "partial-delivery",
-    flags: TWINS,
+    flags: BYZANTINE_FLAGS,
 };
 pub(super) const RULES: &[Rule] = &[ECHO_ONCE, ECHO_QUORUM, READY_PHASE, AMPLIFY];
 
@@ -64,7 +64,7 @@ messages! {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-enum Step {
+enum Phase {
     Initial,
     Echo,
     Ready,
@@ -72,9 +72,9 @@ enum Step {
 
 /// The progress of one message.
 #[derive(Clone, Debug, Default)]
-struct Instance {
+struct BroadcastInstance {
     /// The nodes that have voted in each step for each value, which is given as JSON text.
-    votes: BTreeMap<(Step, String), BTreeSet<ActorId>>,
+    votes: BTreeMap<(Phase, String), BTreeSet<ActorId>>,
     has_echoed: bool,
     is_ready: bool,
     delivered: Option<Value>,
@@ -83,7 +83,7 @@ struct Instance {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Bracha {
     rules: Rules,
-    instances: BTreeMap<(String, u64), Instance>,
+    instances: BTreeMap<(String, u64), BroadcastInstance>,
 }
 
 impl Bracha {
@@ -91,14 +91,14 @@ impl Bracha {
         Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
-    fn broadcast(&mut self, ctx: &mut Ctx<'_, Self>, step: Step, payload: &Payload) {
+    fn broadcast(&mut self, ctx: &mut Ctx<'_, Self>, step: Phase, payload: &Payload) {
         let message = payload.clone();
         let vote = match step {
-            Step::Initial => Message::Initial { message },
-            Step::Echo => Message::Echo { message },
-            Step::Ready => Message::Ready { message },
+            Phase::Initial => Message::Initial { message },
+            Phase::Echo => Message::Echo { message },
+            Phase::Ready => Message::Ready { message },
         };
-        ctx.peers().into_iter().for_each(|peer| ctx.call(peer, &vote, RETRY, ()));
+        ctx.peers().into_iter().for_each(|peer| ctx.call(peer, &vote, RETRY_POLICY, ()));
         self.record_vote(ctx, ctx.me(), step, payload);
     }
 
@@ -106,7 +106,7 @@ impl Bracha {
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
-        step: Step,
+        step: Phase,
         payload: &Payload,
     ) {
         let (n, rules, (sender, seq, value)) = (ctx.members().len(), self.rules, payload);
@@ -115,29 +115,29 @@ impl Bracha {
             if rules.is_enabled(&ECHO_QUORUM) { usize::midpoint(n, f) } else { n / 2 } + 1;
         let instance = self.instances.entry((sender.clone(), *seq)).or_default();
         let voters = instance.votes.entry((step, value.to_string())).or_default();
-        if !voters.insert(from) || step == Step::Initial && ctx.name(from) != Some(sender) {
+        if !voters.insert(from) || step == Phase::Initial && ctx.name(from) != Some(sender) {
             return;
         }
         let (is_ready, delivers) = match step {
-            Step::Initial => (false, false),
-            Step::Echo if rules.is_enabled(&READY_PHASE) => (voters.len() >= echo_quorum, false),
-            Step::Echo => (false, voters.len() >= echo_quorum),
-            Step::Ready => (voters.len() > f && rules.is_enabled(&AMPLIFY), voters.len() > 2 * f),
+            Phase::Initial => (false, false),
+            Phase::Echo if rules.is_enabled(&READY_PHASE) => (voters.len() >= echo_quorum, false),
+            Phase::Echo => (false, voters.len() >= echo_quorum),
+            Phase::Ready => (voters.len() > f && rules.is_enabled(&AMPLIFY), voters.len() > 2 * f),
         };
         if delivers {
             instance.delivered.get_or_insert_with(|| value.clone());
         }
-        if step == Step::Initial && !(instance.has_echoed && rules.is_enabled(&ECHO_ONCE)) {
+        if step == Phase::Initial && !(instance.has_echoed && rules.is_enabled(&ECHO_ONCE)) {
             instance.has_echoed = true;
-            self.broadcast(ctx, Step::Echo, payload);
+            self.broadcast(ctx, Phase::Echo, payload);
         } else if is_ready && !instance.is_ready {
             instance.is_ready = true;
-            self.broadcast(ctx, Step::Ready, payload);
+            self.broadcast(ctx, Phase::Ready, payload);
         }
     }
 
     /// Handles another node's vote, or a client's request if the vote is this node's own.
-    fn apply(&mut self, ctx: &mut Ctx<'_, Self>, (from, step, payload): (String, Step, Payload)) {
+    fn apply(&mut self, ctx: &mut Ctx<'_, Self>, (from, step, payload): (String, Phase, Payload)) {
         match ctx.actor(&from) {
             Some(from) if from == ctx.me() => self.broadcast(ctx, step, &payload),
             Some(from) => self.record_vote(ctx, from, step, &payload),
@@ -150,13 +150,13 @@ impl Bracha {
         let (me, peer) = (name(ctx.me()), name(from.actor));
         let (vote, reply) = match message {
             Message::Send { seq, value } => {
-                ((me.clone(), Step::Initial, (me, seq, value)), Message::SendOk {})
+                ((me.clone(), Phase::Initial, (me, seq, value)), Message::SendOk {})
             }
-            Message::Initial { message } => ((peer, Step::Initial, message), Message::Ack {}),
-            Message::Echo { message } => ((peer, Step::Echo, message), Message::Ack {}),
-            Message::Ready { message } => ((peer, Step::Ready, message), Message::Ack {}),
+            Message::Initial { message } => ((peer, Phase::Initial, message), Message::Ack {}),
+            Message::Echo { message } => ((peer, Phase::Echo, message), Message::Ack {}),
+            Message::Ready { message } => ((peer, Phase::Ready, message), Message::Ack {}),
             Message::Delivered {} => {
-                let messages = self.delivered().collect();
+                let messages = self.delivered_payloads().collect();
                 return ctx.reply(from, &Message::DeliveredOk { messages });
             }
             Message::SendOk {} | Message::DeliveredOk { .. } | Message::Ack {} => return,
@@ -166,7 +166,7 @@ impl Bracha {
         ctx.reply(from, &reply);
     }
 
-    fn delivered(&self) -> impl Iterator<Item = Payload> {
+    fn delivered_payloads(&self) -> impl Iterator<Item = Payload> {
         self.instances.iter().filter_map(|((sender, seq), instance)| {
             instance.delivered.clone().map(|value| (sender.clone(), *seq, value))
         })

@@ -20,7 +20,7 @@ pub(super) static RPC: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(Clients { servers: SERVERS.names(plan) }),
+    machine: |plan| Box::new(RpcClients { servers: SERVERS.names(plan) }),
     check,
     figures: &[],
     options: &["servers"],
@@ -32,7 +32,7 @@ pub(super) static RPC: Workload = Workload {
          stream follows its length, a big-endian 32-bit number",
 };
 
-const USERS: u64 = 1_000_000;
+const USER_COUNT: u64 = 1_000_000;
 
 static WRONG_USER: Class = Class::new(
     "wrong-user",
@@ -54,7 +54,7 @@ static FAILED_CALL: Class = Class::new(
 );
 
 #[derive(Clone)]
-struct Clients {
+struct RpcClients {
     servers: &'static [String],
 }
 
@@ -62,10 +62,10 @@ pub(super) fn lookup_request(server: &str, id: u64) -> Request {
     Request::from_map("lookup", &json!({ "server": server, "id": id }))
 }
 
-impl Machine for Clients {
+impl Machine for RpcClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         let server = random.pick(self.servers).filter(|_| !at.is_down)?;
-        Some(lookup_request(server, random.below(USERS)))
+        Some(lookup_request(server, random.below(USER_COUNT)))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {

@@ -29,6 +29,6 @@ const NODES: &[BuiltInNode] = &[BuiltInNode {
         "rpc",
         "stub",
         "a JSON-RPC stub with length-prefixed frames, which falls back to the old schema",
-        |args| node::Stub::new(args).map(handler_launcher)
+        |args| node::ClientStub::new(args).map(handler_launcher)
     )
 }];

@@ -11,7 +11,7 @@ use squall_workload::rules::{Rule, Rules};
 use super::frames;
 
 /// Messages to the servers are never lost, and a read waits for as long as there is no data.
-const SOCKET: Policy = Policy::once(Duration::from_secs(86_400));
+const SOCKET_POLICY: Policy = Policy::once(Duration::from_secs(86_400));
 
 const BUFFERING: Rule = Rule {
     name: "buffering",
@@ -19,7 +19,7 @@ const BUFFERING: Rule = Rule {
     anomaly: "failed-call",
     flags: "",
 };
-const IDS: Rule = Rule {
+const REQUEST_IDS: Rule = Rule {
     name: "ids",
     without: "responses are assumed to arrive in the order of the requests",
     anomaly: "wrong-user",
@@ -32,17 +32,17 @@ const FALLBACK: Rule = Rule {
     flags: "",
 };
 
-pub(super) const RULES: &[Rule] = &[BUFFERING, IDS, FALLBACK];
+pub(super) const RULES: &[Rule] = &[BUFFERING, REQUEST_IDS, FALLBACK];
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Stub {
+pub(super) struct ClientStub {
     rules: Rules,
-    links: BTreeMap<ActorId, Link>,
+    links: BTreeMap<ActorId, ServerConnection>,
 }
 
 /// The connection to one server.
 #[derive(Clone, Debug, Default)]
-struct Link {
+struct ServerConnection {
     /// Null until the server has accepted the connection.
     connection: Value,
     has_old_schema: bool,
@@ -53,7 +53,7 @@ struct Link {
     received: Vec<u8>,
 }
 
-impl Link {
+impl ServerConnection {
     fn call(&mut self, client: Sender, user: Value) {
         let params = if self.has_old_schema { json!([user]) } else { json!([user, true]) };
         self.last_id += 1;
@@ -63,19 +63,19 @@ impl Link {
         self.calls.insert(self.last_id, (client, user));
     }
 
-    fn flush(&mut self, ctx: &mut Ctx<'_, Stub>, server: ActorId) {
+    fn flush(&mut self, ctx: &mut Ctx<'_, ClientStub>, server: ActorId) {
         if !self.connection.is_null() && !self.unsent.is_empty() {
             let hex = frames::to_hex(&std::mem::take(&mut self.unsent));
             let write = json!({ "type": "write", "connection": self.connection, "hex": hex });
-            ctx.call(server, &Json(write), SOCKET, server);
+            ctx.call(server, &Json(write), SOCKET_POLICY, server);
         }
     }
 
-    fn receive(&mut self, ctx: &mut Ctx<'_, Stub>, bytes: &[u8], rules: Rules) {
+    fn receive(&mut self, ctx: &mut Ctx<'_, ClientStub>, bytes: &[u8], rules: Rules) {
         self.received.extend(bytes);
         while let Some(message) = frames::take_frame(&mut self.received) {
             let response = Encoding::Json.decode(&message).unwrap_or_default();
-            let call = match rules.is_enabled(&IDS) {
+            let call = match rules.is_enabled(&REQUEST_IDS) {
                 true => response["id"].as_u64().and_then(|id| self.calls.remove(&id)),
                 false => self.calls.pop_first().map(|(_, call)| call),
             };
@@ -102,7 +102,7 @@ impl Link {
     }
 }
 
-impl Stub {
+impl ClientStub {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
@@ -113,8 +113,8 @@ impl Stub {
             return ctx.refuse(client, code::NOT_SUPPORTED, "expected lookup with a known server");
         };
         let link = self.links.entry(server).or_insert_with(|| {
-            ctx.call(server, &Json(json!({ "type": "connect" })), SOCKET, server);
-            Link::default()
+            ctx.call(server, &Json(json!({ "type": "connect" })), SOCKET_POLICY, server);
+            ServerConnection::default()
         });
         link.call(client, body["id"].clone());
         link.flush(ctx, server);
@@ -130,12 +130,12 @@ impl Stub {
             _ => return,
         }
         let read = json!({ "type": "read", "connection": link.connection });
-        ctx.call(server, &Json(read), SOCKET, server);
+        ctx.call(server, &Json(read), SOCKET_POLICY, server);
         link.flush(ctx, server);
     }
 }
 
-impl Node for Stub {
+impl Node for ClientStub {
     type Message = Json;
     type Timer = Never;
     /// The server.

@@ -18,7 +18,7 @@ use super::frames;
 pub(super) const SERVERS: Servers = Servers {
     count: 2,
     launch: |plan, index| {
-        let users = Users { seed: plan.seed };
+        let users = UserService { seed: plan.seed };
         let server = if has_new_schema(plan, index) {
             Server::new(NewSchema::dispatcher(users), 0)
         } else {
@@ -62,17 +62,17 @@ service! {
     }
 }
 
-struct Users {
+struct UserService {
     seed: u64,
 }
 
-impl OldSchema for Users {
+impl OldSchema for UserService {
     async fn get_user(&self, _: Context, id: u64) -> Result<Value, Error> {
         Ok(json!({ "name": generate_user(self.seed, id).0 }))
     }
 }
 
-impl NewSchema for Users {
+impl NewSchema for UserService {
     async fn get_user(
         &self,
         _: Context,

@@ -1,4 +1,4 @@
-//! The clients of `random_search_request`, which look up words, their beginnings, and misspellings
+//! The clients of `search`, which look up words, their beginnings, and misspellings
 //! of them.
 
 use std::sync::LazyLock;

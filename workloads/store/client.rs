@@ -16,7 +16,7 @@ use squall_workload::{
     CheckerInput, Function, Machine, Probes, Request, Turn, Workload, add_note, field,
 };
 
-use super::siblings::{self, Siblings};
+use super::siblings::{self, SiblingClients};
 
 /// The `store` workload.
 pub(crate) static STORE: Workload = Workload {
@@ -33,7 +33,7 @@ pub(crate) static STORE: Workload = Workload {
     concurrency_per_node: 2,
     timeout_ms: Some(|latency_ms| (10 * latency_ms).max(1_500)),
     machine: |plan| match consistency_level(plan).eq_ignore_ascii_case(SIBLINGS) {
-        true => Box::new(Siblings::new(Box::new(StoreClients::new(plan)))),
+        true => Box::new(SiblingClients::new(Box::new(StoreClients::new(plan)))),
         false => Box::new(StoreClients::new(plan)),
     },
     check,

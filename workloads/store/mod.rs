@@ -20,7 +20,7 @@ use squall_replica::groups::Level;
 use self::client::WITHOUT_DELETES;
 use self::multi_leader::{MultiLeader, ReadSource};
 use crate::lin_kv::paxos::MultiPaxos;
-use crate::lin_kv::{RAFT_PROMISES, build_request};
+use crate::lin_kv::{RAFT_COMMITMENTS, build_request};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
@@ -47,8 +47,8 @@ pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
 const NODES: &[BuiltInNode] = &[
     BuiltInNode {
-        promises: RAFT_PROMISES,
-        rules: rules::OF_LEADER,
+        promises: RAFT_COMMITMENTS,
+        rules: rules::LEADER_RULES,
         ..built_in!(
             "store",
             "leader",
@@ -57,7 +57,7 @@ const NODES: &[BuiltInNode] = &[
         )
     },
     BuiltInNode {
-        promises: RAFT_PROMISES,
+        promises: RAFT_COMMITMENTS,
         model: Some("durable"),
         ..built_in!(
             "store",
@@ -67,7 +67,7 @@ const NODES: &[BuiltInNode] = &[
         )
     },
     BuiltInNode {
-        promises: RAFT_PROMISES,
+        promises: RAFT_COMMITMENTS,
         model: Some("eventual"),
         ..built_in!(
             "store",
@@ -77,7 +77,7 @@ const NODES: &[BuiltInNode] = &[
         )
     },
     BuiltInNode {
-        promises: RAFT_PROMISES,
+        promises: RAFT_COMMITMENTS,
         rules: rules::OF_R2W2,
         ..built_in!(
             "store",
@@ -87,7 +87,7 @@ const NODES: &[BuiltInNode] = &[
         )
     },
     BuiltInNode {
-        promises: RAFT_PROMISES,
+        promises: RAFT_COMMITMENTS,
         model: Some("durable"),
         rules: rules::OF_R1W1,
         ..built_in!(
@@ -109,12 +109,12 @@ const NODES: &[BuiltInNode] = &[
     BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("siblings"),
-        rules: multi_leader::OF_MULTI_LEADER,
+        rules: multi_leader::MULTI_LEADER_RULES,
         ..built_in!(
             "store",
             "multi-leader",
             "every node accepts writes, and version vectors keep concurrent ones as siblings",
-            |args| MultiLeader::new(args, multi_leader::OF_MULTI_LEADER, ReadSource::Local)
+            |args| MultiLeader::new(args, multi_leader::MULTI_LEADER_RULES, ReadSource::Local)
                 .map(handler_launcher)
         )
     },
@@ -132,27 +132,27 @@ const NODES: &[BuiltInNode] = &[
     BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("causal"),
-        rules: multi_leader::OF_CAUSAL,
+        rules: multi_leader::CAUSAL_RULES,
         ..built_in!(
             "store",
             "causal",
             "every node accepts writes, and applies each one after its causes",
-            |args| MultiLeader::new(args, multi_leader::OF_CAUSAL, ReadSource::Local)
+            |args| MultiLeader::new(args, multi_leader::CAUSAL_RULES, ReadSource::Local)
                 .map(handler_launcher)
         )
     },
     BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("read-your-writes"),
-        rules: multi_leader::OF_READ_YOUR_WRITES,
+        rules: multi_leader::READ_YOUR_WRITES_RULES,
         ..built_in!(
             "store",
             "read-your-writes",
             "reads from a random replica, but never misses the client's own writes",
             |args| MultiLeader::new(
                 args,
-                multi_leader::OF_READ_YOUR_WRITES,
-                ReadSource::YourWrites
+                multi_leader::READ_YOUR_WRITES_RULES,
+                ReadSource::ReadYourWrites
             )
             .map(handler_launcher)
         )
@@ -160,13 +160,17 @@ const NODES: &[BuiltInNode] = &[
     BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("monotonic-reads"),
-        rules: multi_leader::OF_MONOTONIC_READS,
+        rules: multi_leader::MONOTONIC_READS_RULES,
         ..built_in!(
             "store",
             "monotonic-reads",
             "reads from a random replica, but never returns an older value than before",
-            |args| MultiLeader::new(args, multi_leader::OF_MONOTONIC_READS, ReadSource::Monotonic)
-                .map(handler_launcher)
+            |args| MultiLeader::new(
+                args,
+                multi_leader::MONOTONIC_READS_RULES,
+                ReadSource::Monotonic
+            )
+            .map(handler_launcher)
         )
     },
 ];

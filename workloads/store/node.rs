@@ -8,7 +8,7 @@ use squall_workload::rules::parse_disabled_rule;
 use squall_workload::{Rule, gateway};
 
 use super::dialect::JsonDialect;
-use super::rules::{self, OF_LEADER, OF_R1W1, OF_R2W2, UNORDERED};
+use super::rules::{self, LEADER_RULES, OF_R1W1, OF_R2W2, PIPELINE_ORDER};
 
 /// Uses few enough groups that a run's keys cover all of them.
 const LAYOUT: Layout = Layout { groups: 4, copies: 3 };
@@ -21,7 +21,7 @@ pub(crate) const R1W1: Level = Level::Quorums { read: 1, write: 1 };
 /// node, optionally after `--without` and one of its rules.
 pub(crate) fn launch(args: &[String], level: Level) -> Result<Launcher, String> {
     let rules: &'static [Rule] = match level {
-        Level::Leader => OF_LEADER,
+        Level::Leader => LEADER_RULES,
         R2W2 => OF_R2W2,
         R1W1 => OF_R1W1,
         _ => &[],
@@ -29,16 +29,15 @@ pub(crate) fn launch(args: &[String], level: Level) -> Result<Launcher, String> 
     let (first, rest) = args.split_at(args.len().min(2));
     let rule = parse_disabled_rule(first, rules)?;
     let options = parse_options(if rule.is_some() { rest } else { args })?;
-    let (level, mistake) =
-        rule.map_or((level, None), |rule| rules::level_without_rule(rule, level));
+    let (level, bug) = rule.map_or((level, None), |rule| rules::level_without_rule(rule, level));
     let levels = match level {
         Level::Leader => Levels::new(),
         level => Levels::new().with(b"", level),
     };
     let node = squall_store::launcher(Box::new(move || {
         let node = squall_store::Node::new(options.clone(), LAYOUT, String::new());
-        let node = node.with_levels(levels.clone()).with_injected_bug(mistake);
-        if rule == Some(UNORDERED) { node.without_lanes() } else { node }
+        let node = node.with_levels(levels.clone()).with_injected_bug(bug);
+        if rule == Some(PIPELINE_ORDER) { node.without_lanes() } else { node }
     }));
     Ok(gateway::<JsonDialect>(node))
 }

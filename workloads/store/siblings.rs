@@ -16,7 +16,7 @@ use squall_node::{Duration, Random};
 use squall_workload::{Body, Machine, Request, Turn, field, truncate_for_display};
 
 /// Wraps the usual clients of `store`, whose choice of keys and final reads it keeps.
-pub(super) struct Siblings {
+pub(super) struct SiblingClients {
     inner: Box<dyn Machine>,
     /// The values and the context of the last read, by process and key. All are JSON text.
     last_read: BTreeMap<(i64, String), (String, String)>,
@@ -26,13 +26,13 @@ fn request_key(request: &Request) -> &str {
     request.value.split([',', '[']).nth(1).unwrap_or("null")
 }
 
-impl Siblings {
+impl SiblingClients {
     pub(super) const fn new(inner: Box<dyn Machine>) -> Self {
         Self { inner, last_read: BTreeMap::new() }
     }
 
     /// Turns a write into a read if its client has not read the key since it last wrote it.
-    fn adapt(&mut self, at: Turn, request: &Request) -> Request {
+    fn ensure_read_before_write(&mut self, at: Turn, request: &Request) -> Request {
         let key = request_key(request);
         let read = self.last_read.remove(&(at.process, key.to_owned()));
         let Some((values, context)) = read.filter(|_| request.f == "write") else {
@@ -48,22 +48,24 @@ impl Siblings {
     }
 }
 
-impl Machine for Siblings {
+impl Machine for SiblingClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         // Keys stay in use four times as long, since every write needs a read before it.
         let mut request = self.inner.next(Turn { slot: at.slot / 4, ..at }, random)?;
         let key = request_key(&request).to_owned();
         request.f = if random.below(4) == 0 { "read" } else { "write" };
         request.fields = format!("\"key\":{key},\"value\":{}", at.slot + 1);
-        Some(self.adapt(at, &request))
+        Some(self.ensure_read_before_write(at, &request))
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
-        self.inner.last(at).map(|read| self.adapt(at, &read))
+        self.inner.last(at).map(|read| self.ensure_read_before_write(at, &read))
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        self.inner.further(at).map(|(after, read)| (after, self.adapt(at, &read)))
+        self.inner
+            .further(at)
+            .map(|(after, read)| (after, self.ensure_read_before_write(at, &read)))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {

@@ -13,30 +13,30 @@ const LOG: &str = "changes";
 /// Timeout for a request forwarded to the first node.
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long logging is delayed when the `log-first` rule is disabled.
-const LATER: Duration = Duration::from_millis(500);
+const LOG_DELAY: Duration = Duration::from_millis(500);
 
-const KILLS: &str = "--node-count 1 --rate 20 --nemesis kill";
-const DISK: Rule = Rule {
+const KILL_FLAGS: &str = "--node-count 1 --rate 20 --nemesis kill";
+const PERSIST: Rule = Rule {
     name: "disk",
     without: "keys are stored only in memory",
     anomaly: "forgotten-write",
-    flags: KILLS,
+    flags: KILL_FLAGS,
 };
 const LOG_FIRST: Rule = Rule {
     name: "log-first",
     without: "a write is acknowledged immediately but logged half a second later",
     anomaly: "forgotten-write",
-    flags: KILLS,
+    flags: KILL_FLAGS,
 };
 const LOG_DELETES: Rule = Rule {
     name: "log-deletes",
     without: "a delete is not written to the log",
     anomaly: "forgotten-write",
-    flags: KILLS,
+    flags: KILL_FLAGS,
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[DISK, LOG_FIRST, LOG_DELETES];
+pub(crate) const RULES: &[Rule] = &[PERSIST, LOG_FIRST, LOG_DELETES];
 
 /// The single-node store.
 #[derive(Clone, Debug, Default)]
@@ -76,11 +76,11 @@ impl SingleNodeStore {
             _ => return ctx.refuse(from, code::NOT_SUPPORTED, "unknown type"),
         };
         let record = json!([key, value]).to_string();
-        let is_logged = self.rules.is_enabled(&DISK)
+        let is_logged = self.rules.is_enabled(&PERSIST)
             && (kind == "write" || self.rules.is_enabled(&LOG_DELETES));
         if !self.rules.is_enabled(&LOG_FIRST) {
             if self.unwritten.is_empty() {
-                ctx.arm(LATER, FlushTimer);
+                ctx.arm(LOG_DELAY, FlushTimer);
             }
             self.unwritten.push(record);
         } else if is_logged && ctx.disk().append(LOG, 0, 0, record.as_bytes()).is_err() {

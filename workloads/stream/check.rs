@@ -55,7 +55,7 @@ static WINDOW_NOT_CLOSED: Class = Class::new(
 
 #[derive(Clone, Copy, Deserialize, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Status {
+pub(super) enum EventStatus {
     Accepted,
     Late,
 }
@@ -66,18 +66,18 @@ pub(super) struct Event {
     pub(super) time: u64,
     pub(super) amount: u64,
     /// `None` if the outcome is unknown.
-    status: Option<Status>,
+    status: Option<EventStatus>,
 }
 
 impl Event {
     pub(super) fn is_late(&self) -> bool {
-        self.status == Some(Status::Late)
+        self.status == Some(EventStatus::Late)
     }
 }
 
 /// The value of a successful `windows` operation.
 #[derive(Deserialize)]
-pub(super) struct Reading {
+pub(super) struct WindowTotals {
     pub(super) from: u64,
     pub(super) totals: Vec<u64>,
 }
@@ -120,7 +120,7 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     for op in operations.list.iter().filter(|op| op.outcome() != Kind::Fail) {
         let Some::<Event>(event) = value(op) else { continue };
         sent.push((op.invocation.time, closable_windows(event.time)));
-        if event.status == Some(Status::Accepted) {
+        if event.status == Some(EventStatus::Accepted) {
             accepted.push((op.last_event().time, closable_windows(event.time)));
         }
         let list = if event.is_late() {
@@ -133,7 +133,7 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let (sent, accepted) = (RunningMax::new(sent), RunningMax::new(accepted));
     let mut checker = Checker { windows, sent, accepted, totals: BTreeMap::new() };
     let succeeded = || operations.list.iter().filter(|op| op.outcome() == Kind::Ok);
-    let reads: Vec<(Op<'_>, Reading)> =
+    let reads: Vec<(Op<'_>, WindowTotals)> =
         succeeded().filter_map(|op| Some((op, from_history_value(op.value())?))).collect();
     let anomaly = (reads.iter().find_map(|(op, reading)| checker.check_totals(op, reading)))
         .or_else(|| late.iter().find_map(|(op, event)| checker.check_late_event(op, event)))
@@ -143,18 +143,18 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     Outcome::from_anomaly(anomaly, reads.len()).with_metric("late-events", late.len() as u64)
 }
 
-fn anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
+fn build_anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
     Some(Anomaly::new(class, title, ops.iter().map(|op| OpRef::from_operation(op)).collect()))
 }
 
 impl<'h> Checker<'h> {
-    fn check_totals(&mut self, op: Op<'h>, reading: &Reading) -> Option<Anomaly> {
+    fn check_totals(&mut self, op: Op<'h>, reading: &WindowTotals) -> Option<Anomaly> {
         (reading.from..=u64::MAX).zip(&reading.totals).find_map(|(window, &total)| {
             let earlier = self.totals.get(&window).copied();
             if window >= self.sent.value_at(op.last_event().time) {
                 let title =
                     format!("window {window} was closed before the watermark had passed it");
-                return anomaly(&EARLY_CLOSE, title, &[op]);
+                return build_anomaly(&EARLY_CLOSE, title, &[op]);
             } else if earlier.is_some_and(|(_, earlier)| earlier == total) {
                 return None;
             }
@@ -162,7 +162,7 @@ impl<'h> Checker<'h> {
             self.check_window_total(op, window, total).or_else(|| {
                 let (other, earlier) = earlier?;
                 let title = format!("window {window} had the total {earlier}, and then {total}");
-                anomaly(&CHANGED_TOTAL, title, &[other, op])
+                build_anomaly(&CHANGED_TOTAL, title, &[other, op])
             })
         })
     }
@@ -187,14 +187,14 @@ impl<'h> Checker<'h> {
         let ops: Vec<_> = culprit.map(|(op, _)| *op).into_iter().chain([op]).collect();
         let title =
             format!("window {window} has the total {total}, but its accepted events sum to {sum}");
-        anomaly(if total < sum { &UNDERCOUNT } else { &OVERCOUNT }, title, &ops)
+        build_anomaly(if total < sum { &UNDERCOUNT } else { &OVERCOUNT }, title, &ops)
     }
 
     fn check_late_event(&self, op: Op<'h>, event: &Event) -> Option<Anomaly> {
         let window = event.time / WINDOW_MS;
         let title =
             format!("an event for time {} was late, although window {window} was open", event.time);
-        anomaly(&EARLY_CLOSE, title, &[op])
+        build_anomaly(&EARLY_CLOSE, title, &[op])
             .filter(|_| window >= self.sent.value_at(op.last_event().time))
     }
 
@@ -202,7 +202,7 @@ impl<'h> Checker<'h> {
         &self,
         seen: &CheckerInput<'_>,
         op: Op<'h>,
-        reading: &Reading,
+        reading: &WindowTotals,
     ) -> Option<Anomaly> {
         let grace_ns =
             GRACE_NS + seen.plan.network.latency_us.saturating_mul(GRACE_LATENCIES * 1_000);
@@ -217,6 +217,6 @@ impl<'h> Checker<'h> {
         let title = format!(
             "window {window} was still open over {seconds} s after the watermark passed it"
         );
-        anomaly(&WINDOW_NOT_CLOSED, title, &[op])
+        build_anomaly(&WINDOW_NOT_CLOSED, title, &[op])
     }
 }

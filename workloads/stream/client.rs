@@ -4,7 +4,7 @@ use serde_json::json;
 use squall_node::Random;
 use squall_workload::{Body, Function, Machine, Request, Turn, Workload, typed_field};
 
-use super::check::Status;
+use super::check::EventStatus;
 use super::{LATENESS_MS, WINDOW_MS};
 
 pub(super) static STREAM: Workload = Workload {
@@ -19,7 +19,7 @@ pub(super) static STREAM: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_| Box::new(Producers),
+    machine: |_| Box::new(StreamClients),
     check: super::check::check,
     figures: &["late-events"],
     options: &[],
@@ -35,23 +35,23 @@ pub(super) static STREAM: Workload = Workload {
 const SLOT_MS: u64 = 100;
 pub(super) const AMOUNT_MAX: u64 = 100;
 /// A read starts up to this many windows in the past.
-const LOOKBACK: u64 = 10;
+const LOOKBACK_WINDOWS: u64 = 10;
 
 #[derive(Clone)]
-struct Producers;
+struct StreamClients;
 
 pub(super) fn windows_request(from: u64) -> Request {
     Request::from_map("windows", &json!({ "from": from }))
 }
 
-impl Machine for Producers {
+impl Machine for StreamClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         let now_ms = at.slot * SLOT_MS;
         let delay_max_ms = match random.below(20) {
             _ if at.is_down => return None,
             0..4 => {
                 return Some(windows_request(
-                    (now_ms / WINDOW_MS).saturating_sub(random.below(LOOKBACK)),
+                    (now_ms / WINDOW_MS).saturating_sub(random.below(LOOKBACK_WINDOWS)),
                 ));
             }
             4 | 5 => 4 * LATENESS_MS,
@@ -69,7 +69,10 @@ impl Machine for Producers {
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let (key, value) = if request.f == "event" {
-            ("status", json!(typed_field::<Status>(reply, "status", "\"accepted\" or \"late\"")?))
+            (
+                "status",
+                json!(typed_field::<EventStatus>(reply, "status", "\"accepted\" or \"late\"")?),
+            )
         } else {
             // Go encodes an empty list as null.
             let totals: Option<Vec<u64>> = typed_field(reply, "totals", "a list of sums")?;

@@ -13,7 +13,7 @@ use squall_workload::{
     BuiltInNode, Descriptor, Request, built_in, from_history_value, handler_launcher,
 };
 
-use self::check::{Event, Reading};
+use self::check::{Event, WindowTotals};
 
 /// The length of a window, in milliseconds of event time.
 const WINDOW_MS: u64 = 1_000;
@@ -55,7 +55,7 @@ fn describe_operation(f: &str, value: &Value) -> Option<String> {
             format!("sent {} for time {}{late}", event.amount, event.time)
         }),
         "windows" => from_history_value(value)
-            .map(|Reading { from, totals }| format!("read {totals:?} from window {from} on")),
+            .map(|WindowTotals { from, totals }| format!("read {totals:?} from window {from} on")),
         _ => None,
     }
 }

@@ -2,20 +2,21 @@
 
 use squall_workload::Rule;
 
-const CALM: &str = "--node-count 3 --rate 20 --time-limit 10";
-const KILLS: &str = "--node-count 3 --rate 20 --time-limit 20 --nemesis kill --nemesis-interval 2";
+const NO_FAULT_FLAGS: &str = "--node-count 3 --rate 20 --time-limit 10";
+const KILL_FLAGS: &str =
+    "--node-count 3 --rate 20 --time-limit 20 --nemesis kill --nemesis-interval 2";
 
 pub(super) const EVENT_TIME: Rule = Rule {
     name: "event-time",
     without: "an event counts toward the newest window instead of its own",
     anomaly: "undercount",
-    flags: CALM,
+    flags: NO_FAULT_FLAGS,
 };
 pub(super) const REJECT_LATE: Rule = Rule {
     name: "reject-late",
     without: "a source accepts an event for a window that has closed",
     anomaly: "undercount",
-    flags: CALM,
+    flags: NO_FAULT_FLAGS,
 };
 pub(super) const WAIT_FOR_SOURCES: Rule = Rule {
     name: "wait-for-sources",
@@ -39,13 +40,13 @@ pub(super) const SAVE_OFFSETS: Rule = Rule {
     name: "save-offsets",
     without: "a checkpoint has the totals but not the offsets, so a restart replays everything",
     anomaly: "overcount",
-    flags: KILLS,
+    flags: KILL_FLAGS,
 };
 pub(super) const ATOMIC_CHECKPOINT: Rule = Rule {
     name: "atomic-checkpoint",
     without: "offsets are saved after every batch, but totals only at checkpoints",
     anomaly: "undercount",
-    flags: KILLS,
+    flags: KILL_FLAGS,
 };
 
 pub(super) const ALL: &[Rule] = &[

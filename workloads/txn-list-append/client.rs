@@ -22,9 +22,9 @@ use squall_workload::{
 };
 
 /// Transactions that append to lists.
-pub(crate) static LIST_APPEND: Workload = APPENDS;
+pub(crate) static LIST_APPEND: Workload = APPEND_WORKLOAD;
 
-pub(crate) const APPENDS: Workload = Workload {
+pub(crate) const APPEND_WORKLOAD: Workload = Workload {
     name: "txn-list-append",
     help: "transactions that append to lists are isolated from each other",
     functions: &[Function { name: "txn", is_idempotent: false }],
@@ -48,7 +48,7 @@ pub(crate) fn check(seen: &CheckerInput<'_>, checker: &str) -> Outcome {
     let mut outcome =
         seen.run_checker(checker, &CheckSettings { models, ..CheckSettings::standard() });
     if seen.plan.has_servers() {
-        super::durability::check(seen.history, &mut outcome);
+        super::durability::check_durability(seen.history, &mut outcome);
     }
     let is_zero = |event: &Event| event.other.iter().any(|(name, _)| name == ZERO_READS);
     let count = seen.history.events.iter().filter(|event| is_zero(event)).count();
@@ -207,21 +207,21 @@ impl Machine for Transactions {
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let done = field(reply, "txn")?.get();
         reply.deny_unknown_keys(&["txn"])?;
-        let asked: Vec<[Value; 3]> =
+        let sent: Vec<[Value; 3]> =
             serde_json::from_str(&request.value).map_err(|error| error.to_string())?;
         let steps: Option<Vec<[Value; 3]>> = serde_json::from_str(done).map_err(|_| {
             format!("\"txn\" must be a list of steps, got {}", truncate_for_display(done))
         })?;
         let mut steps = steps.unwrap_or_default();
-        if steps.len() != asked.len() {
-            let (got, wanted) = (steps.len(), asked.len());
+        if steps.len() != sent.len() {
+            let (got, wanted) = (steps.len(), sent.len());
             return Err(format!("the transaction has {wanted} steps, and its answer has {got}"));
         }
-        for (number, (asked, done)) in (1..).zip(asked.iter().zip(&steps)) {
-            let is_read = asked[0] == "r";
-            if asked[..2] != done[..2] || !is_read && asked[2] != done[2] {
-                let (asked, done) = (json!(asked).to_string(), json!(done).to_string());
-                return Err(format!("step {number} was {asked}, and its answer is {done}"));
+        for (number, (sent, done)) in (1..).zip(sent.iter().zip(&steps)) {
+            let is_read = sent[0] == "r";
+            if sent[..2] != done[..2] || !is_read && sent[2] != done[2] {
+                let (sent, done) = (json!(sent).to_string(), json!(done).to_string());
+                return Err(format!("step {number} was {sent}, and its answer is {done}"));
             }
             if is_read && self.write == "append" && !done[2].is_array() && !done[2].is_null() {
                 let read = truncate_for_display(&done[2].to_string());

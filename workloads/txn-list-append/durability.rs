@@ -34,7 +34,7 @@ fn steps<'h>(op: &Operation<'h>) -> impl Iterator<Item = (&'h str, &'h Value, &'
 }
 
 /// Adds an anomaly to `outcome` if a committed write is missing from a final read.
-pub(super) fn check(history: &History, outcome: &mut Outcome) {
+pub(super) fn check_durability(history: &History, outcome: &mut Outcome) {
     let operations = history.operations();
     let mut writes: BTreeMap<&Value, Vec<Write<'_>>> = BTreeMap::new();
     for transaction in &operations.list {
@@ -132,7 +132,7 @@ mod tests {
             }
         }
         let mut outcome = Outcome::from_anomaly(None, 1);
-        check(&history, &mut outcome);
+        check_durability(&history, &mut outcome);
         outcome.verdict == Verdict::Broken
     }
 

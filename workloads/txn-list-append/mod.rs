@@ -11,7 +11,7 @@ use squall_workload::{
     BuiltInNode, Descriptor, Request, Starter, async_launcher, built_in, handler_launcher, starters,
 };
 
-use crate::lin_kv::RAFT_PROMISES;
+use crate::lin_kv::RAFT_COMMITMENTS;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
@@ -45,7 +45,7 @@ const NODES: &[BuiltInNode] = &[
 ];
 
 pub(crate) const RAFT: BuiltInNode = BuiltInNode {
-    promises: RAFT_PROMISES,
+    promises: RAFT_COMMITMENTS,
     ..built_in!(
         "txn-list-append",
         "raft-txn",

@@ -33,7 +33,7 @@ const COMPARE: Rule = Rule {
     anomaly: "lost-update",
     flags: "--rate 100 --latency 10 --time-limit 10",
 };
-const AT_ONCE: Rule = Rule {
+const ATOMIC_TXN: Rule = Rule {
     name: "at-once",
     without: "each step of a transaction commits separately",
     anomaly: "G1b",
@@ -46,13 +46,13 @@ const OWN_WRITES: Rule = Rule {
     anomaly: "internal",
     flags: "",
 };
-const FRESH: Rule = Rule {
+const FRESH_READS: Rule = Rule {
     name: "fresh",
     without: "read-only transactions are served from the node's stale state",
     anomaly: "G-single-item-realtime",
     flags: "",
 };
-const HONEST: Rule = Rule {
+const HONEST_ERRORS: Rule = Rule {
     name: "honest",
     without: "a transaction that commits after a retry is reported as aborted",
     anomaly: "G1a",
@@ -60,7 +60,7 @@ const HONEST: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[COMPARE, AT_ONCE, OWN_WRITES, FRESH, HONEST];
+pub(crate) const RULES: &[Rule] = &[COMPARE, ATOMIC_TXN, OWN_WRITES, FRESH_READS, HONEST_ERRORS];
 
 /// Maximum number of log entries requested at a time.
 const ENTRIES_MAX: u64 = 256;
@@ -101,16 +101,16 @@ impl Txn {
 
     /// Evaluates a transaction on a copy of the keys that it touches, and returns the completed
     /// steps.
-    fn evaluate(&self, asked: &[Step]) -> Result<Vec<Step>, String> {
-        let touched = asked.iter().map(|[_, key, _]| key.to_string());
+    fn evaluate(&self, steps: &[Step]) -> Result<Vec<Step>, String> {
+        let touched = steps.iter().map(|[_, key, _]| key.to_string());
         let touched = touched.filter_map(|key| Some((key.clone(), self.keys.get(&key)?.clone())));
         let mut keys: Keys = touched.collect();
         let before = keys.clone();
         let step = |step: &Step| match step[0] == "r" && !self.rules.is_enabled(&OWN_WRITES) {
-            true => apply(&mut before.clone(), step),
-            false => apply(&mut keys, step),
+            true => apply_step(&mut before.clone(), step),
+            false => apply_step(&mut keys, step),
         };
-        asked.iter().map(step).collect()
+        steps.iter().map(step).collect()
     }
 
     /// Applies a log entry if it is the next one.
@@ -119,7 +119,7 @@ impl Txn {
             self.applied_count = place;
             for step in entry {
                 // The node that appended the entry has already validated it.
-                apply(&mut self.keys, step).ok();
+                apply_step(&mut self.keys, step).ok();
             }
         }
     }
@@ -179,19 +179,19 @@ async fn fetch_entries(cx: &Cx<Txn>, first: u64, count: u64) -> Result<u64, Refu
 }
 
 /// Runs a transaction, retrying on conflict.
-async fn run(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
-    let only_reads = asked.iter().all(|step| step[0] == "r");
+async fn run_txn(cx: &Cx<Txn>, steps: &[Step]) -> Result<Vec<Step>, Refusal> {
+    let only_reads = steps.iter().all(|step| step[0] == "r");
     let rules = cx.with(|node| node.rules);
     let mut was_overtaken = false;
     let mut entries_count = 1;
     loop {
-        let (place, done) = cx.with(|node| (node.applied_count + 1, node.evaluate(asked)));
+        let (place, done) = cx.with(|node| (node.applied_count + 1, node.evaluate(steps)));
         let done = done.map_err(|text| refusal(code::MALFORMED_REQUEST, text))?;
-        if only_reads && !rules.is_enabled(&FRESH) {
+        if only_reads && !rules.is_enabled(&FRESH_READS) {
             return Ok(done);
         }
         if !only_reads {
-            let (key, to) = (place.to_string(), json!(asked).to_string());
+            let (key, to) = (place.to_string(), json!(steps).to_string());
             let put = if rules.is_enabled(&COMPARE) {
                 kv::Message::Cas { key, from: "null".to_owned(), to, create: true }
             } else {
@@ -199,8 +199,8 @@ async fn run(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
             };
             match call_service(cx, put).await {
                 Ok(_) => {
-                    cx.with(|node| node.apply_entry(place, asked));
-                    if was_overtaken && !rules.is_enabled(&HONEST) {
+                    cx.with(|node| node.apply_entry(place, steps));
+                    if was_overtaken && !rules.is_enabled(&HONEST_ERRORS) {
                         return Err(refusal(code::TXN_CONFLICT, "another one was faster"));
                     }
                     return Ok(done);
@@ -222,16 +222,16 @@ async fn run(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
 }
 
 /// Runs each step as a separate transaction.
-async fn run_in_steps(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
+async fn run_in_steps(cx: &Cx<Txn>, steps: &[Step]) -> Result<Vec<Step>, Refusal> {
     let mut done = Vec::new();
-    for step in asked {
-        done.extend(run(cx, std::slice::from_ref(step)).await?);
+    for step in steps {
+        done.extend(run_txn(cx, std::slice::from_ref(step)).await?);
     }
     Ok(done)
 }
 
 /// Applies one step and returns it with its result.
-pub(crate) fn apply(keys: &mut Keys, [function, key, value]: &Step) -> Result<Step, String> {
+pub(crate) fn apply_step(keys: &mut Keys, [function, key, value]: &Step) -> Result<Step, String> {
     let place = key.to_string();
     let found = match function.as_str() {
         Some("r") => keys.get(&place).cloned().unwrap_or_default(),
@@ -255,11 +255,11 @@ impl AsyncNode for Txn {
     type Message = Message;
 
     async fn handle(cx: Cx<Self>, client: Sender, body: Message) {
-        let Message::Txn(asked) = body else { return };
-        let done = if cx.with(|node| node.rules.is_enabled(&AT_ONCE)) {
-            run(&cx, &asked).await
+        let Message::Txn(steps) = body else { return };
+        let done = if cx.with(|node| node.rules.is_enabled(&ATOMIC_TXN)) {
+            run_txn(&cx, &steps).await
         } else {
-            run_in_steps(&cx, &asked).await
+            run_in_steps(&cx, &steps).await
         };
         match done {
             Ok(done) => cx.reply(client, Message::TxnOk(done)),

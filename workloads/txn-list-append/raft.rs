@@ -12,7 +12,7 @@ use squall_replica::{ApplyContext, Replicated, Service, SnapshotSource, State, S
 use squall_workload::replicated;
 
 use crate::lin_kv::raft;
-use crate::txn_list_append::node::{Keys, Message, Step, apply};
+use crate::txn_list_append::node::{Keys, Message, Step, apply_step};
 
 /// The node: `Replicated<Store>`.
 pub type Node = Replicated<Store>;
@@ -37,7 +37,7 @@ impl Store {
         let touched = touched.filter_map(|key| Some((key.clone(), self.0.get(&key)?.clone())));
         let mut keys: Keys = touched.collect();
         let done: Result<Vec<Step>, String> =
-            steps.iter().map(|step| apply(&mut keys, step)).collect();
+            steps.iter().map(|step| apply_step(&mut keys, step)).collect();
         let done = done.map_err(|text| Refusal { code: code::MALFORMED_REQUEST, text })?;
         Ok((done, keys))
     }

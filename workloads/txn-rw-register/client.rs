@@ -2,7 +2,7 @@
 
 use squall_workload::Workload;
 
-use crate::txn_list_append::client::{APPENDS, Transactions, check};
+use crate::txn_list_append::client::{APPEND_WORKLOAD, Transactions, check};
 
 /// Transactions that write registers.
 pub(crate) static RW_REGISTER: Workload = Workload {
@@ -13,5 +13,5 @@ pub(crate) static RW_REGISTER: Workload = Workload {
     promise: "transactions that write registers are isolated from each other",
     rpcs: "txn {\"txn\":[[\"r\",K,null],[\"w\",K,V]]} -> \
            txn_ok {\"txn\":[[\"r\",K,V],[\"w\",K,V]]}",
-    ..APPENDS
+    ..APPEND_WORKLOAD
 };

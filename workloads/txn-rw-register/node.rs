@@ -21,12 +21,12 @@ use squall_node::{
     code, mix,
 };
 
-use crate::txn_list_append::node::{Step, TxnBody, apply};
+use crate::txn_list_append::node::{Step, TxnBody, apply_step};
 use squall_workload::decode;
 use squall_workload::rules::{Rule, Rules};
 
 /// How long a node batches writes before it replicates them.
-const GATHER: Duration = Duration::from_millis(50);
+const BATCH_INTERVAL: Duration = Duration::from_millis(50);
 /// Initial and maximum timeout for an acknowledgment.
 const ACK_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 const ACK_TIMEOUT_MAX: Duration = Duration::from_secs(4);
@@ -34,7 +34,7 @@ const ACK_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 const BATCH_MAX: usize = 1_000;
 const LOG: &str = "writes";
 
-const FINAL: Rule = Rule {
+const FINAL_WRITE: Rule = Rule {
     name: "final",
     without: "if a transaction writes a register twice, the first value is kept",
     anomaly: "G1b",
@@ -42,7 +42,7 @@ const FINAL: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[FINAL];
+pub(crate) const RULES: &[Rule] = &[FINAL_WRITE];
 
 /// The timestamp of a write: a Lamport clock and the id of the writing node.
 type Timestamp = (u64, u32);
@@ -111,15 +111,15 @@ impl LocalTxn {
     }
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let mut kept = Vec::new();
+        let mut records = Vec::new();
         let read = ctx.disk().read_all(LOG, |record| {
-            kept.push(serde_json::from_slice::<Vec<VersionedRegister>>(record.payload));
+            records.push(serde_json::from_slice::<Vec<VersionedRegister>>(record.payload));
         });
         // A node must not start without the data that it has acknowledged.
         if let Err(error) = read {
             return ctx.halt(format!("the log of writes cannot be read: {error}"));
         }
-        for writes in kept {
+        for writes in records {
             match writes {
                 Ok(writes) => writes.into_iter().for_each(|write| self.set(write)),
                 Err(error) => return ctx.halt(format!("a record of the log of writes: {error}")),
@@ -150,19 +150,20 @@ impl LocalTxn {
     }
 
     /// Runs a transaction atomically on the local registers.
-    fn run(&mut self, ctx: &mut Ctx<'_, Self>, asked: &[Step]) -> Result<Vec<Step>, (u64, String)> {
-        let touched = asked.iter().map(|[_, key, _]| key.to_string());
+    fn run(&mut self, ctx: &mut Ctx<'_, Self>, steps: &[Step]) -> Result<Vec<Step>, (u64, String)> {
+        let touched = steps.iter().map(|[_, key, _]| key.to_string());
         let mut keys = touched
             .filter_map(|key| Some((key.clone(), self.registers.get(&key)?.value.clone())))
             .collect();
-        let done = asked.iter().map(|step| apply(&mut keys, step)).collect::<Result<Vec<_>, _>>();
+        let done =
+            steps.iter().map(|step| apply_step(&mut keys, step)).collect::<Result<Vec<_>, _>>();
         let done = done.map_err(|text| (code::MALFORMED_REQUEST, text))?;
         let stamp = (self.clock + 1, ctx.me().0);
         let mut writes: Vec<VersionedRegister> = Vec::new();
-        for [function, key, first] in asked {
+        for [function, key, first] in steps {
             if function != "r" && writes.iter().all(|write| write.key != *key) {
                 let last = keys.get(&key.to_string()).unwrap_or(first);
-                let value = if self.rules.is_enabled(&FINAL) { last } else { first }.clone();
+                let value = if self.rules.is_enabled(&FINAL_WRITE) { last } else { first }.clone();
                 writes.push(VersionedRegister { key: key.clone(), value, stamp });
             }
         }
@@ -196,7 +197,7 @@ impl LocalTxn {
     fn schedule_replication(&mut self, ctx: &mut Ctx<'_, Self>) {
         if !self.is_batching {
             self.is_batching = true;
-            ctx.arm(GATHER, BatchTimer);
+            ctx.arm(BATCH_INTERVAL, BatchTimer);
         }
     }
 
@@ -204,13 +205,13 @@ impl LocalTxn {
     fn handle_push_outcome(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
-        told: Push,
+        push: Push,
         outcome: &Outcome<Message>,
     ) {
-        let Some(peer) = self.peers.get_mut(&told.to) else { return };
+        let Some(peer) = self.peers.get_mut(&push.to) else { return };
         peer.is_push_in_flight = false;
         if outcome.is_ok() {
-            (peer.acked, peer.timeout) = (told.upto, ACK_TIMEOUT_MIN);
+            (peer.acked, peer.timeout) = (push.upto, ACK_TIMEOUT_MIN);
         } else {
             peer.timeout = peer.timeout.saturating_mul(2).min(ACK_TIMEOUT_MAX);
         }
@@ -224,7 +225,7 @@ impl LocalTxn {
 
     fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         match body {
-            Message::Txn(asked) => match self.run(ctx, &asked) {
+            Message::Txn(steps) => match self.run(ctx, &steps) {
                 Ok(done) => ctx.reply(from, &Message::TxnOk(done)),
                 Err((code, text)) => ctx.refuse(from, code, &text),
             },

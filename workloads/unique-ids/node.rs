@@ -15,7 +15,7 @@ const NODE: Rule = Rule {
     anomaly: "duplicate-id",
     flags: "",
 };
-const LIFE: Rule = Rule {
+const INCARNATION: Rule = Rule {
     name: "life",
     without: "ids start over after a restart",
     anomaly: "duplicate-id",
@@ -29,7 +29,7 @@ const COUNT: Rule = Rule {
 };
 
 /// The rules that can be disabled.
-pub(crate) const RULES: &[Rule] = &[NODE, LIFE, COUNT];
+pub(crate) const RULES: &[Rule] = &[NODE, INCARNATION, COUNT];
 
 /// A node that generates unique ids.
 #[derive(Clone, Debug)]
@@ -92,7 +92,8 @@ impl Node for UniqueIds {
         if let Input::Message { from, body: Message::Generate } = input {
             self.issued_count += 1;
             let me = ctx.name(ctx.me()).filter(|_| self.rules.is_enabled(&NODE)).unwrap_or("?");
-            let incarnation = if self.rules.is_enabled(&LIFE) { ctx.incarnation() } else { 0 };
+            let incarnation =
+                if self.rules.is_enabled(&INCARNATION) { ctx.incarnation() } else { 0 };
             let seconds = ctx.wall() / 1_000_000_000;
             let count = if self.rules.is_enabled(&COUNT) { self.issued_count } else { seconds };
             let id = format!("{me}-{incarnation}-{count}");

@@ -22,8 +22,9 @@ const fn challenge(number: &'static str, flags: &'static str) -> Challenge {
     Challenge { number, flags, target: "valid", asserts: &[] }
 }
 
-const SPREAD: &str = "-w broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100";
-const REGISTERS: &str = "-w txn-rw-register --node-count 2 --concurrency 2n --time-limit 20 \
+const BROADCAST_FLAGS: &str =
+    "-w broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100";
+const REGISTER_FLAGS: &str = "-w txn-rw-register --node-count 2 --concurrency 2n --time-limit 20 \
     --rate 1000 --consistency-models";
 
 /// All challenges, in their published order.
@@ -39,13 +40,13 @@ const CHALLENGES: &[Challenge] = &[
     challenge("3c", "-w broadcast --node-count 5 --time-limit 20 --rate 10 --nemesis partition"),
     Challenge {
         number: "3d",
-        flags: SPREAD,
+        flags: BROADCAST_FLAGS,
         target: "< 30 messages per operation, median < 400 ms, maximum < 600 ms",
         asserts: &["msgs-per-op<30", "stable-p50<400ms", "stable-max<600ms"],
     },
     Challenge {
         number: "3e",
-        flags: SPREAD,
+        flags: BROADCAST_FLAGS,
         target: "< 20 messages per operation, median < 1 s, maximum < 2 s",
         asserts: &["msgs-per-op<20", "stable-p50<1s", "stable-max<2s"],
     },
@@ -72,13 +73,13 @@ const CHALLENGES: &[Challenge] = &[
     },
 ];
 
-const BEGIN: &str = "<!-- cargo xtask challenges writes from here -->\n";
-const END: &str = "<!-- to here -->\n";
+const BEGIN_MARKER: &str = "<!-- cargo xtask challenges writes from here -->\n";
+const END_MARKER: &str = "<!-- to here -->\n";
 
 impl Challenge {
     fn command_line(&self) -> String {
         let is_short = !self.flags.starts_with("-w");
-        if is_short { format!("{REGISTERS} {}", self.flags) } else { self.flags.to_owned() }
+        if is_short { format!("{REGISTER_FLAGS} {}", self.flags) } else { self.flags.to_owned() }
     }
 
     /// Runs the challenge once. In real time, this takes the time limit plus ten seconds of
@@ -111,9 +112,9 @@ impl Challenge {
 
 /// Formats a result as a table cell.
 fn format_cell((ran, verdict): &(ProgramOutput, Value)) -> String {
-    let word = verdict["verdict"].as_str().unwrap_or("no verdict");
+    let name = verdict["verdict"].as_str().unwrap_or("no verdict");
     let figure = |pointer: &str| number_at(verdict, &format!("/results{pointer}")).ok();
-    let mut parts = vec![word.to_owned()];
+    let mut parts = vec![name.to_owned()];
     if let Some(messages) = figure("/net/servers/msgs-per-op") {
         parts.push(format!("{messages:.2} msgs/op"));
     }
@@ -153,8 +154,9 @@ pub fn run(is_real: bool, out: Option<&Path>) -> Result<bool, Error> {
         let path = root().join(out);
         let failed = |error| Error::Io(path.display().to_string(), error);
         let text = fs::read_to_string(&path).map_err(failed)?;
-        let parts = text.split_once(BEGIN).and_then(|(before, rest)| {
-            rest.split_once(END).map(|(_, after)| format!("{before}{BEGIN}\n{table}\n{END}{after}"))
+        let parts = text.split_once(BEGIN_MARKER).and_then(|(before, rest)| {
+            rest.split_once(END_MARKER)
+                .map(|(_, after)| format!("{before}{BEGIN_MARKER}\n{table}\n{END_MARKER}{after}"))
         });
         let no_marks =
             || Error::Usage(format!("{} lacks the markers that delimit the table", path.display()));

@@ -1,8 +1,8 @@
-//! The `verify`, `fix` and `run_oracles` commands.
+//! The `verify`, `fix` and `oracles` commands.
 
 use std::time::Instant;
 
-use crate::measure::command;
+use crate::measure::workspace_command;
 use crate::{Error, print_progress};
 
 /// One `cargo` invocation.
@@ -83,7 +83,7 @@ const ORACLES: &[Step] = &[
             "--",
             "--skip=objects::queues",
             "linear::agrees",
-            "special::registers_with",
+            "fast_paths::registers_with",
             "objects::",
             "isolation::classes_are",
             "registers::anomalies_are",
@@ -127,7 +127,7 @@ fn run(steps: &[Step]) -> Result<bool, Error> {
     for Step { name, arguments, environment } in steps {
         let started = Instant::now();
         print_progress(&format!("{name}: cargo {}", arguments.join(" ")));
-        let mut cargo = command("cargo");
+        let mut cargo = workspace_command("cargo");
         cargo.args(*arguments).envs(environment.iter().copied());
         let status = cargo.status().map_err(|error| Error::Io("cargo".into(), error))?;
         let seconds = started.elapsed().as_secs_f64();

@@ -17,7 +17,7 @@ const SEEDS: usize = 10;
 /// The minimum number of seeds that must find each bug.
 const FOUND_MIN: usize = 9;
 /// The number of concurrent runs. They run in real time and are mostly idle.
-const AT_ONCE: usize = 5;
+const CONCURRENT_RUNS: usize = 5;
 
 /// Returns whether enough seeds found each bug.
 ///
@@ -35,9 +35,9 @@ pub fn run() -> Result<bool, Error> {
             test.args(["--store"]).args([store]).run()
         };
         let mut found = 0;
-        for first in (0..SEEDS).step_by(AT_ONCE) {
+        for first in (0..SEEDS).step_by(CONCURRENT_RUNS) {
             let ended: Result<Vec<_>, Error> = thread::scope(|scope| {
-                let seeds = first..(first + AT_ONCE).min(SEEDS);
+                let seeds = first..(first + CONCURRENT_RUNS).min(SEEDS);
                 let runs: Vec<_> = seeds.map(|seed| scope.spawn(move || test(seed))).collect();
                 runs.into_iter().map(|run| run.join().expect("test threads do not panic")).collect()
             });

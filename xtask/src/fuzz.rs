@@ -111,15 +111,15 @@ fn summarize_result(ran: &ProgramOutput) -> String {
         return after("Done ").unwrap_or("done").to_owned();
     }
     // Lines that start with `#` only report progress.
-    let story = ran.stderr.lines().filter(|line| !line.starts_with('#'));
-    print_progress(&story.collect::<Vec<_>>().join("\n"));
+    let report = ran.stderr.lines().filter(|line| !line.starts_with('#'));
+    print_progress(&report.collect::<Vec<_>>().join("\n"));
     match after("Test unit written to ") {
         Some(input) => format!("failed on input tests/fuzz/{input}"),
         None => "failed".to_owned(),
     }
 }
 
-/// Returns a `cargo_command` command for the fuzz targets. Passing `--target` keeps the
+/// Returns a `cargo` command for the fuzz targets. Passing `--target` keeps the
 /// instrumentation flags from applying to build scripts and procedural macros.
 fn cargo_command(dir: &Path, host: &str, verb: &str) -> Program {
     Program::new("cargo")

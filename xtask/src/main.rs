@@ -177,24 +177,28 @@ enum Task {
     },
 }
 
-const SHORT: u8 = 1;
-const USAGE: u8 = 64;
-const INTERNAL: u8 = 70;
+const EXIT_FAILURE: u8 = 1;
+const EXIT_USAGE: u8 = 64;
+const EXIT_INTERNAL: u8 = 70;
 
 fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {
             drop(error.print());
-            return ExitCode::from(if error.use_stderr() { USAGE } else { 0 });
+            return ExitCode::from(if error.use_stderr() { EXIT_USAGE } else { 0 });
         }
     };
     match run(cli.verb) {
         Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::from(SHORT),
+        Ok(false) => ExitCode::from(EXIT_FAILURE),
         Err(error) => {
             print_progress(&format!("xtask: {error}"));
-            ExitCode::from(if matches!(error, Error::Usage(_)) { USAGE } else { INTERNAL })
+            ExitCode::from(if matches!(error, Error::Usage(_)) {
+                EXIT_USAGE
+            } else {
+                EXIT_INTERNAL
+            })
         }
     }
 }

@@ -43,7 +43,7 @@ pub struct ProgramOutput {
 
 /// Returns a command that runs in the workspace root, without the variables that Cargo sets for
 /// xtask. Build scripts watch those variables, so inheriting them would trigger large rebuilds.
-pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
+pub(crate) fn workspace_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     for (name, _) in std::env::vars_os() {
         let is_ours = |prefix| name.to_string_lossy().starts_with(prefix);
@@ -59,7 +59,7 @@ impl Program {
     /// Creates a builder for the program with this path or name, to be run in the workspace root.
     pub fn new(program: impl AsRef<OsStr>) -> Self {
         let name = program.as_ref().to_string_lossy().into_owned();
-        let mut command = command(program);
+        let mut command = workspace_command(program);
         command.stdin(Stdio::null());
         Self { command, name }
     }
@@ -151,7 +151,7 @@ pub fn number_at(value: &Value, pointer: &str) -> Result<f64, Error> {
     number.ok_or_else(|| Error::Answer(format!("expected a number at {pointer}")))
 }
 
-/// Returns the results of the latest saved run under `folder`.
+/// Returns the results of the latest saved run under `dir`.
 ///
 /// # Errors
 /// Fails if there is no saved run or its results cannot be read.

@@ -8,7 +8,7 @@ use crate::{Error, print_line};
 
 /// Each example with a weak and a strong configuration, the end of their file names, and the
 /// anomaly that the weak one shows.
-const PAIRS: &[(&str, &str, &str)] = &[
+const CONFIG_PAIRS: &[(&str, &str, &str)] = &[
     ("etcd", "toml", "not-linearizable"),
     ("redis", "toml", "lost"),
     ("redis-sentinel", "toml", "forgotten-write"),
@@ -22,7 +22,7 @@ const PAIRS: &[(&str, &str, &str)] = &[
     ("http", "toml", "not-linearizable"),
 ];
 /// The files of the example with squall's own systems.
-const OWN: [&str; 4] = ["queue.toml", "chat.toml", "raft-kv.toml", "store.toml"];
+const SQUALL_FILES: [&str; 4] = ["queue.toml", "chat.toml", "raft-kv.toml", "store.toml"];
 
 /// A cluster file, and the anomaly that it must show, or `None` if it must hold.
 type Case = (&'static str, String, Option<&'static str>);
@@ -37,24 +37,26 @@ pub fn run(runs: u64, binary: Option<PathBuf>, is_third_party: bool) -> Result<b
     let pair = |&(name, end, anomaly)| {
         [(name, format!("weak.{end}"), Some(anomaly)), (name, format!("strong.{end}"), None)]
     };
-    let own =
-        OWN.iter().filter(|_| !is_third_party).map(|file| ("squall", (*file).to_owned(), None));
-    let cases: Vec<Case> = PAIRS.iter().flat_map(pair).chain(own).collect();
-    let mut is_right = true;
+    let own = SQUALL_FILES
+        .iter()
+        .filter(|_| !is_third_party)
+        .map(|file| ("squall", (*file).to_owned(), None));
+    let cases: Vec<Case> = CONFIG_PAIRS.iter().flat_map(pair).chain(own).collect();
+    let mut all_passed = true;
     for two in cases.chunks(2) {
         let results: Vec<_> = thread::scope(|scope| {
             let threads: Vec<_> =
-                two.iter().map(|case| scope.spawn(|| check(&squall, case, runs))).collect();
+                two.iter().map(|case| scope.spawn(|| check_case(&squall, case, runs))).collect();
             threads.into_iter().map(|thread| thread.join().unwrap_or(Ok(false))).collect()
         });
         for result in results {
-            is_right &= result?;
+            all_passed &= result?;
         }
     }
-    Ok(is_right)
+    Ok(all_passed)
 }
 
-fn check(squall: &Path, &(name, ref file, anomaly): &Case, runs: u64) -> Result<bool, Error> {
+fn check_case(squall: &Path, &(name, ref file, anomaly): &Case, runs: u64) -> Result<bool, Error> {
     let scratch = ScratchDir::new(&format!("{name}-{file}"))?;
     let command = || Program::new(squall).current_dir(scratch.path());
     command().args(["new", "cluster", name, "--dir", "."]).run_checked()?;

@@ -2,7 +2,9 @@
 
 use std::thread;
 
-use crate::measure::{Program, ScratchDir, build_benchmark, build_release_binary, command};
+use crate::measure::{
+    Program, ScratchDir, build_benchmark, build_release_binary, workspace_command,
+};
 use crate::{Error, print_progress};
 
 /// A short, intense run: three nodes and two seconds of faults, followed by recovery.
@@ -28,8 +30,8 @@ pub fn run_soak(seeds: u64) -> Result<bool, Error> {
         "{seeds} seeds in {minutes:.1} min on {cores} cores: {pace:.0}/min/core"
     ));
     let ran_alone = Program::new(build_benchmark("pace")?).run_checked()?;
-    let said = ran_alone.json_lines()?.pop().unwrap_or_default();
-    let (with, without) = (&said["with"], &said["without"]);
+    let output = ran_alone.json_lines()?.pop().unwrap_or_default();
+    let (with, without) = (&output["with"], &output["without"]);
     print_progress(&format!(
         "single core: {with}/min, or {without}/min without cross-checking the members"
     ));
@@ -55,7 +57,7 @@ pub fn hunt_planted_bugs(seconds: u64) -> Result<bool, Error> {
 
 /// Runs a workbench example, which prints its own results, and returns whether it succeeded.
 fn run_example(name: &str, args: &[u64]) -> Result<bool, Error> {
-    let mut command = command(build_benchmark(name)?);
+    let mut command = workspace_command(build_benchmark(name)?);
     let status = command.args(args.iter().map(u64::to_string)).status();
     Ok(status.map_err(|error| Error::Io(name.into(), error))?.success())
 }
@@ -81,7 +83,7 @@ pub fn run_fault_injection(count: u64, seed: u64) -> Result<bool, Error> {
 /// # Errors
 /// Fails if `cargo` cannot be started.
 pub fn run_member_tests(count: u64, seed: u64, tests: &str) -> Result<bool, Error> {
-    let mut cargo = command("cargo");
+    let mut cargo = workspace_command("cargo");
     cargo.env("ROUNDS", count.to_string()).env("SEED", seed.to_string());
     cargo.args(["test", "--release", "--locked", "--package=squall", "--test=real"]);
     cargo.args(["--", "--include-ignored", "--nocapture", "--test-threads=1", tests]);
@@ -94,7 +96,7 @@ pub fn run_member_tests(count: u64, seed: u64, tests: &str) -> Result<bool, Erro
 /// # Errors
 /// Fails if `cargo` cannot be started.
 pub fn run_mutants(args: &[String]) -> Result<bool, Error> {
-    let mut cargo = command("cargo");
+    let mut cargo = workspace_command("cargo");
     cargo.args(["mutants", "--package", "squall-check"]).args(args);
     if !args.iter().any(|arg| arg == "--") {
         cargo.args(["--", "--", "--include-ignored", "--skip=real_histories"]);

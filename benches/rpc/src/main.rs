@@ -44,7 +44,7 @@ impl Theirs for Echo {
 async fn ours() -> std::io::Result<OursClient> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let transport = net::Tcp::new(listener.local_addr()?.to_string(), Encoding::Json);
-    tokio::spawn(net::serve_tcp(listener, Server::new(Echo.dispatcher(), net::epoch())));
+    tokio::spawn(net::serve_tcp(listener, Server::new(Echo.dispatcher(), net::random_epoch())));
     Ok(OursClient(Client::new(transport)))
 }
 

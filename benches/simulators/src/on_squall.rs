@@ -129,7 +129,7 @@ fn world<N: Node + Send + 'static>(
     for &me in &*ids {
         let (roster, ids) = (Arc::clone(&roster), Arc::clone(&ids));
         let host = InProcess::new(me, roster, ids, new.clone(), Rules::default());
-        world.settle(me, Box::new(host));
+        world.assign_host(me, Box::new(host));
     }
     world.boot();
     world
@@ -142,7 +142,7 @@ pub(crate) fn ping(window: u64) -> f64 {
     let mut run = |messages| {
         let before = world.events();
         while world.events() - before < messages {
-            world.turn();
+            world.handle_next_event();
         }
     };
     run(MESSAGES / 8);

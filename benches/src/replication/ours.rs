@@ -4,11 +4,11 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use squall_node::{
-    ActorId, Arrival, Bounds, Ctx, Disk, DiskError, Driver, DriverInput, Effect, Effects, EventNo,
-    Form, Identity, Input, Instant, Lineage, Moment, Never, Node, Outgoing, Record, Roster, Rules,
-    Token, Wire, WireError,
+    ActorId, Bounds, Ctx, Disk, DiskError, Driver, DriverInput, Effect, Effects, EventNo, Form,
+    Identity, IncomingMessage, Input, Instant, Lineage, Moment, Never, Node, Outgoing, Record,
+    Roster, Rules, Token, Wire, WireError,
 };
-use squall_raft::{Config, Index, Kind, Members, Message, Raft, Timer};
+use squall_raft::{Config, EntryKind, Index, Members, Message, Raft, Timer};
 
 use super::{COMMAND, MEMBERS, Member};
 
@@ -67,13 +67,13 @@ struct Counter {
 impl Counter {
     fn apply(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(raft) = &mut self.raft else { return };
-        while self.upto < raft.commit() {
+        while self.upto < raft.commit_index() {
             let entries = raft
                 .entries(ctx, self.upto.next(), 1 << 20)
                 .expect("committed entries are readable");
             for entry in entries {
                 self.upto = entry.id.index;
-                self.applied += usize::from(entry.kind == Kind::Command);
+                self.applied += usize::from(entry.kind == EntryKind::Command);
             }
         }
         raft.flush(ctx);
@@ -88,8 +88,8 @@ impl Node for Counter {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let Some(raft) = &mut self.raft else {
             let everybody: Vec<_> = ctx.members().to_vec();
-            let (me, members) = (ctx.me(), Members::voting(&everybody));
-            let raft = Raft::open(ctx, me, Config::usual(), &members);
+            let (me, members) = (ctx.me(), Members::from_voters(&everybody));
+            let raft = Raft::open(ctx, me, Config::standard(), &members);
             self.raft = Some(raft.expect("an empty disk can be opened"));
             return;
         };
@@ -226,7 +226,7 @@ impl Member for Replica {
     fn propose(&mut self, count: usize) {
         // The leader's timer names are known by now, so turn off observation, as in production.
         self.fx.observing = false;
-        let arrival = Arrival {
+        let arrival = IncomingMessage {
             from: ActorId(MEMBERS as u32),
             msg_id: None,
             in_reply_to: None,
@@ -238,7 +238,7 @@ impl Member for Replica {
     }
 
     fn receive(&mut self, from: usize, letter: &Outgoing) {
-        let arrival = Arrival {
+        let arrival = IncomingMessage {
             from: ActorId(u32::try_from(from).expect("there are only three members")),
             msg_id: None,
             in_reply_to: None,

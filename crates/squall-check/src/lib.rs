@@ -37,17 +37,17 @@
 //!
 //! ```
 //! use squall_check::{Verdict, linear};
-//! use squall_history::{Called, History, Value};
+//! use squall_history::{History, TimedCall, Value};
 //!
 //! let calls = vec![
-//!     Called { process: 0, f: "write", asked: 1.into(), answered: Some(1.into()),
-//!              from_ns: 0, to_ns: 4 },
-//!     Called { process: 0, f: "write", asked: 2.into(), answered: Some(2.into()),
-//!              from_ns: 5, to_ns: 9 },
-//!     Called { process: 1, f: "read", asked: Value::Nil, answered: Some(1.into()),
-//!              from_ns: 10, to_ns: 12 },
+//!     TimedCall { process: 0, f: "write", asked: 1.into(), answered: Some(1.into()),
+//!                 from_ns: 0, to_ns: 4 },
+//!     TimedCall { process: 0, f: "write", asked: 2.into(), answered: Some(2.into()),
+//!                 from_ns: 5, to_ns: 9 },
+//!     TimedCall { process: 1, f: "read", asked: Value::Nil, answered: Some(1.into()),
+//!                 from_ns: 10, to_ns: 12 },
 //! ];
-//! let outcome = linear::check(&History::of_calls(calls), &linear::Options::register());
+//! let outcome = linear::check(&History::from_calls(calls), &linear::Options::register());
 //! assert_eq!(outcome.verdict, Verdict::Broken);
 //! assert_eq!(outcome.anomalies[0].class.name, "not-linearizable");
 //! ```
@@ -67,8 +67,8 @@
 //!
 //! - Budgets are counted in steps, and an exhausted budget yields `unknown`.
 //! - Each transaction family (list-append, rw-register) provides the order of operations, with its
-//!   proof, as `Evidence`. The dependency graph, cycle detection, explanations and verdict are
-//!   shared.
+//!   proof, as `DependencyEvidence`. The dependency graph, cycle detection, explanations and
+//!   verdict are shared.
 //! - History minimization treats checkers as black boxes. `engines/dependencies.rs` and, for logs,
 //!   `models/kafka/dependencies.rs` define the dependencies between operations. A test removes
 //!   random groups of dependent operations, and asserts that valid histories stay valid.

@@ -72,22 +72,22 @@ pub struct Client {
 /// A configured client.
 pub trait Protocol: Send + Sync {
     /// Returns the parts of the workload that the client passes on.
-    fn abilities(&self) -> Abilities {
-        Abilities::default()
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::default()
     }
 
     /// Returns whether its sessions implement [`Session::is_leader`].
-    fn finds_leader(&self) -> bool {
+    fn can_find_leader(&self) -> bool {
         false
     }
 
     /// Creates a session, which connects when it needs to.
-    fn session(&self, target: Target) -> Box<dyn Session>;
+    fn new_session(&self, target: Target) -> Box<dyn Session>;
 }
 
 /// The parts of a workload that a client passes on to the server. Only those are checked.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Abilities {
+pub struct Capabilities {
     /// The request types, or `None` for all.
     pub functions: Option<Vec<String>>,
     /// The optional request fields, or `None` for all.
@@ -97,7 +97,7 @@ pub struct Abilities {
 /// The connection of one of the workload's clients. It is dropped after a timeout.
 pub trait Session {
     /// Sends a request. The next one is sent only after this future has completed.
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent>;
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome>;
 
     /// Checks that the cluster is ready for the load, and prepares it if necessary.
     fn prepare(&mut self) -> Pending<'_, ()> {
@@ -115,7 +115,7 @@ pub type Pending<'s, T> = Pin<Box<dyn Future<Output = Result<T, Refusal>> + 's>>
 
 /// The state of a request that has been sent.
 #[expect(missing_debug_implementations, reason = "a future has no description")]
-pub enum Sent {
+pub enum SendOutcome {
     /// It succeeded. Holds the fields of the response, or null if there are none.
     Done(Value),
     /// It is in a pipeline, and further requests may follow before its response.
@@ -150,9 +150,9 @@ impl Target {
     async fn connect(&self, (node, port): (usize, u16)) -> Result<Stream, Refusal> {
         // Reports already name the session's own node.
         let name = &self.machines.nodes()[node].machine.name;
-        let whom = if node == self.node { String::new() } else { format!(" to {name}") };
+        let suffix = if node == self.node { String::new() } else { format!(" to {name}") };
         let stream = self.machines.connect(node, port).await;
-        stream.map_err(|error| unavailable_error(format!("cannot connect{whom}: {error}")))
+        stream.map_err(|error| unavailable_error(format!("cannot connect{suffix}: {error}")))
     }
 
     /// Resolves an address that a server has advertised. Anything but a node is refused, so that no
@@ -170,13 +170,13 @@ impl Target {
 }
 
 /// The code for an unknown outcome that is not a timeout. All custom codes are indefinite.
-const UNKNOWN: u64 = 1_000;
+const UNKNOWN_OUTCOME_CODE: u64 = 1_000;
 /// Maximum number of characters kept from a server's error message.
-const TEXT_MAX: usize = 200;
+const ERROR_CHARS_MAX: usize = 200;
 
 /// Returns an error with this code.
 pub fn refusal(code: u64, text: impl Display) -> Refusal {
-    Refusal { code, text: text.to_string().trim().chars().take(TEXT_MAX).collect() }
+    Refusal { code, text: text.to_string().trim().chars().take(ERROR_CHARS_MAX).collect() }
 }
 
 /// Returns the error for a request that certainly had no effect.
@@ -186,7 +186,7 @@ fn unavailable_error(text: impl Display) -> Refusal {
 
 /// Returns the error for a request that may have taken effect.
 fn indeterminate_error(text: impl Display) -> Refusal {
-    refusal(UNKNOWN, text)
+    refusal(UNKNOWN_OUTCOME_CODE, text)
 }
 
 fn unsupported_error(request: &Value) -> Refusal {
@@ -198,7 +198,7 @@ fn cas_mismatch_error() -> Refusal {
 }
 
 /// Returns a prefix for the keys of one run, so that it never sees the data of another.
-fn run_prefix() -> String {
+fn run_key_prefix() -> String {
     format!("squall-{:08x}", RandomState::new().hash_one(std::process::id()) >> 32)
 }
 

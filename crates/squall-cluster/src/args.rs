@@ -15,7 +15,7 @@ Examples:
 --listen 10.0.0.1:7001 --insecure";
 
 /// The flags that do not apply to a program.
-const SYSTEMS_ONLY: [&str; 14] = [
+const SYSTEM_ONLY_FLAGS: [&str; 14] = [
     "founders",
     "level",
     "recover",
@@ -90,7 +90,7 @@ pub struct RunArgs {
     pub print_compose: bool,
 
     /// Run this program as every member, instead of a system. It must be a node for squall test.
-    #[arg(long, value_name = "FILE", requires = "workload", conflicts_with_all = SYSTEMS_ONLY)]
+    #[arg(long, value_name = "FILE", requires = "workload", conflicts_with_all = SYSTEM_ONLY_FLAGS)]
     #[arg(help_heading = "Your own node")]
     pub bin: Option<String>,
     /// The workload whose requests the members accept over HTTP.
@@ -212,10 +212,10 @@ fn parse_size_arg(text: &str) -> Result<u64, String> {
 /// Normalizes an origin to the form in which browsers send it.
 fn parse_origin(text: &str) -> Result<String, String> {
     let text = text.trim().trim_end_matches('/').to_ascii_lowercase();
-    let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-_.:[]".contains(&b);
+    let is_valid = |b: u8| b.is_ascii_alphanumeric() || b"-_.:[]".contains(&b);
     let (scheme, host) = text.split_once("://").unwrap_or_default();
     let port = match scheme {
-        _ if host.is_empty() || !host.bytes().all(is_fit) => None,
+        _ if host.is_empty() || !host.bytes().all(is_valid) => None,
         "http" => Some(":80"),
         "https" => Some(":443"),
         _ => None,

@@ -21,8 +21,8 @@ use squall_terminal::out::print_stdout;
 use squall_terminal::stop;
 
 /// The command that requests a [`StatusReport`].
-pub(crate) const STATUS: &str = "status";
-const DROP_FROM: &str = "deafen";
+pub(crate) const STATUS_COMMAND: &str = "status";
+const DROP_FROM_COMMAND: &str = "deafen";
 
 /// A member's status report: `{"node":{"role":"leader",…},"sent":{"n2":12,…}}`.
 #[derive(Debug, Deserialize)]
@@ -35,7 +35,7 @@ pub(crate) struct StatusReport {
 
 /// Returns the command that makes a member drop messages from the given peers.
 pub(crate) fn block_peers_command(to: &[String]) -> String {
-    format!("{DROP_FROM} {}", to.join(" "))
+    format!("{DROP_FROM_COMMAND} {}", to.join(" "))
 }
 
 /// The part of a member that its parent process controls.
@@ -62,18 +62,18 @@ impl Supervised for Replica {
 }
 
 /// Executes the parent's commands until standard input closes, then shuts this process down.
-pub(crate) fn serve_parent(member: Box<dyn Supervised>) {
+pub(crate) fn serve_parent_commands(member: Box<dyn Supervised>) {
     thread::spawn(move || {
         for line in BufReader::new(io::stdin()).split(b'\n').map_while(Result::ok) {
             let line = String::from_utf8_lossy(&line);
             let mut words = line.split_whitespace();
             match words.next() {
-                Some(STATUS) => {
+                Some(STATUS_COMMAND) => {
                     let Some(status) = member.status() else { break };
                     // Ignore write errors: if the parent has exited, standard input will close too.
                     print_stdout(&status).ok();
                 }
-                Some(DROP_FROM) => member.deafen(words.map(str::to_owned).collect()),
+                Some(DROP_FROM_COMMAND) => member.deafen(words.map(str::to_owned).collect()),
                 _ => {}
             }
         }

@@ -42,7 +42,7 @@ pub use squall_terminal::{out, stop};
 pub use squall_web::client::Client;
 pub use system::{
     ClientProfile, Contents, Descriptor, Endpoint, Gauge, Panel, RescueContents, RestoreContents,
-    Serve, StartConfig, Survivors,
+    Serve, StartConfig, SurvivingMembers,
 };
 
 // Former names, which released programs still use.

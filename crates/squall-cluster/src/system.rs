@@ -61,14 +61,14 @@ impl Descriptor {
     pub const fn new(
         name: &'static str,
         help: &'static str,
-        doors: &'static [Endpoint],
+        endpoints: &'static [Endpoint],
         serve: Serve,
     ) -> Self {
         let (clients, panel, worker, check_levels) = (ClientProfile::EXTERNAL, None, None, None);
         Self {
             name,
             help,
-            doors,
+            doors: endpoints,
             serve,
             clients,
             panel,
@@ -145,7 +145,7 @@ impl Gauge {
 
 /// The stopped members from which [`Contents`] are rescued.
 #[non_exhaustive]
-pub struct Survivors<'s> {
+pub struct SurvivingMembers<'s> {
     /// The files of the member with the latest replicated state, and the prefix of their names.
     pub disk: &'s mut dyn Disk,
     /// See `disk`.
@@ -154,7 +154,7 @@ pub struct Survivors<'s> {
     pub directories: &'s [PathBuf],
 }
 
-impl Debug for Survivors<'_> {
+impl Debug for SurvivingMembers<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Survivors").field("directories", &self.directories).finish_non_exhaustive()
     }
@@ -163,7 +163,7 @@ impl Debug for Survivors<'_> {
 /// Like [`Contents::export`], but reads stopped members. Returns the names of the files that it had
 /// to omit.
 pub type RescueContents =
-    fn(Survivors<'_>, &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<Vec<String>>;
+    fn(SurvivingMembers<'_>, &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<Vec<String>>;
 
 /// A system's own section of the page. It replaces the table of responses and the request form.
 #[derive(Clone, Copy, Debug)]

@@ -19,15 +19,15 @@ pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
     let plan = read_plan(&dir, run)?;
     let before = saved_verdict(&dir);
     let begun = now();
-    let judged = check_saved_run(&plan, &dir)?;
+    let checked = check_saved_run(&plan, &dir)?;
     let wall_time = now().saturating_sub(begun);
     if args.write {
-        write_results(&dir, &judged)?;
+        write_results(&dir, &checked)?;
     }
     let dir = Some(dir.as_path());
-    let shown = ReportData {
+    let data = ReportData {
         plan: &plan,
-        checked: &judged,
+        checked: &checked,
         wall_time,
         dir,
         subcommand: "analyze",
@@ -37,17 +37,17 @@ pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
         real_time_reason: None,
     };
     if args.json {
-        let (mut lines, mut verdict) = report::json_parts(&shown);
+        let (mut lines, mut verdict) = report::format_json_output(&data);
         verdict["before"] = before.as_deref().into();
         lines.push_str(&verdict.to_string());
         print_stdout(&lines)?;
     } else {
         print_stdout(&report::format_report(
-            &shown,
-            &format_comparison(&judged, before.as_deref()),
+            &data,
+            &format_comparison(&checked, before.as_deref()),
         ))?;
     }
-    Ok(judged.word.exit_code())
+    Ok(checked.word.exit_code())
 }
 
 fn read_plan(dir: &Path, run: &str) -> Result<Plan, Failure> {
@@ -69,14 +69,14 @@ fn saved_verdict(dir: &Path) -> Option<String> {
     results["verdict"].as_str().map(str::to_owned)
 }
 
-fn format_comparison(judged: &CheckedRun, before: Option<&str>) -> String {
-    let (paint, word) = (Painter::stdout(), judged.word.as_str());
+fn format_comparison(checked: &CheckedRun, before: Option<&str>) -> String {
+    let (paint, verdict) = (Painter::stdout(), checked.word.as_str());
     match before {
-        Some(before) if before == word => {
+        Some(before) if before == verdict => {
             format!("  {} the same verdict as before\n", paint.success("✓"))
         }
         Some(before) => {
-            format!("  {} the verdict has changed from {before} to {word}\n", paint.warning("≠"))
+            format!("  {} the verdict has changed from {before} to {verdict}\n", paint.warning("≠"))
         }
         None => format!("  {} this run had no verdict before\n", paint.warning("?")),
     }

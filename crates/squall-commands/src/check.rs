@@ -39,12 +39,12 @@ use squall_terminal::out::{
 use counterexample::{header_settings, write_core};
 pub(crate) use flags::parse_models;
 use flags::{
-    EventOrder, FAILED_CASES, NIL_READS, ORDERS, THIN_AIRS, find_flag_value, parse_flag_value,
-    parse_number, parse_register_options, parse_version_orders,
+    EventOrder, FAILED_CAS_VALUES, NIL_READ_VALUES, ORDER_VALUES, THIN_AIR_VALUES, find_flag_value,
+    parse_flag_value, parse_number, parse_register_options, parse_version_orders,
 };
 use notes::{
     alternative_verdict_notes, ambiguity_question, contradictory_responses_note,
-    find_success_with_error, key_question, objects_note, order_note, status_question,
+    find_success_with_error, key_question, multiple_objects_note, order_note, status_question,
     unknown_functions_advice, unparsed_transaction_error, verdict_notes, violation_ambiguity,
     workload_checker,
 };
@@ -54,7 +54,7 @@ const STDIN: &str = "-";
 /// Default memory limit for the search of each key, in MB.
 const DEFAULT_MEMORY_MB: u64 = linear::MEMO_BYTES_USUAL as u64 >> 20;
 /// Refresh interval of the progress line.
-const PROGRESS_EVERY: Duration = Duration::from_millis(250);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Checks all files in parallel, and reports the results in command-line order.
 pub fn run(args: &CheckArgs) -> Result<u8, Failure> {
@@ -192,8 +192,9 @@ impl<'a> CheckRequest<'a> {
                 ))
             })
         });
-        let nil_read = parse_flag_value("--nil-read", args.nil_read.as_deref(), NIL_READS);
-        let failed_cas = parse_flag_value("--failed-cas", args.failed_cas.as_deref(), FAILED_CASES);
+        let nil_read = parse_flag_value("--nil-read", args.nil_read.as_deref(), NIL_READ_VALUES);
+        let failed_cas =
+            parse_flag_value("--failed-cas", args.failed_cas.as_deref(), FAILED_CAS_VALUES);
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let jobs = parse_number("--jobs", args.jobs.as_deref(), cores as u64)?;
         if args.files.iter().filter(|file| *file == STDIN).count() > 1 {
@@ -226,7 +227,7 @@ impl<'a> CheckRequest<'a> {
             has_real_time: None,
             steps_max: parse_number("--steps", args.steps.as_deref(), linear::STEPS_USUAL)?,
             memory_max: parse_number("--memory", args.memory.as_deref(), DEFAULT_MEMORY_MB)?,
-            order: parse_flag_value("--order", args.order.as_deref(), ORDERS)?,
+            order: parse_flag_value("--order", args.order.as_deref(), ORDER_VALUES)?,
             skips_bad_lines: args.skip_bad_lines,
             op_names: args
                 .op_names
@@ -271,7 +272,7 @@ impl<'a> CheckRequest<'a> {
     fn show_progress(&self, is_over: &mpsc::Receiver<()>, finished_count: impl Fn() -> usize) {
         let begun = crate::test::now();
         let mut status = StatusLine::new();
-        while is_over.recv_timeout(PROGRESS_EVERY) == Err(mpsc::RecvTimeoutError::Timeout) {
+        while is_over.recv_timeout(PROGRESS_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
             let seconds = crate::test::now().saturating_sub(begun).as_secs();
             match self.files {
                 _ if seconds == 0 => {}
@@ -288,15 +289,16 @@ impl<'a> CheckRequest<'a> {
 
     /// Fills in unspecified options from a history's header, where a minimal counterexample records
     /// how it must be checked.
-    fn with_header_defaults(&self, told: &Value) -> Self {
-        let text = |key: &str| told.get(key).and_then(Value::as_text);
-        let is = |key: &str| told.get(key).map(|value| *value == Value::Bool(true));
+    fn with_header_defaults(&self, settings: &Value) -> Self {
+        let text = |key: &str| settings.get(key).and_then(Value::as_text);
+        let is = |key: &str| settings.get(key).map(|value| *value == Value::Bool(true));
         let models = text("consistency_models").into_iter().flat_map(|list| list.split(','));
         let mut all = self.clone();
         all.checker = self.checker.or_else(|| text("model").and_then(checkers::find));
-        all.nil_read = self.nil_read.or_else(|| find_flag_value(NIL_READS, text("nil_read")?));
+        all.nil_read =
+            self.nil_read.or_else(|| find_flag_value(NIL_READ_VALUES, text("nil_read")?));
         all.failed_cas =
-            self.failed_cas.or_else(|| find_flag_value(FAILED_CASES, text("failed_cas")?));
+            self.failed_cas.or_else(|| find_flag_value(FAILED_CAS_VALUES, text("failed_cas")?));
         all.is_keyed = self.is_keyed.or_else(|| is("independent"));
         all.has_real_time = is("real_time");
         if self.models.is_empty() {
@@ -306,16 +308,16 @@ impl<'a> CheckRequest<'a> {
         registers.linearizable_keys |= is("linearizable_keys") == Some(true);
         registers.sequential_keys |= is("sequential_keys") == Some(true);
         if registers.thin_air == ThinAir::Broken {
-            let thin_air = text("thin_air").and_then(|word| find_flag_value(THIN_AIRS, word));
+            let thin_air = text("thin_air").and_then(|name| find_flag_value(THIN_AIR_VALUES, name));
             registers.thin_air = thin_air.unwrap_or(ThinAir::Broken);
         }
         if registers.initial.is_empty() {
-            let pairs = told.get("initial").and_then(Value::as_list).unwrap_or_default().iter();
+            let pairs = settings.get("initial").and_then(Value::as_list).unwrap_or_default().iter();
             let pairs = pairs.filter_map(Value::as_pair);
             registers.initial = pairs.map(|(key, value)| (key.clone(), value.clone())).collect();
         }
         if registers.version_order.is_empty() {
-            let known = told.get("version_order").and_then(parse_version_orders);
+            let known = settings.get("version_order").and_then(parse_version_orders);
             registers.version_order = known.unwrap_or_default();
         }
         all
@@ -323,11 +325,11 @@ impl<'a> CheckRequest<'a> {
 
     /// Selects the checker that `--consistency` names, unless the history has transactions or the
     /// user has chosen a model.
-    fn with_consistency_checker(mut self, history: &History, asked: &Self) -> Self {
+    fn with_consistency_checker(mut self, history: &History, original: &Self) -> Self {
         let checker = self.guarantee.and_then(|guarantee| checkers::find(guarantee.name()));
         let is_plain =
             |checker: &&Checker| history.events.iter().any(|it| checker.supports_function(&it.f));
-        if let Some(checker) = checker.filter(is_plain).filter(|_| asked.checker.is_none()) {
+        if let Some(checker) = checker.filter(is_plain).filter(|_| original.checker.is_none()) {
             self.checker = Some(checker);
         }
         self
@@ -335,7 +337,7 @@ impl<'a> CheckRequest<'a> {
 
     /// Returns how to interpret the history, using the format's conventions unless a flag overrides
     /// them.
-    fn interpretation(&self, facts: FormatConventions) -> CheckSettings {
+    fn check_settings(&self, facts: FormatConventions) -> CheckSettings {
         let is_initial = |is_initial| if is_initial { NilRead::Initial } else { NilRead::Any };
         let is_seen = |is_seen| if is_seen { FailedCas::Observe } else { FailedCas::Drop };
         CheckSettings {
@@ -352,25 +354,25 @@ impl<'a> CheckRequest<'a> {
     }
 
     /// Returns the requested checker, or infers one from the history.
-    fn checker_for(&self, history: &History, shown: &str) -> Result<&'static Checker, Failure> {
-        if let Some(asked) = self.checker {
+    fn checker_for(&self, history: &History, file_name: &str) -> Result<&'static Checker, Failure> {
+        if let Some(chosen) = self.checker {
             let mut events = history.events.iter().filter(|event| event.process.is_client());
             // Only transactions can be interpreted without a function name.
             let has_transactions =
-                asked.has_models || asked.supports_function("txn") && asked.has_initial();
+                chosen.has_models || chosen.supports_function("txn") && chosen.has_initial();
             if !has_transactions
                 && !history.events.is_empty()
                 && events.clone().all(|it| it.f.is_empty())
             {
-                return Err(missing_functions_error(shown));
+                return Err(missing_functions_error(file_name));
             }
-            if !history.events.is_empty() && !events.any(|event| asked.supports_event(event)) {
+            if !history.events.is_empty() && !events.any(|event| chosen.supports_event(event)) {
                 let functions: Vec<_> =
                     HistorySummary::from_history(history).functions.into_iter().collect();
                 let functions = functions.join(", ");
-                let (name, calls) = (asked.name, asked.calls);
+                let (name, calls) = (chosen.name, chosen.calls);
                 return Err(Failure::data(format!(
-                    "{shown} uses the functions {functions}, but the {name} model supports: \
+                    "{file_name} uses the functions {functions}, but the {name} model supports: \
                      {calls}"
                 )));
             }
@@ -380,21 +382,21 @@ impl<'a> CheckRequest<'a> {
             let (sight, details) = HistorySummary::with_details(history);
             let functions: Vec<_> = sight.functions.iter().copied().collect();
             if functions.is_empty() {
-                return Failure::data(format!("{shown} has no client operations"));
+                return Failure::data(format!("{file_name} has no client operations"));
             }
             if functions == [""] {
-                return missing_functions_error(shown);
+                return missing_functions_error(file_name);
             }
-            if let Some(told) = unparsed_transaction_error(history) {
-                return Failure::data(format!("{shown}: {told}"));
+            if let Some(message) = unparsed_transaction_error(history) {
+                return Failure::data(format!("{file_name}: {message}"));
             }
             let knows_all =
                 |checker: &&Checker| functions.iter().all(|f| checker.supports_function(f));
             let able: Vec<_> = CHECKERS.iter().filter(knows_all).map(|one| one.name).collect();
             if able.is_empty()
-                && let Some(told) = unknown_functions_advice(&functions)
+                && let Some(message) = unknown_functions_advice(&functions)
             {
-                return Failure::data(format!("{shown}: {told}"));
+                return Failure::data(format!("{file_name}: {message}"));
             }
             let functions = functions.join(", ");
             let all = CHECKERS.iter().map(|one| one.name).collect();
@@ -405,7 +407,10 @@ impl<'a> CheckRequest<'a> {
             } else {
                 (format!("several models support the functions {functions}"), able)
             };
-            Failure::data(format!("{shown}: {why}; choose one with --model: {}", names.join(", ")))
+            Failure::data(format!(
+                "{file_name}: {why}; choose one with --model: {}",
+                names.join(", ")
+            ))
         })
     }
 
@@ -415,7 +420,7 @@ impl<'a> CheckRequest<'a> {
         checker: &Checker,
         format: &Format,
         reading: &CheckSettings,
-        shown: &str,
+        file_name: &str,
     ) -> Result<(), Failure> {
         let name = checker.name;
         let is_named = self.guarantee.is_some_and(|guarantee| guarantee.name() == name);
@@ -432,17 +437,17 @@ impl<'a> CheckRequest<'a> {
             )
         } else if !checker.has_models && !self.models.is_empty() && !is_named {
             format!(
-                "this consistency model applies only to transactions, but {shown} is checked as \
-                 {name}; to choose another checker, use --model"
+                "this consistency model applies only to transactions, but {file_name} is checked \
+                 as {name}; to choose another checker, use --model"
             )
         } else if name != "rw-register" && of_registers != Registers::standard() {
             format!(
                 "--thin-air, --version-order and the --assume flags apply only to rw-register, \
-                 but {shown} is checked as {name}"
+                 but {file_name} is checked as {name}"
             )
         } else if !checker.has_initial() && !self.registers.initial.is_empty() {
             format!(
-                "--initial applies only to register, rw-register and txn-map, but {shown} is \
+                "--initial applies only to register, rw-register and txn-map, but {file_name} is \
                  checked as {name}"
             )
         } else {
@@ -470,21 +475,21 @@ impl<'a> CheckRequest<'a> {
     }
 
     fn check_file(&self, file: &str) -> Result<CheckedHistory, Failure> {
-        let (begun, shown) = (crate::test::now(), shell_quote(file));
+        let (begun, file_name) = (crate::test::now(), shell_quote(file));
         let (format, mut read) = self.load_history(file)?;
         let history = &mut read.history;
         let request = self.with_header_defaults(&history.header.check);
         let request = request.with_consistency_checker(history, self);
         if request.failed_cas == Some(FailedCas::Drop) {
-            ignore_refusals(history);
+            ignore_failed_cas(history);
         }
-        let checker = request.checker_for(history, &shown)?;
+        let checker = request.checker_for(history, &file_name)?;
         let complete = checkers::with_checkable_results(checker, history);
         read.problems.extend(history.reindex_by_position());
         read.problems.extend(find_success_with_error(history));
         checker.normalize_with_keys(history, request.is_keyed);
-        let reading = request.interpretation(format.facts).infer_from(history);
-        self.reject_inapplicable_flags(checker, format, &reading, &shown)?;
+        let reading = request.check_settings(format.facts).infer_from(history);
+        self.reject_inapplicable_flags(checker, format, &reading, &file_name)?;
         if self.reuses_processes {
             history.rename_reused_processes();
         }
@@ -493,9 +498,9 @@ impl<'a> CheckRequest<'a> {
         let check_duration = crate::test::now().saturating_sub(check_start);
         let mut outcome = outcome.with_problems(read.problems);
         let (verdict, guessed) = (outcome.verdict, request.inferred_settings(history));
-        let keys = check_ambiguity(checker, history, &reading, (verdict, guessed), &shown)?;
+        let keys = check_ambiguity(checker, history, &reading, (verdict, guessed), &file_name)?;
         let marker =
-            ignored_fields::ignored_field_note(checker, history, &reading, (&outcome, &shown))?;
+            ignored_fields::ignored_field_note(checker, history, &reading, (&outcome, &file_name))?;
         suggest_edn(&mut outcome, checker, format);
         let initial = checker.infer_initial_value(history, &reading, &outcome);
         let mut notes = verdict_notes(history, &outcome, initial.as_ref());
@@ -543,19 +548,19 @@ impl<'a> CheckRequest<'a> {
     }
 }
 
-fn missing_functions_error(shown: &str) -> Failure {
+fn missing_functions_error(file_name: &str) -> Failure {
     Failure::data(format!(
-        "{shown}: no event names its function; add an \"f\" field to each one, such as \
+        "{file_name}: no event names its function; add an \"f\" field to each one, such as \
          \"f\":\"read\""
     ))
 }
 
-fn refuse_empty(read: &jsonl::ParsedHistory, shown: &str) -> Result<(), Failure> {
+fn refuse_empty(read: &jsonl::ParsedHistory, file_name: &str) -> Result<(), Failure> {
     if !read.history.events.is_empty() || read.lines_skipped == 0 {
         return Ok(());
     }
     let first = read.problems.first().map(ToString::to_string).unwrap_or_default();
-    Err(Failure::data(format!("{shown} contains no events: {first}")))
+    Err(Failure::data(format!("{file_name} contains no events: {first}")))
 }
 
 fn run_checker(checker: &Checker, history: &mut History, reading: &CheckSettings) -> Outcome {
@@ -582,18 +587,18 @@ fn check_ambiguity(
     history: &History,
     reading: &CheckSettings,
     (verdict, guessed): (Verdict, InferredSettings),
-    shown: &str,
+    file_name: &str,
 ) -> Result<Option<String>, Failure> {
     if let Some(doubt) = checker.find_ambiguity(history, reading, verdict, guessed) {
-        return Err(Failure::data(ambiguity_question(checker, doubt, shown)));
+        return Err(Failure::data(ambiguity_question(checker, doubt, file_name)));
     }
     if let Some((field, value)) = checker.find_unknown_status(history, reading, verdict) {
-        return Err(Failure::data(status_question(field, value, shown)));
+        return Err(Failure::data(status_question(field, value, file_name)));
     }
     if verdict == Verdict::Broken
         && let Some(question) = violation_ambiguity(checker, history, reading, guessed)
     {
-        return Err(Failure::data(format!("{shown}: {question}")));
+        return Err(Failure::data(format!("{file_name}: {question}")));
     }
     let has_one_object = guessed.keys && !checker.has_models && !reading.has_keys(history);
     if !has_one_object || !matches!(verdict, Verdict::Broken | Verdict::Held) {
@@ -606,9 +611,9 @@ fn check_ambiguity(
     let reading = CheckSettings { is_keyed: Some(true), ..reading.clone() };
     let is_broken = checker.check_history(&history, &reading).verdict == Verdict::Broken;
     if is_broken != (verdict == Verdict::Broken) {
-        return Err(Failure::data(key_question(&field, shown)));
+        return Err(Failure::data(key_question(&field, file_name)));
     }
-    Ok(is_broken.then(|| objects_note(&field)))
+    Ok(is_broken.then(|| multiple_objects_note(&field)))
 }
 
 /// Suggests `history.edn` if the checker needs timestamps or final-read markers, which
@@ -628,7 +633,7 @@ fn suggest_edn(outcome: &mut Outcome, checker: &Checker, format: &Format) {
 }
 
 /// Records in the header that every failed compare-and-set is ignored, regardless of its error.
-fn ignore_refusals(history: &mut History) {
+fn ignore_failed_cas(history: &mut History) {
     let check = &mut history.header.check;
     let known = check.as_pairs().unwrap_or_default().into_iter();
     let known = known.map(|(key, value)| (key.clone(), value.clone()));
@@ -642,10 +647,10 @@ fn is_same_file(one: &str, other: &str) -> bool {
 }
 
 fn open_input(file: &str) -> io::Result<Box<dyn BufRead>> {
-    const BYTES: usize = 1 << 16;
+    const BUFFER_BYTES: usize = 1 << 16;
     match file {
         STDIN => decoding_reader(io::stdin().lock()),
-        file => decoding_reader(BufReader::with_capacity(BYTES, File::open(file)?)),
+        file => decoding_reader(BufReader::with_capacity(BUFFER_BYTES, File::open(file)?)),
     }
 }
 

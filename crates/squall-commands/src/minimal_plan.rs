@@ -18,11 +18,11 @@ use squall_terminal::out::{COLUMNS, Painter, format_thousands, shell_quote, writ
 use squall_terminal::stop;
 
 /// Name of the file that holds the minimal plan, in the run's directory.
-pub(crate) const FILE: &str = "needed.json";
+pub(crate) const MINIMAL_PLAN_FILE: &str = "needed.json";
 /// Maximum number of required faults to list.
-const NAMED_MAX: usize = 4;
+const LISTED_FAULTS_MAX: usize = 4;
 
-/// The result of shrinking the run in `folder`.
+/// The result of shrinking the run in `dir`.
 #[derive(Clone, Debug)]
 pub(crate) struct MinimalPlan {
     dir: PathBuf,
@@ -35,11 +35,11 @@ impl MinimalPlan {
     /// to the run's directory.
     pub(crate) fn find(
         plan: &Arc<Plan>,
-        judged: &CheckedRun,
+        checked: &CheckedRun,
         dir: &Path,
         effort: MinimizeOptions,
     ) -> Result<Self, Failure> {
-        let result = minimize(plan, judged, effort, stop::flag());
+        let result = minimize(plan, checked, effort, stop::flag());
         let it = Self { dir: dir.to_owned(), effort, result };
         if let Ok(needed) = &it.result {
             fs::write(it.path(), needed.plan.to_json()).map_err(|error| {
@@ -50,7 +50,7 @@ impl MinimalPlan {
     }
 
     fn path(&self) -> PathBuf {
-        self.dir.join(FILE)
+        self.dir.join(MINIMAL_PLAN_FILE)
     }
 
     /// Returns the lines for a run's report, or an empty string if there is no minimal plan.
@@ -118,7 +118,9 @@ impl MinimalPlanSummary {
     /// Returns the result for `--json` output, given the run's directory.
     pub(crate) fn to_json(&self, dir: &Path) -> Value {
         let mut json = self.json.clone();
-        json.get_mut("plan").into_iter().for_each(|plan| *plan = json!(dir.join(FILE)));
+        json.get_mut("plan")
+            .into_iter()
+            .for_each(|plan| *plan = json!(dir.join(MINIMAL_PLAN_FILE)));
         json
     }
 
@@ -143,7 +145,7 @@ impl MinimalPlanSummary {
                 &mut text,
             );
         }
-        let command = command(&dir.join(FILE));
+        let command = command(&dir.join(MINIMAL_PLAN_FILE));
         if width + 3 + command.len() > columns_max {
             return text + &format!("  {command}\n");
         }
@@ -163,9 +165,9 @@ fn format_counts(needed: &MinimizedPlan) -> String {
     let operations =
         if left > all { "all operations".to_owned() } else { of(left, all, "operations") };
     let mut parts = vec![operations];
-    let kept = needed.remaining_faults().count();
-    if kept > 0 {
-        parts.insert(0, of(kept, needed.faults.len(), "faults"));
+    let remaining = needed.remaining_faults().count();
+    if remaining > 0 {
+        parts.insert(0, of(remaining, needed.faults.len(), "faults"));
     }
     if has_final {
         parts.push("the final requests".to_owned());
@@ -173,7 +175,7 @@ fn format_counts(needed: &MinimizedPlan) -> String {
     let last = parts.pop().unwrap_or_default();
     // The search ran out of time before proving that the plan is minimal.
     let bound = if needed.is_minimal { "" } else { "at most " };
-    let without = if kept == 0 && !needed.faults.is_empty() { "; no faults" } else { "" };
+    let without = if remaining == 0 && !needed.faults.is_empty() { "; no faults" } else { "" };
     match parts.is_empty() {
         true => format!("{bound}{last}{without}"),
         false => format!("{bound}{} and {last}{without}", parts.join(", ")),
@@ -183,8 +185,8 @@ fn format_counts(needed: &MinimizedPlan) -> String {
 /// Returns a description of the required faults.
 fn describe_required_faults(needed: &MinimizedPlan) -> String {
     let mut texts: Vec<_> = needed.remaining_faults().map(|fault| fault.text.clone()).collect();
-    if texts.len() > NAMED_MAX {
-        let more = texts.split_off(NAMED_MAX).len();
+    if texts.len() > LISTED_FAULTS_MAX {
+        let more = texts.split_off(LISTED_FAULTS_MAX).len();
         texts.push(format!("and {more} more"));
     }
     texts.join("; ")

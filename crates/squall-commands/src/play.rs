@@ -22,7 +22,7 @@ use squall_terminal::stop;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How often to poll for the result of a typed command.
-const OUTCOME: Duration = Duration::from_millis(10);
+const OUTCOME_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How often to retry reading from the terminal, which fails in a background job.
 const STDIN_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -171,7 +171,7 @@ fn wait_for_outcome(source: &SourceHandle) -> Result<String, Failure> {
         if let Some(text) = source.with(|source| source.outcome()).ok_or_else(run_ended_error)? {
             return Ok(text);
         }
-        thread::sleep(OUTCOME);
+        thread::sleep(OUTCOME_POLL_INTERVAL);
     }
     Ok(String::new())
 }

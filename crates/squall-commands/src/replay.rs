@@ -47,9 +47,9 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     if why_real.is_some() && shims::add_shims(Arc::make_mut(&mut plan))? {
         run.2.iter().for_each(SavedRunDir::abandon);
         run = run_and_save(&plan, &args.store)?;
-        let verdict = before.as_ref().map(|it| it.verdict.clone());
-        compared = verdict
-            .map_or(ReplayComparison::Alone, |before| ReplayComparison::Corrected { before });
+        let changed =
+            |it: &PreviousRun| ReplayComparison::ProgramChanged { before: it.verdict.clone() };
+        compared = before.as_ref().map_or(ReplayComparison::NoEarlierRun, changed);
         why_real = ClockChoice::real_time_reason(&run.0);
     }
     if let Some(why) = &why_real {
@@ -58,23 +58,23 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         run.2.iter().for_each(SavedRunDir::abandon);
         plan = Arc::new(Plan { clock: ClockKind::Wall, ..Plan::clone(&plan) });
         run = run_and_save(&plan, &args.store)?;
-        compared = before.map_or(ReplayComparison::Alone, |it| ReplayComparison::Schedule {
+        compared = before.map_or(ReplayComparison::NoEarlierRun, |it| ReplayComparison::RealTime {
             before: it.verdict,
         });
     }
-    let (judged, wall_time, kept) = run;
-    let is_other = matches!(compared, ReplayComparison::Other { .. });
+    let (checked, wall_time, saved) = run;
+    let diverged = matches!(compared, ReplayComparison::Diverged { .. });
     let exit = match () {
         () if stop::is_requested() => INTERRUPTED,
-        () if is_other => DATA,
-        () => judged.word.exit_code(),
+        () if diverged => DATA,
+        () => checked.word.exit_code(),
     };
-    let dir = kept.as_ref().map(|kept| kept.path.as_path()).or(dir.as_deref());
-    let shrink = |dir| MinimalPlan::find(&plan, &judged, dir, MinimizeOptions::THOROUGH);
+    let dir = saved.as_ref().map(|saved| saved.path.as_path()).or(dir.as_deref());
+    let shrink = |dir| MinimalPlan::find(&plan, &checked, dir, MinimizeOptions::THOROUGH);
     let smallest = dir.filter(|_| args.shrink).map(shrink).transpose()?;
-    let shown = ReportData {
+    let data = ReportData {
         plan: &plan,
-        checked: &judged,
+        checked: &checked,
         wall_time,
         dir,
         subcommand: "replay",
@@ -84,21 +84,21 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         real_time_reason: why_real.as_deref(),
     };
     if args.json {
-        print_stdout(&format_json(&shown, &compared, smallest.as_ref(), exit))?;
+        print_stdout(&format_json(&data, &compared, smallest.as_ref(), exit))?;
     } else {
-        let mut last = comparison_text(&plan, &judged, &compared);
+        let mut last = comparison_text(&plan, &checked, &compared);
         if let Some(smallest) = &smallest {
             last.extend(["\n", &smallest.to_text()]);
         }
-        let text = report::format_report(&shown, &last);
+        let text = report::format_report(&data, &last);
         // Omit the closing line, which could suggest success, if the replay diverged.
-        let text = if is_other { text.trim_end_matches(judged.word.closing_line()) } else { &text };
-        print_stdout(text.trim_end())?;
+        let omitted = if diverged { checked.word.closing_line() } else { "" };
+        print_stdout(text.trim_end_matches(omitted).trim_end())?;
     }
     if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {
         print_stderr(&format!("squall: --shrink: {error}"));
     }
-    if let (ReplayComparison::Other { .. }, ClockKind::Virtual) = (&compared, plan.clock) {
+    if diverged && plan.clock == ClockKind::Virtual {
         report_divergence(&plan, dir)?;
     }
     Ok(exit)
@@ -137,17 +137,17 @@ fn prepare_plan(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan,
 
 /// Returns the `--json` output.
 fn format_json(
-    shown: &ReportData<'_>,
+    data: &ReportData<'_>,
     compared: &ReplayComparison,
     smallest: Option<&MinimalPlan>,
     exit: u8,
 ) -> String {
-    let ReportData { plan, checked, .. } = shown;
-    let (lines, mut verdict) = report::json_parts(shown);
+    let ReportData { plan, checked, .. } = data;
+    let (lines, mut verdict) = report::format_json_output(data);
     verdict["exit"] = exit.into();
     verdict["same"] = match compared {
-        ReplayComparison::Same => true.into(),
-        ReplayComparison::Other { .. } | ReplayComparison::Upgraded { .. } => false.into(),
+        ReplayComparison::Identical => true.into(),
+        ReplayComparison::Diverged { .. } | ReplayComparison::BuiltInChanged { .. } => false.into(),
         _ => serde_json::Value::Null,
     };
     verdict["compared"] = compared.describe(checked).into();
@@ -182,18 +182,21 @@ fn replay_and_compare(
 ) -> Result<(ReplayedRun, ReplayComparison), Failure> {
     let is_known = before.is_some_and(|before| !before.has_plan_changed(plan));
     // In virtual time the replay is identical to the saved run, so it need not be saved again.
-    let is_kept = is_known && plan.clock == ClockKind::Virtual;
-    let run = if is_kept { replay_without_saving(plan)? } else { run_and_save(plan, store)? };
-    let compared = compare(plan, &run.0, before, dir);
-    if let (ReplayComparison::Other { .. }, Some(dir), Some(before)) = (&compared, dir, before)
+    let is_saved = is_known && plan.clock == ClockKind::Virtual;
+    let run = if is_saved { replay_without_saving(plan)? } else { run_and_save(plan, store)? };
+    let compared = compare_runs(plan, &run.0, before, dir);
+    if let (ReplayComparison::Diverged { .. }, Some(dir), Some(before)) = (&compared, dir, before)
         && have_built_in_nodes_changed(plan, &run.0, dir)?
     {
-        let (now, (judged, wall, kept)) = (run.0.word.as_str(), run);
+        let (now, (checked, wall, run_dir)) = (run.0.word.as_str(), run);
         let saved = (now != before.verdict).then(|| check_saved_run(plan, dir).ok()).flatten();
-        return Ok(((saved.unwrap_or(judged), wall, kept), ReplayComparison::Upgraded { now }));
+        return Ok((
+            (saved.unwrap_or(checked), wall, run_dir),
+            ReplayComparison::BuiltInChanged { now },
+        ));
     }
     // A modified program produces a different run, which is saved separately.
-    let is_new = matches!(compared, ReplayComparison::Corrected { .. });
+    let is_new = matches!(compared, ReplayComparison::ProgramChanged { .. });
     Ok((if is_new { run_and_save(plan, store)? } else { run }, compared))
 }
 
@@ -201,10 +204,10 @@ fn replay_and_compare(
 /// That is the case if this version reproduces its own hash and the saved run is intact.
 fn have_built_in_nodes_changed(
     plan: &Arc<Plan>,
-    judged: &CheckedRun,
+    checked: &CheckedRun,
     dir: &Path,
 ) -> Result<bool, Failure> {
-    if has_program(plan) || replay_without_saving(plan)?.0.hash != judged.hash {
+    if has_program(plan) || replay_without_saving(plan)?.0.hash != checked.hash {
         return Ok(false);
     }
     let trace = fs::read_to_string(dir.join("trace.jsonl")).unwrap_or_default();
@@ -218,8 +221,8 @@ fn have_built_in_nodes_changed(
 fn replay_without_saving(plan: &Arc<Plan>) -> Result<ReplayedRun, Failure> {
     let begun = now();
     let report = run_in_virtual_time(plan, None)?;
-    let judged = check_run(plan, report);
-    Ok((judged, now().saturating_sub(begun), None))
+    let checked = check_run(plan, report);
+    Ok((checked, now().saturating_sub(begun), None))
 }
 
 /// Runs a plan and saves it as a new run. Used for plans that have never been run, and for
@@ -227,61 +230,65 @@ fn replay_without_saving(plan: &Arc<Plan>) -> Result<ReplayedRun, Failure> {
 fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<ReplayedRun, Failure> {
     // Validate first, so that an invalid plan leaves no directory behind.
     squall_workbench::check_plan(plan)?;
-    let kept = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
-    let (judged, wall) = execute_plan(&mut Arc::clone(plan), &kept, LogOptions::default())
-        .inspect_err(|_| kept.abandon())?;
-    Ok((judged, wall, Some(kept)))
+    let saved = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
+    let (checked, wall) = execute_plan(&mut Arc::clone(plan), &saved, LogOptions::default())
+        .inspect_err(|_| saved.abandon())?;
+    Ok((checked, wall, Some(saved)))
 }
 
 /// The result of comparing a replay with the earlier run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum ReplayComparison {
     /// There is no earlier run.
-    Alone,
+    NoEarlierRun,
     /// The plan has changed since the earlier run.
-    Changed,
+    PlanChanged,
     /// The node program has changed since the earlier run.
-    Corrected { before: String },
+    ProgramChanged { before: String },
     /// A built-in node has changed since an older version saved the run; `now` is the new verdict.
-    Upgraded { now: &'static str },
+    BuiltInChanged { now: &'static str },
     /// The earlier run was interrupted.
-    Cut,
+    Interrupted,
     /// The hashes match.
-    Same,
+    Identical,
     /// The hashes differ.
-    Other { before: String },
+    Diverged { before: String },
     /// The runs used real time, so only their verdicts can be compared.
-    Schedule { before: String },
+    RealTime { before: String },
 }
 
 impl ReplayComparison {
-    fn describe(&self, judged: &CheckedRun) -> String {
-        let (hash, word) = (judged.hash, judged.word.as_str());
+    fn describe(&self, checked: &CheckedRun) -> String {
+        let (hash, verdict) = (checked.hash, checked.word.as_str());
         match self {
-            Self::Alone => "there is no earlier run of this plan to compare with".to_owned(),
-            Self::Changed => {
+            Self::NoEarlierRun => "there is no earlier run of this plan to compare with".to_owned(),
+            Self::PlanChanged => {
                 "the plan has changed since it was run, so the runs are not compared".to_owned()
             }
-            Self::Corrected { before } => {
-                format!("the program has changed: was {before}, now {word}, with the same faults")
+            Self::ProgramChanged { before } => {
+                format!(
+                    "the program has changed: was {before}, now {verdict}, with the same faults"
+                )
             }
-            Self::Upgraded { now } if *now == word => format!(
+            Self::BuiltInChanged { now } if *now == verdict => format!(
                 "the built-in node has changed since this run was saved: different events, still \
-                 {word}"
+                 {verdict}"
             ),
-            Self::Upgraded { now } => format!(
-                "the built-in node has changed since this run was saved: was {word}, now {now}"
+            Self::BuiltInChanged { now } => format!(
+                "the built-in node has changed since this run was saved: was {verdict}, now {now}"
             ),
-            Self::Cut => "the earlier run was interrupted, so the runs are not compared".to_owned(),
-            Self::Same => format!("identical run: hash {hash:016x}"),
-            Self::Other { before } => {
+            Self::Interrupted => {
+                "the earlier run was interrupted, so the runs are not compared".to_owned()
+            }
+            Self::Identical => format!("identical run: hash {hash:016x}"),
+            Self::Diverged { before } => {
                 format!("different run: hash {hash:016x}, previously {before}")
             }
-            Self::Schedule { before } if before == word => {
-                format!("new run with the same fault schedule: {word}, previously also {before}")
+            Self::RealTime { before } if before == verdict => {
+                format!("new run with the same fault schedule: {verdict}, previously also {before}")
             }
-            Self::Schedule { before } => {
-                format!("new run with the same fault schedule: was {before}, now {word}")
+            Self::RealTime { before } => {
+                format!("new run with the same fault schedule: was {before}, now {verdict}")
             }
         }
     }
@@ -310,64 +317,64 @@ fn is_program_modified(plan: &Plan, dir: Option<&Path>) -> bool {
     sources.any(|path| written(&path).is_some_and(|written| written > ended))
 }
 
-fn compare(
+fn compare_runs(
     plan: &Plan,
-    judged: &CheckedRun,
+    checked: &CheckedRun,
     before: Option<&PreviousRun>,
     dir: Option<&Path>,
 ) -> ReplayComparison {
-    let Some(before) = before else { return ReplayComparison::Alone };
+    let Some(before) = before else { return ReplayComparison::NoEarlierRun };
     if before.has_plan_changed(plan) {
-        return ReplayComparison::Changed;
+        return ReplayComparison::PlanChanged;
     }
     if plan.clock == ClockKind::Wall {
-        return ReplayComparison::Schedule { before: before.verdict.clone() };
+        return ReplayComparison::RealTime { before: before.verdict.clone() };
     }
-    if before.hash == format!("{:016x}", judged.hash) {
-        return ReplayComparison::Same;
+    if before.hash == format!("{:016x}", checked.hash) {
+        return ReplayComparison::Identical;
     }
     if before.end == "interrupted" || stop::is_requested() {
-        return ReplayComparison::Cut;
+        return ReplayComparison::Interrupted;
     }
     if is_program_modified(plan, dir) {
-        return ReplayComparison::Corrected { before: before.verdict.clone() };
+        return ReplayComparison::ProgramChanged { before: before.verdict.clone() };
     }
-    ReplayComparison::Other { before: before.hash.clone() }
+    ReplayComparison::Diverged { before: before.hash.clone() }
 }
 
 /// Returns whether the run matches the plan's expected verdict, or `None` if the plan has none.
-fn matches_expected_verdict(plan: &Plan, judged: &CheckedRun) -> Option<bool> {
+fn matches_expected_verdict(plan: &Plan, checked: &CheckedRun) -> Option<bool> {
     let expect = plan.expect.as_ref()?;
     let is_promise = expect.promise.as_ref().is_none_or(|name| {
-        judged.outcome(name).is_some_and(|outcome| outcome.verdict.as_str() == expect.verdict)
+        checked.outcome(name).is_some_and(|outcome| outcome.verdict.as_str() == expect.verdict)
     });
-    Some(expect.verdict == judged.word.as_str() && is_promise)
+    Some(expect.verdict == checked.word.as_str() && is_promise)
 }
 
 /// Formats the comparison for the report.
-fn comparison_text(plan: &Plan, judged: &CheckedRun, compared: &ReplayComparison) -> String {
+fn comparison_text(plan: &Plan, checked: &CheckedRun, compared: &ReplayComparison) -> String {
     let paint = Painter::stdout();
-    let word = judged.word.as_str();
+    let verdict = checked.word.as_str();
     let mark = match compared {
-        ReplayComparison::Same => paint.success("✓"),
-        ReplayComparison::Other { .. } => paint.failure("✗"),
-        ReplayComparison::Schedule { before } if before == word || word == "held" => {
+        ReplayComparison::Identical => paint.success("✓"),
+        ReplayComparison::Diverged { .. } => paint.failure("✗"),
+        ReplayComparison::RealTime { before } if before == verdict || verdict == "held" => {
             paint.success("✓")
         }
-        ReplayComparison::Corrected { .. } if word == "held" => paint.success("✓"),
+        ReplayComparison::ProgramChanged { .. } if verdict == "held" => paint.success("✓"),
         _ => paint.warning("?"),
     };
-    let mut text = format!("  {mark} {}\n", compared.describe(judged));
+    let mut text = format!("  {mark} {}\n", compared.describe(checked));
     let was_broken =
         plan.expect.as_ref().is_some_and(|it| it.verdict == RunVerdict::Broken.as_str());
-    if was_broken && judged.word == RunVerdict::Held && has_program(plan) {
+    if was_broken && checked.word == RunVerdict::Held && has_program(plan) {
         // A pass on a previously failing plan means that the program was fixed.
         text.push_str(&format!(
             "  {} this plan failed before and now passes\n",
             paint.success("✓")
         ));
     } else if let (Some(is_met), Some(expect)) =
-        (matches_expected_verdict(plan, judged), &plan.expect)
+        (matches_expected_verdict(plan, checked), &plan.expect)
     {
         let mark = if is_met { paint.success("✓") } else { paint.failure("✗") };
         let promise = expect.promise.as_deref().map_or_else(String::new, |it| format!(": {it}"));

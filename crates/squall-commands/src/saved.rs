@@ -25,7 +25,7 @@ pub(crate) struct LoadedRun {
 }
 
 impl LoadedRun {
-    /// Loads the run saved in `folder`.
+    /// Loads the run saved in `dir`.
     pub(crate) fn load(dir: &Path) -> Result<Self, Failure> {
         let trace = dir.join("trace.jsonl");
         let file = File::open(&trace).map_err(|error| {
@@ -50,7 +50,9 @@ impl LoadedRun {
             "command": repro_command(dir),
         }));
         let mut verdict = verdict_from_results(&results);
-        if let (Some(plan), Some(smallest)) = (plan, read_plan(&dir.join(minimal_plan::FILE))) {
+        if let (Some(plan), Some(smallest)) =
+            (plan, read_plan(&dir.join(minimal_plan::MINIMAL_PLAN_FILE)))
+        {
             verdict["needed"] = required_faults_json(&plan, &smallest);
         }
         if let Some(finding) = crate::hunt::FindingMetadata::read(dir) {
@@ -103,8 +105,8 @@ fn required_faults_json(plan: &Plan, smallest: &Plan) -> Value {
     if all.is_empty() {
         return Value::Null;
     }
-    let kept = is_needed.iter().enumerate().filter(|(_, is_needed)| **is_needed);
-    json!({ "all": all, "kept": kept.map(|(place, _)| place).collect::<Vec<_>>() })
+    let required = is_needed.iter().enumerate().filter(|(_, is_needed)| **is_needed);
+    json!({ "all": all, "kept": required.map(|(place, _)| place).collect::<Vec<_>>() })
 }
 
 /// Describes an edit as a command, such as `drop append n1 n2`.
@@ -125,11 +127,11 @@ impl RunSource for LoadedRun {
         self.about.clone()
     }
 
-    fn look(&mut self, ask: PollRequest) -> PollResponse {
+    fn look(&mut self, request: PollRequest) -> PollResponse {
         PollResponse {
             branch: 0,
-            keep: ask.rows.min(self.scene.len()),
-            rows: self.scene.json_from(ask.rows),
+            keep: request.rows.min(self.scene.len()),
+            rows: self.scene.json_from(request.rows),
             end_us: self.scene.end_us(),
             is_over: true,
             verdict: self.verdict.clone(),

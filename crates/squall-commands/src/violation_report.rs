@@ -17,7 +17,7 @@ pub(crate) fn render_anomalies(
     paint: Painter,
     out: &mut String,
 ) {
-    let show = |tone, text: &str| apply_tone(paint, tone, text);
+    let show = |tone, text: &str| style_fragment(paint, tone, text);
     for line in squall_check::text::format_anomalies(anomalies, others_in, &show) {
         out.push_str(&format!("      {line}\n"));
     }
@@ -26,19 +26,19 @@ pub(crate) fn render_anomalies(
 /// Appends the explanation of how a run violated a guarantee, and where to find the details.
 pub(crate) fn render_violation(
     outcome: &Outcome,
-    (judged, needed): (&CheckedRun, Option<&MinimizedPlan>),
+    (checked, needed): (&CheckedRun, Option<&MinimizedPlan>),
     paint: Painter,
     out: &mut String,
 ) {
-    let show = |tone, text: &str| apply_tone(paint, tone, text);
+    let show = |tone, text: &str| style_fragment(paint, tone, text);
     let advice = match needed {
-        Some(needed) => judged.advice_for(outcome, needed),
-        None => judged.advice(outcome),
+        Some(needed) => checked.advice_for(outcome, needed),
+        None => checked.advice(outcome),
     };
     // If the violation also occurs without faults, listing them would only distract from the cause.
     let is_calm = needed.is_some_and(|needed| needed.remaining_faults().next().is_none());
-    let faults = if is_calm { &[][..] } else { judged.scene().faults };
-    let scene = RunContext { faults, ..judged.scene() };
+    let faults = if is_calm { &[][..] } else { checked.scene().faults };
+    let scene = RunContext { faults, ..checked.scene() };
     for line in format_story_with_advice(outcome, scene, &advice, "results.json", &show) {
         out.push_str(format!("  {line}").trim_end());
         out.push('\n');
@@ -49,12 +49,12 @@ pub(crate) fn render_violation(
 /// Like [`render_violation`], but appends only the first anomaly and no advice.
 pub(crate) fn render_first_anomaly(
     outcome: &Outcome,
-    judged: &CheckedRun,
+    checked: &CheckedRun,
     paint: Painter,
     out: &mut String,
 ) {
-    let show = |tone, text: &str| apply_tone(paint, tone, text);
-    for line in format_story_without_advice(outcome, judged.scene(), &show) {
+    let show = |tone, text: &str| style_fragment(paint, tone, text);
+    for line in format_story_without_advice(outcome, checked.scene(), &show) {
         out.push_str(format!("  {line}").trim_end());
         out.push('\n');
     }
@@ -62,7 +62,7 @@ pub(crate) fn render_first_anomaly(
 }
 
 /// Styles a fragment of an anomaly report according to its `tone`.
-pub(crate) fn apply_tone(paint: Painter, tone: TextStyle, text: &str) -> String {
+pub(crate) fn style_fragment(paint: Painter, tone: TextStyle, text: &str) -> String {
     match tone {
         TextStyle::Class => paint.failure(text),
         TextStyle::Head => paint.bold(text),

@@ -17,19 +17,19 @@ const DEPTH_MAX: usize = 64;
 
 pub(crate) fn parse(text: &str) -> Result<Entry, Error> {
     let parser = Parser::new_from_str(text);
-    let root =
-        Reader { parser, anchors: BTreeMap::new(), value_count: 0 }.read_value("the file", 0)?;
+    let root = YamlReader { parser, anchors: BTreeMap::new(), value_count: 0 }
+        .read_value("the file", 0)?;
     Ok(Entry { key: "the file".to_owned(), line: 0, ..root.unwrap_or_default() })
 }
 
-struct Reader<'t> {
+struct YamlReader<'t> {
     parser: Parser<Chars<'t>>,
     /// Each anchor's entry, and the number of values in it.
     anchors: BTreeMap<usize, (Entry, usize)>,
     value_count: usize,
 }
 
-impl Reader<'_> {
+impl YamlReader<'_> {
     /// Reads the next value, or returns `None` at the end of the enclosing collection.
     fn read_value(&mut self, key: &str, depth: usize) -> Result<Option<Entry>, Error> {
         let (event, marker) = self.parser.next_token().map_err(|error| Error {

@@ -154,11 +154,11 @@ impl Entry {
     /// Returns an integer, which may be written as a string.
     ///
     /// # Errors
-    /// Fails unless the value is an integer from `least` to `most`.
-    pub fn number(&self, least: u16, most: u16) -> Result<u16, Error> {
+    /// Fails unless the value is an integer from `min` to `max`.
+    pub fn number(&self, min: u16, max: u16) -> Result<u16, Error> {
         let number = self.text().ok().and_then(|text| text.trim().parse().ok());
-        let number = number.filter(|number| (least..=most).contains(number));
-        number.ok_or_else(|| self.type_error(&format!("a whole number from {least} to {most}")))
+        let number = number.filter(|number| (min..=max).contains(number));
+        number.ok_or_else(|| self.type_error(&format!("a whole number from {min} to {max}")))
     }
 
     /// Returns a Boolean.

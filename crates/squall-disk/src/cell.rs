@@ -14,16 +14,16 @@ const HEADER_BYTES: usize = 32;
 
 /// The in-memory state of a cell.
 ///
-/// - `value` belongs to `newest`, the highest generation with an intact copy.
-/// - No generation above `highest_generation` has ever been written. It exceeds `newest` after a
-///   power loss has torn a put.
-/// - Generations up to `durable` are known to be durable. Those up to `syncing_generation` may be
-///   durable, since a sync that covers them has begun.
+/// - `value` belongs to `newest_generation`, the highest generation with an intact copy.
+/// - No generation above `highest_generation` has ever been written. It exceeds `newest_generation`
+///   after a power loss has torn a put.
+/// - Generations up to `durable_generation` are known to be durable. Those up to
+///   `syncing_generation` may be durable, since a sync that covers them has begun.
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     name: String,
     group: u32,
-    slots: Vec<Slot>,
+    slots: Vec<GenerationSlot>,
     newest_generation: u64,
     highest_generation: u64,
     durable_generation: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Cell {
 
 /// The space for both copies of one generation.
 #[derive(Clone, Copy, Debug)]
-struct Slot {
+struct GenerationSlot {
     /// Each copy takes `1 << class` bytes. Slots of the same class share a file.
     size_class: u32,
     number: u64,
@@ -89,7 +89,7 @@ impl Cell {
     /// harmless.
     fn rewrite<D: Device>(&self, device: &mut D, copy: &[u8]) -> Result<(), DiskError> {
         let slot = self.slots.iter().find(|slot| slot.generation == self.newest_generation);
-        let Some(&Slot { size_class, number, file, .. }) = slot else { return Ok(()) };
+        let Some(&GenerationSlot { size_class, number, file, .. }) = slot else { return Ok(()) };
         let stride = 1_u64 << size_class;
         device.renew_name(file)?;
         device.write_at(file, (2 * number + 1) * stride, copy)?;
@@ -132,7 +132,7 @@ impl Cell {
             }
             claims.has_damaged_slot |= claims.damaged_copy_count > 1;
             self.highest_generation = self.highest_generation.max(generation);
-            self.slots.push(Slot { size_class, number, file, generation });
+            self.slots.push(GenerationSlot { size_class, number, file, generation });
         }
         Ok(())
     }
@@ -151,7 +151,7 @@ impl Cell {
         let stride = stride.max(usize::try_from(SECTOR_BYTES).unwrap_or(4096));
         let generation = self.highest_generation + 1;
         let at = self.find_free_slot(device, stride.trailing_zeros())?;
-        let Slot { number, file, .. } = self.slots[at];
+        let GenerationSlot { number, file, .. } = self.slots[at];
         scratch.clear();
         encode(scratch, self.group, (generation, self.durable_generation), value);
         let offset = number * 2 * stride as u64;
@@ -174,7 +174,7 @@ impl Cell {
         device: &mut D,
         size_class: u32,
     ) -> Result<usize, DiskError> {
-        let is_free = |slot: &Slot| {
+        let is_free = |slot: &GenerationSlot| {
             let is_never_synced = slot.generation > self.syncing_generation;
             let is_outdated = slot.generation < self.durable_generation;
             slot.size_class == size_class && (is_never_synced || is_outdated)
@@ -184,7 +184,7 @@ impl Cell {
         }
         let file = device.open(&format!("{}.{size_class}{}", self.name, Self::SUFFIX))?;
         let number = self.slots.iter().filter(|slot| slot.size_class == size_class).count() as u64;
-        self.slots.push(Slot { size_class, number, file, generation: 0 });
+        self.slots.push(GenerationSlot { size_class, number, file, generation: 0 });
         Ok(self.slots.len() - 1)
     }
 }
@@ -274,12 +274,12 @@ fn checksum(header: &[u8], value: &[u8]) -> u32 {
 
 fn decode_header(copy: &[u8], group: u32) -> Option<Header> {
     let header = copy.first_chunk::<HEADER_BYTES>()?;
-    let word = |at: usize| header[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
+    let u32_at = |at: usize| header[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
     let long = |at: usize| header[at..].first_chunk().map_or(0, |&b| u64::from_le_bytes(b));
-    let is_ours = word(4) == crc32c::crc32c(&header[8..]) && word(12) == group;
+    let is_ours = u32_at(4) == crc32c::crc32c(&header[8..]) && u32_at(12) == group;
     is_ours.then(|| Header {
-        crc: word(0),
-        length: usize::try_from(word(8)).unwrap_or(usize::MAX),
+        crc: u32_at(0),
+        length: usize::try_from(u32_at(8)).unwrap_or(usize::MAX),
         generation: long(16),
         durable: long(24),
     })

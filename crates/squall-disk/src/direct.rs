@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use crate::sync::write_whole;
+use crate::sync::write_all_at;
 
 /// The alignment of a direct write's offset, length and buffer.
 pub(crate) const BLOCK_BYTES: usize = 4 << 10;
@@ -31,5 +31,5 @@ pub(crate) fn write(file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
     buffer.resize(start, 0);
     buffer.extend_from_slice(bytes);
     buffer.resize(start + length, 0);
-    write_whole(file, offset, &buffer[start..])
+    write_all_at(file, offset, &buffer[start..])
 }

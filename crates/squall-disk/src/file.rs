@@ -11,7 +11,7 @@ use crate::device::{Device, FileId, SyncMark};
 use crate::journal::{self, Journal};
 use crate::log::Log;
 use crate::removal::RemovalQueue;
-use crate::sync::{FileWrites, PendingWrite, SyncJob, push_piece, write_whole};
+use crate::sync::{FileWrites, PendingWrite, SyncJob, push_pending_write, write_all_at};
 
 /// Step size for preallocation, which detects a full disk before a write is accepted.
 const RESERVE_BYTES: u64 = 2 << 20;
@@ -19,16 +19,16 @@ const RESERVE_BYTES: u64 = 2 << 20;
 const BLOCK_BYTES: u64 = 4 << 10;
 /// A ballast file that is deleted when the disk fills up. The node can then still write the votes,
 /// short entries and small snapshots that it needs to free space.
-pub(crate) const SPARE: &str = "SPARE";
+pub(crate) const SPARE_FILE: &str = "SPARE";
 const SPARE_BYTES: u64 = 4 << 20;
 /// The share of the spare space that goes to the file whose write released it.
 const IN_FLIGHT_BYTES: u64 = 1 << 20;
 /// The file written by [`Device::leave`]: `crc32c u32 · length u32 · text`.
 const HINT_FILE: &str = "DURABLE";
 /// The temporary suffix of a file while its directory entry is being rewritten.
-const RENEWED: &str = ".renewed";
+const RENAME_SUFFIX: &str = ".renewed";
 /// Maximum size of a write that may use the spare space.
-const SHORT_BYTES: usize = 512 << 10;
+const SMALL_WRITE_BYTES_MAX: usize = 512 << 10;
 /// A journal is created once a single sync covers this many logs. One Raft group has fewer.
 const JOURNALED_LOGS_MIN: usize = 3;
 
@@ -68,7 +68,7 @@ pub struct FileDevice {
     pending_sync: Option<SyncJob>,
     /// The result passed to [`FileDevice::set_sync_result`].
     sync_result: Option<Result<(), DiskError>>,
-    /// Whether the [`SPARE`] file is allocated.
+    /// Whether the [`SPARE_FILE`] file is allocated.
     has_spare: bool,
     sync_count: u64,
     /// The number of the sync that is made to fail, for tests.
@@ -118,9 +118,9 @@ impl FileDevice {
             failing_sync: None,
             skips_fsync: false,
         };
-        device.restore_names()?;
+        device.restore_file_names()?;
         journal::replay(directory)
-            .map_err(|error| io_error(&directory.join(journal::NAME), &error))?;
+            .map_err(|error| io_error(&directory.join(journal::FILE_NAME), &error))?;
         device.needs_initial_sync = !device.names()?.is_empty();
         device.allocate_spare();
         Ok(device)
@@ -156,9 +156,9 @@ impl FileDevice {
     }
 
     /// Restores the names of files whose renaming was interrupted by a crash.
-    fn restore_names(&mut self) -> Result<(), DiskError> {
+    fn restore_file_names(&mut self) -> Result<(), DiskError> {
         for name in self.names()? {
-            let Some(original) = name.strip_suffix(RENEWED) else { continue };
+            let Some(original) = name.strip_suffix(RENAME_SUFFIX) else { continue };
             let (from, to) = (self.directory.join(&name), self.directory.join(original));
             // If both names exist, they refer to the same file.
             let done = if to.exists() { fs::remove_file(&from) } else { fs::rename(&from, &to) };
@@ -170,7 +170,7 @@ impl FileDevice {
 
     /// Allocates the spare file, if there is enough space.
     fn allocate_spare(&mut self) {
-        let path = self.directory.join(SPARE);
+        let path = self.directory.join(SPARE_FILE);
         let take = || -> io::Result<()> {
             let file = OpenOptions::new().write(true).create(true).truncate(false).open(&path)?;
             reserve(&file, 0, SPARE_BYTES, false)
@@ -203,7 +203,7 @@ impl FileDevice {
         }
         if outcome.as_ref().is_err_and(is_full)
             && is_short
-            && fs::remove_file(self.directory.join(SPARE)).is_ok()
+            && fs::remove_file(self.directory.join(SPARE_FILE)).is_ok()
         {
             self.has_spare = false;
             // Writes already in flight also need space, until the other members learn that the disk
@@ -241,16 +241,16 @@ impl FileDevice {
         let record = journal.and_then(|journal| journal.encode_record(&logs));
         let is_checkpoint = record.is_none() && (has_names || wants_checkpoint || logs_count > 0);
         if is_checkpoint {
-            self.journal.iter_mut().for_each(Journal::next_lap);
+            self.journal.iter_mut().for_each(Journal::begin_next_cycle);
         }
         self.is_journaling = record.is_some();
         let mut files = Vec::from_iter(record);
         for handle in &mut self.files {
             if handle.is_log && !is_checkpoint {
-                handle.move_to_journaled();
+                handle.mark_journaled();
             } else if inherited || !handle.pending_writes.is_empty() || !handle.journaled.is_empty()
             {
-                files.extend(handle.begin_writing());
+                files.extend(handle.take_pending_writes());
             }
         }
         if logs_count >= JOURNALED_LOGS_MIN
@@ -274,9 +274,9 @@ impl FileDevice {
 
     /// Creates the journal if there is space, and returns the write that initializes it.
     fn begin_journal(&mut self) -> Option<FileWrites> {
-        let path = self.directory.join(journal::NAME);
+        let path = self.directory.join(journal::FILE_NAME);
         let file = File::create(&path).and_then(|file| {
-            reserve(&file, 0, journal::BYTES as u64, true)?;
+            reserve(&file, 0, journal::FILE_BYTES as u64, true)?;
             Ok(file)
         });
         let Ok(file) = file else {
@@ -299,7 +299,7 @@ impl Device for FileDevice {
     fn renew_name(&mut self, file: FileId) -> Result<(), DiskError> {
         let path = self.directory.join(&self.files[file.index()].name);
         let mut other = path.clone().into_os_string();
-        other.push(RENEWED);
+        other.push(RENAME_SUFFIX);
         let renamed = fs::rename(&path, &other).and_then(|()| fs::rename(&other, &path));
         self.names_changed = true;
         renamed.map_err(|error| io_error(&path, &error))
@@ -313,7 +313,8 @@ impl Device for FileDevice {
                 let entry = entry?;
                 if let (true, Ok(name)) =
                     (entry.file_type()?.is_file(), entry.file_name().into_string())
-                    && ![crate::lock::NAME, SPARE, HINT_FILE, journal::NAME].contains(&&*name)
+                    && ![crate::lock::FILE_NAME, SPARE_FILE, HINT_FILE, journal::FILE_NAME]
+                        .contains(&&*name)
                     && !removed.contains(&name)
                 {
                     names.push(name);
@@ -404,10 +405,10 @@ impl Device for FileDevice {
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         let end = offset + bytes.len() as u64;
-        self.reserve(file, end, bytes.len() <= SHORT_BYTES)?;
+        self.reserve(file, end, bytes.len() <= SMALL_WRITE_BYTES_MAX)?;
         let handle = &mut self.files[file.index()];
         handle.length = handle.length.max(end);
-        push_piece(&mut handle.pending_writes, offset, bytes);
+        push_pending_write(&mut handle.pending_writes, offset, bytes);
         Ok(())
     }
 
@@ -453,40 +454,40 @@ impl Device for FileDevice {
         !self.has_spare
     }
 
-    fn leave(&mut self, remark: &dyn Fn() -> String) {
+    fn leave(&mut self, hint: &dyn Fn() -> String) {
         if self.hint_file.is_none() {
             let mut options = OpenOptions::new();
             let options = options.write(true).create(true).truncate(false);
             self.hint_file = options.open(self.directory.join(HINT_FILE)).ok();
         }
-        let text = remark();
+        let text = hint();
         let length = u32::try_from(text.len()).unwrap_or(0);
-        let said = [&length.to_le_bytes()[..], text.as_bytes()].concat();
-        let bytes = [&crc32c::crc32c(&said).to_le_bytes()[..], &said].concat();
+        let payload = [&length.to_le_bytes()[..], text.as_bytes()].concat();
+        let bytes = [&crc32c::crc32c(&payload).to_le_bytes()[..], &payload].concat();
         // The hint is optional: without it, fewer records are known to be durable.
-        self.hint_file.iter().for_each(|file| drop(write_whole(file, 0, &bytes)));
+        self.hint_file.iter().for_each(|file| drop(write_all_at(file, 0, &bytes)));
     }
 
     fn left(&mut self) -> Option<String> {
         let bytes = fs::read(self.directory.join(HINT_FILE)).ok()?;
-        let (crc, said) = bytes.split_first_chunk()?;
-        let (length, text) = said.split_first_chunk()?;
+        let (crc, payload) = bytes.split_first_chunk()?;
+        let (length, text) = payload.split_first_chunk()?;
         let length = u32::from_le_bytes(*length) as usize;
-        let is_whole = crc32c::crc32c(said.get(..4 + length)?) == u32::from_le_bytes(*crc);
-        String::from_utf8(text[..length].to_vec()).ok().filter(|_| is_whole)
+        let is_intact = crc32c::crc32c(payload.get(..4 + length)?) == u32::from_le_bytes(*crc);
+        String::from_utf8(text[..length].to_vec()).ok().filter(|_| is_intact)
     }
 }
 
 impl OpenFile {
     /// Records that the waiting pieces are in the journal.
-    fn move_to_journaled(&mut self) {
+    fn mark_journaled(&mut self) {
         for piece in self.pending_writes.drain(..) {
-            push_piece(&mut self.journaled, piece.offset, &piece.bytes);
+            push_pending_write(&mut self.journaled, piece.offset, &piece.bytes);
         }
     }
 
     /// Returns everything that has yet to be written to the file, unless it was removed.
-    fn begin_writing(&mut self) -> Option<FileWrites> {
+    fn take_pending_writes(&mut self) -> Option<FileWrites> {
         let mut pieces = std::mem::take(&mut self.journaled);
         pieces.append(&mut self.pending_writes);
         self.in_flight_writes = Arc::new(pieces);

@@ -24,12 +24,12 @@ use squall_node::binary::{Reader, put_bytes, put_u64};
 use crate::direct::BLOCK_BYTES;
 use crate::file::sync_directory;
 use crate::log::Log;
-use crate::sync::{FileWrites, PendingWrite, write_whole};
+use crate::sync::{FileWrites, PendingWrite, write_all_at};
 
 /// The journal's file name.
-pub(crate) const NAME: &str = "JOURNAL";
+pub(crate) const FILE_NAME: &str = "JOURNAL";
 /// The journal's size. It is zero-filled once, so that later syncs need not update metadata.
-pub(crate) const BYTES: usize = 4 << 20;
+pub(crate) const FILE_BYTES: usize = 4 << 20;
 /// Maximum size of a record. Larger batches bypass the journal and cause a checkpoint.
 const RECORD_BYTES_MAX: usize = 1 << 20;
 /// Size of a record's checksum and length.
@@ -58,11 +58,11 @@ impl Journal {
         let file = Arc::new(file);
         let zeros = (
             Arc::clone(&file),
-            Arc::new(vec![PendingWrite { offset: 0, bytes: vec![0; BYTES], is_direct: true }]),
+            Arc::new(vec![PendingWrite { offset: 0, bytes: vec![0; FILE_BYTES], is_direct: true }]),
         );
         // Stale client data follows the last record. A random lap number keeps it from passing as a
         // valid record.
-        let cycle = RandomState::new().hash_one(NAME);
+        let cycle = RandomState::new().hash_one(FILE_NAME);
         (Self { file, cycle, end: 0, tail: Vec::new() }, zeros)
     }
 
@@ -72,7 +72,7 @@ impl Journal {
             pieces.iter().map(|piece| name.len() + 16 + piece.bytes.len()).sum()
         };
         let size = PREFIX_BYTES + 8 + logs.iter().map(size).sum::<usize>();
-        if size > RECORD_BYTES_MAX || self.end + size > BYTES {
+        if size > RECORD_BYTES_MAX || self.end + size > FILE_BYTES {
             return None;
         }
         let (mut bytes, start) = (Vec::with_capacity(self.tail.len() + size), self.tail.len());
@@ -98,7 +98,7 @@ impl Journal {
     }
 
     /// Begins the next lap. Nothing may be recorded until the checkpoint has succeeded.
-    pub(crate) fn next_lap(&mut self) {
+    pub(crate) fn begin_next_cycle(&mut self) {
         self.tail.clear();
         (self.cycle, self.end) = (self.cycle.wrapping_add(1), 0);
     }
@@ -107,7 +107,7 @@ impl Journal {
 /// Copies a directory's journal into its logs, syncs them, and removes the journal unless it is
 /// still in use.
 pub(crate) fn replay(directory: &Path) -> io::Result<()> {
-    let path = directory.join(NAME);
+    let path = directory.join(FILE_NAME);
     let bytes = match fs::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         read => read?,
@@ -119,7 +119,7 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
             if !logs.contains_key(&name) {
                 logs.insert(name.clone(), open_log(directory, &name)?);
             }
-            logs[&name].iter().try_for_each(|file| write_whole(file, offset, piece))?;
+            logs[&name].iter().try_for_each(|file| write_all_at(file, offset, piece))?;
         }
     }
     logs.values().flatten().try_for_each(File::sync_data)?;
@@ -139,9 +139,9 @@ fn last_cycle_records(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
         let (length, rest) = checked.split_first_chunk()?;
         let (record, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
         let (lap, pieces) = record.split_first_chunk::<8>()?;
-        let is_whole = crc32c::crc32c(&checked[..4 + record.len()]) == u32::from_le_bytes(*crc);
+        let is_intact = crc32c::crc32c(&checked[..4 + record.len()]) == u32::from_le_bytes(*crc);
         bytes = rest;
-        (is_whole && first_lap.get_or_insert(*lap) == lap).then_some(pieces)
+        (is_intact && first_lap.get_or_insert(*lap) == lap).then_some(pieces)
     })
 }
 

@@ -5,9 +5,9 @@ use std::io::{self, Write};
 use std::path::Path;
 
 /// The name of the lock file. No store uses this name for data.
-pub(crate) const NAME: &str = "LOCK";
+pub(crate) const FILE_NAME: &str = "LOCK";
 /// The prefix of the lock file's contents.
-const HOLDER: &str = "process ";
+const HOLDER_PREFIX: &str = "process ";
 
 /// An exclusive lock on a directory. It is released on drop, or when the process exits for any
 /// reason.
@@ -34,7 +34,7 @@ impl DirectoryLock {
     /// Returns a [`LockError`], leaving the directory unchanged.
     pub fn acquire(directory: &Path) -> Result<Self, LockError> {
         crate::file::create_dir_durably(directory).map_err(LockError::Io)?;
-        let path = directory.join(NAME);
+        let path = directory.join(FILE_NAME);
         if let Some(name) = find_foreign_file(directory).map_err(LockError::Io)? {
             return Err(LockError::Foreign(name));
         }
@@ -51,7 +51,7 @@ impl DirectoryLock {
         }
         let mut write = || -> io::Result<()> {
             file.set_len(0)?;
-            writeln!(file, "{HOLDER}{}", std::process::id())
+            writeln!(file, "{HOLDER_PREFIX}{}", std::process::id())
         };
         write().map_err(LockError::Io)?;
         Ok(Self { _file: file })
@@ -61,9 +61,11 @@ impl DirectoryLock {
 /// Returns the name of a file that shows that the directory belongs to another program. A directory
 /// with our lock file is ours, whatever else it contains.
 fn find_foreign_file(directory: &Path) -> io::Result<Option<String>> {
-    match fs::read(directory.join(NAME)) {
-        Ok(text) if text.is_empty() || text.starts_with(HOLDER.as_bytes()) => return Ok(None),
-        Ok(_) => return Ok(Some(NAME.to_owned())),
+    match fs::read(directory.join(FILE_NAME)) {
+        Ok(text) if text.is_empty() || text.starts_with(HOLDER_PREFIX.as_bytes()) => {
+            return Ok(None);
+        }
+        Ok(_) => return Ok(Some(FILE_NAME.to_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error),
     }

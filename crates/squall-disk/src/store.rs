@@ -12,9 +12,9 @@ use crate::{DiskFault, MemoryDevice};
 /// Maximum size of a cell's value. A larger one is refused with [`DiskError::Full`].
 pub const CELL_BYTES_MAX: usize = READ_BYTES_MAX;
 /// The cell that counts the process's incarnations.
-const INCARNATION: &str = "incarnation";
+const INCARNATION_CELL: &str = "incarnation";
 /// The cell that records how far each log and each other cell is known to be durable.
-const MARKS: &str = "marks";
+const MARKS_CELL: &str = "marks";
 /// Maximum size of a record's payload. A larger one is refused with [`DiskError::Full`].
 pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
 /// A log starts a new segment once the current one reaches this size.
@@ -39,8 +39,8 @@ pub struct Store<D> {
     /// The error that all further syncs return.
     failure: Option<DiskError>,
     is_damaged: bool,
-    /// The durability marks from [`MARKS`] and from the last sync's hint. `None` until they are
-    /// loaded.
+    /// The durability marks from [`MARKS_CELL`] and from the last sync's hint. `None` until they
+    /// are loaded.
     marks: Option<BTreeMap<String, u64>>,
     /// See [`Store::ignore_checksums`].
     ignores_checksums: bool,
@@ -190,9 +190,9 @@ impl<D: Device> Store<D> {
     /// # Panics
     /// Panics if a sync is already in progress.
     pub fn next_incarnation(&mut self) -> Result<u32, DiskError> {
-        let last = self.get(INCARNATION)?.and_then(|value| value.try_into().ok());
+        let last = self.get(INCARNATION_CELL)?.and_then(|value| value.try_into().ok());
         let this = last.map_or(0, |last| u32::from_le_bytes(last).saturating_add(1));
-        self.put(INCARNATION, &this.to_le_bytes())?;
+        self.put(INCARNATION_CELL, &this.to_le_bytes())?;
         self.sync()?;
         Ok(this)
     }
@@ -208,7 +208,7 @@ impl<D: Device> Store<D> {
     pub fn persist_durability_marks(&mut self) -> Result<(), DiskError> {
         let marks = format_marks(self.cells.durable_positions(), Cell::SUFFIX)
             + &format_marks(self.logs.durable_positions(), Log::SUFFIX);
-        self.put(MARKS, marks.as_bytes())
+        self.put(MARKS_CELL, marks.as_bytes())
     }
 
     /// Loads all cells and logs, which rewrites any data that may have been lost. Corruption is
@@ -236,7 +236,7 @@ impl<D: Device> Store<D> {
     /// class.
     fn durability_mark(&mut self, name: &str) -> Result<u64, DiskError> {
         if self.marks.is_none() {
-            let cell = Cell::load(&mut self.device, MARKS, TrustLevel::default())?.value;
+            let cell = Cell::load(&mut self.device, MARKS_CELL, TrustLevel::default())?.value;
             let text = String::from_utf8(cell.unwrap_or_default()).unwrap_or_default();
             let text = text + &self.device.left().unwrap_or_default();
             let lines = text.lines().filter_map(|line| line.split_once(' '));
@@ -260,7 +260,7 @@ impl<D: Device> Store<D> {
 
     /// Opens a cell for modification, loading it if necessary.
     fn open_cell(&mut self, name: &str) -> Result<OpenEntry<'_, Cell, D>, DiskError> {
-        let mark = match self.cells.indices.contains_key(name) || name == MARKS {
+        let mark = match self.cells.indices.contains_key(name) || name == MARKS_CELL {
             true => 0,
             false => self.durability_mark(&format!("{name}{}", Cell::SUFFIX))?,
         };
@@ -297,21 +297,21 @@ impl Store<MemoryDevice> {
     /// Injects a fault that lasts until [`Store::heal`]. Returns `false` if there was no data to
     /// corrupt. Only data covered by a durability mark is corrupted, since other damage is
     /// indistinguishable from a torn tail.
-    pub fn inject_fault(&mut self, harm: DiskFault, key: u64) -> bool {
-        if !harm.is_corruption() {
-            return self.device.inject_fault(harm, key);
+    pub fn inject_fault(&mut self, fault: DiskFault, key: u64) -> bool {
+        if !fault.is_corruption() {
+            return self.device.inject_fault(fault, key);
         }
         let whole = Self::new(self.device.clone_durable());
         let contents = whole.clone().content_hash();
-        let keys = (0..DAMAGES_MAX).map(|nth| draw_key(key, DOMAIN_DAMAGE, 0, nth));
+        let keys = (0..DAMAGE_ATTEMPTS_MAX).map(|nth| draw_key(key, DOMAIN_DAMAGE, 0, nth));
         let is_noticed = |key: &u64| {
             let mut damaged = whole.clone();
-            damaged.device.inject_fault(harm, *key) && {
+            damaged.device.inject_fault(fault, *key) && {
                 let found = damaged.content_hash();
                 found.is_err() || found == contents
             }
         };
-        keys.into_iter().find(is_noticed).is_some_and(|key| self.device.inject_fault(harm, key))
+        keys.into_iter().find(is_noticed).is_some_and(|key| self.device.inject_fault(fault, key))
     }
 
     /// Ends all disk faults.
@@ -343,7 +343,7 @@ impl Store<MemoryDevice> {
 }
 
 /// Maximum number of attempts to find a location where corruption is detectable.
-const DAMAGES_MAX: u64 = 16;
+const DAMAGE_ATTEMPTS_MAX: u64 = 16;
 const DOMAIN_DAMAGE: u64 = 0x6461_6d61_6765_0001;
 
 impl<D: Device> Disk for Store<D> {
@@ -415,8 +415,8 @@ const fn is_corruption_error(error: &DiskError) -> bool {
 
 /// Returns whether `name` is a valid name for a cell or log.
 fn is_valid_name(name: &str) -> bool {
-    let is_fit = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-    !name.is_empty() && name.bytes().all(is_fit)
+    let is_valid = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
+    !name.is_empty() && name.bytes().all(is_valid)
 }
 
 /// How far the data read from a device can be trusted.

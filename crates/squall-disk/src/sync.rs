@@ -20,7 +20,7 @@ pub(crate) struct PendingWrite {
 }
 
 /// Appends bytes to a list of pieces, as part of the last one if they continue it.
-pub(crate) fn push_piece(pieces: &mut Vec<PendingWrite>, offset: u64, bytes: &[u8]) {
+pub(crate) fn push_pending_write(pieces: &mut Vec<PendingWrite>, offset: u64, bytes: &[u8]) {
     match pieces.last_mut() {
         Some(last) if last.offset + last.bytes.len() as u64 == offset => {
             last.bytes.extend_from_slice(bytes);
@@ -46,7 +46,7 @@ pub struct SyncJob {
 }
 
 /// Writes up to this size take about as long to sync as a tiny one.
-const SHORT_JOB_BYTES: usize = 64 << 10;
+const SMALL_JOB_BYTES: usize = 64 << 10;
 
 impl SyncJob {
     /// Returns whether this is a minimal sync: a small write to at most one file.
@@ -55,7 +55,7 @@ impl SyncJob {
         let pieces = self.files.iter().flat_map(|(_, pieces)| pieces.iter());
         let bytes: usize = pieces.map(|piece| piece.bytes.len()).sum();
         let others = self.directory.is_some() || !self.removed.is_empty();
-        self.files.len() <= 1 && bytes <= SHORT_JOB_BYTES && !others
+        self.files.len() <= 1 && bytes <= SMALL_JOB_BYTES && !others
     }
 
     /// Writes and syncs.
@@ -89,7 +89,7 @@ impl SyncJob {
 
 /// Maximum number of files synced in parallel. The disk merges their syncs, which is three times as
 /// fast as running them in sequence.
-const SYNCED_TOGETHER: usize = 12;
+const PARALLEL_SYNCS_MAX: usize = 12;
 
 /// Writes and syncs each file, in no particular order.
 fn sync_files(files: &[FileWrites]) -> io::Result<()> {
@@ -103,7 +103,7 @@ fn sync_files(files: &[FileWrites]) -> io::Result<()> {
     if files.len() <= 1 {
         return each(files);
     }
-    let (mine, others) = files.split_at(files.len().div_ceil(SYNCED_TOGETHER));
+    let (mine, others) = files.split_at(files.len().div_ceil(PARALLEL_SYNCS_MAX));
     thread::scope(|scope| {
         let (mut outcome, mut workers) = (Ok(()), Vec::new());
         for part in others.chunks(mine.len().max(1)) {
@@ -125,17 +125,17 @@ fn sync_files(files: &[FileWrites]) -> io::Result<()> {
 fn apply_writes((file, pieces): &FileWrites) -> io::Result<()> {
     pieces.iter().try_for_each(|piece| match piece.is_direct {
         true => crate::direct::write(file, piece.offset, &piece.bytes),
-        false => write_whole(file, piece.offset, &piece.bytes),
+        false => write_all_at(file, piece.offset, &piece.bytes),
     })
 }
 
 #[cfg(unix)]
-pub(crate) fn write_whole(file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
+pub(crate) fn write_all_at(file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
     std::os::unix::fs::FileExt::write_all_at(file, bytes, offset)
 }
 
 #[cfg(not(unix))]
-pub(crate) fn write_whole(mut file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
+pub(crate) fn write_all_at(mut file: &File, offset: u64, bytes: &[u8]) -> io::Result<()> {
     use std::io::{Seek, Write};
     file.seek(io::SeekFrom::Start(offset))?;
     file.write_all(bytes)

@@ -16,11 +16,11 @@ pub fn escape_for_display(text: &str) -> Cow<'_, str> {
     if text.bytes().all(is_usual) || !text.contains(is_odd) {
         return Cow::Borrowed(text);
     }
-    let mut shown = String::with_capacity(text.len() + 8);
+    let mut escaped = String::with_capacity(text.len() + 8);
     for c in text.chars() {
-        if is_odd(c) { shown.extend(c.escape_default()) } else { shown.push(c) }
+        if is_odd(c) { escaped.extend(c.escape_default()) } else { escaped.push(c) }
     }
-    Cow::Owned(shown)
+    Cow::Owned(escaped)
 }
 
 /// Wraps text into lines of at most `chars_max` characters, without breaking long words. All lines

@@ -20,14 +20,14 @@ impl Encoding {
     /// every other byte is 0, since JSON and EDN start with ASCII and contain no NUL bytes.
     fn detect(head: &[u8]) -> Self {
         /// Maximum number of characters to inspect.
-        const CHARS: usize = 8;
+        const SAMPLE_CHARS: usize = 8;
         match head {
             [0xff, 0xfe, ..] => return Self::Utf16 { is_little: true },
             [0xfe, 0xff, ..] => return Self::Utf16 { is_little: false },
             _ => {}
         }
         let pairs = head.as_chunks::<2>().0;
-        let pairs = &pairs[..pairs.len().min(CHARS)];
+        let pairs = &pairs[..pairs.len().min(SAMPLE_CHARS)];
         let is_utf16 = |zero: usize| {
             pairs.len() > 1 && pairs.iter().all(|pair| pair[zero] == 0 && pair[1 - zero] != 0)
         };

@@ -12,7 +12,7 @@ pub type Name = Cow<'static, str>;
 /// Converts a string to a [`Name`]. Common names need no allocation.
 #[must_use]
 pub fn to_name(text: &str) -> Name {
-    const USUAL: &[&str] = &[
+    const COMMON_NAMES: &[&str] = &[
         "read",
         "write",
         "cas",
@@ -34,7 +34,7 @@ pub fn to_name(text: &str) -> Name {
         "n8",
         "n9",
     ];
-    match USUAL.iter().find(|usual| **usual == text) {
+    match COMMON_NAMES.iter().find(|usual| **usual == text) {
         Some(usual) => Cow::Borrowed(usual),
         None => Cow::Owned(text.to_owned()),
     }
@@ -69,8 +69,8 @@ impl Kind {
 
     /// Parses a type's name.
     #[must_use]
-    pub fn parse(word: &str) -> Option<Self> {
-        [Self::Invoke, Self::Ok, Self::Fail, Self::Info].into_iter().find(|k| k.as_str() == word)
+    pub fn parse(text: &str) -> Option<Self> {
+        [Self::Invoke, Self::Ok, Self::Fail, Self::Info].into_iter().find(|k| k.as_str() == text)
     }
 }
 
@@ -228,7 +228,7 @@ impl Event {
             text.push(' ');
             self.value.write_edn(&mut text);
         }
-        shorten(text, TEXT_MAX)
+        shorten(text, SUMMARY_CHARS_MAX)
     }
 }
 
@@ -272,7 +272,7 @@ pub fn keywordize_error(error: &Value) -> Value {
 }
 
 /// Maximum length of an event's description, in characters.
-const TEXT_MAX: usize = 120;
+const SUMMARY_CHARS_MAX: usize = 120;
 
 /// Shortens `text` to `chars_max` characters by replacing its middle with its full length.
 /// `chars_max` must be at least 20.
@@ -315,7 +315,7 @@ pub struct History {
 }
 
 /// The function of the nemesis event that marks an interrupted run.
-const CUT_OFF: &str = "cut-off";
+const INTERRUPTED: &str = "cut-off";
 
 impl History {
     /// Creates a history from events, and numbers them from 0.
@@ -330,7 +330,7 @@ impl History {
 
     /// Marks the run as interrupted, so that checkers do not treat missing events as errors.
     pub fn mark_interrupted(&mut self) {
-        let mut event = Event::new(Kind::Info, Process::NEMESIS, CUT_OFF, Value::Nil);
+        let mut event = Event::new(Kind::Info, Process::NEMESIS, INTERRUPTED, Value::Nil);
         event.time = self.events.last().map_or(0, |last| last.time);
         self.push(event);
     }
@@ -340,7 +340,7 @@ impl History {
     #[must_use]
     pub fn is_complete(&self) -> bool {
         let mut last = self.events.last().into_iter();
-        !last.any(|event| event.process == Process::NEMESIS && event.f == CUT_OFF)
+        !last.any(|event| event.process == Process::NEMESIS && event.f == INTERRUPTED)
     }
 
     /// Sets each event's index to its position.

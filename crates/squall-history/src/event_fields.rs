@@ -49,7 +49,7 @@ enum TypeField {
 impl TypeField {
     fn parse(text: &str) -> Self {
         // Other tools' names for invocations and completions.
-        const OTHERS: [(&str, Kind); 8] = [
+        const TYPE_ALIASES: [(&str, Kind); 8] = [
             ("call", Kind::Invoke),
             ("request", Kind::Invoke),
             ("begin", Kind::Invoke),
@@ -59,7 +59,7 @@ impl TypeField {
             ("end", Kind::Ok),
             ("finish", Kind::Ok),
         ];
-        let other = || OTHERS.iter().find(|(word, _)| text.eq_ignore_ascii_case(word));
+        let other = || TYPE_ALIASES.iter().find(|(alias, _)| text.eq_ignore_ascii_case(alias));
         match event_text::parse_kind(text).or_else(|| other().map(|(_, kind)| *kind)) {
             Some(kind) => Self::Kind(kind),
             None if text == "history" => Self::Header,
@@ -69,7 +69,7 @@ impl TypeField {
 }
 
 /// Fallback names for the `process` field, in order of preference.
-pub(crate) const CLIENTS: [&str; 16] = [
+pub(crate) const PROCESS_FIELDS: [&str; 16] = [
     "client",
     "client_id",
     "clientId",
@@ -161,10 +161,10 @@ impl EventFields {
     /// Records that a field was seen. If a field is repeated, the last value wins.
     fn mark_seen(&mut self, key: &FieldKey) {
         /// Maximum number of nonstandard fields checked for duplicates. No tool writes this many.
-        const OTHERS_MAX: usize = 256;
+        const EXTRA_FIELDS_MAX: usize = 256;
         if let FieldKey::Other(name) = key {
             let is_same = |(known, _): &(Name, Value)| known == name;
-            let known = self.other.iter().take(OTHERS_MAX).position(is_same);
+            let known = self.other.iter().take(EXTRA_FIELDS_MAX).position(is_same);
             known.map(|at| self.other.remove(at));
             self.has_name_twice |= known.is_some();
         } else {
@@ -226,7 +226,7 @@ impl EventFields {
             self.normalize_field_names();
         }
         if self.seen & FieldKey::Process.bit() == 0
-            && let Some(at) = CLIENTS.iter().find_map(|client| {
+            && let Some(at) = PROCESS_FIELDS.iter().find_map(|client| {
                 let is_it = |(name, _): &(Name, Value)| name.eq_ignore_ascii_case(client);
                 self.other.iter().position(is_it)
             })
@@ -280,8 +280,9 @@ impl EventFields {
     /// Takes the time from a nonstandard field. A number counts from 1970, so its magnitude reveals
     /// its unit.
     fn infer_time(&mut self) {
-        const NAMES: [&str; 4] = ["ts", "timestamp", "datetime", "date"];
-        let Some(at) = self.other.iter().position(|(name, _)| NAMES.contains(&&**name)) else {
+        const TIME_FIELDS: [&str; 4] = ["ts", "timestamp", "datetime", "date"];
+        let Some(at) = self.other.iter().position(|(name, _)| TIME_FIELDS.contains(&&**name))
+        else {
             return;
         };
         let factor = match self.other[at].1.as_int().unwrap_or_default() {
@@ -432,7 +433,7 @@ pub(crate) fn parse_nanoseconds(value: &Value) -> Option<u64> {
 pub(crate) fn is_transaction_step(value: &Value) -> bool {
     const FUNCTIONS: [&str; 7] = ["r", "w", "read", "write", "append", "send", "poll"];
     let first = value.as_list().and_then(<[Value]>::first).and_then(Value::as_text);
-    first.is_some_and(|word| FUNCTIONS.contains(&word))
+    first.is_some_and(|name| FUNCTIONS.contains(&name))
 }
 
 /// Reads the fields of a line in one pass.

@@ -183,22 +183,22 @@ pub(crate) fn parse_fast<'de, S: DeserializeSeed<'de>>(
 }
 
 /// Maximum number of interned strings, and of interned lists.
-const KEPT_MAX: usize = 1 << 16;
+const INTERNED_MAX: usize = 1 << 16;
 /// Maximum number of interned transactions and steps. They recur only in a prompt response, and a
 /// small table stays in the CPU cache: dropping an uncached list costs more than allocating a new
 /// one.
-const STEPS_KEPT_MAX: usize = 1 << 10;
+const INTERNED_STEPS_MAX: usize = 1 << 10;
 /// Number of table slots allocated per line read.
-const KEPT_A_LINE: usize = 16;
+const SLOTS_PER_LINE: usize = 16;
 /// Number of lists per hash bucket. With only one, a fifth of 30,000 lists would be reallocated on
 /// every use.
 const LISTS_PER_HASH: usize = 4;
-const _: () = assert!(KEPT_A_LINE.is_multiple_of(LISTS_PER_HASH));
-const _: () = assert!(KEPT_MAX.is_power_of_two() && KEPT_A_LINE.is_power_of_two());
+const _: () = assert!(SLOTS_PER_LINE.is_multiple_of(LISTS_PER_HASH));
+const _: () = assert!(INTERNED_MAX.is_power_of_two() && SLOTS_PER_LINE.is_power_of_two());
 /// Maximum length of an interned string. Longer ones rarely repeat.
-const KEPT_BYTES_MAX: usize = 24;
+const INTERNED_BYTES_MAX: usize = 24;
 /// Maximum length of an interned list. Longer ones rarely repeat.
-const KEPT_ITEMS_MAX: usize = 32;
+const INTERNED_ITEMS_MAX: usize = 32;
 
 /// The parser state that is reused between lines. It interns short strings and lists, such as
 /// function names and the arguments that responses echo.
@@ -224,7 +224,7 @@ impl ParserState {
     /// in full takes longer than parsing a short file.
     pub(crate) fn grow_tables(&mut self) {
         self.lines_count += 1;
-        let places = self.lines_count.saturating_mul(KEPT_A_LINE).min(KEPT_MAX);
+        let places = self.lines_count.saturating_mul(SLOTS_PER_LINE).min(INTERNED_MAX);
         if self.lines_count.is_power_of_two() && self.strings.len() < places {
             self.strings.resize(places, Value::Nil);
             self.lists.resize(places, Value::Nil);
@@ -254,7 +254,7 @@ impl ParserState {
     }
 
     fn intern_string(&mut self, text: &str) -> Value {
-        if self.strings.is_empty() || text.len() > KEPT_BYTES_MAX {
+        if self.strings.is_empty() || text.len() > INTERNED_BYTES_MAX {
             return Value::str(text);
         }
         let words = text.as_bytes().chunks(8).map(|chunk| {
@@ -262,7 +262,7 @@ impl ParserState {
             word[..chunk.len()].copy_from_slice(chunk);
             u64::from_le_bytes(word)
         });
-        let place = slot_index(words.fold(0, mix), self.strings.len());
+        let place = slot_index(words.fold(0, mix_word), self.strings.len());
         if !matches!(&self.strings[place], Value::Str(known) if **known == *text) {
             self.strings[place] = Value::str(text);
         }
@@ -280,49 +280,51 @@ impl ParserState {
     /// Pops the stack from `start` into a list, interning it if possible.
     fn pop_list(&mut self, start: usize) -> Value {
         let items = &self.stack[start..];
-        let is_short = items.len() <= KEPT_ITEMS_MAX && !self.lists.is_empty();
+        let is_short = items.len() <= INTERNED_ITEMS_MAX && !self.lists.is_empty();
         let hash = if is_short { items.iter().try_fold(0, mix_value) } else { None };
         let Some(hash) = hash else { return Value::list(self.stack.drain(start..)) };
         let is_step = matches!(items, [Value::Str(_), _, _] | [Value::List(_), ..]);
-        let places = if is_step { STEPS_KEPT_MAX } else { KEPT_MAX };
+        let places = if is_step { INTERNED_STEPS_MAX } else { INTERNED_MAX };
         let first =
             slot_index(hash, self.lists.len().min(places)) / LISTS_PER_HASH * LISTS_PER_HASH;
         let places = first..first + LISTS_PER_HASH;
-        let (tags, kept) = (&mut self.tags[places.clone()], &mut self.lists[places]);
+        let (tags, bucket) = (&mut self.tags[places.clone()], &mut self.lists[places]);
         let tag = hash_tag(hash);
-        let is_it = |(&other, kept): (&u32, &Value)| {
-            other == tag && matches!(kept, Value::List(known) if **known == *items)
+        let is_it = |(&other, bucket): (&u32, &Value)| {
+            other == tag && matches!(bucket, Value::List(known) if **known == *items)
         };
         // A hit moves to the front of the bucket, and a miss evicts the last list.
-        if let Some(at) = tags.iter().zip(&*kept).position(is_it) {
+        if let Some(at) = tags.iter().zip(&*bucket).position(is_it) {
             self.stack.truncate(start);
             tags.swap(0, at);
-            kept.swap(0, at);
+            bucket.swap(0, at);
         } else {
             tags.rotate_right(1);
             tags[0] = tag;
-            kept.rotate_right(1);
-            kept[0] = Value::list(self.stack.drain(start..));
+            bucket.rotate_right(1);
+            bucket[0] = Value::list(self.stack.drain(start..));
         }
-        kept[0].clone()
+        bucket[0].clone()
     }
 }
 
 /// Mixes a value into a hash. Returns `None` if lists that contain it are not interned.
 fn mix_value(hash: u64, value: &Value) -> Option<u64> {
     match value {
-        Value::Nil => Some(mix(hash, 0)),
-        Value::Int(int) => Some(mix(hash, int.cast_unsigned())),
+        Value::Nil => Some(mix_word(hash, 0)),
+        Value::Int(int) => Some(mix_word(hash, int.cast_unsigned())),
         // Interned strings and lists can be hashed by address.
-        Value::Str(text) if text.len() <= KEPT_BYTES_MAX => Some(mix(hash, text.as_ptr() as u64)),
-        Value::List(items) if items.len() <= KEPT_ITEMS_MAX => {
-            Some(mix(hash, items.as_ptr() as u64))
+        Value::Str(text) if text.len() <= INTERNED_BYTES_MAX => {
+            Some(mix_word(hash, text.as_ptr() as u64))
+        }
+        Value::List(items) if items.len() <= INTERNED_ITEMS_MAX => {
+            Some(mix_word(hash, items.as_ptr() as u64))
         }
         _ => None,
     }
 }
 
-fn mix(hash: u64, word: u64) -> u64 {
+fn mix_word(hash: u64, word: u64) -> u64 {
     (hash.rotate_left(23) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
@@ -465,7 +467,7 @@ impl<'a> JsonFragment<'a> {
 
     /// Returns the fragment's byte offset in the input.
     pub(crate) fn offset(&self) -> usize {
-        offset(self.input, self.source_text())
+        slice_offset(self.input, self.source_text())
     }
 
     /// Parses the fragment into a value.
@@ -557,7 +559,7 @@ const TOO_DEEP: &str = "nested more than 128 levels deep";
 const _: () = assert!(JSON_DEPTH_MAX == 128, "TOO_DEEP must state the limit");
 
 /// Returns the offset of `part`, which must be a slice of `whole`.
-fn offset(whole: &str, part: &str) -> usize {
+fn slice_offset(whole: &str, part: &str) -> usize {
     part.as_ptr().addr() - whole.as_ptr().addr()
 }
 
@@ -571,7 +573,7 @@ fn locate_error(whole: &str, part: &str, error: &serde_json::Error) -> ParseErro
         let before: usize = lines.map(str::len).sum();
         (before + error.column()).saturating_sub(1)
     };
-    let at = offset(whole, part) + inside;
+    let at = slice_offset(whole, part) + inside;
     let (before, rest) = whole.split_at_checked(at).unwrap_or((whole, ""));
     let message = if rest.starts_with(['}', ']']) && before.trim_ascii_end().ends_with(',') {
         Cow::Borrowed(TRAILING_COMMA)
@@ -585,19 +587,19 @@ fn locate_error(whole: &str, part: &str, error: &serde_json::Error) -> ParseErro
 fn error_message(error: &serde_json::Error) -> Cow<'static, str> {
     let mut text = error.to_string();
     text.truncate(text.rfind(" at line ").unwrap_or(text.len()));
-    match PLAIN.iter().find(|(known, _)| *known == text) {
+    match MESSAGE_REWRITES.iter().find(|(known, _)| *known == text) {
         Some((_, plain)) => Cow::Borrowed(plain),
         None => Cow::Owned(text),
     }
 }
 
 /// serde_json's messages and their replacements.
-const PLAIN: &[(&str, &str)] = &[
+const MESSAGE_REWRITES: &[(&str, &str)] = &[
     ("EOF while parsing a list", "the input ends inside an array"),
     ("EOF while parsing an object", "the input ends inside an object"),
     ("EOF while parsing a string", "the input ends inside a string"),
     ("EOF while parsing a value", "expected a value, found the end of the input"),
-    ("control character (\\u0000-\\u001F) found while parsing a string", CONTROL),
+    ("control character (\\u0000-\\u001F) found while parsing a string", CONTROL_CHARACTER),
     ("expected ident", "expected true, false or null"),
     ("expected `,` or `]`", "expected a comma or `]`"),
     ("expected `,` or `}`", "expected a comma or `}`"),
@@ -612,4 +614,4 @@ const PLAIN: &[(&str, &str)] = &[
     ("unexpected end of hex escape", "the escape is only half of a surrogate pair"),
 ];
 const TRAILING_COMMA: &str = "JSON does not allow a trailing comma";
-const CONTROL: &str = "a string contains a control character; use an escape such as \\n";
+const CONTROL_CHARACTER: &str = "a string contains a control character; use an escape such as \\n";

@@ -55,7 +55,7 @@ pub struct ParsedHistory {
 pub fn matches_format(text: &[u8]) -> bool {
     let text = skip_comments(text);
     let line = text.split(|&b| b == b'\n').next().unwrap_or_default();
-    let has_type = || line.windows(6).any(|word| word == b"\"type\"");
+    let has_type = || line.windows(6).any(|window| window == b"\"type\"");
     // These wrong quotes can only be an attempt at JSON.
     let has_odd_quote =
         ["{'", "{\u{201c}", "{\u{2018}"].iter().any(|it| line.starts_with(it.as_bytes()));
@@ -78,7 +78,8 @@ pub(crate) fn is_object(line: &[u8]) -> bool {
     let mut parts = name.unwrap_or_default().splitn(2, |&b| b == b'"');
     let rest = parts.nth(1).and_then(|rest| rest.trim_ascii_start().strip_prefix(b":"));
     let value = rest.unwrap_or_default().trim_ascii_start();
-    let is_word = [&b"true"[..], b"false", b"null"].iter().any(|word| value.starts_with(word));
+    let is_word =
+        [&b"true"[..], b"false", b"null"].iter().any(|literal| value.starts_with(literal));
     is_word || value.first().is_some_and(|b| b"\"{[-0123456789".contains(b))
 }
 
@@ -103,7 +104,7 @@ pub fn read_from(mut text: impl BufRead) -> io::Result<Result<ParsedHistory, Pro
         for part in &mut next {
             part.read_lines(&mut text)?;
         }
-        let is_end = next.iter().any(|part| part.raw.len() < PART_BYTES);
+        let is_end = next.iter().any(|part| part.raw.len() < CHUNK_BYTES);
         let added = parse_chunks(&mut next, &mut memories, || whole.add_chunks(&mut parsed));
         std::mem::swap(&mut parsed, &mut next);
         let added =
@@ -116,7 +117,7 @@ pub fn read_from(mut text: impl BufRead) -> io::Result<Result<ParsedHistory, Pro
         }
         let threads = thread::available_parallelism().map_or(1, usize::from);
         memories.resize_with(threads, ParserState::default);
-        next.resize_with(threads * PARTS_PER_THREAD, Chunk::default);
+        next.resize_with(threads * CHUNKS_PER_THREAD, Chunk::default);
     }
 }
 
@@ -173,11 +174,11 @@ impl HistoryBuilder {
 
 /// Size of a part, which is then extended to the end of its last line. Its events take about three
 /// times as much memory.
-const PART_BYTES: usize = 1 << 17;
+const CHUNK_BYTES: usize = 1 << 17;
 /// Number of parts per thread in each batch. Using several evens out the load.
-const PARTS_PER_THREAD: usize = 4;
+const CHUNKS_PER_THREAD: usize = 4;
 /// A length that few lines exceed.
-const LINE_BYTES_USUAL: usize = 1 << 12;
+const TYPICAL_LINE_BYTES: usize = 1 << 12;
 
 /// A chunk of input lines and its parsed events.
 #[derive(Default)]
@@ -193,12 +194,12 @@ struct Chunk {
 }
 
 impl Chunk {
-    /// Reads the next lines. Reading fewer than [`PART_BYTES`] means that the input has ended.
+    /// Reads the next lines. Reading fewer than [`CHUNK_BYTES`] means that the input has ended.
     fn read_lines(&mut self, text: &mut impl BufRead) -> io::Result<()> {
         self.raw.clear();
-        self.raw.reserve(PART_BYTES + LINE_BYTES_USUAL);
-        text.by_ref().take(PART_BYTES as u64).read_to_end(&mut self.raw)?;
-        if self.raw.len() == PART_BYTES && !self.raw.ends_with(b"\n") {
+        self.raw.reserve(CHUNK_BYTES + TYPICAL_LINE_BYTES);
+        text.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut self.raw)?;
+        if self.raw.len() == CHUNK_BYTES && !self.raw.ends_with(b"\n") {
             text.read_until(b'\n', &mut self.raw)?;
         }
         Ok(())
@@ -339,7 +340,7 @@ pub(crate) fn add_warning(problems: &mut Vec<Problem>, problem: Problem) {
 
 /// Returns the first duplicate key in an object, including nested objects.
 fn find_duplicate_key(object: &[u8]) -> Option<String> {
-    fn find_in_fragment(part: &JsonFragment<'_>) -> Option<String> {
+    fn find_duplicate_in_fragment(part: &JsonFragment<'_>) -> Option<String> {
         let mut parts = Vec::new();
         if part.source_text().starts_with('{') {
             let mut names = BTreeSet::new();
@@ -352,9 +353,9 @@ fn find_duplicate_key(object: &[u8]) -> Option<String> {
         } else if part.source_text().starts_with('[') {
             parts = part.items().ok()?;
         }
-        parts.iter().find_map(find_in_fragment)
+        parts.iter().find_map(find_duplicate_in_fragment)
     }
-    find_in_fragment(&JsonFragment::from_input(object).ok()?)
+    find_duplicate_in_fragment(&JsonFragment::from_input(object).ok()?)
 }
 
 /// Appends an event, using its position as its index if it has none. If the event has a separate
@@ -430,10 +431,10 @@ fn parse_fields(
 }
 
 /// A sample event for error messages.
-const EXAMPLE: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}"#;
+const EXAMPLE_EVENT: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}"#;
 
 fn invalid_event_problem(line: &[u8], position: Position, hint: &str) -> Problem {
-    let hint = format!("{hint}; an event looks like {EXAMPLE}");
+    let hint = format!("{hint}; an event looks like {EXAMPLE_EVENT}");
     Problem::new(ProblemCode::E02, position, line, &hint)
 }
 

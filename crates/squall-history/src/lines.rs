@@ -163,6 +163,6 @@ pub(crate) fn raw_lines(text: &[u8]) -> impl Iterator<Item = RawLine<'_>> {
 /// bracket or quote, or is `0` or `nil`.
 pub(crate) fn may_be_truncated(line: &[u8]) -> bool {
     let is_end = |b: &u8| b.is_ascii_whitespace() || b"()[]{}\",".contains(b);
-    let word = line.rsplit(is_end).next().unwrap_or_default();
-    !matches!(word, b"" | b"0" | b"nil" | b"null")
+    let token = line.rsplit(is_end).next().unwrap_or_default();
+    !matches!(token, b"" | b"0" | b"nil" | b"null")
 }

@@ -30,7 +30,7 @@ pub(crate) fn find_typographic_quote(word: &str) -> Option<(usize, &'static str)
 
 /// Returns a specific error message if `text` starts with a common JSON mistake.
 pub(crate) fn diagnose_json_mistake(text: &str) -> Option<&'static str> {
-    const SPELLINGS: [(&str, &str); 9] = [
+    const JSON_MISTAKES: [(&str, &str); 9] = [
         ("'", "JSON needs double quotes, not single quotes; in Python, use json.dumps()"),
         ("None", "JSON needs null instead of Python's None; use json.dumps()"),
         ("True", "JSON needs true instead of Python's True; use json.dumps()"),
@@ -47,5 +47,5 @@ pub(crate) fn diagnose_json_mistake(text: &str) -> Option<&'static str> {
     if let Some((0, message)) = find_typographic_quote(text.split_ascii_whitespace().next()?) {
         return Some(message);
     }
-    SPELLINGS.iter().find(|(word, _)| text.starts_with(word)).map(|(_, message)| *message)
+    JSON_MISTAKES.iter().find(|(prefix, _)| text.starts_with(prefix)).map(|(_, message)| *message)
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// Exponents are clamped to this magnitude.
 const EXPONENT_MAX: i64 = 1_000_000_000;
 /// Fractional numbers whose point lies within these bounds are written without an exponent.
-const PLAIN_POINT: std::ops::RangeInclusive<i64> = -5..=21;
+const PLAIN_POINT_RANGE: std::ops::RangeInclusive<i64> = -5..=21;
 
 /// An integer beyond `i64`, or a fractional number, as canonical decimal text.
 ///
@@ -132,7 +132,7 @@ fn canonical_fraction(negative: bool, whole: &str, fraction: &str, exponent: i64
     let shift = whole.len().abs_diff(leading);
     let shift = i64::try_from(shift).unwrap_or(EXPONENT_MAX);
     let point = if whole.len() >= leading { exponent + shift } else { exponent - shift };
-    if !PLAIN_POINT.contains(&point) {
+    if !PLAIN_POINT_RANGE.contains(&point) {
         let (first, rest) = digits.split_at(1);
         let rest = if rest.is_empty() { "0" } else { rest };
         let exponent = (point - 1).clamp(-EXPONENT_MAX, EXPONENT_MAX);

@@ -140,7 +140,7 @@ impl<'h> PackedOperations<'h> {
     }
 }
 
-/// An operation as positions in its history, with [`NONE`] for missing events.
+/// An operation as positions in its history, with [`NO_POSITION`] for missing events.
 #[derive(Clone, Copy, Debug)]
 struct PackedOperation {
     invocation: u32,
@@ -150,7 +150,7 @@ struct PackedOperation {
 }
 
 /// The sentinel for a missing position.
-const NONE: u32 = u32::MAX;
+const NO_POSITION: u32 = u32::MAX;
 
 fn pack_index(place: usize) -> u32 {
     u32::try_from(place).expect("a history has fewer than 2^32 events")
@@ -159,7 +159,7 @@ fn pack_index(place: usize) -> u32 {
 impl PackedOperation {
     #[inline]
     fn unpack(self, events: &[Event]) -> Operation<'_> {
-        let known = |place: u32| (place != NONE).then_some(place as usize);
+        let known = |place: u32| (place != NO_POSITION).then_some(place as usize);
         Operation {
             invocation: &events[self.invocation as usize],
             completion: known(self.completion).map(|place| &events[place]),
@@ -197,8 +197,10 @@ impl History {
         // Most operations have two events. Leave headroom for open ones, which have only one, since
         // growing the list would double its memory.
         pairing.paired.list.reserve(self.events.len() / 2 + self.events.len() / 16 + 1);
-        let mut clients =
-            ClientTable { numbered: Vec::with_capacity(NUMBERED_USUAL), ..ClientTable::default() };
+        let mut clients = ClientTable {
+            numbered: Vec::with_capacity(INITIAL_CAPACITY),
+            ..ClientTable::default()
+        };
         let mut index_last = None;
         for (place, event) in self.events.iter().enumerate() {
             if index_last.is_some_and(|last| event.index <= last) {
@@ -234,12 +236,17 @@ struct PairingState<'h> {
 impl<'h> PairingState<'h> {
     fn handle_invocation(&mut self, client: &mut ClientState, place: usize, event: &Event) {
         let list = &mut self.paired.list;
-        let before = std::mem::replace(&mut client.activity, Activity::Open(list.len()));
+        let before = std::mem::replace(&mut client.activity, ProcessActivity::Open(list.len()));
         let invocation = pack_index(place);
-        list.push(PackedOperation { invocation, completion: NONE, start: invocation, end: NONE });
+        list.push(PackedOperation {
+            invocation,
+            completion: NO_POSITION,
+            start: invocation,
+            end: NO_POSITION,
+        });
         match before {
-            Activity::Idle => {}
-            Activity::Open(at) => {
+            ProcessActivity::Idle => {}
+            ProcessActivity::Open(at) => {
                 client.left_open.push(at);
                 client.may_overlap = true;
                 let hint = if event.process == Process::Missing {
@@ -250,7 +257,7 @@ impl<'h> PairingState<'h> {
                 };
                 self.paired.add_problem(ProblemCode::E04, (place, event), hint);
             }
-            Activity::Retired => {
+            ProcessActivity::Retired => {
                 client.may_overlap = true;
                 let hint = "the process continued after `info`";
                 self.paired.add_problem(ProblemCode::E07, (place, event), hint);
@@ -264,13 +271,14 @@ impl<'h> PairingState<'h> {
             CompletionMatch::Last(at) => {
                 let operation = &mut self.paired.list[at];
                 operation.completion = pack_index(place);
-                operation.end = if is_over { operation.completion } else { NONE };
-                client.activity = if is_over { Activity::Idle } else { Activity::Retired };
+                operation.end = if is_over { operation.completion } else { NO_POSITION };
+                client.activity =
+                    if is_over { ProcessActivity::Idle } else { ProcessActivity::Retired };
             }
-            CompletionMatch::Stray => self.add_unpaired(client, place, event),
-            CompletionMatch::Unclear => {}
+            CompletionMatch::Unpaired => self.add_unpaired(client, place, event),
+            CompletionMatch::Ambiguous => {}
         }
-        if is_over && client.activity == Activity::Idle {
+        if is_over && client.activity == ProcessActivity::Idle {
             client.idle_since = place + 1;
         }
     }
@@ -278,33 +286,33 @@ impl<'h> PairingState<'h> {
     /// Determines which of a process's operations a completion ends.
     fn match_completion(&mut self, client: &mut ClientState, event: &Event) -> CompletionMatch {
         let open = match client.activity {
-            Activity::Open(at) => Some(at),
-            Activity::Idle | Activity::Retired => None,
+            ProcessActivity::Open(at) => Some(at),
+            ProcessActivity::Idle | ProcessActivity::Retired => None,
         };
         if client.left_open.is_empty() {
             return match open {
                 Some(at) if !self.belongs_to_other_operation(at, event) => {
                     CompletionMatch::Last(at)
                 }
-                _ => CompletionMatch::Stray,
+                _ => CompletionMatch::Unpaired,
             };
         }
-        let asked = |at: usize| &self.paired.events[self.paired.list[at].invocation as usize];
-        let fits = |at: &usize| may_complete(asked(*at), event);
+        let invocation = |at: usize| &self.paired.events[self.paired.list[at].invocation as usize];
+        let fits = |at: &usize| may_complete(invocation(*at), event);
         let mut others = (0..client.left_open.len()).filter(|&at| fits(&client.left_open[at]));
         match (open.filter(fits), others.next(), others.next()) {
             (Some(own), None, _) => return CompletionMatch::Last(own),
-            (None, None, _) => return CompletionMatch::Stray,
+            (None, None, _) => return CompletionMatch::Unpaired,
             (None, Some(other), None) => {
                 client.left_open.remove(other);
             }
             (None, Some(_), Some(_)) => {}
             (Some(own), Some(_), _) => {
                 client.left_open.push(own);
-                client.activity = Activity::Idle;
+                client.activity = ProcessActivity::Idle;
             }
         }
-        CompletionMatch::Unclear
+        CompletionMatch::Ambiguous
     }
 
     /// Returns whether a completion's function belongs to a different operation. A function that is
@@ -331,12 +339,12 @@ impl<'h> PairingState<'h> {
         // start. Its operations are still ordered, so this one's result is discarded.
         let start = if client.may_overlap { 0 } else { pack_index(client.idle_since) };
         let invocation = pack_index(place);
-        let completion = if client.may_overlap { NONE } else { invocation };
-        let end = if event.kind == Kind::Ok { completion } else { NONE };
+        let completion = if client.may_overlap { NO_POSITION } else { invocation };
+        let end = if event.kind == Kind::Ok { completion } else { NO_POSITION };
         self.unpaired.push(self.paired.list.len());
         self.paired.list.push(PackedOperation { invocation, completion, start, end });
-        if event.kind == Kind::Info && client.activity == Activity::Idle {
-            client.activity = Activity::Retired;
+        if event.kind == Kind::Info && client.activity == ProcessActivity::Idle {
+            client.activity = ProcessActivity::Retired;
         }
     }
 
@@ -353,7 +361,7 @@ impl<'h> PairingState<'h> {
             |place: u32| place + pack_index(begins.partition_point(|&begin| begin <= place));
         for operation in list.iter_mut() {
             operation.start = moved(operation.start);
-            if operation.end != NONE {
+            if operation.end != NO_POSITION {
                 operation.end = moved(operation.end);
             }
         }
@@ -366,20 +374,20 @@ impl<'h> PairingState<'h> {
 
 /// Returns whether a completion may belong to an invocation: the function and any echoed argument
 /// must match.
-fn may_complete(asked: &Event, answer: &Event) -> bool {
-    asked.f == answer.f && is_compatible_echo(&asked.value, &answer.value)
+fn may_complete(request: &Event, answer: &Event) -> bool {
+    request.f == answer.f && is_compatible_echo(&request.value, &answer.value)
 }
 
-/// Returns whether `answered` is compatible with `asked`. Values of different kinds always are,
+/// Returns whether `answered` is compatible with `sent`. Values of different kinds always are,
 /// since one is not an echo of the other. That includes nil, which is a placeholder or a missing
 /// result.
-fn is_compatible_echo(asked: &Value, answered: &Value) -> bool {
-    match (asked, answered) {
-        (Value::List(asked), Value::List(answered)) => asked
+fn is_compatible_echo(sent: &Value, answered: &Value) -> bool {
+    match (sent, answered) {
+        (Value::List(sent), Value::List(answered)) => sent
             .iter()
             .zip(answered.iter())
-            .all(|(asked, answered)| is_compatible_echo(asked, answered)),
-        _ => asked == answered || discriminant(asked) != discriminant(answered),
+            .all(|(sent, answered)| is_compatible_echo(sent, answered)),
+        _ => sent == answered || discriminant(sent) != discriminant(answered),
     }
 }
 
@@ -408,7 +416,7 @@ impl History {
 /// The state of a process during pairing.
 #[derive(Clone, Default)]
 struct ClientState {
-    activity: Activity,
+    activity: ProcessActivity,
     /// The position just after the process's last completion.
     idle_since: usize,
     /// Whether the process ever invoked an operation while an earlier one could still take effect.
@@ -422,14 +430,14 @@ enum CompletionMatch {
     /// The process's most recent operation, by list index.
     Last(usize),
     /// An operation without an invocation.
-    Stray,
+    Unpaired,
     /// An operation that stays open, because it was abandoned earlier or the match is ambiguous.
-    Unclear,
+    Ambiguous,
 }
 
 /// The current activity of a process.
 #[derive(Clone, Copy, Default, PartialEq)]
-enum Activity {
+enum ProcessActivity {
     #[default]
     Idle,
     /// The operation at this list index is open.
@@ -448,9 +456,9 @@ struct ClientTable<'h> {
 }
 
 /// Process numbers below this limit are indexed directly.
-const NUMBERED_MAX: usize = 1 << 16;
+const DIRECT_INDEX_MAX: usize = 1 << 16;
 /// The initial capacity, which is enough for most histories.
-const NUMBERED_USUAL: usize = 512;
+const INITIAL_CAPACITY: usize = 512;
 
 impl<'h> ClientTable<'h> {
     fn get_or_insert(&mut self, process: &'h Process) -> &mut ClientState {
@@ -458,7 +466,7 @@ impl<'h> ClientTable<'h> {
             Process::Client(number) => usize::try_from(*number).ok(),
             Process::Named(_) | Process::Nemesis(_) | Process::Missing => None,
         };
-        let Some(number) = number.filter(|&number| number < NUMBERED_MAX) else {
+        let Some(number) = number.filter(|&number| number < DIRECT_INDEX_MAX) else {
             return self.others.entry(process).or_default();
         };
         if self.numbered.len() <= number {

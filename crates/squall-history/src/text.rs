@@ -67,7 +67,7 @@ pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
 /// Appends `line` to the previous event's error if it continues that error, and returns whether it
 /// did. Errors are printed verbatim, so they may span lines.
 fn append_continuation(last: &mut Event, line: &str) -> bool {
-    let is_event = line.split_ascii_whitespace().nth(1).is_some_and(|word| word.starts_with(':'));
+    let is_event = line.split_ascii_whitespace().nth(1).is_some_and(|token| token.starts_with(':'));
     match &mut last.error {
         Some(Value::Str(text)) if !is_event => {
             *text = format!("{text}\n{line}").into();

@@ -9,7 +9,7 @@ use crate::problem::{Problem, ProblemCode};
 use crate::value::Value;
 
 /// The prefix of the hint that timestamps contradict the order of events.
-const BACKWARDS: &str = "`time` runs backwards";
+const ORDER_CONFLICT_HINT: &str = "`time` runs backwards";
 
 /// The `time` and position of a completed operation's invocation.
 type InvocationTime = (u64, usize);
@@ -75,7 +75,7 @@ pub fn sorted_by_time(history: &History) -> Option<History> {
 /// one client per operation. Returns `None` if no client is split.
 #[must_use]
 pub fn with_concurrent_ties(history: &History) -> Option<History> {
-    history.header.check.get(ORDER)?;
+    history.header.check.get(ORDER_KEY)?;
     // Per process: how often it invoked an operation at the same timestamp as its last completion.
     let mut incarnations: BTreeMap<Process, u32> = BTreeMap::new();
     let mut events = Vec::with_capacity(history.events.len());
@@ -111,7 +111,7 @@ pub fn with_concurrent_ties(history: &History) -> Option<History> {
 /// free locks as early as possible: releases come first, and lasting acquisitions last.
 #[must_use]
 pub fn with_early_releases(history: &History) -> Option<History> {
-    history.header.check.get(ORDER)?;
+    history.header.check.get(ORDER_KEY)?;
     let mut events = Vec::with_capacity(history.events.len());
     for moment in history.events.chunk_by(|a, b| a.time == b.time) {
         let mut clients: Vec<(&Process, Vec<&Event>)> = Vec::new();
@@ -140,14 +140,14 @@ pub fn with_early_releases(history: &History) -> Option<History> {
 }
 
 /// The key in a header's `check` that marks the history as sorted by time.
-const ORDER: &str = "by_time";
+const ORDER_KEY: &str = "by_time";
 
 impl History {
     /// Marks the history as sorted by time.
     pub(crate) fn mark_sorted_by_time(&mut self) {
         let known = self.header.check.as_pairs().unwrap_or_default().into_iter();
         let known = known.map(|(name, value)| (name.clone(), value.clone()));
-        self.header.check = Value::map(known.chain([(ORDER.into(), true.into())]));
+        self.header.check = Value::map(known.chain([(ORDER_KEY.into(), true.into())]));
     }
 }
 
@@ -164,7 +164,7 @@ impl ParsedHistory {
         }
         self.lines = lines;
         self.history.number_events();
-        self.problems.retain(|problem| !problem.hint.starts_with(BACKWARDS));
+        self.problems.retain(|problem| !problem.hint.starts_with(ORDER_CONFLICT_HINT));
         self.history.mark_sorted_by_time();
     }
 
@@ -184,8 +184,8 @@ impl ParsedHistory {
             "if the logs of several clients were concatenated, sort the lines by `time`"
         };
         let hint = format!(
-            "{BACKWARDS}: this operation ended before the one on line {} began. The order of the \
-             lines was used; {advice}",
+            "{ORDER_CONFLICT_HINT}: this operation ended before the one on line {} began. The \
+             order of the lines was used; {advice}",
             line.0
         );
         let problem = Problem::for_event(ProblemCode::E06, event.index, &event.summary(), &hint);

@@ -10,7 +10,7 @@ use squall_terminal::exit::Failure;
 use crate::{PEER_PORT, PORT, Program};
 
 /// The image and the interpreter for each type of script.
-const SCRIPTS: &[(&[&str], &str, &str)] = &[
+const SCRIPT_RUNTIMES: &[(&[&str], &str, &str)] = &[
     (&["py"], "python:3.12-slim", "python3"),
     (&["js", "cjs", "mjs", "ts", "mts"], "node:22-slim", "node"),
 ];
@@ -32,11 +32,11 @@ fn format_mount(source: &Path, target: &str) -> String {
 }
 
 /// Returns the text of the Compose file.
-pub(crate) fn file(program: &Program, count: u16, port: u16) -> Result<String, Failure> {
+pub(crate) fn render_file(program: &Program, count: u16, port: u16) -> Result<String, Failure> {
     let script = |path: &Path| {
         let is_script =
             |ends: &[&str]| ends.iter().any(|it| path.extension() == Some(OsStr::new(it)));
-        SCRIPTS.iter().find(|(ends, ..)| is_script(ends) && path.is_file())
+        SCRIPT_RUNTIMES.iter().find(|(ends, ..)| is_script(ends) && path.is_file())
     };
     // In `--bin python3 -- node.py`, the script is an argument.
     let (main, args) = match program.args.split_first() {

@@ -14,13 +14,13 @@ use squall_terminal::suggestions::unknown_name_message;
 use squall_web::{Error, Json};
 use squall_workbench::workloads::Workload;
 
-use crate::switch::Switch;
+use crate::switch::MessageRouter;
 
 /// How long a request waits for the node's response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The HTTP status for each of the protocol's error codes. All others are 500.
-const STATUSES: &[(u64, StatusCode)] = &[
+const ERROR_STATUSES: &[(u64, StatusCode)] = &[
     (code::TIMEOUT, StatusCode::GATEWAY_TIMEOUT),
     (code::NOT_SUPPORTED, StatusCode::NOT_IMPLEMENTED),
     (code::TEMPORARILY_UNAVAILABLE, StatusCode::SERVICE_UNAVAILABLE),
@@ -32,7 +32,7 @@ const STATUSES: &[(u64, StatusCode)] = &[
 ];
 
 pub(crate) struct Endpoint {
-    pub(crate) switch: Arc<Switch>,
+    pub(crate) switch: Arc<MessageRouter>,
     pub(crate) node: String,
     pub(crate) workload: &'static Workload,
 }
@@ -81,7 +81,7 @@ async fn handle_request(
     if let Some(fields) = response.as_object_mut() {
         fields.retain(|name, _| name != "in_reply_to" && name != "msg_id");
     }
-    let status = match STATUSES.iter().find(|(code, _)| response["code"] == *code) {
+    let status = match ERROR_STATUSES.iter().find(|(code, _)| response["code"] == *code) {
         _ if response["type"] != "error" => StatusCode::OK,
         Some((_, status)) => *status,
         None => StatusCode::INTERNAL_SERVER_ERROR,

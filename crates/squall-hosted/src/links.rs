@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use crate::switch::{BACKLOG_MAX, Outbox, Switch};
+use crate::switch::{BACKLOG_MAX, MessageRouter, Outbox};
 
 /// Maximum length of a message. A longer one is split, and its parts are rejected.
 const LINE_BYTES_MAX: u64 = 16 << 20;
@@ -17,7 +17,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// Routes the lines of `input` until it ends.
-fn route_lines(switch: &Switch, input: impl Read, back: Option<&Outbox>) {
+fn route_lines(switch: &MessageRouter, input: impl Read, back: Option<&Outbox>) {
     let mut input = BufReader::new(input);
     loop {
         let mut line = Vec::new();
@@ -35,7 +35,11 @@ fn write_lines(mut output: impl Write, lines: impl IntoIterator<Item = String>) 
 }
 
 /// Starts a program, and connects it to the switch as `name`.
-pub(crate) fn spawn(switch: &Arc<Switch>, name: &str, command: &mut Command) -> io::Result<Child> {
+pub(crate) fn spawn(
+    switch: &Arc<MessageRouter>,
+    name: &str,
+    command: &mut Command,
+) -> io::Result<Child> {
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let pipes = child.stdin.take().zip(child.stdout.take());
     let (stdin, stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
@@ -47,7 +51,7 @@ pub(crate) fn spawn(switch: &Arc<Switch>, name: &str, command: &mut Command) -> 
 }
 
 /// Routes the messages of all connections to `listener`, in the background.
-pub(crate) fn spawn_acceptor(switch: &Arc<Switch>, listener: TcpListener) {
+pub(crate) fn spawn_acceptor(switch: &Arc<MessageRouter>, listener: TcpListener) {
     let switch = Arc::clone(switch);
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
@@ -61,7 +65,7 @@ pub(crate) fn spawn_acceptor(switch: &Arc<Switch>, listener: TcpListener) {
 }
 
 /// Returns the queue for `address`. It connects when there is something to send.
-pub(crate) fn dial(switch: &Arc<Switch>, address: String) -> Outbox {
+pub(crate) fn dial(switch: &Arc<MessageRouter>, address: String) -> Outbox {
     let ((outbox, lines), switch) = (sync_channel(BACKLOG_MAX), Arc::clone(switch));
     thread::spawn(move || {
         while let Ok(first) = lines.recv() {
@@ -76,7 +80,7 @@ pub(crate) fn dial(switch: &Arc<Switch>, address: String) -> Outbox {
 
 /// Connects, and sends `first` and all further lines. Fails only if it cannot connect.
 fn connect_and_send(
-    switch: &Arc<Switch>,
+    switch: &Arc<MessageRouter>,
     address: &str,
     first: String,
     rest: &Receiver<String>,

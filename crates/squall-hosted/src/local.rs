@@ -22,7 +22,7 @@ pub(crate) fn run(program: &Program, args: &RunArgs, port: u16) -> Result<u8, Fa
     let _services = member::start_services(listener)?;
 
     // Braces are doubled, so that they do not start placeholders.
-    let quoted = |word: &str| shell_quote(word).replace('{', "{{").replace('}', "}}");
+    let quoted = |arg: &str| shell_quote(arg).replace('{', "{{").replace('}', "}}");
     let data = match &args.data {
         Some(data) => quoted(&std::path::absolute(data)?.to_string_lossy()) + "/{name}",
         None => "{dir}".to_owned(),
@@ -33,7 +33,7 @@ pub(crate) fn run(program: &Program, args: &RunArgs, port: u16) -> Result<u8, Fa
         quoted(&env::current_exe()?.to_string_lossy()),
         quoted(&program.path.to_string_lossy()),
         program.workload.name,
-        program.args.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" "),
+        program.args.iter().map(|arg| quoted(arg)).collect::<Vec<_>>().join(" "),
     );
     // A JSON string is also valid TOML.
     let text = format!(

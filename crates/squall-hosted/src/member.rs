@@ -19,10 +19,10 @@ use squall_workbench::services::STANDALONE;
 use squall_workbench::setup_request;
 
 use crate::http::{self, Endpoint};
-use crate::switch::Switch;
+use crate::switch::MessageRouter;
 use crate::{PORT, Program, links};
 
-/// How long a program may take to respond to `init_message`, and to the workload's setup request.
+/// How long a program may take to respond to `init`, and to the workload's setup request.
 const INIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check whether the program has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -50,7 +50,7 @@ impl Process {
     /// Sends a request that the program must accept before it serves clients.
     fn send_setup_request(
         &mut self,
-        switch: &Arc<Switch>,
+        switch: &Arc<MessageRouter>,
         name: &str,
         body: Value,
     ) -> Result<(), Failure> {
@@ -102,7 +102,7 @@ pub(crate) fn run(program: &Program, args: &RunArgs, me: &str) -> Result<u8, Fai
     })?;
     stop::install_handler();
 
-    let switch = Arc::new(Switch::new(names.clone()));
+    let switch = Arc::new(MessageRouter::new(names.clone()));
     for (name, address) in members.iter().filter(|(name, _)| *name != me) {
         switch.connect(name, links::dial(&switch, (*address).to_owned()));
     }
@@ -136,7 +136,7 @@ pub(crate) fn run(program: &Program, args: &RunArgs, me: &str) -> Result<u8, Fai
 }
 
 fn spawn(
-    switch: &Arc<Switch>,
+    switch: &Arc<MessageRouter>,
     name: &str,
     command: &mut Command,
     path: &Path,
@@ -147,7 +147,7 @@ fn spawn(
 
 /// Starts the services behind `listener`. They run until the result is dropped.
 pub(crate) fn start_services(listener: TcpListener) -> Result<Vec<Process>, Failure> {
-    let (switch, squall) = (Arc::new(Switch::new(Vec::new())), env::current_exe()?);
+    let (switch, squall) = (Arc::new(MessageRouter::new(Vec::new())), env::current_exe()?);
     let mut processes = Vec::new();
     for (name, _) in STANDALONE {
         let mut command = Command::new(&squall);

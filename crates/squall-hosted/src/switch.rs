@@ -14,19 +14,19 @@ pub(crate) const BACKLOG_MAX: usize = 10_000;
 /// Maximum number of different warnings that are printed.
 const WARNINGS_MAX: usize = 20;
 /// Maximum number of characters shown from a line that cannot be routed.
-const SHOWN_CHARS_MAX: usize = 120;
+const EXCERPT_CHARS_MAX: usize = 120;
 
 /// The queue of lines for a program or a connection.
 pub(crate) type Outbox = SyncSender<String>;
 
-pub(crate) struct Switch {
+pub(crate) struct MessageRouter {
     /// The names of all members. Client `cN` belongs to the member at index N modulo their number.
     members: Vec<String>,
-    state: Mutex<State>,
+    state: Mutex<RouterState>,
 }
 
 #[derive(Default)]
-struct State {
+struct RouterState {
     routes: BTreeMap<String, Outbox>,
     /// The id and the recipient of each local client's pending request.
     pending: BTreeMap<String, (u64, SyncSender<Value>)>,
@@ -34,15 +34,15 @@ struct State {
     warnings: BTreeSet<String>,
 }
 
-impl Switch {
+impl MessageRouter {
     pub(crate) fn new(members: Vec<String>) -> Self {
         // Nodes may deduplicate by client and id, so ids must keep growing across restarts.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let last_id = u64::try_from(now.as_micros()).unwrap_or(0);
-        Self { members, state: Mutex::new(State { last_id, ..State::default() }) }
+        Self { members, state: Mutex::new(RouterState { last_id, ..RouterState::default() }) }
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, RouterState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -56,8 +56,8 @@ impl Switch {
         let message: Value = serde_json::from_str(&line).unwrap_or_default();
         let mut state = self.lock_state();
         let (Some(src), Some(dest)) = (message["src"].as_str(), message["dest"].as_str()) else {
-            let shown: String = line.chars().take(SHOWN_CHARS_MAX).collect();
-            return state.warn(format!("not a message: {shown}; print logs to standard error"));
+            let excerpt: String = line.chars().take(EXCERPT_CHARS_MAX).collect();
+            return state.warn(format!("not a message: {excerpt}; print logs to standard error"));
         };
         // The services do not know the members' addresses, so they reply on the same connection.
         if let Some(back) = back.filter(|_| self.members.is_empty()) {
@@ -101,7 +101,7 @@ impl Switch {
     }
 }
 
-impl State {
+impl RouterState {
     fn warn(&mut self, text: String) {
         if self.warnings.len() < WARNINGS_MAX && !self.warnings.contains(&text) {
             print_stderr(&format!("squall: {}", escape_for_display(&text)));

@@ -26,7 +26,7 @@ pub(crate) struct Lesson {
     /// The contents of `lesson.toml`.
     metadata_toml: &'static str,
     /// The starter and solution in each language. Empty if the lesson has no program.
-    pub(crate) programs: &'static [Program],
+    pub(crate) programs: &'static [LessonProgram],
     /// The files directly in the lesson's directory, by name.
     files: &'static [(&'static str, &'static str)],
     /// The service to build, in a session or a design problem.
@@ -35,7 +35,7 @@ pub(crate) struct Lesson {
 
 /// A lesson's starter program and sample solution in one language.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Program {
+pub(crate) struct LessonProgram {
     pub(crate) language: &'static str,
     pub(crate) starter: &'static str,
     pub(crate) solution: &'static str,
@@ -167,23 +167,23 @@ pub(crate) fn sessions() -> impl Iterator<Item = &'static Lesson> + Clone {
 impl Lesson {
     /// Finds a lesson by number or name: `7`, `07`, `07-partitions` or `partitions`. A session is
     /// `s3` or its full name.
-    pub(crate) fn find(word: &str) -> Result<&'static Self, Failure> {
-        let word = word.trim().trim_end_matches('/').to_lowercase();
-        let number = |prefix| word.trim_start_matches(prefix).parse::<u32>().ok();
+    pub(crate) fn find(query: &str) -> Result<&'static Self, Failure> {
+        let query = query.trim().trim_end_matches('/').to_lowercase();
+        let number = |prefix| query.trim_start_matches(prefix).parse::<u32>().ok();
         let is_meant = |lesson: &&Self| match lesson.is_session() {
-            _ if word == lesson.name => true,
-            false => number('l') == Some(lesson.number()) || word == lesson.topic(),
-            true => word.starts_with('s') && number('s') == Some(lesson.number()),
+            _ if query == lesson.name => true,
+            false => number('l') == Some(lesson.number()) || query == lesson.topic(),
+            true => query.starts_with('s') && number('s') == Some(lesson.number()),
         };
         // A project's name stands for its first session.
-        let is_project = |it: &&Self| it.session.is_some_and(|it| it.project == word);
+        let is_project = |it: &&Self| it.session.is_some_and(|it| it.project == query);
         let found = lessons().chain(sessions()).find(is_meant);
         found.or_else(|| sessions().find(is_project)).ok_or_else(|| {
-            let (what, known): (_, Vec<_>) = match number('s').filter(|_| word.starts_with('s')) {
+            let (what, known): (_, Vec<_>) = match number('s').filter(|_| query.starts_with('s')) {
                 Some(_) => ("session", sessions().map(|it| it.name).collect()),
                 None => ("lesson", lessons().map(|it| it.name).collect()),
             };
-            Failure::usage(unknown_name_message(what, &word, &known))
+            Failure::usage(unknown_name_message(what, &query, &known))
         })
     }
 
@@ -246,7 +246,7 @@ impl Lesson {
     }
 
     /// Returns the lesson's starter and solution in `language`.
-    pub(crate) fn program(&self, language: &str) -> Option<&Program> {
+    pub(crate) fn program(&self, language: &str) -> Option<&LessonProgram> {
         self.programs.iter().find(|program| program.language == language)
     }
 }

@@ -68,7 +68,7 @@ fn parse_step(line: &str, ids: &[&str]) -> Option<Step> {
 const GAP_MIN: usize = 12;
 /// The columns that an arrow needs besides its label: both ends, plus a dash and a space on each
 /// side.
-const ARROW: usize = 7;
+const ARROW_COLUMNS: usize = 7;
 
 impl Diagram {
     /// Draws the diagram as text. If it does not fit in `columns`, lists one step per line instead.
@@ -89,7 +89,7 @@ impl Diagram {
             for step in &self.steps {
                 let (first, last, needed) = match step {
                     Step::Message { from, to, text, .. } => {
-                        (*from.min(to), *from.max(to), text_width(text) + ARROW)
+                        (*from.min(to), *from.max(to), text_width(text) + ARROW_COLUMNS)
                     }
                     Step::Note { first, last, lines } => {
                         (*first, *last, lines.iter().map(text_width).max().unwrap_or(0) + 4)
@@ -227,9 +227,9 @@ mod tests {
 
     #[test]
     fn what_is_too_wide_is_told_in_lines() {
-        let told = Diagram::parse(SOURCE).unwrap().render_text(20);
-        assert_eq!(told[0], "(n1, n5: the network is cut)");
-        assert_eq!(told[2], "n1 ─✗ n5: 0 (lost)");
+        let lines = Diagram::parse(SOURCE).unwrap().render_text(20);
+        assert_eq!(lines[0], "(n1, n5: the network is cut)");
+        assert_eq!(lines[2], "n1 ─✗ n5: 0 (lost)");
     }
 
     #[test]

@@ -15,15 +15,15 @@ use crate::location::{find_course_dir, read_current_lesson, write_current_lesson
 use crate::{new, tools, working_dir};
 
 /// The file in which the learner says how to build and run the program.
-const FILE: &str = "squall-run.toml";
+const COMMANDS_FILE: &str = "squall-run.toml";
 /// A lesson's specification.
-const SPEC: &str = "spec.md";
+const SPEC_FILE: &str = "spec.md";
 /// The directories that checks write: generated cluster files, and saved runs.
-const IGNORED: &str = "/checks\n/store\n";
+const IGNORED_DIRS: &str = "/checks\n/store\n";
 /// The directory of the lessons that build a simulated Raft.
 const RAFT_DIRECTORY: &str = "my-simulated-raft";
 
-/// The contents of [`FILE`].
+/// The contents of [`COMMANDS_FILE`].
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ExerciseCommands {
@@ -38,7 +38,7 @@ pub(crate) struct ExerciseCommands {
 
 /// Returns the stages that share a directory with `lesson`, or nothing if it has no specification.
 pub(crate) fn stages(lesson: &Lesson) -> Vec<&'static Lesson> {
-    let all = lessons().chain(sessions()).filter(|it| it.file(SPEC).is_some());
+    let all = lessons().chain(sessions()).filter(|it| it.file(SPEC_FILE).is_some());
     let stages: Vec<_> = all.filter(|it| dir_name(it) == dir_name(lesson)).collect();
     if stages.iter().any(|it| it.name == lesson.name) { stages } else { Vec::new() }
 }
@@ -48,7 +48,7 @@ pub(crate) fn dir_name(lesson: &Lesson) -> String {
 }
 
 pub(crate) fn is_exercise_dir(dir: &Path) -> bool {
-    dir.join(FILE).is_file()
+    dir.join(COMMANDS_FILE).is_file()
 }
 
 /// `squall learn start --from-scratch`: writes the specifications up to this stage.
@@ -60,25 +60,25 @@ pub(crate) fn start(lesson: &Lesson, dir: &Path, args: &StartArgs) -> Result<u8,
              22 to 25",
         ));
     };
-    let shown = dir.strip_prefix(working_dir()?).unwrap_or(dir).to_string_lossy().into_owned();
+    let label = dir.strip_prefix(working_dir()?).unwrap_or(dir).to_string_lossy().into_owned();
     let is_other =
         read_current_lesson(dir).is_some_and(|it| !stages.iter().any(|own| own.name == it.name));
     if is_other || (read_current_lesson(dir).is_some() && !is_exercise_dir(dir)) {
         return Err(Failure::cannot_create(format!(
-            "{shown} already contains another exercise, so nothing was written; choose a different \
+            "{label} already contains another exercise, so nothing was written; choose a different \
              directory with --dir DIR"
         )));
     }
     if !is_exercise_dir(dir) {
         new::create_file(
-            &dir.join(FILE),
+            &dir.join(COMMANDS_FILE),
             &commands_template(lesson, args.language.as_deref()),
             false,
         )?;
         let is_go = args.language.as_deref().and_then(new::language_name) == Some("go");
         let go_module =
             is_go.then(|| ("go.mod", format!("module {}\n\ngo 1.22\n", dir_name(lesson))));
-        for (name, text) in go_module.into_iter().chain([(".gitignore", IGNORED.to_owned())]) {
+        for (name, text) in go_module.into_iter().chain([(".gitignore", IGNORED_DIRS.to_owned())]) {
             if !dir.join(name).exists() {
                 new::create_file(&dir.join(name), &text, false)?;
             }
@@ -86,22 +86,22 @@ pub(crate) fn start(lesson: &Lesson, dir: &Path, args: &StartArgs) -> Result<u8,
     }
     let path = |stage: &Lesson| format!("spec/{}.md", stage.name);
     for stage in stages[..=position].iter().filter(|it| !dir.join(path(it)).exists()) {
-        new::create_file(&dir.join(path(stage)), stage.file(SPEC).unwrap_or_default(), false)?;
+        new::create_file(&dir.join(path(stage)), stage.file(SPEC_FILE).unwrap_or_default(), false)?;
     }
     write_current_lesson(dir, lesson)?;
     let mut text = String::new();
     let summary = format!(
         "Stage {} of {}: {}. Write a program that meets the specification in {}, and make sure \
-         that {FILE} runs it.",
+         that {COMMANDS_FILE} runs it.",
         position + 1,
         stages.len(),
         lesson.metadata().title,
-        Path::new(&shown).join(path(lesson)).display(),
+        Path::new(&label).join(path(lesson)).display(),
     );
     write_paragraph(0, &summary, &mut text);
     text.push('\n');
-    if !shown.is_empty() {
-        text.push_str(&format!("  cd {}\n", shell_quote(&shown)));
+    if !label.is_empty() {
+        text.push_str(&format!("  cd {}\n", shell_quote(&label)));
     }
     print_stdout(&(text + "  squall learn check     test this stage\n")).map(|()| 0)
 }
@@ -159,20 +159,22 @@ fn commands_template(lesson: &Lesson, language: Option<&str>) -> String {
 }
 
 impl ExerciseCommands {
-    /// Reads the commands in `folder` and runs the build, if the exercise is one from scratch.
+    /// Reads the commands in `dir` and runs the build, if the exercise is one from scratch.
     pub(crate) fn prepare(dir: &Path) -> Result<Option<Self>, Failure> {
         if !is_exercise_dir(dir) {
             return Ok(None);
         }
-        let bytes = fs::read(dir.join(FILE))
-            .map_err(|error| Failure::no_input(format!("cannot read {FILE}: {error}")))?;
+        let bytes = fs::read(dir.join(COMMANDS_FILE))
+            .map_err(|error| Failure::no_input(format!("cannot read {COMMANDS_FILE}: {error}")))?;
         let text = String::from_utf8_lossy(&bytes);
         let commands: Self = toml::from_str(&text).map_err(|error: toml::de::Error| {
             let line = error.span().map_or(1, |span| text[..span.start].split('\n').count());
-            Failure::data(format!("{FILE}:{line}: {}", error.message()))
+            Failure::data(format!("{COMMANDS_FILE}:{line}: {}", error.message()))
         })?;
         if commands.run.trim().is_empty() {
-            return Err(Failure::data(format!("{FILE}: set run to the command for your program")));
+            return Err(Failure::data(format!(
+                "{COMMANDS_FILE}: set run to the command for your program"
+            )));
         }
         tools::compile(&tools::SHELL, dir, &["sh", "-c", &commands.build])?;
         Ok(Some(commands))
@@ -187,8 +189,8 @@ impl ExerciseCommands {
         };
         let cases: String = [("server", &self.run)].into_iter().chain(all).map(case).collect();
         format!(
-            "case $program in\n{cases}  test_*) ;;\n  *) echo \"{FILE} has no $program under \
-             [programs]\" >&2 && exit 1 ;;\nesac\n"
+            "case $program in\n{cases}  test_*) ;;\n  *) echo \"{COMMANDS_FILE} has no $program \
+             under [programs]\" >&2 && exit 1 ;;\nesac\n"
         )
     }
 
@@ -198,9 +200,9 @@ impl ExerciseCommands {
         let is_plain = !self.run.contains(['|', '&', ';', '$', '<', '>', '*'])
             && words.first().is_some_and(|program| !program.contains('='));
         // Each node runs in a directory of its own.
-        let absolute = |word: &String| match dir.join(word) {
+        let absolute = |arg: &String| match dir.join(arg) {
             path if path.exists() => path.to_string_lossy().into_owned(),
-            _ => word.clone(),
+            _ => arg.clone(),
         };
         Ok(match &words[..] {
             _ if !is_plain => {
@@ -210,7 +212,7 @@ impl ExerciseCommands {
             [go, run, source, rest @ ..] if go == "go" && run == "run" => {
                 if !shim::is_go_source(&dir.join(source)) {
                     return Err(Failure::no_input(format!(
-                        "{FILE}: {source} has no Go source yet"
+                        "{COMMANDS_FILE}: {source} has no Go source yet"
                     )));
                 }
                 [source].into_iter().chain(rest).map(absolute).collect()

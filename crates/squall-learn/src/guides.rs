@@ -30,7 +30,7 @@ pub(crate) static GUIDES: [Guide; 7] = guides![
     "gossip-manual": "gossip.md",
 ];
 /// The number of guides that the list of lessons shows.
-pub(crate) const LISTED: usize = 4;
+pub(crate) const LISTED_COUNT: usize = 4;
 
 impl Guide {
     pub(crate) fn find(name: &str) -> Option<&'static Self> {

@@ -17,7 +17,7 @@ const CODE_MARGIN: &str = "    ";
 /// The separator between table columns.
 const TABLE_GAP: &str = "  ";
 /// The minimum width to which a table column is shrunk.
-const CELL_MIN: usize = 8;
+const CELL_WIDTH_MIN: usize = 8;
 
 /// A word with its width in columns.
 #[derive(Clone, Debug)]
@@ -217,7 +217,7 @@ impl TextLayout {
         let room = COLUMNS - CODE_MARGIN.len() - TABLE_GAP.len() * count.saturating_sub(1);
         while widths.iter().sum::<usize>() > room {
             match widths.iter_mut().max() {
-                Some(widest) if *widest > CELL_MIN => *widest -= 1,
+                Some(widest) if *widest > CELL_WIDTH_MIN => *widest -= 1,
                 _ => break,
             }
         }

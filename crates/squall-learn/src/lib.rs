@@ -67,24 +67,24 @@ pub fn run(args: &LearnArgs) -> Result<u8, Failure> {
         Some(LearnCommand::Play(args)) => project::play(args),
         Some(LearnCommand::Fixture(which)) => fixture::run(which),
         None if args.web => {
-            let page = |word: &str| match guides::Guide::find(word) {
+            let page = |name: &str| match guides::Guide::find(name) {
                 Some(guide) => Ok(guide.name),
-                None => Lesson::find(word).map(|lesson| lesson.name),
+                None => Lesson::find(name).map(|lesson| lesson.name),
             };
             let lesson = args.lesson.as_deref().map(page).transpose()?;
             let port = args.page.map_or(Port::Usual, Port::Exactly);
             web::run(port, location::find_course_dir(&working_dir()?), lesson)
         }
         None => match &args.lesson {
-            Some(word) => print_lesson(word, args.open),
+            Some(name) => print_lesson(name, args.open),
             None => overview::run(),
         },
     }
 }
 
 /// Prints a lesson, or its collapsed section number `open`.
-fn print_lesson(word: &str, open: Option<usize>) -> Result<u8, Failure> {
-    if let Some(guide) = guides::Guide::find(word) {
+fn print_lesson(name: &str, open: Option<usize>) -> Result<u8, Failure> {
+    if let Some(guide) = guides::Guide::find(name) {
         return print_stdout(&render_markdown(
             guide.text,
             guide.name,
@@ -93,7 +93,7 @@ fn print_lesson(word: &str, open: Option<usize>) -> Result<u8, Failure> {
         ))
         .map(|()| 0);
     }
-    let lesson = Lesson::find(word)?;
+    let lesson = Lesson::find(name)?;
     let number = lesson.label();
     let part = open.map_or(LessonPart::Open, LessonPart::Folded);
     let text = render_markdown(lesson.text, &number, part, Painter::stdout());

@@ -9,7 +9,7 @@ use crate::{from_scratch, new};
 use squall_terminal::exit::Failure;
 
 /// The file that names the current lesson of a directory that serves several.
-const MARKER: &str = "squall-session.txt";
+const CURRENT_LESSON_FILE: &str = "squall-session.txt";
 
 /// A lesson and the directory that holds the learner's program.
 #[derive(Debug)]
@@ -22,10 +22,10 @@ pub(crate) struct LessonLocation {
 
 impl LessonLocation {
     /// Locates the named lesson, or else the lesson of the current directory.
-    pub(crate) fn find(word: Option<&str>) -> Result<Self, Failure> {
+    pub(crate) fn find(query: Option<&str>) -> Result<Self, Failure> {
         let here = working_dir()?;
         let of_here = detect_lesson(&here);
-        let Some(word) = word else {
+        let Some(query) = query else {
             let lesson = of_here.ok_or_else(|| {
                 Failure::usage(
                     "not in a lesson directory: change to one, or name the lesson, as in squall \
@@ -34,7 +34,7 @@ impl LessonLocation {
             })?;
             return Ok(Self { lesson, course_dir: parent_dir(&here), dir: here });
         };
-        let lesson = Lesson::find(word)?;
+        let lesson = Lesson::find(query)?;
         if is_dir_for_lesson(&here, lesson) {
             return Ok(Self { lesson, course_dir: parent_dir(&here), dir: here });
         }
@@ -60,7 +60,7 @@ pub(crate) fn find_course_dir(here: &Path) -> PathBuf {
     if detect_lesson(here).is_some() { parent_dir(here) } else { here.to_owned() }
 }
 
-/// Returns whether `folder` is the place for `lesson`, perhaps among others.
+/// Returns whether `dir` is the place for `lesson`, perhaps among others.
 pub(crate) fn is_dir_for_lesson(dir: &Path, lesson: &Lesson) -> bool {
     let stages =
         || from_scratch::stages(lesson).into_iter().filter(|_| from_scratch::is_exercise_dir(dir));
@@ -71,7 +71,7 @@ pub(crate) fn is_dir_for_lesson(dir: &Path, lesson: &Lesson) -> bool {
 
 /// Returns the lesson that a directory records as its current one.
 pub(crate) fn read_current_lesson(dir: &Path) -> Option<&'static Lesson> {
-    let text = fs::read_to_string(dir.join(MARKER)).ok()?;
+    let text = fs::read_to_string(dir.join(CURRENT_LESSON_FILE)).ok()?;
     let lines = text.trim_start_matches('\u{feff}').lines();
     let mut named = lines.filter_map(|line| Lesson::find(line).ok());
     named.find(|it| it.session.is_some() || from_scratch::is_exercise_dir(dir))
@@ -79,8 +79,9 @@ pub(crate) fn read_current_lesson(dir: &Path) -> Option<&'static Lesson> {
 
 pub(crate) fn write_current_lesson(dir: &Path, lesson: &Lesson) -> Result<(), Failure> {
     let text = format!("# The session that `squall learn check` tests.\n{}\n", lesson.name);
-    fs::write(dir.join(MARKER), text)
-        .map_err(|error| Failure::input_output(format!("cannot write {MARKER}: {error}")))
+    fs::write(dir.join(CURRENT_LESSON_FILE), text).map_err(|error| {
+        Failure::input_output(format!("cannot write {CURRENT_LESSON_FILE}: {error}"))
+    })
 }
 
 fn parent_dir(dir: &Path) -> PathBuf {

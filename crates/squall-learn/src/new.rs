@@ -94,7 +94,7 @@ const LANGUAGES: &[Language] = &[
         adapt: str::to_owned,
         extension: "js",
         support_files: || vec![("squall.js", JAVASCRIPT.to_owned())],
-        call_example: ASK_IN_JAVASCRIPT,
+        call_example: JAVASCRIPT_RPC_EXAMPLE,
         docs_location: "`squall.js`",
         build_command: "",
         program: "./node.js",
@@ -111,11 +111,11 @@ const LANGUAGES: &[Language] = &[
             vec![
                 ("squall.js", to_es_module(JAVASCRIPT)),
                 ("squall.d.ts", JAVASCRIPT_TYPES.to_owned()),
-                ("package.json", PACKAGE.to_owned()),
+                ("package.json", PACKAGE_JSON.to_owned()),
                 ("tsconfig.json", TSCONFIG.to_owned()),
             ]
         },
-        call_example: ASK_IN_JAVASCRIPT,
+        call_example: JAVASCRIPT_RPC_EXAMPLE,
         docs_location: "`squall.js`",
         build_command: "npm install && npm run build",
         program: "./node.js",
@@ -157,13 +157,13 @@ const LANGUAGES: &[Language] = &[
     },
 ];
 
-const ASK_IN_JAVASCRIPT: &str = "```js\n\
+const JAVASCRIPT_RPC_EXAMPLE: &str = "```js\n\
     for (const peer of node.peers) {\n  \
     node.rpc(peer, { type: \"gossip\", value: 7 }, { tries: Infinity });\n\
     }\n\
     ```";
 
-const PACKAGE: &str = r#"{
+const PACKAGE_JSON: &str = r#"{
   "private": true,
   "type": "module",
   "scripts": { "build": "tsc && chmod +x node.js" },
@@ -188,7 +188,7 @@ const TSCONFIG: &str = r#"{
 
 const GO_MOD: &str = "module node\n\ngo 1.18\n";
 
-const MANIFEST: &str = r#"[package]
+const CARGO_MANIFEST: &str = r#"[package]
 name = "node"
 version = "0.1.0"
 edition = "2024"
@@ -224,7 +224,7 @@ fn cargo_manifest() -> String {
         Ok(dir) => format!("{name} = {{ path = {dir:?} }}\n"),
         Err(_) => format!("{name} = {{ git = {:?} }}\n", env!("CARGO_PKG_REPOSITORY")),
     };
-    MANIFEST.to_owned() + &source("squall-node") + &source("squall-stdio")
+    CARGO_MANIFEST.to_owned() + &source("squall-node") + &source("squall-stdio")
 }
 
 /// Writes a starter and prints the next steps.
@@ -242,7 +242,10 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
         unknown_name_error(
             "workload",
             &args.workload,
-            starters().map(|it| it.workload).chain(programs::names()).chain([clusters::ADAPTER]),
+            starters()
+                .map(|it| it.workload)
+                .chain(programs::names())
+                .chain([clusters::ADAPTER_ARG]),
         )
     })?;
     let starter = &starter;

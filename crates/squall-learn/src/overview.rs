@@ -10,17 +10,17 @@ use squall_terminal::out::{Painter, print_stdout, write_paragraph};
 use squall_terminal::suggestions::unknown_name_message;
 
 /// The value of `--path` that returns to the whole course.
-const ALL: &str = "all";
+const WHOLE_COURSE: &str = "all";
 
 /// Saves the chosen path for later commands in this directory.
 pub(crate) fn select_path(name: &str) -> Result<(), Failure> {
     let name = name.to_lowercase();
-    let known: Vec<_> = PATHS.iter().map(|path| path.name).chain([ALL]).collect();
+    let known: Vec<_> = PATHS.iter().map(|path| path.name).chain([WHOLE_COURSE]).collect();
     if !known.contains(&name.as_str()) {
         return Err(Failure::usage(unknown_name_message("path", &name, &known)));
     }
     let mut progress = Progress::read(&find_course_dir(&working_dir()?))?;
-    let chosen = (name != ALL).then_some(name);
+    let chosen = (name != WHOLE_COURSE).then_some(name);
     if std::mem::replace(&mut progress.learning_path, chosen) == progress.learning_path {
         return Ok(());
     }
@@ -64,11 +64,12 @@ pub(crate) fn run() -> Result<u8, Failure> {
     selected_path(&progress).inspect(|path| write_meetings(path, &mut text));
     if let Some(LearningPath { name, .. }) = selected_path(&progress) {
         text.push_str(&format!(
-            "\n  You are on the {name} path. To list all lessons: squall learn --path {ALL}\n"
+            "\n  You are on the {name} path. To list all lessons: squall learn --path \
+             {WHOLE_COURSE}\n"
         ));
     }
-    let shown: Vec<_> = sections.into_iter().flat_map(|section| section.lessons).collect();
-    text.push_str(&format_next_steps(&shown, &progress));
+    let listed: Vec<_> = sections.into_iter().flat_map(|section| section.lessons).collect();
+    text.push_str(&format_next_steps(&listed, &progress));
     print_stdout(&text).map(|()| 0)
 }
 
@@ -88,7 +89,7 @@ fn write_heading(title: &str, text: &mut String) {
 }
 
 /// The width of the title column.
-const TITLE: usize = 34;
+const TITLE_WIDTH: usize = 34;
 
 fn write_lesson_row(lesson: &Lesson, progress: &Progress, text: &mut String) {
     let paint = Painter::stdout();
@@ -98,7 +99,7 @@ fn write_lesson_row(lesson: &Lesson, progress: &Progress, text: &mut String) {
         0 => paint.faint(&format!("{minutes} min")),
         stars => format_stars(stars),
     };
-    text.push_str(&format!("  {mark} {:>3}  {title:<TITLE$} {reached}\n", lesson.label()));
+    text.push_str(&format!("  {mark} {:>3}  {title:<TITLE_WIDTH$} {reached}\n", lesson.label()));
 }
 
 /// Formats a star count, such as `★★☆`.
@@ -107,22 +108,22 @@ pub(crate) fn format_stars(stars: u8) -> String {
 }
 
 /// Returns the lesson to take next. If some were skipped, that follows the last completed one.
-pub(crate) fn next_lesson<'l>(shown: &[&'l Lesson], progress: &Progress) -> Option<&'l Lesson> {
-    let last = shown.iter().rposition(|lesson| progress.is_done(lesson)).unwrap_or(0);
-    shown[last..].iter().chain(shown).copied().find(|lesson| !progress.is_done(lesson))
+pub(crate) fn next_lesson<'l>(listed: &[&'l Lesson], progress: &Progress) -> Option<&'l Lesson> {
+    let last = listed.iter().rposition(|lesson| progress.is_done(lesson)).unwrap_or(0);
+    listed[last..].iter().chain(listed).copied().find(|lesson| !progress.is_done(lesson))
 }
 
 /// Summarizes the remaining work and gives the command for the next lesson.
-fn format_next_steps(shown: &[&Lesson], progress: &Progress) -> String {
-    let left: Vec<_> = shown.iter().filter(|lesson| !progress.is_done(lesson)).collect();
+fn format_next_steps(listed: &[&Lesson], progress: &Progress) -> String {
+    let left: Vec<_> = listed.iter().filter(|lesson| !progress.is_done(lesson)).collect();
     let minutes: u32 = left.iter().map(|lesson| lesson.metadata().minutes).sum();
-    let done = shown.len() - left.len();
-    let Some(first) = next_lesson(shown, progress) else {
-        return format!("\n  All {} lessons are complete.\n", shown.len());
+    let done = listed.len() - left.len();
+    let Some(first) = next_lesson(listed, progress) else {
+        return format!("\n  All {} lessons are complete.\n", listed.len());
     };
     format!(
         "\n  {done} of {} done, about {} hours left\n\n  next  squall learn {}\n",
-        shown.len(),
+        listed.len(),
         minutes.div_ceil(60),
         first.label()
     )

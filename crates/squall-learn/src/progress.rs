@@ -12,11 +12,12 @@ use std::path::{Path, PathBuf};
 use crate::course::{Lesson, lessons, sessions};
 use squall_terminal::exit::Failure;
 
-const FILE: &str = "squall-progress.txt";
-const ABOUT: &str = "# Stars awarded by `squall learn check`. You can delete or merge this file.";
+const PROGRESS_FILE: &str = "squall-progress.txt";
+const FILE_HEADER: &str =
+    "# Stars awarded by `squall learn check`. You can delete or merge this file.";
 
 /// The number of stars needed to complete a lesson.
-pub(crate) const DONE: u8 = 2;
+pub(crate) const STARS_TO_PASS: u8 = 2;
 /// The number of stars available per lesson.
 pub(crate) const STARS_MAX: u8 = 3;
 
@@ -30,9 +31,9 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Reads the progress file in `folder`. A missing file means no progress.
+    /// Reads the progress file in `dir`. A missing file means no progress.
     pub(crate) fn read(dir: &Path) -> Result<Self, Failure> {
-        let path = dir.join(FILE);
+        let path = dir.join(PROGRESS_FILE);
         let text = match fs::read(&path) {
             Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
@@ -62,7 +63,7 @@ impl Progress {
     }
 
     pub(crate) fn is_done(&self, lesson: &Lesson) -> bool {
-        self.stars(lesson) >= DONE
+        self.stars(lesson) >= STARS_TO_PASS
     }
 
     /// Records `stars` if it beats the previous best. Returns whether it did.
@@ -75,7 +76,7 @@ impl Progress {
     }
 
     pub(crate) fn write(&self) -> Result<(), Failure> {
-        let mut text = format!("{ABOUT}\n");
+        let mut text = format!("{FILE_HEADER}\n");
         text.extend(self.learning_path.iter().map(|name| format!("path {name}\n")));
         for (name, stars) in &self.stars {
             text.push_str(&format!("{name} {stars}\n"));
@@ -97,13 +98,13 @@ mod tests {
         fs::create_dir_all(&dir).unwrap();
         let merged = "\u{feff}# note\r\n<<<<<<< ours\r\n01-echo 3\r\n=======\r\n01-Echo 1\r\n\
                       07-partitions 9\r\n99-gone 2\r\n>>>>>>> theirs 2";
-        fs::write(dir.join(FILE), merged).unwrap();
+        fs::write(dir.join(PROGRESS_FILE), merged).unwrap();
         let mut progress = Progress::read(&dir).unwrap();
-        let [echo, partitions] = ["1", "7"].map(|word| Lesson::find(word).unwrap());
+        let [echo, partitions] = ["1", "7"].map(|name| Lesson::find(name).unwrap());
         assert_eq!([echo, partitions].map(|lesson| progress.stars(lesson)), [3, 3]);
         assert!(!progress.record_stars(echo, 2));
         progress.write().unwrap();
-        let written = fs::read_to_string(dir.join(FILE)).unwrap();
-        assert_eq!(written, format!("{ABOUT}\n01-echo 3\n07-partitions 3\n"));
+        let written = fs::read_to_string(dir.join(PROGRESS_FILE)).unwrap();
+        assert_eq!(written, format!("{FILE_HEADER}\n01-echo 3\n07-partitions 3\n"));
     }
 }

@@ -17,9 +17,9 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, write_paragraph};
 
 /// The name of the saved plan in the lesson's directory.
-const FILE: &str = "storm.json";
+const PLAN_FILE: &str = "storm.json";
 /// The knobs that select the buggy node. Without them, a plan runs a correct one.
-const OF_NODE: &[&str] = &["bin", "bins", "args", "node_cwd", "vouched", "shim", "asserts"];
+const NODE_KNOBS: &[&str] = &["bin", "bins", "args", "node_cwd", "vouched", "shim", "asserts"];
 
 /// Saves the faults of a failing run, provided that a correct node survives them.
 pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
@@ -51,30 +51,30 @@ pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
     if let Some(why) = rejection_reason(&plan, &dir, &workload)? {
         return Err(Failure::data(format!("cannot use {name}: {why}")));
     }
-    let path = place.dir.join(FILE);
+    let path = place.dir.join(PLAN_FILE);
     let earlier = if path.exists() { ", replacing the previous file" } else { "" };
     fs::write(&path, without_node(&plan).to_json())
         .map_err(|why| Failure::input_output(format!("cannot write {}: {why}", path.display())))?;
     let mut text = String::new();
-    let kept = format!(
+    let message = format!(
         "The faults in {name} break its nodes, but correct nodes survive them. They are saved as \
-         {FILE} next to your program{earlier}. squall learn check applies them after the second \
-         star."
+         {PLAN_FILE} next to your program{earlier}. squall learn check applies them after the \
+         second star."
     );
-    write_paragraph(0, &kept, &mut text);
+    write_paragraph(0, &message, &mut text);
     print_stdout(text.trim_end()).map(|()| 0)
 }
 
-/// Returns the reason, if any, why the run in `folder` is unsuitable for testing programs of
+/// Returns the reason, if any, why the run in `dir` is unsuitable for testing programs of
 /// `workload`.
 fn rejection_reason(plan: &Plan, dir: &Path, workload: &str) -> Result<Option<String>, Failure> {
-    let word = |plan: Plan| -> Result<RunVerdict, Failure> {
+    let verdict_for = |plan: Plan| -> Result<RunVerdict, Failure> {
         let plan = Arc::new(plan);
         Ok(check_run(&plan, run_in_virtual_time(&plan, None)?).word)
     };
     let needs_edits = || -> Result<bool, Failure> {
         Ok(!plan.edits.is_empty()
-            && word(Plan { edits: Vec::new(), ..plan.clone() })? != RunVerdict::Broken)
+            && verdict_for(Plan { edits: Vec::new(), ..plan.clone() })? != RunVerdict::Broken)
     };
     let why = if plan.workload != workload {
         &format!("this lesson uses the {workload} workload")
@@ -85,7 +85,7 @@ fn rejection_reason(plan: &Plan, dir: &Path, workload: &str) -> Result<Option<St
          cut links or kill nodes instead"
     } else if plan.events.is_empty() {
         "it has no faults"
-    } else if word(without_node(plan))? != RunVerdict::Held {
+    } else if verdict_for(without_node(plan))? != RunVerdict::Held {
         "even correct nodes do not survive it"
     } else {
         return Ok(None);
@@ -96,13 +96,13 @@ fn rejection_reason(plan: &Plan, dir: &Path, workload: &str) -> Result<Option<St
 /// Removes the buggy node from a plan, along with the edits, which refer to that node's messages.
 fn without_node(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
-    plan.knobs.retain(|name, _| !OF_NODE.contains(&name.as_str()));
+    plan.knobs.retain(|name, _| !NODE_KNOBS.contains(&name.as_str()));
     Plan { clock: ClockKind::Virtual, edits: Vec::new(), expect: None, ..plan }
 }
 
-/// Loads the plan saved in `folder`, if any, with `program` as every node.
+/// Loads the plan saved in `dir`, if any, with `program` as every node.
 pub(crate) fn load_saved_plan(dir: &Path, program: &Path) -> Result<Option<Plan>, Failure> {
-    let path = dir.join(FILE);
+    let path = dir.join(PLAN_FILE);
     if !path.is_file() {
         return Ok(None);
     }

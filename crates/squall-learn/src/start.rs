@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::cli::StartArgs;
-use crate::course::{Lesson, Program, lessons};
+use crate::course::{Lesson, LessonProgram, lessons};
 use crate::location::find_course_dir;
 use crate::working_dir;
 use crate::{from_scratch, new, project};
@@ -38,12 +38,12 @@ pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {
     files.push(("README.md", render_readme(lesson)));
     let names = new::create_files(&dir, &files, program.language)?;
     let here = working_dir()?;
-    let shown = dir.strip_prefix(&here).unwrap_or(&dir).to_string_lossy().into_owned();
-    let shown = shell_quote(&shown).into_owned();
+    let dir_arg = dir.strip_prefix(&here).unwrap_or(&dir).to_string_lossy().into_owned();
+    let dir_arg = shell_quote(&dir_arg).into_owned();
     let mut text = String::new();
-    write_paragraph(0, &format!("Created {names} in {shown}."), &mut text);
+    write_paragraph(0, &format!("Created {names} in {dir_arg}."), &mut text);
     text.push_str(&format!(
-        "\n  cd {shown}\n  squall learn check     check your program once\n  squall learn \
+        "\n  cd {dir_arg}\n  squall learn check     check your program once\n  squall learn \
          watch     check it each time you save\n"
     ));
     if args.language.is_none() {
@@ -63,7 +63,7 @@ pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {
 pub(crate) fn program_in_language(
     lesson: &'static Lesson,
     name: &str,
-) -> Result<&'static Program, Failure> {
+) -> Result<&'static LessonProgram, Failure> {
     let full = new::language_name(name).unwrap_or(name);
     lesson.program(full).ok_or_else(|| {
         let known: Vec<_> = lesson.programs.iter().map(|program| program.language).collect();
@@ -73,7 +73,7 @@ pub(crate) fn program_in_language(
 
 /// Returns the program in the language of the nearest earlier lesson that was started, or else in
 /// the first language.
-fn default_program(lesson: &'static Lesson, home: &Path) -> &'static Program {
+fn default_program(lesson: &'static Lesson, home: &Path) -> &'static LessonProgram {
     let before = lessons().take_while(|it| it.name != lesson.name).collect::<Vec<_>>();
     let begun = before.into_iter().rev().find_map(|it| new::detect_language(&home.join(it.name)));
     begun.and_then(|language| lesson.program(language)).unwrap_or(&lesson.programs[0])

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use squall_terminal::out::StatusLine;
 
 /// How often the line is redrawn.
-const INTERVAL: Duration = Duration::from_millis(250);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Shows a title, the current step and the elapsed time, until it is dropped.
 pub(crate) struct StatusTicker {
@@ -22,7 +22,7 @@ impl StatusTicker {
             let (begun, mut status, mut step) = (Instant::now(), StatusLine::new(), String::new());
             loop {
                 status.set(&format!("{title} … {step}{} s", begun.elapsed().as_secs()));
-                match inbox.recv_timeout(INTERVAL) {
+                match inbox.recv_timeout(REDRAW_INTERVAL) {
                     Ok(next) => step = next,
                     Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => return,

@@ -237,7 +237,7 @@ End.
 
     #[test]
     fn a_text_is_wrapped_and_what_is_folded_has_a_number() {
-        let shown = render_markdown(TEXT, "7", LessonPart::Open, Painter::none());
+        let rendered = render_markdown(TEXT, "7", LessonPart::Open, Painter::none());
         let expected = "\
 7. Cuts
 
@@ -259,7 +259,7 @@ into one line.
 
 End.
 ";
-        assert_eq!(shown, expected);
+        assert_eq!(rendered, expected);
         assert_eq!(
             render_markdown(TEXT, "7", LessonPart::Folded(1), Painter::none()),
             "Yes, `n5`.\n"

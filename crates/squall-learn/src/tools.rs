@@ -23,7 +23,7 @@ const PYTHON: Tool = Tool { name: "Python", install_url: "https://www.python.org
 /// The interpreter of a project's virtual environment.
 pub(crate) const VENV_PYTHON: &str = ".venv/bin/python";
 /// The name of the copy of a manifest that is kept with the libraries installed from it.
-const INSTALLED: &str = ".squall-installed";
+const INSTALLED_MANIFEST: &str = ".squall-installed";
 
 /// Runs a command, and returns whether it succeeded. All its output goes to standard error.
 fn run_tool(tool: &Tool, dir: &Path, command: &[&str]) -> Result<bool, Failure> {
@@ -87,7 +87,7 @@ fn install_if_needed(
 ) -> Result<(), Failure> {
     let wanted = fs::read(dir.join(manifest))
         .map_err(|error| Failure::no_input(format!("cannot read {manifest}: {error}")))?;
-    let record = dir.join(libraries).join(INSTALLED);
+    let record = dir.join(libraries).join(INSTALLED_MANIFEST);
     let installed = fs::read(&record).ok();
     if installed.as_ref().is_some_and(|it| *it != wanted) || !is_usable() {
         print_stderr(&format!("Installing the libraries from {manifest} into {libraries} …"));

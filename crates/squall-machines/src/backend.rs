@@ -55,7 +55,7 @@ impl Backend {
                 why,
                 remedy: "install Docker with Compose, start it, and check that docker ps works",
             }),
-            Self::Proxies => crate::proxies::check().map_err(|error| Unavailable {
+            Self::Proxies => crate::proxies::check_loopback().map_err(|error| Unavailable {
                 why: format!("cannot listen on 127.0.0.1: {error}"),
                 remedy: "check the loopback interface: ip address show lo",
             }),

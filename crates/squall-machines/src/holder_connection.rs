@@ -24,7 +24,7 @@ const QUEUE_MAX: usize = 4_096;
 /// Maximum number of chunks that wait for a client to read them. Beyond that, the stream is closed.
 const BACKLOG_MAX: usize = 4_096;
 
-type Outcome = Result<serde_json::Value, Status>;
+type CallResult = Result<serde_json::Value, Status>;
 
 /// A running holder.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(crate) struct HolderConnection {
     socket: std::os::unix::net::UnixStream,
     last_id: Cell<u32>,
     is_closed: Cell<bool>,
-    requests: RefCell<BTreeMap<u32, oneshot::Sender<Outcome>>>,
+    requests: RefCell<BTreeMap<u32, oneshot::Sender<CallResult>>>,
     streams: RefCell<BTreeMap<u32, Sender<Vec<u8>>>>,
 }
 
@@ -111,12 +111,12 @@ impl HolderConnection {
     }
 
     /// Sends the request that `request` builds for an id, and waits for its result.
-    pub(crate) async fn call(&self, request: impl FnOnce(u32) -> ControlMessage) -> Outcome {
+    pub(crate) async fn call(&self, request: impl FnOnce(u32) -> ControlMessage) -> CallResult {
         let id = self.next_id();
         self.call_with_id(id, request(id)).await
     }
 
-    async fn call_with_id(&self, id: u32, request: ControlMessage) -> Outcome {
+    async fn call_with_id(&self, id: u32, request: ControlMessage) -> CallResult {
         let gone = || Status::Failed("the machine is gone".to_owned());
         if self.is_closed.get() {
             return Err(gone());

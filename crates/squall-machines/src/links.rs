@@ -14,10 +14,10 @@ const HTTP_MESSAGES_MAX: usize = 1_000;
 
 /// The links between the nodes. Clones share their state.
 #[derive(Clone, Debug)]
-pub struct Links(Arc<Mutex<State>>);
+pub struct Links(Arc<Mutex<LinksState>>);
 
 #[derive(Debug)]
-struct State {
+struct LinksState {
     latency: Duration,
     /// The active faults by id, and whether each has affected any traffic.
     faults: BTreeMap<u64, (FaultAction, bool)>,
@@ -54,11 +54,11 @@ impl Links {
     #[must_use]
     pub fn new(nodes: usize, latency: Duration, seed: u64) -> Self {
         let (traffic, random) = (vec![Traffic::default(); nodes], Random::new(seed));
-        let state = State { latency, faults: BTreeMap::new(), traffic, random, http: None };
+        let state = LinksState { latency, faults: BTreeMap::new(), traffic, random, http: None };
         Self(Arc::new(Mutex::new(state)))
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, LinksState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -88,7 +88,7 @@ impl Links {
     /// Records the HTTP message with which `bytes` start, if they do.
     pub(crate) fn record_http_message(&self, src: usize, dest: usize, bytes: &[u8]) {
         let is_blocked = self.check_blocked(src, dest);
-        let State { http, traffic, .. } = &mut *self.lock_state();
+        let LinksState { http, traffic, .. } = &mut *self.lock_state();
         if let Some(messages) = http
             && src.max(dest) < traffic.len()
             && messages.len() < HTTP_MESSAGES_MAX
@@ -120,7 +120,7 @@ impl Links {
         can_duplicate: bool,
     ) -> PacketOutcome {
         let is_lost = self.check_blocked(src, dest);
-        let State { latency, faults, traffic, random, .. } = &mut *self.lock_state();
+        let LinksState { latency, faults, traffic, random, .. } = &mut *self.lock_state();
         if src.max(dest) >= traffic.len() {
             return PacketOutcome::default();
         }

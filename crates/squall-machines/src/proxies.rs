@@ -28,9 +28,9 @@ const PORTS: std::ops::Range<u64> = 10_000..30_000;
 /// Maximum number of attempts to find a free port.
 const ATTEMPTS_MAX: usize = 1_000;
 /// The delay that a lost packet causes: Linux's minimum retransmission timeout.
-const RETRANSMISSION: Duration = Duration::from_millis(200);
+const RETRANSMIT_DELAY: Duration = Duration::from_millis(200);
 /// How often a blocked connection checks whether its link has healed.
-const HEAL_POLL: Duration = Duration::from_millis(10);
+const HEAL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Maximum number of chunks held for one direction of a connection. The sender then has to wait.
 const WINDOW: usize = 256;
 
@@ -118,7 +118,7 @@ impl Proxies {
             self.links.decide_outcome(src, dest, false);
         }
         while self.links.check_blocked(src, dest) || self.links.check_blocked(dest, src) {
-            sleep(HEAL_POLL).await;
+            sleep(HEAL_POLL_INTERVAL).await;
         }
         client.set_nodelay(true)?;
         let (server, client) = (self.connect(port).await?.into_split(), client.into_split());
@@ -151,7 +151,7 @@ impl Proxies {
 }
 
 /// Checks that proxies can listen on the loopback interface.
-pub(crate) fn check() -> io::Result<()> {
+pub(crate) fn check_loopback() -> io::Result<()> {
     std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map(drop)
 }
 
@@ -177,7 +177,7 @@ async fn forward(
                 sleep_until(due).await;
             }
             while gate.check_blocked(src, dest) {
-                sleep(HEAL_POLL).await;
+                sleep(HEAL_POLL_INTERVAL).await;
             }
             to.write_all(&chunk).await?;
         }
@@ -189,7 +189,7 @@ async fn forward(
         let count = from.read(&mut buffer).await.unwrap_or(0);
         links.record_http_message(src, dest, &buffer[..count]);
         let fate = links.decide_outcome(src, dest, false);
-        let due = Instant::now() + fate.delay + RETRANSMISSION * u32::from(fate.is_lost);
+        let due = Instant::now() + fate.delay + RETRANSMIT_DELAY * u32::from(fate.is_lost);
         if sender.send((due, buffer[..count].to_vec())).await.is_err() || count == 0 {
             return;
         }

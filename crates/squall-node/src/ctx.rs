@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::driver::{Core, DriverBase, SendCondition};
+use crate::driver::{DriverBase, DriverCore, SendCondition};
 use crate::{
     ActorId, Bounds, Check, Disk, DiskError, Duration, Effect, Effects, Instant, Node, Policy,
     Position, QuorumRequirement, Random, Record, Refusal, Sender, View, Wire,
@@ -15,7 +15,7 @@ use crate::{
 ///
 /// Effects are executed after the handler returns, in the order in which they were requested.
 pub struct Ctx<'a, N: Node> {
-    pub(crate) core: &'a mut Core<N>,
+    pub(crate) core: &'a mut DriverCore<N>,
     pub(crate) disk: &'a mut dyn Disk,
     pub(crate) fx: &'a mut Effects,
 }
@@ -202,11 +202,11 @@ impl<N: Node> Ctx<'_, N> {
     /// reply is treated as a refusal by that peer.
     pub fn call_quorum_where(
         &mut self,
-        ask: QuorumRequest<'_, N>,
+        request: QuorumRequest<'_, N>,
         message: &N::Message,
         pending: N::Pending,
     ) {
-        self.core.call_quorum(ask, message, pending, self.fx);
+        self.core.call_quorum(request, message, pending, self.fx);
     }
 }
 

@@ -146,7 +146,7 @@ pub struct Effects {
 }
 
 /// A blank message, to be filled in.
-const NO_MESSAGE: Effect = Effect::Send(Outgoing {
+const BLANK_MESSAGE: Effect = Effect::Send(Outgoing {
     to: ActorId(0),
     msg_id: None,
     in_reply_to: None,
@@ -159,7 +159,7 @@ const NO_MESSAGE: Effect = Effect::Send(Outgoing {
 });
 
 /// Maximum number of recycled buffers, and maximum size of each in bytes.
-const SPARE_MAX: usize = 1_024;
+const SPARE_BUFFERS_MAX: usize = 1_024;
 pub(crate) const SPARE_BYTES_MAX: usize = 1_024;
 
 /// The amount of data read from a disk. A runtime with a simulated disk uses it to compute the
@@ -192,7 +192,7 @@ impl Effects {
     /// Adds a blank message, to be filled in by the caller.
     #[inline(always)]
     pub(crate) fn add_message(&mut self) -> &mut Outgoing {
-        self.add(|| NO_MESSAGE);
+        self.add(|| BLANK_MESSAGE);
         match self.list.last_mut() {
             Some(Effect::Send(message)) => message,
             _ => unreachable!("a message was added"),
@@ -205,7 +205,7 @@ impl Effects {
     pub fn recycle_buffer(&mut self, body: &mut Bytes) {
         if let Some(buffer) = body.buffer_mut()
             && buffer.capacity() <= SPARE_BYTES_MAX
-            && self.spare.len() < SPARE_MAX
+            && self.spare.len() < SPARE_BUFFERS_MAX
         {
             buffer.clear();
             self.spare.push(mem::take(buffer));

@@ -21,7 +21,7 @@ pub enum Input<N: Node> {
     /// A timer fired. Timers that were replaced or disarmed do not fire.
     Timer(N::Timer),
     /// All writes up to this position are durable. Delivered only if the node requested it with
-    /// `send_early` or `tell_when_durable`.
+    /// `send_early` or `notify_when_durable`.
     Synced(Position),
     /// The result of a `call`. Delivered exactly once per call, unless the node restarts first.
     Reply {

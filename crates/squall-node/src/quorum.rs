@@ -19,7 +19,7 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Creates an empty tally. `asked` is the number of possible voters, which
+    /// Creates an empty tally. `voter_count` is the number of possible voters, which
     /// [`QuorumRequirement::Count`] uses to detect that the quorum is out of reach.
     #[must_use]
     pub fn new(mut need: QuorumRequirement, voter_count: usize) -> Self {
@@ -86,8 +86,8 @@ impl Quorum {
     }
 }
 
-fn count_votes(members: &[ActorId], heard: &BTreeSet<ActorId>) -> usize {
-    members.iter().filter(|member| heard.contains(member)).count()
+fn count_votes(members: &[ActorId], voters: &BTreeSet<ActorId>) -> usize {
+    members.iter().filter(|member| voters.contains(member)).count()
 }
 
 impl QuorumRequirement {

@@ -22,7 +22,7 @@ pub const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self
      frame-ancestors 'none'";
 
 /// Names a directory whose files are served instead of the built-in ones, for working on the page.
-const FOLDER_VARIABLE: &str = "SQUALL_UI_DIR";
+const DIR_VARIABLE: &str = "SQUALL_UI_DIR";
 
 /// Embeds a file from `ui/`, along with its name.
 macro_rules! part {
@@ -62,7 +62,7 @@ const SCRIPT_TAG: &str = "<script type=\"module\" src=\"/ui/page.js\"></script>"
 
 /// Returns the contents of an asset, preferring the override directory.
 fn asset_text((name, text): (&str, &'static str)) -> Cow<'static, str> {
-    let dir = env::var_os(FOLDER_VARIABLE);
+    let dir = env::var_os(DIR_VARIABLE);
     let own = dir.and_then(|dir| fs::read_to_string(FilePath::new(&dir).join(name)).ok());
     own.map_or(Cow::Borrowed(text), Cow::Owned)
 }
@@ -91,7 +91,7 @@ pub async fn serve_asset(Path(name): Path<String>) -> Response {
 
 /// Bundles the page and a run into one HTML file, which runs only its own script and makes no
 /// requests.
-pub fn bundle_html(look: &str) -> Result<String, Failure> {
+pub fn bundle_html(run_json: &str) -> Result<String, Failure> {
     let (style, script) = (asset_text(STYLE), bundle_scripts());
     let hash = |text: &str| BASE64_STANDARD.encode(Sha256::digest(text));
     let policy = format!(
@@ -101,7 +101,7 @@ pub fn bundle_html(look: &str) -> Result<String, Failure> {
         hash(&style)
     );
     let mut packed = DeflateEncoder::new(Vec::new(), Compression::default());
-    packed.write_all(look.as_bytes())?;
+    packed.write_all(run_json.as_bytes())?;
     let data = BASE64_STANDARD.encode(packed.finish()?);
     let meta = format!("<meta http-equiv=\"Content-Security-Policy\" content=\"{policy}\">");
     let head = format!("{meta}\n  <style>{style}</style>");
@@ -196,8 +196,8 @@ mod tests {
 
     #[test]
     fn a_kept_run_is_one_file_with_a_policy() {
-        let look = "{\"verdict\":{\"text\":\"</script><script>alert(1)</script>\"}}";
-        let whole = bundle_html(look).expect("writing to memory cannot fail");
+        let run_json = "{\"verdict\":{\"text\":\"</script><script>alert(1)</script>\"}}";
+        let whole = bundle_html(run_json).expect("writing to memory cannot fail");
         assert!(!whole.contains("alert(1)"));
         assert!(!whole.contains("/ui/"), "the file must not reference a server");
         assert!(whole.contains("default-src 'none'; script-src 'sha256-"));

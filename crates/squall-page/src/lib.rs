@@ -4,8 +4,8 @@
 //!
 //! ```text
 //! a saved run  ─┐
-//! a World      ─┼→ Source → rows → browser
-//! real members ─┘         ← commands ← browser, terminal
+//! a World      ─┼→ RunSource → rows → browser
+//! real members ─┘            ← commands ← browser, terminal
 //! ```
 //!
 //! - A [`RunSource`] runs on its own thread, because a World cannot move between threads. Other
@@ -46,7 +46,7 @@ pub trait RunSource {
     fn about(&self) -> Value;
 
     /// Returns everything that has happened since the page last polled.
-    fn look(&mut self, ask: PollRequest) -> PollResponse;
+    fn look(&mut self, request: PollRequest) -> PollResponse;
 
     /// Executes a command at the given time in the run (µs; `None` means now). Returns a sentence
     /// that describes the result, or an error that suggests valid commands.
@@ -114,18 +114,18 @@ impl PollResponse {
     }
 }
 
-type Job = Box<dyn FnOnce(&mut dyn RunSource) + Send>;
+type SourceJob = Box<dyn FnOnce(&mut dyn RunSource) + Send>;
 
 /// A handle for sending jobs to a source's thread.
 #[derive(Clone)]
-pub struct SourceHandle(mpsc::Sender<Job>);
+pub struct SourceHandle(mpsc::Sender<SourceJob>);
 
 impl SourceHandle {
     /// Creates a source on a new thread.
     pub fn start<S: RunSource>(
         make: impl FnOnce() -> Result<S, Failure> + Send + 'static,
     ) -> Result<Self, Failure> {
-        let (jobs, inbox) = mpsc::channel::<Job>();
+        let (jobs, inbox) = mpsc::channel::<SourceJob>();
         let (made, is_made) = mpsc::channel();
         thread::spawn(move || match make() {
             Ok(mut source) => {

@@ -21,11 +21,11 @@ use super::{PollRequest, SourceHandle, assets};
 use squall_terminal::exit::Failure;
 
 /// The default port.
-const USUAL_PORT: u16 = 7_777;
+const DEFAULT_PORT: u16 = 7_777;
 /// The number of consecutive ports to try, starting at the default.
-const PORTS_TRIED: u16 = 100;
+const PORT_ATTEMPTS_MAX: u16 = 100;
 /// Maximum size of a command request, in bytes.
-const ACT_BYTES_MAX: usize = 64 << 10;
+const COMMAND_BYTES_MAX: usize = 64 << 10;
 /// The header that carries the access key, which is required to change the run.
 const KEY_HEADER: &str = "x-squall-key";
 
@@ -39,13 +39,13 @@ pub enum Port {
 }
 
 #[derive(Debug)]
-struct Site {
+struct ServerState {
     source: SourceHandle,
     /// The access key, which is required to change the run.
     key: String,
 }
 
-impl Site {
+impl ServerState {
     /// Returns whether a request carries the access key.
     fn is_authorized(&self, headers: &HeaderMap) -> bool {
         headers.get(KEY_HEADER).is_some_and(|key| key.as_bytes() == self.key.as_bytes())
@@ -67,11 +67,11 @@ pub fn serve_with_panel(
     let address = listener.local_addr()?;
     let key = generate_key()?;
     let url = format!("http://{address}/?key={key}");
-    let site = Arc::new(Site { source, key });
+    let site = Arc::new(ServerState { source, key });
     squall_web::start(
         listener,
         router(site, panel.unwrap_or_default()),
-        Limits { body_bytes: ACT_BYTES_MAX },
+        Limits { body_bytes: COMMAND_BYTES_MAX },
     )?
     .detach();
     Ok(url)
@@ -92,15 +92,15 @@ pub fn listen(port: Port) -> Result<TcpListener, Failure> {
             Failure::environment(format!("cannot serve the page on port {port}: {error}"))
         }),
         Port::Usual => {
-            let mut ports = USUAL_PORT..USUAL_PORT + PORTS_TRIED;
+            let mut ports = DEFAULT_PORT..DEFAULT_PORT + PORT_ATTEMPTS_MAX;
             ports.find_map(|port| bind(port).ok()).ok_or_else(|| {
-                Failure::environment(format!("cannot find a free port at or above {USUAL_PORT}"))
+                Failure::environment(format!("cannot find a free port at or above {DEFAULT_PORT}"))
             })
         }
     }
 }
 
-fn router(site: Arc<Site>, (script, style): (&'static str, &'static str)) -> Router {
+fn router(site: Arc<ServerState>, (script, style): (&'static str, &'static str)) -> Router {
     Router::new()
         .route(
             "/panel.js",
@@ -135,18 +135,18 @@ struct PollQuery {
 }
 
 async fn handle_poll(
-    State(site): State<Arc<Site>>,
+    State(site): State<Arc<ServerState>>,
     Query(since): Query<PollQuery>,
     headers: HeaderMap,
 ) -> Response {
     // Any website can make a browser send this request, so only requests with the key advance the
     // run.
     let until_us = if site.is_authorized(&headers) { since.until } else { 0 };
-    let ask = PollRequest { branch: since.branch, rows: since.rows, until_us };
+    let request = PollRequest { branch: since.branch, rows: since.rows, until_us };
     let found = tokio::task::spawn_blocking(move || {
         site.source.with(move |source| {
-            let about = (ask.rows == 0).then(|| source.about());
-            source.look(ask).to_json(about.as_ref())
+            let about = (request.rows == 0).then(|| source.about());
+            source.look(request).to_json(about.as_ref())
         })
     });
     match found.await {
@@ -162,7 +162,7 @@ struct CommandRequest {
 }
 
 async fn handle_command(
-    State(site): State<Arc<Site>>,
+    State(site): State<Arc<ServerState>>,
     headers: HeaderMap,
     body: String,
 ) -> Response {

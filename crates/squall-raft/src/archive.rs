@@ -8,7 +8,9 @@ use squall_node::{Bounds, Disk, DiskError, Record};
 
 use crate::entry::{EntryId, EntryKind, Index, Term};
 use crate::members::Members;
-use crate::snapshot::{FIRST, LAST, MORE, PART_BYTES_MAX, SnapshotMeta, decode_meta, encode_meta};
+use crate::snapshot::{
+    FIRST_PART, LAST_PART, MIDDLE_PART, PART_BYTES_MAX, SnapshotMeta, decode_meta, encode_meta,
+};
 use crate::{log, recovery, snapshot};
 
 /// A piece of a group's data. The start comes first, then the state, then the entries.
@@ -44,15 +46,18 @@ pub fn read(
     prefix: &str,
     sink: &mut dyn FnMut(ArchiveItem<'_>),
 ) -> Result<(), DiskError> {
-    if disk.get(&format!("{prefix}{}", recovery::CELL))?.is_some_and(|cell| !cell.is_empty()) {
+    if disk
+        .get(&format!("{prefix}{}", recovery::RECOVERY_CELL))?
+        .is_some_and(|cell| !cell.is_empty())
+    {
         return Err(DiskError::Failed("this member has not finished recovering".into()));
     }
-    let file = format!("{prefix}{}", snapshot::FILE);
+    let file = format!("{prefix}{}", snapshot::FILE_NAME);
     let Bounds { first, next } = disk.bounds(&file)?;
     let (mut begun, mut complete) = (None, None);
     for_each_record(disk, &file, (first, next), &mut |record| match record.kind {
-        FIRST => begun = Some((decode_meta(record), record.index + 1)),
-        LAST => {
+        FIRST_PART => begun = Some((decode_meta(record), record.index + 1)),
+        LAST_PART => {
             let ended = begun.take().map(|(meta, from)| (meta, (from, record.index + 1)));
             complete = ended.or(complete.take());
         }
@@ -63,7 +68,7 @@ pub fn read(
     sink(ArchiveItem::Start(last));
     for_each_record(disk, &file, parts, &mut |record| sink(ArchiveItem::State(record.payload)))?;
 
-    let file = format!("{prefix}{}", log::FILE);
+    let file = format!("{prefix}{}", log::FILE_NAME);
     let Bounds { first, next } = disk.bounds(&file)?;
     if first > last.index.next().0 {
         return Err(DiskError::Corrupt("the log starts after the end of the snapshot".into()));
@@ -102,13 +107,14 @@ impl Importer {
         last: EntryId,
         members: Members,
     ) -> Result<Self, DiskError> {
-        let [log, snapshot] = [log::FILE, snapshot::FILE].map(|file| format!("{prefix}{file}"));
+        let [log, snapshot] =
+            [log::FILE_NAME, snapshot::FILE_NAME].map(|file| format!("{prefix}{file}"));
         let is_snapshot_open = last.index > Index::ZERO;
         if is_snapshot_open {
             disk.append(
                 &snapshot,
                 last.term.0,
-                FIRST,
+                FIRST_PART,
                 &encode_meta(&SnapshotMeta { last, members }),
             )?;
             disk.compact(&log, last.index.0)?;
@@ -122,7 +128,9 @@ impl Importer {
     /// Fails if the disk does.
     pub fn append_state(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<(), DiskError> {
         let mut parts = bytes.chunks(PART_BYTES_MAX);
-        parts.try_for_each(|part| disk.append(&self.snapshot, self.term.0, MORE, part).map(drop))
+        parts.try_for_each(|part| {
+            disk.append(&self.snapshot, self.term.0, MIDDLE_PART, part).map(drop)
+        })
     }
 
     /// Appends an entry, which ends the state. A term below that of the previous entry is raised.
@@ -136,7 +144,7 @@ impl Importer {
         command: Option<&[u8]>,
     ) -> Result<(), DiskError> {
         if core::mem::take(&mut self.is_snapshot_open) {
-            disk.append(&self.snapshot, self.term.0, LAST, &[])?;
+            disk.append(&self.snapshot, self.term.0, LAST_PART, &[])?;
         }
         self.term = self.term.max(term);
         let kind = if command.is_some() { EntryKind::Command } else { EntryKind::Noop };

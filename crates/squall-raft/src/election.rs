@@ -157,8 +157,8 @@ impl Raft {
 
     /// Starts an election at the request of a leader that is transferring leadership (D §3.10).
     pub(crate) fn on_timeout_now(&mut self, cx: &mut dyn Cx) {
-        let is_fit = self.quorum_members().is_voter(self.me) && self.recovery.is_none();
-        if is_fit && !self.is_leader() {
+        let is_eligible = self.quorum_members().is_voter(self.me) && self.recovery.is_none();
+        if is_eligible && !self.is_leader() {
             cx.mark("raft: a member accepts a leadership transfer");
             self.start_election(cx, true);
         }

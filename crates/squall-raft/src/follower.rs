@@ -63,7 +63,7 @@ impl Raft {
         }
         let differs = |term: &Term| *term != prev.term && self.is_rule_enabled(Rule::MatchPrevious);
         let term = self.log.term_at(prev.index).filter(differs)?;
-        let first = self.log.first_of_term_at(prev.index);
+        let first = self.log.term_start_index(prev.index);
         Some(AppendOutcome::Conflict { prev: prev.index, term, first })
     }
 
@@ -146,11 +146,11 @@ impl Raft {
             return;
         }
         match self.snapshots.receive(cx.disk(), part) {
-            Ok(ReceiveOutcome::Want(want)) => {
+            Ok(ReceiveOutcome::NeedPart(want)) => {
                 self.send_when_durable(cx, from, Body::SnapshotReply { last: part.last, want });
             }
             // The snapshot is installed once it is durable.
-            Ok(ReceiveOutcome::Whole) => cx.tell_when_durable(),
+            Ok(ReceiveOutcome::Complete) => cx.tell_when_durable(),
             Err(DiskError::Full) => {
                 self.is_disk_full = true;
                 cx.mark("raft: no space for a snapshot");

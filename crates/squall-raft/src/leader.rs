@@ -22,17 +22,17 @@ const IN_FLIGHT_MAX: usize = 256;
 const IN_FLIGHT_BYTES_MAX: usize = 4 << 20;
 /// Number of heartbeats without progress after which a snapshot transfer stops blocking new
 /// snapshots.
-const TRIES_MAX: u8 = 10;
+const SNAPSHOT_STALLS_MAX: u8 = 10;
 /// Maximum size of the uncommitted entries. Above it, proposals are rejected.
-const WAITING_BYTES_MAX: usize = 64 << 20;
+const UNCOMMITTED_BYTES_MAX: usize = 64 << 20;
 /// Number of heartbeats after which unacknowledged entries are presumed lost.
-const STALLS_MAX: u8 = 2;
+const APPEND_STALLS_MAX: u8 = 2;
 
 /// State that only the leader keeps.
 #[derive(Clone, Debug)]
-pub(crate) struct Leader {
+pub(crate) struct LeaderState {
     /// The replication progress of the other members.
-    pub(crate) followers: BTreeMap<NodeId, Follower>,
+    pub(crate) followers: BTreeMap<NodeId, FollowerProgress>,
     /// The first entry of this term. The commit index may be stale until it is committed (R §8).
     pub(crate) term_start_index: Index,
     /// The last index that is durable on the leader's own disk.
@@ -51,10 +51,10 @@ pub(crate) struct Leader {
 
 /// The leader's view of a follower's progress.
 ///
-/// - `matched` < `next`.
+/// - `match_index` < `next_index`.
 /// - `in_flight` holds the last index and the size of each unacknowledged message.
 #[derive(Clone, Debug)]
-pub(crate) struct Follower {
+pub(crate) struct FollowerProgress {
     /// The last index known to be durably replicated on the follower (`matchIndex`).
     pub(crate) match_index: Index,
     /// The index of the next entry to send (`nextIndex`).
@@ -108,7 +108,7 @@ pub(crate) enum ReplicationMode {
     },
 }
 
-impl Follower {
+impl FollowerProgress {
     pub(crate) const fn new(next_index: Index) -> Self {
         Self {
             match_index: Index::ZERO,
@@ -138,7 +138,7 @@ impl Follower {
     }
 
     /// Records that the follower's log matches up to `index`. A response acknowledges only the
-    /// entries in its request, and a stale one never lowers `matched`.
+    /// entries in its request, and a stale one never lowers `match_index`.
     fn set_match_index(&mut self, index: Index) {
         if index > self.match_index {
             (self.match_index, self.stalled_heartbeats) = (index, 0);
@@ -184,12 +184,14 @@ impl Follower {
     }
 }
 
-impl Leader {
+impl LeaderState {
     /// Returns whether a follower is actively receiving the snapshot, which must then be kept.
     pub(crate) fn is_sending_snapshot(&self) -> bool {
-        let gets = |it: &Follower| {
-            matches!(it.mode, ReplicationMode::Snapshot { tries, .. } if tries < TRIES_MAX)
-                && it.missed_quorum_checks < 2
+        let gets = |it: &FollowerProgress| {
+            matches!(
+                it.mode,
+                ReplicationMode::Snapshot { tries, .. } if tries < SNAPSHOT_STALLS_MAX
+            ) && it.missed_quorum_checks < 2
         };
         self.followers.values().any(gets)
     }
@@ -203,8 +205,8 @@ impl Raft {
         assert!(matches!(self.role, Role::Candidate(_)), "only a candidate becomes leader");
         let last = self.log.last().index;
         let others = self.log.members().all_nodes().into_iter().filter(|&node| node != self.me);
-        self.role = Role::Leader(alloc::boxed::Box::new(Leader {
-            followers: others.map(|node| (node, Follower::new(last.next()))).collect(),
+        self.role = Role::Leader(alloc::boxed::Box::new(LeaderState {
+            followers: others.map(|node| (node, FollowerProgress::new(last.next()))).collect(),
             term_start_index: last.next(),
             durable_index: Index::ZERO,
             pending_writes: [(cx.disk().position(), last)].into(),
@@ -234,10 +236,10 @@ impl Raft {
     pub(crate) fn check_quorum(&mut self, cx: &mut dyn Cx) {
         let me = self.me;
         let Role::Leader(leader) = &self.role else { return };
-        let is_heard = |node: NodeId| {
+        let is_active = |node: NodeId| {
             node == me || leader.followers.get(&node).is_some_and(|it| it.missed_quorum_checks == 0)
         };
-        let has_majority = self.quorum_members().quorum_value(is_heard) == Some(true);
+        let has_majority = self.quorum_members().quorum_value(is_active) == Some(true);
         if !has_majority && self.is_rule_enabled(Rule::CountFollowers) {
             cx.mark("raft: a leader without a majority steps down");
             self.become_follower(cx, self.term, None);
@@ -264,13 +266,13 @@ impl Raft {
                 || follower.mode == ReplicationMode::Probe { waits: true };
             follower.stalled_heartbeats =
                 if waits { follower.stalled_heartbeats.saturating_add(1) } else { 0 };
-            if follower.stalled_heartbeats > STALLS_MAX && repeats {
+            if follower.stalled_heartbeats > APPEND_STALLS_MAX && repeats {
                 follower.fall_back_to_probe();
             }
             if !core::mem::take(&mut follower.sent_since_heartbeat)
                 || follower.missed_quorum_checks > 0
             {
-                let commit = commit_index_for(follower, commit, config);
+                let commit = heartbeat_commit_index(follower, commit, config);
                 beats.push((node, Body::Beat { commit, round }));
             }
         }
@@ -296,7 +298,7 @@ impl Raft {
     fn send_heartbeat(&self, cx: &mut dyn Cx, to: NodeId) {
         let Role::Leader(leader) = &self.role else { return };
         let Some(follower) = leader.followers.get(&to) else { return };
-        let commit = commit_index_for(follower, self.commit, &self.config);
+        let commit = heartbeat_commit_index(follower, self.commit, &self.config);
         self.send_once_term_durable(
             cx,
             to,
@@ -331,7 +333,7 @@ impl Raft {
         if leader.transfer_target.is_some() && Rule::WaitForHeir.is_enabled(self.config.without) {
             return Err(RejectReason::Transferring);
         }
-        if leader.uncommitted_bytes > WAITING_BYTES_MAX {
+        if leader.uncommitted_bytes > UNCOMMITTED_BYTES_MAX {
             cx.mark("raft: the limit on uncommitted entries is reached");
             return Err(RejectReason::Busy);
         }
@@ -363,7 +365,7 @@ impl Raft {
     pub fn flush(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &self.role else { return };
         let last = self.log.last().index;
-        let wants = |it: &Follower| {
+        let wants = |it: &FollowerProgress| {
             it.can_send_more() && (it.next_index <= last || it.mode != ReplicationMode::Stream)
         };
         let mut next = leader.followers.iter().find(|(_, it)| wants(it)).map(|(&node, _)| node);
@@ -488,20 +490,20 @@ impl Raft {
         prev: Index,
         has: (Term, Index),
     ) {
-        let keeps = |rule: Rule| rule.is_enabled(self.config.without);
+        let is_enabled = |rule: Rule| rule.is_enabled(self.config.without);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(follower) = leader.followers.get_mut(&from) else { return };
-        let is_asked = match follower.mode {
+        let is_expected = match follower.mode {
             ReplicationMode::Probe { .. } => prev == follower.next_index.prev(),
             // A rejection of entries that were already acknowledged is stale.
             ReplicationMode::Stream => prev > follower.match_index,
             ReplicationMode::Snapshot { .. } => false,
         };
-        if !is_asked && keeps(Rule::DropLateRefusals) {
+        if !is_expected && is_enabled(Rule::DropLateRefusals) {
             cx.mark("raft: a stale append rejection arrives");
             return;
         }
-        let by_term = keeps(Rule::BackUpByTerm);
+        let by_term = is_enabled(Rule::BackUpByTerm);
         let next = if by_term { next_probe_index(&self.log, prev, has) } else { prev };
         if prev <= follower.match_index {
             // The follower has lost entries that it acknowledged, so resend them.
@@ -561,7 +563,11 @@ impl Raft {
 
 /// Returns the commit index for a heartbeat, capped at the follower's match index. The rest of the
 /// follower's log may be left over from another leader.
-pub(crate) fn commit_index_for(follower: &Follower, commit: Index, config: &Config) -> Index {
+pub(crate) fn heartbeat_commit_index(
+    follower: &FollowerProgress,
+    commit: Index,
+    config: &Config,
+) -> Index {
     if Rule::BeatMatched.is_enabled(config.without) {
         follower.match_index.min(commit)
     } else {

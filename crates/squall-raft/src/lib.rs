@@ -12,7 +12,7 @@
 //! | in the paper | here |
 //! |---|---|
 //! | AppendEntries | [`Body::Append`]: sent by `leader.rs`, `Raft::on_append` in `follower.rs` |
-//! | `nextIndex`, `matchIndex` | `Follower` in `leader.rs` |
+//! | `nextIndex`, `matchIndex` | `FollowerProgress` in `leader.rs` |
 //! | heartbeat | [`Body::Beat`]: `Raft::send_heartbeats` in `leader.rs`, `Raft::on_beat` in `follower.rs` |
 //! | RequestVote, PreVote | [`Body::Vote`], [`Body::PreVote`]: `election.rs` |
 //! | `currentTerm`, `votedFor` | the value `vote` on the disk: `Raft::persist_hard_state` in `raft.rs` |

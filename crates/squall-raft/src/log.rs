@@ -12,12 +12,12 @@ use crate::members::Members;
 use crate::snapshot::SnapshotMeta;
 
 /// The name of the log on disk.
-pub(crate) const FILE: &str = "raft";
+pub(crate) const FILE_NAME: &str = "raft";
 /// Size limit for the cache of recent entries, which are about to be replicated or applied. Older
 /// entries are read from disk.
-const RECENT_BYTES_MAX: usize = 4 << 20;
+const CACHE_BYTES_MAX: usize = 4 << 20;
 /// Granularity at which the size of the log is tracked.
-const STRETCH_BYTES: u64 = 1 << 20;
+const SIZE_STEP_BYTES: u64 = 1 << 20;
 
 /// A member's log entries.
 ///
@@ -25,8 +25,8 @@ const STRETCH_BYTES: u64 = 1 << 20;
 /// - `base` is the last compacted entry, and is covered by a snapshot.
 /// - `term_starts` holds the first entry of each term after `base`.
 /// - `cache` ends with the last entry.
-/// - `sizes` holds the first index and the size of each run of about [`STRETCH_BYTES`].
-/// - `members` holds the membership at `base`, followed by each later change.
+/// - `sizes` holds the first index and the size of each run of about [`SIZE_STEP_BYTES`].
+/// - `memberships` holds the membership at `base`, followed by each later change.
 #[derive(Clone, Debug)]
 pub(crate) struct Log {
     base: EntryId,
@@ -46,7 +46,7 @@ pub(crate) struct Log {
 impl Log {
     /// Loads the log from disk, given the current durable snapshot.
     pub(crate) fn open(mut disk: Files<'_>, snapshot: &SnapshotMeta) -> Result<Self, DiskError> {
-        let Bounds { first, next } = disk.bounds(FILE)?;
+        let Bounds { first, next } = disk.bounds(FILE_NAME)?;
         let mut log = Self::empty_after(snapshot);
         if Index(first) > snapshot.last.index.next() {
             let (from, upto) = (snapshot.last.index.0, first);
@@ -63,7 +63,7 @@ impl Log {
         let mut error = None;
         let mut from = first;
         while from < next {
-            from = disk.read(FILE, from, next, |record| {
+            from = disk.read(FILE_NAME, from, next, |record| {
                 let entry = decode_entry(record);
                 match (&mut found, entry) {
                     (Some(found), Ok(entry)) => {
@@ -118,11 +118,11 @@ impl Log {
     }
 
     fn clear_file(&self, disk: &mut Files<'_>) -> Result<(), DiskError> {
-        let Bounds { first, next } = disk.bounds(FILE)?;
+        let Bounds { first, next } = disk.bounds(FILE_NAME)?;
         if first < next {
-            disk.truncate_from(FILE, first)?;
+            disk.truncate_from(FILE_NAME, first)?;
         }
-        disk.compact(FILE, self.base.index.0).map(drop)
+        disk.compact(FILE_NAME, self.base.index.0).map(drop)
     }
 
     /// Returns the last entry, which is the base if the log is empty.
@@ -151,7 +151,7 @@ impl Log {
     }
 
     /// Returns the first index of the term that contains `index`.
-    pub(crate) fn first_of_term_at(&self, index: Index) -> Index {
+    pub(crate) fn term_start_index(&self, index: Index) -> Index {
         let run = self.term_starts.partition_point(|first| first.index <= index);
         run.checked_sub(1).map_or(self.base.index, |run| self.term_starts[run].index)
     }
@@ -208,7 +208,7 @@ impl Log {
             self.needs_reset = false;
         }
         let Entry { id, kind, data } = &entry;
-        let index = disk.append(FILE, id.term.0, kind.to_u8(), data)?;
+        let index = disk.append(FILE_NAME, id.term.0, kind.to_u8(), data)?;
         assert!(
             index == id.index.0,
             "the disk and the log must agree on the index: {index} {id:?}"
@@ -233,7 +233,7 @@ impl Log {
         self.last = entry.id;
         let size = entry_size(&entry) as u64;
         match self.sizes.back_mut() {
-            Some((_, bytes)) if *bytes < STRETCH_BYTES => *bytes += size,
+            Some((_, bytes)) if *bytes < SIZE_STEP_BYTES => *bytes += size,
             _ => self.sizes.push_back((entry.id.index, size)),
         }
         if is_fresh {
@@ -241,7 +241,7 @@ impl Log {
             assert!(self.cache.back().is_none_or(is_next), "the cache has no gaps");
             self.cache_bytes += entry_size(&entry);
             self.cache.push_back(entry);
-            while self.cache_bytes > RECENT_BYTES_MAX && self.cache.len() > 1 {
+            while self.cache_bytes > CACHE_BYTES_MAX && self.cache.len() > 1 {
                 self.evict_oldest();
             }
         } else if entry.kind == EntryKind::Command {
@@ -269,7 +269,7 @@ impl Log {
         index: Index,
     ) -> Result<(), DiskError> {
         assert!(index <= self.last.index, "only existing entries are truncated");
-        disk.truncate_from(FILE, index.0)?;
+        disk.truncate_from(FILE_NAME, index.0)?;
         let term = self.term_at(index.prev()).unwrap_or(self.base.term);
         self.last = EntryId { term, index: index.prev() };
         while self.term_starts.back().is_some_and(|first| first.index >= index) {
@@ -290,7 +290,7 @@ impl Log {
             return Ok(());
         };
         // Keep the new base on disk, because its record stores its term.
-        disk.compact(FILE, index.prev().0)?;
+        disk.compact(FILE_NAME, index.prev().0)?;
         assert!(index <= self.last.index, "only existing entries are compacted");
         self.base = EntryId { term, index };
         while self.term_starts.get(1).is_some_and(|next| next.index <= index.next()) {
@@ -342,7 +342,7 @@ impl Log {
             return Ok(self.cache.range(from..from + fitting).cloned().collect());
         }
         let (mut entries, mut wrong) = (Vec::new(), None);
-        disk.read(FILE, from.0, upto.next().0, |record| match decode_entry(record) {
+        disk.read(FILE_NAME, from.0, upto.next().0, |record| match decode_entry(record) {
             Ok(entry) => entries.push(entry),
             Err(error) => wrong = Some(error),
         })?;

@@ -6,7 +6,7 @@ use squall_node::{ActorId as NodeId, Bytes};
 
 use crate::cx::{Cx, Timer};
 use crate::entry::EntryKind;
-use crate::leader::{Follower, FreeSpace};
+use crate::leader::{FollowerProgress, FreeSpace};
 use crate::members::Members;
 use crate::message::Body;
 use crate::raft::{ProposalId, Raft, RejectReason, Role};
@@ -78,7 +78,7 @@ impl Raft {
             let everybody = members.all_nodes();
             leader.followers.retain(|node, _| everybody.contains(node));
             for node in everybody.into_iter().filter(|&node| node != self.me) {
-                leader.followers.entry(node).or_insert_with(|| Follower::new(next));
+                leader.followers.entry(node).or_insert_with(|| FollowerProgress::new(next));
             }
         }
         Ok(placed)
@@ -131,12 +131,12 @@ impl Raft {
         transfer_target: Option<NodeId>,
     ) -> Result<(), RejectReason> {
         let transfer_target = transfer_target.or_else(|| self.most_up_to_date_voter());
-        let is_fit =
+        let is_eligible =
             transfer_target.is_some_and(|it| it != self.me && self.log.members().is_voter(it));
         let Role::Leader(leader) = &mut self.role else {
             return Err(RejectReason::NotLeader(self.leader));
         };
-        if !is_fit {
+        if !is_eligible {
             return Err(RejectReason::Unfit("leadership can be transferred only to another voter"));
         }
         leader.transfer_target = transfer_target;

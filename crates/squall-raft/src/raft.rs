@@ -14,16 +14,16 @@ use squall_node::{
 use crate::config::Config;
 use crate::cx::{Cx, Timer};
 use crate::entry::{Entry, EntryId, EntryKind, Index, Term};
-use crate::leader::Leader;
+use crate::leader::LeaderState;
 use crate::log::Log;
 use crate::members::Members;
 use crate::message::{Body, Message};
 use crate::recovery::Recovery;
 use crate::rules::Rule;
-use crate::snapshot::{SnapshotMeta, Snapshots};
+use crate::snapshot::{SnapshotMeta, SnapshotStore};
 
 /// The cell that stores the term and vote together, so they change atomically (R §5.1, Figure 2).
-const VOTE: &str = "vote";
+const VOTE_CELL: &str = "vote";
 
 /// An event for a member to handle.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ pub struct Raft {
     pub(crate) vote: Option<NodeId>,
     pub(crate) log: Log,
     pub(crate) commit: Index,
-    pub(crate) snapshots: Snapshots,
+    pub(crate) snapshots: SnapshotStore,
     pub(crate) role: Role,
     pub(crate) leader: Option<NodeId>,
     /// When the last message from the leader arrived.
@@ -93,7 +93,7 @@ pub(crate) enum Role {
     /// Collects votes.
     Candidate(Quorum),
     /// Accepts proposals and replicates them.
-    Leader(Box<Leader>),
+    Leader(Box<LeaderState>),
 }
 
 /// The log position of a proposal. The proposal is committed if the entry with this ID is applied,
@@ -152,13 +152,13 @@ impl Raft {
             config.beat.saturating_mul(5) <= config.election,
             "the election timeout must be at least five heartbeat intervals"
         );
-        let (term, vote) = match cx.disk().get(VOTE)? {
+        let (term, vote) = match cx.disk().get(VOTE_CELL)? {
             Some(cell) => decode_vote(&cell).map_err(|error| {
                 DiskError::Corrupt(format!("invalid stored term and vote: {error}"))
             })?,
             None => (Term(0), None),
         };
-        let snapshots = Snapshots::open(&mut cx.disk(), members)?;
+        let snapshots = SnapshotStore::open(&mut cx.disk(), members)?;
         let log = Log::open(cx.disk(), snapshots.current())?;
         // A power loss may have preserved an entry from a new term but not the cell written in the
         // same step. In that case, no message that depends on either was sent.
@@ -319,7 +319,7 @@ impl Raft {
         if let Some(vote) = self.vote.filter(|_| self.is_rule_enabled(Rule::KeepVote)) {
             put_u32(&mut cell, vote.0);
         }
-        match cx.disk().put(VOTE, &cell) {
+        match cx.disk().put(VOTE_CELL, &cell) {
             Ok(position) => self.hard_state_position = Some(position),
             Err(error) => cx.halt(format!("cannot persist the term and vote: {error}")),
         }

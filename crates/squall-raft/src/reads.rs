@@ -6,7 +6,7 @@ use squall_node::ActorId as NodeId;
 
 use crate::cx::Cx;
 use crate::entry::Index;
-use crate::leader::{Follower, commit_index_for};
+use crate::leader::{FollowerProgress, heartbeat_commit_index};
 use crate::message::Body;
 use crate::raft::{Raft, RejectReason, Role};
 use crate::rules::Rule;
@@ -65,7 +65,7 @@ impl Raft {
     #[must_use]
     pub fn is_committed_on(&self, node: NodeId, index: Index) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
-        let is_there = |it: &Follower| index <= it.match_index;
+        let is_there = |it: &FollowerProgress| index <= it.match_index;
         index <= self.commit && leader.followers.get(&node).is_some_and(is_there)
     }
 
@@ -96,8 +96,10 @@ impl Raft {
         (reads.index, reads.in_flight) = (commit, core::mem::take(&mut reads.waiting));
         let round = reads.round;
         let config = &self.config;
-        let beat =
-            |it: &Follower| Body::Beat { commit: commit_index_for(it, commit, config), round };
+        let beat = |it: &FollowerProgress| Body::Beat {
+            commit: heartbeat_commit_index(it, commit, config),
+            round,
+        };
         let beats: Vec<_> = leader.followers.iter().map(|(&node, it)| (node, beat(it))).collect();
         for (node, beat) in beats {
             self.send_once_term_durable(cx, node, (term, beat));

@@ -25,7 +25,7 @@ use crate::raft::Raft;
 use crate::rules::Rule;
 
 /// The cell that marks a recovery in progress. It is emptied when recovery ends.
-pub(crate) const CELL: &str = "recovery";
+pub(crate) const RECOVERY_CELL: &str = "recovery";
 
 /// The progress of a recovery.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +43,7 @@ pub(crate) struct Recovery {
 impl Recovery {
     /// Loads the recovery state from disk, if a recovery is in progress.
     pub(crate) fn open(cx: &mut dyn Cx) -> Result<Option<Self>, DiskError> {
-        let Some(cell) = cx.disk().get(CELL)?.filter(|cell| !cell.is_empty()) else {
+        let Some(cell) = cx.disk().get(RECOVERY_CELL)?.filter(|cell| !cell.is_empty()) else {
             return Ok(None);
         };
         let begun = Reader::new(&cell).u64().map_err(|error| {
@@ -78,7 +78,7 @@ impl Raft {
 
     /// Makes a recovery stop waiting for members that an operator has removed. A recovering member
     /// accepts no entries at first, so it cannot learn of their removal from the log.
-    pub fn recover_without(&mut self, removed: &[NodeId]) {
+    pub fn exclude_from_recovery(&mut self, removed: &[NodeId]) {
         if let Some(recovery) = &mut self.recovery {
             recovery.removed.extend(removed.iter().filter(|node| **node != self.me));
         }
@@ -118,22 +118,23 @@ impl Raft {
             return;
         }
         recovery.peer_terms.insert(from, term);
-        let heard = recovery.peer_terms.clone();
+        let peer_terms = recovery.peer_terms.clone();
         let mut remaining = self.log.members().all_nodes();
         remaining.retain(|node| !recovery.removed.contains(node));
         let electorate = match recovery.removed.is_empty() {
             true => self.quorum_members().into_owned(),
             false => Members::from_voters(&remaining),
         };
-        let knows = |node: NodeId| heard.get(&node).is_some_and(Option::is_some);
-        let is_alone = heard.values().all(Option::is_some);
+        let knows = |node: NodeId| peer_terms.get(&node).is_some_and(Option::is_some);
+        let is_alone = peer_terms.values().all(Option::is_some);
         let is_enough = is_alone || electorate.quorum_value(knows) == Some(true);
-        let is_complete = remaining.iter().all(|node| *node == self.me || heard.contains_key(node));
+        let is_complete =
+            remaining.iter().all(|node| *node == self.me || peer_terms.contains_key(node));
         if !is_complete || !is_enough {
             return;
         }
         cx.mark("raft: a member that lost its disk starts in a new term");
-        let latest = heard.values().flatten().max().copied().unwrap_or_default();
+        let latest = peer_terms.values().flatten().max().copied().unwrap_or_default();
         if let Some(recovery) = &mut self.recovery {
             recovery.start_term = latest.next();
         }
@@ -158,7 +159,7 @@ impl Raft {
     fn persist_recovery(&mut self, cx: &mut dyn Cx) {
         let mut cell = Vec::new();
         self.recovery.iter().for_each(|recovery| put_u64(&mut cell, recovery.start_term.0));
-        if let Err(error) = cx.disk().put(CELL, &cell) {
+        if let Err(error) = cx.disk().put(RECOVERY_CELL, &cell) {
             cx.halt(format!("cannot persist the recovery state: {error}"));
         }
     }

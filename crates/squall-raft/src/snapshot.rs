@@ -15,13 +15,13 @@ use crate::members::Members;
 use crate::message::{SnapshotPart, put_entry_id, read_entry_id};
 
 /// The name of the snapshot log on disk.
-pub(crate) const FILE: &str = "snapshot";
+pub(crate) const FILE_NAME: &str = "snapshot";
 /// Maximum size of every part except the first.
 pub(crate) const PART_BYTES_MAX: usize = 256 << 10;
 
-pub(crate) const FIRST: u8 = 0;
-pub(crate) const MORE: u8 = 1;
-pub(crate) const LAST: u8 = 2;
+pub(crate) const FIRST_PART: u8 = 0;
+pub(crate) const MIDDLE_PART: u8 = 1;
+pub(crate) const LAST_PART: u8 = 2;
 
 /// A function that passes a snapshot's bytes to its callback, in chunks of any size.
 pub type SnapshotProducer<'f> = &'f mut dyn FnMut(&mut dyn FnMut(&[u8]));
@@ -38,12 +38,12 @@ pub struct SnapshotMeta {
 /// A member's snapshots.
 ///
 /// - `current` is complete and durable. Initially it covers nothing and has no records.
-/// - `fresh` is complete, and becomes current once its `Position` is durable.
+/// - `pending` is complete, and becomes current once its `Position` is durable.
 /// - `incoming` is a partly received snapshot from the leader. Its records are last in the file.
 /// - `draft` is a partly written local snapshot. Its records are also last in the file, so it
 ///   cannot coexist with `incoming`.
 #[derive(Clone, Debug)]
-pub(crate) struct Snapshots {
+pub(crate) struct SnapshotStore {
     current: StoredSnapshot,
     pending: Option<(StoredSnapshot, Position)>,
     incoming: Option<StoredSnapshot>,
@@ -73,28 +73,28 @@ struct StoredSnapshot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReceiveOutcome {
     /// The part with this number is needed next.
-    Want(u32),
+    NeedPart(u32),
     /// The snapshot is complete.
-    Whole,
+    Complete,
 }
 
-impl Snapshots {
+impl SnapshotStore {
     /// Loads the latest snapshot. `members` is the initial membership, used if there is none.
     pub(crate) fn open(disk: &mut Files<'_>, members: &Members) -> Result<Self, DiskError> {
-        let Bounds { first, next } = disk.bounds(FILE)?;
+        let Bounds { first, next } = disk.bounds(FILE_NAME)?;
         let none = SnapshotMeta { last: EntryId::default(), members: members.clone() };
         let mut current = StoredSnapshot { meta: none, first, end: first };
         let (mut begun, mut wrong) = (None, None);
         let mut from = first;
         while from < next {
-            from = disk.read(FILE, from, next, |record| match record.kind {
-                FIRST => match decode_meta(record) {
+            from = disk.read(FILE_NAME, from, next, |record| match record.kind {
+                FIRST_PART => match decode_meta(record) {
                     Ok(meta) => {
                         begun = Some(StoredSnapshot { meta, first: record.index, end: next });
                     }
                     Err(error) => wrong = Some(error),
                 },
-                LAST => {
+                LAST_PART => {
                     let end = record.index + 1;
                     current = begun
                         .take()
@@ -109,7 +109,7 @@ impl Snapshots {
         // Discard an incomplete snapshot, since the leader may no longer have the rest. If the disk
         // is too full to truncate, it remains until the next snapshot is complete.
         if current.end < next {
-            ignore_disk_full(disk.truncate_from(FILE, current.end))?;
+            ignore_disk_full(disk.truncate_from(FILE_NAME, current.end))?;
         }
         Ok(Self { current, pending: None, incoming: None, draft: None })
     }
@@ -137,7 +137,7 @@ impl Snapshots {
         meta: SnapshotMeta,
         part_bytes: usize,
     ) -> Result<(), DiskError> {
-        let first = disk.append(FILE, meta.last.term.0, FIRST, &encode_meta(&meta))?;
+        let first = disk.append(FILE_NAME, meta.last.term.0, FIRST_PART, &encode_meta(&meta))?;
         let stored = StoredSnapshot { meta, first, end: first + 1 };
         let (part, part_bytes) = (Vec::new(), part_bytes.clamp(1, PART_BYTES_MAX));
         self.draft = Some(PartialSnapshot { stored, part, part_bytes, written: disk.position() });
@@ -159,7 +159,7 @@ impl Snapshots {
             && let Some(draft) = &mut self.draft
         {
             if draft.part.len() == draft.part_bytes {
-                let written = draft.write_part(disk, MORE);
+                let written = draft.write_part(disk, MIDDLE_PART);
                 written.or_else(|error| self.drop_draft(disk).and(Err(error)))?;
                 continue;
             }
@@ -173,7 +173,7 @@ impl Snapshots {
     /// Completes the draft, which becomes current once it is durable.
     pub(crate) fn finish(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         if let Some(draft) = &mut self.draft {
-            let written = draft.write_part(disk, LAST);
+            let written = draft.write_part(disk, LAST_PART);
             written.or_else(|error| self.drop_draft(disk).and(Err(error)))?;
         }
         self.pending = self.draft.take().map(|draft| (draft.stored, draft.written));
@@ -183,7 +183,7 @@ impl Snapshots {
     /// Discards the partly written snapshot, if any.
     fn drop_draft(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         match self.draft.take() {
-            Some(draft) => ignore_disk_full(disk.truncate_from(FILE, draft.stored.first)),
+            Some(draft) => ignore_disk_full(disk.truncate_from(FILE_NAME, draft.stored.first)),
             None => Ok(()),
         }
     }
@@ -202,31 +202,31 @@ impl Snapshots {
         let is_ours = self.incoming.as_ref().is_none_or(is_same);
         if u64::from(part.number) != wanted || !is_ours {
             let wanted = if is_ours { wanted } else { 0 };
-            return Ok(ReceiveOutcome::Want(u32::try_from(wanted).unwrap_or(u32::MAX)));
+            return Ok(ReceiveOutcome::NeedPart(u32::try_from(wanted).unwrap_or(u32::MAX)));
         }
         let kind = match part.number {
-            0 => FIRST,
-            _ if part.is_last => LAST,
-            _ => MORE,
+            0 => FIRST_PART,
+            _ if part.is_last => LAST_PART,
+            _ => MIDDLE_PART,
         };
         let record = Record { index: 0, term: part.last.term.0, kind, payload: &part.data };
-        let meta = if kind == FIRST { decode_meta(record).ok() } else { None };
-        if kind == FIRST && meta.is_none() {
-            return Ok(ReceiveOutcome::Want(0));
+        let meta = if kind == FIRST_PART { decode_meta(record).ok() } else { None };
+        if kind == FIRST_PART && meta.is_none() {
+            return Ok(ReceiveOutcome::NeedPart(0));
         }
         // The leader's snapshot is ahead of this member's state, so it supersedes the draft.
         self.drop_draft(&mut disk)?;
-        let index = disk.append(FILE, part.last.term.0, kind, &part.data)?;
+        let index = disk.append(FILE_NAME, part.last.term.0, kind, &part.data)?;
         if let Some(meta) = meta {
             self.incoming = Some(StoredSnapshot { meta, first: index, end: index });
         }
         let incoming = self.incoming.as_mut().expect("the first part starts the incoming snapshot");
         incoming.end = index + 1;
-        if kind != LAST {
-            return Ok(ReceiveOutcome::Want(part.number + 1));
+        if kind != LAST_PART {
+            return Ok(ReceiveOutcome::NeedPart(part.number + 1));
         }
         self.pending = self.incoming.take().map(|stored| (stored, disk.position()));
-        Ok(ReceiveOutcome::Whole)
+        Ok(ReceiveOutcome::Complete)
     }
 
     /// Discards a partly received snapshot if its entries have since arrived from another leader.
@@ -241,7 +241,7 @@ impl Snapshots {
 
     fn drop_incoming(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         match self.incoming.take() {
-            Some(stored) => ignore_disk_full(disk.truncate_from(FILE, stored.first)),
+            Some(stored) => ignore_disk_full(disk.truncate_from(FILE_NAME, stored.first)),
             None => Ok(()),
         }
     }
@@ -258,7 +258,7 @@ impl Snapshots {
         };
         let first = stored.first;
         self.current = stored;
-        ignore_disk_full(disk.compact(FILE, first - 1))?;
+        ignore_disk_full(disk.compact(FILE_NAME, first - 1))?;
         Ok(true)
     }
 
@@ -274,8 +274,8 @@ impl Snapshots {
             return Ok(None);
         }
         let mut found = None;
-        disk.read(FILE, index, index + 1, |record| {
-            let (last, is_last) = (meta.last, record.kind == LAST);
+        disk.read(FILE_NAME, index, index + 1, |record| {
+            let (last, is_last) = (meta.last, record.kind == LAST_PART);
             found = Some(SnapshotPart { last, number, is_last, data: Bytes::from(record.payload) });
         })?;
         Ok(found)
@@ -285,7 +285,7 @@ impl Snapshots {
 impl PartialSnapshot {
     /// Writes the buffered part as a record of the given kind.
     fn write_part(&mut self, disk: &mut Files<'_>, kind: u8) -> Result<(), DiskError> {
-        let index = disk.append(FILE, self.stored.meta.last.term.0, kind, &self.part)?;
+        let index = disk.append(FILE_NAME, self.stored.meta.last.term.0, kind, &self.part)?;
         self.part.clear();
         (self.stored.end, self.written) = (index + 1, disk.position());
         Ok(())

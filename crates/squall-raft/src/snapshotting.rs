@@ -125,12 +125,12 @@ impl Raft {
         let has_it = self.log.term_at(last.index) == Some(last.term);
         if has_it && self.is_rule_enabled(Rule::KeepSuffix) {
             // The log contains the snapshot's last entry, so keep the entries after it (R §7).
-            let kept = if core::mem::take(&mut self.is_disk_full) {
+            let compact_to = if core::mem::take(&mut self.is_disk_full) {
                 last.index
             } else {
                 self.log.compaction_index(self.config.catch_up, self.config.catch_up_bytes)
             };
-            if let Err(error) = self.log.compact(cx.disk(), kept.min(last.index)) {
+            if let Err(error) = self.log.compact(cx.disk(), compact_to.min(last.index)) {
                 self.on_disk_error(cx, "the log", &error);
             }
             if self.commit < last.index {

@@ -62,10 +62,10 @@ pub enum RebalanceAction {
 /// Reserved message names, which binary client messages must not use.
 const FORWARD: &str = "forward";
 const READ_INDEX: &str = "read-index";
-const ELSEWHERE: &str = "elsewhere";
+const NOT_LEADER_NAME: &str = "elsewhere";
 const DEPARTURE: &str = "departure";
 const TIME: &str = "time";
-const REQUEST_NAME: &str = "wish";
+const REBALANCE_NAME: &str = "wish";
 const PROXY: &str = "proxy";
 const FORWARD_ASYNC: &str = "forward-async";
 const PROXY_ASYNC: &str = "proxy-async";
@@ -93,10 +93,10 @@ impl<M: Wire> Wire for Message<M> {
             Self::Forward(forward) if forward.is_async => FORWARD_ASYNC.into(),
             Self::Forward(_) => FORWARD.into(),
             Self::ReadIndex { .. } => READ_INDEX.into(),
-            Self::Elsewhere => ELSEWHERE.into(),
+            Self::Elsewhere => NOT_LEADER_NAME.into(),
             Self::Departure(_) => DEPARTURE.into(),
             Self::Time { .. } => TIME.into(),
-            Self::Wish(_) => REQUEST_NAME.into(),
+            Self::Wish(_) => REBALANCE_NAME.into(),
             Self::Proxy(forward) if forward.is_async => PROXY_ASYNC.into(),
             Self::Proxy(_) => PROXY.into(),
         }
@@ -149,7 +149,7 @@ impl<M: Wire> Wire for Message<M> {
             let (index, is_there) = (Index(from.u64()?), from.u8()? == 1);
             return from.end().map(|()| Self::ReadIndex { index, is_there });
         }
-        if form == Form::Binary && name == ELSEWHERE && body.is_empty() {
+        if form == Form::Binary && name == NOT_LEADER_NAME && body.is_empty() {
             return Ok(Self::Elsewhere);
         }
         if form == Form::Binary && name == DEPARTURE {
@@ -182,8 +182,8 @@ pub fn describe(name: &str, body: &[u8]) -> Option<String> {
         let number = id.number.map_or_else(String::new, |number| format!(" {number}"));
         return Some(format!("{name}, request{number} from {}", id.owner.client));
     }
-    if name == ELSEWHERE {
-        return Some(ELSEWHERE.into());
+    if name == NOT_LEADER_NAME {
+        return Some(NOT_LEADER_NAME.into());
     }
     if name == TIME {
         let time_ms = Reader::new(body.get(8..)?).u64().ok()?;

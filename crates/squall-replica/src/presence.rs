@@ -16,7 +16,7 @@ use crate::state::{Owner, SnapshotSource};
 /// of the era's clients are treated as disconnected, and its requests are rejected. If the member
 /// was merely unreachable, it starts the next era.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Presence(BTreeMap<ActorId, MemberClients>);
+pub(crate) struct ClientPresence(BTreeMap<ActorId, MemberClients>);
 
 #[derive(Clone, Debug, Default)]
 struct MemberClients {
@@ -26,7 +26,7 @@ struct MemberClients {
     connected: BTreeMap<String, (u64, u64)>,
 }
 
-impl Presence {
+impl ClientPresence {
     /// Returns whether no member is tracked.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -37,9 +37,9 @@ impl Presence {
         self.0.get(&member).map_or(0, |clients| clients.era)
     }
 
-    /// Returns whether the era of `seat` has ended.
-    pub(crate) fn has_era_ended(&self, seat: Origin) -> bool {
-        self.0.get(&seat.member).is_some_and(|clients| seat.era < clients.era)
+    /// Returns whether the era of `origin` has ended.
+    pub(crate) fn has_era_ended(&self, origin: Origin) -> bool {
+        self.0.get(&origin.member).is_some_and(|clients| origin.era < clients.era)
     }
 
     /// Returns the members that have clients, each with its first era that has not ended.
@@ -50,11 +50,11 @@ impl Presence {
 
     /// Records a client that has changed the state. An earlier client with the same name has
     /// already left, and the state was notified if necessary.
-    pub(crate) fn add_client(&mut self, owner: &Owner, seat: Origin) {
-        let there = &mut self.0.entry(seat.member).or_default().connected;
+    pub(crate) fn add_client(&mut self, owner: &Owner, origin: Origin) {
+        let there = &mut self.0.entry(origin.member).or_default().connected;
         match there.get_mut(&owner.client) {
-            Some(known) => *known = (owner.first, seat.era),
-            None => drop(there.insert(owner.client.clone(), (owner.first, seat.era))),
+            Some(known) => *known = (owner.first, origin.era),
+            None => drop(there.insert(owner.client.clone(), (owner.first, origin.era))),
         }
     }
 

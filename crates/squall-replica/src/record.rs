@@ -22,7 +22,7 @@ pub(crate) struct RequestId {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Origin {
     /// The member that the client is connected to, and that member's era; see
-    /// [`Presence`](crate::presence::Presence).
+    /// [`ClientPresence`](crate::presence::ClientPresence).
     pub(crate) member: ActorId,
     pub(crate) era: u64,
     pub(crate) mode: RequestMode,
@@ -35,14 +35,14 @@ pub(crate) enum RequestMode {
     #[default]
     Once,
     /// As one attempt of a blocking request, which may be retried.
-    Again {
+    Attempt {
         /// The lowest ID among the client's blocking requests.
         open_from: u64,
         /// Whether this is the final attempt, whose result stands even if it is `not_yet`.
         is_last: bool,
     },
     /// Only a read index is requested.
-    Look,
+    ReadIndex,
 }
 
 /// An input to the state machine.
@@ -111,8 +111,8 @@ pub enum Departure {
 }
 
 /// Written in place of the client name's length to mark a record other than a plain command.
-const OTHER: u32 = u32::MAX;
-const SEATED: u8 = 1;
+const TAGGED_RECORD: u32 = u32::MAX;
+const WITH_ORIGIN: u8 = 1;
 const TICK: u8 = 2;
 const DEPARTURE: u8 = 3;
 const MEMBER_LIST: u8 = 4;
@@ -159,8 +159,8 @@ impl Origin {
         put_u64(out, self.era);
         let (kind, open_from) = match self.mode {
             RequestMode::Once => (0, 0),
-            RequestMode::Again { open_from, is_last } => (1 + u8::from(is_last), open_from),
-            RequestMode::Look => (3, 0),
+            RequestMode::Attempt { open_from, is_last } => (1 + u8::from(is_last), open_from),
+            RequestMode::ReadIndex => (3, 0),
         };
         out.push(kind);
         put_u64(out, open_from);
@@ -172,8 +172,8 @@ impl Origin {
         let (kind, open_from) = (from.u8()?, from.u64()?);
         let mode = match kind {
             0 => RequestMode::Once,
-            1 | 2 => RequestMode::Again { open_from, is_last: kind == 2 },
-            3 => RequestMode::Look,
+            1 | 2 => RequestMode::Attempt { open_from, is_last: kind == 2 },
+            3 => RequestMode::ReadIndex,
             _ => return Err(WireError::Malformed("unknown kind of request".into())),
         };
         Ok((first, Self { member, era, mode }))
@@ -211,7 +211,7 @@ impl Departure {
 impl Event {
     /// Returns the entry for this event at `time_ms` on the group clock.
     pub(crate) fn encode(&self, time_ms: u64) -> Vec<u8> {
-        let mut out = OTHER.to_le_bytes().to_vec();
+        let mut out = TAGGED_RECORD.to_le_bytes().to_vec();
         out.push(match self {
             Self::Tick => TICK,
             Self::Departure(_) => DEPARTURE,
@@ -235,7 +235,7 @@ impl Event {
 
 /// Marks the record that follows, so that members at feature level 0 stop at it.
 pub(crate) fn put_guard(out: &mut Vec<u8>) {
-    put_u32(out, OTHER);
+    put_u32(out, TAGGED_RECORD);
     out.push(GUARDED);
 }
 
@@ -246,10 +246,10 @@ pub(crate) fn put_command<M>(
     command: &impl Wire,
     time_ms: u64,
 ) {
-    if let Some(seat) = request.origin {
-        put_u32(out, OTHER);
-        out.push(SEATED);
-        seat.encode(request.id.owner.first, out);
+    if let Some(origin) = request.origin {
+        put_u32(out, TAGGED_RECORD);
+        out.push(WITH_ORIGIN);
+        origin.encode(request.id.owner.first, out);
     }
     request.id.encode(out);
     put_u64(out, time_ms);
@@ -272,14 +272,14 @@ impl<'e> Record<'e> {
         let guarded = bytes.strip_prefix(&[0xff, 0xff, 0xff, 0xff, GUARDED]);
         let mut from = Reader::new(guarded.unwrap_or(bytes));
         let mut behind = from;
-        if behind.u32()? != OTHER {
+        if behind.u32()? != TAGGED_RECORD {
             return Self::decode_command(from, None);
         }
         from = behind;
         let kind = from.u8()?;
-        if kind == SEATED {
-            let seat = Origin::decode(&mut from)?;
-            return Self::decode_command(from, Some(seat));
+        if kind == WITH_ORIGIN {
+            let origin = Origin::decode(&mut from)?;
+            return Self::decode_command(from, Some(origin));
         }
         let time_ms = from.u64()?;
         let event = match kind {
@@ -299,14 +299,14 @@ impl<'e> Record<'e> {
 
     fn decode_command(
         mut from: Reader<'e>,
-        seat: Option<(u64, Origin)>,
+        origin: Option<(u64, Origin)>,
     ) -> Result<Self, WireError> {
         let (client, number, time_ms) = (read_str(&mut from)?, from.u64()?, from.u64()?);
         let command = EncodedMessage::read(&mut from)?;
         from.end()?;
-        let (first, seat) = seat.map_or((0, None), |(first, seat)| (first, Some(seat)));
+        let (first, origin) = origin.map_or((0, None), |(first, origin)| (first, Some(origin)));
         let number = (number != u64::MAX).then_some(number);
-        Ok(Self::Command(CommandRecord { time_ms, client, first, number, seat, command }))
+        Ok(Self::Command(CommandRecord { time_ms, client, first, number, seat: origin, command }))
     }
 }
 
@@ -329,8 +329,8 @@ impl<M: Wire> ForwardedRequest<M> {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         self.id.encode(out);
         put_named_message(out, &self.request);
-        if let Some(seat) = self.origin {
-            seat.encode(self.id.owner.first, out);
+        if let Some(origin) = self.origin {
+            origin.encode(self.id.owner.first, out);
         }
     }
 

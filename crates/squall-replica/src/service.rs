@@ -32,7 +32,11 @@ pub trait Service {
     fn prefetch(_state: &Self::State, _requests: &mut dyn Iterator<Item = &Self::Message>) {}
 
     /// Returns the error for a blocked request that a change to `state` has made fail.
-    fn unblocked(_state: &Self::State, _request: &Self::Message, refusal: Refusal) -> Refusal {
+    fn unblocked_error(
+        _state: &Self::State,
+        _request: &Self::Message,
+        refusal: Refusal,
+    ) -> Refusal {
         refusal
     }
 

@@ -9,7 +9,7 @@ use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{ActorId, Refusal, WireError, code, scan_error, write_error_body};
 use squall_raft::{Index, Rule};
 
-use crate::presence::Presence;
+use crate::presence::ClientPresence;
 use crate::recent::RecentClients;
 use crate::record::{
     CommandRecord, Departure, Event, Origin, Record, RequestMode, put_named_message,
@@ -22,12 +22,12 @@ use crate::state::{ApplyContext, Owner, SnapshotSource, State};
 pub const SESSIONS_MAX: usize = 10_000;
 /// Maximum number of cached responses to one client's blocking requests while an earlier one is
 /// still waiting. At the limit, the earlier request ends with an unknown outcome.
-const DONE_MAX: usize = 100;
+const CACHED_RESPONSES_MAX: usize = 100;
 /// Written in place of the time at the start of a snapshot to mark data that older versions cannot
 /// read.
-const MORE: u64 = u64::MAX;
-/// Like [`MORE`], which it precedes, for a snapshot that contains a member list.
-const MEMBER_LIST: u64 = u64::MAX - 1;
+const EXTENSION_MARKER: u64 = u64::MAX;
+/// Like [`EXTENSION_MARKER`], which it precedes, for a snapshot that contains a member list.
+const MEMBER_LIST_MARKER: u64 = u64::MAX - 1;
 
 type CommandResult<S> = Result<<S as State>::Answer, Refusal>;
 
@@ -42,7 +42,7 @@ pub(crate) struct Sessions<S: State> {
     /// The sessions of blocking requests.
     blocking: RecentClients<BlockingSession<S::Answer>>,
     /// The connected clients, if the state tracks owners.
-    pub(crate) presence: Presence,
+    pub(crate) presence: ClientPresence,
     /// The version and the encoding of the latest member list. The version is 0 if there is none.
     pub(crate) member_list: (u64, Vec<u8>),
     /// The disabled rule, if any; see [`Rule`].
@@ -58,7 +58,7 @@ struct Session<A> {
 }
 
 /// - Requests below `open_from` have finished and are forgotten.
-/// - `done` holds the responses to the later requests that have taken effect.
+/// - `responses` holds the responses to the later requests that have taken effect.
 #[derive(Clone, Debug)]
 struct BlockingSession<A> {
     open_from: u64,
@@ -68,17 +68,17 @@ struct BlockingSession<A> {
 /// The outcome of a command.
 pub(crate) enum Outcome<A> {
     /// The command has just taken effect.
-    First(Result<A, Refusal>),
+    Applied(Result<A, Refusal>),
     /// The command is a duplicate, and this was the original response.
-    Again(Result<A, Refusal>),
+    Duplicate(Result<A, Refusal>),
     /// The client has since sent a newer request, and no longer expects a response.
-    Old,
+    Superseded,
 }
 
 impl<S: State> Sessions<S> {
     pub(crate) fn new(state: S, disabled_rule: Option<Rule>) -> Self {
         let (clients, blocking, presence) =
-            (RecentClients::new(), RecentClients::new(), Presence::default());
+            (RecentClients::new(), RecentClients::new(), ClientPresence::default());
         let (member_list, owner) = ((0, Vec::new()), Owner::default());
         Self { state, time_ms: 0, clients, blocking, presence, member_list, disabled_rule, owner }
     }
@@ -111,11 +111,11 @@ impl<S: State> Sessions<S> {
 
     /// Returns the ID of the client's last applied command, or 0 if it is unknown.
     pub(crate) fn last_request_id(&self, client: &str) -> u64 {
-        self.last_of_hash(squall_node::hash_text(client))
+        self.last_request_id_by_hash(squall_node::hash_text(client))
     }
 
     /// Like [`Sessions::last_request_id`], given the hash of the client's name.
-    pub(crate) fn last_of_hash(&self, client: u64) -> u64 {
+    pub(crate) fn last_request_id_by_hash(&self, client: u64) -> u64 {
         let once = self.clients.get_by_hash(client).map_or(0, |session| session.last_request_id);
         let waited = self.blocking.get_by_hash(client).and_then(|it| it.responses.last_key_value());
         once.max(waited.map_or(0, |(&number, _)| number))
@@ -125,8 +125,8 @@ impl<S: State> Sessions<S> {
     pub(crate) fn blocking_outcome(&self, client: &str, number: u64) -> Option<Outcome<S::Answer>> {
         let known = self.blocking.get(client)?;
         match known.responses.get(&number) {
-            Some(answer) => Some(Outcome::Again(answer.clone())),
-            None => (number < known.open_from).then_some(Outcome::Old),
+            Some(answer) => Some(Outcome::Duplicate(answer.clone())),
+            None => (number < known.open_from).then_some(Outcome::Superseded),
         }
     }
 
@@ -144,7 +144,7 @@ impl<S: State> Sessions<S> {
             Record::Command(command) => return self.apply_command(at, command),
             Record::Event(event, _) => self.apply_event(at, event),
         }
-        Ok(Outcome::Old)
+        Ok(Outcome::Superseded)
     }
 
     fn apply_event(&mut self, at: ApplyContext, event: &Event) {
@@ -180,19 +180,19 @@ impl<S: State> Sessions<S> {
         at: ApplyContext,
         record: &CommandRecord<'_>,
     ) -> Result<Outcome<S::Answer>, WireError> {
-        let CommandRecord { client, seat, .. } = *record;
-        if seat.is_some_and(|seat| self.presence.has_era_ended(seat)) {
+        let CommandRecord { client, seat: origin, .. } = *record;
+        if origin.is_some_and(|origin| self.presence.has_era_ended(origin)) {
             let text =
                 "this member was presumed dead, and its client sessions were closed: try again";
             let refusal = Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: text.into() };
-            return Ok(Outcome::First(Err(refusal)));
+            return Ok(Outcome::Applied(Err(refusal)));
         }
         let Some(last_request_id) =
             record.number.filter(|_| Rule::Sessions.is_enabled(self.disabled_rule))
         else {
-            return self.execute(at, record).map(Outcome::First);
+            return self.execute(at, record).map(Outcome::Applied);
         };
-        if let Some(Origin { mode: RequestMode::Again { open_from, is_last }, .. }) = seat {
+        if let Some(Origin { mode: RequestMode::Attempt { open_from, is_last }, .. }) = origin {
             if let Some(outcome) = self.blocking_outcome(client, last_request_id) {
                 return Ok(outcome);
             }
@@ -206,14 +206,14 @@ impl<S: State> Sessions<S> {
                     answer.clone(),
                 );
             }
-            return Ok(Outcome::First(answer));
+            return Ok(Outcome::Applied(answer));
         }
         if let Some(session) = self.clients.get(client) {
             if session.last_request_id == last_request_id {
-                return Ok(Outcome::Again(session.response.clone()));
+                return Ok(Outcome::Duplicate(session.response.clone()));
             }
             if session.last_request_id > last_request_id {
-                return Ok(Outcome::Old);
+                return Ok(Outcome::Superseded);
             }
         }
         let answer = self.execute(at, record)?;
@@ -224,7 +224,7 @@ impl<S: State> Sessions<S> {
                 Session { last_request_id, response: answer.clone() },
             );
         }
-        Ok(Outcome::First(answer))
+        Ok(Outcome::Applied(answer))
     }
 
     /// Applies a command to the state.
@@ -233,7 +233,7 @@ impl<S: State> Sessions<S> {
         at: ApplyContext,
         record: &CommandRecord<'_>,
     ) -> Result<CommandResult<S>, WireError> {
-        let CommandRecord { client, first, seat, command, .. } = *record;
+        let CommandRecord { client, first, seat: origin, command, .. } = *record;
         if !S::KNOWS_OWNERS
             && let Some(answer) = self.state.apply_encoded(at, command.name, command.body)
         {
@@ -243,8 +243,8 @@ impl<S: State> Sessions<S> {
         self.owner.client.push_str(client);
         self.owner.first = first;
         let answer = self.state.apply_for(at, &self.owner, &command.decode()?);
-        if let Some(seat) = seat.filter(|_| S::KNOWS_OWNERS && answer.is_ok()) {
-            self.presence.add_client(&self.owner, seat);
+        if let Some(origin) = origin.filter(|_| S::KNOWS_OWNERS && answer.is_ok()) {
+            self.presence.add_client(&self.owner, origin);
         }
         Ok(answer)
     }
@@ -264,7 +264,7 @@ impl<S: State> Sessions<S> {
         let mut open_from = before.max(open_from);
         responses = responses.split_off(&open_from);
         responses.insert(number, answer);
-        if responses.len() > DONE_MAX
+        if responses.len() > CACHED_RESPONSES_MAX
             && let Some((first, _)) = responses.pop_first()
         {
             open_from = first + 1;
@@ -295,19 +295,19 @@ impl<S: State> Sessions<S> {
     pub(crate) fn snapshot(&self, sink: &mut dyn FnMut(&[u8])) {
         let mut out = Vec::new();
         if let (version @ 1.., list) = &self.member_list {
-            put_u64(&mut out, MEMBER_LIST);
+            put_u64(&mut out, MEMBER_LIST_MARKER);
             put_u64(&mut out, *version);
             put_bytes(&mut out, list);
         }
         if !self.blocking.is_empty() || !self.presence.is_empty() {
-            put_u64(&mut out, MORE);
+            put_u64(&mut out, EXTENSION_MARKER);
             self.presence.encode(&mut out);
             self.snapshot_blocking_sessions(&mut out, sink);
         }
         put_u64(&mut out, self.time_ms);
-        let is_kept = Rule::SnapshotSessions.is_enabled(self.disabled_rule);
-        put_u64(&mut out, if is_kept { self.clients.len() as u64 } else { 0 });
-        for (client, at, session) in self.clients.iter().filter(|_| is_kept) {
+        let is_saved = Rule::SnapshotSessions.is_enabled(self.disabled_rule);
+        put_u64(&mut out, if is_saved { self.clients.len() as u64 } else { 0 });
+        for (client, at, session) in self.clients.iter().filter(|_| is_saved) {
             put_bytes(&mut out, client.as_bytes());
             put_u64(&mut out, session.last_request_id);
             put_u64(&mut out, at.0);
@@ -340,14 +340,14 @@ impl<S: State> Sessions<S> {
         state: S,
         without: Option<Rule>,
     ) -> Result<Self, WireError> {
-        let (mut blocking, mut presence) = (RecentClients::new(), Presence::default());
+        let (mut blocking, mut presence) = (RecentClients::new(), ClientPresence::default());
         let (mut time_ms, mut member_list) = (from.u64()?, (0, Vec::new()));
-        if time_ms == MEMBER_LIST {
+        if time_ms == MEMBER_LIST_MARKER {
             member_list = (from.u64()?, from.bytes()?);
             time_ms = from.u64()?;
         }
-        if time_ms == MORE {
-            presence = Presence::decode(from)?;
+        if time_ms == EXTENSION_MARKER {
+            presence = ClientPresence::decode(from)?;
             restore_blocking_sessions::<S>(from, &mut blocking)?;
             time_ms = from.u64()?;
         }

@@ -313,7 +313,7 @@ pub trait State: Sized {
 pub struct SnapshotSource<'p> {
     next: &'p mut dyn FnMut() -> Option<Bytes>,
     chunk: Bytes,
-    /// The number of bytes of `piece` that have been read.
+    /// The number of bytes of `chunk` that have been read.
     offset: usize,
 }
 
@@ -323,7 +323,7 @@ impl<'p> SnapshotSource<'p> {
         Self::with_remainder(Bytes::new(), next)
     }
 
-    /// Creates a source that starts with `piece`, the remainder of an earlier source.
+    /// Creates a source that starts with `chunk`, the remainder of an earlier source.
     pub(crate) fn with_remainder(chunk: Bytes, next: &'p mut dyn FnMut() -> Option<Bytes>) -> Self {
         Self { next, chunk, offset: 0 }
     }
@@ -367,7 +367,7 @@ impl<'p> SnapshotSource<'p> {
         Ok(())
     }
 
-    fn array<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
+    fn read_array<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
         if let Some(bytes) = self.chunk[self.offset..].first_chunk() {
             self.offset += N;
             return Ok(*bytes);
@@ -380,7 +380,7 @@ impl<'p> SnapshotSource<'p> {
     /// # Errors
     /// Fails if the snapshot is truncated.
     pub fn u64(&mut self) -> Result<u64, WireError> {
-        self.array().map(u64::from_le_bytes)
+        self.read_array().map(u64::from_le_bytes)
     }
 
     /// Reads a length-prefixed string.
@@ -397,15 +397,15 @@ impl<'p> SnapshotSource<'p> {
     /// Fails if the snapshot is truncated.
     pub fn bytes(&mut self) -> Result<Vec<u8>, WireError> {
         let mut bytes = Vec::new();
-        self.bytes_into(&mut bytes).map(|()| bytes)
+        self.read_bytes_into(&mut bytes).map(|()| bytes)
     }
 
     /// Like [`SnapshotSource::bytes`], but replaces the contents of `buffer`.
     ///
     /// # Errors
     /// Fails if the snapshot is truncated.
-    pub fn bytes_into(&mut self, buffer: &mut Vec<u8>) -> Result<(), WireError> {
-        let length = u32::from_le_bytes(self.array()?);
+    pub fn read_bytes_into(&mut self, buffer: &mut Vec<u8>) -> Result<(), WireError> {
+        let length = u32::from_le_bytes(self.read_array()?);
         self.read_into(usize::try_from(length).unwrap_or(usize::MAX), buffer)
     }
 }

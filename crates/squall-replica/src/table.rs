@@ -10,10 +10,10 @@ use core::borrow::Borrow;
 
 pub use self::hashed::Hashed;
 pub use self::span::Span;
-use self::spine::Spine;
+use self::spine::ChunkedVec;
 
 /// Maximum number of entries in a leaf, which is the unit of copying.
-const LEAF_MAX: usize = 128;
+const LEAF_ENTRIES_MAX: usize = 128;
 
 /// An ordered copy-on-write map for states. A clone shares all entries with the original, and a
 /// change copies only the affected leaf, once. A state can thus provide a view at any time, and be
@@ -24,7 +24,7 @@ const LEAF_MAX: usize = 128;
 /// - Each leaf's first key is stored next to it, so a search visits only one leaf.
 #[derive(Debug)]
 pub struct Table<K, V> {
-    leaves: Spine<(K, Leaf<K, V>)>,
+    leaves: ChunkedVec<(K, Leaf<K, V>)>,
     len: usize,
 }
 
@@ -56,18 +56,18 @@ impl<K, V> Table<K, V> {
     pub fn entry_at(&self, cursor: u64) -> Option<(&(K, V), u64)> {
         let (leaf, place) = split_cursor(cursor);
         let (_, leaf) = self.leaves.get(leaf)?;
-        let next = if place + 1 < leaf.len() { cursor + 1 } else { (cursor | PLACES) + 1 };
+        let next = if place + 1 < leaf.len() { cursor + 1 } else { (cursor | POSITION_BITS) + 1 };
         Some((leaf.get(place)?, next))
     }
 }
 
 /// The low bits of a cursor, which hold the position in a leaf. The high bits hold the leaf's
 /// index.
-const PLACES: u64 = 0xffff;
+const POSITION_BITS: u64 = 0xffff;
 
 fn split_cursor(cursor: u64) -> (usize, usize) {
-    let place = usize::try_from(cursor & PLACES).expect("16 bits fit in a usize");
-    (usize::try_from(cursor >> PLACES.count_ones()).unwrap_or(usize::MAX), place)
+    let place = usize::try_from(cursor & POSITION_BITS).expect("16 bits fit in a usize");
+    (usize::try_from(cursor >> POSITION_BITS.count_ones()).unwrap_or(usize::MAX), place)
 }
 
 impl<K: Ord + Clone, V: Clone> Table<K, V> {
@@ -139,12 +139,13 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
             return Some(core::mem::replace(entry, (key, value)));
         }
         self.len += 1;
-        if leaf.len() < LEAF_MAX {
+        if leaf.len() < LEAF_ENTRIES_MAX {
             Arc::make_mut(leaf).insert(place, (key, value));
             return None;
         }
         // Split at the end when appending, so that ascending inserts fill each leaf.
-        let middle = if place == LEAF_MAX { LEAF_MAX } else { LEAF_MAX / 2 };
+        let middle =
+            if place == LEAF_ENTRIES_MAX { LEAF_ENTRIES_MAX } else { LEAF_ENTRIES_MAX / 2 };
         let leaf = Arc::make_mut(leaf);
         let mut upper = leaf.split_off(middle);
         if place < middle {
@@ -175,8 +176,8 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         if place == 0 {
             *first = lowest.clone();
         }
-        if leaf.len() < LEAF_MAX / 4
-            && leaves.get(at + 1).is_some_and(|(_, next)| next.len() < LEAF_MAX / 2)
+        if leaf.len() < LEAF_ENTRIES_MAX / 4
+            && leaves.get(at + 1).is_some_and(|(_, next)| next.len() < LEAF_ENTRIES_MAX / 2)
         {
             // Merge small adjacent leaves.
             let (_, next) = leaves.remove(at + 1);
@@ -206,7 +207,7 @@ impl<K, V> Clone for Table<K, V> {
 
 impl<K, V> Default for Table<K, V> {
     fn default() -> Self {
-        Self { leaves: Spine::default(), len: 0 }
+        Self { leaves: ChunkedVec::default(), len: 0 }
     }
 }
 

@@ -30,7 +30,7 @@
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
 //! let transport = net::Tcp::new(listener.local_addr()?.to_string(), Encoding::Json);
-//! tokio::spawn(net::serve_tcp(listener, Server::new(Polite.dispatcher(), net::epoch())));
+//! tokio::spawn(net::serve_tcp(listener, Server::new(Polite.dispatcher(), net::random_epoch())));
 //!
 //! let greeter = GreeterClient(Client::new(transport));
 //! assert_eq!(greeter.greet(Context::default(), "Ada".into()).await?, "Hello, Ada");

@@ -20,7 +20,7 @@ const SESSIONS_MAX: usize = 100_000;
 /// Maximum size of all recorded calls. Beyond it, the oldest are discarded.
 const BYTES_MAX: usize = 64 << 20;
 /// The approximate size of a recorded call without its result.
-const CALL_BYTES: usize = 128;
+const CALL_OVERHEAD_BYTES: usize = 128;
 
 /// A session's serial number, and a call's number in that session.
 pub(crate) type CallKey = (u64, u64);
@@ -80,7 +80,7 @@ impl TokenTable {
             None if self.low_watermarks.get(&key.0).is_some_and(|floor| key.1 >= *floor) => {
                 self.calls.insert(key, Vec::new());
                 self.order.push_back(key);
-                self.account_bytes(CALL_BYTES);
+                self.account_bytes(CALL_OVERHEAD_BYTES);
                 ClaimOutcome::Run(key)
             }
             None => unknown(),
@@ -99,7 +99,8 @@ impl TokenTable {
         while self.bytes > BYTES_MAX
             && let Some(key) = self.order.pop_front()
         {
-            self.bytes -= CALL_BYTES + self.calls.remove(&key).map_or(0, |response| response.len());
+            self.bytes -=
+                CALL_OVERHEAD_BYTES + self.calls.remove(&key).map_or(0, |response| response.len());
             self.low_watermarks.entry(key.0).and_modify(|floor| *floor = (key.1 + 1).max(*floor));
         }
     }

@@ -125,8 +125,8 @@ impl Host for ServerHost {
         Progress::Busy
     }
 
-    fn life(&mut self, _: Moment, _: ActorId, life: LifecycleChange, _: &mut Outputs) -> Progress {
-        let change = match life {
+    fn life(&mut self, _: Moment, _: ActorId, event: LifecycleChange, _: &mut Outputs) -> Progress {
+        let change = match event {
             LifecycleChange::Start { incarnation, .. } => {
                 self.incarnation = Some(incarnation);
                 // The first incarnation was running before the World existed.
@@ -141,7 +141,7 @@ impl Host for ServerHost {
             LifecycleChange::CloseInput | LifecycleChange::End => None,
         };
         if let Some(change) = change {
-            self.commands.send(RuntimeCommand::Change(self.actor.index(), change)).ok();
+            self.commands.send(RuntimeCommand::ChangeNode(self.actor.index(), change)).ok();
         }
         Progress::Busy
     }
@@ -177,7 +177,7 @@ impl RealNetwork for Network {
     }
 
     fn enter(&mut self, phase: Phase) {
-        self.commands.send(RuntimeCommand::Enter(phase)).ok();
+        self.commands.send(RuntimeCommand::EnterPhase(phase)).ok();
     }
 
     fn retarget_to_leader(&mut self, event: &EventPlan) -> Option<EventPlan> {

@@ -43,7 +43,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_clients::Abilities;
+use squall_clients::Capabilities;
 use squall_machines::Links;
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
@@ -54,7 +54,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use self::faults::leader::LeaderTracker;
 pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
-pub use self::logs::MARKER;
+pub use self::logs::MARKER_PREFIX;
 use self::runtime::{Observations, RuntimeCommand, RuntimeConfig};
 pub use squall_machines::{
     Backend, Clock, HttpMessage, Unavailable, docker_version, holder_main, published_address,
@@ -125,7 +125,7 @@ impl Servers {
             let file = knob.file.display();
             return Err(Failure::data(format!("{file} no longer has the command {name:?}")));
         }
-        plan.knobs.remove(real::FOLLOWERS);
+        plan.knobs.remove(real::FOLLOWERS_KNOB);
         let latency = Duration::from_micros(plan.network.latency_us);
         let links = Links::new(plan.nodes.len(), latency, plan.seed);
         let mailboxes: Arc<[Mailbox]> = plan.nodes.iter().map(|_| Mailbox::default()).collect();
@@ -158,7 +158,7 @@ impl Servers {
             outcome.recv().map_err(|_| Failure::environment("the servers did not start"))??;
         record_abilities(plan, workload, &started.abilities);
         if !started.followers.is_empty() {
-            plan.knobs.insert(real::FOLLOWERS.to_owned(), started.followers.into());
+            plan.knobs.insert(real::FOLLOWERS_KNOB.to_owned(), started.followers.into());
         }
         servers.addresses = started.addresses;
         Ok(servers)
@@ -224,7 +224,7 @@ impl Drop for Servers {
 }
 
 /// Records the client's abilities in the knobs that workloads read.
-fn record_abilities(plan: &mut Plan, workload: &Workload, abilities: &Abilities) {
+fn record_abilities(plan: &mut Plan, workload: &Workload, abilities: &Capabilities) {
     let all = workload.functions.iter().map(|function| function.name);
     let supports =
         |name: &&str| abilities.functions.as_ref().is_none_or(|it| it.iter().any(|f| f == name));

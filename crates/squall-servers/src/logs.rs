@@ -14,7 +14,7 @@ use crate::host::Mailbox;
 use crate::runtime::actor_id;
 
 /// The start of the lines that squall adds to a log.
-pub const MARKER: &str = "--- squall";
+pub const MARKER_PREFIX: &str = "--- squall";
 /// The number of lines, and at most bytes, shown from the end of a log.
 const TAIL_LINES: usize = 10;
 const TAIL_BYTES: u64 = 8 << 10;
@@ -54,7 +54,7 @@ impl Logs {
             file.line_budget = BURST_LINES;
         }
         self.load_started_at.set(Some(Instant::now()));
-        self.mark_all("the load begins");
+        self.append_marker_to_all("the load begins");
     }
 
     /// Passes new lines on to the World.
@@ -68,7 +68,9 @@ impl Logs {
         let mut file = self.files[node].borrow_mut();
         file.line_budget = BURST_LINES.min(file.line_budget + 1);
         let text = file.read_new_lines().unwrap_or_default();
-        for line in text.lines().filter(|it| !it.trim().is_empty() && !it.starts_with(MARKER)) {
+        for line in
+            text.lines().filter(|it| !it.trim().is_empty() && !it.starts_with(MARKER_PREFIX))
+        {
             let Some(left) = file.line_budget.checked_sub(1) else { break };
             file.line_budget = left;
             self.trace_line(node, line);
@@ -83,20 +85,20 @@ impl Logs {
     }
 
     /// Appends a marker to a node's log.
-    pub(crate) fn mark(&self, node: usize, text: &str) {
+    pub(crate) fn append_marker(&self, node: usize, text: &str) {
         let (Some(begun), Some(file)) = (self.load_started_at.get(), self.files.get(node)) else {
             return;
         };
         self.read_node_log(node);
         let (file, seconds) = (file.borrow(), begun.elapsed().as_secs_f64());
         let line_break = if file.is_mid_line { "\n" } else { "" };
-        let line = format!("{line_break}{MARKER}, {seconds:.3} s: {text}\n");
+        let line = format!("{line_break}{MARKER_PREFIX}, {seconds:.3} s: {text}\n");
         let log = File::options().create(true).append(true).open(&file.path);
         log.and_then(|mut log| log.write_all(line.as_bytes())).ok();
     }
 
-    pub(crate) fn mark_all(&self, text: &str) {
-        (0..self.files.len()).for_each(|node| self.mark(node, text));
+    pub(crate) fn append_marker_to_all(&self, text: &str) {
+        (0..self.files.len()).for_each(|node| self.append_marker(node, text));
     }
 }
 

@@ -41,7 +41,7 @@ fn external_placeholder_names(file: &ClusterFile) -> Vec<String> {
 }
 
 /// Checks that all placeholders in a file are known.
-pub(crate) fn check(file: &ClusterFile) -> Result<(), Error> {
+pub(crate) fn check_placeholders(file: &ClusterFile) -> Result<(), Error> {
     let adapter = match &file.client {
         ClientChoice::Adapter(command) => Some(command),
         ClientChoice::BuiltIn(_) => None,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
-use squall_clients::{Sent, Session};
+use squall_clients::{SendOutcome, Session};
 use squall_node::{Refusal, code};
 use squall_terminal::stop;
 use squall_workload::{Probes, Request};
@@ -15,7 +15,7 @@ use squall_world::real::{FOLLOWER_DOWN, REFUSES_WRITES};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::new_finding;
-use crate::sessions::{Connector, POLL, timeout_refusal};
+use crate::sessions::{Connector, PORT_POLL_INTERVAL, timeout_refusal};
 
 /// How long a node must refuse requests that another one serves before it counts as a follower.
 const FOLLOWER_GRACE: Duration = Duration::from_secs(3);
@@ -24,9 +24,9 @@ const FOLLOWER_GRACE: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug)]
 pub(crate) enum Readiness {
     /// Holds the fields of the response.
-    Serves(Value),
+    Serving(Value),
     /// The node responded with this error.
-    Refuses(String),
+    Refusing(String),
     /// The node did not respond, or the client found that the cluster is still forming.
     Starting(String),
 }
@@ -36,8 +36,8 @@ impl Connector {
         let body = serde_json::from_str(&request.body(1)).unwrap_or_default();
         let response = async {
             match session.send(&body).await? {
-                Sent::Done(fields) => Ok(fields),
-                Sent::Pipelined(response) => response.await,
+                SendOutcome::Done(fields) => Ok(fields),
+                SendOutcome::Pipelined(response) => response.await,
             }
         };
         timeout(self.config.timeout("rpc_timeout_ms"), response)
@@ -54,12 +54,12 @@ impl Connector {
             (Ok(()), None) => Ok(Value::Null),
         };
         match response {
-            Ok(fields) => Readiness::Serves(fields),
+            Ok(fields) => Readiness::Serving(fields),
             Err(it) if it.is_state_error() || it.code == code::NOT_YET => {
-                Readiness::Serves(Value::Null)
+                Readiness::Serving(Value::Null)
             }
             Err(error) if error.code == code::TIMEOUT => Readiness::Starting(error.text),
-            Err(error) => Readiness::Refuses(error.text),
+            Err(error) => Readiness::Refusing(error.text),
         }
     }
 
@@ -73,17 +73,17 @@ impl Connector {
         let grace = FOLLOWER_GRACE.min(self.config.timeout("init_timeout_ms") / 2);
         loop {
             for node in self.targets() {
-                if !matches!(states.borrow().get(&node), Some(Readiness::Serves(_))) {
+                if !matches!(states.borrow().get(&node), Some(Readiness::Serving(_))) {
                     let state = self.probe_readiness(node, request).await;
                     states.borrow_mut().insert(node, state);
                 }
             }
             let states = states.borrow().clone();
-            let servers = || states.iter().filter(|(_, it)| matches!(it, Readiness::Serves(_)));
+            let servers = || states.iter().filter(|(_, it)| matches!(it, Readiness::Serving(_)));
             served_at = served_at.or(servers().next().map(|_| Instant::now()));
             let is_ready = |(node, state): (&usize, &Readiness)| match state {
-                Readiness::Serves(_) => true,
-                Readiness::Refuses(_) => {
+                Readiness::Serving(_) => true,
+                Readiness::Refusing(_) => {
                     served_at.is_some_and(|at| at.elapsed() >= grace)
                         && servers().any(|(server, _)| file.are_peers(*node, *server))
                 }
@@ -92,7 +92,7 @@ impl Connector {
             if states.iter().all(is_ready) {
                 return;
             }
-            sleep(2 * POLL).await;
+            sleep(2 * PORT_POLL_INTERVAL).await;
         }
     }
 
@@ -134,7 +134,7 @@ impl Connector {
                     let name = self.config.plan.nodes[node].clone();
                     return Err(new_finding(REFUSES_WRITES, name, what, String::new(), help));
                 }
-                sleep(5 * POLL).await;
+                sleep(5 * PORT_POLL_INTERVAL).await;
             }
         }
         Ok(writes.len() as u64)

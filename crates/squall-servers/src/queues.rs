@@ -9,9 +9,9 @@ use tokio::task::spawn_local;
 type Job = Pin<Box<dyn Future<Output = ()>>>;
 
 /// A queue for each machine. The plan's faults bound their lengths.
-pub(crate) struct Queues(Vec<UnboundedSender<Job>>);
+pub(crate) struct JobQueues(Vec<UnboundedSender<Job>>);
 
-impl Queues {
+impl JobQueues {
     pub(crate) fn new(machines: usize) -> Self {
         let queue = |_| {
             let (sender, mut jobs) = unbounded_channel::<Job>();

@@ -8,7 +8,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use serde_json::Value;
-use squall_clients::Abilities;
+use squall_clients::Capabilities;
 use squall_machines::{Change, Exit, Links, Status};
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
@@ -27,13 +27,13 @@ use crate::sessions::{Connector, Sessions};
 use crate::{ClusterFile, ClusterKnob, new_finding, startup, status};
 
 /// The pause between two searches for traffic that bypasses the proxies.
-const BYPASS_INTERVAL: Duration = Duration::from_secs(5);
+const BYPASS_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How often to update the packet counts.
 const TRAFFIC_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to read the logs, adjust the clocks, and check that timers are punctual.
-const TICK: Duration = Duration::from_millis(25);
+const TICK_INTERVAL: Duration = Duration::from_millis(25);
 /// A timer that is this late shows that the computer has stalled.
-const STALL: Duration = Duration::from_millis(400);
+const STALL_THRESHOLD: Duration = Duration::from_millis(400);
 
 /// Everything that the runtime needs in order to start.
 pub(crate) struct RuntimeConfig {
@@ -66,12 +66,12 @@ pub(crate) enum RuntimeCommand {
         client: String,
         body: Value,
     },
-    Change(usize, Change),
+    ChangeNode(usize, Change),
     /// Closes a client's connections.
     Disconnect(String),
     /// A fault begins, or ends.
     Fault(Box<EventPlan>, bool),
-    Enter(Phase),
+    EnterPhase(Phase),
     /// Stops the servers, after the last probes if the run has served its final reads.
     Stop {
         is_complete: bool,
@@ -87,7 +87,7 @@ pub(crate) struct Observations {
 
 /// The result of a successful start.
 pub(crate) struct StartupInfo {
-    pub(crate) abilities: Abilities,
+    pub(crate) abilities: Capabilities,
     /// The names and addresses of the nodes that other programs may connect to.
     pub(crate) addresses: Vec<(String, SocketAddr)>,
     /// The nodes that refused a request while another node served it.
@@ -142,7 +142,7 @@ impl Cluster {
         mut exits: UnboundedReceiver<Exit>,
     ) -> Observations {
         let Connector { config, machines, mailboxes, .. } = self.connector.clone();
-        let (mut ticks, mut traffic) = (interval(TICK), interval(TRAFFIC_INTERVAL));
+        let (mut ticks, mut traffic) = (interval(TICK_INTERVAL), interval(TRAFFIC_INTERVAL));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         let stall = Rc::new(Cell::new(Duration::ZERO));
         spawn_local(track_timer_delay(Rc::clone(&stall)));
@@ -150,7 +150,7 @@ impl Cluster {
         let is_closed = !config.knob.keep_ports;
         spawn_local(async move {
             while is_closed && machines.find_bypass().await.is_none() {
-                sleep(BYPASS_INTERVAL).await;
+                sleep(BYPASS_CHECK_INTERVAL).await;
             }
         });
         let is_complete = loop {
@@ -161,12 +161,14 @@ impl Cluster {
                     RuntimeCommand::Request { node, client, body } => {
                         self.sessions.submit(node, client, body);
                     }
-                    RuntimeCommand::Change(node, change) => self.nemesis.apply_change(node, change),
+                    RuntimeCommand::ChangeNode(node, change) => {
+                        self.nemesis.apply_change(node, change);
+                    }
                     RuntimeCommand::Disconnect(client) => self.sessions.disconnect(&client),
                     RuntimeCommand::Fault(event, begins) => {
                         self.nemesis.apply_fault_event(*event, begins);
                     }
-                    RuntimeCommand::Enter(phase) => self.enter_phase(phase).await,
+                    RuntimeCommand::EnterPhase(phase) => self.enter_phase(phase).await,
                     RuntimeCommand::Stop { is_complete } => break is_complete,
                 },
                 Some(exit) = exits.recv() => self.handle_exit(&exit),
@@ -189,8 +191,9 @@ impl Cluster {
             .ineffective_fault_ids()
             .into_iter()
             .chain(config.leader.missed_event_ids());
-        observations.marks.extend(idle.map(|id| (format!("{}{id}", real::IDLE_FAULT), 1)));
-        let stall_ms = u64::try_from(stall.get().as_millis()).ok().filter(|_| stall.get() >= STALL);
+        observations.marks.extend(idle.map(|id| (format!("{}{id}", real::IDLE_FAULT_PREFIX), 1)));
+        let stall_ms =
+            u64::try_from(stall.get().as_millis()).ok().filter(|_| stall.get() >= STALL_THRESHOLD);
         observations.marks.extend(stall_ms.map(|ms| (real::STALL_MS.to_owned(), ms)));
         observations
     }
@@ -208,12 +211,12 @@ impl Cluster {
                     }
                 }
             }
-            Phase::Heal => self.nemesis.logs.mark_all("the load and the faults end"),
+            Phase::Heal => self.nemesis.logs.append_marker_to_all("the load and the faults end"),
             Phase::Final => {
                 for node in 0..self.connector.mailboxes.len() {
                     self.connector.wait_for_changes(node).await;
                 }
-                self.nemesis.logs.mark_all("the final requests begin");
+                self.nemesis.logs.append_marker_to_all("the final requests begin");
                 self.sessions.begin_final_phase();
             }
         }
@@ -253,7 +256,7 @@ impl Cluster {
         }
         let (node, mailbox) = (&machines.nodes()[exit.node], &mailboxes[exit.node]);
         let log = tail(&node.log);
-        self.nemesis.logs.mark(exit.node, &format!("ended with {}", exit.status));
+        self.nemesis.logs.append_marker(exit.node, &format!("ended with {}", exit.status));
         self.nemesis.apply_change(exit.node, Change::Kill { loses_power: false });
         if self.nemesis.damaged.borrow().contains(&exit.node) {
             let text =
@@ -280,8 +283,8 @@ impl Cluster {
 async fn track_timer_delay(longest: Rc<Cell<Duration>>) {
     loop {
         let begun = Instant::now();
-        sleep(TICK).await;
-        longest.set(longest.get().max(begun.elapsed().saturating_sub(TICK)));
+        sleep(TICK_INTERVAL).await;
+        longest.set(longest.get().max(begun.elapsed().saturating_sub(TICK_INTERVAL)));
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_clients::adapter::Adapter;
-use squall_clients::{Sent, Session, Target, refusal};
+use squall_clients::{SendOutcome, Session, Target, refusal};
 use squall_config::Error;
 use squall_machines::{LaunchSpec, Machines};
 use squall_node::{Bytes, Form, Refusal, code};
@@ -23,11 +23,11 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use crate::file::{ClientChoice, Script};
 use crate::host::Mailbox;
 use crate::placeholders;
-use crate::queues::Queues;
+use crate::queues::JobQueues;
 use crate::runtime::{RuntimeConfig, actor_id};
 
 /// How often to try a port that is not open yet.
-pub(crate) const POLL: Duration = Duration::from_millis(50);
+pub(crate) const PORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Creates sessions and responds on their behalf.
 #[derive(Clone)]
@@ -35,7 +35,7 @@ pub(crate) struct Connector {
     pub(crate) config: Rc<RuntimeConfig>,
     pub(crate) machines: Rc<Machines>,
     pub(crate) mailboxes: Arc<[Mailbox]>,
-    pub(crate) queues: Rc<Queues>,
+    pub(crate) queues: Rc<JobQueues>,
     /// The adapter of each node that has one.
     pub(crate) adapters: BTreeMap<usize, Rc<Adapter>>,
     pub(crate) tokens: Rc<Cell<u64>>,
@@ -102,9 +102,9 @@ pub(crate) fn timeout_refusal() -> Refusal {
 impl Connector {
     pub(crate) fn new_session(&self, node: usize, client: &str) -> Box<dyn Session> {
         let ClientChoice::BuiltIn(protocol) = &self.config.file.client else {
-            return self.adapters[&node].session(client);
+            return self.adapters[&node].new_session(client);
         };
-        protocol.session(self.target(node, client))
+        protocol.new_session(self.target(node, client))
     }
 
     pub(crate) fn target(&self, node: usize, client: &str) -> Target {
@@ -158,7 +158,7 @@ impl Connector {
         self.wait_for_changes(node).await;
         let Some(port) = self.machines.nodes()[node].machine.port else { return };
         while self.machines.connect(node, port).await.is_err() {
-            sleep(POLL).await;
+            sleep(PORT_POLL_INTERVAL).await;
         }
     }
 
@@ -178,8 +178,8 @@ impl Connector {
                 ))
             } else {
                 match timeout_at(deadline, session.send(&request)).await {
-                    Ok(Ok(Sent::Done(fields))) => Ok(fields),
-                    Ok(Ok(Sent::Pipelined(response))) => {
+                    Ok(Ok(SendOutcome::Done(fields))) => Ok(fields),
+                    Ok(Ok(SendOutcome::Pipelined(response))) => {
                         let (this, client) = (Rc::clone(&self), client.clone());
                         spawn_local(async move {
                             let result = timeout_at(deadline, response).await;

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use serde_json::json;
-use squall_clients::Abilities;
+use squall_clients::Capabilities;
 use squall_clients::adapter::Adapter;
 use squall_config::Error;
 use squall_machines::{Change, ComposeStep, Exit, LaunchSpec, Machines, MachinesConfig, Status};
@@ -26,9 +26,9 @@ use crate::file::{ClientChoice, Node, Script};
 use crate::host::Mailbox;
 use crate::logs::tail;
 use crate::probes::Readiness;
-use crate::queues::Queues;
+use crate::queues::JobQueues;
 use crate::runtime::{Cluster, RuntimeConfig, finding_output, is_expected_exit};
-use crate::sessions::{Connector, POLL, Sessions};
+use crate::sessions::{Connector, PORT_POLL_INTERVAL, Sessions};
 use crate::{new_finding, record_abilities};
 
 /// Maximum number of characters shown from a line of a log.
@@ -60,7 +60,7 @@ pub(crate) async fn start(
     setting: &Rc<RuntimeConfig>,
     mailboxes: &Arc<[Mailbox]>,
     (sender, exits): (UnboundedSender<Exit>, &mut UnboundedReceiver<Exit>),
-) -> Result<(Cluster, Abilities), Failure> {
+) -> Result<(Cluster, Capabilities), Failure> {
     let preferred_port = |node: &Node| {
         node.machine.port.filter(|_| setting.knob.keep_ports)?.checked_add(node.index - 1)
     };
@@ -81,7 +81,7 @@ pub(crate) async fn start(
         config: Rc::clone(setting),
         machines: Rc::clone(&machines),
         mailboxes: Arc::clone(mailboxes),
-        queues: Rc::new(Queues::new(machines.nodes().len())),
+        queues: Rc::new(JobQueues::new(machines.nodes().len())),
         adapters: BTreeMap::new(),
         tokens: Rc::default(),
         is_final: false,
@@ -107,7 +107,7 @@ pub(crate) async fn start(
                 ));
             }
         }
-        text.extend(setting.file.guess_warning().map(|guess| format!("\n{guess}")));
+        text.extend(setting.file.guessed_servers_warning().map(|guess| format!("\n{guess}")));
         if setting.plan.events.iter().any(|event| event.what == CLOCK_SKEW) {
             text.push_str(
                 "\nclock-skew loads libfaketime into the servers, which hangs some, such as Redis",
@@ -118,7 +118,7 @@ pub(crate) async fn start(
 }
 
 impl Startup<'_> {
-    async fn run(mut self) -> Result<(Cluster, Abilities), StartupError> {
+    async fn run(mut self) -> Result<(Cluster, Capabilities), StartupError> {
         let Connector { config, machines, .. } = self.connector.clone();
         let clocks = Clocks::create(&config.plan, &machines);
         let clocks = clocks.map_err(|it| Error { line: 0, text: format!("clock-skew: {it}") })?;
@@ -127,7 +127,7 @@ impl Startup<'_> {
             let (connector, name) = (self.connector.clone(), &placed.machine.name);
             let text = format!("{name} did not open port {}", placed.machine.port.unwrap_or(0));
             let late = || startup_error(config.file.nodes[node].line, text, &placed.log);
-            self.wait(connector.wait_for_port(node), late).await?;
+            self.wait_for_step(connector.wait_for_port(node), late).await?;
         }
         self.await_back_ends().await?;
         for script in &config.file.setup {
@@ -140,7 +140,7 @@ impl Startup<'_> {
             .await?;
         }
         let abilities = match &config.file.client {
-            ClientChoice::BuiltIn(protocol) => protocol.abilities(),
+            ClientChoice::BuiltIn(protocol) => protocol.capabilities(),
             ClientChoice::Adapter(command) => self.start_adapters(command).await?,
         };
         let mut plan = config.plan.clone();
@@ -169,26 +169,26 @@ impl Startup<'_> {
                 while let (None, Some(port)) = (placed.machine.port, placed.machine.peer_port)
                     && machines.connect(node, port).await.is_err()
                 {
-                    sleep(POLL).await;
+                    sleep(PORT_POLL_INTERVAL).await;
                 }
             }
         };
         let all_open = timeout(self.connector.config.timeout("init_timeout_ms") / 2, all_open);
         let late = || Error { line: 0, text: "the servers did not start".to_owned() }.into();
-        self.wait(all_open, late).await.map(drop)
+        self.wait_for_step(all_open, late).await.map(drop)
     }
 
     /// Waits for a step. Fails if it takes too long, a server exits, or the user interrupts.
-    async fn wait<T>(
+    async fn wait_for_step<T>(
         &mut self,
         step: impl Future<Output = T>,
         late: impl FnOnce() -> StartupError,
     ) -> Result<T, StartupError> {
         let limit_ms = self.connector.config.plan.number_knob("init_timeout_ms").unwrap_or(0);
-        self.wait_up_to(limit_ms, step, late).await
+        self.wait_with_timeout(limit_ms, step, late).await
     }
 
-    async fn wait_up_to<T>(
+    async fn wait_with_timeout<T>(
         &mut self,
         limit_ms: u64,
         step: impl Future<Output = T>,
@@ -197,7 +197,7 @@ impl Startup<'_> {
         let Connector { config, machines, .. } = &self.connector;
         let (begun, mut step) = (Instant::now(), Box::pin(step));
         while begun.elapsed().as_millis() < limit_ms.into() {
-            if let Ok(result) = timeout(POLL, &mut step).await {
+            if let Ok(result) = timeout(PORT_POLL_INTERVAL, &mut step).await {
                 return Ok(result);
             }
             if stop::is_requested() {
@@ -243,7 +243,7 @@ impl Startup<'_> {
         let (machines, launch) =
             (Rc::clone(&self.connector.machines), self.prepare_launch(script, machine, log)?);
         let late = || startup_error(script.line, format!("{what} did not finish"), log);
-        let result = self.wait(machines.run(machine, launch), late).await?;
+        let result = self.wait_for_step(machines.run(machine, launch), late).await?;
         result.map_err(|status| {
             startup_error(script.line, format!("{what} failed with {status}"), log)
         })
@@ -260,11 +260,11 @@ impl Startup<'_> {
         let failed = |error: std::io::Error| startup_error(0, error.to_string(), &log);
         // Building and pulling images may take any amount of time.
         for step in [ComposeStep::Build, ComposeStep::Pull] {
-            self.wait_up_to(u64::MAX, machines.run_compose_step(step, &log), late)
+            self.wait_with_timeout(u64::MAX, machines.run_compose_step(step, &log), late)
                 .await?
                 .map_err(failed)?;
         }
-        self.wait(machines.run_compose_step(ComposeStep::Start, &log), late)
+        self.wait_for_step(machines.run_compose_step(ComposeStep::Start, &log), late)
             .await?
             .map_err(failed)?;
         let mut all = Vec::new();
@@ -291,9 +291,9 @@ impl Startup<'_> {
     }
 
     /// Starts an adapter for each node that has a port. They all have the same abilities.
-    async fn start_adapters(&mut self, command: &Script) -> Result<Abilities, StartupError> {
+    async fn start_adapters(&mut self, command: &Script) -> Result<Capabilities, StartupError> {
         let Connector { config, machines, mailboxes, .. } = self.connector.clone();
-        let (mut addresses, mut abilities) = (BTreeMap::new(), Abilities::default());
+        let (mut addresses, mut abilities) = (BTreeMap::new(), Capabilities::default());
         for node in self.connector.targets() {
             addresses.insert(
                 &machines.nodes()[node].machine.name,
@@ -322,8 +322,10 @@ impl Startup<'_> {
                 "address": addresses[name], "addresses": addresses, "timeout_ms": timeout_ms,
             });
             let late = || failed(&"the adapter did not answer init");
-            abilities =
-                self.wait(adapter.init(&init), late).await?.map_err(|error| failed(&error.text))?;
+            abilities = self
+                .wait_for_step(adapter.init(&init), late)
+                .await?
+                .map_err(|error| failed(&error.text))?;
             let known: Vec<_> = config.workload.functions.iter().map(|it| it.name).collect();
             let is_known = |name: &String| known.contains(&name.as_str());
             if abilities.functions.as_ref().is_some_and(|names| !names.iter().any(is_known)) {
@@ -368,8 +370,8 @@ impl Startup<'_> {
         let last_error = RefCell::new(None);
         let late = || {
             let unserved = |node: usize| match BTreeMap::get(&states.borrow(), &node) {
-                Some(Readiness::Serves(_)) => None,
-                Some(Readiness::Refuses(why) | Readiness::Starting(why)) => {
+                Some(Readiness::Serving(_)) => None,
+                Some(Readiness::Refusing(why) | Readiness::Starting(why)) => {
                     Some((node, why.clone()))
                 }
                 None => Some((node, "no response".to_owned())),
@@ -379,7 +381,8 @@ impl Startup<'_> {
             last_error.replace(Some(why));
             blame(node, format!("served no {}", request.as_ref().map_or("request", |it| it.f)))
         };
-        let ready = self.wait(connector.await_readiness(request.as_ref(), &states), late).await;
+        let ready =
+            self.wait_for_step(connector.await_readiness(request.as_ref(), &states), late).await;
         ready.map_err(|mut problem| {
             let why = last_error
                 .take()
@@ -390,7 +393,7 @@ impl Startup<'_> {
         let mut followers = Vec::new();
         for (node, state) in states.take() {
             match (state, probes) {
-                (Readiness::Serves(first), Some(probes)) => {
+                (Readiness::Serving(first), Some(probes)) => {
                     if let Some(data) = connector.find_leftover_data(node, first, probes).await {
                         let data: String = data.to_string().chars().take(LINE_CHARS_MAX).collect();
                         let text = format!(
@@ -401,7 +404,7 @@ impl Startup<'_> {
                         return Err(blame(node, text).error.into());
                     }
                 }
-                (Readiness::Serves(_), None) => {}
+                (Readiness::Serving(_), None) => {}
                 _ => followers.push(connector.config.plan.nodes[node].clone()),
             }
         }
@@ -419,7 +422,7 @@ impl Startup<'_> {
             || file.leader.is_some() && claimants.get() == connector.targets().len().max(2);
         let found = async {
             while is_needed && (claimants.get() == 0 || is_undiscerning()) {
-                sleep(2 * POLL).await;
+                sleep(2 * PORT_POLL_INTERVAL).await;
                 claimants.set(leader.find_initial_leader(&connector).await);
             }
         };
@@ -436,6 +439,6 @@ impl Startup<'_> {
                 None => Error { line: 0, text: text.to_owned() }.into(),
             }
         };
-        self.wait(found, late).await
+        self.wait_for_step(found, late).await
     }
 }

@@ -15,24 +15,24 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const FIELDS_MAX: usize = 16;
 const CHARS_MAX: usize = 60;
 /// Common names of the fields that the page draws, and the page's own.
-const ALIASES: [(&str, &str); 3] =
+const FIELD_ALIASES: [(&str, &str); 3] =
     [("state", "role"), ("logLength", "last"), ("commitIndex", "commit")];
 /// The fields that only repeat the node's name, or report that it is running.
-const REDUNDANT: [&str; 3] = ["id", "nodeId", "status"];
+const REDUNDANT_FIELDS: [&str; 3] = ["id", "nodeId", "status"];
 
 /// Shows a node's status until the run ends.
 pub(crate) async fn poll(connector: Connector, node: usize, path: String) {
-    let mut shown = Map::new();
+    let mut displayed = Map::new();
     loop {
         let request = http_get(connector.target(node, "status"), &path);
         match timeout(TIMEOUT, request).await {
-            Ok(Some(Value::Object(fields))) if fields != shown => {
+            Ok(Some(Value::Object(fields))) if fields != displayed => {
                 connector.mailboxes[node].set_status(status_to_view(&fields));
-                shown = fields;
+                displayed = fields;
             }
             Ok(Some(_)) => {}
             // A restart clears the node's view.
-            _ => shown.clear(),
+            _ => displayed.clear(),
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -41,9 +41,10 @@ pub(crate) async fn poll(connector: Connector, node: usize, path: String) {
 fn status_to_view(fields: &Map<String, Value>) -> View {
     let short = |text: &str| text.chars().take(CHARS_MAX).collect::<String>();
     let mut view = View::default();
-    let shown = fields.iter().filter(|(name, _)| !REDUNDANT.contains(&name.as_str()));
-    for (name, value) in shown.take(FIELDS_MAX) {
-        let name = short(ALIASES.iter().find(|(alias, _)| alias == name).map_or(name, |it| it.1));
+    let visible = fields.iter().filter(|(name, _)| !REDUNDANT_FIELDS.contains(&name.as_str()));
+    for (name, value) in visible.take(FIELDS_MAX) {
+        let name =
+            short(FIELD_ALIASES.iter().find(|(alias, _)| alias == name).map_or(name, |it| it.1));
         match (value, value.as_i64()) {
             (_, Some(number)) => view.set(name, number),
             (Value::String(text), _) if name == "role" => {

@@ -50,7 +50,7 @@ struct TimerResponse {
 }
 
 impl<O: ProcessIo> HarnessClock<O> {
-    /// Wraps `outside`, replacing its monotonic clock with the harness's.
+    /// Wraps `inner`, replacing its monotonic clock with the harness's.
     #[must_use]
     pub fn new(inner: O) -> Self {
         let bytes = Vec::new();
@@ -86,21 +86,21 @@ impl<O: ProcessIo> HarnessClock<O> {
 
     /// Extracts the time from a line, and forwards the line unless it is from the `timer` service.
     fn receive_line(&mut self, line: &[u8], into: &mut Vec<u8>) -> io::Result<()> {
-        let Ok(heard) = serde_json::from_slice::<InputLine<'_>>(line) else {
+        let Ok(parsed) = serde_json::from_slice::<InputLine<'_>>(line) else {
             // The parser downstream will report the error.
             into.extend_from_slice(line);
             return Ok(());
         };
-        if let Some(now) = heard.now {
+        if let Some(now) = parsed.now {
             self.received_ms = Some((self.received_ms.map_or(now, |(first, _)| first), now));
         }
         if self.me.is_none() {
-            self.me = Some(heard.dest.clone().into_owned());
+            self.me = Some(parsed.dest.clone().into_owned());
             self.send_timer_request(HELLO)?;
         }
-        if heard.src != "timer" {
-            write_node_line(into, &heard.src, &heard.dest, heard.body.get().as_bytes());
-        } else if let Ok(answer) = serde_json::from_str::<TimerResponse>(heard.body.get()) {
+        if parsed.src != "timer" {
+            write_node_line(into, &parsed.src, &parsed.dest, parsed.body.get().as_bytes());
+        } else if let Ok(answer) = serde_json::from_str::<TimerResponse>(parsed.body.get()) {
             // A reply to a superseded request does not clear the pending wake-up.
             self.wake = self.wake.filter(|(_, id)| answer.in_reply_to != Some(*id));
         }

@@ -20,7 +20,7 @@ const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
 /// Maximum number of a workload's own servers, which are named s1, s2 and so on.
 const SERVERS_MAX: u32 = 64;
 /// Maximum number of messages buffered before `init`. Further ones are dropped, as on a network.
-const EARLY_MAX: usize = 1 << 16;
+const PRE_INIT_LINES_MAX: usize = 1 << 16;
 /// The domain of all random draws in the process.
 const DOMAIN_STDIO: u64 = 0x7374_6469_6f5f_6e6f;
 
@@ -170,10 +170,10 @@ impl<'n> Process<'n> {
         let is_init = line.head.name.as_deref() == Some("init");
         match (&self.node, is_init) {
             (None, true) => self.init(outside, line),
-            (None, false) if self.pre_init_lines.len() < EARLY_MAX => {
-                let mut kept = Vec::new();
-                write_node_line(&mut kept, &line.src, &line.dest, line.body.as_bytes());
-                self.pre_init_lines.push(kept);
+            (None, false) if self.pre_init_lines.len() < PRE_INIT_LINES_MAX => {
+                let mut encoded = Vec::new();
+                write_node_line(&mut encoded, &line.src, &line.dest, line.body.as_bytes());
+                self.pre_init_lines.push(encoded);
             }
             (None, false) => outside.remark("dropped a message: too many arrived before init"),
             (Some(incarnation), true) => {

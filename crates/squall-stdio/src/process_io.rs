@@ -35,9 +35,9 @@ pub trait ProcessIo {
     fn remark(&mut self, line: &str);
 }
 
-/// The size of one input chunk. The reader thread blocks while [`PIECES_MAX`] chunks are unread.
-const PIECE_BYTES: usize = 64 << 10;
-const PIECES_MAX: usize = 64;
+/// The size of one input chunk. The reader thread blocks while [`CHUNKS_MAX`] chunks are unread.
+const CHUNK_BYTES: usize = 64 << 10;
+const CHUNKS_MAX: usize = 64;
 /// Maximum input per turn, so that timers are not starved.
 const TURN_BYTES_MAX: usize = 1 << 20;
 
@@ -55,7 +55,7 @@ impl Stdio {
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "this is where the clock is read")]
     pub fn new() -> Self {
-        Self { input: None, buffer: vec![0; PIECE_BYTES], started_at: Clock::now() }
+        Self { input: None, buffer: vec![0; CHUNK_BYTES], started_at: Clock::now() }
     }
 
     /// Waits for the first input chunk of a turn.
@@ -83,9 +83,9 @@ fn read_chunk(buffer: &mut [u8]) -> io::Result<Vec<u8>> {
 /// Starts a thread that reads stdin until end of file.
 #[allow(clippy::disallowed_methods, reason = "this is where the reader thread is spawned")]
 fn spawn_stdin_reader() -> Receiver<io::Result<Vec<u8>>> {
-    let (sender, input) = mpsc::sync_channel(PIECES_MAX);
+    let (sender, input) = mpsc::sync_channel(CHUNKS_MAX);
     thread::spawn(move || {
-        let mut buffer = vec![0; PIECE_BYTES];
+        let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let read = read_chunk(&mut buffer);
             let is_over = !matches!(&read, Ok(piece) if !piece.is_empty());

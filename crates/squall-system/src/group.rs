@@ -37,12 +37,12 @@ impl<S: System> Group<S> {
     /// # Errors
     /// Fails if the group is unavailable.
     pub async fn read(&self) -> Result<S, Error> {
-        self.send_request(RouteMessage::Look).await
+        self.send_request(RouteMessage::Read).await
     }
 
-    async fn send_request<T: DeserializeOwned>(&self, word: RouteMessage) -> Result<T, Error> {
-        match self.member.request(word).await? {
-            RouteMessage::Answer(text) => {
+    async fn send_request<T: DeserializeOwned>(&self, message: RouteMessage) -> Result<T, Error> {
+        match self.member.request(message).await? {
+            RouteMessage::Response(text) => {
                 Ok(serde_json::from_slice(&text).map_err(indefinite_error)?)
             }
             other => {

@@ -6,7 +6,7 @@
 //! ```
 //! use serde::{Deserialize, Serialize};
 //! use squall_system::axum::{Router, routing::get};
-//! use squall_system::{Applied, Error, Group, Json, Refusal, System, refuse};
+//! use squall_system::{ApplyContext, Error, Group, Json, Refusal, System, refuse};
 //!
 //! /// Counts visits.
 //! #[derive(Clone, Default, Serialize, Deserialize)]
@@ -18,14 +18,14 @@
 //!     type Command = u64;
 //!     type Answer = u64;
 //!
-//!     fn apply(&mut self, _: Applied, more: &u64) -> Result<u64, Refusal> {
+//!     fn apply(&mut self, _: ApplyContext, more: &u64) -> Result<u64, Refusal> {
 //!         let Some(sum) = self.0.checked_add(*more) else { return refuse("too many visits") };
 //!         self.0 = sum;
 //!         Ok(sum)
 //!     }
 //!
 //!     fn routes(group: Group<Self>) -> Router {
-//!         let visit = async move || Ok::<_, Error>(Json(group.change(1).await?));
+//!         let visit = async move || Ok::<_, Error>(Json(group.apply(1).await?));
 //!         Router::new().route("/visit", get(visit))
 //!     }
 //! }

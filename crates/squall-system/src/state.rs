@@ -19,15 +19,15 @@ pub(crate) enum RouteMessage {
     /// A command, encoded as JSON.
     Change(Vec<u8>),
     /// A request to read the whole state.
-    Look,
+    Read,
     /// A response, encoded as JSON.
-    Answer(Vec<u8>),
+    Response(Vec<u8>),
 }
 
 impl RouteMessage {
     fn from_response(value: &impl Serialize) -> Result<Self, Refusal> {
         let text = serde_json::to_vec(value);
-        text.map(Self::Answer)
+        text.map(Self::Response)
             .map_err(|error| Refusal { code: code::ABORT, text: error.to_string() })
     }
 }
@@ -36,8 +36,8 @@ impl Wire for RouteMessage {
     fn name(&self) -> Cow<'static, str> {
         Cow::Borrowed(match self {
             Self::Change(_) => "change",
-            Self::Look => "look",
-            Self::Answer(_) => "answer",
+            Self::Read => "look",
+            Self::Response(_) => "answer",
         })
     }
 
@@ -46,7 +46,7 @@ impl Wire for RouteMessage {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        if let Self::Change(text) | Self::Answer(text) = self {
+        if let Self::Change(text) | Self::Response(text) = self {
             out.extend_from_slice(text);
         }
     }
@@ -54,8 +54,8 @@ impl Wire for RouteMessage {
     fn decode(name: &str, _: Form, body: &[u8]) -> Result<Self, WireError> {
         match name {
             "change" => Ok(Self::Change(body.to_vec())),
-            "look" => Ok(Self::Look),
-            "answer" => Ok(Self::Answer(body.to_vec())),
+            "look" => Ok(Self::Read),
+            "answer" => Ok(Self::Response(body.to_vec())),
             _ => Err(WireError::UnknownName),
         }
     }
@@ -164,8 +164,8 @@ impl<S: System> Service for RouteService<S> {
             RouteMessage::Change(text) => serde_json::from_slice(text)
                 .map(|command| StateOperation::Change(Entry(command)))
                 .map_err(|error| refused(error.to_string())),
-            RouteMessage::Look => Ok(StateOperation::Read(())),
-            RouteMessage::Answer(_) => {
+            RouteMessage::Read => Ok(StateOperation::Read(())),
+            RouteMessage::Response(_) => {
                 Err(refused("expected a request, but received a response".to_owned()))
             }
         }

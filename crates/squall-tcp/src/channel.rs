@@ -11,10 +11,10 @@ use crate::tls::TlsConfig;
 
 /// The first frame, and the member's response. The blank line makes an HTTP or Redis server respond
 /// at once if it is contacted by mistake.
-pub(crate) const GREETING: &[u8] = b"squallop\r\n\r\n";
+pub(crate) const HANDSHAKE: &[u8] = b"squallop\r\n\r\n";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout of each read and write. It exceeds the time for which a member retries a request.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const IO_TIMEOUT: Duration = Duration::from_secs(60);
 const READ_BYTES: usize = 256 << 10;
 
 /// A connection that carries frames of up to 16 MiB in both directions.
@@ -38,9 +38,9 @@ impl Channel {
         let tls = security.map(|it| it.client_session(address)).transpose()?.map(Box::new);
         let mut channel = Self { socket: socket?, tls, input: Vec::new() };
         channel.set_timeout(CONNECT_TIMEOUT)?;
-        let why = match channel.send(GREETING).and_then(|()| channel.receive()) {
-            Ok(reply) if reply == GREETING => {
-                return channel.set_timeout(TIMEOUT).map(|()| channel);
+        let why = match channel.send(HANDSHAKE).and_then(|()| channel.receive()) {
+            Ok(reply) if reply == HANDSHAKE => {
+                return channel.set_timeout(IO_TIMEOUT).map(|()| channel);
             }
             Err(error) if error.get_ref().is_some_and(|it| it.is::<rustls::Error>()) => {
                 format!("TLS: {error}")
@@ -59,9 +59,9 @@ impl Channel {
     pub(crate) fn from_accepted(socket: TcpStream, tls: Option<Box<Tls>>) -> io::Result<Self> {
         socket.set_nonblocking(false)?;
         let mut channel = Self { socket, tls, input: Vec::new() };
-        channel.set_timeout(TIMEOUT)?;
+        channel.set_timeout(IO_TIMEOUT)?;
         // This does not block, because nothing else has been sent yet.
-        channel.send(GREETING).map(|()| channel)
+        channel.send(HANDSHAKE).map(|()| channel)
     }
 
     fn set_timeout(&self, timeout: Duration) -> io::Result<()> {

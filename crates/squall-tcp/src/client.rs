@@ -10,7 +10,7 @@ use crate::connection::Connection;
 /// Maximum number of outstanding requests per client.
 const WINDOW_MAX: usize = 10_000;
 /// Initial window, used until the size of the client's responses is known.
-const WINDOW_START: usize = 4;
+const INITIAL_WINDOW: usize = 4;
 /// Approximate limit on the total size of the responses to a client's outstanding requests.
 const WINDOW_BYTES: usize = 16 << 20;
 /// Amount of unsent output at which the member stops reading a client's requests.
@@ -21,7 +21,7 @@ const SLACK_BYTES_MAX: usize = 16 << 10;
 
 /// The state of a client connection.
 ///
-/// - `open` holds its requests in order; a finished response waits for the earlier ones.
+/// - `outstanding` holds its requests in order; a finished response waits for the earlier ones.
 /// - `request_bytes` is the total size of its unanswered requests.
 /// - `window` limits the outstanding requests. It grows with each response, if their size permits.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub(crate) struct Client {
     outstanding: VecDeque<OutstandingRequest>,
     request_bytes: usize,
     /// The responses that wait for earlier ones, in order of arrival. `response_bytes` is the total
-    /// size of those that are still in `open`.
+    /// size of those that are still in `outstanding`.
     early: Vec<u8>,
     response_bytes: usize,
     window: usize,
@@ -64,22 +64,22 @@ struct OutstandingRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// The client is sending requests and receiving responses.
-    Talks,
+    Open,
     /// The client has closed its sending side. Outstanding requests are still answered.
-    HasEnded,
+    HalfClosed,
     /// No more requests are accepted. Outstanding requests are still answered.
-    Leaves,
+    Closing,
     /// All responses have been sent. Further input is discarded until the client closes the
     /// connection, so that it can still read the last response.
-    Drains,
+    Draining,
 }
 
 impl Client {
-    /// Creates a client whose name has already been used for `asked` requests.
+    /// Creates a client whose name has already been used for `last_request_id` requests.
     pub(crate) fn new(actor: ActorId, last_request_id: u64) -> Self {
         Self {
             actor,
-            stage: Stage::Talks,
+            stage: Stage::Open,
             is_paused: false,
             is_deferred: false,
             is_half_closed: false,
@@ -91,7 +91,7 @@ impl Client {
             request_bytes: 0,
             early: Vec::new(),
             response_bytes: 0,
-            window: WINDOW_START,
+            window: INITIAL_WINDOW,
         }
     }
 
@@ -195,7 +195,7 @@ impl Client {
     pub(crate) fn abort_requests(&mut self) {
         self.outstanding.clear();
         (self.request_bytes, self.response_bytes, self.early) = (0, 0, Vec::new());
-        self.stage = Stage::Leaves;
+        self.stage = Stage::Closing;
     }
 
     /// Moves finished responses to the connection's output buffer, in request order.

@@ -36,7 +36,7 @@ use squall_node::binary::put_u64;
 use squall_node::{Disk, DiskError, draw_key};
 
 pub(crate) use self::admission::Admission;
-pub(crate) use self::fence::{check_fence, fence};
+pub(crate) use self::fence::{check_fence, fence_directory};
 use crate::frame::{ClusterNotice, Hello};
 use crate::member_list::{MemberList, MemberListFile};
 use crate::options::{Options, ServeError};
@@ -44,31 +44,31 @@ use crate::os::wall_ns;
 
 /// The cell that names the member and its cluster: `n1 of n1,n2,n3`, or `n1 of n1,n2,n3 and n4` if
 /// n4 is not a founding member.
-pub(crate) const IDENTITY: &str = "member";
+pub(crate) const IDENTITY_CELL: &str = "member";
 /// The cell that names the system that owns the directory.
-pub(crate) const SYSTEM: &str = "system";
+pub(crate) const SYSTEM_CELL: &str = "system";
 /// The system assumed for directories that predate the `system` cell.
-pub(crate) const FIRST_SYSTEM: &str = "raft-kv";
+pub(crate) const LEGACY_SYSTEM: &str = "raft-kv";
 /// The cell with the directory ID, and whether the directory replaces a lost one.
-const DISK: &str = "disk";
+const DISK_CELL: &str = "disk";
 /// The cell with the group ID, the members' directory IDs and the IDs of replaced directories.
-pub(crate) const GROUP: &str = "group";
+pub(crate) const GROUP_CELL: &str = "group";
 /// The cell with this directory's recent incarnation IDs and the latest one seen from each member.
-const LIVES: &str = "lives";
+const INCARNATIONS_CELL: &str = "lives";
 /// The cell that extends `group` and `lives` to the members that `member` does not name. Each has
 /// its position, its directory ID, and the ID and number of its latest incarnation.
-const JOINED: &str = "joined";
+const JOINED_CELL: &str = "joined";
 /// The cell with the ID of the backup that the directory was restored from.
-pub(crate) const ORIGIN: &str = "origin";
+pub(crate) const ORIGIN_CELL: &str = "origin";
 /// The cell with the checkpoint number.
-pub(crate) const CHECKPOINT: &str = "checkpoint";
+pub(crate) const CHECKPOINT_CELL: &str = "checkpoint";
 /// Maximum number of incarnation IDs stored; the oldest are dropped.
-const LIVES_MAX: usize = 32;
+const INCARNATIONS_MAX: usize = 32;
 /// Maximum number of replaced directory IDs stored; the oldest are dropped.
 const REPLACED_MAX: usize = 64;
 const DOMAIN_DISK: u64 = 0x6469_736b_5f69_6400;
 const DOMAIN_GROUP: u64 = 0x6772_6f75_705f_6964;
-const DOMAIN_LIFE: u64 = 0x6c69_6665_5f69_6400;
+const DOMAIN_INCARNATION: u64 = 0x6c69_6665_5f69_6400;
 
 /// Locks the data directory for this process.
 pub(crate) fn lock_directory(data: &Path) -> Result<DirectoryLock, ServeError> {
@@ -138,7 +138,7 @@ impl DirectoryIdentity {
         let me = options.me;
         check_fence(&options.data)?;
         let mut store = Store::new(FileDevice::open(&options.data)?);
-        let owner = store.get(IDENTITY)?;
+        let owner = store.get(IDENTITY_CELL)?;
         if let Some(system) = system {
             check_system(&mut store, system, owner.is_none(), options)?;
         }
@@ -150,12 +150,12 @@ impl DirectoryIdentity {
         let named_count = (founders..=names.len()).find(is_named).filter(|_| has_member_list);
         let named_count = named_count.unwrap_or(names.len());
         let known = check_member(&mut store, owner, (&names[..named_count], founders), options)?;
-        let mut group = decode_u64s(store.get(GROUP)?).into_iter();
+        let mut group = decode_u64s(store.get(GROUP_CELL)?).into_iter();
         let (number, directory_ids) = (group.next().unwrap_or(0), group.by_ref().take(known));
         let mut directory_ids: Vec<u64> = directory_ids.collect();
         directory_ids.resize(names.len(), 0);
-        let disk = store.get(DISK)?.unwrap_or_default();
-        let incarnations = decode_u64s(store.get(LIVES)?);
+        let disk = store.get(DISK_CELL)?.unwrap_or_default();
+        let incarnations = decode_u64s(store.get(INCARNATIONS_CELL)?);
         let (peer_incarnations, incarnations) =
             incarnations.split_at(incarnations.len().min(2 * known));
         let mut peer_incarnations: Vec<(u64, u32)> = peer_incarnations
@@ -177,10 +177,10 @@ impl DirectoryIdentity {
             me,
             named_count,
             has_member_list,
-            backup_id: read_first_u64(&mut store, ORIGIN)?,
+            backup_id: read_first_u64(&mut store, ORIGIN_CELL)?,
             expected_group: stored.cluster,
             is_in_grace_period: false,
-            checkpoint: read_first_u64(&mut store, CHECKPOINT)?,
+            checkpoint: read_first_u64(&mut store, CHECKPOINT_CELL)?,
             checkpoints: BTreeMap::new(),
             incarnation_ids: incarnations.to_vec(),
             peer_incarnations,
@@ -200,14 +200,14 @@ impl DirectoryIdentity {
 
     /// Loads the records of the members that joined later, and adds an incarnation ID.
     fn begin_incarnation(&mut self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
-        for &[at, disk, life, incarnation] in decode_u64s(store.get(JOINED)?).as_chunks().0 {
+        for &[at, disk, life, incarnation] in decode_u64s(store.get(JOINED_CELL)?).as_chunks().0 {
             if let Some(at) = usize::try_from(at).ok().filter(|at| *at < self.names.len()) {
                 (self.directory_ids[at], self.peer_incarnations[at]) =
                     (disk, (life, incarnation.try_into().unwrap_or(0)));
             }
         }
-        self.incarnation_ids.push(random_id(DOMAIN_LIFE));
-        let surplus = self.incarnation_ids.len().saturating_sub(LIVES_MAX);
+        self.incarnation_ids.push(random_id(DOMAIN_INCARNATION));
+        let surplus = self.incarnation_ids.len().saturating_sub(INCARNATIONS_MAX);
         self.incarnation_ids.drain(..surplus);
         self.persist_incarnations(store)
     }
@@ -271,36 +271,36 @@ impl DirectoryIdentity {
     fn persist_joined_members(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
         let mut joined = Vec::new();
         for at in self.named_count..self.names.len() {
-            let (life, incarnation) = self.peer_incarnations[at];
-            let numbers = [at as u64, self.directory_ids[at], life, incarnation.into()];
+            let (id, incarnation) = self.peer_incarnations[at];
+            let numbers = [at as u64, self.directory_ids[at], id, incarnation.into()];
             numbers.into_iter().for_each(|number| put_u64(&mut joined, number));
         }
-        if joined.is_empty() { Ok(()) } else { store.put(JOINED, &joined) }
+        if joined.is_empty() { Ok(()) } else { store.put(JOINED_CELL, &joined) }
     }
 
     /// Writes the directory and group IDs. They become durable with the next sync.
     pub(crate) fn persist_ids(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
         let mut disk = self.id.to_le_bytes().to_vec();
         disk.push(u8::from(self.is_replacement));
-        store.put(DISK, &disk)?;
+        store.put(DISK_CELL, &disk)?;
         if self.group == 0 {
             return Ok(());
         }
         if self.backup_id != 0 {
-            store.put(ORIGIN, &self.backup_id.to_le_bytes())?;
+            store.put(ORIGIN_CELL, &self.backup_id.to_le_bytes())?;
         }
         let mut group = Vec::new();
         let numbers = [&[self.group][..], &self.directory_ids[..self.named_count], &self.replaced];
         numbers.into_iter().flatten().for_each(|&number| put_u64(&mut group, number));
         self.persist_joined_members(store)?;
-        store.put(GROUP, &group)
+        store.put(GROUP_CELL, &group)
     }
 
     /// Records a peer's current incarnation, and returns whether it has changed.
     pub(crate) fn record_peer_incarnation(&mut self, hello: &Hello) -> bool {
         let Some(&incarnation) = hello.incarnation_ids.last() else { return false };
-        let heard = (incarnation, hello.incarnation);
-        std::mem::replace(&mut self.peer_incarnations[hello.from as usize], heard) != heard
+        let latest = (incarnation, hello.incarnation);
+        std::mem::replace(&mut self.peer_incarnations[hello.from as usize], latest) != latest
     }
 
     /// Writes the incarnation IDs. They become durable with the next sync.
@@ -309,13 +309,13 @@ impl DirectoryIdentity {
         store: &mut Store<FileDevice>,
     ) -> Result<(), DiskError> {
         let mut incarnations = Vec::new();
-        for &(life, incarnation) in &self.peer_incarnations[..self.named_count] {
-            put_u64(&mut incarnations, life);
+        for &(id, incarnation) in &self.peer_incarnations[..self.named_count] {
+            put_u64(&mut incarnations, id);
             put_u64(&mut incarnations, u64::from(incarnation));
         }
-        self.incarnation_ids.iter().for_each(|&life| put_u64(&mut incarnations, life));
+        self.incarnation_ids.iter().for_each(|&id| put_u64(&mut incarnations, id));
         self.persist_joined_members(store)?;
-        store.put(LIVES, &incarnations)
+        store.put(INCARNATIONS_CELL, &incarnations)
     }
 
     /// Returns an error message if this member is recovering but no other founder has a group.
@@ -407,14 +407,14 @@ fn check_member(
     let name = &options.members[options.me].name;
     let member = identity_text(name, names, founders);
     let Some(owner) = owner else {
-        store.put(IDENTITY, member.as_bytes())?;
+        store.put(IDENTITY_CELL, member.as_bytes())?;
         return Ok(names.len());
     };
     if owner == member.as_bytes() {
         return Ok(names.len());
     }
     if let Some(count) = previous_member_count(&owner, name, names, founders) {
-        store.put(IDENTITY, member.as_bytes())?;
+        store.put(IDENTITY_CELL, member.as_bytes())?;
         return Ok(count);
     }
     let (owner, path) = (String::from_utf8_lossy(&owner), options.data.display());
@@ -422,7 +422,7 @@ fn check_member(
     Err(ServeError::Foreign(text))
 }
 
-/// Returns the text stored in the [`IDENTITY`] cell.
+/// Returns the text stored in the [`IDENTITY_CELL`] cell.
 pub(crate) fn identity_text(name: &str, names: &[String], founders: usize) -> String {
     let (first, later) = names.split_at(founders);
     let later = if later.is_empty() { String::new() } else { format!(" and {}", later.join(",")) };
@@ -462,10 +462,10 @@ fn check_system(
     options: &Options,
 ) -> Result<(), ServeError> {
     if is_new {
-        return store.put(SYSTEM, system.as_bytes()).map_err(ServeError::Disk);
+        return store.put(SYSTEM_CELL, system.as_bytes()).map_err(ServeError::Disk);
     }
-    let known = store.get(SYSTEM)?;
-    let known = known.as_deref().unwrap_or(FIRST_SYSTEM.as_bytes());
+    let known = store.get(SYSTEM_CELL)?;
+    let known = known.as_deref().unwrap_or(LEGACY_SYSTEM.as_bytes());
     if known == system.as_bytes() {
         return Ok(());
     }

@@ -23,10 +23,10 @@ const REASON_BYTES_MAX: usize = 1 << 10;
 /// The protocol version, which must match on both ends.
 pub(crate) const VERSION: u32 = 2;
 /// Maximum number of IDs read from each list in a hello.
-const DISKS_MAX: usize = 1_000;
+const IDS_MAX: usize = 1_000;
 
 const HAS_ID: u8 = 1;
-const IS_ANSWER: u8 = 2;
+const IS_RESPONSE: u8 = 2;
 const IS_JSON: u8 = 4;
 
 /// The first frame on a connection, which identifies the sender.
@@ -61,7 +61,7 @@ pub(crate) struct Hello {
 /// The name of the message that carries an updated [`ClusterNotice`].
 pub(crate) const NOTICE: &str = "squall-notice";
 /// The name of a message with a door's [shared data](crate::Protocol::share).
-pub(crate) const SHARED: &str = "squall-shared";
+pub(crate) const SHARED_DATA: &str = "squall-shared";
 /// The name of the message that carries a [`Heartbeat`].
 pub(crate) const HEARTBEAT: &str = "squall-heartbeat";
 
@@ -122,8 +122,8 @@ pub(crate) fn parse_frame(bytes: &[u8]) -> Result<Option<(&[u8], usize)>, String
     };
     let used = bytes.len() - frame.rest.len();
     match frame.payload.split_first_chunk() {
-        Some((crc, said)) if u32::from_le_bytes(*crc) == crc32c::crc32c(said) => {
-            Ok(Some((said, used)))
+        Some((crc, payload)) if u32::from_le_bytes(*crc) == crc32c::crc32c(payload) => {
+            Ok(Some((payload, used)))
         }
         _ => Err("frame checksum mismatch".to_owned()),
     }
@@ -176,9 +176,9 @@ impl Hello {
                 out,
                 u32::try_from(self.incarnation_ids.len()).expect("the incarnation list is bounded"),
             );
-            self.incarnation_ids.iter().for_each(|&life| put_u64(out, life));
-            for &(life, incarnation) in &self.peer_incarnations {
-                put_u64(out, life);
+            self.incarnation_ids.iter().for_each(|&id| put_u64(out, id));
+            for &(id, incarnation) in &self.peer_incarnations {
+                put_u64(out, id);
                 put_u32(out, incarnation);
             }
             put_bytes(out, &self.notice.encode());
@@ -200,7 +200,7 @@ impl Hello {
 
     fn decode_fields(from: &mut Reader<'_>) -> Result<Self, WireError> {
         let numbers = |from: &mut Reader<'_>| -> Result<Vec<u64>, WireError> {
-            let count = (from.u32()? as usize).min(DISKS_MAX);
+            let count = (from.u32()? as usize).min(IDS_MAX);
             (0..count).map(|_| from.u64()).collect()
         };
         let mut hello = Self {
@@ -219,9 +219,12 @@ impl Hello {
         };
         if !from.rest().is_empty() {
             hello.incarnation_ids = numbers(from)?;
-            let mut heard = || Ok((from.u64()?, from.u32()?));
-            hello.peer_incarnations =
-                hello.directory_ids.iter().map(|_| heard()).collect::<Result<_, WireError>>()?;
+            let mut read_pair = || Ok((from.u64()?, from.u32()?));
+            hello.peer_incarnations = hello
+                .directory_ids
+                .iter()
+                .map(|_| read_pair())
+                .collect::<Result<_, WireError>>()?;
         }
         if !from.rest().is_empty() {
             hello.notice = ClusterNotice::decode(from.bytes()?)?;
@@ -254,7 +257,7 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &Outgoing, stamp: Hybrid) 
         put_u32(out, stamp.count);
         let flags = [
             (message.msg_id.is_some(), HAS_ID),
-            (message.in_reply_to.is_some(), IS_ANSWER),
+            (message.in_reply_to.is_some(), IS_RESPONSE),
             (message.form == Form::Json, IS_JSON),
         ];
         out.push(flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum());
@@ -276,7 +279,7 @@ pub(crate) fn decode_message(frame: &[u8]) -> Result<MessageFrame<'_>, String> {
         stamp = Hybrid { wall_ns: reader.u64()?, count: reader.u32()? };
         let flags = reader.u8()?;
         let msg_id = if flags & HAS_ID > 0 { Some(reader.u64()?) } else { None };
-        let in_reply_to = if flags & IS_ANSWER > 0 { Some(reader.u64()?) } else { None };
+        let in_reply_to = if flags & IS_RESPONSE > 0 { Some(reader.u64()?) } else { None };
         Ok((flags, msg_id, in_reply_to, usize::from(reader.u8()?)))
     };
     let (flags, msg_id, in_reply_to, length) = head().map_err(|error| error.to_string())?;
@@ -314,7 +317,7 @@ mod tests {
             notice: ClusterNotice { level: 1, ..ClusterNotice::default() },
         };
         hello.encode(&mut bytes);
-        let said = Outgoing {
+        let sent = Outgoing {
             to: squall_node::ActorId(1),
             msg_id: Some(5),
             in_reply_to: None,
@@ -326,7 +329,7 @@ mod tests {
             held_from: None,
         };
         let stamp = Hybrid { wall_ns: 3, count: 4 };
-        put_message(&mut bytes, &said, stamp);
+        put_message(&mut bytes, &sent, stamp);
         let (frame, used) = parse_frame(&bytes).unwrap().unwrap();
         assert_eq!(Hello::decode(frame), Ok(hello));
         let (frame, last) = parse_frame(&bytes[used..]).unwrap().unwrap();

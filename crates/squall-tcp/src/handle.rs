@@ -51,16 +51,16 @@ pub struct ClusterOverview {
 #[derive(Debug)]
 pub(crate) enum Request {
     Status(Sender<Status>),
-    Follow,
-    Deafen(Vec<String>),
-    Secure(TlsConfig),
+    SuppressStatusLogs,
+    DropMessagesFrom(Vec<String>),
+    EnableTls(TlsConfig),
     LimitMemory(usize),
-    Operators(SyncSender<Channel>),
+    AcceptOperators(SyncSender<Channel>),
     Overview(Sender<ClusterOverview>),
-    RollCall(Sender<ClusterHealth>),
+    Health(Sender<ClusterHealth>),
     Publish(serde_json::Value),
     LimitBacklog(usize),
-    Adopt(MemberList, Sender<()>),
+    AdoptMembers(MemberList, Sender<()>),
     Control(Box<dyn Any + Send>, Sender<Box<dyn Any + Send>>),
 }
 
@@ -118,21 +118,21 @@ impl Handle {
     /// and connectivity.
     pub fn suppress_status_logs(&self) {
         // Ignore failure: a stopped member logs nothing.
-        self.send_request(Request::Follow);
+        self.send_request(Request::SuppressStatusLogs);
     }
 
     /// Drops all incoming messages from the named members, replacing any earlier list. Connections
     /// stay open and outgoing messages are unaffected, which simulates a one-way partition.
     pub fn drop_messages_from(&self, to: Vec<String>) {
         // Ignore failure: a stopped member receives nothing.
-        self.send_request(Request::Deafen(to));
+        self.send_request(Request::DropMessagesFrom(to));
     }
 
     /// Enables mutual TLS between members. It applies only to new connections, so every member must
     /// call this before it runs.
     pub fn enable_tls(&self, security: TlsConfig) {
         // Ignore failure: a stopped member opens no connections.
-        self.send_request(Request::Secure(security));
+        self.send_request(Request::EnableTls(security));
     }
 
     /// Makes the node refuse writes once its data takes this many bytes.
@@ -158,7 +158,7 @@ impl Handle {
     #[must_use]
     pub fn cluster_health(&self) -> Option<ClusterHealth> {
         let (answer, roll_call) = mpsc::channel();
-        self.send_request(Request::RollCall(answer))?;
+        self.send_request(Request::Health(answer))?;
         roll_call.recv().ok()
     }
 
@@ -168,7 +168,7 @@ impl Handle {
     pub fn accept_operators(&self) -> Receiver<Channel> {
         let (accepted, operators) = mpsc::sync_channel(REQUESTS_MAX);
         // On failure, the queue is already closed.
-        self.send_request(Request::Operators(accepted));
+        self.send_request(Request::AcceptOperators(accepted));
         operators
     }
 
@@ -185,7 +185,7 @@ impl Handle {
     #[must_use]
     pub fn adopt_member_list(&self, list: MemberList) -> Option<()> {
         let (answer, done) = mpsc::channel();
-        self.send_request(Request::Adopt(list, answer))?;
+        self.send_request(Request::AdoptMembers(list, answer))?;
         done.recv().ok()
     }
 

@@ -16,14 +16,14 @@ use crate::frame::{self, Hello};
 use crate::tls::TlsConfig;
 
 /// Maximum bytes queued for a member. Further messages are dropped, and protocols retry them.
-const WAITING_BYTES_MAX: usize = 64 << 20;
+const QUEUED_BYTES_MAX: usize = 64 << 20;
 /// Maximum bytes in the separate queue for requests and responses.
-const CALLS_BYTES_MAX: usize = 256 << 20;
+const RPC_BYTES_MAX: usize = 256 << 20;
 /// Size up to which a message is queued even if that queue is full. A longer response is replaced
 /// by a short error.
-const SHORT_BYTES: usize = 1 << 10;
+const SMALL_MESSAGE_BYTES: usize = 1 << 10;
 /// Bytes of requests and responses written at a time, so that one-way messages can overtake them.
-const PORTION_BYTES: usize = 256 << 10;
+const RPC_CHUNK_BYTES: usize = 256 << 10;
 const RETRY_MIN: Duration = Duration::from_millis(10);
 const RETRY_MAX: Duration = Duration::from_secs(1);
 /// Maximum delay after a failure to connect. A member that starts with the wrong directory must be
@@ -33,7 +33,7 @@ pub(crate) const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(200);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// TCP user timeout: a connection is closed if sent data goes unacknowledged for this long.
 /// Otherwise the kernel's retransmission backoff would keep growing.
-const SILENCE_MS_MAX: u32 = 3_000;
+const TCP_USER_TIMEOUT_MS: u32 = 3_000;
 /// How long a connection must stay open after a failure before requests are sent on it. A member
 /// that rejects this one closes the connection immediately.
 const ACCEPTED_AFTER: Duration = Duration::from_millis(100);
@@ -53,7 +53,7 @@ pub(crate) struct Link {
     state: State,
     /// Queued frames of requests and responses.
     rpc_queue: Vec<u8>,
-    /// Number of bytes of `calls` already passed to the connection.
+    /// Number of bytes of `rpc_queue` already passed to the connection.
     rpc_queue_offset: usize,
     backoff: Duration,
     up_since: Instant,
@@ -71,7 +71,7 @@ pub(crate) enum Reachability {
     /// The member is unreachable for the given reason.
     Lost(String),
     /// The member is reachable again after an outage of this length.
-    Back(Duration),
+    Restored(Duration),
 }
 
 #[derive(Debug)]
@@ -79,9 +79,9 @@ enum State {
     /// Disconnected, with the time of the next attempt.
     Down(Instant),
     /// The host name is being resolved.
-    Looking,
+    Resolving,
     /// A connection attempt is in progress.
-    Trying(Connection, Instant),
+    Connecting(Connection, Instant),
     Up(Connection),
 }
 
@@ -125,7 +125,7 @@ impl Link {
         if matches!(self.state, State::Up(_)) && has_lasted {
             let since = self.lost_since.take()?;
             let was_reported = std::mem::take(&mut self.is_reported);
-            return was_reported.then(|| Reachability::Back(now.since(since)));
+            return was_reported.then(|| Reachability::Restored(now.since(since)));
         }
         let since = *self.lost_since.get_or_insert(now);
         if self.is_reported || now.since(since) < LOST_AFTER {
@@ -134,7 +134,7 @@ impl Link {
         self.is_reported = true;
         let reason = match &self.state {
             _ if !self.reason.is_empty() => &self.reason,
-            State::Looking => "its address is still being resolved",
+            State::Resolving => "its address is still being resolved",
             _ => "it is not responding",
         };
         Some(Reachability::Lost(reason.to_owned()))
@@ -175,15 +175,15 @@ impl Link {
     /// Returns whether the link is up, and has room for another message.
     pub(crate) fn has_capacity(&self, now: Instant) -> bool {
         self.is_up(now)
-            && matches!(&self.state, State::Up(it) if it.unsent_bytes() < WAITING_BYTES_MAX)
+            && matches!(&self.state, State::Up(it) if it.unsent_bytes() < QUEUED_BYTES_MAX)
     }
 
     /// Returns the time of the next connection attempt.
     pub(crate) fn next_attempt_at(&self) -> Option<Instant> {
         match self.state {
             State::Down(at) => Some(at),
-            State::Trying(_, since) => Some(since + CONNECT_TIMEOUT),
-            State::Looking | State::Up(_) => None,
+            State::Connecting(_, since) => Some(since + CONNECT_TIMEOUT),
+            State::Resolving | State::Up(_) => None,
         }
     }
 
@@ -193,7 +193,7 @@ impl Link {
             return None;
         }
         let Ok(address) = self.address.parse() else {
-            self.state = State::Looking;
+            self.state = State::Resolving;
             return Some(&self.address);
         };
         self.connect(registry, now, address);
@@ -208,7 +208,7 @@ impl Link {
         at: Option<SocketAddr>,
     ) {
         match at {
-            _ if !matches!(self.state, State::Looking) => {}
+            _ if !matches!(self.state, State::Resolving) => {}
             Some(address) => self.connect(registry, now, address),
             None => {
                 "host not found".clone_into(&mut self.reason);
@@ -228,10 +228,10 @@ impl Link {
         };
         match connect() {
             Ok(connection) => {
-                if matches!(self.state, State::Trying(..)) {
+                if matches!(self.state, State::Connecting(..)) {
                     "it is not responding".clone_into(&mut self.reason);
                 }
-                self.state = State::Trying(connection, now);
+                self.state = State::Connecting(connection, now);
             }
             Err(error) => {
                 self.reason = error.kind().to_string();
@@ -245,7 +245,7 @@ impl Link {
         if matches!(self.state, State::Up(_)) && now.since(self.up_since) > RETRY_MAX {
             self.backoff = RETRY_MIN;
         }
-        let was_attempt = matches!(self.state, State::Trying(..));
+        let was_attempt = matches!(self.state, State::Connecting(..));
         let delay = if was_attempt { self.backoff.min(RECONNECT_DELAY_MAX) } else { self.backoff };
         self.state = State::Down(now + delay);
         (self.rpc_queue, self.rpc_queue_offset) = (Vec::new(), 0);
@@ -254,7 +254,7 @@ impl Link {
 
     /// Handles a readiness event on the socket. Returns the reason if the connection was lost.
     pub(crate) fn handle_event(&mut self, now: Instant) -> Option<PeerHint> {
-        if let State::Trying(connection, _) = &mut self.state {
+        if let State::Connecting(connection, _) = &mut self.state {
             let error = connection.stream.take_error().ok().flatten();
             if let Some(error) = error {
                 self.reason = error.kind().to_string();
@@ -263,7 +263,7 @@ impl Link {
             }
             // Not yet connected: another event will come.
             connection.stream.peer_addr().ok()?;
-            let State::Trying(mut connection, _) =
+            let State::Connecting(mut connection, _) =
                 std::mem::replace(&mut self.state, State::Down(now))
             else {
                 return None;
@@ -275,8 +275,8 @@ impl Link {
         // The peer sends nothing on this connection, except possibly a rejection before closing it.
         let filled = connection.fill_input(&mut [0; 2 << 10]);
         let is_open = matches!(filled, Ok(ReadStatus::Drained));
-        let said = frame::parse_frame(connection.unread()).ok().flatten();
-        let refusal = said.and_then(|(said, _)| frame::decode_refusal(said));
+        let received = frame::parse_frame(connection.unread()).ok().flatten();
+        let refusal = received.and_then(|(received, _)| frame::decode_refusal(received));
         if refusal.is_none() && is_open && self.write().is_ok() {
             return None;
         }
@@ -301,14 +301,14 @@ impl Link {
         }
         let State::Up(connection) = &mut self.state else { return false };
         if message.msg_id.is_none() && message.in_reply_to.is_none() {
-            let fits = connection.unsent_bytes() < WAITING_BYTES_MAX;
+            let fits = connection.unsent_bytes() < QUEUED_BYTES_MAX;
             if fits {
                 frame::put_message(connection.output_mut(), message, stamp);
             }
             return fits;
         }
-        let fits = self.rpc_queue.len() - self.rpc_queue_offset < CALLS_BYTES_MAX;
-        if fits || message.body.len() <= SHORT_BYTES {
+        let fits = self.rpc_queue.len() - self.rpc_queue_offset < RPC_BYTES_MAX;
+        if fits || message.body.len() <= SMALL_MESSAGE_BYTES {
             frame::put_message(&mut self.rpc_queue, message, stamp);
             return true;
         }
@@ -341,11 +341,11 @@ impl Link {
                 return Ok(());
             }
             let calls = &self.rpc_queue[self.rpc_queue_offset..];
-            let portion = frame::whole_frames_len(calls, PORTION_BYTES);
+            let portion = frame::whole_frames_len(calls, RPC_CHUNK_BYTES);
             connection.output_mut().extend_from_slice(&calls[..portion]);
             self.rpc_queue_offset += portion;
             if self.rpc_queue_offset == self.rpc_queue.len()
-                || self.rpc_queue_offset > WAITING_BYTES_MAX
+                || self.rpc_queue_offset > QUEUED_BYTES_MAX
             {
                 self.rpc_queue.drain(..std::mem::take(&mut self.rpc_queue_offset));
             }
@@ -356,12 +356,12 @@ impl Link {
 #[cfg(target_os = "linux")]
 fn set_tcp_user_timeout(stream: &TcpStream) {
     // If the option cannot be set, the system default applies.
-    rustix::net::sockopt::set_tcp_user_timeout(stream, SILENCE_MS_MAX).ok();
+    rustix::net::sockopt::set_tcp_user_timeout(stream, TCP_USER_TIMEOUT_MS).ok();
 }
 
 #[cfg(not(target_os = "linux"))]
 fn set_tcp_user_timeout(_stream: &TcpStream) {
-    let _: u32 = SILENCE_MS_MAX;
+    let _: u32 = TCP_USER_TIMEOUT_MS;
 }
 
 #[cfg(test)]
@@ -396,7 +396,7 @@ mod tests {
     #[test]
     fn a_member_whose_address_is_not_found_yet_is_reported_with_a_reason() {
         let mut link = link();
-        link.state = State::Looking;
+        link.state = State::Resolving;
         assert_eq!(link.poll_reachability(Instant(0)), None);
         let reason = "its address is still being resolved".to_owned();
         assert_eq!(
@@ -433,8 +433,8 @@ mod tests {
         let mut bytes = Vec::new();
         other.read_to_end(&mut bytes).unwrap();
         let (mut names, mut rest) = (Vec::new(), &bytes[..]);
-        while let Some((said, used)) = frame::parse_frame(rest).unwrap() {
-            names.push(frame::decode_message(said).unwrap().name.into_owned());
+        while let Some((payload, used)) = frame::parse_frame(rest).unwrap() {
+            names.push(frame::decode_message(payload).unwrap().name.into_owned());
             rest = &rest[used..];
         }
         assert_eq!(names, ["beat", "one", "two"]);

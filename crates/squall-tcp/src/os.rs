@@ -13,7 +13,7 @@ use crate::resolver::resolve;
 /// Maximum number of clients, if the open-file limit allows that many.
 const CLIENTS_MAX: usize = 10_000;
 /// File descriptors reserved for the disk and for other members.
-const FILES_KEPT: usize = 256;
+const RESERVED_FILES: usize = 256;
 
 /// Binds a listener to `HOST:PORT` and registers it with `poll`.
 pub(crate) fn listen(poll: &Poll, at: &str, token: Token) -> Result<TcpListener, ServeError> {
@@ -31,7 +31,7 @@ pub(crate) fn raise_client_limit() -> usize {
     setrlimit(Resource::Nofile, lifted).ok();
     let files = getrlimit(Resource::Nofile).current;
     let files = files.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);
-    CLIENTS_MAX.min(files.saturating_sub(FILES_KEPT).max(files / 2))
+    CLIENTS_MAX.min(files.saturating_sub(RESERVED_FILES).max(files / 2))
 }
 
 /// Returns the system time in nanoseconds since the Unix epoch.

@@ -44,7 +44,7 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    /// Creates the trace file for this incarnation in `folder`.
+    /// Creates the trace file for this incarnation in `dir`.
     pub(crate) fn create(
         dir: &Path,
         names: &[&str],

@@ -16,7 +16,7 @@ use squall_node::{Form, Outgoing, Refusal, Wire, code, scan_error};
 use crate::handle::Status;
 
 /// Maximum number of outstanding requests; further ones are rejected.
-const OPEN_MAX: usize = 10_000;
+const OUTSTANDING_MAX: usize = 10_000;
 /// Maximum total size of outstanding requests; further ones are rejected.
 const OPEN_BYTES_MAX: usize = 32 << 20;
 
@@ -147,7 +147,7 @@ impl Mailbox {
             return busy("the member has stopped");
         }
         let bytes = inbox.bytes + call.body.len();
-        if inbox.outstanding == OPEN_MAX || bytes > OPEN_BYTES_MAX {
+        if inbox.outstanding == OUTSTANDING_MAX || bytes > OPEN_BYTES_MAX {
             return busy("too many requests are outstanding");
         }
         (inbox.outstanding, inbox.bytes) = (inbox.outstanding + 1, bytes);
@@ -158,7 +158,7 @@ impl Mailbox {
 
     fn enqueue_status_query(&self, answer: oneshot::Sender<Status>) -> Option<()> {
         let mut inbox = self.lock_inbox();
-        if inbox.is_closed || inbox.status_queries.len() == OPEN_MAX {
+        if inbox.is_closed || inbox.status_queries.len() == OUTSTANDING_MAX {
             return None;
         }
         inbox.status_queries.push(answer);

@@ -6,8 +6,8 @@ use squall_disk::{DirectoryLock, FileDevice, Store};
 use squall_node::{Disk, DiskError};
 
 use crate::directory::{
-    FIRST_SYSTEM, GROUP, IDENTITY, ORIGIN, SYSTEM, check_fence, identity_text, lock_directory,
-    read_first_u64,
+    GROUP_CELL, IDENTITY_CELL, LEGACY_SYSTEM, ORIGIN_CELL, SYSTEM_CELL, check_fence, identity_text,
+    lock_directory, read_first_u64,
 };
 use crate::member_list::{MemberList, MembershipState};
 use crate::options::ServeError;
@@ -46,14 +46,14 @@ impl StoppedMember {
         let mut text = |cell| -> Result<_, DiskError> {
             Ok(store.get(cell)?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
         };
-        let (owner, system) = (text(IDENTITY)?.ok_or_else(foreign)?, text(SYSTEM)?);
+        let (owner, system) = (text(IDENTITY_CELL)?.ok_or_else(foreign)?, text(SYSTEM_CELL)?);
         let (name, names) = owner.split_once(" of ").ok_or_else(foreign)?;
         let list = MemberList::load(data)?;
         let me = match &list {
             Some(list) => list.position(name),
             None => names.replace(" and ", ",").split(',').position(|it| it == name),
         };
-        let system = system.unwrap_or_else(|| FIRST_SYSTEM.to_owned());
+        let system = system.unwrap_or_else(|| LEGACY_SYSTEM.to_owned());
         let me = me.ok_or_else(foreign)?;
         let has_left =
             list.is_some_and(|list| list.members[me].standing != MembershipState::Active);
@@ -72,9 +72,9 @@ impl StoppedMember {
         origin: u64,
     ) -> Result<Self, ServeError> {
         let (_lock, mut store) = (lock_directory(data)?, Store::new(FileDevice::open(data)?));
-        store.put(SYSTEM, system.as_bytes())?;
-        store.put(IDENTITY, identity_text(&names[me], names, names.len()).as_bytes())?;
-        store.put(ORIGIN, &origin.to_le_bytes())?;
+        store.put(SYSTEM_CELL, system.as_bytes())?;
+        store.put(IDENTITY_CELL, identity_text(&names[me], names, names.len()).as_bytes())?;
+        store.put(ORIGIN_CELL, &origin.to_le_bytes())?;
         Ok(Self { store, _lock, system: system.to_owned(), me, has_left: false })
     }
 
@@ -83,7 +83,7 @@ impl StoppedMember {
     /// # Errors
     /// Fails if the disk does.
     pub fn cluster_id(&mut self) -> Result<u64, DiskError> {
-        read_first_u64(&mut self.store, GROUP)
+        read_first_u64(&mut self.store, GROUP_CELL)
     }
 
     /// Returns the member's files.

@@ -154,11 +154,11 @@ impl Painter {
 
 /// Replaces negative client numbers, which mark requests made interactively, with "you".
 pub fn label_interactive_clients(text: &str) -> Cow<'_, str> {
-    const BY_HAND: &str = "client -";
-    if !text.contains(BY_HAND) {
+    const INTERACTIVE_PREFIX: &str = "client -";
+    if !text.contains(INTERACTIVE_PREFIX) {
         return Cow::Borrowed(text);
     }
-    let mut parts = text.split(BY_HAND);
+    let mut parts = text.split(INTERACTIVE_PREFIX);
     let first = parts.next().unwrap_or_default().to_owned();
     let named = parts.fold(first, |text, rest| {
         text + "you" + rest.trim_start_matches(|c: char| c.is_ascii_digit())

@@ -22,9 +22,9 @@ struct StopSignal {
 type StopCallback = Box<dyn Fn() + Send>;
 
 static STOP: StopSignal = StopSignal::new();
-static LISTENS: Once = Once::new();
+static HANDLER_INSTALLED: Once = Once::new();
 /// When the first signal arrived.
-static FIRST: OnceLock<Instant> = OnceLock::new();
+static FIRST_SIGNAL_AT: OnceLock<Instant> = OnceLock::new();
 /// Signals within this window count as one, because `timeout` signals both the process and its
 /// group.
 const DEBOUNCE_WINDOW: Duration = Duration::from_millis(500);
@@ -72,12 +72,12 @@ fn is_hangup_ignored() -> bool {
 
 /// Installs the Ctrl-C handler that stops runs.
 pub fn install_handler() {
-    LISTENS.call_once(set_handler);
+    HANDLER_INSTALLED.call_once(set_handler);
 }
 
 /// Returns whether Ctrl-C requests a stop, rather than ending this process.
 pub fn is_handler_installed() -> bool {
-    LISTENS.is_completed()
+    HANDLER_INSTALLED.is_completed()
 }
 
 fn set_handler() {
@@ -92,7 +92,7 @@ fn set_handler() {
     };
     std::thread::spawn(move || {
         for _ in &mut signals {
-            let first = FIRST.get_or_init(Instant::now);
+            let first = FIRST_SIGNAL_AT.get_or_init(Instant::now);
             if !STOP.request() && first.elapsed() > DEBOUNCE_WINDOW {
                 std::process::exit(i32::from(INTERRUPTED));
             }

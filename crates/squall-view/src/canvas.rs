@@ -14,7 +14,7 @@ pub(crate) struct Canvas {
 #[derive(Clone, Debug)]
 pub(crate) enum Shape {
     /// A rectangle: left, top, width, height.
-    Area { at: [f32; 4], ink: Rgb, opacity: f32 },
+    Rect { at: [f32; 4], ink: Rgb, opacity: f32 },
     /// Lines with round caps.
     Lines { steps: Vec<PathSegment>, pen: Pen },
     /// One line of text, positioned by its baseline.
@@ -24,10 +24,10 @@ pub(crate) enum Shape {
 /// One segment of a path.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum PathSegment {
-    /// Starts a new line at this point. Without a following `To`, it is drawn as a dot.
-    From(f32, f32),
+    /// Starts a new line at this point. Without a following `LineTo`, it is drawn as a dot.
+    MoveTo(f32, f32),
     /// Extends the line to this point.
-    To(f32, f32),
+    LineTo(f32, f32),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +48,7 @@ pub(crate) enum Anchor {
 
 impl Canvas {
     pub(crate) fn fill_rect(&mut self, at: [f32; 4], ink: Rgb, opacity: f32) {
-        self.shapes.push(Shape::Area { at, ink, opacity });
+        self.shapes.push(Shape::Rect { at, ink, opacity });
     }
 
     pub(crate) fn draw_path(&mut self, steps: Vec<PathSegment>, pen: Pen) {

@@ -8,7 +8,7 @@ use squall_history::Kind;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rgb(pub(crate) u8, pub(crate) u8, pub(crate) u8);
 
-pub(crate) const PAPER: Rgb = Rgb(0xff, 0xff, 0xff);
+pub(crate) const BACKGROUND: Rgb = Rgb(0xff, 0xff, 0xff);
 pub(crate) const TEXT: Rgb = Rgb(0x22, 0x22, 0x22);
 pub(crate) const FAINT: Rgb = Rgb(0x66, 0x66, 0x66);
 pub(crate) const GRID: Rgb = Rgb(0xe4, 0xe4, 0xe4);

@@ -55,15 +55,15 @@ pub struct OrderConstraint {
 
 const WIDTH: u16 = 1_000;
 const MARGIN: f32 = 16.0;
-const SIZE: f32 = 12.5;
-const SMALL: f32 = 11.0;
-const ROW: usize = 42;
-const LINE: usize = 17;
+const FONT_SIZE: f32 = 12.5;
+const SMALL_FONT: f32 = 11.0;
+const ROW_HEIGHT: usize = 42;
+const LINE_HEIGHT: usize = 17;
 /// Total height of the margins above and below the operations, excluding text.
-const OTHERS: usize = 60;
-/// Horizontal spacing between arrows. Beyond `LANES_MAX` arrows, lanes are reused.
-const LANE: f32 = 20.0;
-const LANES_MAX: usize = 16;
+const FIXED_HEIGHT: usize = 60;
+/// Horizontal spacing between arrows. Beyond `ARROW_COLUMNS_MAX` arrows, lanes are reused.
+const ARROW_SPACING: f32 = 20.0;
+const ARROW_COLUMNS_MAX: usize = 16;
 
 /// The diagram's bounds and time range.
 struct DiagramBounds {
@@ -83,7 +83,7 @@ impl DiagramBounds {
 
     /// Returns the y coordinate of the center of an operation's bar.
     fn y(&self, at: usize) -> f32 {
-        self.top + (ROW * at) as f32 + 24.0
+        self.top + (ROW_HEIGHT * at) as f32 + 24.0
     }
 }
 
@@ -94,28 +94,29 @@ impl Conflict {
         let title = font.wrap(&self.title, 15.0, room);
         let reasons = self.orders.iter().enumerate().map(|(at, order)| {
             let text = format!("{}   {}", at + 1, order.why);
-            font.wrap(&text, SIZE, room)
+            font.wrap(&text, FONT_SIZE, room)
         });
         let reasons: Vec<_> = reasons.flatten().collect();
         let times = || self.operations.iter().flat_map(|it| [Some(it.from_ns), it.until_ns]);
-        let lanes = self.orders.len().min(LANES_MAX) as f32;
+        let lanes = self.orders.len().min(ARROW_COLUMNS_MAX) as f32;
         let place = DiagramBounds {
             left: MARGIN + 8.0,
-            right: f32::from(WIDTH) - MARGIN - 10.0 - LANE * lanes,
-            top: 20.0 + (LINE * title.len()) as f32,
+            right: f32::from(WIDTH) - MARGIN - 10.0 - ARROW_SPACING * lanes,
+            top: 20.0 + (LINE_HEIGHT * title.len()) as f32,
             from_ns: times().flatten().min().unwrap_or(0),
             until_ns: times().flatten().max().unwrap_or(0),
         };
-        let below = place.top + (ROW * self.operations.len()) as f32;
+        let below = place.top + (ROW_HEIGHT * self.operations.len()) as f32;
         let lines = title.len() + reasons.len();
-        let height = u16::try_from(OTHERS + ROW * self.operations.len() + LINE * lines);
+        let height =
+            u16::try_from(FIXED_HEIGHT + ROW_HEIGHT * self.operations.len() + LINE_HEIGHT * lines);
         let height = height.map_err(|_| {
             DrawError(format!("too many operations to draw ({})", self.operations.len()))
         })?;
         let mut sheet =
             Canvas { size: (WIDTH, height), title: self.title.clone(), shapes: Vec::new() };
         for (at, line) in title.into_iter().enumerate() {
-            let y = 24.0 + (LINE * at) as f32;
+            let y = 24.0 + (LINE_HEIGHT * at) as f32;
             sheet.draw_text((MARGIN, y), Anchor::Start, (15.0, TEXT), line);
         }
         for (at, operation) in self.operations.iter().enumerate() {
@@ -127,11 +128,11 @@ impl Conflict {
         for (x, at, anchor) in
             [(place.left, place.from_ns, Anchor::Start), (place.right, place.until_ns, Anchor::End)]
         {
-            sheet.draw_text((x, below + 12.0), anchor, (SMALL, FAINT), format_seconds(at));
+            sheet.draw_text((x, below + 12.0), anchor, (SMALL_FONT, FAINT), format_seconds(at));
         }
         for (at, line) in reasons.into_iter().enumerate() {
-            let y = below + 36.0 + (LINE * at) as f32;
-            sheet.draw_text((MARGIN, y), Anchor::Start, (SIZE, TEXT), line);
+            let y = below + 36.0 + (LINE_HEIGHT * at) as f32;
+            sheet.draw_text((MARGIN, y), Anchor::Start, (FONT_SIZE, TEXT), line);
         }
         Ok(sheet)
     }
@@ -140,21 +141,25 @@ impl Conflict {
 impl OperationSpan {
     fn draw(&self, at: usize, place: &DiagramBounds, font: &Font, sheet: &mut Canvas) {
         let y = place.y(at);
-        let rail = vec![PathSegment::From(place.left, y), PathSegment::To(place.right, y)];
+        let rail = vec![PathSegment::MoveTo(place.left, y), PathSegment::LineTo(place.right, y)];
         sheet.draw_path(rail, Pen { color: GRID, width: 1.0, dash: None });
         let text = format!("{}  {}", self.name, self.text);
-        let text = font.truncate_to_width(&text, SIZE, place.right - MARGIN);
-        sheet.draw_text((MARGIN, y - 10.0), Anchor::Start, (SIZE, TEXT), text);
+        let text = font.truncate_to_width(&text, FONT_SIZE, place.right - MARGIN);
+        sheet.draw_text((MARGIN, y - 10.0), Anchor::Start, (FONT_SIZE, TEXT), text);
         // An operation with an unknown outcome may take effect at any later time.
         let (from, until) = (place.x(self.from_ns), self.until_ns.map(|until| place.x(until)));
         let dash = if until.is_none() { Some([6.0, 6.0]) } else { None };
         let pen = Pen { color: color::for_outcome(self.outcome), width: 5.0, dash };
         sheet.draw_path(
-            vec![PathSegment::From(from, y), PathSegment::To(until.unwrap_or(place.right), y)],
+            vec![
+                PathSegment::MoveTo(from, y),
+                PathSegment::LineTo(until.unwrap_or(place.right), y),
+            ],
             pen,
         );
         let ends = [Some(from), until].into_iter().flatten();
-        let ends = ends.flat_map(|x| [PathSegment::From(x, y - 6.0), PathSegment::To(x, y + 6.0)]);
+        let ends =
+            ends.flat_map(|x| [PathSegment::MoveTo(x, y - 6.0), PathSegment::LineTo(x, y + 6.0)]);
         sheet.draw_path(ends.collect(), Pen { width: 1.5, dash: None, ..pen });
     }
 }
@@ -162,22 +167,22 @@ impl OperationSpan {
 impl OrderConstraint {
     /// Draws an arrow beside the operations, labeled with the number of its explanation.
     fn draw(&self, at: usize, place: &DiagramBounds, sheet: &mut Canvas) {
-        let lane = place.right + 16.0 + LANE * (at % LANES_MAX) as f32;
+        let lane = place.right + 16.0 + ARROW_SPACING * (at % ARROW_COLUMNS_MAX) as f32;
         let (from, to) = (place.y(self.from) + 5.0, place.y(self.to) - 5.0);
         let (end, middle) = (place.right + 4.0, (from + to) / 2.0);
         let pen = Pen { color: FAINT, width: 1.5, dash: None };
-        let way = [
-            PathSegment::From(end, from),
-            PathSegment::To(lane, from),
-            PathSegment::To(lane, to),
-            PathSegment::To(end, to),
-            PathSegment::From(end + 5.0, to - 3.5),
-            PathSegment::To(end, to),
-            PathSegment::To(end + 5.0, to + 3.5),
+        let path = [
+            PathSegment::MoveTo(end, from),
+            PathSegment::LineTo(lane, from),
+            PathSegment::LineTo(lane, to),
+            PathSegment::LineTo(end, to),
+            PathSegment::MoveTo(end + 5.0, to - 3.5),
+            PathSegment::LineTo(end, to),
+            PathSegment::LineTo(end + 5.0, to + 3.5),
         ];
-        sheet.draw_path(way.into(), pen);
-        sheet.fill_rect([lane - 8.0, middle - 8.0, 16.0, 16.0], color::PAPER, 1.0);
+        sheet.draw_path(path.into(), pen);
+        sheet.fill_rect([lane - 8.0, middle - 8.0, 16.0, 16.0], color::BACKGROUND, 1.0);
         let number = (at + 1).to_string();
-        sheet.draw_text((lane, middle + 4.0), Anchor::Middle, (SIZE, TEXT), number);
+        sheet.draw_text((lane, middle + 4.0), Anchor::Middle, (FONT_SIZE, TEXT), number);
     }
 }

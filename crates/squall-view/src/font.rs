@@ -18,7 +18,7 @@ impl Font {
 
     /// Returns the width of `text` in pixels.
     pub(crate) fn width(&self, text: &str, size: f32) -> f32 {
-        text.chars().map(|char| self.advance(char)).sum::<f32>() * self.scale(size)
+        text.chars().map(|char| self.glyph_advance(char)).sum::<f32>() * self.scale(size)
     }
 
     /// Returns the longest prefix of `text` that fits in `width_max`.
@@ -63,7 +63,7 @@ impl Font {
             GlyphPath { path: PathBuilder::new(), at: (x, y), scale: self.scale(size) };
         for char in text.chars() {
             self.0.outline_glyph(self.0.glyph_index(char).unwrap_or_default(), &mut glyph_path);
-            glyph_path.at.0 += self.advance(char) * glyph_path.scale;
+            glyph_path.at.0 += self.glyph_advance(char) * glyph_path.scale;
         }
         glyph_path.path.finish()
     }
@@ -72,7 +72,7 @@ impl Font {
         size / f32::from(self.0.units_per_em())
     }
 
-    fn advance(&self, char: char) -> f32 {
+    fn glyph_advance(&self, char: char) -> f32 {
         let glyph = self.0.glyph_index(char).unwrap_or_default();
         f32::from(self.0.glyph_hor_advance(glyph).unwrap_or_default())
     }

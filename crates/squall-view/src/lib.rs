@@ -5,10 +5,10 @@
 //!
 //! ```text
 //! history + trace → Run → PICTURES → bytes of a file each
-//! figures of runs → Comparison     → the same
-//! an anomaly      → Conflict       → a file
-//! a log           → Curves, Log    → files
-//! trace           → Scene          → the rows that the live page shows
+//! figures of runs → Comparison         → the same
+//! an anomaly      → Conflict           → a file
+//! a log           → Curves, LogDiagram → files
+//! trace           → Scene              → the rows that the live page shows
 //! ```
 //!
 //! - Each diagram is a function of a [`Run`] and an entry in [`PICTURES`]. Identical runs produce
@@ -57,7 +57,7 @@ pub use log::{LogDiagram, LogLine};
 pub use plots::{Curve, Curves};
 pub use run::{Page, ReadError, Run, format_targets};
 pub use scene::{Scene, SentenceKind};
-pub use sequence::{Sequence, SequenceStep, StepKind};
+pub use sequence::{EventSequence, SequenceStep, StepKind};
 pub use wording::Wording;
 
 /// All diagrams that are drawn for a run.

@@ -34,16 +34,16 @@ pub struct LogLine {
 }
 
 const MARGIN: f32 = 16.0;
-const SIZE: f32 = 11.0;
-const NAMES: usize = 190;
-const COLUMN: usize = 44;
-const LINE: usize = 16;
+const FONT_SIZE: f32 = 11.0;
+const NAMES_WIDTH: usize = 190;
+const COLUMN_WIDTH: usize = 44;
+const LINE_HEIGHT: usize = 16;
 const TOP: usize = 64;
 /// Size limits that keep the diagram quick to render. Omitted columns and rows are counted.
 const COLUMNS_MAX: usize = 1_000;
 const LINES_MAX: usize = 2_000;
 const VALUE_CHARS_MAX: usize = 6;
-const SENT: Rgb = Rgb(0xcf, 0xe3, 0xf5);
+const SENT_COLOR: Rgb = Rgb(0xcf, 0xe3, 0xf5);
 
 impl LogDiagram {
     pub(crate) fn draw(&self) -> Result<Canvas, DrawError> {
@@ -53,7 +53,10 @@ impl LogDiagram {
         let is_shown = |line: &&LogLine| line.seen.iter().any(|(place, ..)| *place >= skipped);
         let lines: Vec<_> = self.lines.iter().filter(is_shown).take(LINES_MAX).collect();
         let columns = self.offsets.len() - skipped;
-        let size = (NAMES + COLUMN * columns.max(10) + 16, TOP + LINE * lines.len() + 16);
+        let size = (
+            NAMES_WIDTH + COLUMN_WIDTH * columns.max(10) + 16,
+            TOP + LINE_HEIGHT * lines.len() + 16,
+        );
         let pixels = |length: usize| {
             u16::try_from(length).map_err(|_| DrawError(String::from("the log is too long")))
         };
@@ -65,28 +68,35 @@ impl LogDiagram {
             let (offsets, operations) =
                 (format_count(skipped, "offset"), format_count(left_out, "operation"));
             let text = format!("omitted: the first {offsets} and {operations}");
-            sheet.draw_text((MARGIN, 40.0), Anchor::Start, (SIZE, FAINT), text);
+            sheet.draw_text((MARGIN, 40.0), Anchor::Start, (FONT_SIZE, FAINT), text);
         }
-        let x = |column: usize| (NAMES + COLUMN * column) as f32;
+        let x = |column: usize| (NAMES_WIDTH + COLUMN_WIDTH * column) as f32;
         let bottom = f32::from(size.1) - 12.0;
         for (column, offset) in self.offsets[skipped..].iter().enumerate() {
-            let rail = vec![PathSegment::From(x(column), 60.0), PathSegment::To(x(column), bottom)];
+            let rail =
+                vec![PathSegment::MoveTo(x(column), 60.0), PathSegment::LineTo(x(column), bottom)];
             sheet.draw_path(rail, Pen { color: GRID, width: 1.0, dash: None });
-            let name = font.truncate_to_width(&offset.to_string(), SIZE, COLUMN as f32 - 4.0);
-            sheet.draw_text((x(column) + 3.0, 56.0), Anchor::Start, (SIZE, FAINT), name);
+            let name =
+                font.truncate_to_width(&offset.to_string(), FONT_SIZE, COLUMN_WIDTH as f32 - 4.0);
+            sheet.draw_text((x(column) + 3.0, 56.0), Anchor::Start, (FONT_SIZE, FAINT), name);
         }
         for (at, line) in lines.iter().enumerate() {
-            let y = (TOP + LINE * at + 11) as f32;
-            let name = font.truncate_to_width(&line.name, SIZE, NAMES as f32 - MARGIN - 6.0);
-            sheet.draw_text((MARGIN, y), Anchor::Start, (SIZE, TEXT), name);
+            let y = (TOP + LINE_HEIGHT * at + 11) as f32;
+            let name =
+                font.truncate_to_width(&line.name, FONT_SIZE, NAMES_WIDTH as f32 - MARGIN - 6.0);
+            sheet.draw_text((MARGIN, y), Anchor::Start, (FONT_SIZE, TEXT), name);
             for (place, value, is_sent) in line.seen.iter().filter(|it| it.0 >= skipped) {
                 let x = x(place - skipped);
                 if *is_sent {
-                    sheet.fill_rect([x + 1.0, y - 11.0, COLUMN as f32 - 2.0, 14.0], SENT, 1.0);
+                    sheet.fill_rect(
+                        [x + 1.0, y - 11.0, COLUMN_WIDTH as f32 - 2.0, 14.0],
+                        SENT_COLOR,
+                        1.0,
+                    );
                 }
                 let ink = if *is_sent { TEXT } else { FAINT };
                 let value = truncate(value, VALUE_CHARS_MAX);
-                sheet.draw_text((x + 3.0, y), Anchor::Start, (SIZE, ink), value);
+                sheet.draw_text((x + 3.0, y), Anchor::Start, (FONT_SIZE, ink), value);
             }
         }
         Ok(sheet)

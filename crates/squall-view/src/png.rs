@@ -8,7 +8,7 @@ use tiny_skia::{
 
 use crate::DrawError;
 use crate::canvas::{Canvas, PathSegment, Pen, Shape};
-use crate::color::{PAPER, Rgb};
+use crate::color::{BACKGROUND, Rgb};
 use crate::font::Font;
 
 /// Returns the contents of the PNG file.
@@ -16,7 +16,7 @@ pub(crate) fn write(sheet: &Canvas) -> Result<Vec<u8>, DrawError> {
     let (width, height) = sheet.size;
     let mut pixels = Pixmap::new(width.into(), height.into())
         .ok_or_else(|| DrawError(format!("invalid image size {width}x{height}")))?;
-    pixels.fill(Color::from_rgba8(PAPER.0, PAPER.1, PAPER.2, 255));
+    pixels.fill(Color::from_rgba8(BACKGROUND.0, BACKGROUND.1, BACKGROUND.2, 255));
     let font = Font::new()?;
     for shape in &sheet.shapes {
         draw_shape(shape, &font, &mut pixels);
@@ -44,7 +44,7 @@ fn encode(pixels: &Pixmap) -> Result<Vec<u8>, png::EncodingError> {
 fn draw_shape(shape: &Shape, font: &Font, pixels: &mut Pixmap) {
     let still = Transform::identity();
     match shape {
-        Shape::Area { at: [x, y, width, height], ink, opacity } => {
+        Shape::Rect { at: [x, y, width, height], ink, opacity } => {
             if let Some(area) = Rect::from_xywh(*x, *y, *width, *height) {
                 pixels.fill_rect(area, &to_paint(*ink, *opacity), still, None);
             }
@@ -53,13 +53,13 @@ fn draw_shape(shape: &Shape, font: &Font, pixels: &mut Pixmap) {
             let mut path = PathBuilder::new();
             for (at, step) in steps.iter().enumerate() {
                 match *step {
-                    PathSegment::From(x, y) => {
+                    PathSegment::MoveTo(x, y) => {
                         path.move_to(x, y);
-                        if !matches!(steps.get(at + 1), Some(PathSegment::To(..))) {
+                        if !matches!(steps.get(at + 1), Some(PathSegment::LineTo(..))) {
                             path.line_to(x, y);
                         }
                     }
-                    PathSegment::To(x, y) => path.line_to(x, y),
+                    PathSegment::LineTo(x, y) => path.line_to(x, y),
                 }
             }
             if let Some(path) = path.finish() {

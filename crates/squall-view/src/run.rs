@@ -10,9 +10,9 @@ use squall_history::{History, Operation, Value};
 
 /// Number of messages from each end of a run that the main diagram shows. A browser opens a diagram
 /// of that size in about a second.
-const MESSAGES_HALF_MAX: usize = 5_000;
+const MESSAGES_PER_END_MAX: usize = 5_000;
 /// Number of messages on each additional page.
-pub(crate) const PAGE_MESSAGES_MAX: usize = 2 * MESSAGES_HALF_MAX;
+pub(crate) const PAGE_MESSAGES_MAX: usize = 2 * MESSAGES_PER_END_MAX;
 /// Maximum size of a displayed body; for a larger one, only the size is shown.
 const BODY_BYTES_MAX: usize = 2_000;
 /// Maximum number of faults shown; later ones are ignored.
@@ -68,7 +68,7 @@ pub(crate) struct Fault {
 /// A message in the diagram.
 #[derive(Clone, Debug)]
 pub(crate) struct Message {
-    /// The event number and time of its `record_send`.
+    /// The event number and time of its `send`.
     pub(crate) sent: (u64, u64),
     pub(crate) from: usize,
     pub(crate) to: usize,
@@ -83,16 +83,16 @@ pub(crate) struct Message {
 /// Returns a readable substitute for a binary body: the trace's summary, or else its size.
 fn describe_binary_body(line: &Line<'_>, body: &str) -> Option<String> {
     let letters = body.strip_prefix("{\"b64\":\"")?.strip_suffix("\"}")?.trim_end_matches('=');
-    let told = line.text.as_deref().map(str::to_owned);
+    let summary = line.text.as_deref().map(str::to_owned);
     let name = line.name.as_deref().unwrap_or_default();
-    Some(told.unwrap_or_else(|| format!("{name}, {} bytes", letters.len() * 3 / 4)))
+    Some(summary.unwrap_or_else(|| format!("{name}, {} bytes", letters.len() * 3 / 4)))
 }
 
 /// The outcome of sending a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DeliveryOutcome {
     /// The message was still in flight when the trace ended.
-    Open,
+    InFlight,
     /// The message was received, with the event number and time.
     Received((u64, u64)),
     /// The message was lost, with the event number, time and reason.
@@ -276,13 +276,13 @@ impl<'h> Run<'h> {
             },
             outcome: match &line.fate {
                 Some(fate) => DeliveryOutcome::Lost((line.e, line.t), fate.to_string()),
-                None => DeliveryOutcome::Open,
+                None => DeliveryOutcome::InFlight,
             },
         };
-        if self.first.len() < MESSAGES_HALF_MAX {
+        if self.first.len() < MESSAGES_PER_END_MAX {
             return self.first.push(message);
         }
-        if self.last.len() == MESSAGES_HALF_MAX {
+        if self.last.len() == MESSAGES_PER_END_MAX {
             self.between.extend(self.last.pop_front());
             self.messages_between += 1;
         }

@@ -13,27 +13,27 @@ use crate::format_targets;
 /// Maximum number of steps. The least informative are omitted first.
 const STEPS_MAX: usize = 40;
 /// Maximum number of steps about other requests that take precedence over messages.
-const BYSTANDERS_MAX: usize = 12;
+const UNRELATED_STEPS_MAX: usize = 12;
 /// With more steps about other requests than this, the last few are arbitrary, so all are omitted.
-const CROWD_MIN: usize = 200;
+const UNRELATED_STEPS_CUTOFF: usize = 200;
 /// The fields that tell a reader nothing. `b64` holds a binary body.
 const HIDDEN_FIELDS: [&str; 4] = ["type", "msg_id", "in_reply_to", "b64"];
 /// Maximum number of characters in a step's text.
-const TEXT_MAX: usize = 160;
+const TEXT_CHARS_MAX: usize = 160;
 /// A fault that begins this soon after another of its kind has ended replaces it, in µs.
 const REPLACEMENT_US: u64 = 1;
 
 /// The events that lead to a violation, in order.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[non_exhaustive]
-pub struct Sequence {
+pub struct EventSequence {
     /// The events.
     pub steps: Vec<SequenceStep>,
     /// The number of messages and other events that are left out.
     pub omitted: usize,
 }
 
-/// One event of a [`Sequence`]. Its texts come from nodes, and are not escaped.
+/// One event of a [`EventSequence`]. Its texts come from nodes, and are not escaped.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[non_exhaustive]
 pub struct SequenceStep {
@@ -78,7 +78,7 @@ struct SentMessage {
 
 #[derive(Default)]
 struct SequenceBuilder {
-    sequence: Sequence,
+    sequence: EventSequence,
     /// The nodes and services, apart from the timer.
     servers: BTreeSet<String>,
     in_flight: BTreeMap<u64, SentMessage>,
@@ -98,7 +98,7 @@ struct SequenceBuilder {
     is_muted: bool,
 }
 
-impl Sequence {
+impl EventSequence {
     /// Summarizes a trace up to `until_ns`, or up to the first failed assertion or crash if that is
     /// `None`. Of the final requests, it shows only those whose history indexes are in `proof`.
     /// Lines that cannot be parsed are skipped.
@@ -132,7 +132,7 @@ impl Sequence {
     }
 
     fn shorten(mut self, bystanders: &[usize], repeats: &[usize], has_proof: bool) -> Self {
-        let early = &bystanders[..bystanders.len().saturating_sub(BYSTANDERS_MAX)];
+        let early = &bystanders[..bystanders.len().saturating_sub(UNRELATED_STEPS_MAX)];
         let rank = |index: &usize| match early.binary_search(index) {
             Ok(_) => StepKind::Similar,
             Err(_) => self.steps[*index].kind,
@@ -140,7 +140,9 @@ impl Sequence {
         // A few repeats show a node that retries, but many are only noise.
         let is_short = self.steps.len() <= STEPS_MAX / 2;
         let mut dropped: BTreeSet<usize> = repeats.iter().copied().filter(|_| !is_short).collect();
-        dropped.extend(bystanders.iter().filter(|_| bystanders.len() >= CROWD_MIN && has_proof));
+        dropped.extend(
+            bystanders.iter().filter(|_| bystanders.len() >= UNRELATED_STEPS_CUTOFF && has_proof),
+        );
         let mut order: Vec<usize> =
             (0..self.steps.len()).filter(|it| !dropped.contains(it)).collect();
         order.sort_by_key(|index| (rank(index), *index));
@@ -258,19 +260,22 @@ impl SequenceBuilder {
 
     fn add_fault(&mut self, t: u64, line: &Line<'_>) {
         let what = line.what.as_deref().unwrap_or("fault");
-        let whom = format_targets(line.targets.map_or("", RawValue::get));
+        let targets = format_targets(line.targets.map_or("", RawValue::get));
         let steps = &mut self.sequence.steps;
         let just_before = |step: &mut SequenceStep| t - step.t <= REPLACEMENT_US;
         let text = match (line.what_is_done.as_deref() == Some("begin"), what) {
             (true, _) => {
                 steps.pop_if(|it| just_before(it) && it.text == format!("{what} ends"));
-                format!("{what} {whom}")
+                format!("{what} {targets}")
             }
             (false, "kill") => {
-                steps.pop_if(|it| just_before(it) && it.text == format!("kill {whom}"));
+                steps.pop_if(|it| just_before(it) && it.text == format!("kill {targets}"));
                 let has_lost_power =
                     line.targets.is_some_and(|it| it.get().contains("\"power\":true"));
-                format!("restart {whom}{}", if has_lost_power { " after a power loss" } else { "" })
+                format!(
+                    "restart {targets}{}",
+                    if has_lost_power { " after a power loss" } else { "" }
+                )
             }
             (false, _) => format!("{what} ends"),
         };
@@ -280,7 +285,7 @@ impl SequenceBuilder {
 
     fn push(&mut self, t: u64, kind: StepKind, actors: String, text: &str) {
         let mut text = text.trim_end().to_owned();
-        if let Some((end, _)) = text.char_indices().nth(TEXT_MAX) {
+        if let Some((end, _)) = text.char_indices().nth(TEXT_CHARS_MAX) {
             text.replace_range(end.., "…");
         }
         self.sequence.steps.push(SequenceStep { t, kind, actors, text });

@@ -4,7 +4,7 @@ use std::fmt::{self, Write};
 
 use crate::DrawError;
 use crate::canvas::{Anchor, Canvas, PathSegment, Shape};
-use crate::text::Escaped;
+use crate::text::EscapedText;
 
 /// A length that is displayed to a tenth of a pixel, without trailing zeros.
 pub(crate) struct Px(pub(crate) f32);
@@ -30,7 +30,7 @@ pub(crate) fn render(sheet: &Canvas) -> Result<Vec<u8>, DrawError> {
 
 fn write_document(sheet: &Canvas, out: &mut String) -> fmt::Result {
     let (width, height) = sheet.size;
-    let title = Escaped(&sheet.title);
+    let title = EscapedText(&sheet.title);
     writeln!(
         out,
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
@@ -46,7 +46,7 @@ fn write_document(sheet: &Canvas, out: &mut String) -> fmt::Result {
 
 fn write_shape(shape: &Shape, out: &mut String) -> fmt::Result {
     match shape {
-        Shape::Area { at: [x, y, width, height], ink, opacity } => {
+        Shape::Rect { at: [x, y, width, height], ink, opacity } => {
             let ([x, y], [width, height]) = ([Px(*x), Px(*y)], [Px(*width), Px(*height)]);
             write!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\"")?;
             writeln!(out, " fill=\"{ink}\" fill-opacity=\"{opacity}\"/>")
@@ -58,11 +58,11 @@ fn write_shape(shape: &Shape, out: &mut String) -> fmt::Result {
             }
             out.write_str(" d=\"")?;
             for (at, step) in steps.iter().enumerate() {
-                let is_dot = !matches!(steps.get(at + 1), Some(PathSegment::To(..)));
+                let is_dot = !matches!(steps.get(at + 1), Some(PathSegment::LineTo(..)));
                 match step {
-                    PathSegment::From(x, y) if is_dot => write!(out, "M{} {}h0", Px(*x), Px(*y))?,
-                    PathSegment::From(x, y) => write!(out, "M{} {}", Px(*x), Px(*y))?,
-                    PathSegment::To(x, y) => write!(out, "L{} {}", Px(*x), Px(*y))?,
+                    PathSegment::MoveTo(x, y) if is_dot => write!(out, "M{} {}h0", Px(*x), Px(*y))?,
+                    PathSegment::MoveTo(x, y) => write!(out, "M{} {}", Px(*x), Px(*y))?,
+                    PathSegment::LineTo(x, y) => write!(out, "L{} {}", Px(*x), Px(*y))?,
                 }
             }
             out.write_str("\"/>\n")
@@ -75,7 +75,7 @@ fn write_shape(shape: &Shape, out: &mut String) -> fmt::Result {
                 Anchor::End => " text-anchor=\"end\"",
             };
             write!(out, "<text x=\"{x}\" y=\"{y}\" font-size=\"{size}\" fill=\"{ink}\"{anchor}>")?;
-            writeln!(out, "{}</text>", Escaped(text))
+            writeln!(out, "{}</text>", EscapedText(text))
         }
     }
 }

@@ -6,9 +6,9 @@ use std::fmt;
 use squall_history::{escape_for_display, format_thousands};
 
 /// Text that is escaped for use in HTML and SVG, in both content and attributes.
-pub(crate) struct Escaped<'a>(pub(crate) &'a str);
+pub(crate) struct EscapedText<'a>(pub(crate) &'a str);
 
-impl fmt::Display for Escaped<'_> {
+impl fmt::Display for EscapedText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text: Cow<'_, str> = escape_for_display(self.0);
         let mut rest = &*text;

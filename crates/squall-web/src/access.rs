@@ -23,7 +23,7 @@ use tokio_rustls::server::TlsStream;
 use crate::Error;
 
 /// Timeout for a TLS handshake, after which the connection is closed.
-const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(30);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A function that returns whether a password is valid.
 pub type PasswordValidator = dyn Fn(&[u8]) -> bool + Send + Sync;
@@ -89,7 +89,7 @@ impl Tls {
     /// # Errors
     /// Fails if the handshake fails or takes more than 30 s.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        timeout(HANDSHAKE_TIME_MAX, self.0.accept(stream)).await?
+        timeout(HANDSHAKE_TIMEOUT, self.0.accept(stream)).await?
     }
 }
 
@@ -99,15 +99,15 @@ pub(crate) async fn require_password(
     request: Request,
     next: Next,
 ) -> Response {
-    let said = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
-    let password = said.and_then(|said| {
-        let (scheme, password) = said.split_at_checked("Bearer ".len())?;
+    let header = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
+    let password = header.and_then(|header| {
+        let (scheme, password) = header.split_at_checked("Bearer ".len())?;
         scheme.eq_ignore_ascii_case(b"Bearer ").then_some(password)
     });
     if password.is_some_and(|password| knows(password)) {
         return next.run(request).await;
     }
-    let text = if said.is_some() { "Wrong password" } else { "Password required" };
+    let text = if header.is_some() { "Wrong password" } else { "Password required" };
     let mut response = Error::new(StatusCode::UNAUTHORIZED, text).into_response();
     response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     response

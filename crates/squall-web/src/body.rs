@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use crate::{Error, Warnings};
 
 /// Timeout for receiving a complete body.
-const BODY_TIME_MAX: Duration = Duration::from_secs(30);
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum bytes drained from an oversized body. Beyond this, the client may not see the error.
 const DRAINED_BYTES_MAX: usize = 64 << 20;
 
@@ -42,7 +42,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Json<T> {
     async fn from_request(request: Request, _state: &S) -> Result<Self, Error> {
         let limits = request.extensions().get().copied().unwrap_or_default();
         let warnings: Warnings = request.extensions().get().cloned().unwrap_or_default();
-        let bytes = match timeout(BODY_TIME_MAX, read_body(request.into_body(), limits)).await {
+        let bytes = match timeout(BODY_TIMEOUT, read_body(request.into_body(), limits)).await {
             Ok(bytes) => bytes?,
             Err(_) => return Err(Error::new(StatusCode::REQUEST_TIMEOUT, "Body too slow")),
         };

@@ -43,11 +43,11 @@ pub(crate) async fn require_allowed_origin(
     };
     // A preflight request carries no credentials, so it must not reach the password check.
     let method = headers.get(ACCESS_CONTROL_REQUEST_METHOD).cloned();
-    let asked = headers.get(ACCESS_CONTROL_REQUEST_HEADERS).cloned();
+    let requested = headers.get(ACCESS_CONTROL_REQUEST_HEADERS).cloned();
     let mut response = match method.filter(|_| request.method() == Method::OPTIONS) {
         Some(method) => {
-            let asked = asked.map(|asked| [(ACCESS_CONTROL_ALLOW_HEADERS, asked)]);
-            (StatusCode::NO_CONTENT, [(ACCESS_CONTROL_ALLOW_METHODS, method)], asked, ())
+            let requested = requested.map(|requested| [(ACCESS_CONTROL_ALLOW_HEADERS, requested)]);
+            (StatusCode::NO_CONTENT, [(ACCESS_CONTROL_ALLOW_METHODS, method)], requested, ())
                 .into_response()
         }
         None => next.run(request).await,

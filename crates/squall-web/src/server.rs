@@ -25,9 +25,9 @@ use crate::{AccessControl, Error, Limits, Tls};
 /// Maximum number of connections; at the limit, new ones wait until one closes.
 const CONNECTIONS_MAX: u32 = 4_096;
 /// Timeout for receiving a complete header, which also applies between requests.
-const HEADER_TIME_MAX: Duration = Duration::from_secs(30);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Grace period for in-flight requests at shutdown.
-const END_TIME_MAX: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay before retrying after `accept` fails.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -100,12 +100,13 @@ pub fn start_api_with_public(
         .layer(middleware::from_fn(crate::warnings::attach_warnings))
         .layer(Extension(limits));
     // Layers run after routing, so the path is changed in an outer router.
-    let router = public.fallback_service(router).layer(middleware::map_request(trim_slash));
+    let router =
+        public.fallback_service(router).layer(middleware::map_request(trim_trailing_slash));
     spawn_server(listener, ServeMode::Http(router), entry.tls)
 }
 
 /// Treats `/task/` as `/task`. A longer path keeps its slash, which may be part of a key.
-async fn trim_slash(mut request: Request) -> Request {
+async fn trim_trailing_slash(mut request: Request) -> Request {
     let uri = request.uri();
     let path = uri.path().strip_suffix('/').filter(|path| path.rfind('/') == Some(0));
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
@@ -217,7 +218,7 @@ async fn serve(
         });
     }
     drop(listener);
-    timeout(END_TIME_MAX, places.acquire_many(CONNECTIONS_MAX)).await.ok();
+    timeout(SHUTDOWN_TIMEOUT, places.acquire_many(CONNECTIONS_MAX)).await.ok();
 }
 
 impl ServeMode {
@@ -250,7 +251,7 @@ async fn serve_http(
 ) {
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_TIME_MAX)
+        .header_read_timeout(HEADER_TIMEOUT)
         .serve_connection(TokioIo::new(stream), TowerToHyperService::new(router))
         .with_upgrades();
     let mut connection = pin!(connection);

@@ -17,7 +17,7 @@ use serde::{Deserialize, Deserializer};
 const WARNINGS_MAX: usize = 16;
 const NAME_CHARS_MAX: usize = 80;
 /// The header that carries the warnings of a response whose body is not a JSON object.
-const HEADER: &str = "x-warnings";
+const WARNINGS_HEADER: &str = "x-warnings";
 
 /// The warnings about one request. They are added to its response as a `warnings` list.
 #[derive(Clone, Debug, Default)]
@@ -77,7 +77,7 @@ pub(crate) async fn attach_warnings(mut request: Request, next: Next) -> Respons
         body = Body::from(json);
     }
     if let Ok(list) = HeaderValue::from_bytes(list.as_bytes()) {
-        parts.headers.insert(HEADER, list);
+        parts.headers.insert(WARNINGS_HEADER, list);
     }
     Response::from_parts(parts, body)
 }

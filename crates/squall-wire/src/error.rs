@@ -80,10 +80,10 @@ impl LineError {
     /// Returns a one-line suggestion for fixing the error.
     #[must_use]
     pub fn hint(&self) -> String {
-        const WIRE: &str = "stdout is only for messages: print everything else to stderr";
-        const SHAPE: &str = r#"a message is {"src":"n0","dest":"c1","body":{…}}"#;
+        const WIRE_HINT: &str = "stdout is only for messages: print everything else to stderr";
+        const SHAPE_HINT: &str = r#"a message is {"src":"n0","dest":"c1","body":{…}}"#;
         match &self.fault {
-            LineErrorKind::Empty | LineErrorKind::NotJson(_) => WIRE.to_owned(),
+            LineErrorKind::Empty | LineErrorKind::NotJson(_) => WIRE_HINT.to_owned(),
             LineErrorKind::Piece => {
                 "print each message on one line, without newlines or indentation".to_owned()
             }
@@ -94,7 +94,7 @@ impl LineError {
                 "flatten the JSON, or send the deeply nested part as a string".to_owned()
             }
             LineErrorKind::NotObject(_) | LineErrorKind::WrongKind { key: "id", .. } => {
-                SHAPE.to_owned()
+                SHAPE_HINT.to_owned()
             }
             LineErrorKind::Missing("src") | LineErrorKind::WrongKind { key: "src", .. } => {
                 "src must be this node's id, which is the node_id in init".to_owned()
@@ -102,7 +102,7 @@ impl LineError {
             LineErrorKind::Missing("dest") | LineErrorKind::WrongKind { key: "dest", .. } => {
                 "a reply's dest must be the src of its request".to_owned()
             }
-            LineErrorKind::Missing(_) | LineErrorKind::WrongKind { .. } => SHAPE.to_owned(),
+            LineErrorKind::Missing(_) | LineErrorKind::WrongKind { .. } => SHAPE_HINT.to_owned(),
             LineErrorKind::UnknownKey(key) if BODY_KEYS.contains(&key.as_str()) => {
                 format!("`{key}` belongs inside `body`")
             }

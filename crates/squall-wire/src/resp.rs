@@ -210,7 +210,7 @@ pub enum Reply<'r> {
     Map(usize),
 }
 
-/// Appends a reply, in RESP3 if `is_third` is set and otherwise in RESP2.
+/// Appends a reply, in RESP3 if `is_resp3` is set and otherwise in RESP2.
 pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_resp3: bool) {
     let mut digits = itoa::Buffer::new();
     let mut line = |kind: u8, text: &str| {

@@ -8,7 +8,7 @@ use squall_history::Value;
 use crate::workloads::{self, Workload};
 
 /// The short name of each metric, with its path in the results.
-const FIGURES: &[(&str, &[&str])] = &[
+const METRICS: &[(&str, &[&str])] = &[
     ("msgs-per-op", &["net", "servers", "msgs-per-op"]),
     ("stable-p50", &["workload", "stable-latencies", "0.5"]),
     ("stable-p95", &["workload", "stable-latencies", "0.95"]),
@@ -35,12 +35,12 @@ const FIGURES: &[(&str, &[&str])] = &[
 /// A metric's name, and its path in the results.
 type Metric = (&'static str, Vec<&'static str>);
 
-/// Returns [`FIGURES`] and the workloads' other metrics, which are fields of their checkers'
+/// Returns [`METRICS`] and the workloads' other metrics, which are fields of their checkers'
 /// results.
 fn all_metrics() -> &'static [Metric] {
     static ALL: std::sync::LazyLock<Vec<Metric>> = std::sync::LazyLock::new(|| {
         let mut all: Vec<Metric> =
-            FIGURES.iter().map(|(name, path)| (*name, path.to_vec())).collect();
+            METRICS.iter().map(|(name, path)| (*name, path.to_vec())).collect();
         for name in workloads::all().flat_map(|it| it.workload.figures) {
             if all.iter().all(|(known, _)| known != name) {
                 all.push((name, vec!["workload", name]));
@@ -70,7 +70,7 @@ enum Comparison {
     Equal,
 }
 
-const COMPARES: &[(&str, Comparison)] = &[
+const OPERATORS: &[(&str, Comparison)] = &[
     ("<=", Comparison::AtMost),
     (">=", Comparison::AtLeast),
     ("==", Comparison::Equal),
@@ -84,7 +84,7 @@ impl Assertion {
     /// # Errors
     /// Fails if the text is malformed or names an unknown metric.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let found = COMPARES
+        let found = OPERATORS
             .iter()
             .filter_map(|(op, comparison)| text.find(op).map(|at| (at, op.len(), *comparison)));
         // Use the leftmost operator, preferring the longer one if two start at the same position.

@@ -59,20 +59,20 @@ pub struct CheckedRun {
 }
 
 /// Maps former names of guarantees to current ones. Saved plans may still use the former names.
-const RENAMED: &[(&str, &str)] = &[
-    ("every function answers", ANSWERS),
-    ("every node goes on once all faults are over", PROGRESS),
+const RENAMED_GUARANTEES: &[(&str, &str)] = &[
+    ("every function answers", RESPONSE_GUARANTEE),
+    ("every node goes on once all faults are over", PROGRESS_GUARANTEE),
     ("the faults that were asked for take effect", FAULTS_TAKE_EFFECT),
 ];
-pub(crate) const ANSWERS: &str = "every request type is answered";
-const PROGRESS: &str = "every node makes progress after the faults";
+pub(crate) const RESPONSE_GUARANTEE: &str = "every request type is answered";
+const PROGRESS_GUARANTEE: &str = "every node makes progress after the faults";
 const FAULTS_TAKE_EFFECT: &str = "the requested faults take effect";
 
 impl CheckedRun {
     /// Returns the outcome of a guarantee, given its current or former name.
     #[must_use]
     pub fn outcome(&self, promise: &str) -> Option<&Outcome> {
-        let renamed = RENAMED.iter().find(|(former, _)| *former == promise);
+        let renamed = RENAMED_GUARANTEES.iter().find(|(former, _)| *former == promise);
         let name = renamed.map_or(promise, |(_, current)| current);
         let reworded = workloads::DESCRIPTORS.iter().find(|it| it.former_promises.contains(&name));
         let name = reworded.map_or(name, |it| it.workload.promise);
@@ -157,13 +157,13 @@ impl CheckedRun {
     /// no basis for advice about them.
     #[must_use]
     pub fn has_servers(&self) -> bool {
-        self.results.get(results::NETWORK).is_some()
+        self.results.get(results::NETWORK_KEY).is_some()
     }
 
     /// Returns whether clients used several nodes, yet no node ever sent a message to another.
     fn has_no_peer_messages(&self) -> bool {
-        let asked = self.history.events.iter().filter_map(|event| event.node.as_ref());
-        let has_several = asked.collect::<BTreeSet<_>>().len() > 1;
+        let targets = self.history.events.iter().filter_map(|event| event.node.as_ref());
+        let has_several = targets.collect::<BTreeSet<_>>().len() > 1;
         has_several && metric_value(&self.results, "server-messages").as_deref() == Some("0")
     }
 
@@ -231,7 +231,7 @@ fn check_assertions(plan: &Plan, results: &Value) -> Vec<AssertionResult> {
     let list = plan.knobs.get("asserts").and_then(serde_json::Value::as_array);
     let texts = list.into_iter().flatten().filter_map(serde_json::Value::as_str);
     let asserts = texts.filter_map(|text| Assertion::parse(text).ok());
-    let judged = |assertion: Assertion| {
+    let evaluate = |assertion: Assertion| {
         let (verdict, figure) = match assertion.check(results) {
             Some((true, figure)) => (Verdict::Held, Some(figure)),
             Some((false, figure)) => (Verdict::Broken, Some(figure)),
@@ -239,21 +239,25 @@ fn check_assertions(plan: &Plan, results: &Value) -> Vec<AssertionResult> {
         };
         AssertionResult { text: assertion.to_string(), verdict, figure }
     };
-    asserts.map(judged).collect()
+    asserts.map(evaluate).collect()
 }
 
 /// Applies the assertions to the verdict: a failed assertion makes it `broken`, unless the run
 /// could not start.
-fn apply_assertions(word: RunVerdict, asserted: &[AssertionResult], has_begun: bool) -> RunVerdict {
+fn apply_assertions(
+    verdict: RunVerdict,
+    asserted: &[AssertionResult],
+    has_begun: bool,
+) -> RunVerdict {
     let worst = asserted.iter().map(|asserted| asserted.verdict).max();
-    match (word, worst) {
+    match (verdict, worst) {
         (
             RunVerdict::Held | RunVerdict::NotExercised | RunVerdict::Unknown,
             Some(Verdict::Broken),
         ) => RunVerdict::Broken,
         (RunVerdict::NodeError, Some(Verdict::Broken)) if has_begun => RunVerdict::Broken,
         (RunVerdict::Held, Some(Verdict::NotExercised)) => RunVerdict::NotExercised,
-        (word, _) => word,
+        (verdict, _) => verdict,
     }
 }
 
@@ -275,7 +279,7 @@ enum CounterexampleSearch {
     Skip,
 }
 
-/// Checks the run saved in `folder` again, using the current checkers. Writes nothing.
+/// Checks the run saved in `dir` again, using the current checkers. Writes nothing.
 ///
 /// # Errors
 /// If one of the run's files is missing or corrupt.
@@ -293,16 +297,16 @@ fn check_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch) ->
         let early = run_checkers(plan, &run, CounterexampleSearch::Skip);
         recovery::downgrade_violations(&mut promised.guarantees, &early.guarantees, &reason);
         run.history = whole;
-        run.findings.retain(|(finding, _)| finding.code != recovery::REPLICATED);
+        run.findings.retain(|(finding, _)| finding.code != recovery::NOT_CONVERGED);
     }
     servers::downgrade_timeout_violations(plan, &run, &mut promised.guarantees);
     let has_begun = run.history.events.iter().any(|event| event.process.is_client());
     requests::remove_reported_exceptions(&mut run.findings, &promised.findings);
     let mut findings = run.findings.clone();
     findings.extend(promised.findings);
-    let word = overall_verdict(&promised.guarantees, &findings, &run);
+    let verdict = overall_verdict(&promised.guarantees, &findings, &run);
     let (guarantees, statistics) = (&promised.guarantees, &promised.statistics);
-    let results = results::build_map(&ResultInputs {
+    let results = results::build_result_map(&ResultInputs {
         plan,
         run: &run,
         guarantees,
@@ -310,13 +314,13 @@ fn check_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch) ->
         findings: &findings,
     });
     let asserted = check_assertions(plan, &results);
-    let word = apply_assertions(word, &asserted, has_begun);
+    let verdict = apply_assertions(verdict, &asserted, has_begun);
     let mut faults = run.fault_counts;
     if run.edits > 0 {
         faults.insert("edit".to_owned(), run.edits);
     }
     CheckedRun {
-        word,
+        word: verdict,
         results,
         history: run.history,
         promises: promised.guarantees,
@@ -339,10 +343,10 @@ fn check_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch) ->
 /// and a message storm (SQ13).
 pub(crate) const NODE_ERRORS: &[&str] =
     &["SQ01", "SQ02", "SQ03", "SQ04", "SQ06", "SQ09", "SQ10", "SQ13", squall_world::DATA_RACE];
-const ANSWERED_TWICE: &str = "SQ05";
+const DUPLICATE_RESPONSE: &str = "SQ05";
 
 /// Functions whose refusals count as results in `stats`, as in Maelstrom's.
-const REFUSALS_COUNT: &[Name] = &[Cow::Borrowed("cas")];
+const REFUSABLE_FUNCTIONS: &[Name] = &[Cow::Borrowed("cas")];
 
 /// The results of the checkers.
 struct CheckResults {
@@ -382,7 +386,7 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
         // In a hunt, a crash is reported as the cause, rather than the requests that it left open.
         let is_excused = is_hunt(plan) && (!is_baseline(plan) || !run.exits.is_empty());
         if !is_excused && (!is_by_hand || outcome.verdict != Verdict::NotExercised) {
-            guarantees.push((ANSWERS, outcome));
+            guarantees.push((RESPONSE_GUARANTEE, outcome));
         }
         if plan.has_servers() {
             guarantees.extend(servers::check_guarantees(plan, workload, run));
@@ -400,9 +404,9 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
             ));
         }
         if has_progress_check(plan) && history.is_complete() {
-            guarantees.push((PROGRESS, check_progress(plan, history)));
+            guarantees.push((PROGRESS_GUARANTEE, check_progress(plan, history)));
         }
-        others.push(("stats", statistics::check(history, REFUSALS_COUNT)));
+        others.push(("stats", statistics::check(history, REFUSABLE_FUNCTIONS)));
     }
     let availability = statistics::availability(history, availability_target(plan));
     if availability_target(plan) != Target::None {
@@ -437,11 +441,11 @@ fn overall_verdict(
 ) -> RunVerdict {
     let verdict = promises.iter().map(|(_, outcome)| outcome.verdict).max();
     let has = |code: &str| findings.iter().any(|(finding, _)| finding.code == code);
-    if verdict == Some(Verdict::Broken) || has("always") || has(recovery::REPLICATED) {
+    if verdict == Some(Verdict::Broken) || has("always") || has(recovery::NOT_CONVERGED) {
         return RunVerdict::Broken;
     }
     // After a fault, a correct node may answer a duplicated or retransmitted request twice.
-    let has_answered_twice = has(ANSWERED_TWICE) && run.fault_spans.is_empty();
+    let has_answered_twice = has(DUPLICATE_RESPONSE) && run.fault_spans.is_empty();
     if !run.exits.is_empty() || has_answered_twice || NODE_ERRORS.iter().copied().any(has) {
         return RunVerdict::NodeError;
     }

@@ -57,8 +57,8 @@ impl MinimizedPlan {
 #[doc(hidden)]
 impl SavedRunDir {
     #[deprecated = "use `write_diagrams`"]
-    pub fn draw(&self, judged: &CheckedRun) -> Result<(), DiagramErrors> {
-        self.write_diagrams(judged)
+    pub fn draw(&self, checked: &CheckedRun) -> Result<(), DiagramErrors> {
+        self.write_diagrams(checked)
     }
 
     #[deprecated = "use `create_trace`"]

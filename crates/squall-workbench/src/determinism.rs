@@ -64,11 +64,11 @@ pub fn compare(
     };
     // Neither run was traced, so trace two more to show where they diverge.
     let trace = || -> Result<String, RunError> {
-        let kept = SharedBuffer::default();
+        let buffer = SharedBuffer::default();
         let mut world = make()?;
-        world.record(Box::new(kept.clone()), header);
+        world.record(Box::new(buffer.clone()), header);
         drop(world.run());
-        Ok(kept.text())
+        Ok(buffer.text())
     };
     let difference = Difference::between(&trace()?, &trace()?);
     Ok(Err(Divergence { event, events, difference }))
@@ -79,9 +79,9 @@ pub fn compare(
 /// # Errors
 /// If the plan cannot be run.
 pub fn run_with_trace(plan: &Arc<Plan>) -> Result<String, RunError> {
-    let kept = SharedBuffer::default();
-    crate::run::run(plan, Some(Box::new(kept.clone())))?;
-    Ok(kept.text())
+    let buffer = SharedBuffer::default();
+    crate::run::run(plan, Some(Box::new(buffer.clone())))?;
+    Ok(buffer.text())
 }
 
 /// A writer that appends to a shared buffer.

@@ -36,25 +36,25 @@ impl SavedRunDir {
     ///
     /// # Errors
     /// Fails with the list of files that could not be written.
-    pub fn write_diagrams(&self, judged: &CheckedRun) -> Result<(), DiagramErrors> {
-        let (run, mut missing) = self.load_run(judged);
+    pub fn write_diagrams(&self, checked: &CheckedRun) -> Result<(), DiagramErrors> {
+        let (run, mut missing) = self.load_run(checked);
         missing.extend(self.draw_all(&run));
         let mut put = |file: String, bytes: Result<Vec<u8>, String>| {
             let done = bytes.and_then(|bytes| self.write_file(&file, &bytes));
             missing.extend(done.err().map(|why| (file, why)));
         };
-        for (file, text) in elle::cycle_reports(judged) {
+        for (file, text) in elle::cycle_reports(checked) {
             put(file, Ok(text.into_bytes()));
         }
         let svg = |conflict: &Conflict| conflict.svg().map_err(|error| error.to_string());
-        for (file, conflict) in elle::cycle_diagrams(judged) {
+        for (file, conflict) in elle::cycle_diagrams(checked) {
             put(file, svg(&conflict));
         }
-        for (file, log) in elle::incompatible_order_diagrams(judged) {
+        for (file, log) in elle::incompatible_order_diagrams(checked) {
             put(file, log.svg().map_err(|error| error.to_string()));
         }
         if crate::workloads::descriptor(&self.workload).is_some_and(|it| it.has_log_plots) {
-            let course = kafka::delivery_stats(&judged.history);
+            let course = kafka::delivery_stats(&checked.history);
             put(
                 "consume-counts.edn".into(),
                 Ok(kafka_plots::poll_counts_edn(&course).into_bytes()),
@@ -64,11 +64,11 @@ impl SavedRunDir {
                 let png = |run| curves.png(run).map_err(|error| error.to_string());
                 put(file.to_owned(), run.and_then(png));
             }
-            for (file, log) in kafka_plots::log_diagrams(judged) {
+            for (file, log) in kafka_plots::log_diagrams(checked) {
                 put(file, log.svg().map_err(|error| error.to_string()));
             }
         }
-        for part in independent::split_by_key(judged) {
+        for part in independent::split_by_key(checked) {
             if let Some(conflict) = &part.conflict {
                 put(part.file_path("linear.svg"), svg(conflict));
             }
@@ -86,7 +86,7 @@ impl SavedRunDir {
     /// pages that failed, with the reasons.
     fn load_run<'j>(
         &self,
-        judged: &'j CheckedRun,
+        checked: &'j CheckedRun,
     ) -> (Result<Run<'j>, String>, Vec<(String, String)>) {
         let (pages, drawn) = sync_channel::<Page>(1);
         thread::scope(|scope| {
@@ -103,7 +103,7 @@ impl SavedRunDir {
                 let trace = BufReader::with_capacity(1 << 16, file.map_err(|it| it.to_string())?);
                 // Sending fails only if the drawing thread has ended, which `join` reports below.
                 let each = |page| drop(pages.send(page));
-                Run::read(&judged.history, trace, each).map_err(|error| error.to_string())
+                Run::read(&checked.history, trace, each).map_err(|error| error.to_string())
             };
             let run = read();
             drop(pages);

@@ -82,35 +82,35 @@ fn parse_line(line: &str) -> Option<Line<'_>> {
 /// Describes a trace line. `all` holds every line of the trace, indexed by event number.
 fn describe_line(text: &str, all: &[&str]) -> String {
     let Some(line) = parse_line(text) else { return text.to_owned() };
-    let word = |text: &Option<std::borrow::Cow<'_, str>>| text.as_deref().unwrap_or("").to_owned();
+    let field = |text: &Option<std::borrow::Cow<'_, str>>| text.as_deref().unwrap_or("").to_owned();
     let raw = |value: Option<&RawValue>| value.map_or_else(String::new, |v| truncate(v.get()));
     let what = match line.k {
         Kind::Send => match &line.text {
             // For a binary body, show its text form.
-            Some(text) => format!("send to {}: {text}", word(&line.to)),
-            None => format!("send {} to {} {}", word(&line.name), word(&line.to), raw(line.body)),
+            Some(text) => format!("send to {}: {text}", field(&line.to)),
+            None => format!("send {} to {} {}", field(&line.name), field(&line.to), raw(line.body)),
         },
         Kind::Recv | Kind::Lost => {
             let sent = line.of.and_then(|of| all.get(usize::try_from(of).ok()?).copied());
             let sent = sent.and_then(parse_line);
             let (name, from) =
-                sent.map_or_else(Default::default, |sent| (word(&sent.name), sent.a.into_owned()));
+                sent.map_or_else(Default::default, |sent| (field(&sent.name), sent.a.into_owned()));
             let verb = if line.k == Kind::Recv { "message" } else { "lost" };
             format!("{verb} {name} from {from}")
         }
-        Kind::Timer => format!("timer {}", word(&line.name)),
-        Kind::Disk => format!("disk {} {}", word(&line.what_is_done), word(&line.file)),
+        Kind::Timer => format!("timer {}", field(&line.name)),
+        Kind::Disk => format!("disk {} {}", field(&line.what_is_done), field(&line.file)),
         Kind::Op => {
-            let (stage, f) = (word(&line.what_is_done), word(&line.f));
+            let (stage, f) = (field(&line.what_is_done), field(&line.f));
             format!("operation {stage} {f} {}", raw(line.value))
         }
-        Kind::Fault => format!("fault {} {}", word(&line.what), word(&line.what_is_done)),
-        Kind::Life => format!("life {} {}", word(&line.what_is_done), word(&line.status)),
+        Kind::Fault => format!("fault {} {}", field(&line.what), field(&line.what_is_done)),
+        Kind::Life => format!("life {} {}", field(&line.what_is_done), field(&line.status)),
         Kind::Note | Kind::View => {
-            format!("{} {} {}", kind_name(line.k), word(&line.name), raw(line.fields))
+            format!("{} {} {}", kind_name(line.k), field(&line.name), raw(line.fields))
         }
-        Kind::Line => format!("line {}", word(&line.text)),
-        Kind::Phase | Kind::Verdict => format!("{} {}", kind_name(line.k), word(&line.name)),
+        Kind::Line => format!("line {}", field(&line.text)),
+        Kind::Phase | Kind::Verdict => format!("{} {}", kind_name(line.k), field(&line.name)),
     };
     let (seconds, ns) = (line.t / 1_000_000_000, line.t % 1_000_000_000);
     format!("#{}  t={seconds}.{ns:09}s  {}  {}", line.e, line.a, what.trim_end())
@@ -135,8 +135,8 @@ fn kind_name(kind: Kind) -> &'static str {
 }
 
 fn truncate(text: &str) -> String {
-    const SHOWN_MAX: usize = 80;
-    match text.char_indices().nth(SHOWN_MAX) {
+    const DISPLAY_MAX: usize = 80;
+    match text.char_indices().nth(DISPLAY_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }
@@ -184,8 +184,8 @@ fn last_view(before: &[&str], actor: &str) -> Option<String> {
             serde_json::from_str(fields).unwrap_or_default();
         values.extend(changed);
     }
-    let shown: Vec<_> = values.iter().map(|(name, value)| format!("{name} {value}")).collect();
-    Some(shown.join("   ")).filter(|text| !text.is_empty())
+    let pairs: Vec<_> = values.iter().map(|(name, value)| format!("{name} {value}")).collect();
+    Some(pairs.join("   ")).filter(|text| !text.is_empty())
 }
 
 fn describe_last_step(before: &[&str], actor: &str) -> Option<String> {

@@ -15,28 +15,28 @@ use crate::kafka_plots::file_name;
 const INCOMPATIBLE_ORDER: &str = "incompatible-order";
 
 /// The cycles that were found, each with its transactions.
-fn cycles(judged: &CheckedRun) -> impl Iterator<Item = (&Anomaly, &[Value])> {
-    let anomalies = judged.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
+fn cycles(checked: &CheckedRun) -> impl Iterator<Item = (&Anomaly, &[Value])> {
+    let anomalies = checked.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
     // Only cycle anomalies have a `cycle` detail.
     anomalies.filter_map(|it| Some((it, it.details.get("cycle").and_then(Value::as_list)?)))
 }
 
 /// Returns a diagram of each cycle, numbered from 0 within its class.
-pub(crate) fn cycle_diagrams(judged: &CheckedRun) -> Vec<(String, Conflict)> {
+pub(crate) fn cycle_diagrams(checked: &CheckedRun) -> Vec<(String, Conflict)> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     let picture = |(anomaly, _): (&Anomaly, _)| {
         let (class, n) = (anomaly.class.name, counts.entry(anomaly.class.name).or_default());
         *n += 1;
-        (format!("elle/{class}/{}.svg", *n - 1), conflict_diagram(anomaly, &judged.history))
+        (format!("elle/{class}/{}.svg", *n - 1), conflict_diagram(anomaly, &checked.history))
     };
-    cycles(judged).map(picture).collect()
+    cycles(checked).map(picture).collect()
 }
 
 /// Returns a diagram for each key whose reads have incompatible orders. Each read is a row, and
 /// elements that differ from the first read are highlighted.
-pub(crate) fn incompatible_order_diagrams(judged: &CheckedRun) -> BTreeMap<String, LogDiagram> {
+pub(crate) fn incompatible_order_diagrams(checked: &CheckedRun) -> BTreeMap<String, LogDiagram> {
     let mut orders: BTreeMap<String, LogDiagram> = BTreeMap::new();
-    let anomalies = judged.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
+    let anomalies = checked.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
     for anomaly in anomalies.filter(|anomaly| anomaly.class.name == INCOMPATIBLE_ORDER) {
         let lists = anomaly.details.get("values").and_then(Value::as_list).unwrap_or_default();
         // Some anomalies concern two elements rather than two reads.
@@ -61,9 +61,9 @@ pub(crate) fn incompatible_order_diagrams(judged: &CheckedRun) -> BTreeMap<Strin
 }
 
 /// Returns a text file for each class of cycle that was found.
-pub(crate) fn cycle_reports(judged: &CheckedRun) -> BTreeMap<String, String> {
+pub(crate) fn cycle_reports(checked: &CheckedRun) -> BTreeMap<String, String> {
     let mut texts = BTreeMap::new();
-    for (anomaly, cycle) in cycles(judged) {
+    for (anomaly, cycle) in cycles(checked) {
         let text: &mut String =
             texts.entry(format!("elle/{}.txt", anomaly.class.name)).or_default();
         if !text.is_empty() {

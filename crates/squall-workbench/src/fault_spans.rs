@@ -7,7 +7,7 @@ use squall_check::{FaultSpan, Outcome, Reason, ReasonCode, Verdict};
 use squall_history::Value;
 use squall_node::ActorId;
 use squall_world::faults::{FAULTS, FaultAction};
-use squall_world::real::COMMAND;
+use squall_world::real::COMMAND_FAULT;
 use squall_world::{
     ClockKind, EventPlan, HistoryRecord, LifecycleTransition, Plan, RecordKind, node_id,
 };
@@ -73,8 +73,8 @@ pub(crate) fn describe_applied_faults(
         }
     }
     struck.retain(|(_, span)| in_force.contains(span));
-    let tell = |(event, span)| AppliedFault { text: describe_fault(plan, event), span };
-    struck.into_iter().map(tell).collect()
+    let describe = |(event, span)| AppliedFault { text: describe_fault(plan, event), span };
+    struck.into_iter().map(describe).collect()
 }
 
 /// Returns the effect of a fault, given the name of its start event in a history.
@@ -99,23 +99,23 @@ const PAIRS_MAX: usize = 60;
 pub(crate) fn describe_fault(plan: &Plan, event: usize) -> String {
     let event = &plan.events[event];
     let words = serde_json::Value::Object(event.words.clone());
-    let (what, whom) = (&event.what, squall_view::format_targets(&words.to_string()));
+    let (what, targets) = (&event.what, squall_view::format_targets(&words.to_string()));
     match event.to_action(&|name| node_id(&plan.nodes, name)) {
-        _ if what == COMMAND => format!("{} {whom}", fault_name(plan, event)),
-        _ if what == TORN_WRITE && plan.has_servers() => format!("torn write {whom}"),
-        Ok(FaultAction::Disturb(_)) => format!("{what} messages of {whom}"),
+        _ if what == COMMAND_FAULT => format!("{} {targets}", fault_name(plan, event)),
+        _ if what == TORN_WRITE && plan.has_servers() => format!("torn write {targets}"),
+        Ok(FaultAction::Disturb(_)) => format!("{what} messages of {targets}"),
         Ok(FaultAction::Down { power: true, .. })
             if plan.clock == ClockKind::Virtual || plan.has_servers() =>
         {
-            format!("power loss {whom}")
+            format!("power loss {targets}")
         }
         // The description of the targets already shows the partition's shape.
-        _ if what == "partition-one-way" => whom,
-        _ if event.words.contains_key("blocked") && whom.len() > PAIRS_MAX => {
+        _ if what == "partition-one-way" => targets,
+        _ if event.words.contains_key("blocked") && targets.len() > PAIRS_MAX => {
             "partition: every node sees a different majority".to_owned()
         }
-        Ok(FaultAction::Cut(_)) => format!("partition {whom}"),
-        _ => format!("{what} {whom}"),
+        Ok(FaultAction::Cut(_)) => format!("partition {targets}"),
+        _ => format!("{what} {targets}"),
     }
 }
 
@@ -128,10 +128,10 @@ fn startup_span(plan: &Plan, begin_ns: u64, end_ns: u64) -> FaultSpan {
 /// Returns the name by which the user asked for a fault.
 #[must_use]
 pub fn fault_name(plan: &Plan, event: &EventPlan) -> String {
-    let word = |name: &str| event.words.get(name).filter(|_| plan.has_servers());
-    let name = match word("name").and_then(serde_json::Value::as_str) {
+    let param = |name: &str| event.words.get(name).filter(|_| plan.has_servers());
+    let name = match param("name").and_then(serde_json::Value::as_str) {
         Some(command) => command,
-        None if event.what == "kill" && word("power") == Some(&true.into()) => POWER,
+        None if event.what == "kill" && param("power") == Some(&true.into()) => POWER,
         None => &event.what,
     };
     if plan.targets_leader(event) { format!("{name}-leader") } else { name.to_owned() }
@@ -178,21 +178,21 @@ pub(crate) fn not_exercised_outcome(
     } else if plan.events.is_empty() || !counts.is_empty() {
         return None;
     }
-    let asked: BTreeSet<_> = plan.events.iter().map(|event| fault_name(plan, event)).collect();
-    let asked: Vec<_> = asked.into_iter().collect();
+    let planned: BTreeSet<_> = plan.events.iter().map(|event| fault_name(plan, event)).collect();
+    let planned: Vec<_> = planned.into_iter().collect();
     let waited = plan.events.iter().all(|event| event.when.is_some());
     let how_to_decide = if plan.has_servers() {
         "run longer (--time-limit); a network fault also needs traffic between the nodes"
     } else if waited {
         "make sure that the faults' triggers occur: compare \"when\" in the plan with the trace"
-    } else if asked.iter().all(|name| is_fault_inapplicable(plan, name)) {
+    } else if planned.iter().all(|name| is_fault_inapplicable(plan, name)) {
         "choose other faults: disk faults do not apply to external programs"
     } else {
         "use more nodes (--node-count) or more time (--time-limit)"
     };
     let reason = Reason {
         code: ReasonCode::Empty,
-        text: format!("no fault took effect: {}", asked.join(", ")),
+        text: format!("no fault took effect: {}", planned.join(", ")),
         how_to_decide: how_to_decide.to_owned(),
         numbers: Vec::new(),
     };

@@ -16,13 +16,13 @@ use squall_world::{
 
 use crate::clients::slot_gap;
 use crate::liveness;
-use crate::run::VOUCHED;
+use crate::run::FORCE_VIRTUAL_KNOB;
 use crate::settings::{NodeChoice, Settings};
 use crate::traffic::TrafficSummary;
 use crate::workloads::descriptor;
 
 const DOMAIN_PLAN: u64 = 0x706c_616e_0000_0001;
-const DOMAIN_AIM: u64 = 0x6169_6d00_0000_0001;
+const DOMAIN_TRIGGER: u64 = 0x6169_6d00_0000_0001;
 /// Range of sync latencies for a built-in node's disk, in µs.
 const SYNC_US: [u64; 2] = [200, 1_000];
 /// Range of disk read latencies in µs, modeled on an uncached read from flash storage.
@@ -82,12 +82,12 @@ pub fn plan_with_traffic(
     settings: &Settings,
     seed: u64,
     clock: Clock,
-    talk: &TrafficSummary,
+    traffic: &TrafficSummary,
 ) -> Plan {
     let is_wall = clock == Clock::Wall && settings.has_program();
     let mut knobs = build_knobs(settings);
     if clock == Clock::Vouched && settings.has_program() {
-        knobs.insert(VOUCHED.to_owned(), json!(true));
+        knobs.insert(FORCE_VIRTUAL_KNOB.to_owned(), json!(true));
     }
     let mut plan = Plan {
         format: "squall-plan".to_owned(),
@@ -107,8 +107,8 @@ pub fn plan_with_traffic(
         ops: generate_ops(settings, seed),
         events: match settings.fault_interval_ms {
             Settings::NO_FAULT_INTERVAL => {
-                let usual = schedule::generate_events(settings, seed, &talk.words);
-                match &talk.leader {
+                let usual = schedule::generate_events(settings, seed, &traffic.words);
+                match &traffic.leader {
                     Some(sign) => leaders::add_leader_faults(settings, seed, sign, usual),
                     None => usual,
                 }
@@ -199,7 +199,7 @@ fn availability_knob(settings: &Settings) -> Value {
     match settings.availability {
         Target::None => Value::Null,
         Target::Total => json!(1_000_000),
-        Target::Millionths(least) => json!(least),
+        Target::Millionths(min) => json!(min),
     }
 }
 
@@ -255,7 +255,7 @@ fn generate_events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<Even
     }
     let kills = events.iter_mut().filter(|event| event.what == "kill");
     for event in kills {
-        let mut random = Random::new(draw_key(seed, DOMAIN_AIM, event.id, 0));
+        let mut random = Random::new(draw_key(seed, DOMAIN_TRIGGER, event.id, 0));
         if random.below(2) == 0 {
             add_kill_trigger(settings, event, &mut random);
             downgrade_power_loss(settings, event);

@@ -21,20 +21,20 @@ pub(crate) struct KeyHistory {
 
 /// Splits a history by key, if its result has an entry per key. Workloads use integer keys, and no
 /// other key is used as a directory name.
-pub(crate) fn split_by_key(judged: &CheckedRun) -> Vec<KeyHistory> {
-    let results = judged.results.get("workload").and_then(|workload| workload.get("results"));
+pub(crate) fn split_by_key(checked: &CheckedRun) -> Vec<KeyHistory> {
+    let results = checked.results.get("workload").and_then(|workload| workload.get("results"));
     let results = results.and_then(Value::as_pairs).unwrap_or_default();
     let part = |(key, result): (&Value, &Value)| {
-        let conflict = judged.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
+        let conflict = checked.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
         let mut conflict = conflict.filter(|it| it.details.get("key") == Some(key));
         let conflict =
-            conflict.next().map(|anomaly| conflicts::conflict_diagram(anomaly, &judged.history));
+            conflict.next().map(|anomaly| conflicts::conflict_diagram(anomaly, &checked.history));
         let (key, history, result) = (key.as_int()?, History::default(), result.clone());
         Some(KeyHistory { key, history, result, conflict })
     };
     let mut parts: Vec<KeyHistory> = results.into_iter().filter_map(part).collect();
     let places: BTreeMap<i64, usize> = parts.iter().map(|part| part.key).zip(0..).collect();
-    for event in &judged.history.events {
+    for event in &checked.history.events {
         if !event.process.is_client() {
             // Faults apply to all keys.
             parts.iter_mut().for_each(|part| part.history.events.push(event.clone()));

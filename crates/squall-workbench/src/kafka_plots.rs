@@ -68,8 +68,8 @@ pub(crate) fn poll_counts_edn(course: &DeliveryStats) -> String {
 }
 
 /// Returns a diagram of each log that has an anomaly, with its file name.
-pub(crate) fn log_diagrams(judged: &CheckedRun) -> Vec<(String, LogDiagram)> {
-    let suspects = judged.promises.iter().flat_map(|(_, outcome)| kafka::anomalous_keys(outcome));
+pub(crate) fn log_diagrams(checked: &CheckedRun) -> Vec<(String, LogDiagram)> {
+    let suspects = checked.promises.iter().flat_map(|(_, outcome)| kafka::anomalous_keys(outcome));
     let picture = |(key, log): (Value, kafka::Log)| {
         let name = file_name(&key)?;
         let lines = log.seen.into_iter().map(|(op, seen)| LogLine {
@@ -80,7 +80,7 @@ pub(crate) fn log_diagrams(judged: &CheckedRun) -> Vec<(String, LogDiagram)> {
         let log = LogDiagram { title, offsets: log.offsets, lines: lines.collect() };
         Some((format!("orders/{name}.svg"), log))
     };
-    kafka::logs(&judged.history, suspects).into_iter().filter_map(picture).collect()
+    kafka::logs(&checked.history, suspects).into_iter().filter_map(picture).collect()
 }
 
 /// Returns the file name for a key. Keys come from clients, so only short alphanumeric ones are

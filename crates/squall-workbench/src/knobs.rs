@@ -120,7 +120,7 @@ enum NilRead {
 ///
 /// # Errors
 /// Fails on the first invalid knob, listing the accepted values.
-pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
+pub(crate) fn check_knobs(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
     let map = plan.knobs.clone().into_iter().collect();
     let knobs: Knobs = serde_json::from_value(serde_json::Value::Object(map))
         .map_err(|error| RunError::Plan(format!("invalid knobs in the plan: {error}")))?;
@@ -181,9 +181,9 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
 
 /// Checks the numbers, and that no node has the name of one of the workload's servers.
 fn check_limits(plan: &Plan, knobs: &Knobs) -> Result<(), RunError> {
-    for (name, most) in OPTION_LIMITS {
-        if plan.number_knob(name).is_some_and(|number| number > *most) {
-            return Err(RunError::Plan(format!("the plan's knob {name} must be at most {most}")));
+    for (name, max) in OPTION_LIMITS {
+        if plan.number_knob(name).is_some_and(|number| number > *max) {
+            return Err(RunError::Plan(format!("the plan's knob {name} must be at most {max}")));
         }
     }
     if knobs.concurrency.is_some_and(|n| n == 0 || n > CONCURRENCY_MAX) {

@@ -11,17 +11,17 @@ use crate::workloads::{Machine, Workload};
 /// The kinds of fault that `--outage` can use to take a node down.
 pub const OUTAGE_KINDS: &[&str] = &["partition", "kill"];
 /// The knob that holds one of [`OUTAGE_KINDS`].
-const OUTAGE: &str = "outage";
+const OUTAGE_KNOB: &str = "outage";
 /// The knob that holds the time allowed for failover.
-const FAILOVER: &str = "failover_ms";
+const FAILOVER_KNOB: &str = "failover_ms";
 
-const SERVES: &str = "most requests succeed while no fault is in force";
-const FAILS_OVER: &str = "the majority makes progress while any one node is away";
+const AVAILABILITY_GUARANTEE: &str = "most requests succeed while no fault is in force";
+const FAILOVER_GUARANTEE: &str = "the majority makes progress while any one node is away";
 
 /// If the plan requests outages, gives each node an equal share of the main phase and takes it down
 /// for the last three quarters of that share. The second half of each outage is checked.
 pub(crate) fn schedule_outages(plan: &mut Plan) {
-    let Some(kind) = plan.text_knob(OUTAGE).map(str::to_owned) else { return };
+    let Some(kind) = plan.text_knob(OUTAGE_KNOB).map(str::to_owned) else { return };
     let share_us = plan.phases.main_ms.saturating_mul(1_000) / plan.nodes.len().max(1) as u64;
     let for_us = share_us / 4 * 3;
     let event = |(turn, node): (u64, &String)| {
@@ -36,12 +36,12 @@ pub(crate) fn schedule_outages(plan: &mut Plan) {
         EventPlan { id: turn + 1, what: kind.clone(), words, ..EventPlan::at(at_us, for_us) }
     };
     plan.events = (0..).zip(&plan.nodes).map(event).collect();
-    plan.knobs.insert(FAILOVER.to_owned(), json!(for_us / 2_000));
+    plan.knobs.insert(FAILOVER_KNOB.to_owned(), json!(for_us / 2_000));
 }
 
 /// Returns the faults of a run that disabled exactly one node.
 pub(crate) fn find_outages(plan: &Plan, recorded: &[HistoryRecord]) -> Vec<Outage> {
-    if plan.number_knob(FAILOVER).is_none() {
+    if plan.number_knob(FAILOVER_KNOB).is_none() {
         return Vec::new();
     }
     let faults = recorded.iter().filter_map(|entry| match entry.what {
@@ -69,11 +69,14 @@ pub(crate) fn check_liveness(
     let service = WorkloadClassifier { workload, machine: (workload.machine)(plan) };
     let recovery_ns = plan.phases.recovery_ms.saturating_mul(1_000_000);
     let serves = serving::check_without_faults(history, &service, (faults, recovery_ns));
-    let fails_over = plan.number_knob(FAILOVER).map(|failover_ms| {
+    let fails_over = plan.number_knob(FAILOVER_KNOB).map(|failover_ms| {
         let failover_ns = failover_ms.saturating_mul(1_000_000);
-        (FAILS_OVER, serving::check_during_outages(history, &service, (outages, failover_ns)))
+        (
+            FAILOVER_GUARANTEE,
+            serving::check_during_outages(history, &service, (outages, failover_ns)),
+        )
     });
-    serves.map(|outcome| (SERVES, outcome)).into_iter().chain(fails_over).collect()
+    serves.map(|outcome| (AVAILABILITY_GUARANTEE, outcome)).into_iter().chain(fails_over).collect()
 }
 
 struct WorkloadClassifier<'a> {

@@ -14,11 +14,11 @@ use crate::run_record::RunRecord;
 /// Maximum recovery time after a fault, in ns. Also the default for `--recovery`.
 const RECOVERY_MAX_NS: u64 = 10_000_000_000;
 /// The finding code for replicas that have not converged by the end of the run.
-pub(crate) const REPLICATED: &str = "replicated";
+pub(crate) const NOT_CONVERGED: &str = "replicated";
 /// The longest gossip interval that nodes are assumed to use, in ns.
-const GOSSIP_NS: u64 = 1_000_000_000;
+const GOSSIP_INTERVAL_NS: u64 = 1_000_000_000;
 /// Maximum number of hops that an update is assumed to need to reach every node.
-const HOPS: u64 = 10;
+const HOPS_MAX: u64 = 10;
 
 /// Returns whether the run has a violation that more recovery time might have prevented.
 pub(crate) fn may_need_more_recovery(
@@ -26,23 +26,25 @@ pub(crate) fn may_need_more_recovery(
     run: &RunRecord,
 ) -> bool {
     promises.iter().any(|(_, outcome)| outcome.verdict == Verdict::Broken)
-        || run.findings.iter().any(|(finding, _)| finding.code == REPLICATED)
+        || run.findings.iter().any(|(finding, _)| finding.code == NOT_CONVERGED)
 }
 
 /// The key under which a [`Reason`] records the recovery time needed, in seconds.
-const RECOVERY_S: &str = "recovery_s";
+const RECOVERY_SECS_KEY: &str = "recovery_s";
 
 /// Returns the recovery time in seconds that a verdict requires, if `reason` is that the run was
 /// too short.
 #[must_use]
 pub fn required_recovery_secs(reason: &Reason) -> Option<u64> {
-    reason.numbers.iter().find(|(name, _)| *name == RECOVERY_S).map(|(_, seconds)| *seconds)
+    reason.numbers.iter().find(|(name, _)| *name == RECOVERY_SECS_KEY).map(|(_, seconds)| *seconds)
 }
 
 /// Returns a recovery time in seconds that suffices for any faults in a main phase of `main_ms`.
 #[must_use]
 pub fn sufficient_recovery_secs(main_ms: u64) -> u64 {
-    main_ms.div_ceil(1_000).clamp(GOSSIP_NS / 1_000_000_000, RECOVERY_MAX_NS / 1_000_000_000)
+    main_ms
+        .div_ceil(1_000)
+        .clamp(GOSSIP_INTERVAL_NS / 1_000_000_000, RECOVERY_MAX_NS / 1_000_000_000)
 }
 
 /// Returns a reason if the run ended so early that missing data may still have been in transit.
@@ -60,7 +62,7 @@ pub(crate) fn too_short_reason(plan: &Plan, run: &RunRecord) -> Option<Reason> {
     let end_ns = last_reads.map_or(run.trace_end.0, |event| event.time);
     let given_ns = plan.phases.recovery_ms.saturating_mul(1_000_000);
     let travel_ns = if plan.nodes.len() > 1 {
-        GOSSIP_NS.max(plan.network.latency_us.saturating_mul(1_000 * HOPS))
+        GOSSIP_INTERVAL_NS.max(plan.network.latency_us.saturating_mul(1_000 * HOPS_MAX))
     } else {
         0
     };
@@ -76,7 +78,7 @@ pub(crate) fn too_short_reason(plan: &Plan, run: &RunRecord) -> Option<Reason> {
             how_to_decide: format!(
                 "give the nodes more time to recover before the final reads: --recovery {seconds}"
             ),
-            numbers: vec![(RECOVERY_S, seconds)],
+            numbers: vec![(RECOVERY_SECS_KEY, seconds)],
         }
     })
 }

@@ -17,7 +17,7 @@ use crate::workloads::Workload;
 
 /// The event field that names an operation's last request, if that differs from the operation's
 /// name.
-pub(crate) const REQUEST: &str = "request";
+pub(crate) const REQUEST_FIELD: &str = "request";
 /// The finding code for requests that got no response.
 const UNANSWERED: &str = "SQ07";
 /// The finding code for request types that were always refused.
@@ -27,7 +27,7 @@ pub(crate) const REFUSED_PEER: &str = "SQ14";
 /// The finding code for exceptions printed by a node.
 pub(crate) const EXCEPTION: &str = "SQ12";
 /// Maximum number of characters quoted from a node's error text.
-const TEXT_MAX: usize = 200;
+const QUOTE_CHARS_MAX: usize = 200;
 
 /// Returns a history in which each request is a separate operation.
 pub(crate) fn split_into_requests<'h>(
@@ -62,7 +62,7 @@ pub(crate) fn split_into_requests<'h>(
 }
 
 fn last_request(event: &Event) -> Option<&str> {
-    event.other.iter().find(|(name, _)| name == REQUEST)?.1.as_text()
+    event.other.iter().find(|(name, _)| name == REQUEST_FIELD)?.1.as_text()
 }
 
 fn is_unanswered(operation: &Operation<'_>) -> bool {
@@ -186,27 +186,27 @@ fn request_finding(
 enum RefusalKind {
     /// A valid result given the current state: the key does not exist, has a different value, or
     /// nothing is available yet.
-    Answer,
+    ValidResult,
     /// The node may serve the same request later. A correct node may return this for a while after
     /// a fault.
-    Later,
+    Transient,
     /// The node has a bug.
-    Defect,
+    Bug,
 }
 
 impl RefusalKind {
     const fn from_refusal(refusal: &Refusal) -> Self {
         match refusal.code {
-            _ if refusal.is_state_error() => Self::Answer,
-            code::NOT_YET => Self::Answer,
-            code::TEMPORARILY_UNAVAILABLE => Self::Later,
-            _ => Self::Defect,
+            _ if refusal.is_state_error() => Self::ValidResult,
+            code::NOT_YET => Self::ValidResult,
+            code::TEMPORARILY_UNAVAILABLE => Self::Transient,
+            _ => Self::Bug,
         }
     }
 }
 
 /// The fields of a message's envelope.
-const ENVELOPE: [&str; 3] = ["body", "src", "dest"];
+const ENVELOPE_FIELDS: [&str; 3] = ["body", "src", "dest"];
 
 /// Maximum number of compare-and-set requests that may all fail by chance, since a correct register
 /// usually holds a different value.
@@ -222,7 +222,7 @@ pub(crate) fn functions_with_valid_refusals(requests: &History, has_faults: bool
     let may_be_right = |event: &&Event| {
         let error = event.error.as_ref().and_then(errors::parse_history_error);
         error.is_some_and(|(code, ..)| {
-            RefusalKind::from_refusal(&Refusal { code, text: String::new() }) != RefusalKind::Defect
+            RefusalKind::from_refusal(&Refusal { code, text: String::new() }) != RefusalKind::Bug
         })
     };
     let is_rare = has_faults || refused.len() <= REFUSED_BY_CHANCE_MAX;
@@ -233,17 +233,17 @@ pub(crate) fn functions_with_valid_refusals(requests: &History, has_faults: bool
 /// Removes exceptions that are already reported as the reason for refused requests.
 pub(crate) fn remove_reported_exceptions(
     findings: &mut Vec<(Finding, u64)>,
-    judged: &[(Finding, u64)],
+    from_checks: &[(Finding, u64)],
 ) {
     let is_refusal = |(it, _): &&(Finding, u64)| [REFUSED, REFUSED_PEER].contains(&it.code);
-    let refusals = findings.iter().chain(judged).filter(is_refusal);
+    let refusals = findings.iter().chain(from_checks).filter(is_refusal);
     let refusals: Vec<String> = refusals.map(|(finding, _)| finding.what.clone()).collect();
     findings.retain(|(finding, _)| {
         let exception = finding.what.split_once(": ").map_or("", |(_, exception)| exception);
         // Compare only the exception class, since the messages may contain different values.
         let class = exception.split(':').next().unwrap_or(exception);
-        let is_told = |refusal: &String| !class.is_empty() && refusal.contains(class);
-        finding.code != EXCEPTION || !refusals.iter().any(is_told)
+        let is_reported = |refusal: &String| !class.is_empty() && refusal.contains(class);
+        finding.code != EXCEPTION || !refusals.iter().any(is_reported)
     });
 }
 
@@ -301,12 +301,12 @@ impl RefusedFunction {
             }
         }
         let ((code, error, text), _) = counts.into_iter().rev().max_by_key(|(_, count)| *count)?;
-        let refusal = Refusal { code, text: shorten(text.to_owned(), TEXT_MAX) };
+        let refusal = Refusal { code, text: shorten(text.to_owned(), QUOTE_CHARS_MAX) };
         Some(Self { f: f.to_owned(), refusal, error, nodes })
     }
 
     fn is_valid_result(&self) -> bool {
-        RefusalKind::from_refusal(&self.refusal) == RefusalKind::Answer
+        RefusalKind::from_refusal(&self.refusal) == RefusalKind::ValidResult
     }
 
     /// Describes the refusals in one sentence.
@@ -334,7 +334,8 @@ impl RefusedFunction {
     /// Returns a hint on how to fix the handler.
     fn hint(&self, workload: &Workload) -> String {
         let f = &self.f;
-        if let Some(field) = ENVELOPE.iter().find(|field| self.reports_missing_field(field)) {
+        if let Some(field) = ENVELOPE_FIELDS.iter().find(|field| self.reports_missing_field(field))
+        {
             return match *field {
                 "body" => "read the field directly by its name, not through \"body\": Python \
                      msg[\"message\"], JavaScript msg.get(\"message\")"
@@ -361,9 +362,9 @@ impl RefusedFunction {
     /// legitimate.
     pub(crate) fn findings(&self, workload: &Workload, has_faults: bool) -> Vec<(Finding, u64)> {
         match RefusalKind::from_refusal(&self.refusal) {
-            RefusalKind::Answer => return Vec::new(),
-            RefusalKind::Later if has_faults => return Vec::new(),
-            RefusalKind::Later | RefusalKind::Defect => {}
+            RefusalKind::ValidResult => return Vec::new(),
+            RefusalKind::Transient if has_faults => return Vec::new(),
+            RefusalKind::Transient | RefusalKind::Bug => {}
         }
         let finding = |(node, (first, count)): (&Name, &(String, u64))| {
             (request_finding(REFUSED, node, (self.describe(), self.hint(workload)), first), *count)
@@ -421,9 +422,9 @@ pub(crate) fn explain_refusals(refused: &[RefusedFunction], outcome: &mut Outcom
         return;
     }
     let are_answers = refused.iter().all(RefusedFunction::is_valid_result);
-    let told = refused.iter().filter(|it| it.is_valid_result() == are_answers);
+    let relevant = refused.iter().filter(|it| it.is_valid_result() == are_answers);
     if let Some(reason) = &mut outcome.reason {
-        reason.text = told.map(RefusedFunction::describe).collect::<Vec<_>>().join("; ");
+        reason.text = relevant.map(RefusedFunction::describe).collect::<Vec<_>>().join("; ");
     }
     explain_not_exercised(refused, outcome);
 }

@@ -6,12 +6,12 @@ use squall_history::{Kind, Value};
 use squall_world::real::CLUSTER;
 use squall_world::{Counts, End, Finding, Plan};
 
-use crate::check::{ANSWERS, AssertionResult};
+use crate::check::{AssertionResult, RESPONSE_GUARANTEE};
 use crate::perf;
 use crate::run_record::RunRecord;
 
 /// The key for the back end. Only runs of real servers have it.
-pub(crate) const NETWORK: &str = "network";
+pub(crate) const NETWORK_KEY: &str = "network";
 
 /// Closing line of a run in which all guarantees held.
 const CLOSING_HELD: &str = "Everything looks good! ヽ(‘ー`)ノ";
@@ -21,7 +21,7 @@ const CLOSING_BROKEN: &str = "Analysis invalid! (ﾉಥ益ಥ）ﾉ ┻━┻";
 const CLOSING_UNKNOWN: &str = "Errors occurred during analysis, but no anomalies found. ಠ~ಠ";
 
 /// Closing line of a run with a node error. Maelstrom has no equivalent.
-const CLOSING_NODE: &str = "A node failed; apart from that, no anomalies found. ಠ~ಠ";
+const CLOSING_NODE_ERROR: &str = "A node failed; apart from that, no anomalies found. ಠ~ಠ";
 
 /// The verdict of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,7 +69,7 @@ impl RunVerdict {
             Self::Held => CLOSING_HELD,
             Self::Broken => CLOSING_BROKEN,
             Self::NotExercised | Self::Unknown => CLOSING_UNKNOWN,
-            Self::NodeError => CLOSING_NODE,
+            Self::NodeError => CLOSING_NODE_ERROR,
         }
     }
 
@@ -92,7 +92,7 @@ pub(crate) struct ResultInputs<'a> {
 }
 
 /// Builds the result map of a run, without the verdict.
-pub(crate) fn build_map(parts: &ResultInputs<'_>) -> Value {
+pub(crate) fn build_result_map(parts: &ResultInputs<'_>) -> Value {
     let mut pairs: Vec<(&str, Value)> = Vec::new();
     for (name, outcome) in parts.statistics {
         pairs.push((name, outcome.result.clone()));
@@ -102,13 +102,15 @@ pub(crate) fn build_map(parts: &ResultInputs<'_>) -> Value {
     if let Some((_, outcome)) = parts.guarantees.first() {
         pairs.push(("workload", outcome.result.clone()));
     }
-    if let Some((_, outcome)) = parts.guarantees.iter().find(|(name, _)| *name == ANSWERS) {
+    if let Some((_, outcome)) =
+        parts.guarantees.iter().find(|(name, _)| *name == RESPONSE_GUARANTEE)
+    {
         pairs.push(("answers", outcome.result.clone()));
     }
     pairs.push(("promises", parts.guarantees.iter().map(guarantee_to_value).collect()));
     let of_run = parts.run.findings.len();
-    let told = |(at, found): (usize, &(Finding, u64))| finding_to_value(found, at >= of_run);
-    pairs.push(("findings", parts.findings.iter().enumerate().map(told).collect()));
+    let encode = |(at, found): (usize, &(Finding, u64))| finding_to_value(found, at >= of_run);
+    pairs.push(("findings", parts.findings.iter().enumerate().map(encode).collect()));
     pairs.push(("faults", faults_to_value(parts.run)));
     if !parts.run.exits.is_empty() {
         let exit = |(node, how): &(String, String)| {
@@ -129,7 +131,7 @@ pub(crate) fn build_map(parts: &ResultInputs<'_>) -> Value {
         pairs.push(("functions", functions.split(',').map(Value::str).collect()));
     }
     if let Some(cluster) = parts.plan.knobs.get(CLUSTER) {
-        pairs.push((NETWORK, Value::str(cluster[NETWORK].as_str().unwrap_or_default())));
+        pairs.push((NETWORK_KEY, Value::str(cluster[NETWORK_KEY].as_str().unwrap_or_default())));
     }
     pairs.push(("seed", Value::str(format!("0x{:x}", parts.plan.seed))));
     pairs.push(("hash", Value::str(format!("{:016x}", parts.run.hash))));
@@ -142,7 +144,7 @@ pub(crate) fn append_verdict(
     map: Value,
     asserted: &[AssertionResult],
     advice: Option<Advice>,
-    word: RunVerdict,
+    verdict: RunVerdict,
 ) -> Value {
     let Value::Map(pairs) = map else { return map };
     let assert = |asserted: &AssertionResult| {
@@ -160,8 +162,8 @@ pub(crate) fn append_verdict(
         last.push(("asserts", asserted.iter().map(assert).collect()));
     }
     last.extend(advice.map(|advice| ("advice", Value::str(advice.text()))));
-    last.push(("verdict", Value::str(word.as_str())));
-    last.push(("valid?", word.to_valid_value()));
+    last.push(("verdict", Value::str(verdict.as_str())));
+    last.push(("valid?", verdict.to_valid_value()));
     let last = last.into_iter().map(|(key, value)| (Value::keyword(key), value));
     Value::map(pairs.iter().cloned().chain(last))
 }
@@ -202,7 +204,7 @@ pub(crate) fn describe_end(end: &End) -> String {
     }
 }
 
-/// Parses a description produced by [`end`].
+/// Parses a description produced by [`describe_end`].
 pub(crate) fn parse_end(text: &str) -> Option<End> {
     // Runs saved by earlier versions have these descriptions.
     match text {

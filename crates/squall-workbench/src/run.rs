@@ -24,7 +24,7 @@ use crate::panicking_clients::PanickingClients;
 use crate::progress::is_hunt;
 use crate::sandbox;
 use crate::services::{SERVICES, Service};
-use crate::shim::{self, Mode};
+use crate::shim::{self, LaunchMode};
 use crate::workloads::{self, Workload};
 
 const RELEASE_BEFORE_SYNC: &str = "release-before-sync";
@@ -234,11 +234,11 @@ impl WorldBuilder {
         host: &impl Fn(NodeSetup) -> Result<Box<dyn Host>, String>,
     ) -> Result<(), RunError> {
         let actor = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
-        let seat = NodeSetup {
+        let setup = NodeSetup {
             me: Twins::from_plan(&self.plan).identity(actor),
             ..self.node_setup.clone()
         };
-        let mut host = host(seat).map_err(RunError::Node)?;
+        let mut host = host(setup).map_err(RunError::Node)?;
         host.act_as(actor);
         self.world.assign_host(actor, host);
         Ok(())
@@ -253,7 +253,7 @@ pub fn check_plan(plan: &Plan) -> Result<&'static Workload, RunError> {
     let workload = workloads::find(&plan.workload).ok_or_else(|| {
         RunError::Plan(format!("unknown workload {:?} in the plan", plan.workload))
     })?;
-    knobs::check(plan, workload)?;
+    knobs::check_knobs(plan, workload)?;
     Ok(workload)
 }
 
@@ -282,14 +282,14 @@ pub fn build_processes(
     plan: &Arc<Plan>,
     habitat: ProcessEnvironment,
 ) -> Result<(World, Processes), RunError> {
-    build_recording(plan, habitat, None)
+    build_with_recording(plan, habitat, None)
 }
 
 /// Like [`build_processes`], but also writes the input of each program to a file in `inputs`.
 ///
 /// # Errors
 /// If the plan refers to something that does not exist, or a process cannot be set up.
-pub fn build_recording(
+pub fn build_with_recording(
     plan: &Arc<Plan>,
     habitat: ProcessEnvironment,
     inputs: Option<&Path>,
@@ -365,8 +365,8 @@ pub(crate) fn add_program_nodes(
         if plan.clock == ClockKind::Virtual {
             host = host.with_turn_protocol(!is_virtual_time_forced(plan));
         }
-        if let Some(kept) = &process_context.kept {
-            host = host.with_keep_alive(Arc::clone(kept));
+        if let Some(resource) = &process_context.kept {
+            host = host.with_keep_alive(Arc::clone(resource));
         }
         world.assign_host(actor, Box::new(host));
     }
@@ -420,7 +420,7 @@ fn process_spec_with_env(
     let Some(program) = program_path(plan, name) else { return Ok(None) };
     let own = [timer_service_env_var(), ("SQUALL_ASSERTIONS".into(), "1".into())];
     let hunt = is_hunt(plan).then(|| (HUNT_VARIABLE.into(), "1".into()));
-    let hash_seed = plan.number_knob(HASH_SEED);
+    let hash_seed = plan.number_knob(HASH_SEED_KNOB);
     let hash_seed = hash_seed.map(|seed| ("PYTHONHASHSEED".into(), seed.to_string().into()));
     let spec = ProcessSpec {
         program: program.into(),
@@ -430,19 +430,19 @@ fn process_spec_with_env(
         seed: plan.seed,
         env: env.iter().cloned().chain(own).chain(hunt).chain(hash_seed).collect(),
     };
-    Ok(Some(shim::prepare(spec, Mode::from_plan(plan))?))
+    Ok(Some(shim::prepare(spec, LaunchMode::from_plan(plan))?))
 }
 
 /// The knob that fixes the seed of Python's string hashes, which otherwise follows the plan's seed.
-pub(crate) const HASH_SEED: &str = "hash_seed";
+pub(crate) const HASH_SEED_KNOB: &str = "hash_seed";
 
 /// Returns whether the user has guaranteed that the programs do not use their own clocks.
 pub(crate) fn is_virtual_time_forced(plan: &Plan) -> bool {
-    plan.knobs.get(VOUCHED) == Some(&true.into())
+    plan.knobs.get(FORCE_VIRTUAL_KNOB) == Some(&true.into())
 }
 
 /// The knob set by `--clock virtual`.
-pub(crate) const VOUCHED: &str = "vouched";
+pub(crate) const FORCE_VIRTUAL_KNOB: &str = "vouched";
 
 /// Returns the environment variable that announces the `timer` service. Other harnesses reject
 /// requests to that service.

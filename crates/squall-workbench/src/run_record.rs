@@ -16,7 +16,7 @@ use squall_check::text::AppliedFault;
 use squall_history::trace::{Kind, Line};
 use squall_history::{History, to_name};
 use squall_node::ActorId;
-use squall_world::real::IDLE_FAULT;
+use squall_world::real::IDLE_FAULT_PREFIX;
 use squall_world::{
     CUT_MESSAGES, Counts, End, Finding, HistoryRecord, Net, OWN_TIME, Op, Plan, RecordKind, Report,
     Stage, node_id,
@@ -86,7 +86,7 @@ impl RunRecord {
             report.end = End::Interrupted;
         }
         let in_force = fault_spans::compute_spans(plan, &report.history);
-        let id = |name: &String| name.strip_prefix(IDLE_FAULT)?.parse().ok();
+        let id = |name: &String| name.strip_prefix(IDLE_FAULT_PREFIX)?.parse().ok();
         let idle: Vec<u64> = report.marks.keys().filter_map(id).collect();
         report.marks.retain(|name, _| id(name).is_none());
         Self {
@@ -110,51 +110,51 @@ impl RunRecord {
 
     /// Returns whether a finding or an exit already explains why `node` stopped responding.
     pub(crate) fn has_explained_failure(&self, node: &str) -> bool {
-        let mut told = self.findings.iter().filter(|(finding, _)| finding.node == node);
-        told.any(|(finding, _)| finding.code == "SQ06" || finding.code == "SQ07")
+        let mut findings = self.findings.iter().filter(|(finding, _)| finding.node == node);
+        findings.any(|(finding, _)| finding.code == "SQ06" || finding.code == "SQ07")
             || self.exits.iter().any(|(exited, _)| exited == node)
     }
 
     /// Returns whether a message storm kept the nodes too busy to respond to clients.
     pub(crate) fn has_message_storm(&self) -> bool {
-        self.findings.iter().any(|(finding, _)| finding.code == STORM)
+        self.findings.iter().any(|(finding, _)| finding.code == MESSAGE_STORM)
     }
 
-    /// Reads the account of the run saved in `folder`.
+    /// Reads the account of the run saved in `dir`.
     pub(crate) fn read(plan: &Plan, dir: &Path) -> Result<Self, SavedRunError> {
         let path = dir.join("results.json");
         let text =
             fs::read_to_string(&path).map_err(|why| SavedRunError::Read(path.clone(), why))?;
         let wrong = |why: String| SavedRunError::Damaged(path.clone(), why);
-        let told: SavedResults =
+        let saved: SavedResults =
             serde_json::from_str(&text).map_err(|why| wrong(why.to_string()))?;
         let (recorded, trace_end) = read_trace(plan, &dir.join("trace.jsonl"))?;
         // Findings produced by the checkers will be recomputed.
-        let found = told.findings.into_iter().filter(|found| !found.is_from_checker());
+        let found = saved.findings.into_iter().filter(|found| !found.is_from_checker());
         let findings = found.map(FindingRecord::into_finding).collect::<Option<Vec<_>>>();
         let findings = findings.ok_or_else(|| wrong("a finding has an unknown code".to_owned()))?;
         let span = |(begin_ns, end_ns): (u64, Option<u64>)| FaultSpan {
             begin_ns,
             end_ns: end_ns.unwrap_or(u64::MAX),
         };
-        let in_force: Vec<FaultSpan> = told.faults.in_force.into_iter().map(span).collect();
-        let end = results::parse_end(&told.end)
+        let in_force: Vec<FaultSpan> = saved.faults.in_force.into_iter().map(span).collect();
+        let end = results::parse_end(&saved.end)
             .ok_or_else(|| wrong("the \"end\" field has an unknown value".to_owned()))?;
         Ok(Self {
             history: build_history(plan, &recorded, &end),
             faults: fault_spans::describe_applied_faults(plan, &recorded, &in_force),
             fault_spans: in_force,
-            fault_counts: told.faults.struck,
-            edits: told.faults.edits,
-            cut_messages: told.faults.cut_messages,
+            fault_counts: saved.faults.struck,
+            edits: saved.faults.edits,
+            cut_messages: saved.faults.cut_messages,
             outages: liveness::find_outages(plan, &recorded),
             findings,
-            exits: told.exits.into_iter().map(|exit| (exit.node, exit.status)).collect(),
-            net: told.net.into(),
+            exits: saved.exits.into_iter().map(|exit| (exit.node, exit.status)).collect(),
+            net: saved.net.into(),
             end,
-            hash: u64::from_str_radix(&told.hash, 16).map_err(|why| wrong(why.to_string()))?,
-            goals: told.goals,
-            unmet_goals: told.unmet,
+            hash: u64::from_str_radix(&saved.hash, 16).map_err(|why| wrong(why.to_string()))?,
+            goals: saved.goals,
+            unmet_goals: saved.unmet,
             trace_end,
         })
     }
@@ -167,9 +167,9 @@ fn without_exit_exceptions(
     exits: &[(String, String)],
 ) -> Vec<(Finding, u64)> {
     let has_ended = |node: &str| exits.iter().any(|(exited, _)| exited == node);
-    let is_told =
+    let is_retained =
         |(finding, _): &(Finding, u64)| finding.code != EXCEPTION || !has_ended(&finding.node);
-    findings.into_iter().filter(is_told).collect()
+    findings.into_iter().filter(is_retained).collect()
 }
 
 /// Reads the operations and faults of a trace, and the time and number of its last line.
@@ -277,10 +277,10 @@ struct FindingRecord {
 }
 
 /// The finding code for a message storm.
-const STORM: &str = "SQ13";
+const MESSAGE_STORM: &str = "SQ13";
 
 /// All finding codes.
-const CODES: &[&str] = &[
+const FINDING_CODES: &[&str] = &[
     "SQ01",
     "SQ02",
     "SQ03",
@@ -306,17 +306,17 @@ const CODES: &[&str] = &[
 ];
 
 /// The text of checker findings in older versions, which did not mark them as `judged`.
-const UNMARKED: &str = "a request had no reply, and no fault was in force";
+const LEGACY_CHECKER_TEXT: &str = "a request had no reply, and no fault was in force";
 
 impl FindingRecord {
     /// Returns whether the finding came from checking the history rather than from the run itself.
     fn is_from_checker(&self) -> bool {
-        self.judged || self.what == UNMARKED
+        self.judged || self.what == LEGACY_CHECKER_TEXT
     }
 
     fn into_finding(self) -> Option<(Finding, u64)> {
         let Self { code, node, line_no, column, raw, what, help, count, judged: _ } = self;
-        let code = CODES.iter().find(|known| **known == code)?;
+        let code = FINDING_CODES.iter().find(|known| **known == code)?;
         Some((Finding { code, node, line_no, column, raw, what, help }, count))
     }
 }
@@ -345,17 +345,17 @@ struct SavedMessageCounts {
 }
 
 impl From<SavedNetworkStats> for Net {
-    fn from(told: SavedNetworkStats) -> Self {
+    fn from(saved: SavedNetworkStats) -> Self {
         let counts = |it: SavedMessageCounts| Counts {
             send: it.send_count,
             recv: it.recv_count,
             msg: it.msg_count,
         };
         Self {
-            all: counts(told.all),
-            clients: counts(told.clients),
-            servers: counts(told.servers),
-            undeliverable: told.undeliverable_count,
+            all: counts(saved.all),
+            clients: counts(saved.clients),
+            servers: counts(saved.servers),
+            undeliverable: saved.undeliverable_count,
         }
     }
 }

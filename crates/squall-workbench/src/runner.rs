@@ -10,7 +10,7 @@ use squall_world::{Bounds, Plan, ProcessPool, World};
 
 use crate::run::{RunError, WorldBuilder, add_pooled_nodes, build_with_bounds, has_program};
 use crate::sandbox::{self, TempDir};
-use crate::shim::Mode;
+use crate::shim::LaunchMode;
 
 /// The files that the node libraries keep for themselves, without their extensions.
 const LIBRARY_FILES: [&str; 7] =
@@ -53,8 +53,8 @@ impl Runner {
     }
 
     /// Returns whether a program of the last pooled run created a file in its data directory.
-    pub(crate) fn has_stored_data(&self, mode: Mode) -> bool {
-        let counts = |file: &Path| mode != Mode::Shim || !is_debug_log(file);
+    pub(crate) fn has_stored_data(&self, mode: LaunchMode) -> bool {
+        let counts = |file: &Path| mode != LaunchMode::Shim || !is_debug_log(file);
         let pool = self.pool.borrow();
         pool.iter().flat_map(|(_, it)| stored_files(&it.path().join("data"))).any(|it| counts(&it))
     }

@@ -11,15 +11,15 @@ use squall_world::{Guard, Plan, ProcessPool, Processes, SpawnMode, World};
 use crate::run::{ProcessContext, RunError, WorldBuilder, add_program_nodes};
 
 /// Creates a guard that kills a run's processes if this process dies.
-type MakeGuard = fn() -> io::Result<Guard>;
+type GuardFactory = fn() -> io::Result<Guard>;
 
-static GUARDS: OnceLock<MakeGuard> = OnceLock::new();
+static GUARD_FACTORY: OnceLock<GuardFactory> = OnceLock::new();
 
 /// Sets the function that creates guards for the processes of unsaved runs. Without a guard, nodes
 /// exit on their own when this process is killed, because their input is closed.
-pub fn set_guard_factory(make: MakeGuard) {
+pub fn set_guard_factory(make: GuardFactory) {
     // Only the first call has an effect.
-    GUARDS.set(make).ok();
+    GUARD_FACTORY.set(make).ok();
 }
 
 /// The processes of a run and their temporary directory.
@@ -56,7 +56,7 @@ fn environment_error(error: io::Error) -> RunError {
 /// Creates a temporary directory, and the guard that removes it if this process dies.
 fn create_guarded_dir(parent: &Path) -> Result<(TempDir, Option<Guard>), RunError> {
     let dir = TempDir::new(parent).map_err(environment_error)?;
-    let mut guard = GUARDS.get().and_then(|make| make().ok());
+    let mut guard = GUARD_FACTORY.get().and_then(|make| make().ok());
     if let Some(guard) = &mut guard {
         guard.register_dir(&dir.0);
     }

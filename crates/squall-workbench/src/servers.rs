@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_check::{Outcome, Reason, ReasonCode, Verdict};
 use squall_history::{Kind, Operation, Value};
 use squall_world::real::{
-    BIT_FLIP, BYPASS, CLUSTER, COMMAND, FINAL_WRITES, FOLLOWER_DOWN, REFUSES_WRITES, STALL_MS,
-    TRUNCATE,
+    BIT_FLIP_FAULT, BYPASS, CLUSTER, COMMAND_FAULT, FINAL_WRITES, FOLLOWER_DOWN, REFUSES_WRITES,
+    STALL_MS, TRUNCATE_FAULT,
 };
 use squall_world::{EventPlan, Plan};
 
@@ -15,14 +15,14 @@ use crate::fault_spans::{POWER, TORN_WRITE, fault_name};
 use crate::run_record::RunRecord;
 use crate::workloads::{Machine, Workload};
 
-const SERVES: &str = "every node serves its clients after the last fault";
-const OTHERS_SERVE: &str = "every node that was not corrupted or removed serves its clients";
-const WRITES: &str = "the cluster accepts writes after the last fault";
-const COMPLETE: &str = "the history contains every request";
+const ALL_NODES_SERVE: &str = "every node serves its clients after the last fault";
+const INTACT_NODES_SERVE: &str = "every node that was not corrupted or removed serves its clients";
+const ACCEPTS_WRITES: &str = "the cluster accepts writes after the last fault";
+const HISTORY_COMPLETE: &str = "the history contains every request";
 const NO_BYPASS: &str = "all traffic between nodes is subject to faults";
 
 /// The anomalies that mean only that something did not happen in time.
-const TIMEOUTS: &[&str] = &[
+const TIMEOUT_ANOMALIES: &[&str] = &[
     "no-answer",
     "no-progress",
     "mostly-refused",
@@ -41,7 +41,7 @@ const TIMEOUTS: &[&str] = &[
 pub(crate) fn unchecked_outcome(plan: &Plan) -> Option<(&'static str, Outcome)> {
     let text = "other programs can send requests, which are not recorded".to_owned();
     let is_open = plan.knobs.get(CLUSTER)?["keep_ports"] == true;
-    is_open.then(|| (COMPLETE, outcome_from_reason(Some((text, "run squall test")))))
+    is_open.then(|| (HISTORY_COMPLETE, outcome_from_reason(Some((text, "run squall test")))))
 }
 
 fn outcome_from_reason(reason: Option<(String, &str)>) -> Outcome {
@@ -68,12 +68,15 @@ pub(crate) fn check_guarantees(
         let how = "find the cause in node-logs, or allow more time with --recovery";
         let reason = describe_unserved(plan, workload, run).or_else(|| found(FOLLOWER_DOWN));
         let is_complete = !plan.nodes.iter().any(|node| plan.may_lose_node(node));
-        let name = if is_complete { SERVES } else { OTHERS_SERVE };
+        let name = if is_complete { ALL_NODES_SERVE } else { INTACT_NODES_SERVE };
         promises.push((name, outcome_from_reason(reason.map(|text| (text, how)))));
     }
     if run.goals.contains_key(FINAL_WRITES) {
         let how = "find the cause in node-logs, or allow more time with --init-timeout";
-        promises.push((WRITES, outcome_from_reason(found(REFUSES_WRITES).map(|text| (text, how)))));
+        promises.push((
+            ACCEPTS_WRITES,
+            outcome_from_reason(found(REFUSES_WRITES).map(|text| (text, how))),
+        ));
     }
     if let Some(bypass) = found(BYPASS) {
         let how = "make the nodes use only the addresses from placeholders";
@@ -115,7 +118,7 @@ fn describe_unserved(plan: &Plan, workload: &Workload, run: &RunRecord) -> Optio
     let is_silent = |name: &&String| {
         plan.is_target(name)
             && !serving.contains(*name)
-            && (serving.is_empty() || !plan.may_refuse(name))
+            && (serving.is_empty() || !plan.may_refuse_requests(name))
     };
     let silent: Vec<_> = plan.nodes.iter().filter(is_silent).cloned().collect();
     if !silent.is_empty() {
@@ -131,7 +134,8 @@ fn describe_unserved(plan: &Plan, workload: &Workload, run: &RunRecord) -> Optio
     failed.iter().rev().find_map(|op| {
         let (f, value, node) = (op.f(), op.invocation.value.to_json(), node(op));
         let nodes = readers.get(&(f, &op.invocation.value));
-        let is_read_later = nodes.is_some_and(|it| it.contains(&node) || plan.may_refuse(&node));
+        let is_read_later =
+            nodes.is_some_and(|it| it.contains(&node) || plan.may_refuse_requests(&node));
         (!is_read_later && is_read_only(workload, &*machine, (f, &value))).then(|| {
             let request = squall_history::shorten(format!("{f} {value}"), 60);
             format!("{node} never served the final request {request}{}", error(op))
@@ -151,7 +155,7 @@ pub(crate) fn check_faults_exercised(
     let (text, how) = idle.find_map(|(name, event)| {
         let store = "make the servers keep their data in {dir}";
         let (why, how) = match if name == POWER { POWER } else { &event.what } {
-            COMMAND if plan.targets_leader(event) => (
+            COMMAND_FAULT if plan.targets_leader(event) => (
                 "its command failed, or there was no leader",
                 "read node-logs/commands.log, and check the leader setting",
             ),
@@ -160,8 +164,8 @@ pub(crate) fn check_faults_exercised(
             }
             POWER => ("the servers wrote nothing to {dir}", store),
             TORN_WRITE => ("the servers did not write to {dir} at the time", store),
-            BIT_FLIP | TRUNCATE => ("there was no data in {dir}", store),
-            COMMAND => ("its command failed or timed out", "read node-logs/commands.log"),
+            BIT_FLIP_FAULT | TRUNCATE_FAULT => ("there was no data in {dir}", store),
+            COMMAND_FAULT => ("its command failed or timed out", "read node-logs/commands.log"),
             "clock-skew" => (
                 "the servers did not read the wall clock through the C library",
                 "leave out this fault; libfaketime cannot affect Go or static programs",
@@ -192,7 +196,7 @@ pub(crate) fn downgrade_timeout_violations(
     for (_, broken) in promises.iter_mut().filter(|(_, it)| it.verdict == Verdict::Broken) {
         let mut anomalies = broken.anomalies.iter().filter(|it| !it.is_allowed);
         if let Some(first) = anomalies.clone().next()
-            && anomalies.all(|it| TIMEOUTS.contains(&it.class.name))
+            && anomalies.all(|it| TIMEOUT_ANOMALIES.contains(&it.class.name))
         {
             *broken = outcome_from_reason(Some((format!("{}, but {cause}", first.title), how)));
         }

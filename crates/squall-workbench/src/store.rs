@@ -124,15 +124,15 @@ impl SavedRunDir {
     ///
     /// # Errors
     /// If a file cannot be written. The links are then left unchanged.
-    pub fn finish(&self, judged: &CheckedRun) -> Result<(), StoreError> {
-        let history = &judged.history;
+    pub fn finish(&self, checked: &CheckedRun) -> Result<(), StoreError> {
+        let history = &checked.history;
         thread::scope(|scope| {
             let edn = scope.spawn(|| self.write("history.edn", &formats::edn::write(history)));
             self.write("history.txt", &squall_history::text::write(history))?;
-            write_results(&self.path, judged)?;
+            write_results(&self.path, checked)?;
             edn.join().expect("writing does not panic")
         })?;
-        self.append("trace.jsonl", &format!("{}\n", judged.verdict_line()))?;
+        self.append("trace.jsonl", &format!("{}\n", checked.verdict_line()))?;
         self.mark_latest()
     }
 
@@ -174,10 +174,10 @@ impl SavedRunDir {
 ///
 /// # Errors
 /// If a file cannot be written.
-pub fn write_results(dir: &Path, judged: &CheckedRun) -> Result<(), StoreError> {
-    let edn = judged.results.to_edn_pretty();
+pub fn write_results(dir: &Path, checked: &CheckedRun) -> Result<(), StoreError> {
+    let edn = checked.results.to_edn_pretty();
     write(dir, "results.edn", &format!("{}\n", edn.trim_end()))?;
-    write(dir, "results.json", &format!("{}\n", judged.results.to_json()))
+    write(dir, "results.json", &format!("{}\n", checked.results.to_json()))
 }
 
 fn write(dir: &Path, name: &str, text: &str) -> Result<(), StoreError> {

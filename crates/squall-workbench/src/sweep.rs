@@ -91,10 +91,10 @@ impl Summary {
         }
     }
 
-    /// Returns the number of seeds with the verdict `word`.
+    /// Returns the number of seeds with the given `verdict`.
     #[must_use]
-    pub fn count(&self, word: RunVerdict) -> u64 {
-        self.words.get(&word).copied().unwrap_or(0)
+    pub fn count(&self, verdict: RunVerdict) -> u64 {
+        self.words.get(&verdict).copied().unwrap_or(0)
     }
 
     /// Returns the total number of seeds.
@@ -263,17 +263,17 @@ fn run_seed(plan: Plan, is_doubled: bool) -> Result<(SeedResult, Vec<String>), R
     let plan = Arc::new(plan);
     let report = run(&plan, None)?;
     let exceptions = distinct_exceptions(report.findings.iter().map(|(_, finding)| finding));
-    let judged = check_run(&plan, report);
+    let checked = check_run(&plan, report);
     let twin = if is_doubled { Some(double_run(&plan)?.map(drop)) } else { None };
     let row = SeedResult {
         seed,
-        word: judged.word,
-        hash: judged.hash,
-        figures: metric_values(&judged.results),
-        why: judged.explain_verdict(),
-        faults: judged.faults,
-        goals: judged.goals,
-        asserted: judged.asserted,
+        word: checked.word,
+        hash: checked.hash,
+        figures: metric_values(&checked.results),
+        why: checked.explain_verdict(),
+        faults: checked.faults,
+        goals: checked.goals,
+        asserted: checked.asserted,
         twin,
     };
     Ok((row, exceptions))

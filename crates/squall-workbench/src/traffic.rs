@@ -10,7 +10,7 @@ use squall_world::{Plan, Report};
 use crate::run::{RunError, build, trace_header};
 
 /// Maximum number of message types collected as fault triggers.
-const WORDS_MAX: usize = 64;
+const MESSAGE_TYPES_MAX: usize = 64;
 /// Minimum duration of an election, in ns. A leader that appears sooner must have been fixed from
 /// the start.
 const ELECTION_NS_MIN: u64 = 50_000_000;
@@ -40,7 +40,7 @@ pub struct LeaderMessage {
 /// If the plan cannot be run.
 #[deprecated(note = "use `listen`")]
 pub fn words_of(plan: &Arc<Plan>) -> Result<(Report, Vec<String>), RunError> {
-    observe_traffic(plan).map(|(report, talk)| (report, talk.words))
+    observe_traffic(plan).map(|(report, summary)| (report, summary.words))
 }
 
 /// Runs a plan in virtual time, and returns a summary of the traffic between its nodes.
@@ -48,14 +48,14 @@ pub fn words_of(plan: &Arc<Plan>) -> Result<(Report, Vec<String>), RunError> {
 /// # Errors
 /// If the plan cannot be run.
 pub fn observe_traffic(plan: &Arc<Plan>) -> Result<(Report, TrafficSummary), RunError> {
-    let heard = TrafficRecorder { nodes: plan.nodes.clone(), ..TrafficRecorder::default() };
-    let words = Arc::clone(&heard.stats_by_type);
+    let recorder = TrafficRecorder { nodes: plan.nodes.clone(), ..TrafficRecorder::default() };
+    let words = Arc::clone(&recorder.stats_by_type);
     let mut world = build(plan)?;
-    world.record(Box::new(heard), &trace_header(plan));
+    world.record(Box::new(recorder), &trace_header(plan));
     let report = world.run();
-    let talk =
+    let summary =
         words.lock().map(|words| summarize_traffic(&words, plan.nodes.len())).unwrap_or_default();
-    Ok((report, talk))
+    Ok((report, summary))
 }
 
 fn summarize_traffic(words: &BTreeMap<String, MessageStats>, nodes_count: usize) -> TrafficSummary {
@@ -68,8 +68,8 @@ fn summarize_traffic(words: &BTreeMap<String, MessageStats>, nodes_count: usize)
     let sign = signs.max_by_key(|(_, uses)| uses.count);
     TrafficSummary {
         words: words.keys().cloned().collect(),
-        leader: sign.map(|(word, uses)| LeaderMessage {
-            word: word.clone(),
+        leader: sign.map(|(name, uses)| LeaderMessage {
+            word: name.clone(),
             elected_us: uses.first_ns / 1_000,
         }),
     }
@@ -100,7 +100,7 @@ impl TrafficRecorder {
             return;
         }
         let Ok(mut words) = self.stats_by_type.lock() else { return };
-        if words.len() < WORDS_MAX || words.contains_key(name.as_ref()) {
+        if words.len() < MESSAGE_TYPES_MAX || words.contains_key(name.as_ref()) {
             let first = || MessageStats { first_ns: line.t, ..MessageStats::default() };
             let uses = words.entry(name.to_string()).or_insert_with(first);
             uses.count += 1;

@@ -67,7 +67,7 @@ impl Trial {
         let launcher = squall_node::Launcher::new(node);
         Self {
             settings: Settings::for_short_test(workload, NodeChoice::Own),
-            host: Box::new(move |seat| seat.into_host(launcher.clone())),
+            host: Box::new(move |setup| setup.into_host(launcher.clone())),
         }
     }
 
@@ -121,10 +121,10 @@ impl Trial {
         let mut summary = Summary::default();
         let first = seeds.start;
         for seed in seeds {
-            let judged = self.run(seed).unwrap_or_else(|error| panic!("{error}"));
-            let is_fine = matches!(judged.word, RunVerdict::Held | RunVerdict::NotExercised);
-            assert!(is_fine, "{}", failure_message(seed, &judged));
-            *summary.words.entry(judged.word).or_insert(0) += 1;
+            let checked = self.run(seed).unwrap_or_else(|error| panic!("{error}"));
+            let is_fine = matches!(checked.word, RunVerdict::Held | RunVerdict::NotExercised);
+            assert!(is_fine, "{}", failure_message(seed, &checked));
+            *summary.words.entry(checked.word).or_insert(0) += 1;
             if (seed - first).is_multiple_of(TWICE_EVERY) {
                 self.assert_deterministic(seed);
             }
@@ -148,7 +148,7 @@ impl Trial {
     }
 
     fn build(&self, plan: &Arc<Plan>) -> Result<World, RunError> {
-        WorldBuilder::new(plan, Bounds::WORKBENCH)?.build_with_hosts(|seat| Ok((self.host)(seat)))
+        WorldBuilder::new(plan, Bounds::WORKBENCH)?.build_with_hosts(|setup| Ok((self.host)(setup)))
     }
 }
 
@@ -159,19 +159,19 @@ impl fmt::Debug for Trial {
 }
 
 /// Formats the panic message for a failed run.
-fn failure_message(seed: u64, judged: &CheckedRun) -> String {
-    let why = judged.explain_verdict().map_or_else(String::new, |why| format!(": {why}"));
-    let mut lines = vec![format!("{} with seed {seed}{why}", judged.word.as_str())];
-    for (finding, _) in &judged.findings {
+fn failure_message(seed: u64, checked: &CheckedRun) -> String {
+    let why = checked.explain_verdict().map_or_else(String::new, |why| format!(": {why}"));
+    let mut lines = vec![format!("{} with seed {seed}{why}", checked.word.as_str())];
+    for (finding, _) in &checked.findings {
         lines.push(format!("{finding}; help: {}", finding.help));
     }
-    let is_told = |outcome: &&Outcome| outcome.verdict == Verdict::Broken;
-    for outcome in judged.promises.iter().map(|(_, outcome)| outcome).filter(is_told) {
+    let is_broken = |outcome: &&Outcome| outcome.verdict == Verdict::Broken;
+    for outcome in checked.promises.iter().map(|(_, outcome)| outcome).filter(is_broken) {
         lines.push(String::new());
-        let others_in = "`Judged::promises`";
-        let advice = judged.advice(outcome);
+        let others_in = "`CheckedRun::promises`";
+        let advice = checked.advice(outcome);
         let show = |_: TextStyle, text: &str| text.to_owned();
-        lines.extend(format_story_with_advice(outcome, judged.scene(), &advice, others_in, &show));
+        lines.extend(format_story_with_advice(outcome, checked.scene(), &advice, others_in, &show));
     }
     lines.join("\n")
 }

@@ -15,7 +15,7 @@ use squall_node::{
 
 /// How long the member stays busy after it is given requests. Those that arrive in the meantime
 /// form the next batch.
-const TURN: Duration = Duration::from_millis(2);
+const TURN_DURATION: Duration = Duration::from_millis(2);
 
 /// The timer that ends a turn. A driver numbers its own timers from 1.
 const END_OF_TURN: Token = Token(u64::MAX);
@@ -91,7 +91,7 @@ impl<D: Dialect> Gateway<D> {
         let request = Request { from, name: request.name(), form: request.form(), body };
         if self.batch.is_empty() {
             if at.now >= self.busy_until {
-                self.busy_until = at.now + TURN;
+                self.busy_until = at.now + TURN_DURATION;
                 return self.node.step(at, DriverInput::Message(request.arrival()), disk, fx);
             }
             let (token, after) = (END_OF_TURN, self.busy_until.since(at.now));
@@ -106,7 +106,7 @@ impl<D: Dialect> Gateway<D> {
         if self.batch.is_empty() {
             return StepOutcome::Stale;
         }
-        self.busy_until = at.now + TURN;
+        self.busy_until = at.now + TURN_DURATION;
         let batch = std::mem::take(&mut self.batch);
         self.node.step_batch(at, &batch.iter().map(Request::arrival).collect::<Vec<_>>(), disk, fx);
         StepOutcome::Taken

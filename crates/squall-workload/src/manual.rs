@@ -17,7 +17,7 @@ pub const FIRST_WORKLOAD_VALUE: u64 = 1_000;
 #[derive(Clone, Copy, Debug)]
 pub struct ManualFunctions {
     /// Function names, each with its argument names. Arguments called `key` and `number` are
-    /// validated. A last argument called `arg_to_string`, `value`, `message` or `job` may contain
+    /// validated. A last argument called `text`, `value`, `message` or `job` may contain
     /// spaces.
     pub functions: &'static [(&'static str, &'static [&'static str])],
     /// The values that a `number` argument accepts.
@@ -132,10 +132,10 @@ fn join_trailing_args<'a>(names: &[&str], args: &'a [String]) -> Cow<'a, [String
 
 /// Parses an argument as JSON, or else treats it as a string. A number that would not round-trip,
 /// such as 1.50 or one with too many digits, also becomes a string.
-fn parse_arg(word: &str) -> Value {
-    let value = serde_json::from_str(word).ok();
-    let is_whole = |value: &Value| !value.is_number() || format!("{value}") == word;
-    value.filter(is_whole).unwrap_or_else(|| Value::from(word))
+fn parse_arg(arg: &str) -> Value {
+    let value = serde_json::from_str(arg).ok();
+    let is_lossless = |value: &Value| !value.is_number() || format!("{value}") == arg;
+    value.filter(is_lossless).unwrap_or_else(|| Value::from(arg))
 }
 
 // Former names, which released programs still use.

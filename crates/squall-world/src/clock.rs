@@ -30,7 +30,7 @@ pub(crate) enum WakeReason {
     /// The run was asked to stop.
     Stop,
     /// No events remain, and none can arrive.
-    Nothing,
+    Idle,
 }
 
 impl Wakeup {
@@ -87,7 +87,7 @@ pub(crate) struct Clock {
 /// most this many lines at a time, so a process that prints endlessly cannot fill the queue: its
 /// messages are delivered before it is read again. The limit also keeps due events from starving a
 /// process.
-const DUE_IN_A_ROW_MAX: u32 = 4_096;
+const CONSECUTIVE_DUE_MAX: u32 = 4_096;
 
 impl Clock {
     #[allow(clippy::disallowed_methods, reason = "this is the one place where wall time is read")]
@@ -117,7 +117,7 @@ impl Clock {
         let Some(start) = self.start else { return self.advance_virtual(now, due) };
         loop {
             let now = elapsed_ns(start);
-            if due.is_some_and(|due| due <= now) && self.consecutive_due < DUE_IN_A_ROW_MAX {
+            if due.is_some_and(|due| due <= now) && self.consecutive_due < CONSECUTIVE_DUE_MAX {
                 self.consecutive_due += 1;
                 return WakeReason::Due(now);
             }
@@ -154,7 +154,7 @@ impl Clock {
         if self.poll_stop() {
             return WakeReason::Stop;
         }
-        due.map_or(WakeReason::Nothing, |due| WakeReason::Due(due.max(now)))
+        due.map_or(WakeReason::Idle, |due| WakeReason::Due(due.max(now)))
     }
 }
 

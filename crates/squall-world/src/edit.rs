@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::plan::check_actor;
+use crate::plan::check_actor_name;
 
 /// A change to one message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,8 +92,8 @@ impl Edit {
     /// Checks that the message's sender and recipient can exist.
     pub(crate) fn check(&self, nodes: &[String]) -> Result<(), String> {
         let OutgoingMessage { from, to, .. } = self.target_message();
-        check_actor(from, nodes)?;
-        check_actor(to, nodes)
+        check_actor_name(from, nodes)?;
+        check_actor_name(to, nodes)
     }
 
     /// Returns the time at which the edit applies to an in-flight message, in µs after the start of

@@ -17,7 +17,7 @@ const BUFFER_BYTES: usize = 1 << 16;
 
 /// Writes the trace, line by line. Without a sink it only numbers the lines.
 #[derive(Default)]
-pub(crate) struct Journal {
+pub(crate) struct TraceWriter {
     sink: Option<Box<dyn Write>>,
     buffer: Vec<u8>,
     /// The cached, formatted `t` field of the previous line.
@@ -27,7 +27,7 @@ pub(crate) struct Journal {
     error: Option<io::Error>,
 }
 
-impl Journal {
+impl TraceWriter {
     pub(crate) fn new(sink: Box<dyn Write>, header: &Header) -> Self {
         let mut journal = Self { sink: Some(sink), ..Self::default() };
         journal.write_json(header);
@@ -235,7 +235,7 @@ impl Journal {
     }
 }
 
-impl fmt::Debug for Journal {
+impl fmt::Debug for TraceWriter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Journal of {} lines", self.lines)
     }
@@ -340,12 +340,13 @@ pub(crate) struct RollingHash(u64);
 
 impl RollingHash {
     pub(crate) const fn update(&mut self, word: u64) {
-        self.0 = folded_multiply(self.0.rotate_left(5) ^ word ^ ODD[0], ODD[1]);
+        self.0 =
+            folded_multiply(self.0.rotate_left(5) ^ word ^ HASH_CONSTANTS[0], HASH_CONSTANTS[1]);
     }
 
     /// Folds in three words at once. Only the last step depends on the previous hash value.
-    pub(crate) const fn update_three(&mut self, [a, b, c]: [u64; 3]) {
-        self.update(folded_multiply(a ^ ODD[2], b ^ ODD[1]) ^ c);
+    pub(crate) const fn update_three_words(&mut self, [a, b, c]: [u64; 3]) {
+        self.update(folded_multiply(a ^ HASH_CONSTANTS[2], b ^ HASH_CONSTANTS[1]) ^ c);
     }
 
     pub(crate) fn update_bytes(&mut self, bytes: &[u8]) {
@@ -357,7 +358,8 @@ impl RollingHash {
     }
 }
 
-const ODD: [u64; 3] = [0x9E37_79B9_7F4A_7C15, 0xC2B2_AE3D_27D4_EB4F, 0x1656_67B1_9E37_79F9];
+const HASH_CONSTANTS: [u64; 3] =
+    [0x9E37_79B9_7F4A_7C15, 0xC2B2_AE3D_27D4_EB4F, 0x1656_67B1_9E37_79F9];
 
 /// Returns the XOR of the two halves of the 128-bit product.
 #[allow(clippy::cast_possible_truncation, reason = "the two halves of a 64 by 64 bit product")]
@@ -392,8 +394,9 @@ mod tests {
 
     #[test]
     fn lines_of_operations_are_those_of_the_format() {
-        let kept = SharedBuffer::default();
-        let mut journal = Journal { sink: Some(Box::new(kept.clone())), ..Journal::default() };
+        let output = SharedBuffer::default();
+        let mut journal =
+            TraceWriter { sink: Some(Box::new(output.clone())), ..TraceWriter::default() };
         let (client, node) = (ActorFragments::new("c\"1"), ActorFragments::new("n1"));
         let op = |stage, error: Option<&str>| Op {
             actor: ActorId(0),
@@ -416,7 +419,7 @@ mod tests {
             );
         }
         journal.close();
-        let text = String::from_utf8(kept.0.borrow().clone()).unwrap();
+        let text = String::from_utf8(output.0.borrow().clone()).unwrap();
         for (line, stage) in text.lines().zip(["invoke", "ok", "fail", "info"]) {
             let parsed: Line<'_> = serde_json::from_str(line).unwrap();
             assert_eq!((parsed.k, parsed.what_is_done.as_deref()), (Kind::Op, Some(stage)));
@@ -429,8 +432,9 @@ mod tests {
     /// The fast path writes the same bytes as serializing a `Line`.
     #[test]
     fn lines_of_messages_are_those_of_the_format() {
-        let kept = SharedBuffer::default();
-        let mut journal = Journal { sink: Some(Box::new(kept.clone())), ..Journal::default() };
+        let output = SharedBuffer::default();
+        let mut journal =
+            TraceWriter { sink: Some(Box::new(output.clone())), ..TraceWriter::default() };
         let odd = "n\"0\u{1}";
         let body = br#"{"type":"echo","echo":1}"#;
         for (at, form) in [(0, Form::Json), (1, Form::Binary)] {
@@ -457,7 +461,7 @@ mod tests {
         journal.write_timer((3, 17), &ActorFragments::new(odd), (Some("slot \"1\""), Some(2)));
         journal.write_timer((4, 17), &ActorFragments::new(odd), (None, None));
         journal.close();
-        let text = String::from_utf8(kept.0.borrow().clone()).unwrap();
+        let text = String::from_utf8(output.0.borrow().clone()).unwrap();
         let lines: Vec<&str> = text.lines().collect();
         for (at, line) in lines.iter().enumerate() {
             let mut parsed: Line<'_> = serde_json::from_str(line).unwrap();

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::plan::{Plan, PlanError, TIME_MAX_US};
 
 /// The knob that lists a plan's late deliveries.
-pub const LATE_DELIVERIES: &str = "late";
+pub const LATE_DELIVERIES_KNOB: &str = "late";
 
 /// The late delivery of a message, or of a copy of it. The message is identified as in
 /// [`MessageSelector`](crate::MessageSelector).
@@ -44,9 +44,10 @@ impl LateDelivery {
     /// # Errors
     /// Fails if the knob is malformed or names an unknown node.
     pub fn from_plan(plan: &Plan) -> Result<Vec<Self>, PlanError> {
-        let Some(knob) = plan.knobs.get(LATE_DELIVERIES) else { return Ok(Vec::new()) };
-        let invalid =
-            |why: String| PlanError(format!("invalid knob {LATE_DELIVERIES} in the plan: {why}"));
+        let Some(knob) = plan.knobs.get(LATE_DELIVERIES_KNOB) else { return Ok(Vec::new()) };
+        let invalid = |why: String| {
+            PlanError(format!("invalid knob {LATE_DELIVERIES_KNOB} in the plan: {why}"))
+        };
         let all = Vec::<Self>::deserialize(knob).map_err(|error| invalid(error.to_string()))?;
         for late in &all {
             if let Some(name) = [&late.from, &late.to].iter().find(|it| !plan.nodes.contains(it)) {

@@ -81,11 +81,11 @@ pub use host::{
     DriverHost, Factory, Finding, Host, HostInput, InProcess, LifecycleChange, Line, Notice, Op,
     Output, Outputs, Phase, PrintedMessage, Progress, Stage, is_in_node,
 };
-pub use late::{LATE_DELIVERIES, LateDelivery};
+pub use late::{LATE_DELIVERIES_KNOB, LateDelivery};
 pub use latency::{Latency, Shape};
 pub use plan::{
-    ClockKind, DiskPlan, EventPlan, Expectation, GENERATOR, HUNT, NetworkPlan, OpsPlan, PhasesPlan,
-    Plan, PlanError, check_node_name, node_id, parse_seed,
+    ClockKind, DiskPlan, EventPlan, Expectation, GENERATOR, HUNT_KNOB, NetworkPlan, OpsPlan,
+    PhasesPlan, Plan, PlanError, check_node_name, node_id, parse_seed,
 };
 pub use trigger::Trigger;
 pub use twins::{BYZANTINE, Twins};

@@ -10,12 +10,12 @@ use std::collections::{BinaryHeap, VecDeque};
 /// Events ordered by time. Only small keys are sorted; the events themselves stay in place in a
 /// slab.
 #[derive(Clone, Debug)]
-pub(crate) struct Queue<E> {
+pub(crate) struct EventQueue<E> {
     /// Keys that were pushed in sorted order. Many events are scheduled in the order in which they
     /// are due, and so can bypass the heap.
-    sorted: VecDeque<Key>,
+    sorted: VecDeque<EventKey>,
     /// Keys that were pushed out of order.
-    heap: BinaryHeap<Reverse<Key>>,
+    heap: BinaryHeap<Reverse<EventKey>>,
     slab: Vec<Option<E>>,
     free: Vec<u32>,
     scheduled: u64,
@@ -26,14 +26,14 @@ pub(crate) struct Queue<E> {
 
 /// Number of reserved sequence numbers. Once they run out, further planned events with equal times
 /// are ordered by slot.
-const KEPT_FREE: u64 = 1 << 20;
+const RESERVED_SEQUENCES: u64 = 1 << 20;
 
 /// The slab index of an event that has been popped but not yet released. It is valid only in this
 /// queue or a clone of it.
 #[derive(Clone, Debug)]
 pub(crate) struct Slot(u32);
 
-impl<E> Queue<E> {
+impl<E> EventQueue<E> {
     pub(crate) const fn new() -> Self {
         Self {
             sorted: VecDeque::new(),
@@ -53,11 +53,11 @@ impl<E> Queue<E> {
     /// to the plan later use them, so that ties are broken as if those events had been in the plan
     /// from the start.
     pub(crate) fn reserve_sequences(&mut self) {
-        self.reserved_sequences = Some((self.scheduled, self.scheduled + KEPT_FREE - 1));
-        self.scheduled += KEPT_FREE;
+        self.reserved_sequences = Some((self.scheduled, self.scheduled + RESERVED_SEQUENCES - 1));
+        self.scheduled += RESERVED_SEQUENCES;
     }
 
-    /// Schedules an event from the plan, either before or after [`Queue::reserve_sequences`].
+    /// Schedules an event from the plan, either before or after [`EventQueue::reserve_sequences`].
     pub(crate) fn push_planned(&mut self, time_ns: u64, event: E) {
         let Some((next, last)) = self.reserved_sequences else { return self.push(time_ns, event) };
         self.reserved_sequences = Some(((next + 1).min(last), last));
@@ -66,11 +66,11 @@ impl<E> Queue<E> {
         self.scheduled = scheduled;
     }
 
-    /// Like [`Queue::push`], but constructs the event in place.
+    /// Like [`EventQueue::push`], but constructs the event in place.
     #[inline(always)]
     pub(crate) fn push_with(&mut self, time_ns: u64, event: impl FnOnce() -> E) {
         let slot = self.free.pop().unwrap_or_else(|| self.grow());
-        let key = Key::new(time_ns, self.scheduled, slot);
+        let key = EventKey::new(time_ns, self.scheduled, slot);
         if self.sorted.back().is_none_or(|last| *last < key) {
             self.sorted.push_back(key);
         } else {
@@ -98,7 +98,7 @@ impl<E> Queue<E> {
         Some(key.time_ns())
     }
 
-    /// Pops the next event. It stays in its slot until [`Queue::release`].
+    /// Pops the next event. It stays in its slot until [`EventQueue::release`].
     #[inline(always)]
     pub(crate) fn pop(&mut self) -> Option<(u64, Slot)> {
         let heap = self.heap.peek().map(|Reverse(key)| key);
@@ -137,14 +137,14 @@ impl<E> Queue<E> {
 /// The time (64 bits), sequence number (38 bits) and slot (26 bits), packed so that one comparison
 /// orders two events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Key(u128);
+struct EventKey(u128);
 
 const SLOT_BITS: u32 = 26;
 /// Maximum number of events in a queue.
 pub(crate) const SLOTS_MAX: usize = 1 << SLOT_BITS;
 const SEQUENCE_BITS: u32 = 64 - SLOT_BITS;
 
-impl Key {
+impl EventKey {
     fn new(time_ns: u64, sequence: u64, slot: u32) -> Self {
         assert!(
             sequence >> SEQUENCE_BITS == 0 && slot >> SLOT_BITS == 0,

@@ -20,17 +20,17 @@ pub const FINAL_WRITES: &str = "final writes";
 /// The mark that holds the longest delay of squall's own timers, in ms, if it was a long one.
 pub const STALL_MS: &str = "longest stall in ms";
 /// The prefix of the mark, followed by an event's id, for a fault that turned out to test nothing.
-pub const IDLE_FAULT: &str = "idle fault ";
+pub const IDLE_FAULT_PREFIX: &str = "idle fault ";
 /// The knob that lists the nodes that refused requests while another node served them.
-pub const FOLLOWERS: &str = "followers";
+pub const FOLLOWERS_KNOB: &str = "followers";
 /// The knob that lists the ids of the events that are aimed at the current leader.
-pub const LEADER_FAULTS: &str = "leader_faults";
+pub const LEADER_FAULTS_KNOB: &str = "leader_faults";
 /// The fault that inverts a bit in a data file.
-pub const BIT_FLIP: &str = "bit-flip";
+pub const BIT_FLIP_FAULT: &str = "bit-flip";
 /// The fault that cuts a data file short.
-pub const TRUNCATE: &str = "truncate";
+pub const TRUNCATE_FAULT: &str = "truncate";
 /// The fault that runs a command from the cluster file.
-pub const COMMAND: &str = "command";
+pub const COMMAND_FAULT: &str = "command";
 
 /// Maximum length of a host name.
 const NAME_BYTES_MAX: usize = 63;
@@ -78,22 +78,22 @@ impl Plan {
     /// Returns whether an event is aimed at whichever node is the leader when it begins.
     #[must_use]
     pub fn targets_leader(&self, event: &EventPlan) -> bool {
-        let ids = self.knobs.get(LEADER_FAULTS).and_then(serde_json::Value::as_array);
+        let ids = self.knobs.get(LEADER_FAULTS_KNOB).and_then(serde_json::Value::as_array);
         ids.is_some_and(|ids| ids.contains(&event.id.into()))
     }
 
     /// Returns whether a real server may refuse requests at the end of a run: because only the
     /// leader serves clients, or because a fault corrupts or removes it.
     #[must_use]
-    pub fn may_refuse(&self, node: &str) -> bool {
-        self.knobs.contains_key(FOLLOWERS) || self.may_lose_node(node)
+    pub fn may_refuse_requests(&self, node: &str) -> bool {
+        self.knobs.contains_key(FOLLOWERS_KNOB) || self.may_lose_node(node)
     }
 
     /// Returns whether a fault corrupts a node's files, or removes it from the cluster for good.
     #[must_use]
     pub fn may_lose_node(&self, node: &str) -> bool {
         let damages = self.events.iter().filter(|it| {
-            [BIT_FLIP, TRUNCATE].contains(&&*it.what)
+            [BIT_FLIP_FAULT, TRUNCATE_FAULT].contains(&&*it.what)
                 || it.words.get("remove") == Some(&true.into())
         });
         damages.filter_map(|it| it.words.get("nodes")?.as_array()).flatten().any(|it| it == node)

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::plan::check_actor;
+use crate::plan::check_actor_name;
 
 /// The condition that starts a fault: the n-th occurrence of an event after the start of the main
 /// phase.
@@ -90,9 +90,10 @@ impl Trigger {
         let marks = [("note", &self.note), ("write", &self.write)];
         let syncs = [("sync_start", &self.sync_start), ("sync_end", &self.sync_end)];
         let all = messages.iter().chain(&marks).chain(&syncs);
-        let said: Vec<_> = all.filter(|(_, name)| name.is_some()).map(|(what, _)| *what).collect();
-        let [what] = said[..] else {
-            let got = if said.is_empty() { "none of them".to_owned() } else { said.join(" and ") };
+        let kinds: Vec<_> = all.filter(|(_, name)| name.is_some()).map(|(what, _)| *what).collect();
+        let [what] = kinds[..] else {
+            let got =
+                if kinds.is_empty() { "none of them".to_owned() } else { kinds.join(" and ") };
             return Err(format!(
                 "\"when\" needs exactly one of sent, received, note, write, sync_start and \
                  sync_end, but has {got}"
@@ -100,12 +101,12 @@ impl Trigger {
         };
         let is_message = messages.iter().any(|(known, _)| *known == what);
         let is_sync = syncs.iter().any(|(known, _)| *known == what);
-        for (word, name) in [("from", &self.from), ("to", &self.to)] {
+        for (key, name) in [("from", &self.from), ("to", &self.to)] {
             let Some(name) = name else { continue };
             if !is_message {
-                return Err(format!("{word:?} applies only to messages, not to {what:?}"));
+                return Err(format!("{key:?} applies only to messages, not to {what:?}"));
             }
-            check_actor(name, nodes)?;
+            check_actor_name(name, nodes)?;
         }
         if self.node.is_some() && (is_message || is_sync) {
             return Err(format!("\"node\" applies only to notes and writes, not to {what:?}"));

@@ -23,8 +23,8 @@ impl Twins {
     #[must_use]
     pub fn from_plan(plan: &Plan) -> Self {
         let nodes = u32::try_from(plan.nodes.len()).unwrap_or(u32::MAX);
-        let asked = plan.number_knob(BYZANTINE).unwrap_or(0);
-        let pairs = u32::try_from(asked).unwrap_or(u32::MAX).min(nodes / 2);
+        let requested = plan.number_knob(BYZANTINE).unwrap_or(0);
+        let pairs = u32::try_from(requested).unwrap_or(u32::MAX).min(nodes / 2);
         Self { pairs, identities: nodes - pairs }
     }
 

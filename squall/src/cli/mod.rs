@@ -54,7 +54,7 @@ pub(crate) enum CliCommand {
         before_help = hunt::EXAMPLES,
         after_help = hunt::AFTER,
         allow_negative_numbers = true,
-        mut_args = hunt::adapt
+        mut_args = hunt::adapt_for_hunt
     )]
     Hunt(Box<hunt::HuntArgs>),
     /// Demonstrate a buggy service and explain why it fails.

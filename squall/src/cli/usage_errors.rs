@@ -55,7 +55,7 @@ pub(crate) fn normalize_dashes(args: Vec<OsString>) -> Vec<OsString> {
 }
 
 /// Flags that take a comma-separated list.
-const LISTS: &[&str] = &[
+const LIST_FLAGS: &[&str] = &[
     "--nemesis",
     "--faults",
     "--nodes",
@@ -85,8 +85,8 @@ pub(crate) fn normalize_lists(args: Vec<OsString>) -> Vec<OsString> {
             mended.push(whole.into());
             continue;
         }
-        is_list = LISTS.contains(&before) && !text.starts_with('-')
-            || text.split_once('=').is_some_and(|(flag, _)| LISTS.contains(&flag));
+        is_list = LIST_FLAGS.contains(&before) && !text.starts_with('-')
+            || text.split_once('=').is_some_and(|(flag, _)| LIST_FLAGS.contains(&flag));
         mended.push(if is_list { trim_items(text).into() } else { arg });
     }
     mended

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::shell::{CommandOutput, Shell};
 
-const GOOD: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}
+const VALID_HISTORY: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}
 {"type":"ok","process":0,"f":"write","value":3}
 {"type":"invoke","process":1,"f":"read"}
 {"type":"ok","process":1,"f":"read","value":3}
@@ -17,15 +17,15 @@ const GOOD: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}
 /// Returns a shell whose directory contains sample histories.
 fn shell_with_histories() -> Shell {
     let shell = Shell::new();
-    fs::write(shell.path("good.jsonl"), GOOD).unwrap();
+    fs::write(shell.path("good.jsonl"), VALID_HISTORY).unwrap();
     // The read returns a different value from the one that was written.
-    let bad = GOOD.replacen("\"value\":3", "\"value\":4", 2);
+    let bad = VALID_HISTORY.replacen("\"value\":3", "\"value\":4", 2);
     fs::write(shell.path("bad.jsonl"), bad).unwrap();
     fs::write(shell.path("empty.edn"), "\n").unwrap();
     fs::write(shell.path("page.html"), "<html>").unwrap();
     fs::write(shell.path("cut.jsonl"), "{\"type\":\"invoke\",\"process\":0\n{}\n").unwrap();
-    fs::write(shell.path("dance.jsonl"), GOOD.replace("read", "dance")).unwrap();
-    let reads: String = GOOD.split_inclusive('\n').skip(2).collect();
+    fs::write(shell.path("dance.jsonl"), VALID_HISTORY.replace("read", "dance")).unwrap();
+    let reads: String = VALID_HISTORY.split_inclusive('\n').skip(2).collect();
     fs::write(shell.path("reads.jsonl"), reads).unwrap();
     fs::write(shell.path("nothing.json"), "[]").unwrap();
     fs::write(shell.path("packed.gz"), [0x1f, 0x8b, 8, 0]).unwrap();
@@ -54,7 +54,8 @@ fn file_is_detected_checked_and_explained() {
 #[test]
 fn reuse_processes_lets_a_process_continue_after_info() {
     let shell = shell_with_histories();
-    let unclear = GOOD.replacen("\"ok\"", "\"info\"", 1).replace("\"process\":1", "\"process\":0");
+    let unclear =
+        VALID_HISTORY.replacen("\"ok\"", "\"info\"", 1).replace("\"process\":1", "\"process\":0");
     fs::write(shell.path("reused.jsonl"), unclear).unwrap();
     shell.run("check reused.jsonl").assert_code(2).assert_stdout_contains("E07");
     let again = "squall check reused.jsonl --reuse-processes";
@@ -144,7 +145,7 @@ fn suggested_commands_keep_the_original_flags() {
     let flags = "--model register --nil-read initial";
     let ended = shell.run(&format!("check bad.jsonl {flags}"));
     ended.assert_stdout_contains(&format!("squall check bad.jsonl {flags} --core core.jsonl"));
-    let nil = GOOD.replace("\"read\",\"value\":3", "\"read\"");
+    let nil = VALID_HISTORY.replace("\"read\",\"value\":3", "\"read\"");
     fs::write(shell.path("nil.jsonl"), nil).unwrap();
     let ended = shell.run("check nil.jsonl");
     ended.assert_code(2).assert_stdout_contains("squall check nil.jsonl --nil-read initial");
@@ -155,7 +156,7 @@ fn suggested_commands_keep_the_original_flags() {
     ended.assert_stdout_contains(
         "squall check nil.jsonl --model register --nil-read initial  if a nil read",
     );
-    let writes: String = GOOD.split_inclusive('\n').take(2).collect();
+    let writes: String = VALID_HISTORY.split_inclusive('\n').take(2).collect();
     fs::write(shell.path("writes.jsonl"), writes).unwrap();
     for flags in ["", " --nil-read initial"] {
         let ended = shell.run(&format!("check writes.jsonl{flags}"));
@@ -177,7 +178,7 @@ fn inapplicable_flags_are_rejected() {
     let shell = shell_with_histories();
     let ended = shell.run("check good.jsonl --thin-air initial");
     assert!(ended.assert_code(64).stderr.contains("apply only to rw-register"), "{ended:#?}");
-    let lock = GOOD.replace("write", "acquire").replace("read", "acquire");
+    let lock = VALID_HISTORY.replace("write", "acquire").replace("read", "acquire");
     fs::write(shell.path("lock.jsonl"), lock).unwrap();
     let ended = shell.run("check lock.jsonl --reuse-processes");
     assert!(ended.assert_code(64).stderr.contains("depends on client identities"), "{ended:#?}");
@@ -249,7 +250,7 @@ fn history_can_be_read_from_stdin() {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
         // The write may fail, because a command that exits early never reads its input.
-        drop(child.stdin.take().unwrap().write_all(GOOD.as_bytes()));
+        drop(child.stdin.take().unwrap().write_all(VALID_HISTORY.as_bytes()));
         CommandOutput::from_output(line, child.wait_with_output().unwrap())
     };
     check("check -").assert_code(0).assert_stdout_contains("✓ held  standard input");
@@ -314,18 +315,19 @@ fn single_unreadable_file_gets_a_json_line() {
 }
 
 /// Session 1 sees only one of a transaction's two writes. This format has no real-time order.
-const FRACTURED: &str = "w(1,7,0,0)\nw(2,7,0,0)\nr(1,7,1,3)\nr(2,0,1,3)\n";
+const FRACTURED_READ: &str = "w(1,7,0,0)\nw(2,7,0,0)\nr(1,7,1,3)\nr(2,0,1,3)\n";
 
 #[test]
 fn transactions_are_checked_against_the_requested_models() {
     let shell = shell_with_histories();
     fs::write(shell.path("good.plume"), "w(1,7,0,0)\nr(1,7,1,3)\n").unwrap();
-    fs::write(shell.path("fractured.plume"), FRACTURED).unwrap();
+    fs::write(shell.path("fractured.plume"), FRACTURED_READ).unwrap();
     fs::write(shell.path("aborted.plume"), "w(1,7,0,-1)\nr(1,7,1,1)\n").unwrap();
     fs::write(shell.path("retried.plume"), "w(1,7,0,-1)\nr(1,0,0,1)\nw(1,8,0,1)\nr(1,8,1,2)\n")
         .unwrap();
     fs::write(shell.path("order.json"), "[[1, [7, null]]]").unwrap();
-    let ends: String = GOOD.split_inclusive('\n').filter(|line| line.contains("\"ok\"")).collect();
+    let ends: String =
+        VALID_HISTORY.split_inclusive('\n').filter(|line| line.contains("\"ok\"")).collect();
     fs::write(shell.path("ends.jsonl"), ends).unwrap();
     let ended = shell.run("check good.plume --model register");
     ended.assert_code(65);

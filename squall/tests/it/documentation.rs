@@ -62,7 +62,7 @@ fn help_lists_every_fault() {
 }
 
 /// The flags of `maelstrom test`, as listed in its help text.
-const FLAGS_OF_MAELSTROM: &[&str] = &[
+const MAELSTROM_FLAGS: &[&str] = &[
     "availability",
     "bin",
     "concurrency",
@@ -100,7 +100,7 @@ const FLAGS_OF_MAELSTROM: &[&str] = &[
 fn every_maelstrom_flag_is_accepted_and_documented() {
     let help = Shell::new().run("test --help").assert_code(0).stdout.clone();
     let page = include_str!("../../../docs/maelstrom.md");
-    for name in FLAGS_OF_MAELSTROM {
+    for name in MAELSTROM_FLAGS {
         let flag = format!("--{name}");
         let mut words = help.split([' ', '\n', ',']);
         assert!(words.any(|word| word == flag), "{flag} is not in {help}");

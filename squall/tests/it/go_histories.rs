@@ -5,7 +5,7 @@ use std::fs;
 
 use crate::shell::{CommandOutput, Shell};
 
-fn check(file: &str, history: &str, flags: &str) -> CommandOutput {
+fn check_history(file: &str, history: &str, flags: &str) -> CommandOutput {
     let shell = Shell::new();
     fs::write(shell.path(file), history).unwrap();
     shell.run(&format!("check {file} {flags}"))
@@ -15,15 +15,15 @@ fn check(file: &str, history: &str, flags: &str) -> CommandOutput {
 /// read.
 #[track_caller]
 fn assert_verdicts(file: &str, history: &str, flags: &str, [right, stale]: [&str; 2]) {
-    check(file, &history.replace("READ", right), flags).assert_code(0);
-    check(file, &history.replace("READ", stale), flags).assert_code(1);
+    check_history(file, &history.replace("READ", right), flags).assert_code(0);
+    check_history(file, &history.replace("READ", stale), flags).assert_code(1);
 }
 
 /// The model is explicit because, with only puts and gets, a stale read could also be valid queue
 /// behavior.
-const KV: &str = "--model kv-delete";
+const KV_MODEL_FLAG: &str = "--model kv-delete";
 
-const NESTED: &str = r#"
+const NESTED_HISTORY: &str = r#"
 {"ClientId":0,"Input":{"Op":PUT,"Key":"k","Value":"a"},"Call":1,"Output":{"Value":""},"Return":2}
 {"ClientId":0,"Input":{"Op":PUT,"Key":"k","Value":"b"},"Call":3,"Output":{"Value":""},"Return":4}
 {"ClientId":1,"Input":{"Op":GET,"Key":"k","Value":""},"Call":5,"Output":{"Value":""},"Return":END}
@@ -33,17 +33,22 @@ const NESTED: &str = r#"
 #[test]
 fn porcupine_operations_with_a_read_that_never_returned() {
     for end in ["9223372036854775807", "-1"] {
-        let history = NESTED.replace("PUT", "\"put\"").replace("GET", "\"get\"");
-        assert_verdicts("h.jsonl", &history.replace("END", end), KV, ["b", "a"]);
+        let history = NESTED_HISTORY.replace("PUT", "\"put\"").replace("GET", "\"get\"");
+        assert_verdicts("h.jsonl", &history.replace("END", end), KV_MODEL_FLAG, ["b", "a"]);
     }
 }
 
 #[test]
 fn numeric_functions_require_op_names() {
-    let history = NESTED.replace("PUT", "1").replace("GET", "0").replace("END", "-1");
-    let ended = check("h.jsonl", &history, "");
+    let history = NESTED_HISTORY.replace("PUT", "1").replace("GET", "0").replace("END", "-1");
+    let ended = check_history("h.jsonl", &history, "");
     assert!(ended.assert_code(65).stderr.contains("--op-names"), "{ended:#?}");
-    assert_verdicts("h.jsonl", &history, &format!("--op-names get,put,append {KV}"), ["b", "a"]);
+    assert_verdicts(
+        "h.jsonl",
+        &history,
+        &format!("--op-names get,put,append {KV_MODEL_FLAG}"),
+        ["b", "a"],
+    );
 }
 
 #[test]

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::shell::{BROKEN, CommandOutput, Shell};
 
 /// A Paxos acceptor that forgets its accepted value when it restarts.
-const FORGETFUL: &str = "-- --without durable-accept";
+const WITHOUT_DURABLE_ACCEPT: &str = "-- --without durable-accept";
 const SYNOD: &str = "hunt consensus --impl synod";
 
 fn finding(ended: &CommandOutput) -> Value {
@@ -26,7 +26,7 @@ fn without_paths(ended: &CommandOutput) -> Vec<Value> {
 #[test]
 fn a_finding_is_shrunk_explained_and_replays_with_the_same_hash() {
     let shell = Shell::new();
-    let ended = shell.run(&format!("{SYNOD} --runs 500 {FORGETFUL}"));
+    let ended = shell.run(&format!("{SYNOD} --runs 500 {WITHOUT_DURABLE_ACCEPT}"));
     ended.assert_code(1).assert_last_line(BROKEN).assert_stdout_contains("What happened");
     ended
         .assert_stdout_contains("needs      ")
@@ -44,12 +44,17 @@ fn a_finding_is_shrunk_explained_and_replays_with_the_same_hash() {
 fn the_result_is_the_same_for_any_number_of_jobs_and_shards() {
     let shell = Shell::new();
     let hunt = format!("{SYNOD} --runs 300 --seed 3 --json");
-    let whole = shell.run(&format!("{hunt} --jobs 1 {FORGETFUL}"));
+    let whole = shell.run(&format!("{hunt} --jobs 1 {WITHOUT_DURABLE_ACCEPT}"));
     let expected = without_paths(whole.assert_code(1));
     assert!(whole.verdict()["schedules"]["tried"].as_u64() > Some(1), "{whole:?}");
-    assert_eq!(without_paths(&shell.run(&format!("{hunt} --jobs 3 {FORGETFUL}"))), expected);
+    assert_eq!(
+        without_paths(&shell.run(&format!("{hunt} --jobs 3 {WITHOUT_DURABLE_ACCEPT}"))),
+        expected
+    );
     for index in 0..4 {
-        shell.run(&format!("{hunt} --shard {index}/4 --store shards/{index} {FORGETFUL}"));
+        shell.run(&format!(
+            "{hunt} --shard {index}/4 --store shards/{index} {WITHOUT_DURABLE_ACCEPT}"
+        ));
     }
     let merged = shell.run("merge shards --json --store merged --junit merged.xml");
     assert_eq!(without_paths(merged.assert_code(1)), expected);
@@ -81,7 +86,8 @@ fn a_clean_hunt_says_what_it_tried_and_that_it_is_no_proof() {
 #[test]
 fn nemesis_restricts_the_faults() {
     let shell = Shell::new();
-    let ended = shell.run(&format!("{SYNOD} --runs 60 --nemesis partition,dup --json {FORGETFUL}"));
+    let ended = shell
+        .run(&format!("{SYNOD} --runs 60 --nemesis partition,dup --json {WITHOUT_DURABLE_ACCEPT}"));
     let faults = ended.assert_code(0).verdict()["faults"].clone();
     assert_eq!(faults.as_object().unwrap().keys().collect::<Vec<_>>(), ["dup", "partition"]);
     let ended = shell.run("hunt membership --runs 2 --nemesis kill,delay --json");
@@ -91,12 +97,14 @@ fn nemesis_restricts_the_faults() {
 #[test]
 fn the_next_hunt_tries_a_saved_finding_first_unless_it_must_be_deterministic() {
     let shell = Shell::new();
-    let first = finding(&shell.run(&format!("{SYNOD} --runs 500 --json {FORGETFUL}")));
-    let again = finding(&shell.run(&format!("{SYNOD} --json {FORGETFUL}")));
+    let first = finding(&shell.run(&format!("{SYNOD} --runs 500 --json {WITHOUT_DURABLE_ACCEPT}")));
+    let again = finding(&shell.run(&format!("{SYNOD} --json {WITHOUT_DURABLE_ACCEPT}")));
     assert_eq!((&again["origin"]["saved"], &again["hash"]), (&first["run"], &first["hash"]));
-    shell.run(&format!("{SYNOD} --runs 5 --nemesis partition {FORGETFUL}")).assert_code(0);
+    shell
+        .run(&format!("{SYNOD} --runs 5 --nemesis partition {WITHOUT_DURABLE_ACCEPT}"))
+        .assert_code(0);
     // The finding needs a restart, and concerns another node.
-    for other in [format!("--nemesis partition {FORGETFUL}"), String::new()] {
+    for other in [format!("--nemesis partition {WITHOUT_DURABLE_ACCEPT}"), String::new()] {
         let ended = shell.run(&format!("{SYNOD} --budget 100ms --json {other}"));
         assert_eq!(ended.verdict()["runs"], serde_json::json!([]));
     }

@@ -9,8 +9,8 @@ use crate::shell::Shell;
 /// A sweep in which more than ten seeds are broken, but not all.
 const SWEEP: &str = "test stream --node-count 3 --rate 20 --time-limit 3 --recovery 2 \
     --nemesis kill --nemesis-interval 1 --assert ok-fraction>0.95 --seeds 7..68";
-const MISTAKE: &str = "-- --without save-offsets";
-const SMALL: &str = "test echo --time-limit 1 --seeds 0..6";
+const BUG_FLAGS: &str = "-- --without save-offsets";
+const SMALL_SWEEP: &str = "test echo --time-limit 1 --seeds 0..6";
 
 /// Replaces the path of every run in a report, since it contains the time.
 fn without_paths(report: &str) -> String {
@@ -26,12 +26,13 @@ fn shard_file(shell: &Shell, verdict: &Value) -> std::path::PathBuf {
 fn eight_merged_shards_equal_the_unsharded_sweep() {
     let shell = Shell::new();
     for index in 0..8 {
-        shell.run(&format!("{SWEEP} --shard {index}/8 --store shards/{index} --jobs 1 {MISTAKE}"));
+        shell
+            .run(&format!("{SWEEP} --shard {index}/8 --store shards/{index} --jobs 1 {BUG_FLAGS}"));
     }
     // The shards come from other machines.
     fs::rename(shell.path("shards"), shell.path("copied")).unwrap();
 
-    let whole = shell.run(&format!("{SWEEP} {MISTAKE}"));
+    let whole = shell.run(&format!("{SWEEP} {BUG_FLAGS}"));
     let merged = shell.run("merge copied");
     assert_eq!(
         without_paths(&merged.assert_code(1).stdout),
@@ -42,7 +43,7 @@ fn eight_merged_shards_equal_the_unsharded_sweep() {
         .assert_stdout_contains("more in sweep.jsonl")
         .assert_stdout_contains("needed ");
 
-    let whole = shell.run(&format!("{SWEEP} --json --junit whole.xml {MISTAKE}"));
+    let whole = shell.run(&format!("{SWEEP} --json --junit whole.xml {BUG_FLAGS}"));
     let merged = shell.run("merge copied/7 copied --json --junit merged.xml");
     assert_eq!(without_paths(&merged.stdout), without_paths(&whole.stdout));
     assert_eq!(shell.read("merged.xml"), shell.read("whole.xml"));
@@ -59,7 +60,7 @@ fn eight_merged_shards_equal_the_unsharded_sweep() {
 fn merge_refuses_missing_overlapping_mismatched_and_damaged_shards() {
     let shell = Shell::new();
     let shard =
-        |flags: &str| shell.run(&format!("{SMALL} --json {flags}")).assert_code(0).verdict();
+        |flags: &str| shell.run(&format!("{SMALL_SWEEP} --json {flags}")).assert_code(0).verdict();
     let refusal = |dirs: &str, code: i32, text: &str| {
         let ended = shell.run(&format!("merge {dirs}"));
         assert!(ended.assert_code(code).stderr.contains(text), "{}", ended.stderr);
@@ -101,7 +102,7 @@ fn an_invalid_shard_is_a_usage_error() {
         ("--shard 0/0", "expected I/N"),
         ("--shard 0/2 --double", "--double"),
     ] {
-        let ended = shell.run(&format!("{SMALL} {flags}"));
+        let ended = shell.run(&format!("{SMALL_SWEEP} {flags}"));
         assert!(ended.assert_code(64).stderr.contains(text), "{}", ended.stderr);
     }
     shell.run("test echo --shard 0/2").assert_code(64);

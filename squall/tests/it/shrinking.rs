@@ -8,11 +8,11 @@ use serde_json::Value;
 use crate::shell::{BROKEN, Shell};
 
 /// A test whose nodes serve reads from memory during a partition.
-const STALE: &str =
+const STALE_READ_TEST: &str =
     "test lin-kv --nemesis partition --nemesis-interval 2 --time-limit 10 FLAGS -- --without ask";
 
 fn stale_read_command(flags: &str) -> String {
-    STALE.replace("FLAGS", flags)
+    STALE_READ_TEST.replace("FLAGS", flags)
 }
 
 #[test]

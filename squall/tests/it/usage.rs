@@ -5,7 +5,7 @@ use std::fs;
 use crate::shell::{CommandOutput, Shell};
 
 /// Each case is a command, its exit code and the fragments that its error must contain.
-const WRONG: &[(&str, i32, &[&str])] = &[
+const USAGE_ERRORS: &[(&str, i32, &[&str])] = &[
     ("tset", 64, &["\"tset\"", "did you mean test?"]),
     ("new pyhton echo", 64, &["language \"pyhton\"", "did you mean python?", "rust"]),
     ("new python ecoh", 64, &["workload \"ecoh\"", "did you mean echo?", "lock"]),
@@ -117,7 +117,7 @@ fn usage_errors_print_one_line_and_the_right_exit_code() {
     write_program(&shell, "empty", "");
     write_program(&shell, "short", "\x7fELF\0");
     let mut wrong = Vec::new();
-    for (line, code, words) in WRONG {
+    for (line, code, words) in USAGE_ERRORS {
         let ended = shell.run(line);
         ended.assert_code(*code);
         assert_eq!(ended.stdout, "", "{ended:#?}");

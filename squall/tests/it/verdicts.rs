@@ -16,13 +16,13 @@ fn held_exits_with_0() {
 #[test]
 fn broken_exits_with_1_and_shows_what_clients_observed() {
     let shell = Shell::new();
-    let sweep = shell.run(&format!("{BROKEN_LAW} --seeds 0..100 --json"));
+    let sweep = shell.run(&format!("{EARLY_ACK_TEST} --seeds 0..100 --json"));
     let path = sweep.assert_code(1).verdict()["paths"]["sweep"].as_str().unwrap().to_owned();
     let rows = shell.read(&path);
     let row = rows.lines().find(|row| row.contains("\"broken\"")).unwrap();
     let row: serde_json::Value = serde_json::from_str(row).unwrap();
     let seed = row["seed"].as_str().unwrap();
-    let ended = shell.run(&format!("{BROKEN_LAW} --seed {seed}"));
+    let ended = shell.run(&format!("{EARLY_ACK_TEST} --seed {seed}"));
     ended.assert_code(1).assert_last_line(BROKEN).assert_stdout_contains("✗ broken");
     ended.assert_stdout_contains("\n   1  ").assert_stdout_contains(&format!("seed {seed}\n"));
     shell
@@ -33,7 +33,7 @@ fn broken_exits_with_1_and_shows_what_clients_observed() {
 }
 
 /// A test whose node sends acknowledgements before its writes are durable.
-const BROKEN_LAW: &str = "test -w broadcast --node-count 1 --rate 400 --time-limit 10 \
+const EARLY_ACK_TEST: &str = "test -w broadcast --node-count 1 --rate 400 --time-limit 10 \
     --nemesis kill --nemesis-interval 0.25 --law-breaker release-before-sync";
 
 #[test]

@@ -9,8 +9,8 @@ use crate::process::{for_each_parallel, latest_results, python_bin_flag, run};
 use crate::shell::{HELD, Shell};
 
 /// Gossip Glomers 3b and 3c, shortened.
-const WHOLE: &str = "-w broadcast --node-count 5 --rate 10 --time-limit 2 --recovery 2";
-const PARTED: &str = "-w broadcast --node-count 5 --rate 10 --time-limit 3 --recovery 2 \
+const FAULT_FREE: &str = "-w broadcast --node-count 5 --rate 10 --time-limit 2 --recovery 2";
+const PARTITIONED: &str = "-w broadcast --node-count 5 --rate 10 --time-limit 3 --recovery 2 \
     --nemesis partition --nemesis-interval 1 --seed 1";
 
 #[test]
@@ -19,8 +19,8 @@ fn python_nodes_pass() {
         (python_bin_flag("nodes/python/echo.py"), python_bin_flag("nodes/python/broadcast.py"));
     let lines = [
         format!("test -w echo {echo} --node-count 1 --rate 20 --time-limit 2"),
-        format!("test {WHOLE} {broadcast}"),
-        format!("test {PARTED} {broadcast}"),
+        format!("test {FAULT_FREE} {broadcast}"),
+        format!("test {PARTITIONED} {broadcast}"),
     ];
     for_each_parallel(&lines, |line| assert_run_holds(line));
 }
@@ -28,8 +28,8 @@ fn python_nodes_pass() {
 #[test]
 fn built_in_nodes_pass_as_processes() {
     let lines = [
-        format!("test {WHOLE} --bin squall -- node broadcast"),
-        format!("test {PARTED} --bin squall -- node broadcast"),
+        format!("test {FAULT_FREE} --bin squall -- node broadcast"),
+        format!("test {PARTITIONED} --bin squall -- node broadcast"),
         "test -w echo --node-count 1 --rate 50 --time-limit 1 --bin squall -- node echo".into(),
         "test -w unique-ids --node-count 3 --rate 100 --time-limit 1 --availability total \
          --bin squall -- node unique-ids"
@@ -47,11 +47,11 @@ fn built_in_nodes_pass_as_processes() {
 fn python_and_built_in_nodes_interoperate() {
     let broadcast = python_bin_flag("nodes/python/broadcast.py");
     let lines = [
-        format!("test {PARTED} {broadcast} --bin n0=squall --bin n3=squall -- node broadcast"),
-        format!("test {PARTED} {broadcast} --bin n2=squall --bin n4=squall -- node broadcast"),
+        format!("test {PARTITIONED} {broadcast} --bin n0=squall --bin n3=squall -- node broadcast"),
+        format!("test {PARTITIONED} {broadcast} --bin n2=squall --bin n4=squall -- node broadcast"),
         // Nodes without a `--bin` flag are built-in nodes that run in-process.
-        format!("test {WHOLE} {}", broadcast.replace("--bin ", "--bin n1=")),
-        format!("test {WHOLE} --bin n2=squall -- node broadcast"),
+        format!("test {FAULT_FREE} {}", broadcast.replace("--bin ", "--bin n1=")),
+        format!("test {FAULT_FREE} --bin n2=squall -- node broadcast"),
     ];
     for_each_parallel(&lines, |line| assert_run_holds(line));
 }

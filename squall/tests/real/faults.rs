@@ -21,8 +21,8 @@ use crate::shell::Shell;
 
 /// Client timeout. Members respond to every request within ten seconds, if only to report an
 /// unknown outcome.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(15);
-const COUNT: usize = 3;
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(15);
+const MEMBER_COUNT: usize = 3;
 
 /// A preloaded library that makes a member's system calls fail while a trigger file exists. On a
 /// full disk, only the space freed since it filled up is available.
@@ -96,14 +96,14 @@ struct FaultyCluster {
 impl FaultyCluster {
     /// Starts the cluster.
     fn new() -> Self {
-        let cluster = Cluster::new(COUNT);
+        let cluster = Cluster::new(MEMBER_COUNT);
         let shim = build_shim(&cluster.shell);
-        let pairs = (0..COUNT).flat_map(|from| (0..COUNT).map(move |to| (from, to)));
+        let pairs = (0..MEMBER_COUNT).flat_map(|from| (0..MEMBER_COUNT).map(move |to| (from, to)));
         let wire =
             |(from, to): (usize, usize)| ((from, to), TcpProxy::new(0, cluster.members[to].peers));
         let proxies = pairs.filter(|(from, to)| from != to).map(wire).collect();
         let mut stage = Self { cluster, proxies, shim };
-        (0..COUNT).for_each(|at| stage.start(at));
+        (0..MEMBER_COUNT).for_each(|at| stage.start(at));
         stage
     }
 
@@ -130,7 +130,7 @@ impl FaultyCluster {
     fn leader(&self) -> usize {
         let mut leader = None;
         wait_until("a leader", || {
-            leader = (0..COUNT).find(|&at| self.info(at, "raft_role") == "leader");
+            leader = (0..MEMBER_COUNT).find(|&at| self.info_field(at, "raft_role") == "leader");
             leader.is_some()
         });
         leader.unwrap()
@@ -138,7 +138,7 @@ impl FaultyCluster {
 
     /// Returns a field of a member's `INFO` response, or an empty string if the member does not
     /// respond.
-    fn info(&self, at: usize, name: &str) -> String {
+    fn info_field(&self, at: usize, name: &str) -> String {
         let client = Client::connect(self.cluster.members[at].clients, Duration::from_secs(2));
         let Ok(RedisReply::Value(Some(info))) = client.and_then(|mut it| it.call(&[b"INFO"]))
         else {
@@ -151,7 +151,7 @@ impl FaultyCluster {
 
     /// Sends a request to a member, without retrying.
     fn call_once(&self, at: usize, parts: &[&[u8]]) -> RedisReply {
-        let client = Client::connect(self.cluster.members[at].clients, ANSWERED_WITHIN);
+        let client = Client::connect(self.cluster.members[at].clients, CLIENT_TIMEOUT);
         client.and_then(|mut client| client.call(parts)).expect("every request has an end")
     }
 
@@ -216,8 +216,8 @@ fn inject_and_heal(stage: &mut FaultyCluster, fault: &str, struck: &[usize], ran
             // Members preallocate disk space, so write enough to use it up.
             let ballast = vec![b'x'; 300_000];
             for _ in 0..20 {
-                let at = usize::try_from(random.below(COUNT as u64)).unwrap();
-                let client = Client::connect(stage.cluster.members[at].clients, ANSWERED_WITHIN);
+                let at = usize::try_from(random.below(MEMBER_COUNT as u64)).unwrap();
+                let client = Client::connect(stage.cluster.members[at].clients, CLIENT_TIMEOUT);
                 // The member may still be starting.
                 let Ok(mut client) = client else { continue };
                 let answer = client.call(&[b"SET", b"ballast", &ballast]);
@@ -247,21 +247,21 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
     let mut random = Random::new(draw_key(seed, 0, 0, 0));
     stage.cluster.call(0, &[b"SET", b"warm", b"up"]);
     let members = stage.cluster.addresses();
-    let load = Load { members, clients: 6, keys: 8, seed, patience: ANSWERED_WITHIN }.start();
+    let load = Load { members, clients: 6, keys: 8, seed, patience: CLIENT_TIMEOUT }.start();
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
     for round in 0..round_count(10) {
         // The first five rounds cover every fault, so that CI's short runs do too.
         let nth = if round < 5 { round } else { random.below(5) };
         let fault = FAULTS[usize::try_from(nth).unwrap()];
         *counts.entry(fault).or_default() += 1;
-        let first = usize::try_from(random.below(COUNT as u64)).unwrap();
+        let first = usize::try_from(random.below(MEMBER_COUNT as u64)).unwrap();
         let struck = match random.below(6) {
             0 => vec![0, 1, 2],
-            1 => vec![first, (first + 1) % COUNT],
+            1 => vec![first, (first + 1) % MEMBER_COUNT],
             _ => vec![first],
         };
         inject_and_heal(&mut stage, fault, &struck, &mut random);
-        for at in 0..COUNT {
+        for at in 0..MEMBER_COUNT {
             let child = stage.cluster.members[at].child.as_mut();
             let ended = child.and_then(|child| child.try_wait().unwrap());
             assert_eq!(ended, None, "n{at} after {fault}: {}", stage.cluster.read_log(at));
@@ -296,7 +296,7 @@ fn writes_are_refused_while_most_disks_are_full() {
     let stage = FaultyCluster::new();
     stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
-    let others: Vec<usize> = (0..COUNT).filter(|&at| at != leader).collect();
+    let others: Vec<usize> = (0..MEMBER_COUNT).filter(|&at| at != leader).collect();
     let full: Vec<_> = others.iter().map(|&at| stage.trigger_file("disk-is-full", at)).collect();
     full.iter().for_each(|path| drop(File::create(path).unwrap()));
     let long = vec![b'x'; 300_000];
@@ -330,7 +330,7 @@ fn oversized_value_does_not_prevent_freeing_space() {
     let stage = FaultyCluster::new();
     stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
-    for at in (0..COUNT).filter(|&at| at != leader) {
+    for at in (0..MEMBER_COUNT).filter(|&at| at != leader) {
         drop(File::create(stage.trigger_file("disk-is-full", at)).unwrap());
     }
     let long = vec![b'x'; 6 << 20];
@@ -369,12 +369,12 @@ fn member_reports_that_it_cannot_reach_the_leader() {
     let mut stage = FaultyCluster::new();
     stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
-    let (at, port) = ((leader + 1) % COUNT, free_port());
+    let (at, port) = ((leader + 1) % MEMBER_COUNT, free_port());
     stage.cluster.kill(at);
     // Nothing listens on this port.
     stage.proxies.get_mut(&(at, leader)).unwrap().address.set_port(port);
     stage.start(at);
-    wait_until("it hears the leader", || !stage.info(at, "raft_leader").is_empty());
+    wait_until("it hears the leader", || !stage.info_field(at, "raft_leader").is_empty());
     for request in [&[&b"GET"[..], b"k"][..], &[b"SET", b"k", b"w"]] {
         let answer = stage.call_once(at, request);
         let RedisReply::Error(text) = answer else { panic!("{answer:?}") };
@@ -397,8 +397,8 @@ fn member_reports_that_it_cannot_reach_the_leader() {
 #[test]
 fn member_reports_that_its_files_were_used_elsewhere() {
     let mut stage = FaultyCluster::new();
-    (0..COUNT).for_each(|at| drop(stage.cluster.call(at, &[b"SET", b"k", b"v"])));
-    let at = (stage.leader() + 1) % COUNT;
+    (0..MEMBER_COUNT).for_each(|at| drop(stage.cluster.call(at, &[b"SET", b"k", b"v"])));
+    let at = (stage.leader() + 1) % MEMBER_COUNT;
     let copy = stage.cluster.shell.path(&format!("copy/n{at}"));
     fs::create_dir_all(&copy).unwrap();
     for file in fs::read_dir(stage.cluster.data_dir(at)).unwrap() {

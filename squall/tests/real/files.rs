@@ -8,7 +8,7 @@ use crate::members::{Cluster, round_count, wait_until};
 use crate::queue::create_certificates;
 use crate::shell::SQUALL;
 
-const OWN_CREDENTIALS: (&str, &str) = ("backup", "a secret of our own");
+const CUSTOM_CREDENTIALS: (&str, &str) = ("backup", "a secret of our own");
 
 /// Runs a script in `tests/clients`.
 #[track_caller]
@@ -43,12 +43,12 @@ fn boto3_works_over_http() {
 fn boto3_works_over_tls_with_its_own_credentials() {
     let mut cluster = Cluster::for_system("files", 1);
     create_certificates(&cluster.shell.path("tls"));
-    let (key, secret) = OWN_CREDENTIALS;
+    let (key, secret) = CUSTOM_CREDENTIALS;
     std::fs::write(cluster.shell.path("keys"), format!("{key}:{secret}\r\n")).unwrap();
     start_all(&mut cluster, "--tls-cert tls/n1.pem --tls-key tls/n1.key --passwords keys");
     let url = format!("https://{}", cluster.addresses()[0]);
     let authority = cluster.shell.path("tls/ca.pem");
-    run_script("s3.py", &[&url, authority.to_str().unwrap()], OWN_CREDENTIALS);
+    run_script("s3.py", &[&url, authority.to_str().unwrap()], CUSTOM_CREDENTIALS);
 }
 
 #[test]

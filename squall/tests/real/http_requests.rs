@@ -9,15 +9,15 @@ use serde_json::{Value, json};
 
 use crate::members::{Cluster, wait_until};
 
-const PATIENCE: Duration = Duration::from_secs(30);
-const UPGRADE: &str = "Connection: Upgrade\r\nUpgrade: websocket\r\n";
-const KEY: &str = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
+const TIMEOUT: Duration = Duration::from_secs(30);
+const UPGRADE_HEADERS: &str = "Connection: Upgrade\r\nUpgrade: websocket\r\n";
+const KEY_HEADER: &str = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
 
 fn open_request(address: SocketAddr, request: &str, headers: &str) -> Option<TcpStream> {
     let mut parts = request.splitn(3, ' ');
     let (method, path, body) = (parts.next()?, parts.next()?, parts.next().unwrap_or(""));
     let mut stream = TcpStream::connect(address).ok()?;
-    stream.set_read_timeout(Some(PATIENCE)).ok()?;
+    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
     let head = format!("Host: {address}\r\nContent-Length: {}\r\n{headers}", body.len());
     stream.write_all(format!("{method} {path} HTTP/1.1\r\n{head}\r\n{body}").as_bytes()).ok()?;
     Some(stream)
@@ -42,7 +42,7 @@ pub(crate) fn wait_until_ready(address: SocketAddr, path: &str) {
 /// Sends text frames, and returns everything received until `last` appears or the connection
 /// closes.
 pub(crate) fn exchange_frames(address: SocketAddr, frames: &[&str], last: &str) -> String {
-    let headers = format!("{UPGRADE}{KEY}Sec-WebSocket-Version: 13\r\n");
+    let headers = format!("{UPGRADE_HEADERS}{KEY_HEADER}Sec-WebSocket-Version: 13\r\n");
     let mut stream = open_request(address, "GET /ws", &headers).unwrap();
     let mut heard = String::new();
     let mut hear = |stream: &mut TcpStream, text: &str| {
@@ -109,12 +109,13 @@ fn a_bad_websocket_handshake_is_refused() {
     let (_cluster, chat) = start_single_member("chat", "/rooms");
     let status = |headers: &str| {
         let mut line = [0; 12];
-        let mut stream = open_request(chat, "GET /ws", &format!("{UPGRADE}{headers}")).unwrap();
+        let mut stream =
+            open_request(chat, "GET /ws", &format!("{UPGRADE_HEADERS}{headers}")).unwrap();
         stream.read_exact(&mut line).unwrap();
         String::from_utf8_lossy(&line[9..]).into_owned()
     };
-    assert_eq!(status(&format!("{KEY}Sec-WebSocket-Version: 13\r\n")), "101");
-    assert_eq!(status(&format!("{KEY}Sec-WebSocket-Version: 8\r\n")), "426");
+    assert_eq!(status(&format!("{KEY_HEADER}Sec-WebSocket-Version: 13\r\n")), "101");
+    assert_eq!(status(&format!("{KEY_HEADER}Sec-WebSocket-Version: 8\r\n")), "426");
     assert_eq!(status("Sec-WebSocket-Version: 13\r\n"), "400");
 }
 

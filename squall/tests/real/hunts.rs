@@ -8,7 +8,7 @@ use std::process::Stdio;
 use crate::languages::{Language, test_each_language};
 use crate::process::{RunningCommand, python_bin_flag, run};
 use crate::shell::{CommandOutput, Shell, repo_path};
-use crate::starters::succeeds;
+use crate::starters::try_command;
 
 /// Writes a Python echo node with this code before its main loop.
 fn install_echo_node(code: &str) -> Shell {
@@ -34,7 +34,7 @@ fn install_quorum_node() -> Shell {
     shell
 }
 
-const SHORT: &str = "test echo --bin ./node.py --node-count 3 --time-limit 2";
+const SHORT_TEST: &str = "test echo --bin ./node.py --node-count 3 --time-limit 2";
 
 #[test]
 fn hunt_finds_a_lost_write_and_one_node_replays_under_pdb() {
@@ -130,16 +130,20 @@ fn no_state_leaks_between_javascript_runs() {
 fn a_failed_assert_is_a_verdict_and_other_exceptions_are_warnings() {
     let shell =
         install_echo_node("def audit():\n    assert False, 'two leaders'\nnode.after(1, audit)");
-    run(&shell, &format!("{SHORT} --seeds 0..2")).assert_code(1).assert_stdout_contains("broken 2");
+    run(&shell, &format!("{SHORT_TEST} --seeds 0..2"))
+        .assert_code(1)
+        .assert_stdout_contains("broken 2");
     run(&shell, "hunt echo --bin ./node.py --runs 3")
         .assert_code(1)
         .assert_stdout_contains("two leaders");
 
     let shell = install_echo_node("node.after(1, lambda: {}[7])");
     let warning = "a handler failed in 4 seeds: KeyError: 7";
-    run(&shell, &format!("{SHORT} --seeds 0..4")).assert_code(0).assert_stdout_contains(warning);
+    run(&shell, &format!("{SHORT_TEST} --seeds 0..4"))
+        .assert_code(0)
+        .assert_stdout_contains(warning);
     for index in 0..2 {
-        run(&shell, &format!("{SHORT} --seeds 0..4 --shard {index}/2 --store shards/{index}"));
+        run(&shell, &format!("{SHORT_TEST} --seeds 0..4 --shard {index}/2 --store shards/{index}"));
     }
     run(&shell, "merge shards").assert_code(0).assert_stdout_contains(warning);
     let ended = run(&shell, "hunt echo --bin ./node.py --runs 5");
@@ -175,7 +179,7 @@ fn assertions_work_in_every_language(language: &Language) {
         let (path, timer) = (format!("mine/{source}"), timer.replace("CALL", &call));
         let text = shell.read(&path).replace(run_call, &format!("{timer}; {run_call}"));
         fs::write(shell.path(&path), text).unwrap();
-        assert!(build.is_empty() || succeeds(build, &shell.path("mine")), "{name}: {call}");
+        assert!(build.is_empty() || try_command(build, &shell.path("mine")), "{name}: {call}");
         run(
             &shell,
             &format!("test echo --bin mine/{program} --node-count 2 --time-limit 3 --seed 1"),

@@ -18,9 +18,9 @@ struct Case {
 }
 
 const ECHO: &str = "-w echo --node-count 1 --rate 20 --time-limit 1";
-const UNIQUE: &str = "-w unique-ids --node-count 1 --rate 20 --time-limit 1";
+const UNIQUE_IDS: &str = "-w unique-ids --node-count 1 --rate 20 --time-limit 1";
 const LIN_KV: &str = "-w lin-kv --node-count 2 --rate 40 --time-limit 2";
-const PARTED: &str = "-w broadcast --node-count 3 --rate 20 --time-limit 2 --recovery 2 \
+const PARTITIONED: &str = "-w broadcast --node-count 3 --rate 20 --time-limit 2 --recovery 2 \
     --nemesis partition --nemesis-interval 1";
 
 const fn case(bug: &'static str, workload: &'static str, verdict: &'static str) -> Case {
@@ -31,12 +31,12 @@ const CASES: &[Case] = &[
     Case {
         anomaly: "not-converged",
         expected_output: &["At the end ", " lack", "⚡ partition ", "faults     partition "],
-        ..case("drops-under-partition", PARTED, "broken")
+        ..case("drops-under-partition", PARTITIONED, "broken")
     },
     Case {
         anomaly: "duplicate-id",
         expected_output: &["was issued 2 times"],
-        ..case("duplicate-ids", UNIQUE, "broken")
+        ..case("duplicate-ids", UNIQUE_IDS, "broken")
     },
     Case {
         anomaly: "not-linearizable",
@@ -72,7 +72,7 @@ const CASES: &[Case] = &[
     Case {
         findings: &[("SQ04", true)],
         expected_output: &["expected type \"generate_ok\", got \"fine\""],
-        ..case("wrong-type", UNIQUE, "node error")
+        ..case("wrong-type", UNIQUE_IDS, "node error")
     },
     Case {
         findings: &[("SQ04", true)],
@@ -112,7 +112,7 @@ const CASES: &[Case] = &[
     Case {
         findings: &[("SQ06", false)],
         expected_output: &["exit status 3", "last lines on stderr:", "/node-logs/\n"],
-        ..case("dies-later", UNIQUE, "node error")
+        ..case("dies-later", UNIQUE_IDS, "node error")
     },
     Case {
         findings: &[("SQ07", false)],
@@ -133,25 +133,25 @@ const CASES: &[Case] = &[
 ];
 
 /// The closing line of a run with a node error.
-const NODE: &str = "A node failed; apart from that, no anomalies found. ಠ~ಠ";
+const NODE_ERROR: &str = "A node failed; apart from that, no anomalies found. ಠ~ಠ";
 /// Timeouts that are long enough for a healthy node on a busy machine.
-const TIMES: &str = "--init-timeout 10 --rpc-timeout 2 --seed 1";
+const TIMEOUT_FLAGS: &str = "--init-timeout 10 --rpc-timeout 2 --seed 1";
 
 #[test]
 fn every_bug_is_diagnosed_correctly() {
     let bin = python_bin_flag("tests/nodes/switch.py");
-    for_each_parallel(CASES, |case| check(case, &bin));
+    for_each_parallel(CASES, |case| check_case(case, &bin));
 }
 
-fn check(case: &Case, bin: &str) {
+fn check_case(case: &Case, bin: &str) {
     let Case { bug, workload, verdict, findings, anomaly, expected_output } = case;
     let (code, closing) = match *verdict {
         "held" => (0, HELD),
         "broken" => (1, BROKEN),
-        _ => (76, NODE),
+        _ => (76, NODE_ERROR),
     };
     let shell = Shell::new();
-    let ended = run(&shell, &format!("test {workload} {bin} {TIMES} -- --bug {bug}"));
+    let ended = run(&shell, &format!("test {workload} {bin} {TIMEOUT_FLAGS} -- --bug {bug}"));
     ended.assert_code(code).assert_last_line(closing);
     // Long text is wrapped, so normalize whitespace before comparing.
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -185,9 +185,9 @@ fn check(case: &Case, bin: &str) {
 #[test]
 fn node_passes_without_its_bugs() {
     let bin = python_bin_flag("tests/nodes/switch.py");
-    for_each_parallel(&[ECHO, UNIQUE, LIN_KV, PARTED], |load| {
+    for_each_parallel(&[ECHO, UNIQUE_IDS, LIN_KV, PARTITIONED], |load| {
         let shell = Shell::new();
-        let ended = run(&shell, &format!("test {load} {bin} {TIMES}"));
+        let ended = run(&shell, &format!("test {load} {bin} {TIMEOUT_FLAGS}"));
         ended.assert_code(0).assert_last_line(HELD);
         assert_eq!(latest_results(&shell)["findings"], serde_json::json!([]), "{ended:#?}");
     });

@@ -10,7 +10,7 @@ use crate::members::{free_port, wait_until};
 use crate::queue::ChildGuard;
 use crate::shell::{CommandOutput, Shell};
 
-const ASK: &str = r#"
+const CLIENT_SCRIPT: &str = r#"
 import json, sys
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
@@ -74,7 +74,7 @@ fn keys_are_read_and_written_over_http() {
         });
         ask(&[b"RPUSH", b"list", b"1"]).unwrap();
         let url = format!("http://127.0.0.1:{web}");
-        let output = Command::new("python3").args(["-c", ASK, &url]).output().unwrap();
+        let output = Command::new("python3").args(["-c", CLIENT_SCRIPT, &url]).output().unwrap();
         CommandOutput::from_output(system, output).assert_code(0).assert_stdout_contains("done");
         let Ok(RedisReply::Number(left)) = ask(&[b"TTL", b"short"]) else { panic!("it expires") };
         assert!((1..=100).contains(&left), "{left}");

@@ -24,14 +24,14 @@ fn leftover_files(shell: &Shell) -> Vec<String> {
 }
 
 /// The number of processes: squall, its guard, two nodes and their children.
-const ALL: usize = 1 + 1 + 2 * (1 + 50);
+const PROCESS_COUNT: usize = 1 + 1 + 2 * (1 + 50);
 
 #[test]
 fn ctrl_c_ends_the_run_with_the_verdict_so_far() {
     let line = long_run_command();
     let shell = Shell::new();
     let running = RunningCommand::start(&shell, &line);
-    running.wait_for_processes(ALL);
+    running.wait_for_processes(PROCESS_COUNT);
     assert_eq!(leftover_files(&shell).len(), 1, "what its nodes keep is there while it runs");
     running.signal("INT");
     let ended = running.finish(60).output;
@@ -48,7 +48,7 @@ fn killing_squall_leaves_nothing_behind() {
     let line = long_run_command();
     let shell = Shell::new();
     let running = RunningCommand::start(&shell, &line);
-    running.wait_for_processes(ALL);
+    running.wait_for_processes(PROCESS_COUNT);
     running.signal("KILL");
     let ended = running.finish(60).output;
     assert_eq!(ended.code, None);
@@ -62,7 +62,7 @@ fn panic_is_reported_as_a_squall_bug_and_leaves_only_a_report() {
     let line = command_with_children("--time-limit 6 --law-breaker panic");
     let shell = Shell::new();
     let running = RunningCommand::start(&shell, &line);
-    running.wait_for_processes(ALL);
+    running.wait_for_processes(PROCESS_COUNT);
     let ended = running.finish(60).output;
     ended.assert_code(70);
     assert_eq!((ended.stdout.as_str(), ended.stderr.lines().count()), ("", 1), "{ended:#?}");

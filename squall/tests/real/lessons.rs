@@ -30,7 +30,7 @@ fn program_gets_stars_and_a_relevant_hint() {
 
 /// A node that never responds to `echo`. On the first request it overwrites itself with `next.txt`,
 /// simulating a save in an editor.
-const REPLACED: &str = r#"#!/usr/bin/env python3
+const UNRESPONSIVE_NODE: &str = r#"#!/usr/bin/env python3
 import json, os, sys
 for line in sys.stdin:
     message = json.loads(line)
@@ -49,7 +49,7 @@ fn watch_discards_the_verdict_if_the_program_changes() {
     shell.run("learn start 1 --lang python").assert_code(0);
     fs::write(shell.path("01-echo/next.txt"), shell.run("learn solution 1 --anyway").stdout)
         .unwrap();
-    fs::write(shell.path("01-echo/node.py"), REPLACED).unwrap();
+    fs::write(shell.path("01-echo/node.py"), UNRESPONSIVE_NODE).unwrap();
     let watching = RunningCommand::start(&shell, "learn watch 1 --star 1");
     wait_until("a verdict", || shell.read("out").contains("Save a file"));
     watching.signal("INT");

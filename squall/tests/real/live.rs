@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::members::wait_until;
 use crate::shell::Shell;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster whose terminal and page are controlled by the test.
 struct LiveCluster {
@@ -49,7 +49,7 @@ impl LiveCluster {
         let mut live =
             Self { shell, child, output, page, key: String::new(), leader: String::new() };
         // The first line of output holds the page's address and key.
-        let first = live.output.recv_timeout(PATIENCE).unwrap();
+        let first = live.output.recv_timeout(TIMEOUT).unwrap();
         let address = first.strip_prefix("http://").and_then(|it| it.split_once(' ')).unwrap().0;
         let (address, key) = address.split_once("/?key=").unwrap();
         (live.page, live.key) = (address.parse().unwrap(), key.to_owned());
@@ -66,7 +66,7 @@ impl LiveCluster {
     fn wait_for_line(&self, part: &str) -> String {
         let mut others = Vec::new();
         loop {
-            match self.output.recv_timeout(PATIENCE) {
+            match self.output.recv_timeout(TIMEOUT) {
                 Ok(line) if line.contains(part) => return line,
                 Ok(line) => others.push(line),
                 Err(error) => panic!("{part:?} was not said: {error}; {others:#?}"),
@@ -77,7 +77,7 @@ impl LiveCluster {
     /// Sends an HTTP request to the page. Returns the status line and the body.
     fn http_request(&self, request: &str, headers: &str, body: &str) -> (String, String) {
         let mut stream = TcpStream::connect(self.page).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let (page, length) = (self.page, body.len());
         let head = format!(
             "{request} HTTP/1.1\r\nhost: {page}\r\nconnection: close\r\n{headers}content-length: \

@@ -11,7 +11,7 @@ use squall_raft_kv::client::{Client, RedisReply};
 use crate::members::{Cluster, wait_until};
 use crate::store::{groups_per_leader, try_call};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn start_store(count: usize, founders: usize) -> Cluster {
     let mut cluster = Cluster::for_system("store", count);
@@ -27,7 +27,7 @@ fn fill_keys(cluster: &Cluster, count: usize) -> BTreeSet<Vec<u8>> {
     for chunk in keys.chunks(500) {
         let sets: Vec<[&[u8]; 3]> = chunk.iter().map(|key| [&b"SET"[..], key, b"v"]).collect();
         wait_until("all keys are set", || {
-            let mut client = Client::connect(cluster.members[0].clients, PATIENCE).unwrap();
+            let mut client = Client::connect(cluster.members[0].clients, TIMEOUT).unwrap();
             let answers = client.pipeline(sets.iter().map(|set| &set[..])).unwrap();
             answers.iter().all(|answer| matches!(answer, RedisReply::Text(_)))
         });
@@ -66,7 +66,7 @@ fn blocked_clients_get_their_element_or_an_error_after_groups_move() {
     fill_keys(&cluster, 100);
     let block = |n: usize| {
         let mut stream = TcpStream::connect(cluster.members[n % 3].clients).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.write_all(format!("BLPOP q{n} 0\r\n").as_bytes()).unwrap();
         stream
     };
@@ -131,7 +131,7 @@ fn a_backup_syncs_its_directory_after_the_rename() {
     fill_keys(&cluster, 1);
     let (squall, at) = (crate::shell::SQUALL, cluster.members[0].clients);
     let line = format!("strace -fyo calls -e trace=fsync,/^rename {squall} backup b --at {at}");
-    assert!(crate::starters::succeeds(&line, &cluster.shell.path("")));
+    assert!(crate::starters::try_command(&line, &cluster.shell.path("")));
     let (calls, directory) = (cluster.shell.read("calls"), cluster.shell.path(""));
     let directory = format!("<{}>)", directory.canonicalize().unwrap().display());
     assert!(calls.split_once("rename").unwrap().1.contains(&directory), "{calls}");

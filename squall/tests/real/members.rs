@@ -20,7 +20,7 @@ use squall_raft_kv::workload::{Load, RunningLoad};
 
 use crate::shell::Shell;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the number of rounds: `$ROUNDS` if it is set, or else `usual`.
 pub(crate) fn round_count(usual: u64) -> u64 {
@@ -30,9 +30,9 @@ pub(crate) fn round_count(usual: u64) -> u64 {
 /// Returns a free port below the ephemeral range (32768 and up), so that no outgoing connection
 /// takes it while its member is down.
 pub(crate) fn free_port() -> u16 {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
+    static COUNTER: AtomicU32 = AtomicU32::new(0);
     loop {
-        let count = COUNT.fetch_add(1, Ordering::Relaxed);
+        let count = COUNTER.fetch_add(1, Ordering::Relaxed);
         let port = 10_000 + (std::process::id().wrapping_mul(97).wrapping_add(count)) % 20_000;
         let port = u16::try_from(port).unwrap();
         if TcpListener::bind(("127.0.0.1", port)).is_ok() {
@@ -46,7 +46,7 @@ pub(crate) fn free_port() -> u16 {
 pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !is_so() {
-        assert!(begin.elapsed() < PATIENCE, "{what}");
+        assert!(begin.elapsed() < TIMEOUT, "{what}");
         thread::sleep(Duration::from_millis(2));
     }
 }

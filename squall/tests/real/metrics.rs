@@ -6,7 +6,7 @@ use crate::members::{free_port, wait_until};
 use crate::queue::ChildGuard;
 use crate::shell::Shell;
 
-const READ: &str = "
+const SCRAPE_SCRIPT: &str = "
 import sys, urllib.request
 from prometheus_client.parser import text_string_to_metric_families
 text = urllib.request.urlopen(sys.argv[1]).read().decode()
@@ -28,7 +28,8 @@ fn prometheus_parses_member_and_log_metrics() {
         let _member = ChildGuard(shell.command(&line).stderr(Stdio::null()).spawn().unwrap());
         let url = format!("http://127.0.0.1:{metrics}/metrics");
         let read = || {
-            let output = Command::new("python3").args(["-c", READ, &url]).output().unwrap();
+            let output =
+                Command::new("python3").args(["-c", SCRAPE_SCRIPT, &url]).output().unwrap();
             String::from_utf8(output.stdout).unwrap()
         };
         wait_until("it leads", || {

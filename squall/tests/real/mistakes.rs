@@ -17,7 +17,7 @@ use crate::shell::{SQUALL, Shell, repo_path};
 /// The minimum terminal width.
 const COLUMNS: usize = 80;
 /// Placeholder for the report's section on the minimal plan.
-const NEEDED: &str = "  needed     …\n";
+const MINIMAL_PLAN_MARKER: &str = "  needed     …\n";
 
 #[test]
 fn every_mistake_gets_actionable_advice() {
@@ -90,7 +90,7 @@ fn normalize_output(text: &str, is_report: bool) -> String {
     let mut lines = String::new();
     for line in text.trim_end().lines() {
         // With external programs, the result of shrinking depends on timing.
-        if lines.ends_with(NEEDED) && line.starts_with("   ") {
+        if lines.ends_with(MINIMAL_PLAN_MARKER) && line.starts_with("   ") {
             continue;
         }
         if is_report {
@@ -143,7 +143,7 @@ fn report_ending(end: &str) -> String {
 /// Replaces the count in `(27 times)`, and every number in a request between nodes, with `N`.
 fn without_counts(line: &str) -> String {
     if line.starts_with("  needed     ") {
-        return NEEDED.trim_end().to_owned();
+        return MINIMAL_PLAN_MARKER.trim_end().to_owned();
     }
     if line.trim_start().starts_with("request {") {
         let pieces = line.split(|c: char| c.is_ascii_digit()).filter(|piece| !piece.is_empty());

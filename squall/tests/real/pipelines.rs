@@ -16,7 +16,7 @@ use squall_raft_kv::slot;
 use crate::members::{Cluster, round_count, wait_until};
 use crate::store::groups_per_leader;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const KEYS: u64 = 16;
 /// Number of `SET`/`GET` pairs per pipeline.
 const PAIRS: u64 = 400;
@@ -56,7 +56,7 @@ struct Writer<'a> {
 impl Writer<'_> {
     fn connection(&mut self, address: SocketAddr) -> io::Result<&mut Client> {
         if !self.connections.contains_key(&address) {
-            let mut client = Client::connect(address, PATIENCE)?;
+            let mut client = Client::connect(address, TIMEOUT)?;
             if self.is_cluster_aware {
                 client.call(&[b"READONLY"])?;
             }

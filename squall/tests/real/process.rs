@@ -16,9 +16,9 @@ use crate::shell::{CommandOutput, Shell, repo_path};
 /// Maximum number of concurrent clusters. More would only compete for the CPU.
 const RUNNING_MAX: usize = 4;
 /// Polling interval.
-const LOOK: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Time allowed for killed processes to exit.
-const GONE: Duration = Duration::from_secs(10);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running command. All its descendants inherit a marker in their environment.
 #[derive(Debug)]
@@ -56,9 +56,9 @@ impl<'a> RunningCommand<'a> {
 
     /// Spawns `command`. `line` identifies it in failure messages.
     fn spawn(shell: &'a Shell, mut command: Command, line: &str) -> Self {
-        static COUNT: AtomicU32 = AtomicU32::new(0);
+        static COUNTER: AtomicU32 = AtomicU32::new(0);
         let turn = ClusterPermit::acquire();
-        let count = COUNT.fetch_add(1, Ordering::Relaxed);
+        let count = COUNTER.fetch_add(1, Ordering::Relaxed);
         let marker = format!("{}-{count}", std::process::id());
         let file = |name| Stdio::from(File::create(shell.path(name)).unwrap());
         command.env("STORM_MARK", &marker).stdout(file("out")).stderr(file("err"));
@@ -78,7 +78,7 @@ impl<'a> RunningCommand<'a> {
                 break status;
             }
             assert!(Instant::now() < deadline, "no verdict in {seconds} s: {}", self.line);
-            thread::sleep(LOOK);
+            thread::sleep(POLL_INTERVAL);
         };
         let elapsed = self.started.elapsed();
         self.assert_nothing_left();
@@ -107,7 +107,7 @@ impl<'a> RunningCommand<'a> {
         wait_for("a paused process", || marked_pids(&self.marker).iter().any(is_paused));
     }
 
-    /// Waits until a subdirectory of `folder` contains a non-empty file called `name`.
+    /// Waits until a subdirectory of `dir` contains a non-empty file called `name`.
     #[track_caller]
     pub(crate) fn wait_for_file(&self, dir: &str, name: &str) {
         let dir = self.shell.path(dir);
@@ -196,10 +196,10 @@ fn marked_pids(mark: &str) -> Vec<String> {
 /// Polls until `is_true` returns true, and panics on timeout.
 #[track_caller]
 pub(crate) fn wait_for(what: &str, mut is_true: impl FnMut() -> bool) {
-    let deadline = Instant::now() + GONE;
+    let deadline = Instant::now() + EXIT_TIMEOUT;
     while !is_true() {
         assert!(Instant::now() < deadline, "waited in vain for {what}");
-        thread::sleep(LOOK);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -207,20 +207,20 @@ pub(crate) fn wait_for(what: &str, mut is_true: impl FnMut() -> bool) {
 #[derive(Debug)]
 struct ClusterPermit;
 
-static TAKEN: (Mutex<usize>, Condvar) = (Mutex::new(0), Condvar::new());
+static PERMITS_TAKEN: (Mutex<usize>, Condvar) = (Mutex::new(0), Condvar::new());
 
 impl ClusterPermit {
     fn acquire() -> Self {
-        let taken = TAKEN.0.lock().unwrap();
-        *TAKEN.1.wait_while(taken, |taken| *taken >= RUNNING_MAX).unwrap() += 1;
+        let taken = PERMITS_TAKEN.0.lock().unwrap();
+        *PERMITS_TAKEN.1.wait_while(taken, |taken| *taken >= RUNNING_MAX).unwrap() += 1;
         Self
     }
 }
 
 impl Drop for ClusterPermit {
     fn drop(&mut self) {
-        *TAKEN.0.lock().unwrap() -= 1;
-        TAKEN.1.notify_one();
+        *PERMITS_TAKEN.0.lock().unwrap() -= 1;
+        PERMITS_TAKEN.1.notify_one();
     }
 }
 

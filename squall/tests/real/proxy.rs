@@ -8,17 +8,17 @@ use std::thread;
 use std::time::Duration;
 
 /// Interval between checks of whether the wire is cut.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A TCP proxy. While it is cut, it silently stops forwarding, but connections stay open.
 #[derive(Debug)]
 pub(crate) struct TcpProxy {
     pub(crate) address: SocketAddr,
-    shared: Arc<Shared>,
+    shared: Arc<ProxyState>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
+struct ProxyState {
     is_cut: AtomicBool,
     is_stopped: AtomicBool,
 }
@@ -28,13 +28,13 @@ impl TcpProxy {
     pub(crate) fn new(port: u16, to: SocketAddr) -> Self {
         let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
         listener.set_nonblocking(true).unwrap();
-        let (address, shared) = (listener.local_addr().unwrap(), Arc::new(Shared::default()));
+        let (address, shared) = (listener.local_addr().unwrap(), Arc::new(ProxyState::default()));
         let ours = Arc::clone(&shared);
         thread::spawn(move || {
             while !ours.is_stopped.load(Ordering::Relaxed) {
                 match listener.accept() {
                     Ok((from, _)) => proxy_connection(from, to, &ours),
-                    Err(_) => thread::sleep(LOOK_EVERY),
+                    Err(_) => thread::sleep(POLL_INTERVAL),
                 }
             }
         });
@@ -53,7 +53,7 @@ impl Drop for TcpProxy {
 }
 
 /// Forwards data in both directions until either end closes.
-fn proxy_connection(from: TcpStream, to: SocketAddr, shared: &Arc<Shared>) {
+fn proxy_connection(from: TcpStream, to: SocketAddr, shared: &Arc<ProxyState>) {
     // If the target is down, close the incoming connection.
     let Ok(to) = TcpStream::connect(to) else { return };
     from.set_nonblocking(false).unwrap();
@@ -64,13 +64,13 @@ fn proxy_connection(from: TcpStream, to: SocketAddr, shared: &Arc<Shared>) {
     }
 }
 
-fn forward_bytes(mut from: TcpStream, mut to: TcpStream, shared: &Shared) {
-    from.set_read_timeout(Some(LOOK_EVERY)).ok();
+fn forward_bytes(mut from: TcpStream, mut to: TcpStream, shared: &ProxyState) {
+    from.set_read_timeout(Some(POLL_INTERVAL)).ok();
     to.set_nodelay(true).ok();
     let mut buffer = vec![0; 64 << 10];
     while !shared.is_stopped.load(Ordering::Relaxed) {
         if shared.is_cut.load(Ordering::Relaxed) {
-            thread::sleep(LOOK_EVERY);
+            thread::sleep(POLL_INTERVAL);
             continue;
         }
         match from.read(&mut buffer) {
@@ -80,7 +80,7 @@ fn forward_bytes(mut from: TcpStream, mut to: TcpStream, shared: &Shared) {
                 while shared.is_cut.load(Ordering::Relaxed)
                     && !shared.is_stopped.load(Ordering::Relaxed)
                 {
-                    thread::sleep(LOOK_EVERY);
+                    thread::sleep(POLL_INTERVAL);
                 }
                 if to.write_all(&buffer[..count]).is_err() {
                     break;

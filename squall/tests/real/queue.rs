@@ -17,9 +17,9 @@ use crate::doc_examples::find_code_block;
 use crate::http_requests::send;
 use crate::members::{free_port, wait_until};
 use crate::shell::Shell;
-use crate::starters::succeeds;
+use crate::starters::try_command;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A queue cluster whose terminal is controlled by the test.
 struct QueueCluster {
@@ -65,7 +65,7 @@ impl QueueCluster {
     #[track_caller]
     fn wait_for_line(&self, part: &str) -> String {
         loop {
-            let line = self.output.recv_timeout(PATIENCE);
+            let line = self.output.recv_timeout(TIMEOUT);
             let line = line.unwrap_or_else(|error| panic!("{part:?} was not said: {error}"));
             if line.contains(part) {
                 return line;
@@ -86,7 +86,7 @@ impl QueueCluster {
     /// Sends a request to a follower: a POST if there is a body, or else a GET.
     fn request(&self, path: &str, body: Option<Value>) -> Reply {
         let mut client = Client::new(vec![self.follower().to_owned()]);
-        client.request(path, body.as_ref(), PATIENCE).unwrap()
+        client.request(path, body.as_ref(), TIMEOUT).unwrap()
     }
 
     /// Returns a counter from `/stats`.
@@ -143,7 +143,7 @@ fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
         queue.follower()
     );
     let dir = queue.shell.path("");
-    let posting = thread::spawn(move || succeeds(&post, &dir));
+    let posting = thread::spawn(move || try_command(&post, &dir));
     wait_until("worker-1 has a task", || queue.counter("processing") == 1);
     workers.extend([start(2), start(3)]);
     wait_until("others work", || queue.counter("completed") > 10);
@@ -178,7 +178,7 @@ fn bundled_workers_process_tasks_immediately() {
     let letter = queue.request("/dlq", None).body["tasks"][0]["id"].as_str().unwrap().to_owned();
     let delete = |id: &str| {
         let mut client = Client::new(vec![queue.members[0].clone()]);
-        client.send(("DELETE", &format!("/dlq/{id}")), None, PATIENCE).unwrap().status < 400
+        client.send(("DELETE", &format!("/dlq/{id}")), None, TIMEOUT).unwrap().status < 400
     };
     assert!(!delete(&id), "it is no dead letter");
     assert!(delete(&letter));
@@ -201,7 +201,7 @@ fn node_and_python_need_only_their_standard_library() {
          throw new Error(JSON.stringify(task));"
     );
     fs::write(queue.shell.path("fetch.mjs"), script).unwrap();
-    assert!(succeeds("node fetch.mjs", &queue.shell.path("")));
+    assert!(try_command("node fetch.mjs", &queue.shell.path("")));
     let script = format!(
         "import json, urllib.request\ndef post(url, body):\n    data = \
          json.dumps(body).encode()\n    return json.load(urllib.request.urlopen(url, \
@@ -211,7 +211,7 @@ fn node_and_python_need_only_their_standard_library() {
          error='no'))['retries'] == 1\n"
     );
     fs::write(queue.shell.path("post.py"), script).unwrap();
-    assert!(succeeds("python3 post.py", &queue.shell.path("")));
+    assert!(try_command("python3 post.py", &queue.shell.path("")));
 }
 
 /// Jobs from beanstalk clients have no retry backoff. One that always fails must not starve the
@@ -251,7 +251,7 @@ fn beanstalkd_clients_see_the_same_tasks() {
          client.stats_job(put)['state'] == 'delayed'\n"
     );
     fs::write(queue.shell.path("client.py"), script).unwrap();
-    assert!(succeeds("python3 client.py", &queue.shell.path("")));
+    assert!(try_command("python3 client.py", &queue.shell.path("")));
     let script = format!(
         "const Jackd = require('jackd');\n(async () => {{\n  const client = new (Jackd.default \
          ?? Jackd)();\n  await client.connect({{ host: '127.0.0.1', port: {port} }});\n  \
@@ -260,7 +260,7 @@ fn beanstalkd_clients_see_the_same_tasks() {
          client.delete(job.id);\n  await client.quit();\n}})();"
     );
     fs::write(queue.shell.path("client.cjs"), script).unwrap();
-    assert!(succeeds("node client.cjs", &queue.shell.path("")));
+    assert!(try_command("node client.cjs", &queue.shell.path("")));
 }
 
 #[test]
@@ -340,7 +340,7 @@ impl SecuredMember {
         let certificate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 \
                            -nodes -days 2 -subj /CN=localhost -addext \
                            subjectAltName=DNS:localhost -keyout key.pem -out cert.pem";
-        assert!(succeeds(certificate, &shell.path("")));
+        assert!(try_command(certificate, &shell.path("")));
         fs::write(shell.path("passwords"), format!("another one, for nobody\n{PASSWORD}\n"))
             .unwrap();
         let (peers, port) = (free_port(), free_port());
@@ -419,7 +419,7 @@ pub(crate) fn create_certificates(dir: &Path) {
     let manual = include_str!("../../../docs/queue.md");
     let lines = find_code_block(manual, "sh", "openssl").replace("=10.0.0.", "=127.0.0.");
     fs::create_dir(dir).unwrap();
-    assert!(succeeds(&format!("set -e\n{lines}"), dir));
+    assert!(try_command(&format!("set -e\n{lines}"), dir));
 }
 
 #[test]
@@ -442,7 +442,7 @@ fn members_accept_only_peers_with_a_trusted_certificate() {
     let adds = || {
         let task = "-H 'Content-Type: application/json' -d '{\"type\":\"email\",\"payload\":1}'";
         let url = format!("https://127.0.0.1:{}/task", ports[0]);
-        succeeds(&format!("curl -sf --cacert own/ca.pem {task} {url}"), &shell.path(""))
+        try_command(&format!("curl -sf --cacert own/ca.pem {task} {url}"), &shell.path(""))
     };
     wait_until("they know each other", adds);
     // The third member restarts with a certificate from another CA, and is rejected.

@@ -15,7 +15,7 @@ use squall_queue::client::Client;
 
 use crate::members::{Cluster, round_count, wait_until};
 
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The clients' view of the queue, based only on responses.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl ClientView {
     fn produce(&self, mut client: Client) {
         while !self.is_stopping.load(Ordering::Relaxed) {
             let task = json!({ "type": "a", "payload": 1, "maxRetries": 99 });
-            match client.request("/task", Some(&task), PATIENCE) {
+            match client.request("/task", Some(&task), TIMEOUT) {
                 Ok(reply) if reply.status == 202 => {
                     self.record_id(&self.accepted, &reply.body["taskId"]);
                 }
@@ -52,7 +52,7 @@ impl ClientView {
         let mut is_over = false;
         while !is_over {
             let wanted = json!({ "workerId": "w", "leaseMs": 500, "waitMs": 1_000 });
-            match client.request("/dequeue", Some(&wanted), PATIENCE) {
+            match client.request("/dequeue", Some(&wanted), TIMEOUT) {
                 Ok(reply) if reply.status == 200 => {
                     let (id, token) = (&reply.body["id"], &reply.body["lease"]["token"]);
                     let path = format!("/complete/{}", id.as_str().unwrap());
@@ -60,7 +60,7 @@ impl ClientView {
                     // Completion is idempotent, so retrying is safe. If the lease has expired,
                     // another worker gets the task.
                     wait_until("the end of a task is heard", || {
-                        let reply = client.request(&path, Some(&report), PATIENCE);
+                        let reply = client.request(&path, Some(&report), TIMEOUT);
                         if matches!(&reply, Ok(reply) if reply.status == 200) {
                             self.record_id(&self.done, id);
                         }
@@ -68,7 +68,7 @@ impl ClientView {
                     });
                 }
                 Ok(reply) if reply.status == 204 && self.is_stopping.load(Ordering::Relaxed) => {
-                    let stats = client.request("/stats", None, PATIENCE);
+                    let stats = client.request("/stats", None, TIMEOUT);
                     is_over = stats.is_ok_and(|reply| {
                         reply.body["pending"] == 0 && reply.body["processing"] == 0
                     });

@@ -14,9 +14,9 @@ use squall_raft_kv::client::{Client, RedisReply};
 use crate::members::{Cluster, wait_until};
 use crate::shell::CommandOutput;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// A timeout that is shorter than a member's wait for a leader.
-const SHORT: Duration = Duration::from_millis(800);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// An ordinary program that uses the unmodified redis-py library.
 const REDIS_PY: &str = r#"
@@ -99,7 +99,7 @@ fn unmodified_redis_clients_work() {
 /// connection.
 pub(crate) fn exchange_bytes(address: SocketAddr, requests: &[u8], ends: bool) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut half = stream.try_clone().unwrap();
     let mut heard = Vec::new();
     thread::scope(|scope| {
@@ -215,7 +215,7 @@ impl Cluster {
         let mut command = self.shell.command(line);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let begin = Instant::now();
-        while child.try_wait().unwrap().is_none() && begin.elapsed() < PATIENCE {
+        while child.try_wait().unwrap().is_none() && begin.elapsed() < TIMEOUT {
             thread::sleep(Duration::from_millis(2));
         }
         child.kill().ok();
@@ -574,12 +574,12 @@ fn reads_survive_a_leader_crash() {
     let reads = AtomicU32::new(0);
     thread::scope(|scope| {
         let reading = scope.spawn(|| {
-            let mut client = Client::connect(other, PATIENCE).unwrap();
+            let mut client = Client::connect(other, TIMEOUT).unwrap();
             let begun = Instant::now();
             while begun.elapsed() < Duration::from_secs(1) {
                 let asked = Instant::now();
                 let answer = client.call(&[b"GET", b"k"]).unwrap();
-                assert!(answer == value || asked.elapsed() > SHORT, "{answer:?}");
+                assert!(answer == value || asked.elapsed() > SHORT_TIMEOUT, "{answer:?}");
                 reads.fetch_add(1, Ordering::Relaxed);
             }
         });

@@ -19,7 +19,7 @@ fn run_mode(shell: &Shell, line: &str, program: &str, mode: &str) -> CommandOutp
 
 const ECHO: &str = "test echo --node-count 3 --time-limit 2 --rate 2 --seed 1 --clock virtual";
 
-fn seeds_repeat(program: &str) {
+fn assert_seeds_repeat(program: &str) {
     let shell = Shell::new();
     let line = "test broadcast --node-count 3 --time-limit 4 --nemesis partition --clock virtual";
     run_mode(&shell, &format!("{line} --seeds 0..4 --double"), program, "correct")
@@ -30,7 +30,7 @@ fn seeds_repeat(program: &str) {
     run(&shell, "replay latest --node n1").assert_code(0).assert_stdout_contains("n1 → n0");
 }
 
-fn hunts_find_the_bugs(program: &str) {
+fn assert_hunts_find_bugs(program: &str) {
     let shell = Shell::new();
     for (workload, bug) in [("unique-ids", "race"), ("broadcast", "no-retry")] {
         let hunt = format!("hunt {workload} --runs 40 --seed 1 --no-shrink");
@@ -40,7 +40,7 @@ fn hunts_find_the_bugs(program: &str) {
     run_mode(&shell, "hunt unique-ids --runs 6 --seed 1", program, "correct").assert_code(0);
 }
 
-fn time_passes(program: &str) {
+fn assert_time_passes(program: &str) {
     let shell = Shell::new();
     run_mode(&shell, ECHO, program, "polling").assert_code(0);
     let ping_pong = "test echo --node-count 2 --time-limit 1 --rate 2 --seed 1 --clock virtual";
@@ -50,7 +50,7 @@ fn time_passes(program: &str) {
         .assert_code(0);
 }
 
-fn clock_skew_reaches_the_wall_clock(program: &str) {
+fn assert_wall_clock_skews(program: &str) {
     let readings = |faults: &str| -> Vec<i64> {
         let shell = Shell::new();
         let line = "test echo --node-count 1 --time-limit 20 --rate 5 --seed 2 --clock virtual";
@@ -66,7 +66,7 @@ fn clock_skew_reaches_the_wall_clock(program: &str) {
     assert!(!skewed.iter().all(is_in_run), "{skewed:?}");
 }
 
-fn escapes_are_named(program: &str) {
+fn assert_escapes_reported(program: &str) {
     let shell = Shell::new();
     for (mode, cause) in [("socket", "socket"), ("subprocess", "subprocess"), ("busy-loop", "busy")]
     {
@@ -90,11 +90,11 @@ fn assert_refused(ended: &CommandOutput, cause: &str) {
 macro_rules! tests {
     ($module:ident, $program:literal $(, $ignore:meta)?) => {
         mod $module {
-            tests!(@ $program $(, $ignore)?; seeds_repeat);
-            tests!(@ $program $(, $ignore)?; hunts_find_the_bugs);
-            tests!(@ $program $(, $ignore)?; time_passes);
-            tests!(@ $program $(, $ignore)?; clock_skew_reaches_the_wall_clock);
-            tests!(@ $program $(, $ignore)?; escapes_are_named);
+            tests!(@ $program $(, $ignore)?; assert_seeds_repeat);
+            tests!(@ $program $(, $ignore)?; assert_hunts_find_bugs);
+            tests!(@ $program $(, $ignore)?; assert_time_passes);
+            tests!(@ $program $(, $ignore)?; assert_wall_clock_skews);
+            tests!(@ $program $(, $ignore)?; assert_escapes_reported);
         }
     };
     (@ $program:literal $(, $ignore:meta)?; $name:ident) => {
@@ -112,8 +112,8 @@ tests!(go, "go", ignore = "needs Go 1.22");
 
 #[test]
 fn python_asyncio_repeats_and_its_bugs_are_found() {
-    seeds_repeat("tasks.py");
-    hunts_find_the_bugs("tasks.py");
+    assert_seeds_repeat("tasks.py");
+    assert_hunts_find_bugs("tasks.py");
 }
 
 fn install_program(shell: &Shell, name: &str, text: &str) {
@@ -134,18 +134,19 @@ fn install_plain_echo(statement: &str) -> Shell {
     shell
 }
 
-const SHORT: &str = "test echo --node-count 1 --time-limit 0.5 --rate 20 --recovery 0 --seed 1";
+const SHORT_TEST: &str =
+    "test echo --node-count 1 --time-limit 0.5 --rate 20 --recovery 0 --seed 1";
 
 #[test]
 fn a_plain_test_stays_in_real_time_and_mentions_the_faster_way() {
     let shell = install_plain_echo("pass");
-    let ended = run(&shell, &format!("{SHORT} --bin ./node.py"));
+    let ended = run(&shell, &format!("{SHORT_TEST} --bin ./node.py"));
     ended
         .assert_code(0)
         .assert_stdout_contains("real time  seed")
         .assert_stdout_contains("add --clock virtual");
     install_program(&shell, "run.sh", &format!("#!/bin/sh\n{}\n", shell.path("node.py").display()));
-    let ended = run(&shell, &format!("{SHORT} --bin ./run.sh --clock virtual"));
+    let ended = run(&shell, &format!("{SHORT_TEST} --bin ./run.sh --clock virtual"));
     ended.assert_code(0).assert_stdout_contains("virtual time  seed");
 }
 
@@ -160,7 +161,7 @@ fn a_plan_from_a_built_in_node_replays_on_a_plain_program() {
 #[test]
 fn a_program_that_differs_between_runs_is_not_called_deterministic() {
     let shell = install_plain_echo("b['uptime'] = __import__('os').stat('.').st_mtime_ns");
-    let ended = run(&shell, &format!("{SHORT} --bin ./node.py --clock virtual"));
+    let ended = run(&shell, &format!("{SHORT_TEST} --bin ./node.py --clock virtual"));
     assert_refused(&ended, "two runs of one seed differed");
 }
 
@@ -183,7 +184,7 @@ fn ctrl_c_ends_a_turn_that_never_does() {
     let shell = install_plain_echo("open(sys.argv[1], 'w').close()\n    while 'echo' in b: pass");
     fs::create_dir(shell.path("marks")).unwrap();
     let mark = shell.path("marks/started");
-    let line = format!("{SHORT} --clock virtual --bin ./node.py -- {}", mark.display());
+    let line = format!("{SHORT_TEST} --clock virtual --bin ./node.py -- {}", mark.display());
     let running = RunningCommand::start(&shell, &line);
     crate::process::wait_for("the program", || mark.exists());
     running.signal("INT");

@@ -16,13 +16,13 @@ const LOAD: &str = "--node-count 1 --rate 200 --time-limit 0.6 --recovery 0.1";
 
 /// Returns the load flags for a workload. `presence` needs longer to detect departures, which is
 /// cheap in virtual time.
-fn load(workload: &str) -> &'static str {
+fn load_flags(workload: &str) -> &'static str {
     let is_long = workload == "presence";
     if is_long { "--node-count 1 --concurrency 4 --rate 20 --time-limit 30" } else { LOAD }
 }
 
 /// Runs a shell command and returns whether it succeeded. Prints its output on failure.
-pub(crate) fn succeeds(command: &str, dir: &Path) -> bool {
+pub(crate) fn try_command(command: &str, dir: &Path) -> bool {
     let output = Command::new("sh")
         .args(["-c", command])
         .env("PATH", &*crate::shell::PATH)
@@ -36,17 +36,17 @@ pub(crate) fn succeeds(command: &str, dir: &Path) -> bool {
     output.status.success()
 }
 
-fn with_starters() -> Vec<&'static Workload> {
+fn workloads_with_starters() -> Vec<&'static Workload> {
     DESCRIPTORS.iter().filter(|it| it.starter.is_some()).map(|it| it.workload).collect()
 }
 
 fn every_starter_passes_unmodified(language: &Language) {
-    for_each_parallel(&with_starters(), |Workload { name: workload, .. }| {
+    for_each_parallel(&workloads_with_starters(), |Workload { name: workload, .. }| {
         let Language { name, build, program } = language;
         let shell = Shell::new();
         shell.run(&format!("new {name} {workload} --dir mine")).assert_code(0);
-        assert!(build.is_empty() || succeeds(build, &shell.path("mine")), "{name} {workload}");
-        let load = load(workload);
+        assert!(build.is_empty() || try_command(build, &shell.path("mine")), "{name} {workload}");
+        let load = load_flags(workload);
         let ended =
             run(&shell, &format!("test -w {workload} --bin mine/{program} {load} --seed 1"));
         ended.assert_code(0).assert_last_line(HELD);
@@ -63,7 +63,7 @@ fn missing_field_is_reported_with_its_source_line(language: &Language) {
     let path = format!("mine/{main}");
     let node = shell.read(&path).replace("\"message\"", "\"mesage\"");
     fs::write(shell.path(&path), &node).unwrap();
-    assert!(build.is_empty() || succeeds(build, &shell.path("mine")), "{name}");
+    assert!(build.is_empty() || try_command(build, &shell.path("mine")), "{name}");
     run(&shell, &format!("test -w broadcast --bin mine/{program} {LOAD}"));
     let line = node.lines().position(|line| line.contains("mesage")).unwrap() + 1;
     let place = format!(" ({main}, line {line})");
@@ -103,7 +103,7 @@ fn in_memory_starters_fail_under_kills() {
 #[ignore = "needs npm"]
 fn every_typescript_starter_compiles_and_runs() {
     let shell = Shell::new();
-    for workload in with_starters() {
+    for workload in workloads_with_starters() {
         shell.run(&format!("new typescript {}", workload.name)).assert_code(0);
     }
     let node = shell.read("kafka/node.ts");
@@ -112,14 +112,14 @@ fn every_typescript_starter_compiles_and_runs() {
     let node = node.replace("import { Node }", imports) + "log(hostname());\n";
     fs::write(shell.path("kafka/node.ts"), node).unwrap();
     let install = "npm install --silent --fetch-retries=0 --fetch-timeout=10000";
-    assert!(succeeds(install, &shell.path("kafka")));
-    assert!(succeeds("npm run build", &shell.path("kafka")));
+    assert!(try_command(install, &shell.path("kafka")));
+    assert!(try_command("npm run build", &shell.path("kafka")));
     let ended = run(&shell, &format!("test -w kafka --bin kafka/node.js {LOAD}"));
     ended.assert_code(0).assert_last_line(HELD);
     let flags = "--noEmit --strict --noImplicitAny false --target es2022 --module nodenext";
     let types = "--types node --typeRoots kafka/node_modules/@types";
     let all = format!("kafka/node_modules/.bin/tsc {flags} {types} */node.ts");
-    assert!(succeeds(&all, &shell.path("")));
+    assert!(try_command(&all, &shell.path("")));
 }
 
 /// Node 22.18 and later run TypeScript directly. For older versions, the error gives the command
@@ -148,9 +148,9 @@ fn typescript_runs_directly_or_suggests_compiling() {
 fn every_rust_starter_passes_unmodified() {
     let program = Path::new(SQUALL).with_file_name("examples/starter");
     assert!(program.exists(), "build the starters first: cargo build --example starter");
-    for_each_parallel(&with_starters(), |workload| {
+    for_each_parallel(&workloads_with_starters(), |workload| {
         let (name, program) = (workload.name, program.display());
-        let line = format!("test -w {name} --bin {program} {} -- {name}", load(name));
+        let line = format!("test -w {name} --bin {program} {} -- {name}", load_flags(name));
         run(&Shell::new(), &line).assert_code(0).assert_last_line(HELD);
     });
 }
@@ -165,5 +165,5 @@ fn rust_starter_dependencies_resolve() {
     fs::copy(lock, shell.path("mine/Cargo.lock")).unwrap();
     let resolve = "cargo metadata --offline --format-version 1 \
                    --filter-platform \"$(rustc --print host-tuple)\" > /dev/null";
-    assert!(succeeds(resolve, &shell.path("mine")));
+    assert!(try_command(resolve, &shell.path("mine")));
 }

@@ -12,7 +12,7 @@ use crate::members::{Cluster, assert_held, wait_until};
 use crate::shell::CommandOutput;
 
 /// Timeout for a request to a member.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Number of hash slots per group. Some groups have one more.
 const SLOTS_PER_GROUP: u32 = 16_384 / 12;
@@ -236,7 +236,7 @@ fn readonly_never_reads_from_a_member_that_is_starting() {
             let mut read = None;
             wait_until("a read", || {
                 let requests: [&[&[u8]]; 2] = [&[b"READONLY"], &[b"GET", b"x"]];
-                let client = Client::connect(cluster.members[0].clients, PATIENCE);
+                let client = Client::connect(cluster.members[0].clients, TIMEOUT);
                 let answers = client.and_then(|mut client| client.pipeline(requests.into_iter()));
                 read = answers.ok().and_then(|mut answers| answers.pop());
                 matches!(read, Some(RedisReply::Value(_)))
@@ -300,7 +300,7 @@ fn backup_restores_all_keys_into_another_store() {
     }
     old.call(0, &[b"HSET", b"h", b"field", b""]);
     old.call(0, &[b"PEXPIREAT", b"h", b"33000000000000"]);
-    let load = Load { members: old.addresses(), clients: 3, keys: 8, seed: 1, patience: PATIENCE };
+    let load = Load { members: old.addresses(), clients: 3, keys: 8, seed: 1, patience: TIMEOUT };
     let load = load.start();
     wait_until("writes", || load.writes() > 10);
     let (from, to) = (old.members[0].clients, new.members[0].clients);

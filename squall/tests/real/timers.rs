@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use crate::languages::{Language, test_each_language};
 use crate::process::{latest_results, python_bin_flag, run};
 use crate::shell::{HELD, SQUALL, Shell, repo_path};
-use crate::starters::succeeds;
+use crate::starters::try_command;
 
 const NODE: &str = "tests/nodes/sleeper.py";
 /// The message id of the node's 1.5 s `sleep` request.
-const LONG: u64 = 14;
+const LONG_SLEEP_ID: u64 = 14;
 
 fn read_trace(shell: &Shell) -> Vec<Value> {
     let trace = shell.read("store/latest/trace.jsonl");
@@ -92,7 +92,7 @@ fn kill_cancels_timers_and_pause_delays_them() {
         let mut turns = trace.iter().filter(|it| it["a"] == node && it["do"] == what);
         time_ms(turns.next_back().unwrap_or_else(|| panic!("{node} has no {what}")))
     };
-    let is_long = |line: &&Value| line["re"] == LONG;
+    let is_long = |line: &&Value| line["re"] == LONG_SLEEP_ID;
     let restart = turn("n0", "start");
     let answers: Vec<u64> = timer_messages(&trace, "n0").filter(is_long).map(time_ms).collect();
     assert!(answers.iter().all(|at| restart + 1_500 <= *at), "{restart}: {answers:?}");
@@ -142,7 +142,7 @@ fn timer_program(shell: &Shell, language: &Language) -> String {
     }
     shell.run("new go echo --dir go").assert_code(0);
     let build = format!("cp {nodes}/patience.go main.go && {}", language.build);
-    assert!(succeeds(&build, &shell.path("go")), "{build}");
+    assert!(try_command(&build, &shell.path("go")), "{build}");
     "go/node".to_owned()
 }
 

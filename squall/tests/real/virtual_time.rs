@@ -9,14 +9,14 @@ use serde_json::json;
 use crate::languages::{GO, JAVASCRIPT, Language, PYTHON, test_each_language};
 use crate::process::{for_each_parallel, latest_results, python_bin_flag, run};
 use crate::shell::{CommandOutput, HELD, Shell};
-use crate::starters::succeeds;
+use crate::starters::try_command;
 
 /// Generates and builds a starter in the given language.
 fn build_starter(language: &Language, workload: &str) -> Shell {
     let Language { name, build, .. } = language;
     let shell = Shell::new();
     shell.run(&format!("new {name} {workload} --dir mine")).assert_code(0);
-    assert!(build.is_empty() || succeeds(build, &shell.path("mine")), "{name} {workload}");
+    assert!(build.is_empty() || try_command(build, &shell.path("mine")), "{name} {workload}");
     shell
 }
 
@@ -60,7 +60,7 @@ fn sweep_finds_a_missing_retry_and_saves_the_minimal_plan() {
 }
 
 /// Each case is an addition to a correct Python echo node, and the expected notice about its clock.
-const OWN: &[(&str, &str)] = &[
+const NOTICE_CASES: &[(&str, &str)] = &[
     (
         "import threading, time\n\
          threading.Thread(target=time.sleep, args=(60,), daemon=True).start()\n",
@@ -86,7 +86,7 @@ const OWN: &[(&str, &str)] = &[
 
 #[test]
 fn program_with_its_own_timers_falls_back_to_real_time() {
-    for_each_parallel(OWN, |(change, says)| {
+    for_each_parallel(NOTICE_CASES, |(change, says)| {
         let shell = Shell::new();
         shell.run("new python echo --dir .").assert_code(0);
         let node = shell.read("node.py").replace("node.run()", &format!("{change}node.run()"));
@@ -151,7 +151,7 @@ fn javascript_sees_virtual_time_from_its_first_line() {
 
 /// Timers that are hard for a library to detect. Each case is a language, a file, a line of the
 /// echo starter, the code to insert before it and the expected notice.
-const HIDDEN: &[(Language, [&str; 4])] = &[
+const HIDDEN_TIMERS: &[(Language, [&str; 4])] = &[
     (
         JAVASCRIPT,
         [
@@ -175,12 +175,12 @@ const HIDDEN: &[(Language, [&str; 4])] = &[
 #[test]
 #[ignore = "needs Node.js and Go"]
 fn background_timer_is_detected() {
-    for_each_parallel(HIDDEN, |(language, [file, line, change, says])| {
+    for_each_parallel(HIDDEN_TIMERS, |(language, [file, line, change, says])| {
         let shell = Shell::new();
         shell.run(&format!("new {} echo --dir .", language.name)).assert_code(0);
         let node = shell.read(file).replace(line, &format!("{change}{line}"));
         fs::write(shell.path(file), node).unwrap();
-        assert!(language.build.is_empty() || succeeds(language.build, &shell.path(".")));
+        assert!(language.build.is_empty() || try_command(language.build, &shell.path(".")));
         let load = "--node-count 1 --rate 10 --time-limit 1 --recovery 0";
         let ended = run(&shell, &format!("test -w echo --bin ./{} {load}", language.program));
         ended.assert_code(0).assert_last_line(HELD).assert_stdout_contains(says);

@@ -17,11 +17,11 @@ use crate::proxy::Proxy;
 
 pub(crate) const LIMITS: Limits = Limits { body_bytes: 64 << 10 };
 
-type Shared = State<Arc<Proxy>>;
+type AdminState = State<Arc<Proxy>>;
 
 pub(crate) fn start(listener: TcpListener, proxy: Arc<Proxy>) -> io::Result<ServerHandle> {
     let router = Router::new()
-        .route("/status", get(async |State(proxy): Shared| Json(status(&proxy))))
+        .route("/status", get(async |State(proxy): AdminState| Json(status(&proxy))))
         .route("/drain/{name}", post(async |proxy, name| set_draining(proxy, name, true)))
         .route("/resume/{name}", post(async |proxy, name| set_draining(proxy, name, false)))
         .route("/purge", post(purge));
@@ -53,7 +53,7 @@ fn status(proxy: &Proxy) -> Value {
 }
 
 fn set_draining(
-    State(proxy): Shared,
+    State(proxy): AdminState,
     Path(name): Path<String>,
     is_draining: bool,
 ) -> Result<Json<Value>, Error> {
@@ -72,7 +72,7 @@ struct PurgeRequest {
 }
 
 async fn purge(
-    State(proxy): Shared,
+    State(proxy): AdminState,
     Json(purge): Json<PurgeRequest>,
 ) -> Result<Json<Value>, Error> {
     let Some(cache) = &proxy.cache else {

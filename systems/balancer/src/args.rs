@@ -85,14 +85,14 @@ pub struct BalancerArgs {
 
 impl BalancerArgs {
     /// Loads the certificate that the flags name, if any.
-    pub(crate) fn tls(&self) -> Result<Option<Tls>, Failure> {
+    pub(crate) fn load_tls(&self) -> Result<Option<Tls>, Failure> {
         let files = self.tls_cert.as_ref().zip(self.tls_key.as_ref());
         let tls = files.map(|(certificate, key)| Tls::read(certificate, key)).transpose();
         tls.map_err(|error| Failure::configuration(error.to_string()))
     }
 
     /// Returns the hash key, or `None` if the policy needs none.
-    pub(crate) fn hash_on(&self) -> Result<Option<HashKey>, Failure> {
+    pub(crate) fn hash_key(&self) -> Result<Option<HashKey>, Failure> {
         match (self.policy, self.hash_on.clone()) {
             (PolicyName::Hash, key) => Ok(key.or(Some(HashKey::Path))),
             (_, None) => Ok(None),

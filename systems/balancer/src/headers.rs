@@ -34,9 +34,10 @@ pub(crate) fn list_elements<'h>(
 
 /// Returns whether a response is a stream of server-sent events, which may be silent for long.
 pub(crate) fn is_event_stream(headers: &HeaderMap) -> bool {
-    const TYPE: &[u8] = b"text/event-stream";
-    let start = headers.get(CONTENT_TYPE).and_then(|value| value.as_bytes().get(..TYPE.len()));
-    start.is_some_and(|start| start.eq_ignore_ascii_case(TYPE))
+    const EVENT_STREAM: &[u8] = b"text/event-stream";
+    let start =
+        headers.get(CONTENT_TYPE).and_then(|value| value.as_bytes().get(..EVENT_STREAM.len()));
+    start.is_some_and(|start| start.eq_ignore_ascii_case(EVENT_STREAM))
 }
 
 /// Returns how long a back end says that it keeps an idle connection open.

@@ -15,7 +15,7 @@ use crate::body::{Body, BoxError};
 use crate::proxy::Proxy;
 use crate::upstream::Upstream;
 
-const INTERVAL: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// A back end is down after this many failed checks in a row, and up after one success.
 const FAILURES_MAX: u32 = 2;
@@ -23,7 +23,7 @@ const FAILURES_MAX: u32 = 2;
 pub(crate) async fn run_health_checks(proxy: Arc<Proxy>, path: Option<PathAndQuery>) {
     loop {
         // Back ends that start together with the balancer get a moment, too.
-        sleep(INTERVAL).await;
+        sleep(CHECK_INTERVAL).await;
         let mut checks = JoinSet::new();
         for backend in proxy.pool.backends() {
             backend.readmit_if_due();

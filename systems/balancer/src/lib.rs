@@ -38,7 +38,7 @@ use self::pool::Pool;
 use self::proxy::Proxy;
 
 /// The offset from the port for clients to the default port of the admin API.
-const ADMIN_OFFSET: u16 = 10_000;
+const ADMIN_PORT_OFFSET: u16 = 10_000;
 
 /// Runs the balancer, or its demonstration if there are no back ends, and returns the exit code.
 ///
@@ -54,20 +54,20 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     } else if args.to.is_empty() && args.members_from.is_none() {
         return demo::run(args, listen);
     }
-    let tls = args.tls()?;
+    let tls = args.load_tls()?;
     let (clients, admin) = (bind(listen)?, bind(admin_address(args, listen)?)?);
     let (listen, admin_at) = (clients.local_addr()?, admin.local_addr()?);
     if args.to.iter().any(|target| resolve_address(&target.address).is_ok_and(|to| to == listen)) {
         return Err(Failure::usage(format!("--to {listen} is this balancer's own address")));
     }
     // Every client can need two descriptors. If the limit stays low, connections wait.
-    if let Ok((_, most)) = getrlimit(Resource::RLIMIT_NOFILE) {
-        setrlimit(Resource::RLIMIT_NOFILE, most, most).ok();
+    if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        setrlimit(Resource::RLIMIT_NOFILE, hard, hard).ok();
     }
     let proxy = Arc::new(Proxy {
         pool: Pool::new(args.policy.into()),
         cache: args.cache.map(|bytes| Arc::new(Cache::new(bytes))),
-        hash_on: args.hash_on()?,
+        hash_on: args.hash_key()?,
         timeout: args.timeout,
         log: ErrorLog::default(),
     });
@@ -82,7 +82,7 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     discovery::start(Arc::clone(&proxy), args);
     let _admin = admin::start(admin, Arc::clone(&proxy))?;
     runtime.spawn(health::run_health_checks(Arc::clone(&proxy), args.health.clone()));
-    args.child.attach(Box::new(demo::Child(Arc::clone(&proxy))));
+    args.child.attach(Box::new(demo::BalancerChild(Arc::clone(&proxy))));
     if !args.child.with_parent {
         let scheme = if tls.is_some() { "https" } else { "http" };
         print_stdout(&format!(
@@ -101,7 +101,7 @@ fn bind(address: SocketAddr) -> Result<TcpListener, Failure> {
 
 fn admin_address(args: &BalancerArgs, listen: SocketAddr) -> Result<SocketAddr, Failure> {
     let Some(text) = &args.admin else {
-        let port = listen.port().checked_add(ADMIN_OFFSET).filter(|_| listen.port() > 0);
+        let port = listen.port().checked_add(ADMIN_PORT_OFFSET).filter(|_| listen.port() > 0);
         return Ok((Ipv4Addr::LOCALHOST, port.unwrap_or(0)).into());
     };
     let admin = resolve_address(text)?;

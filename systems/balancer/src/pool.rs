@@ -40,8 +40,8 @@ impl Pool {
     pub(crate) fn set_endpoints(&self, endpoints: Vec<Endpoint>) {
         let old = self.backends();
         let backend = |endpoint: Endpoint| {
-            let kept = old.iter().find(|backend| backend.endpoint == endpoint).cloned();
-            kept.unwrap_or_else(|| Arc::new(Backend::new(endpoint)))
+            let existing = old.iter().find(|backend| backend.endpoint == endpoint).cloned();
+            existing.unwrap_or_else(|| Arc::new(Backend::new(endpoint)))
         };
         let new = endpoints.into_iter().map(backend).collect();
         let mut state = lock(&self.0);

@@ -29,7 +29,7 @@ use crate::headers;
 use crate::pool::Pool;
 use crate::server::Client;
 use crate::stall::StallTimer;
-use crate::upload::{Progress, Upload};
+use crate::upload::{Upload, UploadProgress};
 use crate::upstream::{Download, Upstream};
 
 /// Bodies of a known length up to this size are buffered, so that their requests can be retried.
@@ -60,22 +60,22 @@ pub(crate) struct OutboundRequest<'c> {
     /// The client's side of a WebSocket.
     upgrade: Option<OnUpgrade>,
     /// Present if the body is streamed.
-    progress: Option<Arc<Progress>>,
+    progress: Option<Arc<UploadProgress>>,
 }
 
-enum Failure {
+enum AttemptError {
     NotSent,
     /// If the connection had been idle, the back end may just have closed it.
-    Broken {
+    ConnectionLost {
         was_idle: bool,
         why: String,
     },
     TimedOut,
     /// The client stopped sending its body.
-    Client(StatusCode),
+    ClientAborted(StatusCode),
 }
 
-fn is_small(body: &Incoming) -> bool {
+fn fits_in_buffer(body: &Incoming) -> bool {
     body.size_hint().exact().is_some_and(|size| size <= BUFFERED_BYTES_MAX)
 }
 
@@ -101,7 +101,7 @@ impl Proxy {
         };
         if body.is_end_stream() {
             request.head.headers.remove(EXPECT);
-        } else if !is_small(&body) || request.head.headers.contains_key(EXPECT) {
+        } else if !fits_in_buffer(&body) || request.head.headers.contains_key(EXPECT) {
             request.set_streamed_body(body);
         } else {
             request.body = match timeout(self.timeout, body.collect()).await {
@@ -137,19 +137,19 @@ impl Proxy {
             let backend = Arc::clone(&lease.backend);
             match self.attempt(request, lease).await {
                 Ok(response) => return response,
-                Err(Failure::Client(status)) => {
+                Err(AttemptError::ClientAborted(status)) => {
                     return error_response(status, "The body is incomplete", true);
                 }
-                Err(Failure::NotSent) => {
+                Err(AttemptError::NotSent) => {
                     backend.failures.fetch_add(1, Relaxed);
                     tried.push(backend);
                 }
-                Err(Failure::TimedOut) => {
+                Err(AttemptError::TimedOut) => {
                     request.record_backend_failure(&backend, "no response within --timeout");
                     let text = "The back end did not respond in time";
                     return error_response(StatusCode::GATEWAY_TIMEOUT, text, true);
                 }
-                Err(Failure::Broken { was_idle, why }) => {
+                Err(AttemptError::ConnectionLost { was_idle, why }) => {
                     request.record_backend_failure(&backend, &why);
                     was_sent = true;
                     // Its other idle connections are probably broken too.
@@ -176,7 +176,7 @@ impl Proxy {
         &self,
         request: &mut OutboundRequest<'_>,
         lease: Lease,
-    ) -> Result<Response<Body>, Failure> {
+    ) -> Result<Response<Body>, AttemptError> {
         let endpoint = &lease.backend.endpoint;
         let (upstream, was_idle) = match Upstream::reuse(&lease.backend) {
             Some(upstream) => (upstream, true),
@@ -184,7 +184,7 @@ impl Proxy {
                 Ok(upstream) => (upstream, false),
                 Err(error) => {
                     lease.backend.mark_down(&error.to_string());
-                    return Err(Failure::NotSent);
+                    return Err(AttemptError::NotSent);
                 }
             },
         };
@@ -195,15 +195,17 @@ impl Proxy {
             return match (timeout(self.timeout, &mut exchange).await, progress.as_deref()) {
                 (Ok(Ok(response)), _) => Ok(response),
                 (Ok(Err(_)), Some(upload)) if upload.is_aborted.load(Relaxed) => {
-                    Err(Failure::Client(StatusCode::BAD_REQUEST))
+                    Err(AttemptError::ClientAborted(StatusCode::BAD_REQUEST))
                 }
-                (Ok(Err(error)), _) => Err(Failure::Broken { was_idle, why: error.to_string() }),
+                (Ok(Err(error)), _) => {
+                    Err(AttemptError::ConnectionLost { was_idle, why: error.to_string() })
+                }
                 // A long upload is not a timeout.
                 (Err(_), Some(upload)) if upload.has_advanced.swap(false, Relaxed) => continue,
                 (Err(_), Some(upload)) if upload.is_waiting_for_client.load(Relaxed) => {
-                    Err(Failure::Client(StatusCode::REQUEST_TIMEOUT))
+                    Err(AttemptError::ClientAborted(StatusCode::REQUEST_TIMEOUT))
                 }
-                (Err(_), _) => Err(Failure::TimedOut),
+                (Err(_), _) => Err(AttemptError::TimedOut),
             };
         }
     }
@@ -239,7 +241,7 @@ impl Proxy {
             });
             headers::add_upgrade(&mut head.headers);
             Body::default()
-        } else if is_small(&body) {
+        } else if fits_in_buffer(&body) {
             let body = upstream.drive(body.collect()).await?.to_bytes();
             upstream.release(&lease.backend);
             lease.is_successful = is_successful;

@@ -19,7 +19,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::headers::is_event_stream;
 use crate::proxy::Proxy;
-use crate::socket::{Socket, Traffic};
+use crate::socket::{Socket, TrafficKind};
 use crate::transport::Transport;
 
 /// Maximum size of a connection's buffer, and therefore of a head. A larger request gets a 431.
@@ -96,12 +96,12 @@ async fn serve_connection(
     let socket = Socket::new(stream, Arc::clone(&traffic), proxy.timeout);
     let (proxy, client, traffic) = (&proxy, &client, &traffic);
     let service = service_fn(|request| async move {
-        *lock(traffic) = Traffic::Response;
+        *lock(traffic) = TrafficKind::Response;
         let response = proxy.handle(request, client).await;
         if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-            *lock(traffic) = Traffic::WebSocket;
+            *lock(traffic) = TrafficKind::WebSocket;
         } else if is_event_stream(response.headers()) && response.body().rest.is_some() {
-            *lock(traffic) = Traffic::EventStream;
+            *lock(traffic) = TrafficKind::EventStream;
         }
         Ok::<_, Infallible>(response)
     });

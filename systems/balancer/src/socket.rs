@@ -20,7 +20,7 @@ const COPIED_BYTES_MAX: usize = 2_048;
 
 /// The kind of traffic on a connection, which decides whether it can time out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Traffic {
+pub(crate) enum TrafficKind {
     #[default]
     Response,
     EventStream,
@@ -30,12 +30,16 @@ pub(crate) enum Traffic {
 #[derive(Debug)]
 pub(crate) struct Socket {
     stream: Transport,
-    traffic: Arc<Mutex<Traffic>>,
+    traffic: Arc<Mutex<TrafficKind>>,
     stall: StallTimer,
 }
 
 impl Socket {
-    pub(crate) fn new(stream: Transport, traffic: Arc<Mutex<Traffic>>, timeout: Duration) -> Self {
+    pub(crate) fn new(
+        stream: Transport,
+        traffic: Arc<Mutex<TrafficKind>>,
+        timeout: Duration,
+    ) -> Self {
         Self { stream, traffic, stall: StallTimer::new(timeout.max(WRITE_TIMEOUT_MIN)) }
     }
 
@@ -44,7 +48,7 @@ impl Socket {
         write: Poll<io::Result<T>>,
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<T>> {
-        if self.stall.has_expired(&write, cx) && *lock(&self.traffic) == Traffic::Response {
+        if self.stall.has_expired(&write, cx) && *lock(&self.traffic) == TrafficKind::Response {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }
         write
@@ -92,7 +96,7 @@ impl AsyncWrite for Socket {
     /// A client that closes its sending side still gets its response. An event stream has neither
     /// an end nor a timeout, so there it means that the client has gone.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let is_event_stream = *lock(&self.traffic) == Traffic::EventStream;
+        let is_event_stream = *lock(&self.traffic) == TrafficKind::EventStream;
         if is_event_stream && self.stream.is_closed(cx) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }

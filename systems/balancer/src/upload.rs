@@ -19,7 +19,7 @@ const CONTINUE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How an upload is going, which decides whose fault a failure is.
 #[derive(Debug, Default)]
-pub(crate) struct Progress {
+pub(crate) struct UploadProgress {
     /// Whether a part has been sent since the flag was last cleared.
     pub(crate) has_advanced: AtomicBool,
     pub(crate) is_waiting_for_client: AtomicBool,
@@ -28,13 +28,13 @@ pub(crate) struct Progress {
 
 pub(crate) struct Upload {
     body: Incoming,
-    progress: Arc<Progress>,
+    progress: Arc<UploadProgress>,
     /// Reading the body makes hyper send `100 Continue`, so that must wait for the back end's.
     continue_signal: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
 impl Upload {
-    pub(crate) fn new(body: Incoming, progress: Arc<Progress>) -> Self {
+    pub(crate) fn new(body: Incoming, progress: Arc<UploadProgress>) -> Self {
         Self { body, progress, continue_signal: None }
     }
 

@@ -24,7 +24,7 @@ use crate::stall::StallTimer;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of idle connections to one back end. Further ones are closed.
-const IDLE_MAX: usize = 512;
+const IDLE_CONNECTIONS_MAX: usize = 512;
 /// The idle timeout assumed of a back end that announces none. It is Gunicorn's, the shortest among
 /// common servers.
 const KEEP_ALIVE_DEFAULT: Duration = Duration::from_secs(2);
@@ -73,7 +73,7 @@ impl Upstream {
         self.idle_since = Instant::now();
         if self.is_idle() {
             let mut idle = lock(&backend.idle);
-            if idle.len() < IDLE_MAX {
+            if idle.len() < IDLE_CONNECTIONS_MAX {
                 idle.push(self);
             }
         }

@@ -6,20 +6,20 @@ use crate::messages::Command;
 /// The first edition that can delete a message.
 pub(crate) const DELETION_EDITION: u64 = 4;
 /// The hidden room. Each of its messages is `ROOM SEQUENCE`.
-pub(crate) const DELETIONS: &str = "@\0deletions";
+pub(crate) const DELETIONS_ROOM: &str = "@\0deletions";
 /// Precedes the sequence number in place of a user's name, which cannot contain a zero byte.
-const DELETE: &str = "\0delete ";
+const DELETE_PREFIX: &str = "\0delete ";
 
 impl Command {
     /// Returns the command that deletes a message, from edition 4 on. It returns
     /// [`ChatResponse::Done`](crate::ChatResponse::Done).
     #[must_use]
     pub fn delete(room: &str, sequence: u64) -> Self {
-        Self::Clear { room: room.to_owned(), user: format!("{DELETE}{sequence}") }
+        Self::Clear { room: room.to_owned(), user: format!("{DELETE_PREFIX}{sequence}") }
     }
 }
 
 /// Returns the sequence number if `user` is that of [`Command::delete`].
 pub(crate) fn parse_deletion_sequence(user: &str) -> Option<u64> {
-    user.strip_prefix(DELETE)?.parse().ok()
+    user.strip_prefix(DELETE_PREFIX)?.parse().ok()
 }

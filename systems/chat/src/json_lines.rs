@@ -124,7 +124,7 @@ impl Service for JsonLinesService {
     }
 
     fn may_free_space(request: &JsonMessage) -> bool {
-        request.to_service_message().is_none_or(|word| ChatService::may_free_space(&word))
+        request.to_service_message().is_none_or(|it| ChatService::may_free_space(&it))
     }
 
     fn answer(answer: ChatResponse) -> JsonMessage {

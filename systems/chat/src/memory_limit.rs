@@ -5,7 +5,7 @@
 pub const HISTORY_BYTES_MAX: u64 = 256 << 20;
 /// Target size after an eviction. It leaves headroom for new messages, because finding the largest
 /// rooms is expensive.
-pub(crate) const HISTORY_BYTES_KEPT: u64 = HISTORY_BYTES_MAX / 16 * 15;
+pub(crate) const HISTORY_BYTES_TARGET: u64 = HISTORY_BYTES_MAX / 16 * 15;
 
 /// Returns the per-room size cap that keeps the sum of `sizes` within `total`. Rooms below the cap
 /// are unaffected, and the others get equal shares.

@@ -61,7 +61,7 @@ pub enum Command {
     Say(NewMessage),
     /// Deletes all messages in a room, at the request of the sender of its first message. Returns
     /// [`ChatResponse::Done`]. Members at edition 0 cannot decode this command; see
-    /// [`Part::edition`].
+    /// [`RoomPage::edition`].
     Clear {
         /// The room.
         room: String,
@@ -111,8 +111,8 @@ pub enum Query {
         room: String,
         /// Returns only messages with a higher sequence number, or the newest messages if `None`.
         after: Option<u64>,
-        /// The [`Part::changes`] that the client last saw. A different version counts as an update
-        /// even without new messages. `u64::MAX` forces a response and omits the names.
+        /// The [`RoomPage::changes`] that the client last saw. A different version counts as an
+        /// update even without new messages. `u64::MAX` forces a response and omits the names.
         changes: u64,
         /// Maximum number of messages, capped at [`LISTED_MAX`](crate::LISTED_MAX).
         most: u64,

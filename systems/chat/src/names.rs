@@ -6,15 +6,15 @@ use squall_replica::Table;
 
 /// Prefix of the names generated for clients that have not chosen one. Only the guest itself can
 /// claim such a name, which reserves it.
-pub(crate) const GUEST: &str = "user_";
+pub(crate) const GUEST_PREFIX: &str = "user_";
 /// Prefix of private rooms. Private messages go to the room named by this prefix followed by the
 /// recipient's name.
-pub(crate) const PRIVATE: char = '@';
+pub(crate) const PRIVATE_PREFIX: char = '@';
 
 /// The first edition that stores tokens as SHA-256 digests.
 pub(crate) const DIGEST_EDITION: u64 = 3;
 /// Separates a name from the digest of its token, in a claim and in [`NameRegistry::secrets`].
-pub(crate) const DIGEST: char = '\0';
+pub(crate) const DIGEST_SEPARATOR: char = '\0';
 /// Marks a name whose token is stored as a digest, in a separate entry.
 pub(crate) const HAS_DIGEST: u64 = u64::MAX;
 
@@ -61,7 +61,7 @@ impl NameRegistry {
         legacy: u64,
         is_return: bool,
     ) -> bool {
-        let entry = format!("{name}{DIGEST}{digest}");
+        let entry = format!("{name}{DIGEST_SEPARATOR}{digest}");
         let is_granted = match self.secret(name) {
             Some(HAS_DIGEST) => return self.secret(&entry).is_some(),
             Some(known) => known != 0 && known == legacy,
@@ -107,7 +107,7 @@ impl NameRegistry {
         for name in &gone {
             self.guests.remove(&name[..]);
             self.secrets.remove(&name[..]);
-            let prefix = format!("{name}{DIGEST}");
+            let prefix = format!("{name}{DIGEST_SEPARATOR}");
             let next = self.secrets.range_from(&prefix[..]).next().map(|(it, _)| Arc::clone(it));
             if let Some(digest) = next.filter(|entry| entry.starts_with(&prefix)) {
                 self.secrets.remove(&digest[..]);

@@ -12,7 +12,7 @@ use crate::state::{HISTORY_MAX, LISTED_MAX, PEOPLE_MAX};
 
 /// Memory overhead of a message, excluding its strings: the struct, its entries in two tables, and
 /// their unused capacity.
-const MESSAGE_BYTES: u64 = 200;
+const MESSAGE_OVERHEAD_BYTES: u64 = 200;
 
 /// A room.
 ///
@@ -20,7 +20,7 @@ const MESSAGE_BYTES: u64 = 200;
 ///   until the first message is posted.
 /// - `ids` holds the sequence number of every message that has an id.
 /// - `bytes` is the total size of the messages.
-/// - Every user in `typing` or `seen` is also in `people`.
+/// - Every user in `typing` or `last_seen` is also in `users`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Room {
     pub(crate) oldest: u64,
@@ -34,7 +34,7 @@ pub(crate) struct Room {
     typing: BTreeSet<Arc<str>>,
     /// When each user last joined or posted, by the clock of its member. For display only.
     last_seen: Table<Arc<str>, u64>,
-    /// Version counter, incremented whenever the names in `people` or `typing` change.
+    /// Version counter, incremented whenever the names in `users` or `typing` change.
     pub(crate) presence_version: u64,
     /// The sender of the first message, who may clear the history.
     pub(crate) creator: Option<Arc<str>>,
@@ -42,14 +42,14 @@ pub(crate) struct Room {
 
 /// Settings that govern how rooms behave. They are identical on all members.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Behavior {
+pub(crate) struct RoomSettings {
     /// See [`EDITION`](crate::EDITION).
     pub(crate) edition: u64,
     /// The disabled rule, if any; see [`Rule`].
     pub(crate) disabled_rule: Option<Rule>,
 }
 
-impl Behavior {
+impl RoomSettings {
     /// Returns the deduplication key of a message. Names and ids may contain any character, so the
     /// key starts with the length of the name.
     fn dedup_key(self, user: &str, id: &str) -> String {
@@ -63,12 +63,12 @@ impl Behavior {
 
 /// Returns the approximate memory size of a message, in bytes. The id is stored twice.
 pub(crate) const fn message_size(content: &str, id: &str) -> u64 {
-    MESSAGE_BYTES + content.len() as u64 + 2 * id.len() as u64
+    MESSAGE_OVERHEAD_BYTES + content.len() as u64 + 2 * id.len() as u64
 }
 
 impl Room {
-    /// Creates an empty room whose presence version is `changes` and whose sequence numbers start
-    /// after `last`.
+    /// Creates an empty room whose presence version is `presence_version` and whose sequence
+    /// numbers start after `last`.
     pub(crate) fn starting_at(presence_version: u64, last: u64) -> Self {
         Self { presence_version, last, ..Self::default() }
     }
@@ -77,21 +77,21 @@ impl Room {
     /// other rooms if they share a counter, and 0 otherwise.
     pub(crate) fn append_message(
         &mut self,
-        say: &NewMessage,
+        post: &NewMessage,
         others: u64,
-        behavior: Behavior,
+        behavior: RoomSettings,
     ) -> u64 {
-        let (key, without) = (behavior.dedup_key(&say.user, &say.id), behavior.disabled_rule);
-        if !say.id.is_empty()
+        let (key, without) = (behavior.dedup_key(&post.user, &post.id), behavior.disabled_rule);
+        if !post.id.is_empty()
             && without != Some(Rule::Ids)
             && let Some((_, sequence)) = self.ids.get(&key[..])
         {
             self.last += u64::from(without == Some(Rule::Count));
             return if without == Some(Rule::FirstPlace) { self.last } else { *sequence };
         }
-        self.set_typing(&say.user, false);
-        if let Some((user, _)) = self.last_seen.get(&say.user[..]) {
-            self.last_seen.insert(Arc::clone(user), say.at_ms);
+        self.set_typing(&post.user, false);
+        if let Some((user, _)) = self.last_seen.get(&post.user[..]) {
+            self.last_seen.insert(Arc::clone(user), post.at_ms);
         }
         if self.oldest == 0 {
             self.oldest = self.last + 1;
@@ -100,10 +100,10 @@ impl Room {
         let before = self.messages.get(&(self.last - 1)).map(|(_, message)| Arc::clone(message));
         let user = match &before {
             Some(before) if without == Some(Rule::Sender) => Arc::clone(&before.user),
-            _ => say.user.as_str().into(),
+            _ => post.user.as_str().into(),
         };
-        let (sequence, content, id) = (self.last, say.content.clone(), say.id.clone());
-        let mut message = Message { sequence, user, content, id, at_ms: say.at_ms };
+        let (sequence, content, id) = (self.last, post.content.clone(), post.id.clone());
+        let mut message = Message { sequence, user, content, id, at_ms: post.at_ms };
         if let Some(before) = before
             && without == Some(Rule::Append)
             && sequence.is_multiple_of(8)
@@ -116,8 +116,8 @@ impl Room {
             self.ids.insert(key.into(), message.sequence);
         }
         self.insert_message(message.sequence, Arc::new(message));
-        let most = if without == Some(Rule::Keep) { 5 } else { HISTORY_MAX };
-        while self.last - self.oldest >= most {
+        let limit = if without == Some(Rule::Keep) { 5 } else { HISTORY_MAX };
+        while self.last - self.oldest >= limit {
             self.drop_oldest(behavior);
         }
         self.last
@@ -130,7 +130,7 @@ impl Room {
         }
     }
 
-    fn drop_oldest(&mut self, behavior: Behavior) {
+    fn drop_oldest(&mut self, behavior: RoomSettings) {
         if let Some((_, message)) = self.messages.remove(&self.oldest) {
             self.bytes -= message_size(&message.content, &message.id);
             self.ids.remove(&behavior.dedup_key(&message.user, &message.id)[..]);
@@ -139,14 +139,14 @@ impl Room {
     }
 
     /// Evicts the oldest messages until the rest fit in `bytes`.
-    pub(crate) fn shrink(&mut self, bytes: u64, behavior: Behavior) {
+    pub(crate) fn shrink(&mut self, bytes: u64, behavior: RoomSettings) {
         while self.bytes > bytes && self.oldest <= self.last {
             self.drop_oldest(behavior);
         }
     }
 
     /// Rebuilds the deduplication index with the key format of `behavior`.
-    pub(crate) fn rebuild_ids(&mut self, behavior: Behavior) {
+    pub(crate) fn rebuild_ids(&mut self, behavior: RoomSettings) {
         self.ids = Table::default();
         for (_, message) in self.messages.iter().filter(|(_, message)| !message.id.is_empty()) {
             self.ids
@@ -161,7 +161,7 @@ impl Room {
     }
 
     /// Removes the content of a message.
-    pub(crate) fn erase(&mut self, sequence: u64) {
+    pub(crate) fn erase_message(&mut self, sequence: u64) {
         if let Some((_, message)) = self.messages.get(&sequence) {
             self.insert_message(
                 sequence,
@@ -224,19 +224,19 @@ impl Room {
     pub(crate) fn read_page(
         &self,
         after: Option<u64>,
-        most: u64,
+        limit: u64,
         changes: u64,
         without: Option<Rule>,
     ) -> RoomPage {
-        let most = most.min(LISTED_MAX);
-        let newest = self.last.saturating_sub(most);
+        let limit = limit.min(LISTED_MAX);
+        let newest = self.last.saturating_sub(limit);
         let after = match without {
             Some(Rule::NextPart) => after.map(|after| after.max(newest)),
             Some(Rule::After) => after.map(|after| after.saturating_sub(1)),
             _ => after,
         };
         let after = after.unwrap_or(newest).min(self.last).max(self.oldest.max(1) - 1);
-        let upto = self.last.min(after.saturating_add(most));
+        let upto = self.last.min(after.saturating_add(limit));
         let messages =
             (after + 1..=upto).filter_map(|at| Some(Arc::clone(&self.messages.get(&at)?.1)));
         let knows_names = [self.presence_version, u64::MAX].contains(&changes);
@@ -276,10 +276,10 @@ pub(crate) struct RoomSnapshot {
 
 /// Returns a (user, member) pair for each user in the room and each member it is connected through.
 pub(crate) fn presence_pairs(room: &Room) -> Vec<(Arc<str>, Arc<str>)> {
-    let seats = room.users.iter().flat_map(|(user, servers)| {
+    let pairs = room.users.iter().flat_map(|(user, servers)| {
         servers.iter().map(|server| (Arc::clone(user), Arc::clone(server)))
     });
-    seats.collect()
+    pairs.collect()
 }
 
 impl RoomSnapshot {
@@ -297,7 +297,7 @@ impl RoomSnapshot {
         }
     }
 
-    pub(crate) fn into_room(self, behavior: Behavior) -> (Arc<str>, Room) {
+    pub(crate) fn into_room(self, behavior: RoomSettings) -> (Arc<str>, Room) {
         let Self {
             name,
             oldest,

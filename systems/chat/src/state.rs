@@ -8,11 +8,13 @@ use squall_node::binary::put_bytes;
 use squall_node::{Refusal, View, WireError, code, hash_bytes, hash_text, mix};
 use squall_replica::{ApplyContext, SnapshotSource, State, Table, not_yet};
 
-use crate::deletion::{DELETION_EDITION, DELETIONS, parse_deletion_sequence};
-use crate::memory_limit::{HISTORY_BYTES_KEPT, HISTORY_BYTES_MAX, room_size_cap};
+use crate::deletion::{DELETION_EDITION, DELETIONS_ROOM, parse_deletion_sequence};
+use crate::memory_limit::{HISTORY_BYTES_MAX, HISTORY_BYTES_TARGET, room_size_cap};
 use crate::messages::{ChatResponse, Command, NewMessage, Query, RoomPage};
-use crate::names::{DIGEST, DIGEST_EDITION, GUEST, HAS_DIGEST, NameRegistry, PRIVATE};
-use crate::room::{Behavior, Room, RoomSnapshot, message_size, presence_pairs};
+use crate::names::{
+    DIGEST_EDITION, DIGEST_SEPARATOR, GUEST_PREFIX, HAS_DIGEST, NameRegistry, PRIVATE_PREFIX,
+};
+use crate::room::{Room, RoomSettings, RoomSnapshot, message_size, presence_pairs};
 use crate::rules::Rule;
 
 /// Number of messages retained per room. Older messages are evicted.
@@ -31,7 +33,7 @@ pub const SILENT_MS: u64 = 15_000;
 /// fewest messages, and among them those that have been idle longest.
 pub const ROOMS_MAX: usize = 100_000;
 /// Number of rooms evicted at once, to amortize the cost of finding them.
-const ROOMS_ENDED: usize = ROOMS_MAX / 16;
+const EVICTION_BATCH: usize = ROOMS_MAX / 16;
 /// The latest version of the state machine's behavior. In edition 0, rooms are never removed, guest
 /// names never expire, and there is no limit on the total size of all histories. Up to edition 1,
 /// no room is evicted for a new one, and message `b/1` from user `a` collides with message `1` from
@@ -55,7 +57,7 @@ pub struct Chat {
     servers: BTreeMap<Arc<str>, Server>,
     /// Topics that have changed since the last call to [`State::touched`].
     topics: Vec<u64>,
-    behavior: Behavior,
+    behavior: RoomSettings,
     /// The message counter shared by all rooms when [`Rule::OwnCount`] is disabled.
     shared_sequence: u64,
     /// Total number of messages posted.
@@ -64,11 +66,11 @@ pub struct Chat {
     clients_by_server: BTreeMap<Arc<str>, BTreeMap<Arc<str>, usize>>,
     /// Total size of all rooms, in bytes.
     bytes: u64,
-    /// The highest [`Part::changes`] of any removed room. New rooms continue from this value, so
-    /// that subscribers notice when a room is recreated.
+    /// The highest [`RoomPage::changes`] of any removed room. New rooms continue from this value,
+    /// so that subscribers notice when a room is recreated.
     removed_presence_version: u64,
-    /// The highest [`Part::last`] of any evicted room. New rooms continue from this value, so that
-    /// clients resuming in a recreated room miss nothing.
+    /// The highest [`RoomPage::last`] of any evicted room. New rooms continue from this value, so
+    /// that clients resuming in a recreated room miss nothing.
     evicted_last_sequence: u64,
 }
 
@@ -98,13 +100,13 @@ impl Chat {
     /// Creates an empty chat at the latest edition.
     #[must_use]
     pub fn newest() -> Self {
-        let behavior = Behavior { edition: EDITION, disabled_rule: None };
+        let behavior = RoomSettings { edition: EDITION, disabled_rule: None };
         Self { behavior, ..Self::default() }
     }
 
     /// Creates an empty chat with one rule disabled.
     pub(crate) fn without(rule: Rule) -> Self {
-        let behavior = Behavior { edition: EDITION, disabled_rule: Some(rule) };
+        let behavior = RoomSettings { edition: EDITION, disabled_rule: Some(rule) };
         Self { behavior, ..Self::default() }
     }
 
@@ -150,10 +152,12 @@ impl Chat {
         }
         let empty = self.rooms.iter().filter(|(_, room)| room.users.is_empty());
         let mut empty: Vec<_> = empty
-            .map(|(name, room)| (name.starts_with(PRIVATE), room.eviction_key(), Arc::clone(name)))
+            .map(|(name, room)| {
+                (name.starts_with(PRIVATE_PREFIX), room.eviction_key(), Arc::clone(name))
+            })
             .collect();
         empty.sort_unstable();
-        for (_, _, name) in empty.into_iter().take(ROOMS_ENDED) {
+        for (_, _, name) in empty.into_iter().take(EVICTION_BATCH) {
             let (_, room) = self.rooms.remove(&name[..]).expect("the room exists");
             self.bytes -= room.bytes;
             self.removed_presence_version =
@@ -188,7 +192,7 @@ impl Chat {
         if before > 0 {
             return;
         }
-        let is_guest = |(name, _): &&(Arc<str>, u64)| name.starts_with(GUEST);
+        let is_guest = |(name, _): &&(Arc<str>, u64)| name.starts_with(GUEST_PREFIX);
         let connections = self.names.secrets.iter().filter(is_guest);
         let connections: Vec<_> = connections.map(|(name, _)| Arc::clone(name)).collect();
         connections.iter().for_each(|name| self.names.touch_guest(name, at.time_ms));
@@ -199,46 +203,47 @@ impl Chat {
         if self.behavior.edition == 0 || self.bytes + bytes <= HISTORY_BYTES_MAX {
             return;
         }
-        let kept = HISTORY_BYTES_KEPT.saturating_sub(bytes);
-        let most = room_size_cap(self.rooms.iter().map(|(_, room)| room.bytes).collect(), kept);
-        let large = self.rooms.iter().filter(|(_, room)| room.bytes > most);
+        let budget = HISTORY_BYTES_TARGET.saturating_sub(bytes);
+        let cap = room_size_cap(self.rooms.iter().map(|(_, room)| room.bytes).collect(), budget);
+        let large = self.rooms.iter().filter(|(_, room)| room.bytes > cap);
         let large: Vec<_> = large.map(|(name, _)| Arc::clone(name)).collect();
         let behavior = self.behavior;
         for name in large {
-            self.with_room(&name, |room| room.shrink(most, behavior)).expect("the room exists");
+            self.with_room(&name, |room| room.shrink(cap, behavior)).expect("the room exists");
         }
     }
 
-    fn post_message(&mut self, say: &NewMessage) -> Result<ChatResponse, Refusal> {
+    fn post_message(&mut self, post: &NewMessage) -> Result<ChatResponse, Refusal> {
         let behavior = self.behavior;
-        let receiver = say.room.strip_prefix(PRIVATE);
+        let receiver = post.room.strip_prefix(PRIVATE_PREFIX);
         if behavior.edition > 0 && receiver.is_some_and(|name| self.names.secret(name).is_none()) {
             return Err(refusal(code::KEY_DOES_NOT_EXIST, "no such user"));
         }
-        self.make_space(message_size(&say.content, &say.id));
+        self.make_space(message_size(&post.content, &post.id));
         let others =
             if behavior.disabled_rule == Some(Rule::OwnCount) { self.shared_sequence } else { 0 };
-        let (sequence, is_new) = self.with_room(&say.room, |room| {
+        let (sequence, is_new) = self.with_room(&post.room, |room| {
             let before = room.last;
             if behavior.edition > 0 && room.oldest == 0 {
-                room.creator = Some(say.user.as_str().into());
+                room.creator = Some(post.user.as_str().into());
             }
-            (room.append_message(say, others, behavior), room.last > before)
+            (room.append_message(post, others, behavior), room.last > before)
         })?;
         self.posted_count += u64::from(is_new);
         self.shared_sequence = self.shared_sequence.max(sequence);
-        self.topics.push(room_topic(&say.room));
+        self.topics.push(room_topic(&post.room));
         Ok(ChatResponse::Said { sequence })
     }
 
-    fn claim(
+    fn claim_name(
         &mut self,
         at: ApplyContext,
         user: &str,
         secret: u64,
         is_return: bool,
     ) -> Result<ChatResponse, Refusal> {
-        let digested = user.rsplit_once(DIGEST).filter(|_| self.behavior.edition >= DIGEST_EDITION);
+        let digested =
+            user.rsplit_once(DIGEST_SEPARATOR).filter(|_| self.behavior.edition >= DIGEST_EDITION);
         let is_granted = match digested {
             Some((name, digest)) => self.names.claim_with_digest(name, digest, secret, is_return),
             None if secret == HAS_DIGEST && self.behavior.edition >= DIGEST_EDITION => false,
@@ -249,7 +254,7 @@ impl Chat {
             return Err(refusal(code::PRECONDITION_FAILED, text));
         }
         let user: Arc<str> = digested.map_or(user, |(name, _)| name).into();
-        if self.behavior.edition > 0 && user.starts_with(GUEST) {
+        if self.behavior.edition > 0 && user.starts_with(GUEST_PREFIX) {
             self.names.touch_guest(&user, at.time_ms);
         }
         Ok(ChatResponse::Done)
@@ -257,7 +262,7 @@ impl Chat {
 
     /// Deletes all messages in a room. A shared name does not count as proof that the user is the
     /// founder.
-    fn clear(&mut self, name: &str, user: &str) -> Result<ChatResponse, Refusal> {
+    fn clear_room(&mut self, name: &str, user: &str) -> Result<ChatResponse, Refusal> {
         let founder = self.rooms.get(name).and_then(|(_, room)| room.creator.as_deref());
         if founder != Some(user) || self.names.secret(user) == Some(0) {
             let text = "only the sender of a room's first message may clear it";
@@ -267,18 +272,18 @@ impl Chat {
         Ok(ChatResponse::Done)
     }
 
-    fn delete(&mut self, name: &str, sequence: u64) -> Result<ChatResponse, Refusal> {
+    fn delete_message(&mut self, name: &str, sequence: u64) -> Result<ChatResponse, Refusal> {
         let message = self.rooms.get(name).and_then(|(_, room)| room.messages.get(&sequence));
         let (_, message) =
             message.ok_or_else(|| refusal(code::KEY_DOES_NOT_EXIST, "no such message"))?;
         if !message.content.is_empty() {
-            let (room, content) = (DELETIONS.to_owned(), format!("{name} {sequence}"));
+            let (room, content) = (DELETIONS_ROOM.to_owned(), format!("{name} {sequence}"));
             let notice =
                 NewMessage { room, user: String::new(), content, id: String::new(), at_ms: 0 };
             let behavior = self.behavior;
-            self.with_room(DELETIONS, |room| room.append_message(&notice, 0, behavior))?;
-            self.with_room(name, |room| room.erase(sequence))?;
-            self.topics.push(room_topic(DELETIONS));
+            self.with_room(DELETIONS_ROOM, |room| room.append_message(&notice, 0, behavior))?;
+            self.with_room(name, |room| room.erase_message(sequence))?;
+            self.topics.push(room_topic(DELETIONS_ROOM));
         }
         Ok(ChatResponse::Done)
     }
@@ -352,7 +357,9 @@ impl State for Chat {
                 self.advance_edition(at);
                 Ok(if is_known { ChatResponse::Done } else { ChatResponse::Forgotten })
             }
-            Command::Claim { user, secret, is_return } => self.claim(at, user, *secret, *is_return),
+            Command::Claim { user, secret, is_return } => {
+                self.claim_name(at, user, *secret, *is_return)
+            }
             Command::Move { room, user, server, enters, at_ms } => self
                 .update_presence(room, user, server, *enters, *at_ms)
                 .map(|()| ChatResponse::Done),
@@ -364,12 +371,12 @@ impl State for Chat {
                 }
                 Ok(ChatResponse::Done)
             }
-            Command::Say(say) => self.post_message(say),
+            Command::Say(post) => self.post_message(post),
             Command::Clear { room, user } => match parse_deletion_sequence(user) {
                 Some(sequence) if self.behavior.edition >= DELETION_EDITION => {
-                    self.delete(room, sequence)
+                    self.delete_message(room, sequence)
                 }
-                _ => self.clear(room, user),
+                _ => self.clear_room(room, user),
             },
         }
     }
@@ -396,7 +403,7 @@ impl State for Chat {
         let is_here = |name: &str| here.values().any(|clients| clients.contains_key(name));
         for name in self.names.expire_guests(at.time_ms, is_here) {
             // The next guest with this name is a different person, so delete the private messages.
-            if let Some((_, room)) = self.rooms.remove(&format!("{PRIVATE}{name}")[..]) {
+            if let Some((_, room)) = self.rooms.remove(&format!("{PRIVATE_PREFIX}{name}")[..]) {
                 self.bytes -= room.bytes;
             }
         }
@@ -488,14 +495,14 @@ impl State for Chat {
             write_bytes(&[], sink);
             return None;
         };
-        let mut kept = RoomSnapshot::new(name, room);
+        let mut saved = RoomSnapshot::new(name, room);
         if view.behavior.disabled_rule == Some(Rule::KeepLast) {
-            kept.messages.pop();
+            saved.messages.pop();
         }
         if view.behavior.disabled_rule == Some(Rule::KeepCount) {
-            kept.last = kept.last.saturating_sub(3);
+            saved.last = saved.last.saturating_sub(3);
         }
-        write_value(&kept, sink);
+        write_value(&saved, sink);
         view.rooms.release(next);
         Some(next + 1)
     }
@@ -522,8 +529,8 @@ impl State for Chat {
         } else if piece.is_empty() {
             return Ok(None);
         } else {
-            let kept: RoomSnapshot = serde_json::from_slice(&piece).map_err(malformed)?;
-            let (name, room) = kept.into_room(state.behavior);
+            let saved: RoomSnapshot = serde_json::from_slice(&piece).map_err(malformed)?;
+            let (name, room) = saved.into_room(state.behavior);
             for (user, server) in presence_pairs(&room) {
                 state.update_room_count(&user, &server, true);
             }

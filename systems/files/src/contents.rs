@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use squall_cluster::{Contents, Gauge, Survivors};
+use squall_cluster::{Contents, Gauge, SurvivingMembers};
 use squall_replica::control::replay;
 use squall_shards::archive::{self, Restore};
 use squall_shards::{Config, ShardRequest, Store, index, unseal};
@@ -80,16 +80,16 @@ pub(crate) fn restore(
 /// # Errors
 /// Fails if `out` does, or if the index is unreadable.
 pub fn rescue(
-    survivors: Survivors<'_>,
+    survivors: SurvivingMembers<'_>,
     out: &mut dyn FnMut(&[u8]) -> io::Result<()>,
 ) -> io::Result<Vec<String>> {
     let index = replay::<index::IndexService>(survivors.disk, survivors.prefix);
     let index = index.map_err(|error| io::Error::other(format!("the index: {error}")))?;
     let read = |name| {
         survivors.directories.iter().find_map(|directory| {
-            let path = directory.join(disk::DIRECTORY).join(disk::relative_path(name));
+            let path = directory.join(disk::SHARDS_DIR).join(disk::relative_path(name));
             unseal(name, &fs::read(path).ok()?.into())
         })
     };
-    archive::rescue(&index, &read, out)
+    archive::export_offline(&index, &read, out)
 }

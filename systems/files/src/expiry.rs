@@ -11,7 +11,7 @@ use crate::s3::{Lifecycle, now_ms};
 pub(crate) async fn abort_expired_uploads(store: &Store) -> Result<(), Error> {
     // After this read, the leader's replica has every committed setting.
     store.query(Query::Layouts(Vec::new())).await?;
-    for bucket in store.buckets_with(Setting::Lifecycle).await {
+    for bucket in store.buckets_with_setting(Setting::Lifecycle).await {
         match abort_in_bucket(store, &bucket).await {
             Ok(()) | Err(Error::Rejected(Rejection::NoSuchBucket)) => {}
             Err(error) => return Err(error),
@@ -25,7 +25,9 @@ async fn abort_in_bucket(store: &Store, bucket: &str) -> Result<(), Error> {
     loop {
         // The rules are read for each page, so that their removal stops a long pass.
         let document = store.setting(bucket, Setting::Lifecycle).await?;
-        let Some(rules) = document.and_then(|text| Lifecycle::stored(&text)) else { return Ok(()) };
+        let Some(rules) = document.and_then(|text| Lifecycle::parse_stored(&text)) else {
+            return Ok(());
+        };
         let listing = Listing {
             bucket: bucket.to_owned(),
             after: last.key.clone(),

@@ -16,7 +16,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::task::spawn_blocking;
 
 use crate::disk::Disk;
-use crate::node::{IncomingShardRequest, snapshot};
+use crate::node::{IncomingShardRequest, snapshot_index};
 use crate::supervisor::MemberStatus;
 
 /// Maximum size of the shards on their way to one member, or to the node as responses. Further ones
@@ -26,9 +26,9 @@ const IN_FLIGHT_BYTES_MAX: usize = 6 << 20;
 const OPERATIONS_MAX: usize = 32;
 
 #[derive(Clone)]
-pub(crate) struct RealHost(Arc<Shared>);
+pub(crate) struct RealHost(Arc<HostState>);
 
-struct Shared {
+struct HostState {
     me: u8,
     status: Arc<MemberStatus>,
     handle: Handle,
@@ -53,7 +53,7 @@ impl RealHost {
         let send_permits = (0..=u8::MAX).map(|_| Semaphore::new(IN_FLIGHT_BYTES_MAX)).collect();
         let (operations, started) = (Semaphore::new(OPERATIONS_MAX), time::Instant::now());
         let node = handle.requests();
-        Self(Arc::new(Shared {
+        Self(Arc::new(HostState {
             me,
             status,
             handle,
@@ -76,7 +76,7 @@ impl RealHost {
             let (host, store) = (self.clone(), Arc::clone(&store));
             tokio::spawn(async move {
                 if let Some(result) = host.try_serve_without_disk(request) {
-                    let response = Message::Stored(address, result.map(|()| store.report()));
+                    let response = Message::Stored(address, result.map(|()| store.encode_report()));
                     return drop(host.0.node.request(response).await);
                 }
                 // Responses wait for room before they are read, so that few are in memory.
@@ -180,7 +180,7 @@ impl Host for RealHost {
 
     fn snapshot(&self) -> BoxFuture<'_, Option<Index>> {
         let handle = self.0.handle.clone();
-        Box::pin(async { spawn_blocking(move || snapshot(&handle)).await.ok()?? })
+        Box::pin(async { spawn_blocking(move || snapshot_index(&handle)).await.ok()?? })
     }
 
     fn is_removal_pending(&self) -> bool {

@@ -40,7 +40,7 @@ use self::supervisor::{MemberStatus, Supervisor};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    clients: page::CLIENTS,
+    clients: page::CLIENT_PROFILE,
     panel: Some(page::PANEL),
     setup: Some(client_setup_help),
     needs_passwords: true,

@@ -39,7 +39,7 @@ type Cx<'a> = Ctx<'a, FilesNode>;
 struct SnapshotRequest(Option<Index>);
 
 /// Returns a copy of a member's replica of the index if it has one, or `None` if it has stopped.
-pub(crate) fn snapshot(handle: &Handle) -> Option<Option<Index>> {
+pub(crate) fn snapshot_index(handle: &Handle) -> Option<Option<Index>> {
     handle.control(SnapshotRequest(None)).map(|snapshot| snapshot.0)
 }
 

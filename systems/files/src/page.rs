@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use squall_cluster::{Client, ClientProfile, Panel, Request, RequestOutcome};
 
-pub(crate) const CLIENTS: ClientProfile = ClientProfile {
+pub(crate) const CLIENT_PROFILE: ClientProfile = ClientProfile {
     functions: &[
         ("upload", &["file"]),
         ("download", &["file"]),
@@ -36,8 +36,8 @@ pub(crate) const PANEL: Panel = Panel {
 struct DemoRequest(&'static str, String);
 
 fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
-    let known = CLIENTS.functions.iter().find(|(name, _)| *name == f);
-    let (route, _) = known.ok_or_else(|| format!("try: {}", CLIENTS.example))?;
+    let known = CLIENT_PROFILE.functions.iter().find(|(name, _)| *name == f);
+    let (route, _) = known.ok_or_else(|| format!("try: {}", CLIENT_PROFILE.example))?;
     Ok(Box::new(DemoRequest(route, args.concat())))
 }
 

@@ -17,11 +17,11 @@ use tokio::runtime;
 
 use crate::disk::{Disk, Owner};
 use crate::expiry::abort_expired_uploads;
-use crate::node::snapshot;
+use crate::node::snapshot_index;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// The interval until the member has joined its cluster.
-const STARTING_INTERVAL: Duration = Duration::from_millis(20);
+const STARTUP_INTERVAL: Duration = Duration::from_millis(20);
 /// The time between two searches for expired multipart uploads.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 /// The feature level at which members accept upload IDs with a prefix.
@@ -55,7 +55,7 @@ pub(crate) fn membership(list: &MemberList) -> Membership {
 }
 
 /// Returns whether every member, running or not, has at least this feature level.
-pub(crate) fn all_have_level(overview: &ClusterOverview, level: u32) -> bool {
+pub(crate) fn all_support_feature_level(overview: &ClusterOverview, level: u32) -> bool {
     let mut members = overview.list.members.iter().zip(&overview.levels);
     members.all(|(member, own)| member.standing == MembershipState::Removed || *own >= level)
 }
@@ -106,13 +106,13 @@ impl Supervisor {
     }
 
     fn watch_disk(&self) -> Option<()> {
-        let mut owner = self.verify_owner()?;
+        let mut owner = self.verify_disk_owner()?;
         self.disk.set_owner(owner);
         self.status.may_collect.store(true, Relaxed);
         loop {
             thread::sleep(INTERVAL);
-            self.disk.inspect();
-            let applied = snapshot(&self.handle)?.map_or(0, |index| index.applied());
+            self.disk.check_health();
+            let applied = snapshot_index(&self.handle)?.map_or(0, |index| index.applied());
             if applied > owner.applied && !self.disk.has_failed() {
                 owner.applied = applied;
                 self.disk.set_owner(owner);
@@ -121,11 +121,11 @@ impl Supervisor {
     }
 
     /// Waits until the index is known to match the shards. Stops the member if it does not.
-    fn verify_owner(&self) -> Option<Owner> {
+    fn verify_disk_owner(&self) -> Option<Owner> {
         let recorded = self.disk.owner();
         let cluster = loop {
             match self.handle.cluster_health()?.cluster {
-                0 => thread::sleep(STARTING_INTERVAL),
+                0 => thread::sleep(STARTUP_INTERVAL),
                 cluster => break cluster,
             }
         };
@@ -138,7 +138,8 @@ impl Supervisor {
             // nothing.
             let leads = self.is_leader()?;
             let response = self.runtime.block_on(self.store.query(Query::Layouts(Vec::new())));
-            match snapshot(&self.handle)?.filter(|_| response.is_ok()).map(|it| it.applied()) {
+            match snapshot_index(&self.handle)?.filter(|_| response.is_ok()).map(|it| it.applied())
+            {
                 Some(applied) if recorded.is_none_or(|it| it.applied <= applied) => break applied,
                 Some(_) if leads && self.is_leader()? => {
                     return self.fail("are newer than its index, which must be an old copy");
@@ -176,7 +177,9 @@ fn watch_members(handle: &Handle, facts: &MemberStatus) {
         let is_leaving =
             overview.list.members.iter().any(|it| it.standing == MembershipState::Leaving);
         facts.is_removal_pending.store(is_leaving, Relaxed);
-        facts.has_prefixed_ids.store(all_have_level(&overview, PREFIXED_IDS_LEVEL), Relaxed);
+        facts
+            .has_prefixed_ids
+            .store(all_support_feature_level(&overview, PREFIXED_IDS_LEVEL), Relaxed);
         thread::sleep(INTERVAL);
     }
 }

@@ -14,22 +14,22 @@ use squall_swim::{Claim, Config, Identity, Output, State, Swim};
 use tokio::sync::broadcast;
 
 use crate::name_conflict::NameConflictResolver;
-use crate::wire::{Endpoint, Keys, Rejection};
+use crate::wire::{DropReason, Endpoint, Keyring};
 
 /// Maximum size of a datagram. A longer one is cut off, and so fails authentication.
 const DATAGRAM_BYTES_MAX: usize = 2_048;
 /// Waiting packets are handled before timers, so that a paused agent accuses nobody. This many are
 /// handled at most, so that a flood cannot stop the timers.
-const BURST_MAX: u32 = 256;
+const PACKET_BURST_MAX: u32 = 256;
 /// Maximum number of changes that a subscriber may lag behind. Its stream then ends.
-const CHANGES_MAX: usize = 1_024;
+const SUBSCRIBER_LAG_MAX: usize = 1_024;
 /// Maximum number of addresses that the names in `--join` resolve to. Further ones are ignored.
 const SEEDS_MAX: usize = 256;
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a request to stop is noticed.
-const WAIT_MAX: Duration = Duration::from_millis(100);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long an agent gossips after it has announced its departure.
-const LEAVE_TIME: Duration = Duration::from_millis(500);
+const LEAVE_GOSSIP_TIME: Duration = Duration::from_millis(500);
 /// Minimum time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -40,7 +40,7 @@ pub(crate) struct Agent {
     /// Every change of the view. Sent only while `state` is locked.
     pub(crate) changes: broadcast::Sender<Claim>,
     socket: UdpSocket,
-    keys: Keys,
+    keys: Keyring,
     started: time::Instant,
     /// Whether the agent shares its terminal with others. It then logs only its own accusations.
     is_local: bool,
@@ -67,12 +67,17 @@ impl AgentState {
 }
 
 impl Agent {
-    pub(crate) fn new(identity: Identity, socket: UdpSocket, keys: Keys, is_local: bool) -> Self {
+    pub(crate) fn new(
+        identity: Identity,
+        socket: UdpSocket,
+        keys: Keyring,
+        is_local: bool,
+    ) -> Self {
         let seed = RandomState::new().hash_one(identity.name());
         let swim = Swim::new(identity.clone(), Config::default(), seed, Instant(0));
         let (blocked_members, sent, last_warning, name_conflicts) = Default::default();
         let state = AgentState { swim, blocked_members, sent, last_warning, name_conflicts };
-        let (changes, started) = (broadcast::Sender::new(CHANGES_MAX), time::Instant::now());
+        let (changes, started) = (broadcast::Sender::new(SUBSCRIBER_LAG_MAX), time::Instant::now());
         Self { identity, state: Mutex::new(state), changes, socket, keys, started, is_local }
     }
 
@@ -108,10 +113,10 @@ impl Agent {
     /// name.
     pub(crate) fn run(&self) -> Result<(), Failure> {
         self.run_until(|| {
-            stop::is_requested() || lock(&self.state).name_conflicts.winner().is_some()
+            stop::is_requested() || lock(&self.state).name_conflicts.winner_address().is_some()
         })?;
         // Announcing a departure would remove the other agent too.
-        if let Some(other) = lock(&self.state).name_conflicts.winner() {
+        if let Some(other) = lock(&self.state).name_conflicts.winner_address() {
             return Err(Failure::configuration(format!(
                 "the agent at {other} is also named {}; give this one another --me",
                 self.identity.name()
@@ -121,7 +126,7 @@ impl Agent {
         if !self.is_local {
             lock(&self.state).swim.leave();
             let left = time::Instant::now();
-            self.run_until(|| left.elapsed() >= LEAVE_TIME)?;
+            self.run_until(|| left.elapsed() >= LEAVE_GOSSIP_TIME)?;
         }
         Ok(())
     }
@@ -130,7 +135,8 @@ impl Agent {
         let (mut datagram, mut burst) = ([0; DATAGRAM_BYTES_MAX], 0);
         while !is_over() {
             let wait = Duration::from_nanos(lock(&self.state).swim.next_tick().since(self.now()).0);
-            self.socket.set_read_timeout(Some(wait.clamp(Duration::from_millis(1), WAIT_MAX)))?;
+            self.socket
+                .set_read_timeout(Some(wait.clamp(Duration::from_millis(1), STOP_POLL_INTERVAL)))?;
             let received = self.socket.recv_from(&mut datagram);
             let state = &mut *lock(&self.state);
             match received {
@@ -140,7 +146,7 @@ impl Agent {
                 Err(_) => {}
             }
             burst += 1;
-            if received.is_err() || burst >= BURST_MAX {
+            if received.is_err() || burst >= PACKET_BURST_MAX {
                 state.swim.tick(self.now());
                 burst = 0;
             }
@@ -158,12 +164,12 @@ impl Agent {
             Ok(packet)
                 if state.blocked_members.iter().any(|it| it == packet.sender.member.name()) => {}
             Ok(packet) => state.swim.receive(packet, self.now()),
-            Err(Rejection::Unauthentic) => {
+            Err(DropReason::Unauthenticated) => {
                 state.warn(&format!(
                     "dropped a packet from {from}: it is corrupt, or --key differs"
                 ));
             }
-            Err(Rejection::Malformed) => {
+            Err(DropReason::Malformed) => {
                 state.warn(&format!("dropped a packet from {from}: its format is unknown"));
             }
         }
@@ -196,7 +202,7 @@ impl Agent {
             Output::Refuted(Claim { member, state: State::Alive, incarnation, .. })
                 if member != self.identity =>
             {
-                state.name_conflicts.observe(
+                state.name_conflicts.record_refutation(
                     &self.identity,
                     &member,
                     incarnation,

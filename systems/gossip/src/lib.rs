@@ -19,10 +19,10 @@ use squall_swim::{Identity, TEXT_BYTES_MAX};
 
 use self::agent::Agent;
 pub use self::args::{EXAMPLES, GossipArgs};
-use self::wire::{Endpoint, Keys};
+use self::wire::{Endpoint, Keyring};
 
 /// The default port, for both UDP and HTTP.
-const PORT: u16 = 7301;
+const DEFAULT_PORT: u16 = 7301;
 /// Minimum length of a key, since anyone who sees one packet can test guesses offline.
 const KEY_BYTES_MIN: usize = 16;
 
@@ -35,7 +35,7 @@ pub fn run(args: &GossipArgs) -> Result<u8, Failure> {
         return local::run(args);
     }
     let listen = args.listen.as_deref().map(resolve_address).transpose()?;
-    let listen = listen.unwrap_or_else(|| (Ipv4Addr::LOCALHOST, PORT).into());
+    let listen = listen.unwrap_or_else(|| (Ipv4Addr::LOCALHOST, DEFAULT_PORT).into());
     let http = args.http.as_deref().map(resolve_address).transpose()?;
     let keys = load_keys(args, listen)?;
     if let Some(http) = http.filter(|http| !http.ip().is_loopback() && !args.insecure) {
@@ -62,7 +62,7 @@ pub fn run(args: &GossipArgs) -> Result<u8, Failure> {
     let agent = Arc::new(Agent::new(identity, socket, keys, args.child.with_parent));
     let _api = api::start(listener, Arc::clone(&agent))?;
     agent.spawn_seed_resolver(args.join.clone());
-    args.child.attach(Box::new(local::Child(Arc::clone(&agent))));
+    args.child.attach(Box::new(local::ChildAgent(Arc::clone(&agent))));
     if !args.child.with_parent {
         print_stdout(&format!("{name} gossips on {listen}; its view is at http://{http}/members"))?;
     }
@@ -70,10 +70,10 @@ pub fn run(args: &GossipArgs) -> Result<u8, Failure> {
     Ok(0)
 }
 
-fn load_keys(args: &GossipArgs, listen: SocketAddr) -> Result<Keys, Failure> {
+fn load_keys(args: &GossipArgs, listen: SocketAddr) -> Result<Keyring, Failure> {
     let Some(path) = &args.key else {
         if listen.ip().is_loopback() {
-            return Ok(Keys::new(&[String::new()]));
+            return Ok(Keyring::new(&[String::new()]));
         }
         return Err(Failure::configuration(format!(
             "{listen} is reachable from other machines: pass --key FILE, with the same secret on \
@@ -86,7 +86,7 @@ fn load_keys(args: &GossipArgs, listen: SocketAddr) -> Result<Keys, Failure> {
         let text = format!("{path}: keys must be at least {KEY_BYTES_MIN} characters long");
         return Err(Failure::configuration(text));
     }
-    Ok(Keys::new(&secrets))
+    Ok(Keyring::new(&secrets))
 }
 
 fn build_identity(args: &GossipArgs, listen: SocketAddr) -> Result<Identity, Failure> {

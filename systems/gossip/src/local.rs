@@ -16,7 +16,7 @@ use crate::GossipArgs;
 use crate::agent::Agent;
 
 /// How long the page waits for an agent's view. A paused agent never responds.
-const PATIENCE: Duration = Duration::from_millis(200);
+const VIEW_TIMEOUT: Duration = Duration::from_millis(200);
 /// How often to try another free TCP port, if the UDP port with its number is in use.
 const PORT_ATTEMPTS_MAX: usize = 20;
 
@@ -38,7 +38,7 @@ const PROFILE: Profile = Profile {
 /// Returns each agent's `/members`, or null if it does not respond.
 fn fetch_views(any: &mut Client) -> Option<Value> {
     let view = |url: &String| {
-        let reply = Client::new(vec![url.clone()]).request("/members", None, PATIENCE);
+        let reply = Client::new(vec![url.clone()]).request("/members", None, VIEW_TIMEOUT);
         reply.map_or(Value::Null, |mut reply| reply.body["members"].take())
     };
     Some(any.members().iter().map(view).collect())
@@ -66,9 +66,9 @@ pub(crate) fn run(args: &GossipArgs) -> Result<u8, Failure> {
 }
 
 /// An agent under the control of its parent process.
-pub(crate) struct Child(pub(crate) Arc<Agent>);
+pub(crate) struct ChildAgent(pub(crate) Arc<Agent>);
 
-impl Supervised for Child {
+impl Supervised for ChildAgent {
     fn status(&self) -> Option<String> {
         let state = lock(&self.0.state);
         let mut node = Map::new();

@@ -44,16 +44,16 @@ pub(crate) fn is_valid_name(text: &str) -> bool {
 
 /// The reason why a datagram is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rejection {
-    Unauthentic,
+pub(crate) enum DropReason {
+    Unauthenticated,
     Malformed,
 }
 
 /// The keys that are accepted. The first one also signs.
 #[derive(Debug)]
-pub(crate) struct Keys(Vec<hmac::Key>);
+pub(crate) struct Keyring(Vec<hmac::Key>);
 
-impl Keys {
+impl Keyring {
     pub(crate) fn new(secrets: &[String]) -> Self {
         Self(secrets.iter().map(|it| hmac::Key::new(hmac::HMAC_SHA256, it.as_bytes())).collect())
     }
@@ -68,13 +68,13 @@ impl Keys {
     }
 
     /// Authenticates a datagram, and only then decodes it.
-    pub(crate) fn open(&self, datagram: &[u8]) -> Result<Packet, Rejection> {
-        let (signed, received) = datagram.split_last_chunk().ok_or(Rejection::Unauthentic)?;
+    pub(crate) fn open(&self, datagram: &[u8]) -> Result<Packet, DropReason> {
+        let (signed, received) = datagram.split_last_chunk().ok_or(DropReason::Unauthenticated)?;
         // Comparing integers takes the same time wherever they differ.
         if !self.0.iter().any(|key| compute_tag(key, signed) == u128::from_be_bytes(*received)) {
-            return Err(Rejection::Unauthentic);
+            return Err(DropReason::Unauthenticated);
         }
-        signed.strip_prefix(&[VERSION]).and_then(decode).ok_or(Rejection::Malformed)
+        signed.strip_prefix(&[VERSION]).and_then(decode).ok_or(DropReason::Malformed)
     }
 }
 

@@ -132,9 +132,9 @@ impl Wire for Message {
     }
 
     fn decode(name: &str, _: Form, body: &[u8]) -> Result<Self, WireError> {
-        const NAMES: &[&str] =
+        const REQUEST_NAMES: &[&str] =
             &["enqueue", "dequeue", "complete", "fail", "heartbeat", "dead_letters"];
-        if !NAMES.contains(&name.strip_suffix("_ok").unwrap_or(name)) {
+        if !REQUEST_NAMES.contains(&name.strip_suffix("_ok").unwrap_or(name)) {
             return Err(WireError::UnknownName);
         }
         serde_json::from_slice(body).map_err(|error| WireError::Malformed(error.to_string()))
@@ -218,11 +218,13 @@ impl Service for JsonLinesService {
     }
 
     fn may_free_space(request: &Message) -> bool {
-        request.to_service_message().is_none_or(|word| QueueService::may_free_space(&word))
+        request.to_service_message().is_none_or(|message| QueueService::may_free_space(&message))
     }
 
     fn urgency(request: &Message) -> Priority {
-        request.to_service_message().map_or(Priority::Normal, |word| QueueService::urgency(&word))
+        request
+            .to_service_message()
+            .map_or(Priority::Normal, |message| QueueService::urgency(&message))
     }
 
     fn pauses_when_full() -> bool {

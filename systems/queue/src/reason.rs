@@ -2,7 +2,7 @@
 
 use squall_node::{Refusal, code};
 
-const FULL: &str = "the queue is full: try again later";
+const QUEUE_FULL_TEXT: &str = "the queue is full: try again later";
 
 /// The reason why a command or query was refused. A refused request has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl Reason {
     pub fn from_refusal(refusal: &Refusal) -> Option<Self> {
         match refusal.code {
             code::KEY_DOES_NOT_EXIST => Some(Self::NotFound),
-            code::PRECONDITION_FAILED if refusal.text == FULL => Some(Self::Full),
+            code::PRECONDITION_FAILED if refusal.text == QUEUE_FULL_TEXT => Some(Self::Full),
             code::PRECONDITION_FAILED => Some(Self::Stale),
             code::KEY_ALREADY_EXISTS => Some(Self::Conflict),
             _ => None,
@@ -39,7 +39,7 @@ impl From<Reason> for Refusal {
             Reason::Conflict => (code::KEY_ALREADY_EXISTS, "the key belongs to another job"),
             // Not "temporarily unavailable": that code describes a single member, and another
             // member may have accepted the job.
-            Reason::Full => (code::PRECONDITION_FAILED, FULL),
+            Reason::Full => (code::PRECONDITION_FAILED, QUEUE_FULL_TEXT),
         };
         Self { code, text: text.to_owned() }
     }

@@ -58,17 +58,20 @@ fn serve(
     let make = |recovers| node::<QueueService>(squall_replica::Options::local(recovers));
     match limits {
         Some(limits) => {
-            let door = Beanstalk::new(limits);
-            run(Member::open_as(NAME, options, make, door)?, http, stop, ready)
+            let protocol = Beanstalk::new(limits);
+            run(Member::open_as(SYSTEM_NAME, options, make, protocol)?, http, stop, ready)
         }
-        None => {
-            run(Member::open_as(NAME, options, make, NoProtocol::default())?, http, stop, ready)
-        }
+        None => run(
+            Member::open_as(SYSTEM_NAME, options, make, NoProtocol::default())?,
+            http,
+            stop,
+            ready,
+        ),
     }
 }
 
 /// The system name recorded in the member's data files.
-const NAME: &str = "queue";
+const SYSTEM_NAME: &str = "queue";
 
 fn run<D: Protocol<Message = <Replicated<QueueService> as Node>::Message>>(
     member: Member<Replicated<QueueService>, D>,

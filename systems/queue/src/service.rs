@@ -24,8 +24,8 @@ pub enum ServiceMessage {
         wanted: Reserve,
         /// Timeout, measured from the arrival of the request. 0 means a single attempt.
         wait_ms: u64,
-        /// The jobs that this connection holds. The request returns [`Answer::DeadlineSoon`] when
-        /// the lease on one of them is about to expire.
+        /// The jobs that this connection holds. The request returns [`QueueResponse::DeadlineSoon`]
+        /// when the lease on one of them is about to expire.
         held: Vec<u64>,
     },
     /// A read-only request.
@@ -60,9 +60,9 @@ impl Wire for ServiceMessage {
     }
 
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
-        let word: Self = decode_exact(body)?;
-        if form == Form::Binary && word.name() == name {
-            Ok(word)
+        let message: Self = decode_exact(body)?;
+        if form == Form::Binary && message.name() == name {
+            Ok(message)
         } else {
             Err(WireError::UnknownName)
         }

@@ -51,7 +51,7 @@ pub enum RedisReply {
 }
 
 impl Client {
-    /// Connects to a member. `patience` is the timeout for connecting and for each reply.
+    /// Connects to a member. `timeout` applies to connecting and to each reply.
     ///
     /// # Errors
     /// Fails if the connection cannot be established.

@@ -31,7 +31,7 @@ use squall_web::{Error, Json, Query};
 
 use crate::message::Command;
 use crate::operations::{Change, Expiry};
-use crate::redis::NO_LEVELS;
+use crate::redis::LEVELS_UNSUPPORTED;
 
 /// Client messages have the same encoding whether a member hosts one group or many.
 type Node = MemberHandle<Message<Command>>;
@@ -46,19 +46,23 @@ pub fn routes(node: Node) -> Router {
 
 /// Sends a request to the member. A request aborted by a leader change had no effect and can be
 /// retried.
-async fn send_request(node: &Node, word: Command, level: Option<String>) -> Result<Command, Error> {
+async fn send_request(
+    node: &Node,
+    command: Command,
+    level: Option<String>,
+) -> Result<Command, Error> {
     let invalid = |text: &str| Error::new(StatusCode::BAD_REQUEST, text);
     let level = level.map(|name| name.parse::<Level>()).transpose().map_err(|why| invalid(&why))?;
     let request = match level {
-        Some(level) => Message::At(level, word),
-        None => Message::Client(word),
+        Some(level) => Message::At(level, command),
+        None => Message::Client(command),
     };
     match node.request(request).await {
         Ok(Message::Client(answer)) => Ok(answer),
         Ok(other) => Err(unexpected_response(&other)),
         Err(refusal) => Err(match refusal.code {
             code::ABORT => Refusal { code: code::TEMPORARILY_UNAVAILABLE, ..refusal }.into(),
-            code::NOT_SUPPORTED if level.is_some() => invalid(NO_LEVELS),
+            code::NOT_SUPPORTED if level.is_some() => invalid(LEVELS_UNSUPPORTED),
             _ => refusal.into(),
         }),
     }
@@ -84,7 +88,7 @@ async fn get_key(
 ) -> Result<Json<KeyValue>, Error> {
     match send_request(&node, Command::Get(key.clone().into_bytes()), consistency).await? {
         Command::Value(Some(value)) => Ok(Json(KeyValue { key, value: value_to_json(&value) })),
-        Command::Value(None) => Err(not_found(&key)),
+        Command::Value(None) => Err(not_found_error(&key)),
         other => Err(unexpected_response(&other)),
     }
 }
@@ -140,9 +144,9 @@ async fn put_key(
     }
     let expiry = match ttl {
         None => Expiry::Never,
-        Some(seconds @ 1..=SECONDS_MAX) => expiry_after(Duration::from_secs(seconds)),
+        Some(seconds @ 1..=TTL_SECONDS_MAX) => expiry_after(Duration::from_secs(seconds)),
         Some(_) => {
-            return Err(invalid(&format!("ttl must be between 1 and {SECONDS_MAX} seconds")));
+            return Err(invalid(&format!("ttl must be between 1 and {TTL_SECONDS_MAX} seconds")));
         }
     };
     let only_if = match (
@@ -181,7 +185,7 @@ async fn delete_key(
         ));
     }
     match send_request(&node, Command::Del(vec![key.clone().into_bytes()]), consistency).await? {
-        Command::Changed(0) => Err(not_found(&key)),
+        Command::Changed(0) => Err(not_found_error(&key)),
         Command::Changed(_) => Ok(Json(json!({ "success": true, "key": key }))),
         other => Err(unexpected_response(&other)),
     }
@@ -199,7 +203,7 @@ async fn get_status(State(node): State<Node>) -> Result<impl IntoResponse, Error
 }
 
 /// About a hundred years.
-const SECONDS_MAX: u64 = 3_155_760_000;
+const TTL_SECONDS_MAX: u64 = 3_155_760_000;
 
 fn expiry_after(time: Duration) -> Expiry {
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
@@ -228,7 +232,7 @@ fn value_to_json(value: &[u8]) -> Box<RawValue> {
     })
 }
 
-fn not_found(key: &str) -> Error {
+fn not_found_error(key: &str) -> Error {
     Error::new(StatusCode::NOT_FOUND, "Key not found").with_field("key", key)
 }
 

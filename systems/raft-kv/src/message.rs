@@ -172,7 +172,7 @@ impl Wire for Command {
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
         let mut from = Reader::new(body);
         let mut bytes = || from.bytes().map(<[u8]>::to_vec);
-        let word = match name {
+        let command = match name {
             "get" => Self::Get(bytes()?),
             "set" => {
                 let (key, value) = (bytes()?, bytes()?);
@@ -208,7 +208,7 @@ impl Wire for Command {
             "page" => Self::Page { next: from.u64()?, keys: read_keys(&mut from)? },
             _ => return Err(WireError::UnknownName),
         };
-        from.end().map(|()| word)
+        from.end().map(|()| command)
     }
 }
 

@@ -58,15 +58,17 @@ fn open_and_serve(
     ready: &mut dyn FnMut(Handle, SocketAddr),
 ) -> Result<(), ServeError> {
     match knows {
-        Some(knows) => {
-            run(Member::open_as(NAME, options, node, AuthenticatedRedis { knows })?, stop, ready)
-        }
-        None => run(Member::open_as(NAME, options, node, Redis)?, stop, ready),
+        Some(knows) => run(
+            Member::open_as(SYSTEM_NAME, options, node, AuthenticatedRedis { knows })?,
+            stop,
+            ready,
+        ),
+        None => run(Member::open_as(SYSTEM_NAME, options, node, Redis)?, stop, ready),
     }
 }
 
 /// The system name recorded in the member's data files.
-const NAME: &str = "raft-kv";
+const SYSTEM_NAME: &str = "raft-kv";
 
 fn run<D: Protocol<Message = <Node as squall_node::Node>::Message>>(
     member: Member<Node, D>,

@@ -3,11 +3,11 @@
 use squall_node::{Refusal, WireError};
 use squall_replica::{ApplyContext, Service, SnapshotSource, State, StateOperation, needs_upgrade};
 
-use crate::commands::Blocking;
+use crate::commands::BlockCondition;
 use crate::message::Command;
 use crate::operations::databases::encode_query;
 use crate::operations::{Change, Query};
-use crate::store::{is_removal_only, not_a_request_error, topic_in};
+use crate::store::{is_removal_only, not_a_request_error, topic_in_database};
 
 pub use crate::store::{Store, VALUE_BYTES_MAX};
 
@@ -39,8 +39,9 @@ impl Service for Kv {
 
     fn ask(request: &Command) -> Result<StateOperation<Store>, Refusal> {
         let (database, inner) = request.split_database();
-        if let Some(Blocking { topics, timeout_ms: wait_ms }) = inner.blocking()? {
-            let topics = topics.into_iter().map(|topic| topic_in(database, topic)).collect();
+        if let Some(BlockCondition { topics, timeout_ms: wait_ms }) = inner.blocking_condition()? {
+            let topics =
+                topics.into_iter().map(|topic| topic_in_database(database, topic)).collect();
             return Ok(match inner {
                 Command::Ask(query) => StateOperation::Follow {
                     topics,
@@ -91,7 +92,7 @@ impl Service for Kv {
         }));
     }
 
-    fn unblocked(state: &Store, request: &Command, refusal: Refusal) -> Refusal {
+    fn unblocked_error(state: &Store, request: &Command, refusal: Refusal) -> Refusal {
         let (database, request) = request.split_database();
         match request.as_call("xreadgroup") {
             Some(args) => state.unblock_consumer(database, args, refusal),

@@ -31,12 +31,12 @@ pub struct Load {
 #[derive(Debug)]
 pub struct RunningLoad {
     load: Load,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     threads: Vec<JoinHandle<()>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct SharedState {
     started_at: Instant,
     is_stopped: AtomicBool,
     writes: AtomicU64,
@@ -51,7 +51,7 @@ impl Load {
     /// Starts the clients.
     #[must_use]
     pub fn start(self) -> RunningLoad {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedState {
             started_at: Instant::now(),
             is_stopped: AtomicBool::new(false),
             writes: AtomicU64::new(0),
@@ -99,7 +99,7 @@ impl RunningLoad {
 /// id.
 struct Worker {
     load: Load,
-    shared: Arc<Shared>,
+    shared: Arc<SharedState>,
     process: u64,
     random: Random,
     member: usize,
@@ -108,7 +108,7 @@ struct Worker {
 }
 
 impl Worker {
-    fn new(load: Load, shared: Arc<Shared>, number: u64) -> Self {
+    fn new(load: Load, shared: Arc<SharedState>, number: u64) -> Self {
         let random = Random::new(draw_key(load.seed, DOMAIN, number, 0));
         let member = usize::try_from(number).unwrap_or(0);
         Self { load, shared, process: number, random, member, connection: None, write_count: 0 }

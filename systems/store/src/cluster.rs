@@ -9,7 +9,7 @@ use crate::node::redis_node_id;
 
 /// Offset of the Redis cluster bus port from the client port. It is only reported; nothing listens
 /// there.
-const BUS: u16 = 10_000;
+const BUS_PORT_OFFSET: u16 = 10_000;
 
 /// A member as reported to clients.
 struct Peer<'v> {
@@ -59,17 +59,17 @@ fn parse_peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
 }
 
 /// Writes a member's entry in the reply to `CLUSTER SHARDS`.
-fn write_shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
-    say(Reply::Map(2));
-    say(Reply::Bulk(b"slots"));
-    say(Reply::Array(2 * peer.slots.len()));
+fn write_shard(emit: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
+    emit(Reply::Map(2));
+    emit(Reply::Bulk(b"slots"));
+    emit(Reply::Array(2 * peer.slots.len()));
     for (first, last) in &peer.slots {
-        say(Reply::Integer((*first).into()));
-        say(Reply::Integer((*last).into()));
+        emit(Reply::Integer((*first).into()));
+        emit(Reply::Integer((*last).into()));
     }
-    say(Reply::Bulk(b"nodes"));
-    say(Reply::Array(1));
-    say(Reply::Map(6));
+    emit(Reply::Bulk(b"nodes"));
+    emit(Reply::Array(1));
+    emit(Reply::Map(6));
     for (name, value) in [
         ("id", Reply::Bulk(redis_node_id(peer.name).as_bytes())),
         ("port", Reply::Integer(peer.port.into())),
@@ -78,44 +78,44 @@ fn write_shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
         ("role", Reply::Bulk(b"master")),
         ("health", Reply::Bulk(if peer.is_reachable { b"online" } else { b"failed" })),
     ] {
-        say(Reply::Bulk(name.as_bytes()));
-        say(value);
+        emit(Reply::Bulk(name.as_bytes()));
+        emit(value);
     }
 }
 
 /// Writes the reply to a `CLUSTER` query. `me` is the address of this member.
 pub(crate) fn write_cluster_reply(
     out: &mut Vec<u8>,
-    looks: AdminCommand,
+    command: AdminCommand,
     node: &View,
     me: &str,
     is_resp3: bool,
 ) {
     let peers = parse_peers(node);
-    let mut say = |reply: Reply<'_>| write_reply(out, reply, is_resp3);
+    let mut emit = |reply: Reply<'_>| write_reply(out, reply, is_resp3);
     let is_me = |peer: &&Peer<'_>| peer.address == me;
     let parts = || peers.iter().flat_map(|peer| peer.slots.iter().map(move |part| (peer, part)));
-    match looks {
+    match command {
         AdminCommand::Id => {
             let own = peers.iter().find(is_me).map_or(me, |peer| peer.name);
-            say(Reply::Bulk(redis_node_id(own).as_bytes()));
+            emit(Reply::Bulk(redis_node_id(own).as_bytes()));
         }
         AdminCommand::Slots => {
-            say(Reply::Array(parts().count()));
+            emit(Reply::Array(parts().count()));
             for (peer, (first, last)) in parts() {
-                say(Reply::Array(3));
-                say(Reply::Integer((*first).into()));
-                say(Reply::Integer((*last).into()));
-                say(Reply::Array(4));
-                say(Reply::Bulk(peer.host.as_bytes()));
-                say(Reply::Integer(peer.port.into()));
-                say(Reply::Bulk(redis_node_id(peer.name).as_bytes()));
-                say(Reply::Map(0));
+                emit(Reply::Array(3));
+                emit(Reply::Integer((*first).into()));
+                emit(Reply::Integer((*last).into()));
+                emit(Reply::Array(4));
+                emit(Reply::Bulk(peer.host.as_bytes()));
+                emit(Reply::Integer(peer.port.into()));
+                emit(Reply::Bulk(redis_node_id(peer.name).as_bytes()));
+                emit(Reply::Map(0));
             }
         }
         AdminCommand::Shards => {
-            say(Reply::Array(peers.len()));
-            peers.iter().for_each(|peer| write_shard(&mut say, peer));
+            emit(Reply::Array(peers.len()));
+            peers.iter().for_each(|peer| write_shard(&mut emit, peer));
         }
         AdminCommand::Nodes => {
             let line = |peer: &Peer<'_>| {
@@ -124,13 +124,14 @@ pub(crate) fn write_cluster_reply(
                     true => ("master", "connected"),
                     false => ("master,fail", "disconnected"),
                 };
-                let (id, bus) = (redis_node_id(peer.name), peer.port.saturating_add(BUS));
+                let (id, bus) =
+                    (redis_node_id(peer.name), peer.port.saturating_add(BUS_PORT_OFFSET));
                 let slots = peer.slots.iter().map(|(first, last)| format!(" {first}-{last}"));
                 let slots: String = slots.collect();
                 let at = format!("{}:{}@{bus}", peer.host, peer.port);
                 format!("{id} {at} {flags} - 0 0 1 {link}{slots}\n")
             };
-            say(Reply::Bulk(peers.iter().map(line).collect::<String>().as_bytes()));
+            emit(Reply::Bulk(peers.iter().map(line).collect::<String>().as_bytes()));
         }
         AdminCommand::Cluster => {
             let served = parts().filter(|(peer, _)| peer.is_reachable);
@@ -144,7 +145,7 @@ pub(crate) fn write_cluster_reply(
                  cluster_slots_ok:{known}\r\ncluster_known_nodes:{count}\r\n\
                  cluster_size:{count}\r\nsquall_groups_recovering:{recovering}\r\n"
             );
-            say(Reply::Bulk(text.as_bytes()));
+            emit(Reply::Bulk(text.as_bytes()));
         }
         // These commands are handled elsewhere.
         AdminCommand::Info | AdminCommand::Meet | AdminCommand::Forget => {}

@@ -26,10 +26,15 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     check_levels: Some(|choices| parse_levels(choices).map(drop)),
     announces: true,
     layout: Some(Layout::standard()),
-    ..Descriptor::new("store", "a sharded key-value store for Redis Cluster clients", DOORS, serve)
+    ..Descriptor::new(
+        "store",
+        "a sharded key-value store for Redis Cluster clients",
+        ENDPOINTS,
+        serve,
+    )
 };
 
-const DOORS: &[Endpoint] =
+const ENDPOINTS: &[Endpoint] =
     &[Endpoint::redis(7_101, "redis-cli -c -p "), Endpoint::http(4_001).optional()];
 
 /// Runs a member.

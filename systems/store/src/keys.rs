@@ -13,8 +13,8 @@ pub(crate) enum AccessedKeys<'w> {
 }
 
 /// Returns the keys that a request accesses.
-pub(crate) fn accessed_keys(word: &Command) -> AccessedKeys<'_> {
-    match word {
+pub(crate) fn accessed_keys(command: &Command) -> AccessedKeys<'_> {
+    match command {
         Command::Get(key)
         | Command::Set { key, .. }
         | Command::Cas { key, .. }
@@ -26,8 +26,8 @@ pub(crate) fn accessed_keys(word: &Command) -> AccessedKeys<'_> {
         Command::Exec(transaction) => {
             let watched = transaction.watched.iter().map(|(key, _)| key.as_slice());
             let mut keys: Vec<_> = watched.collect();
-            for word in &transaction.words {
-                match accessed_keys(word) {
+            for command in &transaction.words {
+                match accessed_keys(command) {
                     AccessedKeys::Keys(more) => keys.extend(more),
                     AccessedKeys::All => return AccessedKeys::All,
                 }

@@ -29,7 +29,7 @@ const PUBLISH_LEVEL: u32 = 3;
 
 /// The error for a request whose keys are in different slots.
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
-const NOT_TOGETHER: &str =
+const TRANSACTION_SLOT_ERROR: &str =
     "a transaction in a cluster must use a single slot, and cannot include commands on all keys";
 
 impl Service for ShardRouter {
@@ -88,7 +88,7 @@ impl ShardedService for ShardRouter {
             AccessedKeys::Keys(keys) => keys,
             // The transaction would run in every group, including those that do not own its keys.
             AccessedKeys::All if matches!(request, Command::Exec(_)) => {
-                return Err(refused(NOT_TOGETHER));
+                return Err(refused(TRANSACTION_SLOT_ERROR));
             }
             AccessedKeys::All => return Ok(None),
         };

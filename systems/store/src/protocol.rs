@@ -27,26 +27,26 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
         client.join_cluster();
         match self.inner.decode(client, bytes) {
             DecodeStep::More => DecodeStep::More,
-            DecodeStep::Ask { used, request: squall_replica::Message::Client(word) } => {
+            DecodeStep::Ask { used, request: squall_replica::Message::Client(command) } => {
                 // Commands on all groups take several routes, so they run alone.
                 // A message must not overtake the writes that it announces, in other groups.
                 let starts_publishing =
-                    word.is_plain() && word.publishes() && !client.has_just_published();
-                if (accesses_all_keys(&word) || starts_publishing) && !client.run_exclusively() {
+                    command.is_plain() && command.publishes() && !client.has_just_published();
+                if (accesses_all_keys(&command) || starts_publishing) && !client.run_exclusively() {
                     return DecodeStep::Say { used: 0, bytes: Vec::new() };
                 }
                 DecodeStep::Ask {
                     used,
-                    request: at_level(client, attach_watched_keys(client, word)),
+                    request: wrap_with_level(client, attach_watched_keys(client, command)),
                 }
             }
             DecodeStep::Ask { used, .. } => DecodeStep::Say { used, bytes: Vec::new() },
             DecodeStep::Say { used, bytes } => DecodeStep::Say { used, bytes },
             DecodeStep::Look { used } => match client.admin_command() {
                 looks @ (AdminCommand::Meet | AdminCommand::Forget) => {
-                    let (whom, joins) =
+                    let (target, joins) =
                         (client.target_member().to_owned(), looks == AdminCommand::Meet);
-                    DecodeStep::Ask { used, request: Message::Seat { whom, joins } }
+                    DecodeStep::Ask { used, request: Message::Seat { whom: target, joins } }
                 }
                 _ => DecodeStep::Look { used },
             },
@@ -106,7 +106,7 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
     ) -> Option<Message<Command>> {
         match self.inner.answer(client, number, to_inner_response(answer), out)? {
             squall_replica::Message::Anyway(read) => Some(Message::Anyway(read)),
-            squall_replica::Message::Client(read) => Some(at_level(client, read)),
+            squall_replica::Message::Client(read) => Some(wrap_with_level(client, read)),
             _ => unreachable!("the Redis port sends only client requests"),
         }
     }
@@ -154,16 +154,16 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
     }
 }
 
-const fn at_level(client: &Dialect, word: Command) -> Message<Command> {
+const fn wrap_with_level(client: &Dialect, command: Command) -> Message<Command> {
     match client.level() {
-        Some(level) => Message::At(level, word),
-        None => Message::Client(word),
+        Some(level) => Message::At(level, command),
+        None => Message::Client(command),
     }
 }
 
-const fn accesses_all_keys(word: &Command) -> bool {
+const fn accesses_all_keys(command: &Command) -> bool {
     matches!(
-        word,
+        command,
         Command::Ask(Query::DbSize | Query::Keys(_) | Query::Scan { .. })
             | Command::Change(Change::FlushAll | Change::Announce(Some(_)))
     )
@@ -171,12 +171,12 @@ const fn accesses_all_keys(word: &Command) -> bool {
 
 /// Attaches the watched keys to a `WATCH`, so that it is routed to their group. Only that group
 /// knows the log index at which the watch starts.
-fn attach_watched_keys(client: &Dialect, word: Command) -> Command {
-    if word != Command::Change(Change::Watch) {
-        return word;
+fn attach_watched_keys(client: &Dialect, command: Command) -> Command {
+    if command != Command::Change(Change::Watch) {
+        return command;
     }
     let keys = Command::Ask(Query::Exists(client.pending_watch_keys().to_vec()));
-    Command::Exec(Transaction { watched: Vec::new(), words: vec![word, keys] })
+    Command::Exec(Transaction { watched: Vec::new(), words: vec![command, keys] })
 }
 
 /// Converts a response to the message type of the single-group adapter.
@@ -190,7 +190,7 @@ fn to_inner_response(
             }
             _ => squall_replica::Message::Client(Command::Results(Some(results))),
         },
-        Message::Client(word) => squall_replica::Message::Client(word),
+        Message::Client(command) => squall_replica::Message::Client(command),
         _ => squall_replica::Message::Elsewhere,
     })
 }

@@ -8,7 +8,7 @@ use squall_raft_kv::message::Command;
 use squall_raft_kv::operations::Query;
 
 /// The low bits are the set of groups. A group's own cursor has position bits in their place.
-const GROUPS: u64 = (1 << 12) - 1;
+const GROUPS_MASK: u64 = (1 << 12) - 1;
 const CURSOR_BITS: u32 = 53;
 /// Minimum number of keys per page and group, so that the position advances even though it is
 /// rounded down.
@@ -17,7 +17,7 @@ const COUNT_MIN: u64 = 4;
 /// Returns the groups that a cursor covers, or `None` if the request is not a scan.
 pub(crate) const fn cursor_groups(request: &Command) -> Option<u64> {
     match request {
-        Command::Ask(Query::Scan { cursor, .. }) => Some(*cursor & GROUPS),
+        Command::Ask(Query::Scan { cursor, .. }) => Some(*cursor & GROUPS_MASK),
         _ => None,
     }
 }
@@ -25,14 +25,14 @@ pub(crate) const fn cursor_groups(request: &Command) -> Option<u64> {
 /// Rewrites a scan request to start from the first page of these groups.
 pub(crate) const fn restart_scan(mut request: Command, groups: u64) -> Command {
     if let Command::Ask(Query::Scan { cursor, .. }) = &mut request {
-        *cursor = groups & GROUPS;
+        *cursor = groups & GROUPS_MASK;
     }
     request
 }
 
 pub(crate) fn to_single_group_scan(mut request: Command) -> Command {
     if let Command::Ask(Query::Scan { cursor, count, .. }) = &mut request {
-        (*cursor, *count) = (*cursor & !GROUPS, COUNT_MIN.max(*count));
+        (*cursor, *count) = (*cursor & !GROUPS_MASK, COUNT_MIN.max(*count));
     }
     request
 }
@@ -46,9 +46,10 @@ pub(crate) fn merge_pages(cursor: u64, answers: &[Command]) -> Command {
             _ => None,
         })
     };
-    let end = pages().map(|(next, _)| next).filter(|next| *next > 0).min().map(|it| it & !GROUPS);
+    let end =
+        pages().map(|(next, _)| next).filter(|next| *next > 0).min().map(|it| it & !GROUPS_MASK);
     let place = |key: &Vec<u8>| hash_bytes(key) >> (u64::BITS - CURSOR_BITS);
     let keys = pages().flat_map(|(_, keys)| keys);
     let keys = keys.filter(|key| end.is_none_or(|end| place(key) < end)).cloned().collect();
-    Command::Page { next: end.map_or(0, |end| end | cursor & GROUPS), keys }
+    Command::Page { next: end.map_or(0, |end| end | cursor & GROUPS_MASK), keys }
 }

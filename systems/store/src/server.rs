@@ -14,7 +14,7 @@ use crate::node::Node;
 use crate::protocol::ClusterProtocol;
 
 /// The system name recorded in the member's data files.
-const NAME: &str = "store";
+const SYSTEM_NAME: &str = "store";
 
 /// Cluster settings that supplement a member's [`Options`].
 #[derive(Clone, Debug)]
@@ -53,7 +53,7 @@ pub fn serve(
 
 fn run<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>>(
     (options, Cluster { founders, address, levels }): (Options, Cluster),
-    door: ClusterProtocol<D>,
+    protocol: ClusterProtocol<D>,
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle, SocketAddr),
 ) -> Result<(), ServeError> {
@@ -61,7 +61,7 @@ fn run<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>
         let node = Node::new(Replication::local(recovers), Layout::standard(), address);
         node.with_founders(founders).with_levels(levels)
     };
-    let member = Member::open_with_founders(NAME, options, founders, node, door)?;
+    let member = Member::open_with_founders(SYSTEM_NAME, options, founders, node, protocol)?;
     ready(member.handle(), member.clients_address()?);
     member.run(stop)
 }

@@ -5,7 +5,7 @@
 use arbitrary::{Result, Unstructured};
 use libfuzzer_sys::fuzz_target;
 use squall_check::Verdict;
-use squall_check::checkers::{CHECKERS, Reading};
+use squall_check::checkers::{CHECKERS, CheckSettings};
 use squall_check::consistency::Model;
 use squall_check::isolation::Registers;
 use squall_check::linear::{FailedCas, NilRead};
@@ -70,14 +70,14 @@ fuzz_target!(|bytes: &[u8]| {
     assert!(Value::from_edn(told.to_edn_pretty()).is_ok(), "{told:?}");
 });
 
-fn reading(source: &mut Unstructured<'_>) -> Result<Reading> {
-    let model = Model::named(source.choose(MODELS)?);
+fn reading(source: &mut Unstructured<'_>) -> Result<CheckSettings> {
+    let model = Model::from_name(source.choose(MODELS)?);
     let registers = Registers {
         sequential_keys: source.arbitrary()?,
         linearizable_keys: source.arbitrary()?,
-        ..Registers::usual()
+        ..Registers::standard()
     };
-    Ok(Reading {
+    Ok(CheckSettings {
         models: model.into_iter().collect(),
         registers,
         nil_read: *source.choose(&[NilRead::Any, NilRead::Initial])?,
@@ -85,7 +85,7 @@ fn reading(source: &mut Unstructured<'_>) -> Result<Reading> {
         is_keyed: *source.choose(&[None, Some(false), Some(true)])?,
         has_real_time: source.ratio(7, 8)?,
         steps_max: STEPS_MAX,
-        ..Reading::usual()
+        ..CheckSettings::standard()
     })
 }
 

@@ -27,7 +27,7 @@ fuzz_target!(|text: &[u8]| {
 fn same(
     history: &History,
     write: fn(&History) -> String,
-    read: fn(&[u8]) -> Result<jsonl::Read, Problem>,
+    read: fn(&[u8]) -> Result<jsonl::ParsedHistory, Problem>,
 ) {
     let text = write(history);
     let again = match read(text.as_bytes()) {

@@ -46,7 +46,7 @@ impl Node for Logs {
             "list_committed_offsets" => {
                 let mut known = self.committed.clone();
                 let keys = body["keys"].as_array().cloned().unwrap_or_default();
-                known.retain(|key, _| keys.iter().any(|asked| asked == key));
+                known.retain(|key, _| keys.iter().any(|wanted| wanted == key));
                 let answer = json!({ "type": "list_committed_offsets_ok", "offsets": known });
                 ctx.reply(from, &Json(answer));
             }

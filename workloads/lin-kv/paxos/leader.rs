@@ -6,8 +6,8 @@ use squall_node::{ActorId, Ctx, Duration};
 
 use super::acceptor::Vote;
 use super::{Message, MultiPaxos, Timer};
-use crate::consensus::paxos::{next_ballot, quorum};
-use crate::consensus::rules::{ADOPT, HIGHEST};
+use crate::consensus::paxos::{next_ballot, quorum_size};
+use crate::consensus::rules::{ADOPT_VALUE, HIGHEST_BALLOT};
 use crate::lin_kv::registers::{Command, Entry, NodeMessage};
 
 /// The minimum election timeout. A random delay of up to the same length is added, which doubles
@@ -37,7 +37,7 @@ pub(super) struct Leader {
     pending: BTreeMap<u64, (Entry, BTreeSet<ActorId>)>,
 }
 
-/// A candidate's or leader's ballot is always `highest`, since a higher one deposes it.
+/// A candidate's or leader's ballot is always `highest_ballot`, since a higher one deposes it.
 impl MultiPaxos {
     pub(super) fn reset_election_timer(&self, ctx: &mut Ctx<'_, Self>) {
         let jitter = ctx.random().below(ELECTION_TIMEOUT.0 << self.elections.min(DOUBLINGS_MAX));
@@ -86,14 +86,16 @@ impl MultiPaxos {
         else {
             return;
         };
-        for vote in votes.into_iter().filter(|_| self.rules.is_enabled(&ADOPT)) {
+        for vote in votes.into_iter().filter(|_| self.rules.is_enabled(&ADOPT_VALUE)) {
             let known = candidate.reported.get(&vote.slot);
-            if known.is_none_or(|it| (vote.ballot > it.ballot) == self.rules.is_enabled(&HIGHEST)) {
+            if known.is_none_or(|it| {
+                (vote.ballot > it.ballot) == self.rules.is_enabled(&HIGHEST_BALLOT)
+            }) {
                 candidate.reported.insert(vote.slot, vote);
             }
         }
         candidate.promises.insert(from);
-        if candidate.promises.len() < quorum(self.rules, ctx.members().len()) {
+        if candidate.promises.len() < quorum_size(self.rules, ctx.members().len()) {
             return;
         }
         let mut reported = std::mem::take(&mut candidate.reported);
@@ -138,7 +140,7 @@ impl MultiPaxos {
         };
         let Some((entry, accepts)) = leader.pending.get_mut(&slot) else { return };
         accepts.insert(from);
-        if accepts.len() >= quorum(self.rules, ctx.members().len()) {
+        if accepts.len() >= quorum_size(self.rules, ctx.members().len()) {
             let entries = vec![entry.take()];
             leader.pending.remove(&slot);
             self.broadcast(ctx, Message::Chosen { first: slot, entries });

@@ -24,7 +24,9 @@ use squall_workload::{kv, messages};
 use self::acceptor::{Acceptor, Vote};
 use self::leader::Role;
 use super::registers::{Command, Entry, NodeMessage, PendingCommands, Registers};
-use crate::consensus::rules::{ADOPT, DURABLE_ACCEPT, DURABLE_PROMISE, HIGHEST, MAJORITY, PROMISE};
+use crate::consensus::rules::{
+    ADOPT_VALUE, DURABLE_ACCEPT, DURABLE_PROMISE, HIGHEST_BALLOT, MAJORITY, PROMISE,
+};
 
 /// The interval between heartbeats.
 const TICK: Duration = Duration::from_millis(100);
@@ -33,9 +35,9 @@ const RESEND_TICKS: u64 = 3;
 /// Maximum number of entries in one `chosen` message. A learner fetches the rest afterwards.
 const BATCH_MAX: usize = 256;
 
-const CUTS: &str = "--node-count 5 --rate 20 --time-limit 15 --latency 100 --latency-dist \
-     exponential --nemesis partition,drop --nemesis-interval 1";
-const KILLS: &str = "--node-count 3 --concurrency 30 --rate 50 --time-limit 30 --latency 200 \
+const PARTITION_FLAGS: &str = "--node-count 5 --rate 20 --time-limit 15 --latency 100 \
+     --latency-dist exponential --nemesis partition,drop --nemesis-interval 1";
+const KILL_FLAGS: &str = "--node-count 3 --concurrency 30 --rate 50 --time-limit 30 --latency 200 \
      --latency-dist exponential --nemesis kill,partition --nemesis-interval 0.2";
 
 /// Returns a rule of Paxos, whose absence makes two learners disagree on a slot.
@@ -44,12 +46,12 @@ const fn agreement_rule(rule: Rule, flags: &'static str) -> Rule {
 }
 
 pub(super) const RULES: &[Rule] = &[
-    agreement_rule(PROMISE, CUTS),
-    agreement_rule(DURABLE_PROMISE, KILLS),
-    agreement_rule(DURABLE_ACCEPT, KILLS),
-    agreement_rule(ADOPT, CUTS),
-    agreement_rule(HIGHEST, CUTS),
-    agreement_rule(MAJORITY, CUTS),
+    agreement_rule(PROMISE, PARTITION_FLAGS),
+    agreement_rule(DURABLE_PROMISE, KILL_FLAGS),
+    agreement_rule(DURABLE_ACCEPT, KILL_FLAGS),
+    agreement_rule(ADOPT_VALUE, PARTITION_FLAGS),
+    agreement_rule(HIGHEST_BALLOT, PARTITION_FLAGS),
+    agreement_rule(MAJORITY, PARTITION_FLAGS),
 ];
 
 messages! {
@@ -245,14 +247,14 @@ impl Node for MultiPaxos {
     }
 
     fn view(&self, out: &mut View) {
-        let (role, word) = match self.role {
+        let (role, label) = match self.role {
             Role::Follower => ("follower", "promised"),
             Role::Candidate(_) => ("candidate", "ballot"),
             Role::Leader(_) => ("leader", "ballot"),
         };
         out.set("role", role);
         out.set("term", self.acceptor.promised);
-        out.set_display("detail", format_args!("{word} {}", self.acceptor.promised));
+        out.set_display("detail", format_args!("{label} {}", self.acceptor.promised));
         out.set("chosen", self.log_len());
     }
 }

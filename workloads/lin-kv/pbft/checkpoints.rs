@@ -16,7 +16,7 @@ pub(super) const CHECKPOINT_INTERVAL: u64 = 32;
 /// The distance between the water marks. At the high one, the primary waits for a checkpoint.
 pub(super) const WINDOW: u64 = 4 * CHECKPOINT_INTERVAL;
 /// A replica that has waited this long suspects that it has missed a message.
-const OVERDUE: Duration = Duration::from_millis(200);
+const OVERDUE_AFTER: Duration = Duration::from_millis(200);
 /// The number of ticks between `status` messages, while a replica is stuck and otherwise.
 const STUCK_TICKS: u64 = 2;
 const IDLE_TICKS: u64 = 10;
@@ -52,7 +52,7 @@ impl Pbft {
         reported: u64,
     ) {
         let topic = VoteKey { seq, view: 0, phase: Phase::Checkpoint, digest: reported };
-        if self.record_vote(from, topic) >= self.quorum()
+        if self.record_vote(from, topic) >= self.quorum_size()
             && let Some(state) = self.unstable.get(&seq).filter(|it| digest(it) == reported)
         {
             self.record(ctx, Record::Stable(Checkpoint { seq, state: state.clone() }));
@@ -74,7 +74,7 @@ impl Pbft {
     /// Sends `status`, and repeats this replica's own requests that have had no effect.
     pub(super) fn request_retransmission(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
-        let overdue = self.waiting.iter().filter(|it| now.since(it.since) >= OVERDUE);
+        let overdue = self.waiting.iter().filter(|it| now.since(it.since) >= OVERDUE_AFTER);
         let overdue: Vec<_> = overdue.map(|pending| pending.command.clone()).collect();
         let is_stuck = self.is_changing_view || !overdue.is_empty();
         if !self.ticks.is_multiple_of(if is_stuck { STUCK_TICKS } else { IDLE_TICKS }) {

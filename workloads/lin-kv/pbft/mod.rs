@@ -116,7 +116,7 @@ impl Pbft {
     }
 
     /// Returns the size of a quorum, which is 2f + 1 if there are exactly 3f + 1 replicas.
-    fn quorum(&self) -> usize {
+    fn quorum_size(&self) -> usize {
         let (n, f) = (self.members.len(), self.max_faulty());
         if self.rules.is_enabled(&QUORUM) { usize::midpoint(n, f) + 1 } else { f + 1 }
     }

@@ -139,7 +139,7 @@ impl Pbft {
             // The pre-prepare counts as the primary's vote.
             let topic = VoteKey { seq, view, phase: Phase::Prepare, digest };
             self.record_vote(self.primary(view), topic);
-            if self.record_vote(self.me, topic) < self.quorum() {
+            if self.record_vote(self.me, topic) < self.quorum_size() {
                 return;
             }
             self.record(ctx, Record::Prepared(proposal.clone()));
@@ -147,7 +147,7 @@ impl Pbft {
         }
         let commits =
             self.record_vote(self.me, VoteKey { seq, view, phase: Phase::Commit, digest });
-        if commits >= self.quorum() || !self.rules.is_enabled(&COMMIT_PHASE) {
+        if commits >= self.quorum_size() || !self.rules.is_enabled(&COMMIT_PHASE) {
             self.commit(ctx, seq, proposal.entry);
         }
     }

@@ -37,7 +37,7 @@ impl Pbft {
         // The timer for a view change starts only once a quorum has joined it. Otherwise an
         // isolated replica would run ahead of the others.
         let waiting_since = match self.is_changing_view {
-            true => (self.replicas_at_view(self.view) >= self.quorum()).then_some(self.since),
+            true => (self.replicas_at_view(self.view) >= self.quorum_size()).then_some(self.since),
             false => self.waiting.iter().map(|it| it.since.max(self.since)).min(),
         };
         let timeout = TIMEOUT.saturating_mul(1 << self.failures.min(DOUBLINGS_MAX));
@@ -90,7 +90,7 @@ impl Pbft {
         self.observe_view(ctx, from, view);
         if self.is_changing_view
             && let Some(reports) = self.view_changes.get(&self.view)
-            && reports.len() >= self.quorum()
+            && reports.len() >= self.quorum_size()
         {
             let (view, reports) = (self.view, Vec::from_iter(reports.values().cloned()));
             Self::broadcast(ctx, Message::NewView { view, reports: reports.clone() });
@@ -106,7 +106,7 @@ impl Pbft {
         reports: Vec<ViewChangeReport>,
     ) {
         let is_new = view > self.view || view == self.view && self.is_changing_view;
-        if !is_new || reports.len() < self.quorum() {
+        if !is_new || reports.len() < self.quorum_size() {
             return;
         }
         self.record(ctx, Record::NewView(view, reports));

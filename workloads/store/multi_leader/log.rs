@@ -70,12 +70,12 @@ impl Log {
         self.siblings.get(key).map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn winner(&self, key: &str) -> Option<&Write> {
+    pub(super) fn winning_write(&self, key: &str) -> Option<&Write> {
         self.siblings(key).iter().max_by_key(|write| write.rank())
     }
 
     /// Returns up to `limit` of the writes that are missing from `seen`, oldest first.
-    pub(super) fn missing_from(&self, seen: &VersionVector, limit: usize) -> Vec<Write> {
+    pub(super) fn writes_missing_from(&self, seen: &VersionVector, limit: usize) -> Vec<Write> {
         let behind = |(origin, &count): (&String, &u64)| {
             count.saturating_sub(seen.get(origin).copied().unwrap_or(0))
         };

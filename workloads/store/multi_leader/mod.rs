@@ -33,7 +33,7 @@ const VERSION_VECTORS: Rule = Rule {
     anomaly: "lost-sibling",
     flags: "--node-count 3 --rate 20 --time-limit 10 --latency 100",
 };
-const SLOW: &str =
+const SLOW_NETWORK_FLAGS: &str =
     "--node-count 3 --rate 100 --time-limit 10 --latency 100 --latency-dist exponential";
 const DEPENDENCIES: Rule = Rule {
     name: "dependencies",
@@ -45,14 +45,14 @@ const OWN_WRITES: Rule = Rule {
     name: "own-writes",
     without: "a read returns whatever a random replica has",
     anomaly: "missed-own-write",
-    flags: SLOW,
+    flags: SLOW_NETWORK_FLAGS,
 };
 const LAST_READ: Rule = Rule { name: "last-read", anomaly: "read-went-back", ..OWN_WRITES };
 
-pub(super) const OF_MULTI_LEADER: &[Rule] = &[VERSION_VECTORS];
-pub(super) const OF_CAUSAL: &[Rule] = &[DEPENDENCIES];
-pub(super) const OF_READ_YOUR_WRITES: &[Rule] = &[OWN_WRITES];
-pub(super) const OF_MONOTONIC_READS: &[Rule] = &[LAST_READ];
+pub(super) const MULTI_LEADER_RULES: &[Rule] = &[VERSION_VECTORS];
+pub(super) const CAUSAL_RULES: &[Rule] = &[DEPENDENCIES];
+pub(super) const READ_YOUR_WRITES_RULES: &[Rule] = &[OWN_WRITES];
+pub(super) const MONOTONIC_READS_RULES: &[Rule] = &[LAST_READ];
 
 messages! {
     pub(super) enum Message {
@@ -76,7 +76,7 @@ pub(super) enum ReadSource {
     #[default]
     Local,
     /// A random replica, unless this node has accepted a newer write.
-    YourWrites,
+    ReadYourWrites,
     /// A random replica, unless this node has already returned a newer value.
     Monotonic,
 }
@@ -120,7 +120,7 @@ impl MultiLeader {
         let (Record::Applied(write) | Record::Returned(write)) = &record;
         self.time = self.time.max(write.time);
         let is_floor = match (&record, self.reads) {
-            (Record::Applied(_), ReadSource::YourWrites) => {
+            (Record::Applied(_), ReadSource::ReadYourWrites) => {
                 write.origin == self.name && self.rules.is_enabled(&OWN_WRITES)
             }
             (Record::Returned(_), ReadSource::Monotonic) => self.rules.is_enabled(&LAST_READ),
@@ -167,7 +167,9 @@ impl MultiLeader {
     fn read_siblings(&self, key: &str) -> Message {
         let values = match self.rules.is_enabled(&VERSION_VECTORS) {
             true => self.log.siblings(key).iter().map(|write| write.value.clone()).collect(),
-            false => self.log.winner(key).map(|write| write.value.clone()).into_iter().collect(),
+            false => {
+                self.log.winning_write(key).map(|write| write.value.clone()).into_iter().collect()
+            }
         };
         Message::SiblingsOk { values, context: self.log.seen.clone() }
     }
@@ -179,7 +181,7 @@ impl MultiLeader {
                 let get = Message::Get { key: key.clone() };
                 ctx.call(replica, &get, Policy::once(READ_TIMEOUT), (client, key));
             }
-            None => self.finish_read(ctx, client, &key, self.log.winner(&key).cloned()),
+            None => self.finish_read(ctx, client, &key, self.log.winning_write(&key).cloned()),
         }
     }
 
@@ -213,13 +215,13 @@ impl MultiLeader {
                 writes.into_iter().for_each(|write| self.apply_remote_write(ctx, write));
             }
             Message::Sync { seen } => {
-                let writes = self.log.missing_from(&seen, BATCH_MAX);
+                let writes = self.log.writes_missing_from(&seen, BATCH_MAX);
                 if !writes.is_empty() {
                     ctx.send(from.actor, &Message::Replicate { writes });
                 }
             }
             Message::Get { key } => {
-                ctx.reply(from, &Message::GetOk { write: self.log.winner(&key).cloned() });
+                ctx.reply(from, &Message::GetOk { write: self.log.winning_write(&key).cloned() });
             }
             Message::ReadOk { .. }
             | Message::SiblingsOk { .. }
@@ -257,7 +259,7 @@ impl Node for MultiLeader {
             Input::Reply { pending: (client, key), outcome } => {
                 let found = match outcome {
                     Ok((_, Message::GetOk { write })) => write,
-                    _ => self.log.winner(&key).cloned(),
+                    _ => self.log.winning_write(&key).cloned(),
                 };
                 self.finish_read(ctx, client, &key, found);
             }

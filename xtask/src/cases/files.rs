@@ -5,7 +5,7 @@ use super::Case;
 const HELD: &[i32] = &[0];
 const BROKEN: &[i32] = &[1];
 /// The exit code when the model cannot be inferred from the file and `--model` is required.
-const ASKS: &[i32] = &[65];
+const NEEDS_MODEL: &[i32] = &[65];
 
 const fn held_case(command_line: &'static str) -> Case {
     Case { command_line, exit_codes: HELD, expected_output: &["held"], forbidden_output: &[] }
@@ -33,13 +33,13 @@ pub(super) const CASES: &[Case] = &[
     held_case("check {}/check/long-fork-as-register-history.edn"),
     Case {
         command_line: "check {}/check/reads-of-collections-inserts.edn",
-        exit_codes: ASKS,
+        exit_codes: NEEDS_MODEL,
         expected_output: &["--model"],
         forbidden_output: &[],
     },
     Case {
         command_line: "check {}/check/reads-of-collections-rows.edn",
-        exit_codes: ASKS,
+        exit_codes: NEEDS_MODEL,
         expected_output: &["--model"],
         forbidden_output: &[],
     },

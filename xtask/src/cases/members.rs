@@ -12,7 +12,7 @@ use crate::Error;
 use crate::measure::{Program, ProgramOutput};
 
 /// How long to wait for a member to start accepting connections.
-const START_MAX: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// The interval between connection attempts while a member starts.
 const START_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -107,7 +107,7 @@ impl RunningCluster {
         let child = command.spawn().map_err(|error| Error::Io("squall run".into(), error))?;
         let (running, begin) = (Self(child), Instant::now());
         while TcpStream::connect(SocketAddr::from(([127, 0, 0, 1], port))).is_err() {
-            if begin.elapsed() > START_MAX {
+            if begin.elapsed() > START_TIMEOUT {
                 return Err(Error::Program(
                     "timed out waiting for squall run raft-kv to start".into(),
                 ));

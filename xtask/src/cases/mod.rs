@@ -39,7 +39,7 @@ struct Topic {
 const TOPICS: &[Topic] = &[
     Topic { name: "check", cases: files::CASES, run: Sandbox::run_squall },
     Topic { name: "nodes", cases: programs::CASES, run: Sandbox::run_squall },
-    Topic { name: "new", cases: programs::SHELL, run: Sandbox::run_shell },
+    Topic { name: "new", cases: programs::SHELL_CASES, run: Sandbox::run_shell },
     Topic { name: "raft-kv", cases: members::CASES, run: members::run },
 ];
 
@@ -63,7 +63,7 @@ impl Sandbox {
             0 => part.split_whitespace().map(str::to_owned).collect(),
             _ => vec![part.to_owned()],
         });
-        words.map(|word| word.replace("{}", &dir)).collect()
+        words.map(|arg| arg.replace("{}", &dir)).collect()
     }
 
     fn run_squall(&self, case: &Case) -> Result<ProgramOutput, Error> {
@@ -98,8 +98,9 @@ impl Case {
                 truncate(&all)
             ));
         }
-        let is_said = |says: &&&str| !says.split('|').any(|spelling| all.contains(spelling));
-        if let Some(missing) = self.expected_output.iter().find(is_said) {
+        let is_missing =
+            |pattern: &&&str| !pattern.split('|').any(|spelling| all.contains(spelling));
+        if let Some(missing) = self.expected_output.iter().find(is_missing) {
             return Some(format!("the output does not contain {missing:?}: {}", truncate(&all)));
         }
         let wrong = self.forbidden_output.iter().find(|text| all.contains(**text));
@@ -108,10 +109,10 @@ impl Case {
 }
 
 /// The maximum number of output characters shown for a failed case.
-const SHOWN_MAX: usize = 400;
+const OUTPUT_CHARS_MAX: usize = 400;
 
 fn truncate(text: &str) -> String {
-    text.chars().take(SHOWN_MAX).collect()
+    text.chars().take(OUTPUT_CHARS_MAX).collect()
 }
 
 /// Runs the cases of one topic, or of all topics, and returns whether they all passed. `is_quick`

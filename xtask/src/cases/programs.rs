@@ -2,20 +2,20 @@
 
 use super::Case;
 
-const TRIED: &[i32] = &[2];
+const INCONCLUSIVE: &[i32] = &[2];
 
 pub(super) const CASES: &[Case] = &[
     Case {
         command_line: "test --bin {}/nodes/no-cas.py -w lin-kv --node-count 1 --concurrency 2n \
                --rate 100 --time-limit 4 --recovery 1",
-        exit_codes: TRIED,
+        exit_codes: INCONCLUSIVE,
         expected_output: &["cas"],
         forbidden_output: &["Everything looks good"],
     },
     Case {
         command_line: "test --bin {}/nodes/no-write.py -w lin-kv --node-count 1 --concurrency 2n \
                --rate 100 --time-limit 4 --recovery 1",
-        exit_codes: TRIED,
+        exit_codes: INCONCLUSIVE,
         expected_output: &["write"],
         forbidden_output: &["Everything looks good"],
     },
@@ -85,7 +85,7 @@ pub(super) const CASES: &[Case] = &[
 ];
 
 /// Cases that run as shell commands. `$ROOT` is the repository root.
-pub(super) const SHELL: &[Case] = &[
+pub(super) const SHELL_CASES: &[Case] = &[
     Case {
         command_line: "squall test -w echo --bin $ROOT/tests/nodes/beginner.py --time-limit 2 \
                --recovery 1 -- one-name",

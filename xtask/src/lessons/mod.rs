@@ -71,7 +71,7 @@ struct Check<'a> {
 
 /// The environment variable that makes squall load lessons from a directory instead of using its
 /// built-in copies.
-const FOLDER_VARIABLE: &str = "SQUALL_LESSONS_DIR";
+const LESSONS_VARIABLE: &str = "SQUALL_LESSONS_DIR";
 const PROJECTS_VARIABLE: &str = "SQUALL_PROJECTS_DIR";
 
 /// The binary and scratch directory used to test lessons.
@@ -106,10 +106,10 @@ pub fn run(order: &Options) -> Result<bool, Error> {
             });
         }
         if wants(Part::Programs) {
-            checks.extend(programs::checks(&place, lesson, order.is_piece));
+            checks.extend(programs::program_checks(&place, lesson, order.is_piece));
         }
         if wants(Part::Mistakes) {
-            checks.extend(variants::checks(&place, lesson, order.is_piece)?);
+            checks.extend(variants::variant_checks(&place, lesson, order.is_piece)?);
         }
     }
     run_checks(checks, thread::available_parallelism().map_or(1, Into::into))
@@ -198,7 +198,7 @@ impl Sandbox {
         // Clear `PYTHONUNBUFFERED`: learners do not set it, so their output is buffered until it is
         // flushed.
         program
-            .env(FOLDER_VARIABLE, lessons)
+            .env(LESSONS_VARIABLE, lessons)
             .env(PROJECTS_VARIABLE, root().join("lessons/projects"))
             .env("PYTHONUNBUFFERED", "")
             .run()
@@ -215,10 +215,10 @@ impl Sandbox {
 /// Reports a skipped check, once per distinct message. With `CI` set, it panics instead.
 fn report_skipped(what: &str) {
     assert!(std::env::var_os("CI").is_none(), "CI is set, so nothing may be skipped: {what}");
-    static SAID: Mutex<Vec<String>> = Mutex::new(Vec::new());
-    let mut said = SAID.lock().unwrap_or_else(PoisonError::into_inner);
-    if !said.iter().any(|it| it == what) {
+    static REPORTED: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    let mut reported = REPORTED.lock().unwrap_or_else(PoisonError::into_inner);
+    if !reported.iter().any(|it| it == what) {
         print_progress(&format!("skipped: {what}"));
-        said.push(what.to_owned());
+        reported.push(what.to_owned());
     }
 }

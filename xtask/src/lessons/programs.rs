@@ -27,7 +27,7 @@ pub(super) fn read_solution(lesson: &Lesson, language: &str) -> Result<String, E
 }
 
 /// Returns the checks that run a lesson's starters and solutions at every star.
-pub(super) fn checks<'a>(
+pub(super) fn program_checks<'a>(
     sandbox: &'a Sandbox,
     lesson: &'a Lesson,
     is_piece: bool,
@@ -103,7 +103,7 @@ impl Candidate<'_> {
             let lines = ran.stdout.lines();
             let mut lines = lines.filter_map(|line| serde_json::from_str::<Value>(line).ok());
             let complaint = match lines.find(|line| line["type"] == "star") {
-                Some(judged) => self.describe_mismatch(&judged, expected),
+                Some(result) => self.describe_mismatch(&result, expected),
                 None => Some(format!("no result: {}{}", ran.stdout, ran.stderr)),
             };
             complaints.extend(complaint.map(|why| format!("{} {why}", "★".repeat(*star))));
@@ -112,10 +112,10 @@ impl Candidate<'_> {
         Ok((!complaints.is_empty()).then(|| complaints.join("\n")))
     }
 
-    fn describe_mismatch(&self, judged: &Value, expected: &str) -> CheckFailure {
-        let verdict = judged["verdict"].as_str().unwrap_or_default();
+    fn describe_mismatch(&self, result: &Value, expected: &str) -> CheckFailure {
+        let verdict = result["verdict"].as_str().unwrap_or_default();
         let signs: Vec<&str> =
-            judged["signs"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+            result["signs"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         if expected == "held" {
             return (verdict != "held").then(|| format!("{verdict}: {}", signs.join(", ")));
         }
@@ -129,8 +129,8 @@ impl Candidate<'_> {
         // The first symptom can differ between languages, so any of those listed is accepted.
         if let Some((first, others)) = expected.split_once(", ") {
             return self
-                .describe_mismatch(judged, first)
-                .and_then(|_| self.describe_mismatch(judged, others));
+                .describe_mismatch(result, first)
+                .and_then(|_| self.describe_mismatch(result, others));
         }
         // `lost after kill` names the hint for the symptom `lost` when a kill has occurred.
         let sign = expected.split(" after ").next().unwrap_or_default();
@@ -141,9 +141,9 @@ impl Candidate<'_> {
             ));
         }
         let hints = self.lesson.manifest.get("hints").and_then(toml::Value::as_table);
-        let meant = hints.and_then(|hints| hints.get(expected)).and_then(toml::Value::as_str);
-        let hint = judged["hint"].as_str();
-        (meant.is_none() || hint != meant).then(|| format!("unexpected hint: {hint:?}"))
+        let wanted_hint = hints.and_then(|hints| hints.get(expected)).and_then(toml::Value::as_str);
+        let hint = result["hint"].as_str();
+        (wanted_hint.is_none() || hint != wanted_hint).then(|| format!("unexpected hint: {hint:?}"))
     }
 }
 
@@ -159,31 +159,31 @@ fn base_name(file: &str) -> &str {
 /// Makes all Rust programs share one target directory. The returned lock serializes their builds,
 /// because every binary is named `node`.
 fn share_target_dir(dir: &Path) -> Result<MutexGuard<'static, ()>, Error> {
-    static TURN: Mutex<()> = Mutex::new(());
+    static BUILD_LOCK: Mutex<()> = Mutex::new(());
     let shared = root().join("target/lessons/rust");
     fs::create_dir_all(&shared)
         .and_then(|()| std::os::unix::fs::symlink(&shared, dir.join("target")))
         .map_err(|error| Error::Io(shared.display().to_string(), error))?;
-    Ok(TURN.lock().unwrap_or_else(PoisonError::into_inner))
+    Ok(BUILD_LOCK.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// The reason why a program was not built.
 enum BuildFailure {
     /// No compiler is available on this machine.
     NoCompiler,
-    Wrong(String),
+    CompileError(String),
 }
 
 impl BuildFailure {
     fn into_check_failure(self) -> CheckFailure {
         match self {
             Self::NoCompiler => None,
-            Self::Wrong(why) => Some(why),
+            Self::CompileError(why) => Some(why),
         }
     }
 }
 
-/// Type-checks and compiles the TypeScript program in `folder`.
+/// Type-checks and compiles the TypeScript program in `dir`.
 fn compile_typescript(place: &Sandbox, dir: &Path) -> Result<Option<BuildFailure>, Error> {
     let Some(modules) = install_node_modules(place)? else {
         report_skipped("TypeScript programs, because npm could not install the compiler");
@@ -193,7 +193,8 @@ fn compile_typescript(place: &Sandbox, dir: &Path) -> Result<Option<BuildFailure
     std::os::unix::fs::symlink(&modules, &link)
         .map_err(|error| Error::Io(link.display().to_string(), error))?;
     let ran = Program::new("npm").args(["run", "--silent", "build"]).current_dir(dir).run()?;
-    Ok((ran.code != Some(0)).then(|| BuildFailure::Wrong(format!("{}{}", ran.stdout, ran.stderr))))
+    Ok((ran.code != Some(0))
+        .then(|| BuildFailure::CompileError(format!("{}{}", ran.stdout, ran.stderr))))
 }
 
 /// Installs the dependencies in `package.json` once for all runs and returns their directory.

@@ -7,7 +7,7 @@ use crate::measure::Program;
 use crate::{Error, root};
 
 /// A wildcard line that matches any number of output lines.
-const LEFT_OUT: &str = "…";
+const WILDCARD_LINE: &str = "…";
 
 /// Runs a lesson's commands in order, in a directory that contains its starter. `is_piece` skips
 /// commands that run external programs, which take most of the time.
@@ -32,7 +32,7 @@ pub(super) fn check_transcript(
             .args(["-c", &command])
             .current_dir(&dir)
             .env("PATH", place.search_path())
-            .env(super::FOLDER_VARIABLE, root().join("lessons"))
+            .env(super::LESSONS_VARIABLE, root().join("lessons"))
             .run()?;
         let printed: Vec<&str> = ran.stdout.lines().collect();
         if let Some(line) = first_missing_line(&expected, &printed) {
@@ -69,10 +69,10 @@ fn parse_command_blocks(text: &str) -> Vec<(String, Vec<&str>)> {
 }
 
 /// Returns the first expected line that is not at the right position in the output.
-fn first_missing_line<'l>(shown: &[&'l str], printed: &[&str]) -> Option<&'l str> {
+fn first_missing_line<'l>(expected: &[&'l str], printed: &[&str]) -> Option<&'l str> {
     let (mut at, mut may_skip) = (0, false);
-    for line in shown {
-        if *line == LEFT_OUT {
+    for line in expected {
+        if *line == WILDCARD_LINE {
             may_skip = true;
             continue;
         }
@@ -96,10 +96,10 @@ mod tests {
         let text = "Text\n```console\n$ squall \\\n    learn\n✓ held\n…\nend\n```\n";
         let blocks = parse_command_blocks(text);
         assert_eq!(blocks, [("squall     learn".to_owned(), vec!["✓ held", "…", "end"])]);
-        let shown = &blocks[0].1;
-        assert_eq!(first_missing_line(shown, &["✓ held", "1", "2", "end"]), None);
-        assert_eq!(first_missing_line(shown, &["✓ held", "1"]), Some("end"));
-        assert_eq!(first_missing_line(shown, &["held"]), Some("✓ held"));
-        assert!(first_missing_line(shown, &["✓ held", "end", "more"]).is_some());
+        let expected = &blocks[0].1;
+        assert_eq!(first_missing_line(expected, &["✓ held", "1", "2", "end"]), None);
+        assert_eq!(first_missing_line(expected, &["✓ held", "1"]), Some("end"));
+        assert_eq!(first_missing_line(expected, &["held"]), Some("✓ held"));
+        assert!(first_missing_line(expected, &["✓ held", "end", "more"]).is_some());
     }
 }

@@ -8,12 +8,12 @@ use crate::{Error, root};
 
 /// The lazy nodes in `tests/lazy`. Every lesson must reject each one or explain why it may
 /// pass.
-const LAZY: [&str; 4] = ["constant", "one-copy", "silent", "refusing"];
+const LAZY_NODES: [&str; 4] = ["constant", "one-copy", "silent", "refusing"];
 /// The last line of a solution. A lazy node's code is inserted before it.
-const RUN: &str = "node.run()";
+const RUN_LINE: &str = "node.run()";
 
 /// Returns one check per program. The subset for CI includes only the first mistake.
-pub(super) fn checks<'a>(
+pub(super) fn variant_checks<'a>(
     place: &'a Sandbox,
     lesson: &'a Lesson,
     is_piece: bool,
@@ -33,7 +33,7 @@ pub(super) fn checks<'a>(
     if is_piece {
         checks.truncate(1);
     }
-    for kind in LAZY {
+    for kind in LAZY_NODES {
         let entry = listed.get("lazy").and_then(|lazy| lazy.get(kind)).cloned();
         let is_exempt = entry.as_ref().and_then(Value::as_str).is_some_and(|why| !why.is_empty());
         let is_left_out = is_piece && entry.is_some();
@@ -90,8 +90,8 @@ fn check_lazy_node(
         return Ok(Some(format!("[lazy] needs {kind} = 1, 2 or a reason why it may pass")));
     };
     let mut program = read_solution(lesson, "python")?;
-    let Some(end) = program.rfind(RUN) else {
-        return Ok(Some(format!("the solution does not contain {RUN}")));
+    let Some(end) = program.rfind(RUN_LINE) else {
+        return Ok(Some(format!("the solution does not contain {RUN_LINE}")));
     };
     program.insert_str(end, &read_file(&root().join(format!("tests/lazy/{kind}.py")))?);
     Candidate { sandbox, lesson, language: "python", name: kind }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::trial::{Trial, percent, run_test_cached};
+use super::trial::{TestResult, percent, run_test_cached};
 use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::Median;
@@ -47,12 +47,12 @@ fn percent_within_limits(effort: Effort, limits: &Limits) -> Result<Figure, Erro
             && seed["verdict"] == "held"
     });
     let good = good.count();
-    let most = |all: Vec<f64>| all.into_iter().fold(f64::NAN, f64::max);
+    let largest = |all: Vec<f64>| all.into_iter().fold(f64::NAN, f64::max);
     let note = format!(
         "{good} of {}; worst stable-p50 {} ms, worst stable-max {} ms",
         trial.seeds.len(),
-        most(medians),
-        most(greatest)
+        largest(medians),
+        largest(greatest)
     );
     Ok(trial.figure(percent(good, trial.seeds.len()), &note))
 }
@@ -98,7 +98,7 @@ fn percent_held(effort: Effort, faults: &str) -> Result<Figure, Error> {
     ))
 }
 
-fn sweep(effort: Effort, faults: &str) -> Result<Arc<Trial>, Error> {
+fn sweep(effort: Effort, faults: &str) -> Result<Arc<TestResult>, Error> {
     let seeds = if effort == Effort::Quick { SEEDS_QUICK } else { SEEDS };
     let faults = if faults.is_empty() { String::new() } else { format!(" --nemesis {faults}") };
     let load = "--node-count 25 --rate 100 --latency 100 --time-limit 20";
@@ -106,7 +106,7 @@ fn sweep(effort: Effort, faults: &str) -> Result<Arc<Trial>, Error> {
 }
 
 /// Runs the built-in node twice: inside the simulator and as a separate process.
-fn run_simulated_and_process(effort: Effort) -> Result<[Arc<Trial>; 2], Error> {
+fn run_simulated_and_process(effort: Effort) -> Result<[Arc<TestResult>; 2], Error> {
     let seconds = if effort == Effort::Quick { 8 } else { 20 };
     let load = format!("--node-count 25 --rate 100 --latency 100 --time-limit {seconds} --seed 1");
     let inside = run_test_cached(&format!("-w broadcast {load}"))?;
@@ -122,8 +122,8 @@ pub(super) fn process_message_difference(effort: Effort) -> Result<Figure, Error
     let [inside, outside] = run_simulated_and_process(effort)?;
     let pointer = "/net/servers/msgs-per-op";
     let (virtual_, real) = (inside.result_at(pointer)?, outside.result_at(pointer)?);
-    let word = outside.verdict_name();
-    let note = format!("{word}, {real:.3} vs. {virtual_:.3} for `{}`", inside.command);
+    let verdict = outside.verdict_name();
+    let note = format!("{verdict}, {real:.3} vs. {virtual_:.3} for `{}`", inside.command);
     Ok(outside.figure(100.0 * ((real - virtual_) / virtual_).abs(), &note))
 }
 

@@ -15,7 +15,7 @@ const CHECKERS: [&str; 5] =
     ["register", "register-1%-unknown", "register-100-clients", "set-full", "unique-ids"];
 pub(super) const REGISTER: usize = 0;
 pub(super) const REGISTER_UNKNOWN: usize = 1;
-pub(super) const REGISTER_CROWDED: usize = 2;
+pub(super) const REGISTER_CONCURRENT: usize = 2;
 pub(super) const SET_FULL: usize = 3;
 pub(super) const UNIQUE_IDS: usize = 4;
 
@@ -34,14 +34,14 @@ const CASES: [&str; 11] = [
     "register-cas-30-clients-broken",
 ];
 /// The indices of the cases with a million register or set operations.
-const LARGE: [usize; 3] = [0, 1, 8];
+const LARGE_CASES: [usize; 3] = [0, 1, 8];
 
 /// Checks a case's history in memory and returns the milliseconds, megabytes and verdict.
 fn case_cost(name: &str) -> Result<(f64, f64, String), Error> {
     let ran = Program::new(build_benchmark("cost")?).args(["case", name]).run_checked()?;
     let wrong = || Error::Answer(format!("unexpected output for case {name}: {:?}", ran.stdout));
-    let said: Vec<&str> = ran.stdout.trim().splitn(3, ' ').collect();
-    let [ms, mb, verdict] = said[..] else { return Err(wrong()) };
+    let fields: Vec<&str> = ran.stdout.trim().splitn(3, ' ').collect();
+    let [ms, mb, verdict] = fields[..] else { return Err(wrong()) };
     let number = |text: &str| text.parse().map_err(|_| wrong());
     let expected = match name {
         // With 30 concurrent clients, the number of orderings may exceed the search budget.
@@ -67,7 +67,7 @@ pub(super) fn case_time<const CASE: usize>(_: Effort) -> Result<Figure, Error> {
 /// Returns the most memory that any checker needs for a million operations, in megabytes and
 /// excluding the history itself.
 pub(super) fn case_memory(_: Effort) -> Result<Figure, Error> {
-    let costs = LARGE.map(|case| Ok((CASES[case], case_cost(CASES[case])?.1)));
+    let costs = LARGE_CASES.map(|case| Ok((CASES[case], case_cost(CASES[case])?.1)));
     let costs: Vec<(&str, f64)> = costs.into_iter().collect::<Result<_, Error>>()?;
     let each: Vec<String> = costs.iter().map(|(name, mb)| format!("{name} {mb} MB")).collect();
     let value = costs.iter().map(|(_, mb)| *mb).fold(0.0, f64::max);
@@ -78,11 +78,11 @@ pub(super) fn case_memory(_: Effort) -> Result<Figure, Error> {
 pub(super) fn small_history_time(_: Effort) -> Result<Figure, Error> {
     let cost = build_benchmark("cost")?;
     let all = (0..RUNS).map(|_| Program::new(&cost).args(["1000"]).run_checked());
-    let said: String = all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?;
+    let output: String = all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?;
     let names: BTreeSet<&str> =
-        said.lines().filter_map(|line| line.split_whitespace().next()).collect();
-    let times = names.iter().flat_map(|name| parse_costs(&said, name)).map(|cost| cost.ms);
-    let (count, value) = times.fold((0, 0.0), |(count, most), ms| (count + 1, ms.max(most)));
+        output.lines().filter_map(|line| line.split_whitespace().next()).collect();
+    let times = names.iter().flat_map(|name| parse_costs(&output, name)).map(|cost| cost.ms);
+    let (count, value) = times.fold((0, 0.0), |(count, max), ms| (count + 1, ms.max(max)));
     let note = format!(
         "`cost 1000`: slowest of {count} checkers, best of {RUNS}; {}",
         describe_load_average()
@@ -92,7 +92,7 @@ pub(super) fn small_history_time(_: Effort) -> Result<Figure, Error> {
 
 /// The cached result of `squall check` on a file of a million transactions: the best time in
 /// seconds and the peak memory in bytes.
-static FROM_FILE: Mutex<Option<(f64, u64)>> = Mutex::new(None);
+static CACHED_FILE_COST: Mutex<Option<(f64, u64)>> = Mutex::new(None);
 
 pub(super) fn seconds_from_file(_: Effort) -> Result<Figure, Error> {
     file_cost_figure(|(seconds, _)| seconds)
@@ -103,8 +103,9 @@ pub(super) fn gigabytes_from_file(_: Effort) -> Result<Figure, Error> {
 }
 
 fn file_cost_figure(of: impl Fn((f64, u64)) -> f64) -> Result<Figure, Error> {
-    let mut known =
-        FROM_FILE.lock().map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
+    let mut known = CACHED_FILE_COST
+        .lock()
+        .map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
     let found = match *known {
         Some(found) => found,
         None => *known.insert(cost_from_file("list-append")?),
@@ -162,24 +163,24 @@ pub(super) fn register_file_memory(_: Effort) -> Result<Figure, Error> {
 /// Times `squall check` on the longest of Porcupine's invalid key-value histories, in seconds.
 pub(super) fn porcupine_kv_time(_: Effort) -> Result<Figure, Error> {
     let path = histories_dir()?.join("kv/c50-bad.txt");
-    let mut least = f64::INFINITY;
+    let mut best = f64::INFINITY;
     for _ in 0..RUNS {
         let ran =
             Program::new(measure::build_release_binary()?).args(["check"]).args([&path]).run()?;
         if ran.code != Some(1) {
-            let said = ran.stdout + &ran.stderr;
+            let output = ran.stdout + &ran.stderr;
             return Err(Error::Answer(format!(
-                "expected the verdict broken for {}, but got: {said}",
+                "expected the verdict broken for {}, but got: {output}",
                 path.display()
             )));
         }
-        least = ran.wall.as_secs_f64().min(least);
+        best = ran.wall.as_secs_f64().min(best);
     }
     let note = format!(
         "`squall check kv/c50-bad.txt`: broken, best of {RUNS}; {}",
         describe_load_average()
     );
-    Ok(Figure { value: least, note })
+    Ok(Figure { value: best, note })
 }
 
 /// Returns the total time to check all real-world histories with a known verdict, in milliseconds.
@@ -205,8 +206,9 @@ pub(super) fn real_histories_time(_: Effort) -> Result<Figure, Error> {
     let times = ran.json_lines()?;
     let times = times.iter().filter_map(|line| line.pointer("/stats/check_ms")?.as_f64());
     let times: Vec<f64> = times.collect();
-    let most = times.iter().copied().fold(0.0, f64::max);
-    let note = format!("{} files, slowest {most:.1} ms; {}", times.len(), describe_load_average());
+    let slowest = times.iter().copied().fold(0.0, f64::max);
+    let note =
+        format!("{} files, slowest {slowest:.1} ms; {}", times.len(), describe_load_average());
     Ok(Figure { value: times.iter().sum(), note })
 }
 
@@ -244,19 +246,19 @@ pub(super) fn max_decision_time<const CHECKER: usize>(effort: Effort) -> Result<
 
 /// Returns a checker's cost at each history size, and a note for the report.
 fn measure_costs(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error> {
-    let mut said = CACHED_OUTPUT
+    let mut output = CACHED_OUTPUT
         .lock()
         .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let sizes = match effort {
         Effort::Quick => "10000 40000",
         Effort::Full => "10000 100000 1000000",
     };
-    if said.is_none() {
+    if output.is_none() {
         let cost = build_benchmark("cost")?;
         let all = (0..RUNS).map(|_| Program::new(&cost).args(sizes.split(' ')).run_checked());
-        *said = Some(all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?);
+        *output = Some(all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?);
     }
-    let costs = parse_costs(said.as_deref().unwrap_or_default(), checker);
+    let costs = parse_costs(output.as_deref().unwrap_or_default(), checker);
     let each = costs.iter().map(|cost| {
         let Cost { operations, ms, verdict } = cost;
         format!("{operations} operations {ms} ms {verdict}")
@@ -272,9 +274,9 @@ fn measure_costs(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), E
 
 /// Parses a checker's lines, of the form `name operations 12 ms verdict`, and keeps the best time
 /// for each size.
-fn parse_costs(said: &str, checker: &str) -> Vec<Cost> {
+fn parse_costs(output: &str, checker: &str) -> Vec<Cost> {
     let mut costs: Vec<Cost> = Vec::new();
-    for line in said.lines() {
+    for line in output.lines() {
         let [name, operations, ms, "ms", verdict] = line.split_whitespace().collect::<Vec<_>>()[..]
         else {
             continue;
@@ -297,9 +299,9 @@ mod tests {
 
     #[test]
     fn rows_of_a_checker_are_found() {
-        let said = "register  10000   51 ms  held\nread edn  10000  83 ms  1 MiB\nregister  20000  \
-                    9 ms  unknown\nset-full 1 2 ms held\nregister  10000  40 ms  held\n";
-        let costs = parse_costs(said, "register");
+        let output = "register  10000   51 ms  held\nread edn  10000  83 ms  1 MiB\nregister  \
+                    20000  9 ms  unknown\nset-full 1 2 ms held\nregister  10000  40 ms  held\n";
+        let costs = parse_costs(output, "register");
         let found = costs.iter().map(|cost| (cost.ms, &*cost.verdict)).collect::<Vec<_>>();
         assert_eq!(found, [(40.0, "held"), (9.0, "unknown")]);
     }

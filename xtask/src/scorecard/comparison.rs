@@ -25,18 +25,18 @@ impl Benchmark {
 
     /// Returns the program's output and the machine's load. Only the first call runs the program.
     pub(super) fn cached_output(&self, effort: Effort) -> Result<(Value, String), Error> {
-        let mut said = self
+        let mut output = self
             .output
             .lock()
             .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
-        if let Some(said) = &*said {
-            return Ok(said.clone());
+        if let Some(output) = &*output {
+            return Ok(output.clone());
         }
         let argument = self.arguments[usize::from(effort != Effort::Quick)];
         let program = Program::new(build_benchmark(self.program)?);
         let ran =
             program.args([build_release_binary()?.as_os_str(), argument.as_ref()]).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
-        Ok(said.insert((value, describe_load_average())).clone())
+        Ok(output.insert((value, describe_load_average())).clone())
     }
 }

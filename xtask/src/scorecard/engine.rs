@@ -13,8 +13,8 @@ static CACHED_OUTPUT: Mutex<Option<(Value, String)>> = Mutex::new(None);
 
 /// Returns the engine's throughput relative to a bare event heap that moves the same bytes.
 pub(super) fn throughput_vs_bare_heap(effort: Effort) -> Result<Figure, Error> {
-    benchmark_figure(effort, "ratio", |said| {
-        format!("bare heap {} messages/s, median of 5 pairs", said["bare_heap"])
+    benchmark_figure(effort, "ratio", |output| {
+        format!("bare heap {} messages/s, median of 5 pairs", output["bare_heap"])
     })
 }
 
@@ -47,18 +47,18 @@ fn benchmark_figure(
     name: &str,
     note: fn(&Value) -> String,
 ) -> Result<Figure, Error> {
-    let mut said = CACHED_OUTPUT
+    let mut output = CACHED_OUTPUT
         .lock()
         .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let quick = if effort == Effort::Quick { &["--quick"][..] } else { &[] };
-    if said.is_none() {
+    if output.is_none() {
         let ran = Program::new(build_benchmark("engine")?).args(quick).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
-        *said = Some((value, describe_load_average()));
+        *output = Some((value, describe_load_average()));
     }
-    let (said, load) = said.as_ref().expect("the cache was just filled");
+    let (output, load) = output.as_ref().expect("the cache was just filled");
     let command = "`cargo run --release -p squall-benchmarks --bin engine";
     let quick = if effort == Effort::Quick { " -- --quick`" } else { "`" };
-    let note = format!("{command}{quick}: {}; {load}", note(said));
-    Ok(Figure { value: number_at(said, &format!("/{name}"))?, note })
+    let note = format!("{command}{quick}: {}; {load}", note(output));
+    Ok(Figure { value: number_at(output, &format!("/{name}"))?, note })
 }

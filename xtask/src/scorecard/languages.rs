@@ -104,19 +104,19 @@ const LANGUAGES: &[Language] = &[
 
 const LOAD: &str = "test --json -w broadcast --node-count 3 --rate 10 --time-limit 5";
 /// The number of seeds that run twice in each language, for a total of 1,000.
-const DOUBLED: usize = 200;
+const RERUN_SEEDS: usize = 200;
 
 /// Counts the runs whose hashes differ between two processes.
 pub(super) fn count_diverged_runs(_effort: Effort) -> Result<Figure, Error> {
-    let flags = format!("--recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}");
+    let flags = format!("--recovery 2 --nemesis partition,kill --seeds 0..{RERUN_SEEDS}");
     let (mut all, mut notes) = (0, Vec::new());
     for language in LANGUAGES {
         let node = BuiltNode::new(language)?;
         let [(_, first), (_, second)] = [node.sweep(&flags)?, node.sweep(&flags)?];
         let is_same = |(a, b): &(&Value, &Value)| !a["hash"].is_null() && a["hash"] == b["hash"];
-        let differing = DOUBLED - first.iter().zip(&second).filter(is_same).count();
+        let differing = RERUN_SEEDS - first.iter().zip(&second).filter(is_same).count();
         all += differing;
-        notes.push(format!("{} {differing} of {DOUBLED}", language.name));
+        notes.push(format!("{} {differing} of {RERUN_SEEDS}", language.name));
     }
     Ok(Figure {
         value: count_to_f64(all),
@@ -188,7 +188,7 @@ fn generate_and_build(language: &Language, squall: &Path, dir: &Path) -> Result<
     Program::new("sh").args(["-c", language.build]).current_dir(dir).run_checked().map(drop)
 }
 
-/// Returns the lines of the `sweep.jsonl` file that a sweep wrote in `folder`.
+/// Returns the lines of the `sweep.jsonl` file that a sweep wrote in `dir`.
 fn read_sweep_results(ran: &ProgramOutput, dir: &Path) -> Result<Vec<Value>, Error> {
     let verdict = ran.json_lines()?.pop().unwrap_or_default();
     let path = verdict.pointer("/paths/sweep").and_then(Value::as_str);

@@ -7,7 +7,7 @@ use crate::measure::Program;
 
 /// Returns the current commit, with `+changes` appended if any file other than the scorecard is
 /// modified.
-pub(super) fn commit() -> String {
+pub(super) fn current_commit() -> String {
     let hash = first_output_line("git", &["rev-parse", "--short=10", "HEAD"]);
     let changed = ["status", "--porcelain", "--", ".", ":!docs/scorecard.md"];
     let is_clean = first_output_line("git", &changed).is_empty();
@@ -15,12 +15,12 @@ pub(super) fn commit() -> String {
 }
 
 /// Returns today's date in UTC.
-pub(super) fn date() -> String {
+pub(super) fn current_date() -> String {
     first_output_line("date", &["-u", "+%Y-%m-%d"])
 }
 
 /// Describes the processor, core count, operating system and compiler.
-pub(super) fn description() -> String {
+pub(super) fn describe_machine() -> String {
     let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = processors.lines().find(|line| line.starts_with("model name"));
     let model = model.and_then(|line| line.split_once(':')).map_or("", |(_, model)| model.trim());

@@ -88,9 +88,9 @@ enum Relation {
     Less,
     AtMost,
     AtLeast,
-    More,
+    Greater,
     Exactly,
-    Shown,
+    Informational,
 }
 
 impl Target {
@@ -115,7 +115,7 @@ impl Target {
     /// Requires a result greater than `number`.
     #[must_use]
     pub const fn greater_than(number: f64, unit: &'static str) -> Self {
-        Self { relation: Relation::More, number, unit }
+        Self { relation: Relation::Greater, number, unit }
     }
 
     /// Requires a result equal to `number`. Intended for counts.
@@ -127,7 +127,7 @@ impl Target {
     /// Accepts any finite result, for figures that are only informational.
     #[must_use]
     pub const fn informational(unit: &'static str) -> Self {
-        Self { relation: Relation::Shown, number: 0.0, unit }
+        Self { relation: Relation::Informational, number: 0.0, unit }
     }
 
     /// Returns whether `value` meets the target. NaN never does.
@@ -137,9 +137,9 @@ impl Target {
             Relation::Less => value < self.number,
             Relation::AtMost => value <= self.number,
             Relation::AtLeast => value >= self.number,
-            Relation::More => value > self.number,
+            Relation::Greater => value > self.number,
             Relation::Exactly => value.total_cmp(&self.number).is_eq(),
-            Relation::Shown => value.is_finite(),
+            Relation::Informational => value.is_finite(),
         }
     }
 }
@@ -150,9 +150,9 @@ impl fmt::Display for Target {
             Relation::Less => "<",
             Relation::AtMost => "≤",
             Relation::AtLeast => "≥",
-            Relation::More => ">",
+            Relation::Greater => ">",
             Relation::Exactly => "=",
-            Relation::Shown => return f.write_str("none"),
+            Relation::Informational => return f.write_str("none"),
         };
         write!(f, "{relation} {}", report::format_quantity(self.number, self.unit))
     }
@@ -178,8 +178,8 @@ impl Options {
 /// The outcome of measuring a row.
 #[derive(Clone, Debug)]
 enum Outcome {
-    Held(Figure),
-    Short(Figure),
+    Met(Figure),
+    Missed(Figure),
     /// The benchmark failed, which counts as a missed target.
     Failed(String),
     /// The row was not selected, has not run yet, or has no scaled-down benchmark.
@@ -202,9 +202,9 @@ pub fn run(rows: &[Row], order: &Options) -> Result<bool, Error> {
             report::write_page(path, rows, &outcomes)?;
         }
     }
-    let asked = rows.iter().zip(&outcomes).filter(|(row, _)| order.is_selected(row));
-    print_line(&report::render_table(asked))?;
-    let is_short = |outcome: &Outcome| matches!(outcome, Outcome::Short(_) | Outcome::Failed(_));
+    let selected = rows.iter().zip(&outcomes).filter(|(row, _)| order.is_selected(row));
+    print_line(&report::render_table(selected))?;
+    let is_short = |outcome: &Outcome| matches!(outcome, Outcome::Missed(_) | Outcome::Failed(_));
     Ok(!outcomes.iter().any(is_short))
 }
 
@@ -236,7 +236,7 @@ fn measure_row(row: &Row, order: &Options) -> Outcome {
                     &format!("; took {spent} s, exceeding its --quick budget of {budget} s");
             }
             let held = row.target.is_met_by(figure.value);
-            if held { Outcome::Held(figure) } else { Outcome::Short(figure) }
+            if held { Outcome::Met(figure) } else { Outcome::Missed(figure) }
         }
         Err(error) => Outcome::Failed(error.to_string()),
     }

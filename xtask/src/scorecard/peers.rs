@@ -14,7 +14,7 @@ use crate::{Error, root};
 
 /// Histories that take the fastest peer at least this many milliseconds are compared individually.
 /// The times of the others are summed.
-const LONG_MS: f64 = 1.0;
+const LONG_FILE_MS: f64 = 1.0;
 
 /// Builds the `versus` program and returns its path.
 pub(super) fn build_versus() -> Result<PathBuf, Error> {
@@ -27,11 +27,11 @@ pub(super) fn build_versus() -> Result<PathBuf, Error> {
 
 /// The environment variable that points to a checkout of Porcupine to include in the comparison.
 /// This requires Go.
-const PORCUPINE: &str = "PORCUPINE";
+const PORCUPINE_VAR: &str = "PORCUPINE";
 
 /// Returns Porcupine's time per file in milliseconds, or an empty map if there is no checkout.
 fn porcupine_times(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
-    let Some(checkout) = std::env::var_os(PORCUPINE) else { return Ok(BTreeMap::new()) };
+    let Some(checkout) = std::env::var_os(PORCUPINE_VAR) else { return Ok(BTreeMap::new()) };
     let scratch = ScratchDir::new("porcupine")?;
     let path = |name: &str| scratch.path().join(name);
     let io = |path: PathBuf| move |error| Error::Io(path.display().to_string(), error);
@@ -57,11 +57,12 @@ fn porcupine_times(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
 }
 
 /// The cached times of squall and of the fastest peer for each file, in milliseconds.
-static TIMES: Mutex<Option<Vec<(String, f64, f64)>>> = Mutex::new(None);
+static CACHED_TIMES: Mutex<Option<Vec<(String, f64, f64)>>> = Mutex::new(None);
 
 fn measure_timings() -> Result<Vec<(String, f64, f64)>, Error> {
-    let mut known =
-        TIMES.lock().map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
+    let mut known = CACHED_TIMES
+        .lock()
+        .map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
     if let Some(known) = &*known {
         return Ok(known.clone());
     }
@@ -86,7 +87,7 @@ fn parse_timing(line: &Value) -> Result<(String, f64, f64), Error> {
 
 /// Describes how the times were measured.
 fn describe_method() -> &'static str {
-    if std::env::var_os(PORCUPINE).is_some() {
+    if std::env::var_os(PORCUPINE_VAR).is_some() {
         "`versus files`, including Porcupine"
     } else {
         "`versus files`, without $PORCUPINE"
@@ -94,10 +95,10 @@ fn describe_method() -> &'static str {
 }
 
 /// Returns squall's worst time relative to the fastest peer, among the files that reach
-/// [`LONG_MS`].
+/// [`LONG_FILE_MS`].
 pub(super) fn long_files_time_ratio(_: Effort) -> Result<Figure, Error> {
     let times = measure_timings()?;
-    let long: Vec<_> = times.iter().filter(|(.., best)| *best >= LONG_MS).collect();
+    let long: Vec<_> = times.iter().filter(|(.., best)| *best >= LONG_FILE_MS).collect();
     let value = long.iter().map(|(_, ours, best)| ours / best).fold(f64::NAN, f64::max);
     let each = long.iter().map(|(file, ours, best)| format!("{file} {ours:.3} vs. {best:.3} ms"));
     let each = each.collect::<Vec<_>>().join(", ");
@@ -107,10 +108,10 @@ pub(super) fn long_files_time_ratio(_: Effort) -> Result<Figure, Error> {
     })
 }
 
-/// Returns squall's total time relative to the fastest peer, for the files below [`LONG_MS`].
+/// Returns squall's total time relative to the fastest peer, for the files below [`LONG_FILE_MS`].
 pub(super) fn short_files_time_ratio(_: Effort) -> Result<Figure, Error> {
     let times = measure_timings()?;
-    let short = || times.iter().filter(|(.., best)| *best < LONG_MS);
+    let short = || times.iter().filter(|(.., best)| *best < LONG_FILE_MS);
     let ours: f64 = short().map(|(_, ours, _)| ours).sum();
     let best: f64 = short().map(|(.., best)| best).sum();
     let count = short().count();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::trial::{Trial, count_held, count_to_f64, run_test_cached};
+use super::trial::{TestResult, count_held, count_to_f64, run_test_cached};
 use super::{Effort, Figure};
 use crate::measure::{self, Median, Program, build_benchmark, describe_load_average, number_at};
 use crate::{Error, root};
@@ -18,9 +18,9 @@ fn run_benchmark(words: &[&str]) -> Result<Value, Error> {
     serde_json::from_str(last).map_err(|error| Error::Answer(format!("{error}: {last:?}")))
 }
 
-fn format_note(word: &str, made_of: &str) -> String {
+fn format_note(args: &str, made_of: &str) -> String {
     let command = "`cargo run --release -p squall-benchmarks --bin processes --";
-    format!("{command} {word}`: {made_of}; {}", describe_load_average())
+    format!("{command} {args}`: {made_of}; {}", describe_load_average())
 }
 
 /// Returns the messages per second routed between two processes, with tracing enabled.
@@ -50,9 +50,9 @@ pub(super) fn test_overhead(_effort: Effort) -> Result<Figure, Error> {
 
 /// Returns how much later deliveries are than a plain sleep, at p99 and in milliseconds.
 pub(super) fn delivery_lateness(_effort: Effort) -> Result<Figure, Error> {
-    let said = run_benchmark(&["late", "25"])?;
-    let (late, slept) = (number_at(&said, "/late_p99_ms")?, number_at(&said, "/sleep_p99_ms")?);
-    let count = number_at(&said, "/deliveries")?;
+    let output = run_benchmark(&["late", "25"])?;
+    let (late, slept) = (number_at(&output, "/late_p99_ms")?, number_at(&output, "/sleep_p99_ms")?);
+    let count = number_at(&output, "/deliveries")?;
     let made_of =
         format!("p99 lateness: {late} ms for {count} deliveries, {slept} ms for 200 sleeps");
     Ok(Figure { value: (late - slept).max(0.0), note: format_note("late 25", &made_of) })
@@ -147,12 +147,12 @@ pub(super) fn third_party_challenges_passed(effort: Effort) -> Result<Figure, Er
     Ok(figure)
 }
 
-const HOSTILE: [&str; 7] =
+const HOSTILE_MODES: [&str; 7] =
     ["huge-line", "bad-utf8", "children", "daemon", "deep-json", "big-int", "never-reads"];
 /// The time limit of runs with a hostile node.
 const HOSTILE_SECONDS: f64 = 1.0;
 
-fn run_hostile_node(mode: &str) -> Result<Arc<Trial>, Error> {
+fn run_hostile_node(mode: &str) -> Result<Arc<TestResult>, Error> {
     let node = "-w echo --clock wall --bin tests/nodes/hostile.py --node-count 2";
     run_test_cached(&format!(
         "{node} --time-limit {HOSTILE_SECONDS} --recovery 1 --seed 1 -- --mode {mode}"
@@ -161,7 +161,7 @@ fn run_hostile_node(mode: &str) -> Result<Arc<Trial>, Error> {
 
 /// Returns squall's peak resident memory over all hostile nodes, in megabytes.
 pub(super) fn hostile_memory(_effort: Effort) -> Result<Figure, Error> {
-    worst_hostile("MB", |trial| {
+    worst_hostile_figure("MB", |trial| {
         let bytes = trial.resident_bytes_max;
         let bytes = bytes.ok_or_else(|| Error::Answer(String::from("/proc is not available")))?;
         Ok(bytes as f64 / 1e6)
@@ -170,15 +170,18 @@ pub(super) fn hostile_memory(_effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the longest delay from the time limit to the verdict over all hostile nodes, in seconds.
 pub(super) fn hostile_verdict_delay(_effort: Effort) -> Result<Figure, Error> {
-    worst_hostile("s", |trial| match trial.verdict_name() {
+    worst_hostile_figure("s", |trial| match trial.verdict_name() {
         "no verdict" => Ok(f64::INFINITY),
         _ => Ok(trial.seconds() - HOSTILE_SECONDS),
     })
 }
 
-fn worst_hostile(unit: &str, of: fn(&Trial) -> Result<f64, Error>) -> Result<Figure, Error> {
+fn worst_hostile_figure(
+    unit: &str,
+    of: fn(&TestResult) -> Result<f64, Error>,
+) -> Result<Figure, Error> {
     let (mut value, mut notes) = (f64::NEG_INFINITY, Vec::new());
-    for mode in HOSTILE {
+    for mode in HOSTILE_MODES {
         let trial = run_hostile_node(mode)?;
         let amount = of(&trial)?;
         value = value.max(amount);

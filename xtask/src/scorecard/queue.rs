@@ -24,23 +24,23 @@ pub(super) fn three_member_throughput(effort: Effort) -> Result<Figure, Error> {
 
 /// Returns the memory for a million waiting jobs, relative to beanstalkd.
 pub(super) fn memory_vs_beanstalkd(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.cached_output(effort)?;
-    let [ours, theirs] = [1, 2].map(|at| said["memory"][at].to_string());
+    let (output, load) = BENCHMARK.cached_output(effort)?;
+    let [ours, theirs] = [1, 2].map(|at| output["memory"][at].to_string());
     let note = format!("{ours} bytes per job, beanstalkd {theirs}; {load}");
-    Ok(Figure { value: number_at(&said, "/memory/0")?, note })
+    Ok(Figure { value: number_at(&output, "/memory/0")?, note })
 }
 
 /// Returns the ratio of the throughput with a million waiting jobs to that with 100,000.
 pub(super) fn large_backlog_throughput(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.cached_output(effort)?;
-    let theirs = &said["crowd"][1];
+    let (output, load) = BENCHMARK.cached_output(effort)?;
+    let theirs = &output["crowd"][1];
     let note = format!("64 clients on one member; beanstalkd {theirs}; median of 5 pairs; {load}");
-    Ok(Figure { value: number_at(&said, "/crowd/0")?, note })
+    Ok(Figure { value: number_at(&output, "/crowd/0")?, note })
 }
 
 fn benchmark_figure(effort: Effort, name: &str) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.cached_output(effort)?;
-    let [ours, theirs] = [1, 2].map(|at| said[name][at].to_string());
+    let (output, load) = BENCHMARK.cached_output(effort)?;
+    let [ours, theirs] = [1, 2].map(|at| output[name][at].to_string());
     let note = format!("{ours} cycles/s, beanstalkd {theirs}; median of 5 pairs; {load}");
-    Ok(Figure { value: number_at(&said, &format!("/{name}/0"))?, note })
+    Ok(Figure { value: number_at(&output, &format!("/{name}/0"))?, note })
 }

@@ -20,7 +20,7 @@ Numbered challenges, such as 3d, are those of [Gossip Glomers](maelstrom.md).
 ";
 
 /// The content of a cell that has no value.
-const EMPTY: &str = "–";
+const EMPTY_CELL: &str = "–";
 const MISSED: &str = "missed";
 const FAILED: &str = "failed";
 
@@ -66,12 +66,13 @@ pub(super) fn format_quantity(value: f64, unit: &str) -> String {
 
 fn row_cells(row: &Row, outcome: &Outcome) -> Cells {
     let measured = |figure: &Figure| format_quantity(figure.value, row.target.unit);
-    let met = if matches!(row.target.relation, Relation::Shown) { EMPTY } else { "met" };
+    let met =
+        if matches!(row.target.relation, Relation::Informational) { EMPTY_CELL } else { "met" };
     let (result, status, note) = match outcome {
-        Outcome::Held(figure) => (measured(figure), met, figure.note.clone()),
-        Outcome::Short(figure) => (measured(figure), MISSED, figure.note.clone()),
-        Outcome::Failed(why) => (EMPTY.into(), FAILED, why.clone()),
-        Outcome::NotRun => (EMPTY.into(), "not run", String::new()),
+        Outcome::Met(figure) => (measured(figure), met, figure.note.clone()),
+        Outcome::Missed(figure) => (measured(figure), MISSED, figure.note.clone()),
+        Outcome::Failed(why) => (EMPTY_CELL.into(), FAILED, why.clone()),
+        Outcome::NotRun => (EMPTY_CELL.into(), "not run", String::new()),
     };
     let target = row.target.to_string();
     [row.topic.into(), row.figure.into(), result, target, status.into(), note]
@@ -109,9 +110,9 @@ pub(super) fn write_page(path: &Path, rows: &[Row], outcomes: &[Outcome]) -> Res
     let path = root().join(path);
     let before = fs::read_to_string(&path).unwrap_or_default();
     let stamp = RunMetadata {
-        commit: machine::commit(),
-        date: machine::date(),
-        machine: machine::description(),
+        commit: machine::current_commit(),
+        date: machine::current_date(),
+        machine: machine::describe_machine(),
     };
     let page = render_page(rows, outcomes, &stamp, &before);
     fs::write(&path, page).map_err(|error| Error::Io(path.display().to_string(), error))
@@ -160,8 +161,8 @@ fn page_entry(
         return Entry { metric, result, target, status, commit: commit.into() };
     }
     // A previous status is only valid if the target has not changed.
-    let kept = previous.get(&metric).filter(|kept| kept.target == target).cloned();
-    kept.unwrap_or_else(|| Entry { metric, result, target, status, commit: EMPTY.into() })
+    let old_entry = previous.get(&metric).filter(|old_entry| old_entry.target == target).cloned();
+    old_entry.unwrap_or_else(|| Entry { metric, result, target, status, commit: EMPTY_CELL.into() })
 }
 
 /// Renders the summary of all rows that missed their target or could not be measured.

@@ -11,9 +11,9 @@ use super::{
 
 /// All rows, grouped by topic.
 pub static ROWS: LazyLock<Vec<Row>> =
-    LazyLock::new(|| [CORE, systems::ROWS, services::ROWS].concat());
+    LazyLock::new(|| [CORE_ROWS, systems::ROWS, services::ROWS].concat());
 
-const CORE: &[Row] = &[
+const CORE_ROWS: &[Row] = &[
     row(
         "first",
         "run time, excluding the build",
@@ -536,7 +536,7 @@ const CORE: &[Row] = &[
         "checkers",
         "time to decide or give up: register, 100 clients on one key",
         Target::at_most(60.0, "s"),
-        checkers::max_decision_time::<{ checkers::REGISTER_CROWDED }>,
+        checkers::max_decision_time::<{ checkers::REGISTER_CONCURRENT }>,
     )
     .with_quick_budget(5),
     row(
@@ -694,13 +694,13 @@ const CORE: &[Row] = &[
 pub(super) const ZERO: Target = Target::exactly(0.0, "");
 
 /// A benchmark function.
-type Measure = fn(Effort) -> Result<Figure, Error>;
+type MeasureFn = fn(Effort) -> Result<Figure, Error>;
 
 pub(super) const fn row(
     topic: &'static str,
     figure: &'static str,
     target: Target,
-    measure: Measure,
+    measure: MeasureFn,
 ) -> Row {
     Row { topic, figure, target, measure, quick: None }
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::trial::{Trial, count_to_f64, percent, run_test_cached};
+use super::trial::{TestResult, count_to_f64, percent, run_test_cached};
 use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{describe_load_average, number_at};
@@ -24,12 +24,12 @@ pub(super) const LIN_KV: usize = 3;
 pub(super) const ABD: usize = 4;
 pub(super) const ABD_ASYNC: usize = 5;
 
-const STORM: &str =
+const FAULT_FLAGS: &str =
     "--node-count 5 --rate 20 --time-limit 10 --nemesis partition,kill --nemesis-interval 1";
 
-fn sweep(node: usize, effort: Effort) -> Result<Arc<Trial>, Error> {
+fn sweep(node: usize, effort: Effort) -> Result<Arc<TestResult>, Error> {
     let seeds = if effort == Effort::Quick { 200 } else { 10_000 };
-    run_test_cached(&format!("{} {STORM} --seeds 0..{seeds}", NODES[node]))
+    run_test_cached(&format!("{} {FAULT_FLAGS} --seeds 0..{seeds}", NODES[node]))
 }
 
 /// Counts a node's seeds whose verdict is neither `held` nor `not exercised`.
@@ -38,7 +38,7 @@ pub(super) fn failing_seeds<const NODE: usize>(effort: Effort) -> Result<Figure,
     Ok(trial.figure(count_to_f64(count_failing_seeds(&trial)), &trial.format_verdict_counts()))
 }
 
-fn count_failing_seeds(trial: &Trial) -> usize {
+fn count_failing_seeds(trial: &TestResult) -> usize {
     trial.seeds.len() - trial.seeds_with_verdict("held") - trial.seeds_with_verdict("not exercised")
 }
 
@@ -61,8 +61,9 @@ pub(super) fn sweep_minutes<const NODE: usize>(effort: Effort) -> Result<Figure,
 /// Counts the seeds whose hash differs in a second OS process.
 pub(super) fn diverged_seeds<const NODE: usize>(effort: Effort) -> Result<Figure, Error> {
     let seeds = rerun_seed_count(effort);
-    let of =
-        |jobs: &str| run_test_cached(&format!("{} {STORM} --seeds 0..{seeds}{jobs}", NODES[NODE]));
+    let of = |jobs: &str| {
+        run_test_cached(&format!("{} {FAULT_FLAGS} --seeds 0..{seeds}{jobs}", NODES[NODE]))
+    };
     let (alone, beside) = (of(" --jobs 1")?, of(" --jobs 2")?);
     let note = format!("vs. --jobs 2: {} seeds compared by hash", beside.seeds.len());
     Ok(alone.figure(count_to_f64(count_differing_hashes(&alone, &beside)), &note))
@@ -77,7 +78,7 @@ pub(super) fn handler_async_diverged_seeds(effort: Effort) -> Result<Figure, Err
 }
 
 /// Counts the seeds whose hashes differ. A seed that is missing from one sweep counts as different.
-fn count_differing_hashes(one: &Trial, other: &Trial) -> usize {
+fn count_differing_hashes(one: &TestResult, other: &TestResult) -> usize {
     let lacking = one.seeds.len().abs_diff(other.seeds.len());
     let differ = |(one, other): &(&serde_json::Value, &serde_json::Value)| {
         one["seed"] != other["seed"] || one["hash"] != other["hash"] || one["hash"].is_null()
@@ -85,21 +86,23 @@ fn count_differing_hashes(one: &Trial, other: &Trial) -> usize {
     lacking + one.seeds.iter().zip(&other.seeds).filter(differ).count()
 }
 
-const DIFFERED: &str = "/double_runs/differed";
-const TRIED: &str = "/double_runs/tried";
+const DIFFERED_POINTER: &str = "/double_runs/differed";
+const TRIED_POINTER: &str = "/double_runs/tried";
 
 /// Counts the seeds that differ when run twice in one process, over all built-in nodes.
 pub(super) fn rerun_diverged_seeds(effort: Effort) -> Result<Figure, Error> {
     let seeds = rerun_seed_count(effort);
     let (mut value, mut notes) = (0.0, Vec::new());
     for node in NODES {
-        let trial = run_test_cached(&format!("{node} {STORM} --seeds 0..{seeds} --double"))?;
-        let (differed, tried) =
-            (number_at(&trial.verdict, DIFFERED)?, number_at(&trial.verdict, TRIED)?);
+        let trial = run_test_cached(&format!("{node} {FAULT_FLAGS} --seeds 0..{seeds} --double"))?;
+        let (differed, tried) = (
+            number_at(&trial.verdict, DIFFERED_POINTER)?,
+            number_at(&trial.verdict, TRIED_POINTER)?,
+        );
         value += differed;
         notes.push(format!("{node}: {differed} of {tried}"));
     }
-    let command = format!("`squall test NODE {STORM} --seeds 0..{seeds} --double`");
+    let command = format!("`squall test NODE {FAULT_FLAGS} --seeds 0..{seeds} --double`");
     Ok(Figure { value, note: format!("{command}; {}", notes.join("; ")) })
 }
 

@@ -9,10 +9,10 @@ use super::{Effort, Figure, Row, Target, rpc};
 use crate::measure::{Program, build_release_binary, describe_load_average, number_at};
 use crate::{Error, root};
 
-const AT_PAR: Target = Target::at_least(1.0, "x");
+const PARITY_TARGET: Target = Target::at_least(1.0, "x");
 
 pub(super) const ROWS: &[Row] = &[
-    row("rpc", "calls per second relative to tarpc", AT_PAR, rpc::call_rate_vs_tarpc),
+    row("rpc", "calls per second relative to tarpc", PARITY_TARGET, rpc::call_rate_vs_tarpc),
     row(
         "gossip",
         "time to detect a crash, relative to serf",
@@ -50,10 +50,18 @@ pub(super) const ROWS: &[Row] = &[
         Target::informational(""),
         cache_tests_passed,
     ),
-    row("files", "4 KiB PUT, relative to Garage", AT_PAR, |_| FILES.ratio_to_peer("small-put")),
-    row("files", "4 KiB GET, relative to Garage", AT_PAR, |_| FILES.ratio_to_peer("small-get")),
-    row("files", "64 MiB PUT, relative to Garage", AT_PAR, |_| FILES.ratio_to_peer("large-put")),
-    row("files", "64 MiB GET, relative to Garage", AT_PAR, |_| FILES.ratio_to_peer("large-get")),
+    row("files", "4 KiB PUT, relative to Garage", PARITY_TARGET, |_| {
+        FILES.ratio_to_peer("small-put")
+    }),
+    row("files", "4 KiB GET, relative to Garage", PARITY_TARGET, |_| {
+        FILES.ratio_to_peer("small-get")
+    }),
+    row("files", "64 MiB PUT, relative to Garage", PARITY_TARGET, |_| {
+        FILES.ratio_to_peer("large-put")
+    }),
+    row("files", "64 MiB GET, relative to Garage", PARITY_TARGET, |_| {
+        FILES.ratio_to_peer("large-get")
+    }),
     row(
         "files",
         "peak memory of a member during a 5 GB upload",

@@ -30,16 +30,16 @@ pub(super) fn idle_speed(_: Effort) -> Result<Figure, Error> {
 }
 
 fn benchmark_figure(name: &str, unit: &str) -> Result<Figure, Error> {
-    let mut said = CACHED_OUTPUT
+    let mut output = CACHED_OUTPUT
         .lock()
         .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
-    if said.is_none() {
+    if output.is_none() {
         let ran = Program::new(build_versus()?).args(["simulators"]).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
-        *said = Some((value, describe_load_average()));
+        *output = Some((value, describe_load_average()));
     }
-    let (said, load) = said.as_ref().expect("the cache was just filled");
-    let rates = &said[name];
+    let (output, load) = output.as_ref().expect("the cache was just filled");
+    let rates = &output[name];
     let note = format!(
         "`versus simulators`: {} {unit}, turmoil {}, madsim {}; 1 ms latency, CPU time, median of \
          7 rounds; {load}",

@@ -10,7 +10,7 @@ const fn comparison_benchmark(what: &'static str) -> Benchmark {
 }
 
 static SPEED: Benchmark = comparison_benchmark("speed");
-static FAIL_OVER: Benchmark = comparison_benchmark("fail-over");
+static FAILOVER: Benchmark = comparison_benchmark("fail-over");
 static SIZES: [Benchmark; 2] = [comparison_benchmark("1000000"), comparison_benchmark("10000000")];
 
 /// Returns the `redis-benchmark` throughput relative to Redis.
@@ -62,8 +62,8 @@ pub(super) fn snapshot_time(effort: Effort) -> Result<Figure, Error> {
 /// Returns the combined time of a backup and a restore, in seconds. The program fails if the
 /// restored data differs.
 pub(super) fn backup_restore_time<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = SIZES[SIZE].cached_output(effort)?;
-    let (backup, restore) = (number_at(&said, "/backup")?, number_at(&said, "/restore")?);
+    let (output, load) = SIZES[SIZE].cached_output(effort)?;
+    let (backup, restore) = (number_at(&output, "/backup")?, number_at(&output, "/restore")?);
     let note = format!("backup {backup:.1} s, restore {restore:.1} s; all keys compared; {load}");
     Ok(Figure { value: backup + restore, note })
 }
@@ -74,15 +74,15 @@ fn ratio_to_redis(
     name: &str,
     unit: &str,
 ) -> Result<Figure, Error> {
-    let (said, load) = beside.cached_output(effort)?;
-    let part = |part: &str| number_at(&said, &format!("/{name}/{part}"));
+    let (output, load) = beside.cached_output(effort)?;
+    let part = |part: &str| number_at(&output, &format!("/{name}/{part}"));
     let note = format!("{:.0} vs. {:.0} {unit}; {load}", part("ours")?, part("redis")?);
     Ok(Figure { value: part("ratio")?, note })
 }
 
 fn ratio_to_redis_cluster(effort: Effort, name: &str, unit: &str) -> Result<Figure, Error> {
-    let (said, load) = FAIL_OVER.cached_output(effort)?;
-    let part = |part: &str| number_at(&said, &format!("/{part}/{name}"));
+    let (output, load) = FAILOVER.cached_output(effort)?;
+    let part = |part: &str| number_at(&output, &format!("/{part}/{name}"));
     let note = format!("Redis Cluster {:.0} {unit}; {load}", part("redis")?);
     Ok(Figure { value: part("ours")?, note })
 }

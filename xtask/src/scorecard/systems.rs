@@ -4,8 +4,8 @@ use super::rows::{ZERO, row};
 use super::{Row, Target, chat, members, queue, store};
 
 /// The speed and memory targets, relative to Redis.
-const AS_FAST: Target = Target::at_least(1.0, "x");
-const AS_SMALL: Target = Target::at_most(1.2, "x");
+const SPEED_TARGET: Target = Target::at_least(1.0, "x");
+const MEMORY_TARGET: Target = Target::at_most(1.2, "x");
 
 pub(super) const ROWS: &[Row] = &[
     row(
@@ -120,25 +120,25 @@ pub(super) const ROWS: &[Row] = &[
     row(
         "store",
         "SET throughput relative to Redis, one member",
-        AS_FAST,
+        SPEED_TARGET,
         store::throughput_vs_redis::<0>,
     ),
     row(
         "store",
         "GET throughput relative to Redis, one member",
-        AS_FAST,
+        SPEED_TARGET,
         store::throughput_vs_redis::<1>,
     ),
     row(
         "store",
         "pipelined SET throughput relative to Redis",
-        AS_FAST,
+        SPEED_TARGET,
         store::throughput_vs_redis::<2>,
     ),
     row(
         "store",
         "pipelined GET throughput relative to Redis",
-        AS_FAST,
+        SPEED_TARGET,
         store::throughput_vs_redis::<3>,
     ),
     row(
@@ -154,7 +154,7 @@ pub(super) const ROWS: &[Row] = &[
         store::failover_time,
     ),
     row("store", "acknowledged writes lost during failover", ZERO, store::lost_writes),
-    row("store", "1 M keys: memory relative to Redis", AS_SMALL, store::memory_per_key::<0>),
+    row("store", "1 M keys: memory relative to Redis", MEMORY_TARGET, store::memory_per_key::<0>),
     row(
         "store",
         "1 M keys: pipelined SET throughput relative to Redis",
@@ -179,7 +179,7 @@ pub(super) const ROWS: &[Row] = &[
         Target::informational("s"),
         store::backup_restore_time::<0>,
     ),
-    row("store", "10 M keys: memory relative to Redis", AS_SMALL, store::memory_per_key::<1>),
+    row("store", "10 M keys: memory relative to Redis", MEMORY_TARGET, store::memory_per_key::<1>),
     row(
         "store",
         "10 M keys: pipelined SET throughput relative to Redis",

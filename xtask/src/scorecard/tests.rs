@@ -19,10 +19,11 @@ const fn row(figure: &'static str, target: Target) -> Row {
     }
 }
 
-const HELD: Row = row("held", Target::less_than(4.0, "min"));
-const SHORT: Row = row("short", Target::at_least(1_500_000.0, "messages/s"));
-const SLOW: Row = Row { quick: None, topic: "b", ..row("slow", Target::at_most(2.0, "s")) };
-const FAILS: Row = Row { measure: failing_measure, ..row("fails", Target::greater_than(1.0, "")) };
+const MET_ROW: Row = row("held", Target::less_than(4.0, "min"));
+const MISSED_ROW: Row = row("short", Target::at_least(1_500_000.0, "messages/s"));
+const SLOW_ROW: Row = Row { quick: None, topic: "b", ..row("slow", Target::at_most(2.0, "s")) };
+const FAILING_ROW: Row =
+    Row { measure: failing_measure, ..row("fails", Target::greater_than(1.0, "")) };
 
 fn options(topic: Option<&str>, effort: Effort) -> Options {
     Options { topic: topic.map(String::from), effort, out: None }
@@ -35,18 +36,21 @@ fn measure_rows(rows: &[Row], order: &Options) -> Vec<Outcome> {
 #[test]
 fn short_and_failed_rows_fail_the_whole() {
     let quick = options(None, Effort::Quick);
-    assert!(run(&[HELD], &quick).expect("the options are valid"));
-    assert!(!run(&[HELD, SHORT], &quick).expect("the options are valid"));
-    assert!(!run(&[HELD, FAILS], &quick).expect("the options are valid"));
+    assert!(run(&[MET_ROW], &quick).expect("the options are valid"));
+    assert!(!run(&[MET_ROW, MISSED_ROW], &quick).expect("the options are valid"));
+    assert!(!run(&[MET_ROW, FAILING_ROW], &quick).expect("the options are valid"));
     // Rows that are not run do not affect the result.
-    assert!(run(&[HELD, SLOW], &quick).expect("the options are valid"));
-    assert!(run(&[SHORT, SLOW], &options(Some("b"), Effort::Full)).expect("the options are valid"));
+    assert!(run(&[MET_ROW, SLOW_ROW], &quick).expect("the options are valid"));
+    assert!(
+        run(&[MISSED_ROW, SLOW_ROW], &options(Some("b"), Effort::Full))
+            .expect("the options are valid")
+    );
 }
 
 #[test]
 fn an_unknown_topic_lists_those_that_exist() {
     let error =
-        run(&[HELD, SLOW], &options(Some("c"), Effort::Full)).expect_err("c is not a topic");
+        run(&[MET_ROW, SLOW_ROW], &options(Some("c"), Effort::Full)).expect_err("c is not a topic");
     assert_eq!(error.to_string(), "unknown topic \"c\"; the topics are a, b");
 }
 
@@ -93,7 +97,7 @@ fn what_is_only_shown_takes_any_number() {
 
 #[test]
 fn the_table_is_aligned() {
-    let rows = [HELD, SHORT, SLOW, FAILS];
+    let rows = [MET_ROW, MISSED_ROW, SLOW_ROW, FAILING_ROW];
     let table = render_table(rows.iter().zip(&measure_rows(&rows, &options(None, Effort::Quick))));
     let expected = "\
 topic  metric  result        target                  status
@@ -110,24 +114,25 @@ fn run_metadata(commit: &str) -> RunMetadata {
 
 #[test]
 fn a_row_that_was_not_run_keeps_its_previous_result() {
-    let rows = [HELD, SLOW];
+    let rows = [MET_ROW, SLOW_ROW];
     let full = measure_rows(&rows, &options(None, Effort::Full));
     let first = render_page(&rows, &full, &run_metadata("first"), "");
-    let kept = "| slow | 2 s | ≤ 2 s | met | first |";
-    assert!(first.contains(kept), "{first}");
+    let old_line = "| slow | 2 s | ≤ 2 s | met | first |";
+    assert!(first.contains(old_line), "{first}");
     assert!(first.contains("## Missed targets\n\nNone.\n"), "{first}");
     let quick = measure_rows(&rows, &options(None, Effort::Quick));
     let second = render_page(&rows, &quick, &run_metadata("second"), &first);
     assert!(second.contains("| held | 2 min | < 4 min | met | second |"), "{second}");
-    assert!(second.contains(kept), "{second}");
-    let stricter = [Row { target: Target::less_than(1.0, "s"), ..SLOW }];
+    assert!(second.contains(old_line), "{second}");
+    let stricter = [Row { target: Target::less_than(1.0, "s"), ..SLOW_ROW }];
     let third = render_page(&stricter, &[Outcome::NotRun], &run_metadata("third"), &first);
     assert!(third.contains("| slow | – | < 1 s | not run | – |"), "{third}");
 }
 
 #[test]
 fn the_page_survives_a_round_trip() {
-    let rows = [HELD, SHORT, FAILS, row("shown", Target::informational("s")), SLOW];
+    let rows =
+        [MET_ROW, MISSED_ROW, FAILING_ROW, row("shown", Target::informational("s")), SLOW_ROW];
     let quick = measure_rows(&rows, &options(None, Effort::Quick));
     let first = render_page(&rows, &quick, &run_metadata("first"), "");
     let missed = "| [a](#a) | short | 2 messages/s | ≥ 1,500,000 messages/s |\n\

@@ -13,10 +13,10 @@ pub(super) struct TopicDoc {
 
 /// Returns the documentation of `topic`.
 pub(super) fn topic_doc(topic: &str) -> Option<&'static TopicDoc> {
-    METHODS.iter().find(|method| method.topic == topic)
+    TOPIC_DOCS.iter().find(|method| method.topic == topic)
 }
 
-const METHODS: &[TopicDoc] = &[
+const TOPIC_DOCS: &[TopicDoc] = &[
     TopicDoc {
         topic: "first",
         title: "First command",

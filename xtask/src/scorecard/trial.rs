@@ -14,7 +14,7 @@ use crate::{Error, root};
 
 /// The result of one `squall test` command.
 #[derive(Clone, Debug)]
-pub(super) struct Trial {
+pub(super) struct TestResult {
     /// The command line, as a user would type it.
     pub(super) command: String,
     pub(super) wall: Duration,
@@ -27,28 +27,29 @@ pub(super) struct Trial {
 }
 
 /// The cached results, keyed by arguments.
-static TRIALS: Mutex<BTreeMap<String, Arc<Trial>>> = Mutex::new(BTreeMap::new());
+static CACHED_RESULTS: Mutex<BTreeMap<String, Arc<TestResult>>> = Mutex::new(BTreeMap::new());
 
 /// Runs `squall test` with these space-separated arguments in the workspace root, using a temporary
 /// run directory. The argument `squall` is replaced with the binary's path.
 ///
 /// # Errors
 /// Fails if squall cannot be run or prints no result.
-pub(super) fn run_test_cached(arguments: &str) -> Result<Arc<Trial>, Error> {
-    let known = TRIALS.lock().unwrap_or_else(PoisonError::into_inner).get(arguments).cloned();
+pub(super) fn run_test_cached(arguments: &str) -> Result<Arc<TestResult>, Error> {
+    let known =
+        CACHED_RESULTS.lock().unwrap_or_else(PoisonError::into_inner).get(arguments).cloned();
     if let Some(trial) = known {
         return Ok(trial);
     }
     let trial = Arc::new(run(arguments)?);
-    let mut trials = TRIALS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut trials = CACHED_RESULTS.lock().unwrap_or_else(PoisonError::into_inner);
     trials.insert(arguments.to_owned(), Arc::clone(&trial));
     Ok(trial)
 }
 
-fn run(arguments: &str) -> Result<Trial, Error> {
+fn run(arguments: &str) -> Result<TestResult, Error> {
     let (squall, scratch) = (measure::build_release_binary()?, ScratchDir::new("trial")?);
     let store = scratch.path().join("store");
-    let path_of = |word: &str| if word == "squall" { squall.clone() } else { word.into() };
+    let path_of = |arg: &str| if arg == "squall" { squall.clone() } else { arg.into() };
     let program = Program::new(&squall).args(["test", "--json", "--store"]).args([&store]);
     let ran = program.args(arguments.split(' ').map(path_of)).run()?;
     let command = format!("squall test {arguments}");
@@ -64,7 +65,7 @@ fn run(arguments: &str) -> Result<Trial, Error> {
     };
     let (wall, resident_bytes_max, threads_max) =
         (ran.wall, ran.resident_bytes_max, ran.threads_max);
-    Ok(Trial { command, wall, resident_bytes_max, threads_max, verdict, seeds })
+    Ok(TestResult { command, wall, resident_bytes_max, threads_max, verdict, seeds })
 }
 
 /// Reads and parses a JSON Lines file.
@@ -78,7 +79,7 @@ pub(super) fn read_json_lines(path: &Path) -> Result<Vec<Value>, Error> {
     parsed.collect()
 }
 
-impl Trial {
+impl TestResult {
     /// Returns the verdict, such as `held`.
     pub(super) fn verdict_name(&self) -> &str {
         self.verdict["verdict"].as_str().unwrap_or("no verdict")
@@ -94,14 +95,14 @@ impl Trial {
     }
 
     /// Returns the number of seeds with the given verdict.
-    pub(super) fn seeds_with_verdict(&self, word: &str) -> usize {
-        self.verdict_counts().get(word).copied().unwrap_or(0)
+    pub(super) fn seeds_with_verdict(&self, verdict: &str) -> usize {
+        self.verdict_counts().get(verdict).copied().unwrap_or(0)
     }
 
     /// Formats the number of seeds per verdict for a note.
     pub(super) fn format_verdict_counts(&self) -> String {
         let words = self.verdict_counts();
-        let counts = words.iter().map(|(word, count)| format!("{word} {count}"));
+        let counts = words.iter().map(|(verdict, count)| format!("{verdict} {count}"));
         counts.collect::<Vec<_>>().join(", ")
     }
 

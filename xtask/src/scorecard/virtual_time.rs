@@ -10,7 +10,7 @@ use crate::measure::{Program, ScratchDir, build_release_binary, describe_load_av
 
 /// The load of Gossip Glomers challenge 3d. Its 20 simulated seconds pass as fast as the nodes can
 /// run.
-const SPREAD: &str = "--node-count 25 --rate 100 --latency 100 --time-limit 20";
+const CHALLENGE_3D: &str = "--node-count 25 --rate 100 --latency 100 --time-limit 20";
 const PYTHON: &str = "--bin nodes/python/broadcast.py";
 
 /// Times challenge 3d with the Python node, in seconds.
@@ -24,13 +24,14 @@ pub(super) fn rust_run_time(_effort: Effort) -> Result<Figure, Error> {
 }
 
 fn time_challenge_3d(nodes: &str, node_args: &str) -> Result<Figure, Error> {
-    let trial = run_test_cached(&format!("-w broadcast {nodes} {SPREAD} --seed 1{node_args}"))?;
+    let trial =
+        run_test_cached(&format!("-w broadcast {nodes} {CHALLENGE_3D} --seed 1{node_args}"))?;
     Ok(trial
         .figure(trial.seconds(), &format!("{}; {}", trial.verdict_name(), describe_load_average())))
 }
 
 /// The metrics of challenge 3d, with their JSON pointers into the results.
-const FIGURES: [(&str, &str); 4] = [
+const METRICS: [(&str, &str); 4] = [
     ("operations", "/stats/count"),
     ("msgs-per-op", "/net/servers/msgs-per-op"),
     ("stable-p50", "/workload/stable-latencies/0.5"),
@@ -42,14 +43,14 @@ const SEEDS: u32 = 3;
 
 /// Returns the largest percentage difference in any metric between virtual and real time.
 pub(super) fn difference_from_real_time(_effort: Effort) -> Result<Figure, Error> {
-    let command = format!("-w broadcast {PYTHON} {SPREAD}");
+    let command = format!("-w broadcast {PYTHON} {CHALLENGE_3D}");
     let mean = |clock: &str, pointer: &str| -> Result<f64, Error> {
         let of_seed =
             |seed| run_test_cached(&format!("{command} --seed {seed}{clock}"))?.result_at(pointer);
         Ok((1..=SEEDS).map(of_seed).sum::<Result<f64, Error>>()? / f64::from(SEEDS))
     };
     let (mut value, mut note) = (0.0_f64, format!("`squall test {command}`, {SEEDS} seeds: "));
-    for (name, pointer) in FIGURES {
+    for (name, pointer) in METRICS {
         let (ours, wall) = (mean("", pointer)?, mean(" --clock wall", pointer)?);
         value = value.max(100.0 * (ours / wall - 1.0).abs());
         note += &format!("{name} {ours:.2} vs. {wall:.2}; ");

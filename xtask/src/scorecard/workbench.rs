@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::trial::{Trial, count_held, run_test_cached};
+use super::trial::{TestResult, count_held, run_test_cached};
 use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::{Median, Program, ScratchDir, build_release_binary, describe_load_average};
 
 /// Runs 1,000 nearly idle processes, so that the measurements reflect squall's own overhead.
-fn run_thousand_processes() -> Result<Arc<Trial>, Error> {
+fn run_thousand_processes() -> Result<Arc<TestResult>, Error> {
     let load = "--node-count 1000 --rate 100 --time-limit 5 --recovery 1 --seed 1";
     run_test_cached(&format!("-w echo --clock wall --bin squall {load} -- node echo"))
 }
@@ -31,32 +31,35 @@ fn proc_unavailable_error() -> Error {
     Error::Answer(String::from("/proc is not available"))
 }
 
-const MANY: &str = "-w echo --node-count 5 --rate 5000 --time-limit 10 --seed";
+const HIGH_RATE_LOAD: &str = "-w echo --node-count 5 --rate 5000 --time-limit 10 --seed";
 
 /// Returns the time until the trace, history and results are written, in seconds, as reported by
 /// squall.
 pub(super) fn trace_write_time(_effort: Effort) -> Result<Figure, Error> {
     let (squall, scratch) = (build_release_binary()?, ScratchDir::new("traced")?);
     let took = |seed: u32| {
-        let program = Program::new(&squall).args(["test"]).args(MANY.split(' '));
+        let program = Program::new(&squall).args(["test"]).args(HIGH_RATE_LOAD.split(' '));
         let program = program.args([seed.to_string()]).args(["--store"]).args([scratch.path()]);
-        let said = program.run_checked()?.stdout;
-        let row = said.lines().find_map(|line| line.trim().strip_prefix("took"));
+        let json = program.run_checked()?.stdout;
+        let row = json.lines().find_map(|line| line.trim().strip_prefix("took"));
         let seconds = row.and_then(|row| row.split_whitespace().next()?.parse::<f64>().ok());
         seconds.ok_or_else(|| {
-            Error::Answer(format!("the output does not include the elapsed time: {said}"))
+            Error::Answer(format!("the output does not include the elapsed time: {json}"))
         })
     };
     let Median { value, all } = Median::from_samples((1..=5).map(took).collect::<Result<_, _>>()?)?;
     Ok(Figure {
         value,
-        note: format!("`squall test {MANY} 1` to 5: {all:?} s; {}", describe_load_average()),
+        note: format!(
+            "`squall test {HIGH_RATE_LOAD} 1` to 5: {all:?} s; {}",
+            describe_load_average()
+        ),
     })
 }
 
 /// Returns the total run time in seconds, including drawing the diagrams.
 pub(super) fn total_time_with_diagrams(_effort: Effort) -> Result<Figure, Error> {
-    let trials = (1..=5).map(|seed| run_test_cached(&format!("{MANY} {seed}")));
+    let trials = (1..=5).map(|seed| run_test_cached(&format!("{HIGH_RATE_LOAD} {seed}")));
     let trials = trials.collect::<Result<Vec<_>, Error>>()?;
     let Median { value, .. } =
         Median::from_samples(trials.iter().map(|trial| trial.seconds()).collect())?;

@@ -28,7 +28,7 @@ fn every_rule_can_fail() {
     for rule in RULES {
         assert!(!rule.bad.is_empty(), "{} has no bad sample", rule.name);
         for sample in rule.bad {
-            let found = check(rule, sample);
+            let found = findings_for_sample(rule, sample);
             assert!(!found.is_empty(), "{} accepts a bad sample: {sample:?}", rule.name);
         }
     }
@@ -38,9 +38,19 @@ fn every_rule_can_fail() {
 #[test]
 fn every_rule_can_hold() {
     for rule in RULES {
-        assert_eq!(check(rule, &[]), [], "{} rejects the tidy sample tree", rule.name);
+        assert_eq!(
+            findings_for_sample(rule, &[]),
+            [],
+            "{} rejects the tidy sample tree",
+            rule.name
+        );
         for sample in rule.good {
-            assert_eq!(check(rule, sample), [], "{} rejects a good sample", rule.name);
+            assert_eq!(
+                findings_for_sample(rule, sample),
+                [],
+                "{} rejects a good sample",
+                rule.name
+            );
         }
     }
 }
@@ -54,7 +64,7 @@ fn rules_have_names_of_their_own() {
 }
 
 /// Returns the rule's findings for the tidy sample tree overlaid with the files in `sample`.
-fn check(rule: &Rule, sample: &[(&str, &str)]) -> Vec<Finding> {
+fn findings_for_sample(rule: &Rule, sample: &[(&str, &str)]) -> Vec<Finding> {
     let mut tree = Tree::tidy_sample();
     for (path, text) in sample {
         tree.write(path, text);

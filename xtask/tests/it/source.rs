@@ -185,7 +185,7 @@ fn strip_comments_and_strings(text: &str) -> (String, String) {
     let mut at = 0;
     while at < bytes.len() {
         let (end, comment) = match &bytes[at..] {
-            [b'/', b'/', ..] => (find(bytes, at, b"\n"), true),
+            [b'/', b'/', ..] => (find_bytes(bytes, at, b"\n"), true),
             [b'/', b'*', ..] => (comment_end(bytes, at), true),
             [b'"', ..] => (string_end(bytes, at), false),
             [b'r', b'"' | b'#', ..] if is_word_start(bytes, at) => {
@@ -215,7 +215,7 @@ fn fill_with_spaces(bytes: &mut [u8]) {
     }
 }
 
-fn find(bytes: &[u8], from: usize, what: &[u8]) -> usize {
+fn find_bytes(bytes: &[u8], from: usize, what: &[u8]) -> usize {
     let rest = &bytes[from..];
     let found = rest.windows(what.len()).position(|window| window == what);
     found.map_or(bytes.len(), |offset| from + offset)
@@ -270,7 +270,7 @@ fn raw_string_end(bytes: &[u8], from: usize) -> Option<usize> {
     }
     let mut end = vec![b'"'];
     end.resize(1 + marks, b'#');
-    Some((find(bytes, open + 1, &end) + end.len()).min(bytes.len()))
+    Some((find_bytes(bytes, open + 1, &end) + end.len()).min(bytes.len()))
 }
 
 /// Returns the end offset of a character literal, or `from` if the quote starts a lifetime.

@@ -13,14 +13,14 @@ use squall_node::Disk;
 
 const PAIRS: usize = 15;
 const BATCHES: u32 = 300;
-const RECORDS: usize = 64;
+const RECORDS_PER_BATCH: usize = 64;
 const RECORD: [u8; 500] = [7; 500];
 
 fn measure_batched_log(dir: &Path) -> f64 {
     let mut store = Store::new(FileDevice::open(dir).expect("the directory can be created"));
     let begin = Instant::now();
     for _ in 0..BATCHES {
-        for _ in 0..RECORDS {
+        for _ in 0..RECORDS_PER_BATCH {
             store.append("log", 1, 0, &RECORD).expect("the disk has free space");
         }
         let mark = store.begin_sync();
@@ -34,7 +34,7 @@ fn measure_plain_files(dir: &Path) -> f64 {
     let mut file = File::create(dir.join("plain")).expect("the file can be opened");
     let begin = Instant::now();
     for _ in 0..BATCHES {
-        file.write_all(&RECORD.repeat(RECORDS)).expect("the disk has free space");
+        file.write_all(&RECORD.repeat(RECORDS_PER_BATCH)).expect("the disk has free space");
         file.sync_data().expect("the sync succeeds");
     }
     f64::from(BATCHES) / begin.elapsed().as_secs_f64()

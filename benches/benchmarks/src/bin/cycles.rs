@@ -1,4 +1,4 @@
-//! Benchmarks the queue's beanstalk port against `start_beanstalkd`, which must be installed.
+//! Benchmarks the queue's beanstalk port against `beanstalkd`, which must be installed.
 //! Usage: `cycles SQUALL [SECONDS [PART]]`, where `SQUALL` is the path of the binary.
 //!
 //! Prints one JSON object. A cycle puts, reserves and deletes a 100-byte job. Both servers sync a
@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 const PAIRS: usize = 5;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of waiting jobs, and the batch size used to insert them.
-const MANY: usize = 1_000_000;
+const BACKLOG_JOBS: usize = 1_000_000;
 const BATCH: usize = 1_000;
 const BODY: [u8; 100] = [b'x'; 100];
 
@@ -55,14 +55,14 @@ fn spawn_server(command: &mut Command) -> Child {
 fn start_members(squall: &Path, count: usize, data: &Path) -> Servers {
     // Reserve all ports at once, or the same port might be returned twice.
     let free = free_addresses(3 * count);
-    let (peers, doors) = free.split_at(count);
+    let (peers, endpoints) = free.split_at(count);
     let name = |at: usize| format!("n{at}");
     let all = peers.iter().enumerate().map(|(at, peer)| format!("{}={peer}", name(at)));
     let all = all.collect::<Vec<_>>().join(",");
     let child = |at: usize| {
-        let listen = format!("{},{}", doors[2 * at], doors[2 * at + 1]);
+        let listen = format!("{},{}", endpoints[2 * at], endpoints[2 * at + 1]);
         let mut command = Command::new(squall);
-        command.env("MAX_PENDING", (2 * MANY).to_string());
+        command.env("MAX_PENDING", (2 * BACKLOG_JOBS).to_string());
         command.args(["run", "queue", "--me", &name(at), "--members", &all, "--listen", &listen]);
         spawn_server(command.arg("--data").arg(data))
     };
@@ -72,7 +72,7 @@ fn start_members(squall: &Path, count: usize, data: &Path) -> Servers {
     let address = loop {
         assert!(begin.elapsed() < TIMEOUT, "timed out waiting for the members to start");
         let took = |at: usize| {
-            let address = doors[2 * at + 1];
+            let address = endpoints[2 * at + 1];
             let mut client = Client::connect(address)?;
             (0..20).all(|_| client.put_reserve_delete()).then_some(())?;
             let begin = Instant::now();
@@ -137,7 +137,7 @@ impl Client {
 }
 
 /// Returns the cycles per second.
-fn measure_cycle_rate(address: SocketAddr, clients: usize, length: Duration) -> f64 {
+fn measure_writes(address: SocketAddr, clients: usize, length: Duration) -> f64 {
     let stop = AtomicBool::new(false);
     let count: u32 = thread::scope(|scope| {
         let work = || {
@@ -181,26 +181,25 @@ fn resident_bytes(child: &Child) -> f64 {
 
 /// Returns the memory per job with a million waiting jobs, and the cycle rate relative to a second
 /// server with a tenth as many. The servers take turns, because disk speed drifts.
-fn measure_large_room([few, many]: [Servers; 2], length: Duration) -> (f64, f64) {
+fn measure_large_backlog([few, many]: [Servers; 2], length: Duration) -> (f64, f64) {
     let before = resident_bytes(&many.children[0]);
-    fill_queue(few.address, MANY / 10);
-    fill_queue(many.address, MANY);
-    let pair = |_| {
-        measure_cycle_rate(many.address, 64, length) / measure_cycle_rate(few.address, 64, length)
-    };
+    fill_queue(few.address, BACKLOG_JOBS / 10);
+    fill_queue(many.address, BACKLOG_JOBS);
+    let pair =
+        |_| measure_writes(many.address, 64, length) / measure_writes(few.address, 64, length);
     let rate = median((0..PAIRS).map(pair).collect());
-    ((resident_bytes(&many.children[0]) - before) / MANY as f64, rate)
+    ((resident_bytes(&many.children[0]) - before) / BACKLOG_JOBS as f64, rate)
 }
 
 /// Measures both implementations with a million waiting jobs.
 fn compare_backlogs(squall: &Path, data: &Path, length: Duration) -> [String; 2] {
-    let ours = measure_large_room(
+    let ours = measure_large_backlog(
         ["few", "many"].map(|name| start_members(squall, 1, &data.join(name))),
         length,
     );
     // Sync only once a second, because syncing a million jobs one by one would take too long.
     let theirs = ["their-few", "their-many"].map(|name| start_beanstalkd(&data.join(name), "1000"));
-    let theirs = measure_large_room(theirs, length);
+    let theirs = measure_large_backlog(theirs, length);
     let ratio = ours.0 / theirs.0;
     [
         format!("\"memory\":[{ratio:.3},{:.0},{:.0}]", ours.0, theirs.0),
@@ -221,30 +220,30 @@ fn main() {
     let seconds = args.get(1).and_then(|text| text.parse().ok()).unwrap_or(3);
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data: PathBuf = scratch.path().join("files");
-    let is_asked = |part: &str| args.get(2).is_none_or(|asked| asked == part);
+    let is_selected = |part: &str| args.get(2).is_none_or(|arg| arg == part);
     let peer = start_beanstalkd(&data.join("beanstalkd"), "0");
-    let mut said = Vec::new();
+    let mut results = Vec::new();
     for (name, count, clients) in [("alone", 1, 64), ("alone_one_client", 1, 1), ("three", 3, 64)] {
-        if !is_asked(name) {
+        if !is_selected(name) {
             continue;
         }
         let ours = start_members(Path::new(squall), count, &data.join(name));
         let length = Duration::from_secs(seconds);
         let pair = |_| {
             (
-                measure_cycle_rate(ours.address, clients, length),
-                measure_cycle_rate(peer.address, clients, length),
+                measure_writes(ours.address, clients, length),
+                measure_writes(peer.address, clients, length),
             )
         };
         let pairs: Vec<_> = (0..PAIRS).map(pair).collect();
         let ratio = median(pairs.iter().map(|(ours, theirs)| ours / theirs).collect());
         let ours = median(pairs.iter().map(|(ours, _)| *ours).collect());
         let theirs = median(pairs.iter().map(|(_, theirs)| *theirs).collect());
-        said.push(format!("\"{name}\":[{ratio:.3},{ours:.0},{theirs:.0}]"));
+        results.push(format!("\"{name}\":[{ratio:.3},{ours:.0},{theirs:.0}]"));
     }
-    if is_asked("crowd") {
-        said.extend(compare_backlogs(Path::new(squall), &data, Duration::from_secs(seconds)));
+    if is_selected("crowd") {
+        results.extend(compare_backlogs(Path::new(squall), &data, Duration::from_secs(seconds)));
     }
-    println!("{{{}}}", said.join(","));
+    println!("{{{}}}", results.join(","));
     drop(peer);
 }

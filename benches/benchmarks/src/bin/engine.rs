@@ -25,7 +25,7 @@ const NODES: u32 = 5;
 /// The number of messages in flight per node.
 const WINDOW: u64 = 8;
 /// The size of a message in bytes.
-const BYTES: usize = 32;
+const MESSAGE_BYTES: usize = 32;
 
 #[derive(Clone, Debug)]
 enum Ping {
@@ -49,7 +49,7 @@ impl Wire for Ping {
         match self {
             Self::Binary(n) => {
                 out.extend_from_slice(&n.to_le_bytes());
-                out.resize(BYTES, 7);
+                out.resize(MESSAGE_BYTES, 7);
             }
             Self::Json(n) => {
                 let body = format!("{{\"type\":\"ping\",\"n\":{n}}}");
@@ -250,7 +250,7 @@ fn measure_heap_loop(messages: u64) -> f64 {
 }
 
 /// Returns the simulated seconds per second of wall time, at one message per node per second.
-fn measure_idle_memory(seconds: u64) -> f64 {
+fn measure_idle_speed(seconds: u64) -> f64 {
     let node = Pinger { is_json: false, window: 0, tick: Some(Duration::from_millis(1)) };
     let mut world = build_world(&node, 500);
     world.boot();
@@ -299,7 +299,7 @@ fn main() {
         measure_saturated(false, messages / 2, Some(Box::new(BufWriter::new(file))))
     });
     let json = median(|| measure_saturated(true, messages / 2, None));
-    let idle = median(|| measure_idle_memory(if is_quick { 20_000 } else { 200_000 }));
+    let idle = median(|| measure_idle_speed(if is_quick { 20_000 } else { 200_000 }));
     println!(
         "{{\"bare_heap\":{bare:.0},\"engine\":{engine:.0},\"ratio\":{:.3},\"traced\":{traced:.0},\
          \"json\":{json:.0},\"idle_seconds\":{idle:.0}}}",

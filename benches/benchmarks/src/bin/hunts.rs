@@ -90,11 +90,11 @@ type SearchFn = fn(&str, &InjectedBug, u64) -> Result<Option<String>, Box<dyn Er
 
 fn run_hunt(
     squall: &str,
-    mistake: &InjectedBug,
+    bug: &InjectedBug,
     seconds: u64,
 ) -> Result<Option<String>, Box<dyn Error>> {
     let flags = format!("--budget {seconds} --seed {SEED} --json");
-    let output = run_squall(squall, ("hunt", &flags), mistake)?;
+    let output = run_squall(squall, ("hunt", &flags), bug)?;
     let lines = String::from_utf8(output.stdout)?;
     let mut lines = lines.lines().flat_map(serde_json::from_str::<Value>);
     Ok(lines.find(|line| line["type"] == "counterexample").map(|line| {
@@ -104,7 +104,7 @@ fn run_hunt(
 
 fn run_sweep(
     squall: &str,
-    mistake: &InjectedBug,
+    bug: &InjectedBug,
     seconds: u64,
 ) -> Result<Option<String>, Box<dyn Error>> {
     let begun = Instant::now();
@@ -112,7 +112,7 @@ fn run_sweep(
     for first in firsts.take_while(|_| begun.elapsed().as_secs() < seconds) {
         let seeds = format!("{first}..{}", first + SEEDS);
         let flags = format!("--nemesis partition,kill --no-shrink --seeds {seeds}");
-        if matches!(run_squall(squall, ("test", &flags), mistake)?.status.code(), Some(1 | 76)) {
+        if matches!(run_squall(squall, ("test", &flags), bug)?.status.code(), Some(1 | 76)) {
             return Ok(Some(format!("seeds {seeds}")));
         }
     }

@@ -15,11 +15,11 @@ use squall_workbench::{RunVerdict, Settings, Summary, sweep};
 use squall_world::faults::{self, FAULTS, Fault};
 
 /// The faults that are also injected in combination.
-const MIX: [&str; 3] = ["partition", "kill", "pause"];
+const COMBINED_FAULTS: [&str; 3] = ["partition", "kill", "pause"];
 /// Faults that a node cannot recover from alone, because lost data must come from its peers.
 const DATA_LOSS_FAULTS: [&str; 4] = ["disk-latent", "disk-rot", "disk-misdirect", "disk-meta"];
 /// Nodes that exist to show how faults break them.
-const FRAGILE: [&str; 2] = ["two-generals", "lowest-id"];
+const FRAGILE_NODES: [&str; 2] = ["two-generals", "lowest-id"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut counts = std::env::args().skip(1).map(|count| count.parse::<u64>());
@@ -28,8 +28,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut columns: Vec<(String, Vec<&Fault>, u64)> =
         alone.map(|fault| (fault.name.to_owned(), vec![fault], single)).collect();
     columns.push((
-        MIX.join(","),
-        MIX.iter().filter_map(|name| faults::find(name)).collect(),
+        COMBINED_FAULTS.join(","),
+        COMBINED_FAULTS.iter().filter_map(|name| faults::find(name)).collect(),
         mixed,
     ));
     let heads: Vec<_> = columns.iter().map(|(name, ..)| name.as_str()).collect();
@@ -41,7 +41,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "--:|".repeat(heads.len())
     );
     let (begun, mut seeds, mut is_good) = (Instant::now(), 0_u64, true);
-    for node in NODES.iter().filter(|node| !FRAGILE.contains(&node.name)) {
+    for node in NODES.iter().filter(|node| !FRAGILE_NODES.contains(&node.name)) {
         let mut cells = Vec::new();
         for (name, faults, count) in &columns {
             let summary = run_squall(node, faults, *count)?;

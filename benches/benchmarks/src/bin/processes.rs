@@ -80,7 +80,7 @@ fn to_millis(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1_000.0
 }
 
-fn run_squall(nodes: usize, latency_us: u64, limit: Duration, ask: &str) -> Report {
+fn run_squall(nodes: usize, latency_us: u64, limit: Duration, request: &str) -> Report {
     let names: Vec<String> = (0..nodes).map(|n| format!("n{n}")).collect();
     let mut members: Vec<_> = names.iter().map(|name| (name.as_str(), Role::Node)).collect();
     members.push(("nemesis", Role::Fault));
@@ -115,7 +115,7 @@ fn run_squall(nodes: usize, latency_us: u64, limit: Duration, ask: &str) -> Repo
         let log = File::create(dir.join(format!("{name}.log"))).expect("the file can be opened");
         world.assign_host(actor, Box::new(processes.create_host(spec, place, Box::new(log))));
     }
-    world.assign_client_host(Box::new(Client { names, limit, request: ask.to_owned() }));
+    world.assign_client_host(Box::new(Client { names, limit, request: request.to_owned() }));
     let report = world.run();
     processes.shutdown();
     for (_, finding) in &report.findings {
@@ -237,11 +237,11 @@ fn run_node() -> io::Result<()> {
             let line = &pending[from..from + end];
             from += end + 1;
             let has = |text: &str| line.windows(text.len()).any(|part| part == text.as_bytes());
-            let say = |out: &mut Vec<u8>, dest: &str, body: &str| {
+            let send = |out: &mut Vec<u8>, dest: &str, body: &str| {
                 writeln!(out, r#"{{"src":"{me}","dest":"{dest}","body":{body}}}"#)
             };
             if has("\"src\":\"n") {
-                say(&mut out, &next, r#"{"type":"ping","n":1}"#)?;
+                send(&mut out, &next, r#"{"type":"ping","n":1}"#)?;
             } else if has("\"init\"") {
                 let text = String::from_utf8_lossy(line).into_owned();
                 me = text_after(&text, "\"node_id\":\"").to_owned();
@@ -256,10 +256,10 @@ fn run_node() -> io::Result<()> {
                 let count: usize =
                     text_after(&text, "\"n\":").trim_end_matches('}').parse().unwrap_or(1);
                 for _ in 0..count {
-                    say(&mut out, &next, r#"{"type":"ping","n":1}"#)?;
+                    send(&mut out, &next, r#"{"type":"ping","n":1}"#)?;
                 }
             } else {
-                say(&mut out, "c0", r#"{"type":"echo_ok","in_reply_to":1,"echo":"hi"}"#)?;
+                send(&mut out, "c0", r#"{"type":"echo_ok","in_reply_to":1,"echo":"hi"}"#)?;
             }
         }
         pending.drain(..from);

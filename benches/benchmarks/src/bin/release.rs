@@ -20,7 +20,7 @@ use squall_world::{
 };
 
 const SERVER: ActorId = ActorId(0);
-const BETWEEN: Duration = Duration(500_000);
+const REQUEST_INTERVAL: Duration = Duration(500_000);
 const SECONDS: u64 = 60;
 
 /// A request or its response.
@@ -34,7 +34,7 @@ enum BenchMessage {
     Ok,
 }
 
-const WORDS: [(BenchMessage, &str); 4] = [
+const NAMES: [(BenchMessage, &str); 4] = [
     (BenchMessage::Write, "write"),
     (BenchMessage::Read, "read"),
     (BenchMessage::ReadDurable, "read-durable"),
@@ -43,7 +43,7 @@ const WORDS: [(BenchMessage, &str); 4] = [
 
 impl Wire for BenchMessage {
     fn name(&self) -> Cow<'static, str> {
-        let found = WORDS.iter().find(|(word, _)| word == self);
+        let found = NAMES.iter().find(|(message, _)| message == self);
         Cow::Borrowed(found.expect("every variant is in WORDS").1)
     }
 
@@ -56,8 +56,8 @@ impl Wire for BenchMessage {
     }
 
     fn decode(name: &str, _form: Form, _body: &[u8]) -> Result<Self, WireError> {
-        let found = WORDS.iter().find(|(_, known)| *known == name);
-        found.map(|(word, _)| *word).ok_or(WireError::UnknownName)
+        let found = NAMES.iter().find(|(_, known)| *known == name);
+        found.map(|(message, _)| *message).ok_or(WireError::UnknownName)
     }
 }
 
@@ -81,17 +81,17 @@ impl Node for BenchNode {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            Input::Start if ctx.me() != SERVER => ctx.arm(BETWEEN, RequestTimer),
+            Input::Start if ctx.me() != SERVER => ctx.arm(REQUEST_INTERVAL, RequestTimer),
             Input::Timer(RequestTimer) => {
                 self.requests_sent += 1;
-                let word = match (self.requests_sent % 10, self.requests_sent % 2) {
+                let request = match (self.requests_sent % 10, self.requests_sent % 2) {
                     (0, _) => BenchMessage::Write,
                     (_, 0) => BenchMessage::Read,
                     _ => BenchMessage::ReadDurable,
                 };
                 let policy = Policy::once(Duration::from_secs(1));
-                ctx.call(SERVER, &word, policy, (word, ctx.now()));
-                ctx.arm(BETWEEN, RequestTimer);
+                ctx.call(SERVER, &request, policy, (request, ctx.now()));
+                ctx.arm(REQUEST_INTERVAL, RequestTimer);
             }
             Input::Message { from, body: BenchMessage::Write } => {
                 ctx.disk()
@@ -104,10 +104,10 @@ impl Node for BenchNode {
                 let durable = ctx.durable();
                 ctx.reply_after(durable, from, &BenchMessage::Ok);
             }
-            Input::Reply { pending: (word, begun), outcome: Outcome::Ok { .. } } => {
+            Input::Reply { pending: (request, begun), outcome: Outcome::Ok { .. } } => {
                 let took = ctx.now().0 - begun.0;
                 let mut latencies = self.latencies.lock().expect("the lock is not poisoned");
-                latencies.entry(word).or_default().push(took);
+                latencies.entry(request).or_default().push(took);
             }
             _ => {}
         }
@@ -147,8 +147,8 @@ fn main() {
     world.boot();
     world.run_until(SECONDS * 1_000_000_000);
     let mut latencies = latencies.lock().expect("the lock is not poisoned");
-    let mut p99 = |word| {
-        let all: &mut Vec<u64> = latencies.entry(word).or_default();
+    let mut p99 = |request| {
+        let all: &mut Vec<u64> = latencies.entry(request).or_default();
         all.sort_unstable();
         (all.len(), all.get(all.len() * 99 / 100).map_or(f64::NAN, |&ns| ns as f64 / 1e6))
     };

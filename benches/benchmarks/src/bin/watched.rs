@@ -66,8 +66,8 @@ impl Cluster {
              connection: close\r\n\r\n"
         );
         let mut answer = String::new();
-        let asked = stream.write_all(request.as_bytes());
-        asked.and_then(|()| stream.read_to_string(&mut answer)).expect("the server responds");
+        let sent = stream.write_all(request.as_bytes());
+        sent.and_then(|()| stream.read_to_string(&mut answer)).expect("the server responds");
         assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
         rows + answer.matches("[\"").count()
     }
@@ -81,7 +81,7 @@ impl Drop for Cluster {
 }
 
 /// Returns the writes per second and the number of times that the page was polled.
-fn measure_cycle_rate(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
+fn measure_writes(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
     let stop = AtomicBool::new(false);
     let is_over = || stop.load(Ordering::Relaxed);
     thread::scope(|scope| {
@@ -97,13 +97,13 @@ fn measure_cycle_rate(cluster: &Cluster, is_watched: bool, length: Duration) -> 
             count
         };
         let watch = || {
-            let (mut rows, mut looks) = (0, 0);
+            let (mut rows, mut polls) = (0, 0);
             while is_watched && !is_over() {
                 rows = cluster.poll_page(rows);
-                looks += 1;
+                polls += 1;
                 thread::sleep(POLL_INTERVAL);
             }
-            looks
+            polls
         };
         let watcher = scope.spawn(watch);
         let clients: Vec<_> =
@@ -111,8 +111,8 @@ fn measure_cycle_rate(cluster: &Cluster, is_watched: bool, length: Duration) -> 
         thread::sleep(length);
         stop.store(true, Ordering::Relaxed);
         let count: u32 = clients.into_iter().map(|it| it.join().expect("no client fails")).sum();
-        let looks = watcher.join().expect("the page responds");
-        (f64::from(count) / length.as_secs_f64(), looks)
+        let polls = watcher.join().expect("the page responds");
+        (f64::from(count) / length.as_secs_f64(), polls)
     })
 }
 
@@ -132,21 +132,19 @@ fn main() {
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data = scratch.path().join("files");
     let cluster = Cluster::start(squall, &data.display().to_string());
-    measure_cycle_rate(&cluster, true, length);
+    measure_writes(&cluster, true, length);
     let pair = |number: usize| {
         // Alternate the order, because the second run benefits from warm caches.
         let first = number.is_multiple_of(2);
-        let (one, other) = (
-            measure_cycle_rate(&cluster, first, length),
-            measure_cycle_rate(&cluster, !first, length),
-        );
+        let (one, other) =
+            (measure_writes(&cluster, first, length), measure_writes(&cluster, !first, length));
         if first { (one, other) } else { (other, one) }
     };
     let pairs: Vec<_> = (0..PAIRS).map(pair).collect();
     let ratio = median(pairs.iter().map(|((watched, _), (alone, _))| watched / alone).collect());
     let alone = median(pairs.iter().map(|(_, (alone, _))| *alone).collect());
-    let looks = median(pairs.iter().map(|((_, looks), _)| f64::from(*looks)).collect());
-    let looks = looks / length.as_secs_f64();
-    println!("{{\"ratio\":{ratio:.3},\"alone\":{alone:.0},\"looks\":{looks:.0}}}");
+    let polls = median(pairs.iter().map(|((_, polls), _)| f64::from(*polls)).collect());
+    let polls = polls / length.as_secs_f64();
+    println!("{{\"ratio\":{ratio:.3},\"alone\":{alone:.0},\"looks\":{polls:.0}}}");
     drop(cluster);
 }

@@ -360,7 +360,7 @@ classes! {
 
 /// Classes whose anomalies no missing operation can explain: the responses involved contradict each
 /// other, or violate an invariant that applies to every response.
-pub(crate) static CERTAIN: &[&Class] = &[
+pub(crate) static CERTAIN_CLASSES: &[&Class] = &[
     &DUPLICATE_ID,
     &NON_MONOTONIC_ID,
     &NOT_CONVERGED,
@@ -641,14 +641,14 @@ impl Anomalies {
         class: &'static Class,
         build: impl FnOnce() -> Anomaly,
     ) {
-        let (count, shown) =
+        let (count, examples) =
             self.by_class.entry((u8::MAX - class.severity, class.name)).or_default();
         *count += number;
-        if shown.len() < SHOWN_MAX {
+        if examples.len() < SHOWN_MAX {
             let mut anomaly = build();
             debug_assert_eq!(anomaly.class, class);
             anomaly.ops.truncate(OPS_MAX);
-            shown.push(anomaly);
+            examples.push(anomaly);
         }
     }
 
@@ -659,8 +659,8 @@ impl Anomalies {
     /// Returns the anomalies ordered by descending severity, then class name, then insertion order.
     pub(crate) fn into_vec(self) -> Vec<Anomaly> {
         let mut all = Vec::new();
-        for (count, shown) in self.by_class.into_values() {
-            all.extend(shown.into_iter().map(|anomaly| Anomaly { count, ..anomaly }));
+        for (count, examples) in self.by_class.into_values() {
+            all.extend(examples.into_iter().map(|anomaly| Anomaly { count, ..anomaly }));
         }
         all
     }

@@ -13,9 +13,13 @@ pub(crate) type DisplayFields = &'static [(&'static str, &'static [&'static str]
 /// Maximum length of a phrase, in characters.
 const TEXT_MAX: usize = 120;
 
-/// Describes the operations of all anomalies and their cores by the fields in `shown`.
-pub(crate) fn shorten_descriptions(outcome: &mut Outcome, history: &History, shown: DisplayFields) {
-    if shown.is_empty() || outcome.anomalies.is_empty() {
+/// Describes the operations of all anomalies and their cores by the fields in `fields`.
+pub(crate) fn shorten_descriptions(
+    outcome: &mut Outcome,
+    history: &History,
+    fields: DisplayFields,
+) {
+    if fields.is_empty() || outcome.anomalies.is_empty() {
         return;
     }
     let mut events: BTreeMap<u64, &Event> = BTreeMap::new();
@@ -26,16 +30,16 @@ pub(crate) fn shorten_descriptions(outcome: &mut Outcome, history: &History, sho
             // A response without a value repeats the request.
             let response = events.get(index).filter(|event| !event.value.is_nil());
             if let Some(event) = response.or_else(|| events.get(invoke)) {
-                *text = describe_event(event, shown);
+                *text = describe_event(event, fields);
             }
         }
     }
 }
 
 /// Describes an event in one phrase, such as `post letter 7, to n2`.
-fn describe_event(event: &Event, shown: DisplayFields) -> String {
-    let shown = shown.iter().find(|(f, _)| event.f == *f).map(|(_, fields)| *fields);
-    if let (Some(items), Some([name])) = (event.value.as_list(), shown) {
+fn describe_event(event: &Event, display: DisplayFields) -> String {
+    let display = display.iter().find(|(f, _)| event.f == *f).map(|(_, fields)| *fields);
+    if let (Some(items), Some([name])) = (event.value.as_list(), display) {
         return format!("{} with {}", event.f, pluralize(items.len(), name));
     }
     let field = |name: &&str| {
@@ -47,9 +51,9 @@ fn describe_event(event: &Event, shown: DisplayFields) -> String {
         let name = if event.f == **name { String::new() } else { format!("{name} ") };
         Some(name + &format_value(value))
     };
-    let fields: Vec<String> = shown.unwrap_or_default().iter().filter_map(field).collect();
+    let fields: Vec<String> = display.unwrap_or_default().iter().filter_map(field).collect();
     if fields.is_empty() {
-        let is_map = shown.is_some() && event.value.as_pairs().is_some();
+        let is_map = display.is_some() && event.value.as_pairs().is_some();
         return if is_map { event.f.to_string() } else { event.summary() };
     }
     shorten(format!("{} {}", event.f, fields.join(", ")), TEXT_MAX)

@@ -32,7 +32,7 @@ pub fn truncation_span(history: &History) -> Option<FaultSpan> {
 
 /// Time allowed for a restarted node to respond again. squall knows the exact time during a run,
 /// but does not record it in the history.
-const START_NS: u64 = 2_000_000_000;
+const STARTUP_NS: u64 = 2_000_000_000;
 
 /// Derives fault spans from the nemesis events, plus one for the end of a run that was cut off. A
 /// fault that is never ended stays active until the end of the run.
@@ -54,7 +54,7 @@ pub(crate) fn recorded_fault_spans(history: &History) -> Vec<FaultSpan> {
     };
     for event in history.events.iter().filter(is_fault).filter(|event| !event.f.is_empty()) {
         let f = &*event.f;
-        let late_ns = if f == "start" { START_NS } else { 0 };
+        let late_ns = if f == "start" { STARTUP_NS } else { 0 };
         let end_ns = event.time.saturating_add(late_ns);
         let open_count = open.len();
         for (_, begin_ns) in open.extract_if(.., |(begin, _)| ends_fault(f, begin)) {
@@ -78,12 +78,12 @@ pub(crate) fn recorded_fault_spans(history: &History) -> Vec<FaultSpan> {
 
 /// Returns whether the nemesis operation `f` ends a fault started by `begin`.
 fn ends_fault(f: &str, begin: &str) -> bool {
-    const OF_NODES: [&str; 4] = ["kill", "crash", "stop", "pause"];
+    const NODE_FAULTS: [&str; 4] = ["kill", "crash", "stop", "pause"];
     match f {
-        "start" => OF_NODES[..3].contains(&begin),
+        "start" => NODE_FAULTS[..3].contains(&begin),
         "stop" => begin == "start",
         "resume" => begin == "pause",
-        _ if OF_NODES.contains(&begin) => false,
+        _ if NODE_FAULTS.contains(&begin) => false,
         _ if f.starts_with("heal") => true,
         _ if f.starts_with("reset") => !begin.starts_with("start"),
         _ => f.strip_prefix("stop-").is_some_and(|what| begin.strip_prefix("start-") == Some(what)),

@@ -65,9 +65,9 @@ pub(crate) struct SmallIntTable {
 /// Maximum ratio of the table's length to the number of values.
 const SPARSE_MAX: usize = 4;
 /// Extra table length allowed on top of [`SPARSE_MAX`].
-const FREE: usize = 64;
+const SLACK: usize = 64;
 /// The sentinel for a missing id.
-pub(crate) const NONE: u32 = u32::MAX;
+pub(crate) const NO_ID: u32 = u32::MAX;
 
 /// Converts a count or index to `u32`.
 pub(crate) fn to_u32(count: usize) -> u32 {
@@ -82,19 +82,19 @@ impl SmallIntTable {
     /// Returns the id of `value`, if it is in the table.
     pub(crate) fn get(&self, value: &Value) -> Option<u32> {
         let id = *self.ids.get(Self::slot_index(value)?)?;
-        (id != NONE).then_some(id)
+        (id != NO_ID).then_some(id)
     }
 
     /// Inserts a new value with its id, unless that would make the table too sparse. Returns
     /// whether it was inserted.
     pub(crate) fn insert(&mut self, value: &Value, id: u32) -> bool {
         self.insert_attempts += 1;
-        let bound = self.insert_attempts * SPARSE_MAX + FREE;
+        let bound = self.insert_attempts * SPARSE_MAX + SLACK;
         let Some(place) = Self::slot_index(value).filter(|&place| place < bound) else {
             return false;
         };
         if self.ids.len() <= place {
-            self.ids.resize(place + 1, NONE);
+            self.ids.resize(place + 1, NO_ID);
         }
         self.ids[place] = id;
         true

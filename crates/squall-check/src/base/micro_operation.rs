@@ -62,9 +62,9 @@ pub(crate) fn is_transaction(value: &Value) -> bool {
 /// [`MicroOpKind::Append`] if any of them appends, otherwise [`MicroOpKind::Write`] if any of them
 /// writes. Returns `None` if there are only reads, because those could also be key-value pairs with
 /// the key `r`.
-pub(crate) fn write_kind(history: &History) -> Option<MicroOpKind> {
+pub(crate) fn detect_write_kind(history: &History) -> Option<MicroOpKind> {
     // Most histories are not transactional, which is evident from their first events.
-    let (first, rest) = history.events.split_at(history.events.len().min(EVENTS_FIRST));
+    let (first, rest) = history.events.split_at(history.events.len().min(SAMPLE_EVENTS));
     let mut found = most_specific_kind(first)?;
     for part in parallel::map_chunks(rest, most_specific_kind) {
         found = found.max(part?);
@@ -73,7 +73,7 @@ pub(crate) fn write_kind(history: &History) -> Option<MicroOpKind> {
 }
 
 /// Number of events checked before the rest are scanned in parallel.
-const EVENTS_FIRST: usize = 1_000;
+const SAMPLE_EVENTS: usize = 1_000;
 
 /// Returns the most specific function used in these events, or `None` if any of them is not a
 /// transaction.

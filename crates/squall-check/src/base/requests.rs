@@ -9,8 +9,8 @@ use crate::base::anomaly::{Anomalies, Anomaly, OpRef, REQUEST_MISMATCH, format_c
 /// functions that return no result.
 pub(crate) fn find_mismatches(operations: &[Operation<'_>], fs: &[&str]) -> Anomalies {
     let mut found = Anomalies::default();
-    let asked = operations.iter().filter(|operation| fs.contains(&operation.f()));
-    for operation in asked.filter(|operation| operation.outcome() == Kind::Ok) {
+    let relevant = operations.iter().filter(|operation| fs.contains(&operation.f()));
+    for operation in relevant.filter(|operation| operation.outcome() == Kind::Ok) {
         if *operation.value() != operation.invocation.value {
             found.add(&REQUEST_MISMATCH, || mismatch_anomaly(operation));
         }

@@ -2,7 +2,7 @@
 
 use squall_history::{Problem, ProblemCode, Value};
 
-use crate::base::anomaly::{Anomalies, Anomaly, CERTAIN, Class};
+use crate::base::anomaly::{Anomalies, Anomaly, CERTAIN_CLASSES, Class};
 use crate::base::sort;
 
 /// A checker's conclusion about a guarantee. Variants are ordered by severity; when verdicts are
@@ -125,7 +125,7 @@ impl Outcome {
     /// second lock holder.
     #[must_use]
     pub fn with_problems(self, problems: Vec<Problem>) -> Self {
-        self.with_problems_except(CERTAIN, problems)
+        self.with_problems_except(CERTAIN_CLASSES, problems)
     }
 
     /// Like [`Outcome::with_problems`], but treats only the `certain` classes as

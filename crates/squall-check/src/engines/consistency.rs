@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use crate::base::sort;
 
 /// Maximum number of models that [`not_ruled_out`] lists. The rest are only counted.
-const STRONGEST_MAX: usize = 3;
+const LISTED_MODELS_MAX: usize = 3;
 
 /// A consistency model.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -126,7 +126,7 @@ const fn define_unchecked(
 /// cycles. Snapshot isolation requires transaction start times, which are not recorded, but
 /// suitable times exist if every cycle has two adjacent rw edges (Cerone and Gotsman, *Analysing
 /// Snapshot Isolation*, 2018). The strong variants add one more kind of edge.
-const UNCHECKED: &[UncheckedPhenomenon] = &[
+const UNCHECKED_PHENOMENA: &[UncheckedPhenomenon] = &[
     // A single-key cycle with one rw edge, detected only for transactions that read before writing.
     define_unchecked("PL-CS", "updates lost to a blind write (G-cursor)", "G-single"),
     // A cycle with one rw edge, from a read that follows the point at which the cycle re-enters its
@@ -260,7 +260,7 @@ impl Model {
     }
 
     fn unchecked_phenomenon(self) -> Option<&'static UncheckedPhenomenon> {
-        UNCHECKED.iter().find(|row| row.model == self.canonical())
+        UNCHECKED_PHENOMENA.iter().find(|row| row.model == self.canonical())
     }
 
     fn definition(self) -> &'static ModelDefinition {
@@ -415,8 +415,8 @@ pub fn not_ruled_out<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> (Vec<M
         left.iter().copied().filter(|model| !is_weaker(model)).collect();
     let family = |model: &Model| FAMILIES.iter().position(|name| *name == model.canonical());
     sort::by_key(&mut strongest[..], |model| (family(model).unwrap_or(FAMILIES.len()), *model));
-    let others_count = strongest.len().saturating_sub(STRONGEST_MAX);
-    strongest.truncate(STRONGEST_MAX);
+    let others_count = strongest.len().saturating_sub(LISTED_MODELS_MAX);
+    strongest.truncate(LISTED_MODELS_MAX);
     (strongest, others_count)
 }
 

@@ -18,8 +18,8 @@ pub(crate) struct DataFlow {
     /// source. Removing the last source of a value removes all operations that need it.
     supplies: Vec<Value>,
     needs: Vec<Value>,
-    /// The rows that the operation belongs to. See [`RowRole`].
-    rows: Vec<(Value, RowRole)>,
+    /// The rows that the operation belongs to. See [`SequenceRole`].
+    rows: Vec<(Value, SequenceRole)>,
     /// The key that the operation acts on, or nil.
     key: Value,
     /// Whether the operation unconditionally overwrites the previous state.
@@ -31,15 +31,15 @@ pub(crate) struct DataFlow {
 /// An operation's role in a row, a sequence that must not have gaps. The operations before a gap
 /// are removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RowRole {
+pub(crate) enum SequenceRole {
     /// Continues the row.
-    Next,
+    Continue,
     /// Ends the row; a new one starts after it.
     End,
 }
 
 impl DataFlow {
-    pub(crate) fn put(&mut self, key: &Value, value: &Value) {
+    pub(crate) fn produce(&mut self, key: &Value, value: &Value) {
         self.puts.push(Value::list([key.clone(), value.clone()]));
     }
 
@@ -48,20 +48,20 @@ impl DataFlow {
     }
 
     /// Ties the operation to all others that share this value, so that they are removed together.
-    pub(crate) fn share(&mut self, key: &Value, value: &Value) {
-        self.put(key, value);
+    pub(crate) fn link_by_value(&mut self, key: &Value, value: &Value) {
+        self.produce(key, value);
         self.observe(key, value);
     }
 
-    pub(crate) fn supply(&mut self, key: &Value, value: &Value) {
+    pub(crate) fn mark_as_source(&mut self, key: &Value, value: &Value) {
         self.supplies.push(Value::list([key.clone(), value.clone()]));
     }
 
-    pub(crate) fn need(&mut self, key: &Value, value: &Value) {
+    pub(crate) fn require_source(&mut self, key: &Value, value: &Value) {
         self.needs.push(Value::list([key.clone(), value.clone()]));
     }
 
-    pub(crate) fn add_to_row(&mut self, row: Value, place: RowRole) {
+    pub(crate) fn add_to_sequence(&mut self, row: Value, place: SequenceRole) {
         self.rows.push((row, place));
     }
 }
@@ -77,7 +77,7 @@ pub(crate) struct Dependencies {
     producers: Vec<Vec<usize>>,
     observers: Vec<Vec<usize>>,
     dependents: Vec<Vec<usize>>,
-    rows: Vec<Vec<(usize, RowRole)>>,
+    rows: Vec<Vec<(usize, SequenceRole)>>,
     keys: Vec<Value>,
     is_reset: Vec<bool>,
     /// Each operation's start and end, or the full range if time is irrelevant.
@@ -189,9 +189,9 @@ impl Dependencies {
             for &(op, place) in row.iter().rev() {
                 match (is_in[op], place) {
                     (false, _) => has_gap |= is_followed,
-                    (true, RowRole::End) => (is_followed, has_gap) = (false, false),
-                    (true, RowRole::Next) if has_gap => found.push(op),
-                    (true, RowRole::Next) => is_followed = true,
+                    (true, SequenceRole::End) => (is_followed, has_gap) = (false, false),
+                    (true, SequenceRole::Continue) if has_gap => found.push(op),
+                    (true, SequenceRole::Continue) => is_followed = true,
                 }
             }
         }
@@ -317,7 +317,7 @@ pub(crate) fn object_data_flow(
             "read" | "get" => traffic.observe(key, &Value::Nil),
             _ if operation.outcome() == Kind::Fail => {}
             f => {
-                traffic.share(key, &Value::Nil);
+                traffic.link_by_value(key, &Value::Nil);
                 traffic.is_reset = f == "put";
             }
         }
@@ -342,8 +342,8 @@ pub(crate) fn store_data_flow(
                 traffic.observe(key, split_key(operation.value(), rules.is_keyed).1);
             }
             ("read", _) => {}
-            ("delete", _) => traffic.put(key, &Value::Nil),
-            _ => traffic.put(key, written),
+            ("delete", _) => traffic.produce(key, &Value::Nil),
+            _ => traffic.produce(key, written),
         }
         traffic
     };
@@ -351,7 +351,7 @@ pub(crate) fn store_data_flow(
 }
 
 /// Maximum number of substrings that [`string_data_flow`] looks up to find the words in reads.
-const PIECES_MAX: usize = 1 << 24;
+const SUBSTRINGS_MAX: usize = 1 << 24;
 
 /// Dependencies for appendable strings. A read depends on every word that it contains; other reads
 /// stay valid without that word.
@@ -375,7 +375,7 @@ pub(crate) fn string_data_flow(
     lens.dedup();
     let pieces_count = read().map(str::len).sum::<usize>().saturating_mul(lens.len());
     // A write of the empty string cannot be traced in reads.
-    if words.contains_key("") || pieces_count > PIECES_MAX {
+    if words.contains_key("") || pieces_count > SUBSTRINGS_MAX {
         return object_data_flow(operations, rules);
     }
     // Without appends, a string is a register, and removing the write of a value that was read
@@ -387,7 +387,7 @@ pub(crate) fn string_data_flow(
         if !appends && operation.f() == "get" {
             traffic.observe(key, &text.into());
             if operation.outcome() == Kind::Ok && !text.is_empty() {
-                traffic.need(key, &text.into());
+                traffic.require_source(key, &text.into());
             }
         } else if operation.f() == "get" {
             let starts = 0..text.len();
@@ -396,10 +396,10 @@ pub(crate) fn string_data_flow(
             found.for_each(|(&word, ())| traffic.observe(key, &word.into()));
         } else if operation.outcome() != Kind::Fail {
             let word = key_and_text(&operation.invocation.value, rules).1.into();
-            traffic.put(key, &word);
+            traffic.produce(key, &word);
             traffic.is_reset = operation.f() == "put";
             if !appends {
-                traffic.supply(key, &word);
+                traffic.mark_as_source(key, &word);
             }
         }
         traffic.key = key.clone();
@@ -436,9 +436,9 @@ pub(crate) fn register_data_flow(
             _ => None,
         };
         if let Some(new) = new {
-            traffic.supply(key, new);
+            traffic.mark_as_source(key, new);
             if outcome != Kind::Fail {
-                traffic.put(key, new);
+                traffic.produce(key, new);
                 // Any change of the value may explain a failed compare-and-set.
                 traffic.puts.extend(rules.has_refusals.then(|| key.clone()));
             }
@@ -460,7 +460,7 @@ pub(crate) fn register_data_flow(
         if let Some(found) = found {
             traffic.observe(key, found);
             if outcome == Kind::Ok && !found.is_nil() {
-                traffic.need(key, found);
+                traffic.require_source(key, found);
             }
         }
         traffic
@@ -479,9 +479,11 @@ pub(crate) fn queue_data_flow(
         let outcome = operation.outcome();
         let (key, value) = split_key(operation.value(), rules.is_keyed);
         match operation.f() {
-            "enqueue" => traffic.share(key, value),
+            "enqueue" => traffic.link_by_value(key, value),
             "peek" if outcome == Kind::Ok => traffic.observe(key, value),
-            "dequeue" if outcome == Kind::Ok && !value.is_nil() => traffic.share(key, value),
+            "dequeue" if outcome == Kind::Ok && !value.is_nil() => {
+                traffic.link_by_value(key, value);
+            }
             "dequeue" if outcome == Kind::Info => traffic.puts.push(key.clone()),
             _ => {}
         }
@@ -506,20 +508,20 @@ pub(crate) fn set_data_flow(
             ("read", Value::List(found) | Value::Set(found)) if rules.is_about_sources => {
                 for element in found.iter() {
                     traffic.observe(key, element);
-                    traffic.need(key, element);
+                    traffic.require_source(key, element);
                 }
             }
             ("read", Value::List(found) | Value::Set(found)) => {
-                found.iter().for_each(|element| traffic.share(key, element));
+                found.iter().for_each(|element| traffic.link_by_value(key, element));
             }
             ("read", _) => {}
             _ if rules.is_about_sources => {
-                traffic.supply(key, added());
+                traffic.mark_as_source(key, added());
                 if operation.outcome() != Kind::Fail {
-                    traffic.put(key, added());
+                    traffic.produce(key, added());
                 }
             }
-            _ => traffic.share(key, added()),
+            _ => traffic.link_by_value(key, added()),
         }
         traffic
     };
@@ -541,7 +543,7 @@ pub(crate) fn transaction_data_flow(
                     items.iter().for_each(|item| traffic.observe(key, item));
                 }
                 (MicroOpKind::Read, found) => traffic.observe(key, found),
-                (MicroOpKind::Write | MicroOpKind::Append, value) => traffic.put(key, value),
+                (MicroOpKind::Write | MicroOpKind::Append, value) => traffic.produce(key, value),
             }
         }
         traffic

@@ -16,9 +16,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_history::{Event, History, Kind, LoggedOutcome, Process, Value};
 
 /// Functions that take an argument and return nothing.
-const CHANGING: [&str; 7] = ["write", "put", "append", "enqueue", "add", "broadcast", "remove"];
+const VOID_FUNCTIONS: [&str; 7] =
+    ["write", "put", "append", "enqueue", "add", "broadcast", "remove"];
 /// Functions that return `false` if they changed nothing.
-const REFUSING: [&str; 5] = ["cas", "acquire", "try-acquire", "release", "transfer"];
+const CONDITIONAL_FUNCTIONS: [&str; 5] = ["cas", "acquire", "try-acquire", "release", "transfer"];
 
 /// The meaning of a response that is not a value of the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,14 +29,14 @@ enum ResponseKind {
     Refused,
     /// The response is ambiguous: `false` may mean a rejection, or that the element was already
     /// present (`add`) or absent (`remove`).
-    Unclear,
+    Ambiguous,
     /// A number, treated as a count if it cannot be the request's argument.
     Count,
     /// The value that a `cas` found; the operation succeeded if this is the expected value.
-    Met,
+    FoundValue,
     /// An empty response, which counts as a rejection if other requests were explicitly
     /// acknowledged.
-    Nothing,
+    Empty,
 }
 
 /// The meaning of numeric responses, as inferred from the rest of the history.
@@ -78,7 +79,7 @@ impl<'h> NumericResponses<'h> {
         let (mut all, mut has_words, mut has_counts) = (Self::default(), false, false);
         let (mut has_sum, mut has_nothing) = (false, false);
         let mut counted: BTreeMap<&str, ResponseStats> = BTreeMap::new();
-        let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
+        let mut arguments: BTreeMap<&Process, &Value> = BTreeMap::new();
         for event in &history.events {
             let inner = unwrap_value(&event.value);
             if event.kind == Kind::Invoke {
@@ -89,7 +90,7 @@ impl<'h> NumericResponses<'h> {
                     counted.max = length_max.unwrap_or(counted.max + 1);
                 }
                 if length_max.is_some() || is_sum {
-                    asked.insert(&event.process, &event.value);
+                    arguments.insert(&event.process, &event.value);
                 }
                 continue;
             }
@@ -98,13 +99,13 @@ impl<'h> NumericResponses<'h> {
                 all.reporting_success.insert(&event.f);
             }
             let Some(response_kind) = response_kind(event) else { continue };
-            has_words |= !matches!(response_kind, ResponseKind::Nothing | ResponseKind::Count);
-            has_nothing |= response_kind == ResponseKind::Nothing;
+            has_words |= !matches!(response_kind, ResponseKind::Empty | ResponseKind::Count);
+            has_nothing |= response_kind == ResponseKind::Empty;
             has_counts |= response_kind == ResponseKind::Count;
-            if response_kind == ResponseKind::Done && REFUSING.contains(&&*event.f) {
+            if response_kind == ResponseKind::Done && CONDITIONAL_FUNCTIONS.contains(&&*event.f) {
                 all.reporting_success.insert(&event.f);
             }
-            let is_other = || asked.get(&event.process).is_some_and(|it| **it != event.value);
+            let is_other = || arguments.get(&event.process).is_some_and(|it| **it != event.value);
             if let Some(counted) =
                 counted.get_mut(&*event.f).filter(|_| response_kind == ResponseKind::Count)
             {
@@ -134,15 +135,15 @@ pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
     let own = |names: BTreeSet<&str>| names.into_iter().map(str::to_owned).collect();
     let (counting_functions, reporting_success): (BTreeSet<String>, BTreeSet<String>) =
         (own(counting_functions), own(reporting_success));
-    let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut arguments: BTreeMap<Process, Value> = BTreeMap::new();
     // The number of ambiguous responses that each client has received so far.
     let mut incarnations: BTreeMap<Process, u32> = BTreeMap::new();
     for event in &mut history.events {
         let process = event.process.clone();
         if event.kind == Kind::Invoke {
-            asked.insert(process, event.value.clone());
+            arguments.insert(process, event.value.clone());
         } else if let (Some(response_kind), Some(argument)) =
-            (response_kind(event), asked.get(&process))
+            (response_kind(event), arguments.get(&process))
         {
             let is_count = match &*event.f {
                 _ if response_kind != ResponseKind::Count => true,
@@ -150,9 +151,9 @@ pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
                 f if counting_functions.contains(f) => true,
                 _ => has_string_arguments && unwrap_value(argument).as_text().is_some(),
             };
-            let is_told =
-                response_kind != ResponseKind::Nothing || reporting_success.contains(&*event.f);
-            if is_count && is_told {
+            let is_reported =
+                response_kind != ResponseKind::Empty || reporting_success.contains(&*event.f);
+            if is_count && is_reported {
                 rewrite_completion(event, response_kind, argument);
             }
         }
@@ -176,29 +177,31 @@ fn ambiguous_response_error() -> Value {
 fn rewrite_completion(event: &mut Event, response_kind: ResponseKind, argument: &Value) {
     let response_kind =
         match (response_kind, unwrap_value(argument).as_pair().or_else(|| argument.as_pair())) {
-            (ResponseKind::Met, Some((expected, _))) if unwrap_value(&event.value) == expected => {
+            (ResponseKind::FoundValue, Some((expected, _)))
+                if unwrap_value(&event.value) == expected =>
+            {
                 ResponseKind::Done
             }
             // The response could be either the old value or the new one.
-            (ResponseKind::Met, Some((_, new))) if unwrap_value(&event.value) == new => {
-                ResponseKind::Unclear
+            (ResponseKind::FoundValue, Some((_, new))) if unwrap_value(&event.value) == new => {
+                ResponseKind::Ambiguous
             }
-            (ResponseKind::Met, _) => ResponseKind::Refused,
+            (ResponseKind::FoundValue, _) => ResponseKind::Refused,
             _ => response_kind,
         };
     let is_tried = event.f == "try-acquire" && response_kind == ResponseKind::Done;
     let bare = if is_tried { Value::Bool(true) } else { Value::Nil };
     event.value = match (event.value.as_pair(), argument.as_pair()) {
         // The response echoes the argument.
-        _ if event.value == *argument && response_kind != ResponseKind::Nothing => return,
+        _ if event.value == *argument && response_kind != ResponseKind::Empty => return,
         (None, _) => bare,
         (Some((own, _)), Some((key, _))) if own == key => Value::list([key.clone(), bare]),
         (Some(_), _) => return,
     };
     match response_kind {
-        ResponseKind::Done | ResponseKind::Count | ResponseKind::Met => {}
-        ResponseKind::Refused | ResponseKind::Nothing => event.kind = Kind::Fail,
-        ResponseKind::Unclear => {
+        ResponseKind::Done | ResponseKind::Count | ResponseKind::FoundValue => {}
+        ResponseKind::Refused | ResponseKind::Empty => event.kind = Kind::Fail,
+        ResponseKind::Ambiguous => {
             (event.kind, event.error) = (Kind::Info, Some(ambiguous_response_error()));
         }
     }
@@ -209,26 +212,26 @@ fn unwrap_value(value: &Value) -> &Value {
 }
 
 fn response_kind(event: &Event) -> Option<ResponseKind> {
-    let is_tried = REFUSING.contains(&&*event.f);
-    if event.kind != Kind::Ok || !is_tried && !CHANGING.contains(&&*event.f) {
+    let is_tried = CONDITIONAL_FUNCTIONS.contains(&&*event.f);
+    if event.kind != Kind::Ok || !is_tried && !VOID_FUNCTIONS.contains(&&*event.f) {
         return None;
     }
-    let no = if is_tried { ResponseKind::Refused } else { ResponseKind::Unclear };
+    let no = if is_tried { ResponseKind::Refused } else { ResponseKind::Ambiguous };
     match unwrap_value(&event.value) {
-        Value::Nil if is_tried && event.f != "release" => Some(ResponseKind::Nothing),
+        Value::Nil if is_tried && event.f != "release" => Some(ResponseKind::Empty),
         Value::Bool(true) => Some(ResponseKind::Done),
         Value::Bool(false) => Some(no),
-        Value::Str(word) => match LoggedOutcome::from_text(word) {
+        Value::Str(text) => match LoggedOutcome::from_text(text) {
             Some(LoggedOutcome::Done) => Some(ResponseKind::Done),
             Some(LoggedOutcome::Refused | LoggedOutcome::Failed) => Some(no),
-            Some(LoggedOutcome::Unknown) => Some(ResponseKind::Unclear),
+            Some(LoggedOutcome::Unknown) => Some(ResponseKind::Ambiguous),
             // A transfer returns no data, so any other string must be the reason for a rejection.
             None if event.f == "transfer" => Some(ResponseKind::Refused),
             None => None,
         },
         // The new length of the string or list.
         Value::Int(_) if event.f == "append" => Some(ResponseKind::Done),
-        Value::Int(_) if event.f == "cas" => Some(ResponseKind::Met),
+        Value::Int(_) if event.f == "cas" => Some(ResponseKind::FoundValue),
         Value::Int(_) if !is_tried => Some(ResponseKind::Count),
         _ => None,
     }

@@ -19,15 +19,15 @@ pub fn with_checkable_results(
 ) -> Option<(&'static str, History)> {
     let (name, is_counter) = (checker.traits.with_results?, checker.traits.is_sum);
     // The index of each process's latest invocation.
-    let mut asked: BTreeMap<&Process, usize> = BTreeMap::new();
+    let mut pending: BTreeMap<&Process, usize> = BTreeMap::new();
     let mut found = Vec::new();
     let mut differs = false;
     for (place, event) in history.events.iter().enumerate() {
         if event.kind == Kind::Invoke {
-            asked.insert(&event.process, place);
+            pending.insert(&event.process, place);
             continue;
         }
-        let begun = asked.get(&event.process).filter(|_| event.kind == Kind::Ok);
+        let begun = pending.get(&event.process).filter(|_| event.kind == Kind::Ok);
         let Some(&begun) = begun else { continue };
         let argument = &history.events[begun].value;
         let pair = |answer: &Value| Value::list([argument.clone(), answer.clone()]);
@@ -68,7 +68,7 @@ pub fn rename_functions(history: &mut History) {
     ];
     let is_known = |f: &str| CHECKERS.iter().any(|checker| checker.supports_function(f));
     let is_other = |event: &Event| event.process.is_client() && !is_known(&event.f);
-    if !parallel::any(&history.events, is_other) {
+    if !parallel::any_event(&history.events, is_other) {
         return;
     }
     let mut counts = false;

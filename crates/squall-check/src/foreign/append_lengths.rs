@@ -30,13 +30,14 @@ pub(crate) fn restore_arguments(history: &mut History) -> bool {
 
 /// Returns the index and restored value of each event that contains a length.
 fn restored_values(history: &History) -> Option<Vec<(usize, Value)>> {
-    let has_other_answer = |(asked, said): (&Value, &Value)| {
-        !is_same_allocation(asked, said)
-            && parse_append(asked, said).is_some_and(|append| append.response != append.element)
+    let has_other_answer = |(request, response): (&Value, &Value)| {
+        !is_same_allocation(request, response)
+            && parse_append(request, response)
+                .is_some_and(|append| append.response != append.element)
     };
-    let restore = |(asked, said): (&Value, &Value)| match parse_append(asked, said) {
-        Some(_) => asked.clone(),
-        None => said.clone(),
+    let restore = |(request, response): (&Value, &Value)| match parse_append(request, response) {
+        Some(_) => request.clone(),
+        None => response.clone(),
     };
     let restored: Vec<(usize, Value)> = completed_transactions(history)
         .filter(|(_, question, steps)| question.iter().zip(*steps).any(has_other_answer))
@@ -47,36 +48,40 @@ fn restored_values(history: &History) -> Option<Vec<(usize, Value)>> {
     }
     let pairs =
         completed_transactions(history).flat_map(|(_, question, steps)| question.iter().zip(steps));
-    let appends: Vec<_> = pairs.filter_map(|(asked, said)| parse_append(asked, said)).collect();
+    let appends: Vec<_> =
+        pairs.filter_map(|(request, response)| parse_append(request, response)).collect();
     are_responses_lengths(&appends, &element_positions(history)).then_some(restored)
 }
 
 /// Returns the index of each `ok` completion, with the requested and the returned steps.
 fn completed_transactions(history: &History) -> impl Iterator<Item = (usize, &[Value], &[Value])> {
-    let mut asked: BTreeMap<&Process, &[Value]> = BTreeMap::new();
+    let mut pending: BTreeMap<&Process, &[Value]> = BTreeMap::new();
     history.events.iter().enumerate().filter_map(move |(place, event)| {
         let steps = event.value.as_list().unwrap_or_default();
         if event.kind == Kind::Invoke {
-            asked.insert(&event.process, steps);
+            pending.insert(&event.process, steps);
         }
-        let question = asked.get(&event.process).filter(|_| event.kind == Kind::Ok)?;
+        let question = pending.get(&event.process).filter(|_| event.kind == Kind::Ok)?;
         Some((place, *question, steps))
     })
 }
 
 /// Returns whether both values are the same allocation, and therefore equal. Parsers share repeated
 /// lists.
-fn is_same_allocation(asked: &Value, said: &Value) -> bool {
-    matches!((asked, said), (Value::List(asked), Value::List(said)) if Arc::ptr_eq(asked, said))
+fn is_same_allocation(request: &Value, response: &Value) -> bool {
+    matches!(
+        (request, response),
+        (Value::List(request), Value::List(response)) if Arc::ptr_eq(request, response)
+    )
 }
 
-fn parse_append<'h>(asked: &'h Value, said: &'h Value) -> Option<CompletedAppend<'h>> {
-    let (asked, said) = (MicroOperation::parse(asked)?, MicroOperation::parse(said)?);
-    let is_append = [&asked, &said].iter().all(|step| step.function == MicroOpKind::Append);
-    (is_append && asked.key == said.key).then_some(CompletedAppend {
-        key: asked.key,
-        element: asked.value,
-        response: said.value,
+fn parse_append<'h>(request: &'h Value, response: &'h Value) -> Option<CompletedAppend<'h>> {
+    let (request, response) = (MicroOperation::parse(request)?, MicroOperation::parse(response)?);
+    let is_append = [&request, &response].iter().all(|step| step.function == MicroOpKind::Append);
+    (is_append && request.key == response.key).then_some(CompletedAppend {
+        key: request.key,
+        element: request.value,
+        response: response.value,
     })
 }
 

@@ -12,12 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_history::{Event, History, Kind, Process, Value};
 
 /// Functions that take a value and return none.
-const WRITES: [&str; 5] = ["add", "append", "broadcast", "enqueue", "write"];
+const WRITE_FUNCTIONS: [&str; 5] = ["add", "append", "broadcast", "enqueue", "write"];
 
 /// Copies values from completions to their invocations if no invocation of the function has one.
 /// Jepsen's clients may choose the value while they run the operation.
 pub(crate) fn copy_from_completions(history: &mut History) {
-    for f in WRITES {
+    for f in WRITE_FUNCTIONS {
         let is_meant = |event: &&Event| event.f == f && event.process.is_client();
         let of_kind =
             |kind| history.events.iter().filter(is_meant).filter(move |it| it.kind == kind);

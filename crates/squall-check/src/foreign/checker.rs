@@ -83,7 +83,7 @@ impl Checker {
     pub fn check_history(&self, history: &History, reading: &CheckSettings) -> Outcome {
         let outcome = (self.check)(history, reading);
         let is_strange = |event: &Event| event.process.is_client() && !self.supports_event(event);
-        if self.handles_unsupported() || !parallel::any(&history.events, is_strange) {
+        if self.handles_unsupported() || !parallel::any_event(&history.events, is_strange) {
             return outcome;
         }
         let operations = history.operations();
@@ -99,8 +99,8 @@ impl Checker {
         let certain = self.traits.certain_classes;
         let mut outcome = outcome.with_problems_except(certain, strange);
         // The checker may already have reported some of these events itself.
-        let mut told = BTreeSet::new();
-        outcome.problems.retain(|problem| problem.event.is_none_or(|event| told.insert(event)));
+        let mut reported = BTreeSet::new();
+        outcome.problems.retain(|problem| problem.event.is_none_or(|event| reported.insert(event)));
         outcome
     }
 

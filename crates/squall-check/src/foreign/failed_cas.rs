@@ -18,7 +18,7 @@ use crate::engines::linear::{self, FailedCas, Options, reports_failed_preconditi
 use crate::foreign::settings::CheckSettings;
 
 /// Divisor of the step budget for the search that can only add a note.
-const SHARE: u64 = 100;
+const BUDGET_DIVISOR: u64 = 100;
 
 /// Returns whether any failed compare-and-set is checked, even though they are ignored by default.
 pub(crate) fn has_checked_failures(history: &History) -> bool {
@@ -46,9 +46,9 @@ pub(crate) fn check_failed_cas(
         |event: &Event| event.f == "cas" && event.kind == Kind::Fail && event.error.is_none();
     let initial = &reading.registers.initial;
     if history.events.iter().any(reports_failed_precondition) {
-        let judged = linear::check_with_failed_cas(history, options, initial);
-        match judged.verdict {
-            Verdict::Broken => return judged,
+        let checked = linear::check_with_failed_cas(history, options, initial);
+        match checked.verdict {
+            Verdict::Broken => return checked,
             Verdict::Unknown => outcome.add_note(
                 "the search budget ran out before all failed compare-and-sets could be checked"
                     .into(),
@@ -57,7 +57,7 @@ pub(crate) fn check_failed_cas(
         }
     }
     if history.events.iter().any(is_bare) {
-        let steps_max = options.steps_max / SHARE;
+        let steps_max = options.steps_max / BUDGET_DIVISOR;
         let options = Options {
             failed_cas: FailedCas::Observe,
             steps_max,

@@ -15,13 +15,13 @@ use crate::foreign::summary::is_keyed_by_header;
 pub(crate) fn check_by_key(history: &History, check: impl Fn(&History) -> Outcome) -> Outcome {
     let mut events_by_key: BTreeMap<&Value, Vec<Event>> = BTreeMap::new();
     // A completion without a value belongs to the key of its invocation.
-    let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
+    let mut pending_keys: BTreeMap<&Process, &Value> = BTreeMap::new();
     for event in history.events.iter().filter(|event| event.process.is_client()) {
         let pair = event.value.as_pair();
-        let key = pair.map(|(key, _)| key).or_else(|| asked.get(&event.process).copied());
+        let key = pair.map(|(key, _)| key).or_else(|| pending_keys.get(&event.process).copied());
         let key = key.unwrap_or(&Value::Nil);
         if event.kind == Kind::Invoke {
-            asked.insert(&event.process, key);
+            pending_keys.insert(&event.process, key);
         }
         let value = pair.map_or(Value::Nil, |(_, value)| value.clone());
         events_by_key.entry(key).or_default().push(Event { value, ..event.clone() });
@@ -74,8 +74,8 @@ fn bare_lock_names(history: &History) -> impl Iterator<Item = &Value> {
     let acquires = |event: &&Event| {
         event.kind == Kind::Invoke && ["acquire", "try-acquire"].contains(&&*event.f)
     };
-    let asked = history.events.iter().filter(acquires).filter(is_plain);
-    asked.map(|event| &event.value)
+    let invocations = history.events.iter().filter(acquires).filter(is_plain);
+    invocations.map(|event| &event.value)
 }
 
 /// Returns whether values that look like lock names could be something else: TTLs, if they are
@@ -85,9 +85,10 @@ pub(crate) fn has_ambiguous_lock_names(history: &History) -> bool {
         return false;
     }
     has_numeric_lock_names(history) || {
-        let asked = lock_invocations(history);
-        let asked = asked.filter(|event| !event.value.is_nil() && event.value.as_pair().is_none());
-        let named = asked.map(|event| (&event.process, &event.value));
+        let invocations = lock_invocations(history);
+        let invocations =
+            invocations.filter(|event| !event.value.is_nil() && event.value.as_pair().is_none());
+        let named = invocations.map(|event| (&event.process, &event.value));
         let is_missing = |(process, _): &(&Process, &Value)| **process == Process::Missing;
         are_client_names(named.clone()) || {
             let names: BTreeSet<&Value> = named.clone().map(|(_, name)| name).collect();
@@ -98,10 +99,10 @@ pub(crate) fn has_ambiguous_lock_names(history: &History) -> bool {
 
 /// Returns the clients' invocations of lock operations.
 fn lock_invocations(history: &History) -> impl Iterator<Item = &Event> + Clone {
-    let is_asked = |event: &&Event| {
+    let is_lock_call = |event: &&Event| {
         event.kind == Kind::Invoke && ["acquire", "try-acquire", "release"].contains(&&*event.f)
     };
-    history.events.iter().filter(|event| event.process.is_client()).filter(is_asked)
+    history.events.iter().filter(|event| event.process.is_client()).filter(is_lock_call)
 }
 
 /// Returns whether there are several processes and they map one-to-one to the values.
@@ -121,23 +122,23 @@ fn are_client_names<'h>(named: impl Iterator<Item = (&'h Process, &'h Value)>) -
 /// Removes the client name from pairs such as `["L","client-1"]`, and replaces values that only
 /// repeat the process name with nil.
 pub(crate) fn drop_client_names(history: &mut History) {
-    let asked = || lock_invocations(history);
+    let invoked = || lock_invocations(history);
     let is_process = |event: &Event| event.value == event.process.to_value();
-    let has_names = asked().all(|event| matches!(event.process, Process::Named(_)));
-    let named = || asked().map(|event| (&event.process, &event.value));
-    if has_names && asked().all(is_process) && are_client_names(named()) {
+    let has_names = invoked().all(|event| matches!(event.process, Process::Named(_)));
+    let named = || invoked().map(|event| (&event.process, &event.value));
+    if has_names && invoked().all(is_process) && are_client_names(named()) {
         return drop_lock_names(history);
     }
     let part = |event: &'_ Event, is_first: bool| {
         let (first, second) = event.value.as_pair()?;
         Some(if is_first { first.clone() } else { second.clone() })
     };
-    if !asked().all(|event| event.value.as_pair().is_some_and(|(_, other)| !other.is_nil())) {
+    if !invoked().all(|event| event.value.as_pair().is_some_and(|(_, other)| !other.is_nil())) {
         return;
     }
     let has_clients = |is_first: bool| {
         let parts: Vec<_> =
-            asked().filter_map(|e| Some((&e.process, part(e, is_first)?))).collect();
+            invoked().filter_map(|e| Some((&e.process, part(e, is_first)?))).collect();
         are_client_names(parts.iter().map(|(process, value)| (*process, value)))
     };
     let is_first = match (has_clients(true), has_clients(false)) {
@@ -145,13 +146,13 @@ pub(crate) fn drop_client_names(history: &mut History) {
         (false, true) => true,
         _ => return,
     };
-    let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut invoked: BTreeMap<Process, Value> = BTreeMap::new();
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
-        let is_asked = event.kind == Kind::Invoke;
-        if is_asked {
-            asked.insert(event.process.clone(), event.value.clone());
+        let is_invoke = event.kind == Kind::Invoke;
+        if is_invoke {
+            invoked.insert(event.process.clone(), event.value.clone());
         }
-        if is_asked || asked.get(&event.process) == Some(&event.value) {
+        if is_invoke || invoked.get(&event.process) == Some(&event.value) {
             event.value = part(event, is_first).unwrap_or_default();
         }
     }
@@ -173,7 +174,7 @@ fn has_numeric_lock_names(history: &History) -> bool {
 /// Clears the values of lock operations, so that all refer to a single lock. An event without a
 /// process takes its value as the process.
 pub(crate) fn drop_lock_names(history: &mut History) {
-    let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut pending: BTreeMap<Process, Value> = BTreeMap::new();
     for event in history.events.iter_mut().filter(|event| event.f != "write") {
         if event.process == Process::Missing
             && let Some(client) = Process::from_value(&event.value)
@@ -181,8 +182,8 @@ pub(crate) fn drop_lock_names(history: &mut History) {
             event.process = client;
         }
         if event.kind == Kind::Invoke {
-            asked.insert(event.process.clone(), std::mem::take(&mut event.value));
-        } else if asked.get(&event.process) == Some(&event.value) {
+            pending.insert(event.process.clone(), std::mem::take(&mut event.value));
+        } else if pending.get(&event.process) == Some(&event.value) {
             event.value = Value::Nil;
         }
     }
@@ -196,19 +197,19 @@ pub(crate) fn with_names_as_keys(history: &History, has_tokens: bool) -> Option<
     let acquires = |event: &&Event| {
         event.kind == Kind::Invoke && ["acquire", "try-acquire"].contains(&&*event.f)
     };
-    let asked = || history.events.iter().filter(acquires);
-    let first = &asked().next()?.value;
-    if !asked().all(|event| is_plain(&event)) {
+    let acquisitions = || history.events.iter().filter(acquires);
+    let first = &acquisitions().next()?.value;
+    if !acquisitions().all(|event| is_plain(&event)) {
         return None;
     }
-    let is_one = asked().all(|event| event.value == *first);
+    let is_one = acquisitions().all(|event| event.value == *first);
     let is_token = |event: &Event| has_tokens && event.f == "acquire" && event.kind == Kind::Ok;
     let mut names: BTreeMap<&Process, &Value> = BTreeMap::new();
     let paired = |event: &'_ Event, names: &BTreeMap<&Process, &Value>| {
         let name = names.get(&event.process).copied().unwrap_or(&Value::Nil);
         let is_repeated = event.value == *name && !is_token(event);
-        let said = if is_repeated { Value::Nil } else { event.value.clone() };
-        Value::list([name.clone(), said])
+        let payload = if is_repeated { Value::Nil } else { event.value.clone() };
+        Value::list([name.clone(), payload])
     };
     let mut events = Vec::with_capacity(history.events.len());
     for event in &history.events {

@@ -109,10 +109,10 @@ pub(crate) fn unify_keys_from_responses(
 
 /// Returns whether any response spells a key with a different type than its request did.
 fn has_response_with_other_key_type(history: &History, keys: KeyPosition) -> bool {
-    let mut asked: BTreeMap<&Process, &Event> = BTreeMap::new();
+    let mut pending: BTreeMap<&Process, &Event> = BTreeMap::new();
     history.events.iter().take(EVENTS_MAX).filter(|event| event.process.is_client()).any(|event| {
         if event.kind == Kind::Invoke {
-            asked.insert(&event.process, event);
+            pending.insert(&event.process, event);
             return false;
         }
         let keys_of = |event: &Event| {
@@ -120,8 +120,9 @@ fn has_response_with_other_key_type(history: &History, keys: KeyPosition) -> boo
             keys.for_each_key(&event.value, |key| all.push(key.clone()));
             all
         };
-        let asked = asked.get(&event.process).map(|asked| keys_of(asked)).unwrap_or_default();
-        asked.iter().zip(&keys_of(event)).any(|(asked, told)| is_int_string_pair(asked, told))
+        let pending =
+            pending.get(&event.process).map(|pending| keys_of(pending)).unwrap_or_default();
+        pending.iter().zip(&keys_of(event)).any(|(pending, got)| is_int_string_pair(pending, got))
     })
 }
 

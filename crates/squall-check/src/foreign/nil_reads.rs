@@ -13,7 +13,7 @@ use crate::engines::linear::NilRead;
 use crate::foreign::settings::CheckSettings;
 
 /// Divisor of the step budget for the second check, which can only add a note.
-const SHARE: u64 = 100;
+const BUDGET_DIVISOR: u64 = 100;
 
 /// Adds a note with the number of reads that returned nil although the register had a value.
 pub(crate) fn annotate_register_outcome(
@@ -85,7 +85,7 @@ pub(crate) fn annotate_multi_register_outcome(
     mut outcome: Outcome,
     history: &History,
     reading: &CheckSettings,
-    judge: impl Fn(&CheckSettings) -> Outcome,
+    check: impl Fn(&CheckSettings) -> Outcome,
 ) -> Outcome {
     let finds_nil = |event: &Event| {
         let mut found = event.value.as_list().unwrap_or_default().iter().filter_map(Value::as_pair);
@@ -97,9 +97,9 @@ pub(crate) fn annotate_multi_register_outcome(
     {
         return outcome;
     }
-    let steps_max = reading.steps_max / SHARE;
+    let steps_max = reading.steps_max / BUDGET_DIVISOR;
     let strictly = CheckSettings { nil_read: NilRead::Initial, steps_max, ..reading.clone() };
-    if judge(&strictly).verdict == Verdict::Broken {
+    if check(&strictly).verdict == Verdict::Broken {
         outcome.add_note(
             "some reads returned nil although the register must have had a value; such reads are \
              ignored. With --nil-read initial, nil means that the register is empty, and the \

@@ -23,13 +23,13 @@ use crate::engines::linear::reports_missing_key;
 use crate::foreign::key_types::is_int_string_pair;
 
 /// Functions whose only argument is the key.
-const ASKING: [&str; 8] =
+const QUERY_FUNCTIONS: [&str; 8] =
     ["read", "get", "delete", "dequeue", "peek", "acquire", "release", "try-acquire"];
 /// Maximum number of trailing zeros when a decimal number is converted to an integer.
-const DIGITS_MAX: i64 = 400;
+const TRAILING_ZEROS_MAX: i64 = 400;
 
 /// The register functions, each with its aliases. Matching is case-insensitive.
-const OF_REGISTER: [(&str, &[&str]); 3] = [
+const REGISTER_FUNCTIONS: [(&str, &[&str]); 3] = [
     ("read", &["r", "get"]),
     ("write", &["w", "set", "put"]),
     ("cas", &["compare-and-set", "compare_and_set", "CompareAndSet"]),
@@ -45,7 +45,7 @@ pub(crate) fn canonical_register_function(function: &str) -> Option<&'static str
         _ => {}
     }
     let is_it = |name: &str| name.eq_ignore_ascii_case(function);
-    let mut known = OF_REGISTER.iter();
+    let mut known = REGISTER_FUNCTIONS.iter();
     let known = known.find(|(name, others)| is_it(name) || others.iter().any(|name| is_it(name)));
     known.map(|(name, _)| *name)
 }
@@ -82,7 +82,7 @@ pub(crate) fn assign_nil_key(history: &mut History) {
 }
 
 fn is_query(event: &Event) -> bool {
-    ASKING.contains(&&*event.f)
+    QUERY_FUNCTIONS.contains(&&*event.f)
 }
 
 fn is_client_invocation(event: &Event) -> bool {
@@ -106,7 +106,7 @@ pub(crate) fn pair_with_keys(history: &mut History, is_known: bool, answers: Res
     }
     let written = WrittenPairs::from_history(history);
     // The index of each process's latest invocation.
-    let mut asked: BTreeMap<Process, usize> = BTreeMap::new();
+    let mut pending: BTreeMap<Process, usize> = BTreeMap::new();
     for place in 0..history.events.len() {
         let event = &history.events[place];
         if !event.process.is_client() {
@@ -118,10 +118,10 @@ pub(crate) fn pair_with_keys(history: &mut History, is_known: bool, answers: Res
                 let key = event.value.clone();
                 history.events[place].value = Value::list([key, Value::Nil]);
             }
-            asked.insert(process, place);
+            pending.insert(process, place);
             continue;
         }
-        let Some(&begin) = asked.get(&event.process).filter(|_| !event.value.is_nil()) else {
+        let Some(&begin) = pending.get(&event.process).filter(|_| !event.value.is_nil()) else {
             continue;
         };
         let invocation = &history.events[begin];
@@ -158,8 +158,8 @@ fn needs_pairing(history: &History, is_known: bool) -> bool {
 
 fn has_keyed_invocations(history: &History) -> bool {
     let mut asks_for_keys = false;
-    let mut asked = history.events.iter().filter(|event| is_client_invocation(event));
-    let have_keys = asked.all(|event| {
+    let mut calls = history.events.iter().filter(|event| is_client_invocation(event));
+    let have_keys = calls.all(|event| {
         asks_for_keys |= is_query(event);
         match event.value.as_pair() {
             Some((_, value)) => event.f != "cas" || value.as_pair().is_some(),
@@ -206,40 +206,41 @@ impl WrittenPairs {
 
     /// Returns whether a read's argument is `[KEY nil]` or a key with the value that the read will
     /// return, rather than a key that is itself a list.
-    fn is_pair_with_key(&self, asked: &Value) -> bool {
+    fn is_pair_with_key(&self, argument: &Value) -> bool {
         let is_written = |key: &Value| self.keys.contains(key);
         let is_pair = |(key, inner): (&Value, &Value)| {
-            is_written(key) || !is_written(asked) && inner.is_nil()
+            is_written(key) || !is_written(argument) && inner.is_nil()
         };
-        asked.as_pair().is_some_and(is_pair)
+        argument.as_pair().is_some_and(is_pair)
     }
 
     /// Returns a completion's value as a `[key value]` pair, or `None` if it already is one.
     fn to_key_value_pair(
         &self,
-        asked: &Event,
+        invocation: &Event,
         answer: &Event,
         answers: ResponseShape,
     ) -> Option<Value> {
-        let (key, argument) = asked.value.as_pair()?;
-        let said = &answer.value;
+        let (key, argument) = invocation.value.as_pair()?;
+        let result = &answer.value;
         let with_key = |value: &Value| Some(Value::list([key.clone(), value.clone()]));
         let is_key = |own: &Value| own == key || is_int_string_pair(own, key);
-        let inner = said.as_pair().filter(|(own, _)| is_key(own)).map(|(_, inner)| inner);
+        let inner = result.as_pair().filter(|(own, _)| is_key(own)).map(|(_, inner)| inner);
         if is_query(answer) {
-            let is_whole = inner.is_none_or(|inner| match answers {
+            let is_bare = inner.is_none_or(|inner| match answers {
                 ResponseShape::Collections => !is_collection(inner),
-                ResponseShape::Values => self.has_bare_responses && self.contains(key, said),
+                ResponseShape::Values => self.has_bare_responses && self.contains(key, result),
             });
             // A boolean reports whether anything was deleted; it is not an echo of the key.
-            let is_echo = answer.f == "delete" && said == key && !matches!(said, Value::Bool(_));
+            let is_echo =
+                answer.f == "delete" && result == key && !matches!(result, Value::Bool(_));
             return if is_echo {
                 with_key(&Value::Nil)
             } else {
-                with_key(said).filter(|_| is_whole)
+                with_key(result).filter(|_| is_bare)
             };
         }
-        if *said == asked.value {
+        if *result == invocation.value {
             None
         } else if returns_argument_and_result(&answer.f) {
             let is_complete = |value: &Value| {
@@ -247,18 +248,18 @@ impl WrittenPairs {
             };
             match inner {
                 Some(inner) if is_complete(inner) => None,
-                _ if is_complete(said) => with_key(said),
+                _ if is_complete(result) => with_key(result),
                 // A response equal to the argument is just an echo.
                 Some(inner) if inner == argument => None,
-                _ => with_key(&Value::list([argument.clone(), inner.unwrap_or(said).clone()])),
+                _ => with_key(&Value::list([argument.clone(), inner.unwrap_or(result).clone()])),
             }
-        } else if said == argument {
-            with_key(said)
+        } else if result == argument {
+            with_key(result)
         } else if inner.is_some() {
             None
         } else {
             // A write has no result, but may echo its argument or just the key.
-            with_key(if said == key { &Value::Nil } else { said })
+            with_key(if result == key { &Value::Nil } else { result })
         }
     }
 
@@ -270,15 +271,15 @@ impl WrittenPairs {
 
 /// Returns whether some response cannot be a pair that starts with the requested key.
 fn has_bare_responses(history: &History) -> bool {
-    let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
+    let mut pending: BTreeMap<&Process, &Value> = BTreeMap::new();
     let clients =
         history.events.iter().filter(|event| event.process.is_client() && is_query(event));
     for event in clients {
         if event.kind == Kind::Invoke {
-            asked.insert(&event.process, &event.value);
+            pending.insert(&event.process, &event.value);
         } else if event.kind == Kind::Ok
             && !event.value.is_nil()
-            && let Some(&question) = asked.get(&event.process)
+            && let Some(&question) = pending.get(&event.process)
         {
             // The argument may be the bare key or a pair that starts with it.
             let is_key = |own: &Value| {
@@ -368,13 +369,13 @@ fn has_map(value: &Value) -> bool {
 
 /// Inserts the argument before each result that lacks it, after the key if there is one.
 pub(crate) fn pair_with_arguments(history: &mut History) {
-    let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut pending: BTreeMap<Process, Value> = BTreeMap::new();
     let answering = |event: &&mut Event| returns_argument_and_result(&event.f);
     for event in history.events.iter_mut().filter(answering) {
         if event.kind == Kind::Invoke {
-            asked.insert(event.process.clone(), event.value.clone());
+            pending.insert(event.process.clone(), event.value.clone());
         } else if event.kind == Kind::Ok
-            && let Some(argument) = asked.get(&event.process)
+            && let Some(argument) = pending.get(&event.process)
             && let Some(value) = with_argument(argument, &event.value)
         {
             event.value = value;
@@ -402,21 +403,21 @@ fn with_argument(argument: &Value, answer: &Value) -> Option<Value> {
 /// pairs.
 pub(crate) fn treat_nil_as_missing(history: &mut History) {
     let inner = |event: &Event| event.value.as_pair().map(|(_, inner)| inner.clone());
-    let tells = |event: &Event| {
-        let is_told = matches!(&*event.f, "put" | "get-and-set") && event.kind == Kind::Ok;
-        is_told && inner(event).is_some_and(|inner| !inner.is_nil())
+    let has_result = |event: &Event| {
+        let is_ok_write = matches!(&*event.f, "put" | "get-and-set") && event.kind == Kind::Ok;
+        is_ok_write && inner(event).is_some_and(|inner| !inner.is_nil())
     };
     let swaps = |event: &Event| event.f == "get-and-set";
-    if !history.events.iter().any(swaps) || !history.events.iter().any(tells) {
+    if !history.events.iter().any(swaps) || !history.events.iter().any(has_result) {
         return;
     }
-    let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut pending: BTreeMap<Process, Value> = BTreeMap::new();
     for event in history.events.iter_mut().filter(|event| swaps(event)) {
         if event.kind == Kind::Invoke {
-            asked.insert(event.process.clone(), event.value.clone());
+            pending.insert(event.process.clone(), event.value.clone());
         } else if event.kind == Kind::Ok
             && inner(event).is_none_or(|inner| inner.is_nil())
-            && let Some((key, argument)) = asked.get(&event.process).and_then(Value::as_pair)
+            && let Some((key, argument)) = pending.get(&event.process).and_then(Value::as_pair)
         {
             let answer = Value::list([argument.clone(), Value::Nil]);
             event.value = Value::list([key.clone(), answer]);
@@ -452,10 +453,10 @@ pub(crate) fn convert_missing_key_errors(history: &mut History) {
 
 /// Converts each request that failed because the queue is empty into a success that returned nil.
 pub(crate) fn convert_empty_queue_errors(history: &mut History) {
-    const EMPTY: [&str; 6] =
+    const EMPTY_QUEUE_ERRORS: [&str; 6] =
         ["empty", "queueempty", "queueisempty", "emptyqueue", "exhausted", "errempty"];
     let is_it = |error: &Value| {
-        EMPTY.contains(&normalize_name(error.as_text().unwrap_or_default()).as_str())
+        EMPTY_QUEUE_ERRORS.contains(&normalize_name(error.as_text().unwrap_or_default()).as_str())
     };
     for event in &mut history.events {
         let takes = matches!(&*event.f, "dequeue" | "peek");
@@ -470,7 +471,7 @@ pub(crate) fn convert_empty_queue_errors(history: &mut History) {
 /// Converts whole numbers to integers, so that `1.0` equals `1`. Many programs store all numbers as
 /// floating point.
 pub(crate) fn unify_numbers(history: &mut History) {
-    if parallel::any(&history.events, |event| has_fraction(&event.value)) {
+    if parallel::any_event(&history.events, |event| has_fraction(&event.value)) {
         for event in history.events.iter_mut().filter(|event| has_fraction(&event.value)) {
             event.value = with_unified_numbers(&event.value);
         }
@@ -513,13 +514,14 @@ fn parse_whole_number(text: &str) -> Option<Value> {
     let exponent: i64 = exponent.parse().ok()?;
     let zeros = exponent - i64::try_from(fraction.len()).ok()?;
     let digits = format!("{whole}{fraction}");
-    if (0..=DIGITS_MAX).contains(&zeros) {
+    if (0..=TRAILING_ZEROS_MAX).contains(&zeros) {
         let zeros = usize::try_from(zeros).ok()?;
         return Value::number(&format!("{digits}{}", "0".repeat(zeros)));
     }
     // A negative exponent may cancel trailing zeros, as in `10.0e-1`.
     let cut = usize::try_from(zeros.unsigned_abs()).ok().filter(|_| zeros < 0)?;
-    let (kept, dropped) = digits.split_at_checked(digits.len().checked_sub(cut)?)?;
-    let is_whole = dropped.bytes().all(|b| b == b'0') && kept.bytes().any(|b| b.is_ascii_digit());
-    is_whole.then(|| Value::number(kept)).flatten()
+    let (integer, dropped) = digits.split_at_checked(digits.len().checked_sub(cut)?)?;
+    let is_whole =
+        dropped.bytes().all(|b| b == b'0') && integer.bytes().any(|b| b.is_ascii_digit());
+    is_whole.then(|| Value::number(integer)).flatten()
 }

@@ -18,7 +18,7 @@ pub(crate) fn error_field(event: &Event) -> Option<(&str, &Value)> {
 
 /// Changes `ok` completions that report an error to `fail` or `info`.
 pub(crate) fn downgrade_errored_successes(history: &mut History) {
-    if parallel::any(&history.events, |event| FailureField::find(event).is_some()) {
+    if parallel::any_event(&history.events, |event| FailureField::find(event).is_some()) {
         let clients = history.events.iter_mut().filter(|event| event.process.is_client());
         clients.for_each(downgrade_ok_on_error);
     }

@@ -5,7 +5,7 @@ use squall_history::History;
 use super::normalize::{self, ResponseShape};
 use super::summary::{HistorySummary, ValueDetails};
 use super::{arguments, independent};
-use crate::base::anomaly::{CERTAIN, Class};
+use crate::base::anomaly::{CERTAIN_CLASSES, Class};
 use crate::base::describe::DisplayFields;
 
 /// A checker's properties beyond its check. Each checker lists those that differ from
@@ -66,7 +66,7 @@ impl CheckerProperties {
         has_missing_keys: false,
         has_unique_sources: false,
         needs_times: false,
-        certain_classes: CERTAIN,
+        certain_classes: CERTAIN_CLASSES,
         lenient_alternatives: &[],
         stricter: None,
         without_tokens: None,

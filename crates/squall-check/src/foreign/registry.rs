@@ -149,13 +149,13 @@ pub static CHECKERS: &[Checker] = &[
         promise: "every message sent to a log is polled once and in order",
         calls: "send, poll, txn (sends and polls), assign, subscribe, crash, commit_offsets, \
                 list_committed_offsets",
-        functions: LOG,
+        functions: LOG_FUNCTIONS,
         has_models: false,
         has_owners: false,
         fits: |sight| {
             let moves = sight.uses_any(&["send", "poll"]) || sight.polls;
             let consumers = sight.uses_any(&["commit_offsets", "list_committed_offsets"]);
-            sight.uses_only(LOG) && (moves || consumers)
+            sight.uses_only(LOG_FUNCTIONS) && (moves || consumers)
         },
         traits: CheckerProperties {
             is_single_object: true,
@@ -175,7 +175,7 @@ pub static CHECKERS: &[Checker] = &[
         fits: |sight| sight.uses_only(CHAT_FUNCTIONS) && sight.uses_any(&["say"]),
         traits: CheckerProperties {
             is_single_object: true,
-            display_fields: chat::SHOWN,
+            display_fields: chat::DISPLAY_FIELDS,
             ..CheckerProperties::PLAIN
         },
         data_flow: chat::data_flow,
@@ -193,7 +193,7 @@ pub static CHECKERS: &[Checker] = &[
         fits: |sight| sight.uses_only(&["post", "diary"]) && sight.uses_any(&["diary"]),
         traits: CheckerProperties {
             is_single_object: true,
-            display_fields: clocks::SHOWN,
+            display_fields: clocks::DISPLAY_FIELDS,
             ..CheckerProperties::PLAIN
         },
         data_flow: clocks::data_flow,
@@ -209,7 +209,7 @@ pub static CHECKERS: &[Checker] = &[
         fits: |sight| sight.uses_only(&["leader"]),
         traits: CheckerProperties {
             is_single_object: true,
-            display_fields: election::SHOWN,
+            display_fields: election::DISPLAY_FIELDS,
             ..CheckerProperties::PLAIN
         },
         data_flow: dependencies::no_data_flow,
@@ -227,7 +227,7 @@ pub static CHECKERS: &[Checker] = &[
         fits: |sight| sight.uses_only(&["alive", "online"]) && sight.uses_any(&["alive"]),
         traits: CheckerProperties {
             is_single_object: true,
-            display_fields: presence::SHOWN,
+            display_fields: presence::REPORT_FIELDS,
             needs_times: true,
             ..CheckerProperties::PLAIN
         },
@@ -244,7 +244,9 @@ pub static CHECKERS: &[Checker] = &[
     },
     Checker {
         fits: |sight| {
-            sight.uses_only(KEYS) && sight.uses_any(&["delete"]) && sight.uses_any(&["write"])
+            sight.uses_only(KV_FUNCTIONS)
+                && sight.uses_any(&["delete"])
+                && sight.uses_any(&["write"])
         },
         ..store_checker(StoreGuarantee::Linearizable, |it, how| {
             check_store(it, StoreGuarantee::Linearizable, how)
@@ -279,7 +281,7 @@ pub static CHECKERS: &[Checker] = &[
         fits: |sight| sight.uses_only(&["place"]),
         traits: CheckerProperties {
             is_single_object: true,
-            display_fields: placement::SHOWN,
+            display_fields: placement::REPORT_FIELDS,
             ..CheckerProperties::PLAIN
         },
         data_flow: placement::data_flow,
@@ -295,7 +297,7 @@ pub static CHECKERS: &[Checker] = &[
         fits: |sight| sight.uses_only(QUEUE_FUNCTIONS) && sight.uses_any(&["complete"]),
         traits: CheckerProperties {
             is_single_object: true,
-            display_fields: queue::SHOWN,
+            display_fields: queue::REPORT_FIELDS,
             needs_times: true,
             ..CheckerProperties::PLAIN
         },
@@ -612,7 +614,7 @@ pub static CHECKERS: &[Checker] = &[
 ];
 
 /// The functions of a key-value store.
-const KEYS: &[&str] = &["read", "write", "delete"];
+const KV_FUNCTIONS: &[&str] = &["read", "write", "delete"];
 
 /// Returns the checker for a store guarantee. It is never guessed by default, since a history
 /// cannot show that the guarantee is weaker than linearizability.
@@ -624,7 +626,7 @@ const fn store_checker(
         name: promise.checker(),
         promise: promise.text(),
         calls: "read -> VALUE, write VALUE, delete; final reads have the field \"final\": true",
-        functions: KEYS,
+        functions: KV_FUNCTIONS,
         has_models: false,
         has_owners: false,
         fits: |_| false,
@@ -678,7 +680,7 @@ const QUEUE_FUNCTIONS: &[&str] =
     &["enqueue", "dequeue", "complete", "fail", "heartbeat", "dead_letters", "crash"];
 
 /// The functions of a Kafka-style log.
-const LOG: &[&str] = &[
+const LOG_FUNCTIONS: &[&str] = &[
     "send",
     "poll",
     "txn",
@@ -761,7 +763,7 @@ pub fn find(name: &str) -> Option<&'static Checker> {
 /// regardless of function names.
 #[must_use]
 pub fn guess(history: &History) -> Option<&'static Checker> {
-    match micro_operation::write_kind(history) {
+    match micro_operation::detect_write_kind(history) {
         Some(MicroOpKind::Append) => return find("list-append"),
         Some(MicroOpKind::Write) => return find("rw-register"),
         Some(MicroOpKind::Read) | None => {}

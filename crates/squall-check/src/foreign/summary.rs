@@ -64,7 +64,7 @@ impl<'h> HistorySummary<'h> {
         let (mut writes_lists, mut reads_others) = (false, false);
         let mut puts_empty = false;
         // The argument of each process's latest invocation.
-        let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
+        let mut pending: BTreeMap<&Process, &Value> = BTreeMap::new();
         for event in history.events.iter().filter(|event| event.process.is_client()) {
             sight.functions.insert(&event.f);
             let put = match event.value.as_pair() {
@@ -92,15 +92,15 @@ impl<'h> HistorySummary<'h> {
                 sight.polls |= matches!(step, "send" | "poll");
             }
             if matches!(&*event.f, "acquire" | "put") && event.kind == Kind::Invoke {
-                asked.insert(&event.process, &event.value);
+                pending.insert(&event.process, &event.value);
             } else if event.f == "put" && event.kind == Kind::Ok {
                 let answer = event.value.as_pair().filter(|(_, answer)| answer.as_int().is_some());
                 let repeated = answer.map(|(repeated, _)| repeated);
                 details.has_revisions |=
-                    repeated.is_some() && asked.get(&event.process).copied() == repeated;
+                    repeated.is_some() && pending.get(&event.process).copied() == repeated;
             } else if event.f == "acquire" && event.kind == Kind::Ok {
                 let token = event.value.as_pair().map_or(&event.value, |(_, token)| token);
-                let is_repeated = asked.get(&event.process) == Some(&&event.value);
+                let is_repeated = pending.get(&event.process) == Some(&&event.value);
                 sight.acquires_tokens |= token.as_int().is_some() && !is_repeated;
             }
             let asks_name = |step: &Value| step.as_pair().is_some_and(|(_, value)| value.is_nil());
@@ -173,9 +173,12 @@ pub(crate) fn is_keyed_by_header(history: &History) -> Option<bool> {
 }
 
 fn is_pair_with_key(event: &Event) -> bool {
-    let is_whole = |inner: &Value| event.f != "cas" || inner.as_pair().is_some();
+    let is_complete = |inner: &Value| event.f != "cas" || inner.as_pair().is_some();
     let is_answer = event.kind != Kind::Invoke;
-    event.value.as_pair().is_some_and(|(_, inner)| is_whole(inner) || is_answer && inner.is_nil())
+    event
+        .value
+        .as_pair()
+        .is_some_and(|(_, inner)| is_complete(inner) || is_answer && inner.is_nil())
 }
 
 /// Returns whether values could be either `[key value]` pairs or two-element lists: no read has the

@@ -18,7 +18,7 @@ use squall_history::{History, Kind, Name, Operation, Value};
 use crate::base::anomaly::{Anomalies, Anomaly, NO_ANSWER, OpRef};
 use crate::base::faults::{FaultSpan, in_force};
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::models::statistics::EXEMPT;
+use crate::models::statistics::EXEMPT_FUNCTIONS;
 
 /// Names of the Maelstrom errors that mean the operation definitely did not take effect.
 const DEFINITE_ERRORS: &[&str] = &[
@@ -74,8 +74,9 @@ fn count_calls(history: &History, options: &Options) -> BTreeMap<Name, Counts> {
         by_f.entry(f.clone()).or_default();
     }
     let operations = history.operations();
-    let asked = |operation: &&Operation<'_>| !EXEMPT.contains(&&*operation.invocation.f);
-    for operation in operations.list.iter().filter(asked) {
+    let is_counted =
+        |operation: &&Operation<'_>| !EXEMPT_FUNCTIONS.contains(&&*operation.invocation.f);
+    for operation in operations.list.iter().filter(is_counted) {
         let counts = by_f.entry(operation.invocation.f.clone()).or_default();
         // It is unknown how long the client of a pending call would have waited.
         let begin = operation.invocation.time;

@@ -107,8 +107,8 @@ pub fn check(history: &History, options: &Options) -> Outcome {
 /// Returns the accounts that transfers mention, since a transfer may create an account.
 fn transfer_accounts<'h>(operations: &[Operation<'h>]) -> impl Iterator<Item = &'h Value> {
     let transfers = operations.iter().filter(|operation| operation.f() == "transfer");
-    let asked = transfers.map(|operation| &operation.invocation.value);
-    asked.flat_map(|value| ["from", "to"].into_iter().filter_map(|side| value.get(side)))
+    let requests = transfers.map(|operation| &operation.invocation.value);
+    requests.flat_map(|value| ["from", "to"].into_iter().filter_map(|side| value.get(side)))
 }
 
 /// Returns the first rule that a read violates, with a description.

@@ -16,7 +16,7 @@
 //! | `repeated-message` | a reader received a message twice |
 //! | `phantom` | a reader received a message that was never sent |
 //! | `wrong-sender` | a message is attributed to the wrong user |
-//! | `check_order` | a message sent after another was acknowledged has a lower sequence number |
+//! | `order` | a message sent after another was acknowledged has a lower sequence number |
 //! | `unseen` | an acknowledged message is missing from a final read |
 //!
 //! Servers may lag behind each other until the final phase. Sound; takes `n log n` steps. Result:
@@ -35,7 +35,7 @@ use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::dependencies::{DataFlow, DependencyOptions};
 
 /// The hint for a malformed value.
-const EXPECTED: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}, plus \
+const FORMAT_HINT: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}, plus \
      \"sequence\":1 in the response; or {\"room\":\"r\",\"since\":0}, plus \
      \"messages\":[[1,\"u\",\"hi\"]] in the response";
 
@@ -68,12 +68,12 @@ struct Room<'h> {
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let mut outcome = find_anomalies(history);
-    describe::shorten_descriptions(&mut outcome, history, SHOWN);
+    describe::shorten_descriptions(&mut outcome, history, DISPLAY_FIELDS);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: describe::DisplayFields =
+pub(crate) const DISPLAY_FIELDS: describe::DisplayFields =
     &[("say", &["text", "room", "sequence"]), ("history", &["room", "messages"])];
 
 fn find_anomalies(history: &History) -> Outcome {
@@ -87,7 +87,7 @@ fn find_anomalies(history: &History) -> Outcome {
             _ => Some(()),
         };
         if is_read.is_none() {
-            problems.push(op.shape_problem(EXPECTED));
+            problems.push(op.shape_problem(FORMAT_HINT));
         }
     }
     let (mut say_count, mut undecided) = (0_u64, 0_u64);
@@ -98,7 +98,7 @@ fn find_anomalies(history: &History) -> Outcome {
         check_order(name, room, &mut found);
         undecided += check_final_reads(name, room, &mut found);
         let is_acknowledged =
-            |said: &&Vec<SentMessage<'_>>| said.iter().any(|it| it.sequence.is_some());
+            |sends: &&Vec<SentMessage<'_>>| sends.iter().any(|it| it.sequence.is_some());
         say_count += room.sent.values().filter(is_acknowledged).count() as u64;
     }
     let (verdict, reason) = if !found.is_empty() {
@@ -137,8 +137,8 @@ fn record_send<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'
         _ => None,
     };
     let room = rooms.entry(value.get("room")?).or_default();
-    let said = SentMessage { op, user: value.get("user")?, sequence };
-    room.sent.entry(value.get("text")?).or_default().push(said);
+    let message = SentMessage { op, user: value.get("user")?, sequence };
+    room.sent.entry(value.get("text")?).or_default().push(message);
     Some(())
 }
 
@@ -220,9 +220,9 @@ fn check_sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     let mut places: BTreeMap<&Value, (i64, &ReceivedMessage<'_>)> = BTreeMap::new();
     for (&sequence, got) in &room.received {
         let text = got.text.to_edn();
-        let said = room.sent.get(got.text);
-        let said = said.and_then(|said| said.iter().find(|it| Some(it.op.start) < got.op.end));
-        let Some(said) = said else {
+        let send = room.sent.get(got.text);
+        let send = send.and_then(|send| send.iter().find(|it| Some(it.op.start) < got.op.end));
+        let Some(send) = send else {
             found.add(&PHANTOM, || {
                 let title = format!(
                     "{} received the message {text}, which was never sent",
@@ -232,15 +232,15 @@ fn check_sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
             });
             continue;
         };
-        if said.user != got.user {
+        if send.user != got.user {
             found.add(&WRONG_SENDER, || {
                 let title = format!(
                     "{} sent the message {text}, but {} received it as a message from {}",
-                    said.user.to_edn(),
+                    send.user.to_edn(),
                     format_client(got.op),
                     got.user.to_edn()
                 );
-                build_anomaly(&WRONG_SENDER, title, name, [said.op, got.op])
+                build_anomaly(&WRONG_SENDER, title, name, [send.op, got.op])
             });
         }
         if let Some((other, first)) = places.insert(got.text, (sequence, got)) {
@@ -249,7 +249,7 @@ fn check_sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
                     "the message {text} was sent once, but appears as both number {other} and \
                          number {sequence}"
                 );
-                build_anomaly(&DUPLICATE, title, name, [said.op, first.op, got.op])
+                build_anomaly(&DUPLICATE, title, name, [send.op, first.op, got.op])
             });
         }
     }
@@ -257,9 +257,9 @@ fn check_sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
 
 /// Finds acknowledgements whose sequence number belongs to another message.
 fn check_sequence_numbers(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    for (text, said) in &room.sent {
-        for said in said {
-            let Some(sequence) = said.sequence else { continue };
+    for (text, send) in &room.sent {
+        for send in send {
+            let Some(sequence) = send.sequence else { continue };
             let Some(got) = room.received.get(&sequence).filter(|got| got.text != *text) else {
                 continue;
             };
@@ -267,12 +267,12 @@ fn check_sequence_numbers(name: &Value, room: &Room<'_>, found: &mut Anomalies) 
                 let title = format!(
                     "{} sent {}, acknowledged as message {sequence}, but {} read {} at that \
                      position",
-                    format_client(said.op),
+                    format_client(send.op),
                     text.to_edn(),
                     format_client(got.op),
                     got.text.to_edn()
                 );
-                build_anomaly(&INCONSISTENT_OFFSETS, title, name, [said.op, got.op])
+                build_anomaly(&INCONSISTENT_OFFSETS, title, name, [send.op, got.op])
             });
         }
     }
@@ -280,8 +280,8 @@ fn check_sequence_numbers(name: &Value, room: &Room<'_>, found: &mut Anomalies) 
 
 /// Finds acknowledgements that are invalid regardless of any read.
 fn check_acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    for (text, said) in &room.sent {
-        let mut numbered = said.iter().filter_map(|it| Some((it.sequence?, it.op)));
+    for (text, sends) in &room.sent {
+        let mut numbered = sends.iter().filter_map(|it| Some((it.sequence?, it.op)));
         let Some((first, op)) = numbered.next() else { continue };
         let text = text.to_edn();
         if first < 1 {
@@ -309,17 +309,17 @@ fn check_acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) 
 
 /// Finds messages that precede one that was acknowledged before they were sent.
 fn check_order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    let numbered = |said: &'_ Vec<SentMessage<'_>>| -> Option<(usize, Option<usize>, i64)> {
+    let numbered = |sends: &'_ Vec<SentMessage<'_>>| -> Option<(usize, Option<usize>, i64)> {
         // A retry may be acknowledged late, so the first attempt counts.
-        let (start, end) = (said.first()?.op.start, said.iter().filter_map(|it| it.op.end).min());
-        Some((start, end, said.iter().find_map(|it| it.sequence)?))
+        let (start, end) = (sends.first()?.op.start, sends.iter().filter_map(|it| it.op.end).min());
+        Some((start, end, sends.iter().find_map(|it| it.sequence)?))
     };
     let all: Vec<_> = room.sent.values().filter_map(|it| Some((numbered(it)?, it))).collect();
     // Invocations and acknowledgements, in history order.
     let mut moments: Vec<(usize, bool, usize)> = Vec::new();
-    for (at, ((start, _, _), said)) in all.iter().enumerate() {
+    for (at, ((start, _, _), sends)) in all.iter().enumerate() {
         moments.push((*start, false, at));
-        let acknowledged = said.iter().filter(|it| it.sequence.is_some());
+        let acknowledged = sends.iter().filter(|it| it.sequence.is_some());
         moments.extend(acknowledged.filter_map(|it| it.op.end).min().map(|end| (end, true, at)));
     }
     moments.sort_unstable();
@@ -348,12 +348,12 @@ fn check_order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
 /// covers.
 fn check_final_reads(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
     let mut undecided = 0;
-    for (text, said) in &room.sent {
-        let Some((said, sequence)) = said.iter().find_map(|it| Some((it, it.sequence?))) else {
+    for (text, send) in &room.sent {
+        let Some((send, sequence)) = send.iter().find_map(|it| Some((it, it.sequence?))) else {
             continue;
         };
         let missed = |(since, op): &&(i64, &Operation<'_>)| {
-            *since < sequence && said.op.end < Some(op.start)
+            *since < sequence && send.op.end < Some(op.start)
         };
         let Some((_, end)) = room.empty_final_reads.iter().find(missed) else {
             if room.received.get(&sequence).is_some_and(|got| got.text == *text) {
@@ -371,7 +371,7 @@ fn check_final_reads(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u6
                 text.to_edn(),
                 format_client(end)
             );
-            build_anomaly(&UNSEEN, title, name, [said.op, end])
+            build_anomaly(&UNSEEN, title, name, [send.op, end])
         });
     }
     undecided
@@ -385,11 +385,11 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
         let mut traffic = DataFlow::default();
         traffic.observe(&all, &all);
         if let Some(text) = op.value().get("text") {
-            traffic.share(&all, &Value::list([text.clone()]));
+            traffic.link_by_value(&all, &Value::list([text.clone()]));
         }
         for message in op.value().get("messages").and_then(Value::as_list).unwrap_or_default() {
             if let Some([_, _, text]) = message.as_list() {
-                traffic.share(&all, &Value::list([text.clone()]));
+                traffic.link_by_value(&all, &Value::list([text.clone()]));
             }
         }
         traffic

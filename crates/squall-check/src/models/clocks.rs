@@ -38,10 +38,10 @@ use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::dependencies::{DataFlow, DependencyOptions};
 
-const EXPECTED: &str = "expected {\"to\":\"n2\",\"letter\":7} for post and \
+const FORMAT_HINT: &str = "expected {\"to\":\"n2\",\"letter\":7} for post and \
      [[\"sent\",7,3],[\"got\",9,5]] for diary, where each timestamp is a number or a map such as \
      {\"n1\":3}";
-const CONCURRENT_MAX: usize = 8;
+const CONCURRENT_SAMPLES_MAX: usize = 8;
 
 /// The logical timestamp that a node assigned to an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,7 +84,7 @@ impl<'h> Timestamp<'h> {
 }
 
 /// An entry in a diary.
-struct Entry<'h> {
+struct LogEntry<'h> {
     is_sent: bool,
     letter: &'h Value,
     stamp: Timestamp<'h>,
@@ -93,7 +93,7 @@ struct Entry<'h> {
 
 struct EventLog<'h> {
     op: &'h Operation<'h>,
-    entries: Vec<Entry<'h>>,
+    entries: Vec<LogEntry<'h>>,
 }
 
 /// A client's request to send a letter.
@@ -121,12 +121,12 @@ struct Execution<'h> {
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let mut outcome = find_anomalies(history);
-    describe::shorten_descriptions(&mut outcome, history, SHOWN);
+    describe::shorten_descriptions(&mut outcome, history, DISPLAY_FIELDS);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: describe::DisplayFields =
+pub(crate) const DISPLAY_FIELDS: describe::DisplayFields =
     &[("post", &["letter", "to"]), ("diary", &["events"])];
 
 fn find_anomalies(history: &History) -> Outcome {
@@ -145,7 +145,7 @@ fn find_anomalies(history: &History) -> Outcome {
             _ => true,
         };
         if !is_read {
-            problems.push(op.shape_problem(EXPECTED));
+            problems.push(op.shape_problem(FORMAT_HINT));
         }
     }
     let (nodes, logs): (Vec<_>, Vec<_>) = logs.into_iter().unzip();
@@ -242,13 +242,13 @@ pub(crate) fn format_name(value: &Value) -> String {
 
 /// Records a `post` operation. Returns `false` if it is malformed.
 fn record_post<'h>(op: &'h Operation<'h>, from: &'h Value, posts: &mut SendRequests<'h>) -> bool {
-    let asked = &op.invocation.value;
-    let (Some(to), Some(letter)) = (asked.get("to"), asked.get("letter")) else { return false };
+    let request = &op.invocation.value;
+    let (Some(to), Some(letter)) = (request.get("to"), request.get("letter")) else { return false };
     posts.entry(letter).or_default().push(SendRequest { op, from, to });
     true
 }
 
-fn parse_entries<'h>(op: &Operation<'h>) -> Option<Vec<Entry<'h>>> {
+fn parse_entries<'h>(op: &Operation<'h>) -> Option<Vec<LogEntry<'h>>> {
     let entry = |entry: &'h Value| {
         let [what, letter, raw_stamp] = entry.as_list()? else { return None };
         let is_sent = match what.as_text()? {
@@ -256,13 +256,13 @@ fn parse_entries<'h>(op: &Operation<'h>) -> Option<Vec<Entry<'h>>> {
             "got" => false,
             _ => return None,
         };
-        Some(Entry { is_sent, letter, stamp: Timestamp::parse(raw_stamp)?, raw_stamp })
+        Some(LogEntry { is_sent, letter, stamp: Timestamp::parse(raw_stamp)?, raw_stamp })
     };
     op.value().as_list()?.iter().map(entry).collect()
 }
 
 impl<'h> Execution<'h> {
-    fn entry(&self, (node, at): EventId) -> &Entry<'h> {
+    fn entry(&self, (node, at): EventId) -> &LogEntry<'h> {
         &self.logs[node].entries[at]
     }
 
@@ -281,7 +281,7 @@ impl<'h> Execution<'h> {
 
     /// Describes an event, such as `letter 7 left n2 at 5`.
     fn describe_event(&self, place: EventId) -> String {
-        let Entry { is_sent, letter, raw_stamp, .. } = self.entry(place);
+        let LogEntry { is_sent, letter, raw_stamp, .. } = self.entry(place);
         let what = if *is_sent { "left" } else { "reached" };
         let node = format_name(self.nodes[place.0]);
         format!("letter {} {what} {node} at {}", letter.to_edn(), raw_stamp.to_json())
@@ -293,8 +293,8 @@ impl<'h> Execution<'h> {
         if cause.0 == effect.0 {
             return format!("{before}, and then {}", self.describe_event(effect));
         }
-        let (node, shown) = (format_name(self.nodes[effect.0]), self.entry(effect).raw_stamp);
-        format!("{before}, but reached {node} at {}", shown.to_json())
+        let (node, stamp) = (format_name(self.nodes[effect.0]), self.entry(effect).raw_stamp);
+        format!("{before}, but reached {node} at {}", stamp.to_json())
     }
 
     /// Creates an anomaly about these events, with the `post` and `diary` operations that involve
@@ -346,7 +346,7 @@ impl<'h> Execution<'h> {
         }
         for place in self.event_ids() {
             let entry = self.entry(place);
-            let asked = self.requests.get(entry.letter).map(Vec::as_slice).unwrap_or_default();
+            let sends = self.requests.get(entry.letter).map(Vec::as_slice).unwrap_or_default();
             let me = self.nodes[place.0];
             // Without a `node` field, the recipient's name cannot be matched to a diary.
             let is_known = |post: &SendRequest<'_>| {
@@ -354,7 +354,7 @@ impl<'h> Execution<'h> {
             };
             let sent = self.sent.get(entry.letter).copied().flatten();
             undecided += u64::from(!entry.is_sent && sent.is_none());
-            if !asked.iter().any(is_known) {
+            if !sends.iter().any(is_known) {
                 found.add(&PHANTOM, || {
                     let title = format!("{}, but was never sent there", self.describe_event(place));
                     self.build_anomaly(&PHANTOM, title, &[place])
@@ -411,8 +411,8 @@ impl<'h> Execution<'h> {
                 ready.extend(waiting.remove(&place).unwrap_or_default());
             }
         }
-        let is_whole = |(past, diary): (&Vec<_>, &EventLog<'_>)| past.len() == diary.entries.len();
-        if causal_pasts.iter().zip(&self.logs).all(is_whole) { causal_pasts } else { Vec::new() }
+        let is_done = |(past, diary): (&Vec<_>, &EventLog<'_>)| past.len() == diary.entries.len();
+        if causal_pasts.iter().zip(&self.logs).all(is_done) { causal_pasts } else { Vec::new() }
     }
 
     fn has_vector_clocks(&self) -> bool {
@@ -460,18 +460,18 @@ impl<'h> Execution<'h> {
         let all: Vec<&Vec<usize>> = causal_pasts.iter().flatten().collect();
         let ordered: usize = all.iter().map(|past| past.iter().sum::<usize>() - 1).sum();
         let pairs = all.len() * all.len().saturating_sub(1) / 2;
-        let mut shown = Vec::new();
+        let mut samples = Vec::new();
         for place in self.event_ids().into_iter().filter(|place| self.entry(*place).is_sent) {
             for other in self.first_outside_past(&causal_pasts[place.0][place.1]) {
                 let knows = causal_pasts[other.0][other.1][place.0] > place.1;
-                if shown.len() < CONCURRENT_MAX && place.0 < other.0 && !knows {
+                if samples.len() < CONCURRENT_SAMPLES_MAX && place.0 < other.0 && !knows {
                     let entry = self.entry(other);
                     let letters = [self.entry(place).letter, entry.letter].map(Clone::clone);
-                    shown.extend(entry.is_sent.then(|| Value::list(letters)));
+                    samples.extend(entry.is_sent.then(|| Value::list(letters)));
                 }
             }
         }
-        ((pairs - ordered) as u64, shown)
+        ((pairs - ordered) as u64, samples)
     }
 }
 
@@ -480,7 +480,7 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
     let traffic = |op: &Operation<'_>| {
         let mut traffic = DataFlow::default();
         if let Some(letter) = op.invocation.value.get("letter") {
-            traffic.put(&Value::Nil, letter);
+            traffic.produce(&Value::Nil, letter);
         }
         for entry in op.value().as_list().unwrap_or_default() {
             if let Some([_, letter, _]) = entry.as_list() {

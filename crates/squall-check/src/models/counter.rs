@@ -39,14 +39,14 @@ use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
 const SUMS_MAX: u128 = 1 << 28;
 /// Budget of 64-bit word operations for computing the acceptable sums. A CPU performs a few billion
 /// per second.
-const WORDS_MAX: u128 = 1 << 28;
+const WORD_OPS_MAX: u128 = 1 << 28;
 /// Budget of 64-bit word operations for computing the sums that a read during the run may return.
-const WORDS_FOR_READS_MAX: u128 = 1 << 24;
+const READ_WORD_OPS_MAX: u128 = 1 << 24;
 /// Maximum number of times that the acceptable sums are recomputed for final reads concurrent with
 /// adds.
-const SUMS_BEFORE_MAX: usize = 16;
+const RECOMPUTATIONS_MAX: usize = 16;
 /// Maximum number of ranges of sums listed in the result.
-const RANGES_SHOWN: usize = 1_000;
+const LISTED_RANGES_MAX: usize = 1_000;
 
 /// The optional guarantees to check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -168,11 +168,11 @@ impl FinalReadsResult {
         // included.
         let mut sums_before: BTreeMap<usize, AcceptableSums> = BTreeMap::new();
         let mut errors = Vec::new();
-        let mut told: BTreeSet<usize> = BTreeSet::new();
+        let mut reported: BTreeSet<usize> = BTreeSet::new();
         let mut undecided = None;
         for read in finals {
             let begun_count = count_started_adds(adds, read);
-            let own = if begun_count == adds.len() || sums_before.len() == SUMS_BEFORE_MAX {
+            let own = if begun_count == adds.len() || sums_before.len() == RECOMPUTATIONS_MAX {
                 sums
             } else {
                 let before = || AcceptableSums::compute(&adds[..begun_count], final_start);
@@ -182,13 +182,13 @@ impl FinalReadsResult {
                 Some(true) => {}
                 Some(false) => {
                     errors.push(read.operation.last_event().to_value());
-                    told.insert(read.operation.start);
+                    reported.insert(read.operation.start);
                     anomalies.add(&COUNTER_OUT_OF_BOUNDS, || wrong_sum_anomaly(read, own));
                 }
                 None => undecided = Some(too_many_sums_reason(read.value, own)),
             }
         }
-        Self { errors, starts: told, undecided }
+        Self { errors, starts: reported, undecided }
     }
 }
 
@@ -257,7 +257,7 @@ impl AcceptableSums {
         let width = (more - less).unsigned_abs();
         let words = width / 64
             * uncertain.values().map(|&count| binary_split(count).count() as u128).sum::<u128>();
-        let is_quick = width < SUMS_MAX && words < WORDS_MAX;
+        let is_quick = width < SUMS_MAX && words < WORD_OPS_MAX;
         let bits = usize::try_from(width).ok().filter(|_| is_quick).map(|width| {
             let mut bits = BitSet::new(width + 1);
             bits.set(usize::try_from(-less).unwrap_or(0));
@@ -293,7 +293,7 @@ impl AcceptableSums {
     fn ranges(&self) -> Vec<(i128, i128)> {
         let Some(bits) = &self.bits else { return Vec::new() };
         let at = |place: usize| self.range.0 + i128::try_from(place).unwrap_or(0);
-        bits.runs().take(RANGES_SHOWN).map(|(first, last)| (at(first), at(last))).collect()
+        bits.runs().take(LISTED_RANGES_MAX).map(|(first, last)| (at(first), at(last))).collect()
     }
 
     /// Formats the acceptable sums for a message.
@@ -302,12 +302,12 @@ impl AcceptableSums {
         if ranges.is_empty() {
             return format!("within the range {}", format_range(self.range));
         }
-        let mut shown: Vec<_> = ranges.iter().take(4).map(|&range| format_range(range)).collect();
+        let mut parts: Vec<_> = ranges.iter().take(4).map(|&range| format_range(range)).collect();
         if ranges.len() > 4 {
-            shown.push("one of several higher values".to_owned());
+            parts.push("one of several higher values".to_owned());
         }
-        let last = shown.pop().unwrap_or_default();
-        if shown.is_empty() { last } else { format!("{} or {last}", shown.join(", ")) }
+        let last = parts.pop().unwrap_or_default();
+        if parts.is_empty() { last } else { format!("{} or {last}", parts.join(", ")) }
     }
 
     fn to_value(&self) -> Value {
@@ -428,7 +428,7 @@ fn find_impossible_sums<'r, 'h>(
 ) -> Vec<&'r Read<'h>> {
     let range = begun.sums_before(usize::MAX);
     let width = (range.1 - range.0).unsigned_abs();
-    let is_quick = width / 64 * (adds.len() as u128) < WORDS_FOR_READS_MAX;
+    let is_quick = width / 64 * (adds.len() as u128) < READ_WORD_OPS_MAX;
     let mut bits = usize::try_from(width).ok().filter(|_| is_quick).map(|width| {
         let mut bits = BitSet::new(width + 1);
         bits.set(usize::try_from(-range.0).unwrap_or(0));

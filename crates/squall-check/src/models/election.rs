@@ -25,7 +25,7 @@ use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::models::clocks::{format_name, placeholder_node, target_node};
 
-const EXPECTED: &str =
+const FORMAT_HINT: &str =
     "expected {\"term\":3,\"leader\":\"n2\"}, with nil as the leader if it is unknown";
 
 /// A node's response to a `leader` request.
@@ -41,19 +41,19 @@ struct LeaderResponse<'h> {
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let mut outcome = find_anomalies(history);
-    describe::shorten_descriptions(&mut outcome, history, SHOWN);
+    describe::shorten_descriptions(&mut outcome, history, DISPLAY_FIELDS);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: describe::DisplayFields = &[("leader", &["leader", "term"])];
+pub(crate) const DISPLAY_FIELDS: describe::DisplayFields = &[("leader", &["leader", "term"])];
 
 fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
     let clients: Vec<Value> = operations.list.iter().map(placeholder_node).collect();
     let (mut answers, mut problems) = (Vec::new(), Vec::new());
-    let asked = operations.list.iter().zip(&clients);
-    for (op, client) in asked.filter(|(op, _)| op.f() == "leader" && op.outcome() == Kind::Ok) {
+    let calls = operations.list.iter().zip(&clients);
+    for (op, client) in calls.filter(|(op, _)| op.f() == "leader" && op.outcome() == Kind::Ok) {
         let term = op.value().get("term").and_then(Value::as_int);
         let leader = op.value().get("leader").filter(|leader| !leader.is_nil());
         match term {
@@ -61,7 +61,7 @@ fn find_anomalies(history: &History) -> Outcome {
                 let node = target_node(op).unwrap_or(client);
                 answers.push(LeaderResponse { op, node, term, leader });
             }
-            None => problems.push(op.shape_problem(EXPECTED)),
+            None => problems.push(op.shape_problem(FORMAT_HINT)),
         }
     }
     let mut found = Anomalies::default();

@@ -318,11 +318,11 @@ fn find_stale_writes(steps: &[LockOp<'_>], found: &mut Anomalies) {
     });
 }
 
-/// For each step, in order of invocation, calls `tell` with that step and the step with the highest
-/// token that completed before it began.
+/// For each step, in order of invocation, calls `report` with that step and the step with the
+/// highest token that completed before it began.
 fn for_each_non_increasing_token<'h>(
     steps: &[(i64, LockOp<'h>)],
-    mut tell: impl FnMut((i64, LockOp<'h>), (i64, LockOp<'h>)),
+    mut report: impl FnMut((i64, LockOp<'h>), (i64, LockOp<'h>)),
 ) {
     let mut ended = steps.to_vec();
     sort::by_key(&mut ended[..], |(_, step)| step.op.end);
@@ -335,7 +335,7 @@ fn for_each_non_increasing_token<'h>(
             }
         }
         if let Some(greatest) = greatest {
-            tell((token, step), greatest);
+            report((token, step), greatest);
         }
     }
 }

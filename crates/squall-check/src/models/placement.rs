@@ -24,7 +24,7 @@ use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::dependencies::{DataFlow, DependencyOptions};
 use crate::models::clocks::format_name;
 
-const EXPECTED: &str =
+const FORMAT_HINT: &str =
     "expected {\"key\":K,\"servers\":[…],\"server\":S}, where S is one of the servers";
 
 /// The first response for each key, for one set of servers.
@@ -34,12 +34,13 @@ type Placements<'h> = BTreeMap<&'h Value, (&'h Value, &'h Operation<'h>)>;
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let mut outcome = find_anomalies(history);
-    describe::shorten_descriptions(&mut outcome, history, SHOWN);
+    describe::shorten_descriptions(&mut outcome, history, REPORT_FIELDS);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: describe::DisplayFields = &[("place", &["key", "servers", "server"])];
+pub(crate) const REPORT_FIELDS: describe::DisplayFields =
+    &[("place", &["key", "servers", "server"])];
 
 fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
@@ -47,7 +48,7 @@ fn find_anomalies(history: &History) -> Outcome {
     let (mut found, mut problems, mut compared) = (Anomalies::default(), Vec::new(), 0_usize);
     for op in operations.list.iter().filter(|op| op.f() == "place" && op.outcome() == Kind::Ok) {
         let Some((key, servers, server)) = parse_placement(op) else {
-            problems.push(op.shape_problem(EXPECTED));
+            problems.push(op.shape_problem(FORMAT_HINT));
             continue;
         };
         let (first, before) = *all.entry(servers).or_default().entry(key).or_insert((server, op));
@@ -90,10 +91,10 @@ fn find_anomalies(history: &History) -> Outcome {
 fn parse_placement<'h>(
     op: &'h Operation<'h>,
 ) -> Option<(&'h Value, BTreeSet<&'h Value>, &'h Value)> {
-    let asked = &op.invocation.value;
-    let servers: BTreeSet<_> = asked.get("servers")?.as_list()?.iter().collect();
+    let request = &op.invocation.value;
+    let servers: BTreeSet<_> = request.get("servers")?.as_list()?.iter().collect();
     let server = op.value().get("server").filter(|server| servers.contains(server))?;
-    Some((asked.get("key")?, servers, server))
+    Some((request.get("key")?, servers, server))
 }
 
 /// Returns whether `count` exceeds 1.5 times one server's share of `keys` by more than chance would
@@ -105,8 +106,8 @@ fn is_overloaded(count: usize, keys: usize, servers: usize) -> bool {
 /// Returns whether `count` is more than three standard deviations below a third of a server's
 /// share.
 fn is_underloaded(count: usize, keys: usize, servers: usize) -> bool {
-    let least = keys / (3 * servers);
-    count + 3 * least.isqrt() < least
+    let minimum = keys / (3 * servers);
+    count + 3 * minimum.isqrt() < minimum
 }
 
 /// Checks the balance of keys, and returns the percentage of keys on the fullest server.
@@ -166,7 +167,7 @@ fn check_key_movement(
 pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> Vec<DataFlow> {
     let traffic = |_| {
         let mut traffic = DataFlow::default();
-        traffic.share(&Value::Nil, &Value::Nil);
+        traffic.link_by_value(&Value::Nil, &Value::Nil);
         traffic
     };
     operations.iter().map(traffic).collect()

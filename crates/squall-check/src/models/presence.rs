@@ -32,9 +32,9 @@ pub const ONLINE_NS: u64 = 4_000_000_000;
 /// Time without a heartbeat after which the user must no longer be listed.
 pub const OFFLINE_NS: u64 = 8_000_000_000;
 /// Time after which a request that got no response is assumed to be lost rather than delayed.
-const LATE_NS: u64 = 30_000_000_000;
+const LOST_AFTER_NS: u64 = 30_000_000_000;
 
-const EXPECTED: &str = "expected {\"user\":\"u1\"} for alive, and a list of names for online";
+const FORMAT_HINT: &str = "expected {\"user\":\"u1\"} for alive, and a list of names for online";
 
 /// Information that the checker needs in addition to the history.
 #[derive(Clone, Debug)]
@@ -64,12 +64,12 @@ struct Heartbeat<'h> {
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let mut outcome = find_anomalies(history, options);
-    describe::shorten_descriptions(&mut outcome, history, SHOWN);
+    describe::shorten_descriptions(&mut outcome, history, REPORT_FIELDS);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: describe::DisplayFields = &[("alive", &["user"])];
+pub(crate) const REPORT_FIELDS: describe::DisplayFields = &[("alive", &["user"])];
 
 fn find_anomalies(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
@@ -77,7 +77,7 @@ fn find_anomalies(history: &History, options: &Options) -> Outcome {
         (BTreeMap::<&Value, Vec<Heartbeat<'_>>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| op.f() == "alive") {
         let Some(user) = op.invocation.value.get("user") else {
-            problems.push(op.shape_problem(EXPECTED));
+            problems.push(op.shape_problem(FORMAT_HINT));
             continue;
         };
         let end_ns = match op.outcome() {
@@ -95,16 +95,16 @@ fn find_anomalies(history: &History, options: &Options) -> Outcome {
     let reads = operations.list.iter().filter(|op| op.f() == "online" && op.outcome() == Kind::Ok);
     for op in reads {
         match op.value().as_list() {
-            Some(shown) => {
+            Some(online) => {
                 for (user, heartbeats) in &heartbeats {
-                    tally.check_user(op, shown.contains(user), (user, heartbeats), options);
+                    tally.check_user(op, online.contains(user), (user, heartbeats), options);
                 }
                 let has_come = |user: &&Value| {
                     heartbeats
                         .get(*user)
                         .is_some_and(|heartbeats| Some(heartbeats[0].op.start) < op.end)
                 };
-                for user in shown.iter().filter(|user| !has_come(user)) {
+                for user in online.iter().filter(|user| !has_come(user)) {
                     tally.found.add(&GHOST, || {
                         let (reader, who) = (format_client(op), format_name(user));
                         let title = format!(
@@ -115,7 +115,7 @@ fn find_anomalies(history: &History, options: &Options) -> Outcome {
                     });
                 }
             }
-            None => problems.push(op.shape_problem(EXPECTED)),
+            None => problems.push(op.shape_problem(FORMAT_HINT)),
         }
     }
     let Tally { found, online_checks, offline_checks } = tally;
@@ -208,7 +208,7 @@ fn has_expired(heartbeats: &[Heartbeat<'_>], read: &Operation<'_>, options: &Opt
     let Some(since_ns) = asked_ns.checked_sub(OFFLINE_NS) else { return false };
     let is_over = |sign: &Heartbeat<'_>| match sign.end_ns {
         Some(end_ns) => end_ns <= since_ns || sign.begin_ns > told_ns,
-        None => sign.begin_ns + LATE_NS <= since_ns || sign.begin_ns > told_ns,
+        None => sign.begin_ns + LOST_AFTER_NS <= since_ns || sign.begin_ns > told_ns,
     };
     heartbeats.iter().all(is_over) && !in_force(&options.faults, since_ns, told_ns)
 }
@@ -234,10 +234,10 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
     let traffic = |op: &Operation<'_>| {
         let mut traffic = DataFlow::default();
         match op.invocation.value.get("user") {
-            Some(user) => traffic.share(&Value::Nil, user),
+            Some(user) => traffic.link_by_value(&Value::Nil, user),
             None => {
-                let shown = op.value().as_list().unwrap_or_default();
-                shown.iter().for_each(|user| traffic.observe(&Value::Nil, user));
+                let online = op.value().as_list().unwrap_or_default();
+                online.iter().for_each(|user| traffic.observe(&Value::Nil, user));
             }
         }
         traffic

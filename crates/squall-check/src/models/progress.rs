@@ -31,17 +31,18 @@ pub fn check(history: &History) -> Outcome {
     }
     let mut anomalies = Anomalies::default();
     let mut rows = Vec::new();
-    for (node, asked) in &by_node {
-        let answered = asked.iter().filter(|operation| is_progress(operation)).count();
+    for (node, requests) in &by_node {
+        let answered = requests.iter().filter(|operation| is_progress(operation)).count();
         if answered == 0 {
             anomalies.add(&NO_PROGRESS, || {
                 let title =
                     format!("{node} is not serving requests although all faults have ended");
-                let first = asked.iter().take(4).map(|operation| OpRef::from_operation(operation));
+                let first =
+                    requests.iter().take(4).map(|operation| OpRef::from_operation(operation));
                 Anomaly::new(&NO_PROGRESS, title, first.collect())
             });
         }
-        let counts = [("asked-count", asked.len()), ("answered-count", answered)];
+        let counts = [("asked-count", requests.len()), ("answered-count", answered)];
         let counts = counts.map(|(name, count)| (name, Value::uint(count as u64)));
         rows.push((node.as_ref(), Value::record(counts)));
     }

@@ -4,7 +4,7 @@
 //! | check | class | rule |
 //! |---|---|---|
 //! | [`check_without_faults`] | `mostly-refused` | every node rejects most requests while no fault is active |
-//! | [`check_during_outages`] | `unavailable_anomaly` | no remaining node serves its clients while one is down |
+//! | [`check_during_outages`] | `unavailable` | no remaining node serves its clients while one is down |
 //!
 //! One serving node at a time is enough for both checks, because followers may reject requests
 //! instead of forwarding them.
@@ -17,7 +17,7 @@ use crate::base::anomaly::{Anomalies, Anomaly, MOSTLY_REFUSED, OpRef, UNAVAILABL
 use crate::base::faults::FaultSpan;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
 use crate::models::answers::has_response;
-use crate::models::statistics::EXEMPT;
+use crate::models::statistics::EXEMPT_FUNCTIONS;
 
 /// With fewer requests than this, a low success rate may be due to chance.
 const SAMPLES_MIN: usize = 10;
@@ -53,7 +53,7 @@ pub struct Outage {
 }
 
 /// Requests, and whether each was served.
-type Samples<'h> = Vec<(&'h Operation<'h>, bool)>;
+type RequestSamples<'h> = Vec<(&'h Operation<'h>, bool)>;
 
 /// Checks the requests made at least `recovery_ns` after the end of any fault. Failures before a
 /// function's first success are ignored, since a cluster may need time to start. Returns `None` if
@@ -73,7 +73,7 @@ pub fn check_without_faults(
     let mut faults: Vec<_> = faults.iter().map(recovering).collect();
     faults.sort_unstable();
     // Keyed by the number of earlier faults, and by function; `None` stands for all functions.
-    let mut groups: BTreeMap<(usize, Option<&str>), Samples<'_>> = BTreeMap::new();
+    let mut groups: BTreeMap<(usize, Option<&str>), RequestSamples<'_>> = BTreeMap::new();
     let (mut begun, mut calm_ns) = (0, 0);
     for op in operations.list.iter().filter(|op| is_request(op)) {
         while let Some(span) = faults.get(begun).filter(|it| it.begin_ns <= op.invocation.time) {
@@ -95,8 +95,8 @@ pub fn check_without_faults(
     Some(mostly_unserved_outcome(f.unwrap_or("client"), samples))
 }
 
-fn is_mostly_unserved(samples: &Samples<'_>, period_ns: u64) -> bool {
-    let serves = |of_node: &Samples<'_>| {
+fn is_mostly_unserved(samples: &RequestSamples<'_>, period_ns: u64) -> bool {
+    let serves = |of_node: &RequestSamples<'_>| {
         let served = count_served(of_node);
         2 * served >= of_node.len() && served >= 3
     };
@@ -114,14 +114,14 @@ fn is_mostly_unserved(samples: &Samples<'_>, period_ns: u64) -> bool {
 }
 
 /// Returns whether the nodes took turns: one at a time served at least half of its requests.
-fn has_changing_leader(samples: &Samples<'_>, node_count: usize) -> bool {
+fn has_changing_leader(samples: &RequestSamples<'_>, node_count: usize) -> bool {
     let served = samples.iter().filter(|(_, is_served)| *is_served);
     let servers: Vec<_> = served.map(|(op, _)| op.invocation.node.as_deref()).collect();
     let changes = servers.windows(2).filter(|pair| pair[0] != pair[1]).count();
     changes > 0 && 3 * changes <= servers.len() && 2 * node_count * servers.len() >= samples.len()
 }
 
-fn mostly_unserved_outcome(f: &str, samples: &Samples<'_>) -> Outcome {
+fn mostly_unserved_outcome(f: &str, samples: &RequestSamples<'_>) -> Outcome {
     let failed = samples.iter().filter(|(_, is_served)| !is_served).map(|(op, _)| *op);
     let (refused, unanswered): (Vec<_>, Vec<_>) = failed.partition(|op| has_response(op));
     let text = |count: usize, how: &str| {
@@ -137,9 +137,10 @@ fn mostly_unserved_outcome(f: &str, samples: &Samples<'_>) -> Outcome {
             Some(Reason::new(ReasonCode::Empty, text(unanswered.len(), "timed out"), how));
         return outcome;
     }
-    let shown = refused.iter().take(SHOWN_MAX).map(|op| OpRef::from_operation(op)).collect();
+    let examples = refused.iter().take(SHOWN_MAX).map(|op| OpRef::from_operation(op)).collect();
     let mut outcome = Outcome::new(Verdict::Broken, counts);
-    outcome.anomalies = vec![Anomaly::new(&MOSTLY_REFUSED, text(refused.len(), "failed"), shown)];
+    outcome.anomalies =
+        vec![Anomaly::new(&MOSTLY_REFUSED, text(refused.len(), "failed"), examples)];
     outcome
 }
 
@@ -170,13 +171,13 @@ pub fn check_during_outages(
                 (waited_ns > failover_ns / 2).then_some(false)
             }
         };
-        let samples: Samples<'_> =
+        let samples: RequestSamples<'_> =
             requests.iter().filter_map(|op| Some((*op, sample(op)?))).collect();
         let nodes = group_by_node(samples.iter().copied());
         let serving: Vec<_> =
             nodes.values().filter(|it| 10 * count_served(it) >= 9 * it.len()).collect();
         let is_write = |(op, _): &(&Operation<'_>, bool)| service.is_write(op.f());
-        let has_written = |it: &&Samples<'_>| it.iter().any(|it| it.1 && is_write(it));
+        let has_written = |it: &&RequestSamples<'_>| it.iter().any(|it| it.1 && is_write(it));
         if serving.is_empty() && !samples.is_empty() {
             found.add(&UNAVAILABLE, || unavailable_anomaly(node, &samples));
         } else if samples.is_empty()
@@ -196,7 +197,7 @@ pub fn check_during_outages(
     Outcome::new(Verdict::Held, count).with_anomalies(found)
 }
 
-fn unavailable_anomaly(node: &str, samples: &Samples<'_>) -> Anomaly {
+fn unavailable_anomaly(node: &str, samples: &RequestSamples<'_>) -> Anomaly {
     let failed: Vec<_> = samples.iter().filter(|(_, is_served)| !is_served).collect();
     let title = format!(
         "the other nodes did not take over while {node} was unavailable: {} of {} requests failed \
@@ -204,12 +205,12 @@ fn unavailable_anomaly(node: &str, samples: &Samples<'_>) -> Anomaly {
         failed.len(),
         samples.len()
     );
-    let shown = failed.iter().take(SHOWN_MAX).map(|(op, _)| OpRef::from_operation(op));
-    Anomaly::new(&UNAVAILABLE, title, shown.collect())
+    let examples = failed.iter().take(SHOWN_MAX).map(|(op, _)| OpRef::from_operation(op));
+    Anomaly::new(&UNAVAILABLE, title, examples.collect())
 }
 
 fn is_request(op: &Operation<'_>) -> bool {
-    op.completion.is_some() && !op.is_final() && !EXEMPT.contains(&op.f())
+    op.completion.is_some() && !op.is_final() && !EXEMPT_FUNCTIONS.contains(&op.f())
 }
 
 fn is_served(op: &Operation<'_>, service: &dyn Service) -> bool {
@@ -217,14 +218,14 @@ fn is_served(op: &Operation<'_>, service: &dyn Service) -> bool {
     op.outcome() == Kind::Ok || error.is_some_and(|error| service.is_result(op.f(), error))
 }
 
-fn count_served(samples: &Samples<'_>) -> usize {
+fn count_served(samples: &RequestSamples<'_>) -> usize {
     samples.iter().filter(|(_, is_served)| *is_served).count()
 }
 
 fn group_by_node<'h>(
     samples: impl Iterator<Item = (&'h Operation<'h>, bool)>,
-) -> BTreeMap<Option<&'h str>, Samples<'h>> {
-    let mut nodes: BTreeMap<_, Samples<'h>> = BTreeMap::new();
+) -> BTreeMap<Option<&'h str>, RequestSamples<'h>> {
+    let mut nodes: BTreeMap<_, RequestSamples<'h>> = BTreeMap::new();
     for sample in samples {
         nodes.entry(sample.0.invocation.node.as_deref()).or_default().push(sample);
     }

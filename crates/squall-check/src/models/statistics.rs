@@ -10,7 +10,7 @@ use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
 /// Functions that are not required to succeed.
-pub(crate) const EXEMPT: &[&str] = &["crash", "debug-topic-partitions"];
+pub(crate) const EXEMPT_FUNCTIONS: &[&str] = &["crash", "debug-topic-partitions"];
 
 /// Counts of completions, by kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub fn check(history: &History, refusals_count: &[Name]) -> Outcome {
     let mut without = Vec::new();
     let mut rows = Vec::new();
     for (&f, counts) in &by_f {
-        let is_exempt = EXEMPT.contains(&f.as_ref());
+        let is_exempt = EXEMPT_FUNCTIONS.contains(&f.as_ref());
         let is_refused = refusals_count.contains(f) && counts.fail > 0;
         let of_f = if counts.ok > 0 || is_exempt || is_refused {
             Verdict::Held
@@ -106,8 +106,8 @@ pub fn availability(history: &History, target: Target) -> Outcome {
     let is_met = match target {
         Target::None => true,
         Target::Total => ok >= invoked,
-        Target::Millionths(least) => {
-            u128::from(ok) * 1_000_000 >= u128::from(invoked) * u128::from(least)
+        Target::Millionths(minimum) => {
+            u128::from(ok) * 1_000_000 >= u128::from(invoked) * u128::from(minimum)
         }
     };
     let verdict = if is_met { Verdict::Held } else { Verdict::Broken };

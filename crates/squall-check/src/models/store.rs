@@ -31,7 +31,7 @@ use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::linear::{self, NilRead};
 
-const EXPECTED: &str = "expected a [KEY VALUE] pair";
+const EXPECTED_SHAPE: &str = "expected a [KEY VALUE] pair";
 
 /// The consistency guarantee of a store, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -114,7 +114,7 @@ struct Writes<'h> {
 
 /// Returns the position by which a write has definitely taken effect, or `usize::MAX` if it was not
 /// acknowledged.
-fn write_end(write: Op<'_>) -> usize {
+fn write_end_position(write: Op<'_>) -> usize {
     write.end.filter(|_| write.outcome() == Kind::Ok).unwrap_or(usize::MAX)
 }
 
@@ -137,7 +137,9 @@ pub fn check(history: &History, promise: StoreGuarantee, options: &linear::Optio
             }
             Some((key, _)) if op.f() == "delete" => keys.entry(key).or_default().add_write(op, NIL),
             Some((key, value)) => keys.entry(key).or_default().add_write(op, value),
-            None if problems.len() < PROBLEMS_MAX => problems.push(op.shape_problem(EXPECTED)),
+            None if problems.len() < PROBLEMS_MAX => {
+                problems.push(op.shape_problem(EXPECTED_SHAPE));
+            }
             None => {}
         }
     }
@@ -219,10 +221,10 @@ impl<'h> KeyOps<'h> {
             .possible
             .last()
             .map(|(_, last)| *last)
-            .filter(|it| write_end(it) > write_end(write));
+            .filter(|it| write_end_position(it) > write_end_position(write));
         writes.possible.push((write.start, last.unwrap_or(write)));
         if write.outcome() == Kind::Ok {
-            self.acknowledged.push((write_end(write), write));
+            self.acknowledged.push((write_end_position(write), write));
         }
     }
 
@@ -238,7 +240,7 @@ impl<'h> KeyOps<'h> {
 
     /// Returns the latest-ending write from which `read` could have obtained `value`.
     fn latest_source_write(&self, read: Op<'h>, value: &Value) -> Option<Op<'h>> {
-        last_before(&self.writes.get(value)?.possible, read.end.unwrap_or(usize::MAX))
+        last_op_before(&self.writes.get(value)?.possible, read.end.unwrap_or(usize::MAX))
     }
 
     fn check(&self, name: &Value, promise: StoreGuarantee, found: &mut Anomalies) {
@@ -268,25 +270,26 @@ impl<'h> KeyOps<'h> {
             );
         }
         for &(read, value) in &self.reads {
-            let told =
+            let describe =
                 || format!("{} read {} from {key}", format_client(read), format_value(value));
             let source = self.latest_source_write(read, value);
             if source.is_none() && !value.is_nil() {
                 let (class, why, write) = self.classify_unwritten_read(value);
-                add(class, format!("{}, {why}", told()), &[write, Some(read)]);
+                add(class, format!("{}, {why}", describe()), &[write, Some(read)]);
                 continue;
             }
-            let newer = last_before(&self.acknowledged, read.start);
-            let Some(newer) = newer.filter(|it| source.is_none_or(|old| write_end(old) < it.start))
+            let newer = last_op_before(&self.acknowledged, read.start);
+            let Some(newer) =
+                newer.filter(|it| source.is_none_or(|old| write_end_position(old) < it.start))
             else {
                 continue;
             };
-            let (class, least, when) = match read.is_final() && differing.is_none() {
+            let (class, weakest, when) = match read.is_final() && differing.is_none() {
                 true => (&FORGOTTEN_WRITE, StoreGuarantee::Durable, "at the end, "),
                 false => (&STALE_READ, StoreGuarantee::Fresh, ""),
             };
-            if promise >= least {
-                let title = format!("{when}{} after {}", told(), describe_write(newer, name));
+            if promise >= weakest {
+                let title = format!("{when}{} after {}", describe(), describe_write(newer, name));
                 add(class, title, &[source, Some(newer), Some(read)]);
             }
         }
@@ -298,7 +301,7 @@ impl<'h> KeyOps<'h> {
         let begin = finals().map(|(read, _)| read.start).min()?;
         let is_settled = |(read, value): &(Op<'h>, &Value)| {
             self.latest_source_write(read, value)
-                .map_or(value.is_nil(), |write| write_end(write) < begin)
+                .map_or(value.is_nil(), |write| write_end_position(write) < begin)
         };
         let first = finals().find(is_settled)?;
         Some([first, finals().filter(is_settled).find(|(_, value)| *value != first.1)?])
@@ -323,7 +326,7 @@ impl<'h> KeyOps<'h> {
 }
 
 /// Returns the operation paired with the last position before `place`.
-fn last_before<'h>(ops: &[(usize, Op<'h>)], place: usize) -> Option<Op<'h>> {
+fn last_op_before<'h>(ops: &[(usize, Op<'h>)], place: usize) -> Option<Op<'h>> {
     ops[..ops.partition_point(|(at, _)| *at < place)].last().map(|(_, op)| *op)
 }
 

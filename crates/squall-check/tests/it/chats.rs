@@ -12,29 +12,29 @@ use crate::simulated_objects::SplitMix64;
 /// A bug injected into the chat server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum InjectedBug {
-    RepeatTwice,
+    DuplicateRetry,
     SkipNumber,
     RepeatLast,
-    ForgetLast,
+    LoseLast,
     SwapNumbers,
-    Rename,
-    Invent,
-    SayFirst,
+    WrongSender,
+    PhantomMessage,
+    InsertOutOfOrder,
 }
 
-const MISTAKES: &[(InjectedBug, &str)] = &[
-    (InjectedBug::RepeatTwice, "duplicate"),
+const BUGS: &[(InjectedBug, &str)] = &[
+    (InjectedBug::DuplicateRetry, "duplicate"),
     (InjectedBug::SkipNumber, "skipped-message"),
     (InjectedBug::RepeatLast, "repeated-message"),
-    (InjectedBug::ForgetLast, "unseen"),
+    (InjectedBug::LoseLast, "unseen"),
     (InjectedBug::SwapNumbers, "inconsistent-offsets"),
-    (InjectedBug::Rename, "wrong-sender"),
-    (InjectedBug::Invent, "phantom"),
-    (InjectedBug::SayFirst, "order"),
+    (InjectedBug::WrongSender, "wrong-sender"),
+    (InjectedBug::PhantomMessage, "phantom"),
+    (InjectedBug::InsertOutOfOrder, "order"),
 ];
 
 /// Number of chat users.
-const PEOPLE: i64 = 3;
+const USERS: i64 = 3;
 
 fn event(process: i64, kind: Kind, f: &'static str, value: Value, is_final: bool) -> Event {
     let mut event = Event::new(kind, Process::Client(process), f, value);
@@ -50,13 +50,13 @@ fn generate_history(seed: u64, mistake: Option<InjectedBug>) -> History {
     let (mut messages, mut events) = (Vec::<(i64, i64)>::new(), Vec::new());
     let mut cursors = [0_usize; 3];
     let process = |person: i64, is_lost: bool, next: &mut i64| {
-        let now = person + PEOPLE * *next;
+        let now = person + USERS * *next;
         *next += i64::from(is_lost);
         now
     };
     let mut incarnations = [0_i64; 3];
     for text in 0..20_i64 {
-        let person = text % PEOPLE;
+        let person = text % USERS;
         let at = usize::try_from(person).expect("few people");
         let said = |sequence: Option<usize>| {
             let user = Value::from(format!("u{person}"));
@@ -64,17 +64,19 @@ fn generate_history(seed: u64, mistake: Option<InjectedBug>) -> History {
             let sequence = sequence.map(|sequence| ("sequence", Value::uint(sequence as u64)));
             Value::record(all.into_iter().chain(sequence))
         };
-        let is_lost = chance.below(4) == 0;
-        let times = if is_lost || is(InjectedBug::RepeatTwice) && text == 7 { 2 } else { 1 };
+        let is_lost = chance.random_below(4) == 0;
+        let times = if is_lost || is(InjectedBug::DuplicateRetry) && text == 7 { 2 } else { 1 };
         for time in 0..times {
             let is_unheard = is_lost && time == 0;
             let client = process(person, is_unheard, &mut incarnations[at]);
             events.push(event(client, Kind::Invoke, "say", said(None), false));
             let place = messages.iter().position(|(_, known)| *known == text);
-            let is_new = place.is_none() || is(InjectedBug::RepeatTwice) && text == 7;
-            if is_new && !(is_unheard && chance.below(2) == 0) {
+            let is_new = place.is_none() || is(InjectedBug::DuplicateRetry) && text == 7;
+            if is_new && !(is_unheard && chance.random_below(2) == 0) {
                 match mistake {
-                    Some(InjectedBug::SayFirst) if text == 9 => messages.insert(4, (person, text)),
+                    Some(InjectedBug::InsertOutOfOrder) if text == 9 => {
+                        messages.insert(4, (person, text));
+                    }
                     _ => messages.push((person, text)),
                 }
             }
@@ -85,16 +87,16 @@ fn generate_history(seed: u64, mistake: Option<InjectedBug>) -> History {
             };
             events.push(event(client, kind, "say", said(place), false));
         }
-        if chance.below(2) == 0 {
+        if chance.random_below(2) == 0 {
             let client = process(person, false, &mut incarnations[at]);
             push_read(&mut events, client, &messages, &mut cursors[at], mistake, false);
         }
     }
-    if is(InjectedBug::ForgetLast) {
+    if is(InjectedBug::LoseLast) {
         messages.truncate(17);
         cursors = [0; 3];
     }
-    for person in 0..PEOPLE {
+    for person in 0..USERS {
         let at = usize::try_from(person).expect("few people");
         let client = process(person, false, &mut incarnations[at]);
         cursors[at] = 0;
@@ -125,13 +127,13 @@ fn push_read(
             number += 1;
         }
         let mut text = *text;
-        if is(InjectedBug::SwapNumbers) && client % PEOPLE == 1 && (3..5).contains(&place) {
+        if is(InjectedBug::SwapNumbers) && client % USERS == 1 && (3..5).contains(&place) {
             text = messages[7 - place].1;
         }
-        if is(InjectedBug::Invent) && place == 6 {
+        if is(InjectedBug::PhantomMessage) && place == 6 {
             text = 1_000;
         }
-        let person = if is(InjectedBug::Rename) && place == 6 { person + 1 } else { *person };
+        let person = if is(InjectedBug::WrongSender) && place == 6 { person + 1 } else { *person };
         Value::list([Value::uint(number), format!("u{person}").into(), text.into()])
     });
     let shown = Value::list(shown.collect::<Vec<_>>());
@@ -142,7 +144,7 @@ fn push_read(
 
 /// Returns the history of a correct server for an even seed, and of a buggy one for an odd seed.
 pub(crate) fn random_history(seed: u64) -> History {
-    let wrong = MISTAKES[usize::try_from(seed / 2).unwrap_or(0) % MISTAKES.len()].0;
+    let wrong = BUGS[usize::try_from(seed / 2).unwrap_or(0) % BUGS.len()].0;
     generate_history(seed, (seed % 2 == 1).then_some(wrong))
 }
 
@@ -158,7 +160,7 @@ fn correct_chat_passes() {
 
 #[test]
 fn every_injected_bug_is_reported() {
-    for &(mistake, class) in MISTAKES {
+    for &(mistake, class) in BUGS {
         // The bug has no visible effect in some runs, because the request was lost or no client
         // read at the time.
         let is_named = |seed: &u64| {

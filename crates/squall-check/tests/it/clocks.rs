@@ -25,25 +25,25 @@ fn generate_events(chance: &mut SplitMix64, has_vectors: bool, lies: bool) -> Ve
     let mut clocks = [[0_i64; NODES]; NODES];
     let mut under_way: Vec<(usize, usize)> = Vec::new();
     for number in 0..12_i64 {
-        let node = chance.below(NODES);
+        let node = chance.random_below(NODES);
         let mut causes: Vec<usize> =
             (0..events.len()).rfind(|&it| events[it].node == node).into_iter().collect();
         let own = if has_vectors { node } else { 0 };
         let letter = under_way.iter().position(|(_, to)| *to == node);
-        let got = letter.filter(|_| chance.below(3) > 0).map(|at| under_way.remove(at).0);
+        let got = letter.filter(|_| chance.random_below(3) > 0).map(|at| under_way.remove(at).0);
         if let Some(sent) = got {
             causes.push(sent);
             let theirs = events[sent].stamp;
             clocks[node].iter_mut().zip(theirs).for_each(|(mine, it)| *mine = it.max(*mine));
         }
         clocks[node][own] += 1;
-        if lies && chance.below(8) == 0 {
-            let at = if has_vectors { chance.below(NODES) } else { 0 };
-            clocks[node][at] += [-1, 1][chance.below(2)];
+        if lies && chance.random_below(8) == 0 {
+            let at = if has_vectors { chance.random_below(NODES) } else { 0 };
+            clocks[node][at] += [-1, 1][chance.random_below(2)];
         }
         let letter = got.map_or(number, |sent| events[sent].letter);
         if got.is_none() {
-            under_way.push((events.len(), (node + 1 + chance.below(NODES - 1)) % NODES));
+            under_way.push((events.len(), (node + 1 + chance.random_below(NODES - 1)) % NODES));
         }
         events.push(NodeEvent {
             node,
@@ -146,7 +146,7 @@ fn only_vector_clocks_detect_concurrency() {
 
 #[test]
 fn message_must_be_logged_and_have_a_sender() {
-    let judged = |diary: &str| {
+    let checked = |diary: &str| {
         let lines = [
             "0 invoke post {:to \"n1\" :letter 7}",
             "0 ok post {:to \"n1\" :letter 7}",
@@ -159,12 +159,12 @@ fn message_must_be_logged_and_have_a_sender() {
         crate::external_histories::check_history(
             Some("clocks"),
             history,
-            crate::metamorphic::default_reading(),
+            crate::metamorphic::default_settings(),
         )
         .0
     };
-    assert_eq!(judged("[\"sent\" 7 4]"), "clocks held");
-    assert_eq!(judged("[\"sent\" 7 5]"), "clocks broken effect-before-cause");
-    assert_eq!(judged(""), "clocks broken lost");
-    assert_eq!(judged("[\"sent\" 7 4] [\"got\" 8 5]"), "clocks broken phantom");
+    assert_eq!(checked("[\"sent\" 7 4]"), "clocks held");
+    assert_eq!(checked("[\"sent\" 7 5]"), "clocks broken effect-before-cause");
+    assert_eq!(checked(""), "clocks broken lost");
+    assert_eq!(checked("[\"sent\" 7 4] [\"got\" 8 5]"), "clocks broken phantom");
 }

@@ -10,7 +10,7 @@ use squall_history::{History, Kind, Value};
 use crate::diagnostics::sequential_history;
 use crate::generate::{HistoryParams, register_history};
 use crate::logs;
-use crate::metamorphic::{all_fixtures, default_reading, random_steps, serial_history};
+use crate::metamorphic::{all_fixtures, default_settings, random_steps, serial_history};
 use crate::simulated_objects::{SplitMix64, owner_mutex};
 
 /// Number of histories per family.
@@ -33,9 +33,9 @@ fn cases() -> Vec<Case> {
 /// Generates a history in which clients commit offsets and list the committed offsets.
 fn commit_history(seed: u64) -> History {
     serial_history(seed, |chance, _, _| {
-        let offset = i64::try_from(chance.below(4)).expect("small");
+        let offset = i64::try_from(chance.random_below(4)).expect("small");
         let offsets = Value::map([("x".into(), offset.into())]);
-        match chance.below(3) {
+        match chance.random_below(3) {
             0 => ("list_committed_offsets", Value::list(["x".into()]), offsets),
             _ => ("commit_offsets", offsets.clone(), offsets),
         }
@@ -64,10 +64,10 @@ fn subscriber_history(seed: u64) -> History {
     let shape = logs::HistoryParams { keys: 1, ops: 12, has_faults: true, has_end: false };
     let mut calls = logs::generate_valid_calls(chance, shape);
     if seed % 2 == 1 {
-        let at = chance.below(calls.len());
+        let at = chance.random_below(calls.len());
         calls[at].message_ops_mut().into_iter().take(1).for_each(|step| step.offset = Some(1));
     }
-    calls.retain(|call| call.polls().next().is_none() || chance.below(4) > 0);
+    calls.retain(|call| call.polls().next().is_none() || chance.random_below(4) > 0);
     let mut history = logs::build_history(&calls);
     for event in history.events.iter_mut().filter(|event| event.f == "assign") {
         event.f = "subscribe".into();
@@ -80,7 +80,7 @@ fn invocation_indices(history: &History) -> Vec<u64> {
 }
 
 fn find_violations(checker: &Checker, history: &History) -> Vec<Anomaly> {
-    let outcome = (checker.check)(history, &default_reading());
+    let outcome = (checker.check)(history, &default_settings());
     if outcome.verdict == Verdict::Broken { outcome.anomalies } else { Vec::new() }
 }
 
@@ -96,9 +96,10 @@ fn removing_dependent_groups_keeps_a_history_valid() {
             }
             let chance = &mut SplitMix64(seed);
             let all = invocation_indices(&history);
-            let share = 2 + chance.below(6);
-            let gone: Vec<u64> = all.iter().copied().filter(|_| chance.below(share) == 0).collect();
-            let left = checker.remove_operations(&history, &default_reading(), &gone);
+            let share = 2 + chance.random_below(6);
+            let gone: Vec<u64> =
+                all.iter().copied().filter(|_| chance.random_below(share) == 0).collect();
+            let left = checker.remove_operations(&history, &default_settings(), &gone);
             left_count += left.events.len();
             let found = find_violations(checker, &left);
             let text = || format!("{}\n\n{}", edn::write(&history), edn::write(&left));
@@ -116,8 +117,8 @@ fn core_is_minimal_and_shows_the_same_anomaly() {
         let mut cores_count = 0;
         for seed in 0..HISTORIES {
             let history = history_of(seed);
-            let mut outcome = (checker.check)(&history, &default_reading());
-            checker.find_cores(&history, &default_reading(), &mut outcome);
+            let mut outcome = (checker.check)(&history, &default_settings());
+            checker.find_cores(&history, &default_settings(), &mut outcome);
             for anomaly in &outcome.anomalies {
                 let Some(core) = &anomaly.core else { continue };
                 assert!(!anomaly.is_allowed, "{name}, seed {seed}: {}", anomaly.title);
@@ -130,7 +131,7 @@ fn core_is_minimal_and_shows_the_same_anomaly() {
                 assert!(is_same(&find_violations(checker, &part)), "{what}:\n{}", text());
                 assert!(core.is_minimal, "{what}: not finished");
                 for op in invocation_indices(&part) {
-                    let less = checker.remove_operations(&part, &default_reading(), &[op]);
+                    let less = checker.remove_operations(&part, &default_settings(), &[op]);
                     assert!(!is_same(&find_violations(checker, &less)), "{what}: {op}\n{}", text());
                 }
             }
@@ -154,8 +155,8 @@ fn a_stale_read_needs_three_operations() {
         [write(4), read(4), write(2), read(2), write(4), write(0), read(4), write(4), read(4)];
     let history = edn::read(text.concat().as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a name");
-    let mut outcome = (checker.check)(&history, &default_reading());
-    checker.find_cores(&history, &default_reading(), &mut outcome);
+    let mut outcome = (checker.check)(&history, &default_settings());
+    checker.find_cores(&history, &default_settings(), &mut outcome);
     let core = outcome.anomalies[0].core.as_ref().expect("a core");
     assert_eq!(core.ops.iter().map(|op| op.invoke).collect::<Vec<_>>(), [8, 10, 12]);
 }
@@ -174,8 +175,8 @@ fn a_long_history_takes_few_trials() {
     let text: String = written.chain([stale.to_owned()]).collect();
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a name");
-    let mut outcome = (checker.check)(&history, &default_reading());
-    checker.find_cores(&history, &default_reading(), &mut outcome);
+    let mut outcome = (checker.check)(&history, &default_settings());
+    checker.find_cores(&history, &default_settings(), &mut outcome);
     let core = outcome.anomalies[0].core.as_ref().expect("a core");
     assert!(core.is_minimal && core.ops.len() == 3, "{core:?}");
     assert!(core.trials < 9, "{}", core.trials);
@@ -193,7 +194,7 @@ fn wrongly_failed_cas_needs_two_operations() {
          {:process 0 :type :fail :f :cas :value [1 2]}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a name");
-    let reading = CheckSettings { failed_cas: FailedCas::Observe, ..default_reading() };
+    let reading = CheckSettings { failed_cas: FailedCas::Observe, ..default_settings() };
     let mut outcome = (checker.check)(&history, &reading);
     checker.find_cores(&history, &reading, &mut outcome);
     let core = outcome.anomalies[0].core.as_ref().expect("a core");
@@ -211,8 +212,8 @@ fn failed_cas_does_not_constrain_unknown_operations() {
          {:process 2 :type :ok :f :read :value 1}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a name");
-    let mut outcome = (checker.check)(&history, &default_reading());
-    checker.find_cores(&history, &default_reading(), &mut outcome);
+    let mut outcome = (checker.check)(&history, &default_settings());
+    checker.find_cores(&history, &default_settings(), &mut outcome);
     let core = outcome.anomalies[0].core.as_ref().expect("a core");
     assert_eq!(core.ops.iter().map(|op| op.invoke).collect::<Vec<_>>(), [2, 3]);
 }
@@ -232,7 +233,7 @@ fn polls_are_removed_with_the_last_subscription() {
     let checker = checkers::find("kafka").expect("a name");
     let found = find_violations(checker, &history);
     assert!(found.is_empty(), "{found:?}");
-    let left = checker.remove_operations(&history, &default_reading(), &[6]);
+    let left = checker.remove_operations(&history, &default_settings(), &[6]);
     assert!(find_violations(checker, &left).is_empty(), "{}", edn::write(&left));
     let unsubscribed = History::new(history.events.into_iter().filter(|e| e.f != "subscribe"));
     assert_eq!(find_violations(checker, &unsubscribed)[0].class.name, "poll-skip");
@@ -245,7 +246,7 @@ fn core_of_an_impossible_read_is_minimal() {
     let mut counts = [0, 0];
     for (seed, failed_cas) in (0..10_000).zip([FailedCas::Drop, FailedCas::Observe].iter().cycle())
     {
-        let reading = CheckSettings { failed_cas: *failed_cas, ..default_reading() };
+        let reading = CheckSettings { failed_cas: *failed_cas, ..default_settings() };
         let shape = HistoryParams { unique: false, keys: 1, ops_max: 6, lies: true };
         let history = register_history(&random_steps(seed), shape);
         let mut outcome = (checker.check)(&history, &reading);

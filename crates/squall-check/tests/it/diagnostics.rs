@@ -216,13 +216,13 @@ fn concurrent_history(
     history_from_lines(&first.chain(begins).chain(ends_of_all).collect::<Vec<_>>())
 }
 
-/// Returns a step budget that suffices for a few operations, but not for [`MANY`].
+/// Returns a step budget that suffices for a few operations, but not for [`MANY_OPS`].
 fn small_budget_options() -> linear::Options {
     let register = linear::Options::register();
     linear::Options { steps_max: 5, uses_special_cases: false, ..register }
 }
 
-const MANY: usize = 30;
+const MANY_OPS: usize = 30;
 
 #[test]
 fn read_only_operations_cost_no_steps() {
@@ -247,7 +247,7 @@ fn read_only_operations_cost_no_steps() {
     for (name, first, look) in cases {
         let spec = linear::find_spec(name).expect("a specification");
         let outcome = spec.check(
-            &concurrent_history(Some(first), MANY, |_| look.to_owned()),
+            &concurrent_history(Some(first), MANY_OPS, |_| look.to_owned()),
             &small_budget_options(),
         );
         assert_eq!(outcome.verdict, Verdict::Held, "{name}: {:?}", outcome.reason);
@@ -265,7 +265,8 @@ fn independent_operations_are_checked_separately() {
     ];
     for (name, touch) in cases {
         let spec = linear::find_spec(name).expect("a specification");
-        let outcome = spec.check(&concurrent_history(None, MANY, touch), &small_budget_options());
+        let outcome =
+            spec.check(&concurrent_history(None, MANY_OPS, touch), &small_budget_options());
         assert_eq!(outcome.verdict, Verdict::Held, "{name}: {:?}", outcome.reason);
     }
 }

@@ -13,10 +13,11 @@ pub(crate) fn random_history(seed: u64) -> History {
     let mut history = History::default();
     let mut terms = [1_i64; 2];
     for number in 0..10 {
-        let node = if number < 8 { chance.below(2) } else { number % 2 };
+        let node = if number < 8 { chance.random_below(2) } else { number % 2 };
         let is_final = number >= 8;
-        terms[node] = if is_final { 9 } else { terms[node] + i64::from(chance.below(3) == 0) };
-        let lie = i64::from(seed % 2 == 1 && chance.below(8) == 0);
+        terms[node] =
+            if is_final { 9 } else { terms[node] + i64::from(chance.random_below(3) == 0) };
+        let lie = i64::from(seed % 2 == 1 && chance.random_below(8) == 0);
         let leader = Value::from(format!("n{}", (terms[node] + lie) % 2));
         let told = Value::record([("term", terms[node].into()), ("leader", leader)]);
         let process = Process::Client(i64::try_from(node).expect("small"));
@@ -53,11 +54,11 @@ fn each_election_guarantee_is_checked() {
             lines.push(format!("{client} ok {f} {{:term {term} :leader {leader}}}"));
         }
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        let judged = external_histories::check_history(
+        let checked = external_histories::check_history(
             Some("election"),
             external_histories::parse_history(&lines),
             CheckSettings::standard(),
         );
-        assert_eq!(judged.0, format!("election {verdict}"), "{told}");
+        assert_eq!(checked.0, format!("election {verdict}"), "{told}");
     }
 }

@@ -178,13 +178,13 @@ enum KeyPosition {
     /// In every value: `[KEY VALUE]`.
     Paired,
     /// In the request, but not in the response.
-    Asked,
-    /// Like [`KeyPosition::Asked`], but a read's argument is the bare key.
+    RequestOnly,
+    /// Like [`KeyPosition::RequestOnly`], but a read's argument is the bare key.
     Bare,
     /// In a separate field.
     Field,
     /// In a separate field of the invocation only.
-    FieldAsked,
+    RequestField,
 }
 
 /// Returns the events in order, each with its key if the key goes in a separate field.
@@ -200,10 +200,10 @@ fn to_events(ops: &[Op], keys: KeyPosition) -> Vec<(Option<Value>, Event)> {
         let pair = Value::list([op.key.clone(), value.clone()]);
         let (field, value) = match keys {
             KeyPosition::Field => (Some(&op.key), value.clone()),
-            KeyPosition::FieldAsked => (Some(&op.key).filter(|_| is_asked), value.clone()),
+            KeyPosition::RequestField => (Some(&op.key).filter(|_| is_asked), value.clone()),
             KeyPosition::Bare if op.is_read() && is_asked => (None, op.key.clone()),
-            KeyPosition::Asked | KeyPosition::Bare if !is_asked => (None, value.clone()),
-            KeyPosition::Paired | KeyPosition::Asked | KeyPosition::Bare => (None, pair),
+            KeyPosition::RequestOnly | KeyPosition::Bare if !is_asked => (None, value.clone()),
+            KeyPosition::Paired | KeyPosition::RequestOnly | KeyPosition::Bare => (None, pair),
         };
         (field.cloned(), Event::new(kind, Process::Client(op.process), op.f, value))
     };
@@ -255,7 +255,8 @@ fn all_encodings(ops: &[Op]) -> Vec<(String, String)> {
         ("history.txt".to_owned(), text::write(&paired)),
     ];
     all.push(("whole operations".to_owned(), format_spans(ops)));
-    for keys in [KeyPosition::Asked, KeyPosition::Bare, KeyPosition::Field, KeyPosition::FieldAsked]
+    for keys in
+        [KeyPosition::RequestOnly, KeyPosition::Bare, KeyPosition::Field, KeyPosition::RequestField]
     {
         for is_edn in [false, true] {
             let name = format!("{} with keys {keys:?}", if is_edn { "EDN" } else { "JSON" });

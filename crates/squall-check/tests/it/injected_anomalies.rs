@@ -11,15 +11,15 @@ use squall_check::{Anomaly, Verdict};
 use squall_history::{Event, History, Kind, Operation, Process, Value};
 
 use crate::generate::MutationStats;
-use crate::metamorphic::{bank_history, default_reading, random_steps};
+use crate::metamorphic::{bank_history, default_settings, random_steps};
 use crate::sets;
 use crate::simulated_objects::{self, SplitMix64};
 use crate::transactions::{self, Family};
 
 /// Number of histories per mutation. A history to which the mutation does not apply is regenerated
-/// up to `DRAWS` times.
+/// up to `ATTEMPTS_MAX` times.
 const HISTORIES: u64 = 100;
-const DRAWS: u64 = 40;
+const ATTEMPTS_MAX: u64 = 40;
 
 type Mutation = fn(&mut History, &mut SplitMix64) -> Option<()>;
 
@@ -35,9 +35,9 @@ fn assert_mutations_detected(
         for seed in 0..HISTORIES {
             let chance = &mut SplitMix64(seed);
             changed.tried += 1;
-            let found = (0..DRAWS).find_map(|_| {
+            let found = (0..ATTEMPTS_MAX).find_map(|_| {
                 let mut history = right(chance);
-                let outcome = (checker.check)(&history, &default_reading());
+                let outcome = (checker.check)(&history, &default_settings());
                 assert_ne!(outcome.verdict, Verdict::Broken, "{name}: {outcome:?}");
                 change(&mut history, chance).map(|()| history)
             });
@@ -45,7 +45,7 @@ fn assert_mutations_detected(
                 changed.discarded += 1;
                 continue;
             };
-            let outcome = (checker.check)(&history, &default_reading());
+            let outcome = (checker.check)(&history, &default_settings());
             let is_it = |anomaly: &Anomaly| anomaly.class.name == *class;
             match outcome.verdict {
                 Verdict::Broken => changed.named += u64::from(outcome.anomalies.iter().any(is_it)),
@@ -60,7 +60,7 @@ fn assert_mutations_detected(
 }
 
 fn choose_random<T: Clone>(of: &[T], chance: &mut SplitMix64) -> Option<T> {
-    (!of.is_empty()).then(|| of[chance.below(of.len())].clone())
+    (!of.is_empty()).then(|| of[chance.random_below(of.len())].clone())
 }
 
 /// The start, end and result of a successful operation.
@@ -164,7 +164,7 @@ fn pick_nonempty_read(history: &History, chance: &mut SplitMix64) -> Option<Comp
 fn set_full_mutations_are_detected() {
     let right = |chance: &mut SplitMix64| {
         sets::generate_history(
-            &random_steps(u64::try_from(chance.below(1 << 30)).expect("small")),
+            &random_steps(u64::try_from(chance.random_below(1 << 30)).expect("small")),
             false,
             true,
         )
@@ -209,12 +209,12 @@ fn set_full_mutations_are_detected() {
 #[test]
 fn balances() {
     let right = |chance: &mut SplitMix64| {
-        bank_history(2 * u64::try_from(chance.below(1 << 30)).expect("small"))
+        bank_history(2 * u64::try_from(chance.random_below(1 << 30)).expect("small"))
     };
     let change: Mutation = |history, chance| {
         let read = choose_random(&completed_ops(history, "read"), chance)?;
         let balances = read.value.as_pairs()?;
-        let account = chance.below(balances.len());
+        let account = chance.random_below(balances.len());
         let more = |at: usize| i64::from(at == account);
         let balances = balances.iter().enumerate().map(|(at, (account, balance))| {
             Some(((*account).clone(), Value::Int(balance.as_int()? + more(at))))

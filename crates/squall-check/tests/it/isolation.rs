@@ -11,21 +11,22 @@ use squall_history::History;
 
 use crate::generate::config_with_cases;
 use crate::transactions::{
-    Clock, Family, Step, cycle_classes, is_serializable, is_strictly_serializable, steps_strategy,
+    Family, RequiredOrder, ScheduleStep, cycle_classes, is_serializable, is_strictly_serializable,
+    steps_strategy,
 };
 
 /// Transaction orders, each with the consistency model that respects it.
-const CLOCKS: [(Clock, &str); 3] = [
-    (Clock::None, "serializable"),
-    (Clock::Process, "strong-session-serializable"),
-    (Clock::Realtime, "strict-serializable"),
+const CLOCKS: [(RequiredOrder, &str); 3] = [
+    (RequiredOrder::None, "serializable"),
+    (RequiredOrder::Process, "strong-session-serializable"),
+    (RequiredOrder::Realtime, "strict-serializable"),
 ];
 
 fn parse_model(name: &str) -> Model {
     Model::from_name(name).expect("a model")
 }
 
-fn generate_history(steps: &[Step], txns_max: usize, is_right: bool) -> History {
+fn generate_history(steps: &[ScheduleStep], txns_max: usize, is_right: bool) -> History {
     crate::transactions::generate_history(Family::ListAppend, steps, txns_max, is_right)
 }
 
@@ -38,7 +39,7 @@ fn anomaly_names(outcome: &Outcome) -> BTreeSet<&'static str> {
 }
 
 /// Asserts that the checker accepts strictly serializable histories and rejects all others.
-fn assert_matches_oracle(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
+fn assert_matches_oracle(steps: &[ScheduleStep], is_right: bool) -> Result<bool, TestCaseError> {
     let history = generate_history(steps, 6, is_right);
     let outcome = check_strict(&history);
     let is_explained = is_strictly_serializable(Family::ListAppend, &history);
@@ -125,7 +126,7 @@ fn both_verdicts_and_all_classes_are_common() {
         } else {
             counts.1 += 1;
         }
-        for clock in [Clock::Realtime, Clock::Process] {
+        for clock in [RequiredOrder::Realtime, RequiredOrder::Process] {
             counts.2.extend(cycle_classes(&generate_history(&steps, 8, false), clock));
         }
     }

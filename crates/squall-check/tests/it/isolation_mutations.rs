@@ -514,7 +514,7 @@ fn histories_without_invocations() {
 /// hold.
 type UncertainCase = (&'static [&'static str], &'static str, &'static str);
 
-const DOUBTFUL: &[UncertainCase] = &[
+const UNCERTAIN_CASES: &[UncertainCase] = &[
     // A fractured read.
     (
         &["[[:append :x 1] [:append :y 1]]", "[[:r :x [1]] [:r :y nil]]"],
@@ -552,7 +552,7 @@ const DOUBTFUL: &[UncertainCase] = &[
 /// `held`. The models suggested instead must be decidable.
 #[test]
 fn unchecked_anomalies_prevent_a_held_verdict() {
-    for (txns, doubtful, held) in DOUBTFUL {
+    for (txns, doubtful, held) in UNCERTAIN_CASES {
         let history = concurrent_history(txns);
         for model in held.split_whitespace() {
             assert_eq!(
@@ -572,7 +572,7 @@ fn unchecked_anomalies_prevent_a_held_verdict() {
             assert_eq!(verdicts, [Verdict::Held, Verdict::Broken].into(), "{model}: {advice}");
         }
     }
-    let outcome = check_with_model(&concurrent_history(DOUBTFUL[0].0), "read-atomic");
+    let outcome = check_with_model(&concurrent_history(UNCERTAIN_CASES[0].0), "read-atomic");
     let reason = outcome.reason.expect("a reason");
     assert_eq!(
         (reason.text.as_str(), reason.how_to_decide.as_str()),

@@ -162,11 +162,13 @@ impl Oracle<'_> {
                         {
                             break;
                         }
-                        ClientAction::Moves(_) if moves && !of(earlier, key).is_empty() => {
+                        ClientAction::MicroOps(_) if moves && !of(earlier, key).is_empty() => {
                             before = of(earlier, key).pop();
                             break;
                         }
-                        ClientAction::Assign(_) | ClientAction::Moves(_) | ClientAction::Crash => {}
+                        ClientAction::Assign(_)
+                        | ClientAction::MicroOps(_)
+                        | ClientAction::Crash => {}
                     }
                 }
                 if let (Some(before), Some(first)) = (before, steps.first()) {
@@ -249,21 +251,21 @@ fn assert_matches_oracle(calls: &[Call], seed: u64) -> bool {
 
 /// Applies a random mutation to a random operation.
 fn mutate_random_call(calls: &mut [Call], chance: &mut SplitMix64) {
-    let at = chance.below(calls.len());
+    let at = chance.random_below(calls.len());
     let call = &mut calls[at];
-    let values = chance.below(4);
-    if let ClientAction::Moves(mops) = &mut call.act {
+    let values = chance.random_below(4);
+    if let ClientAction::MicroOps(mops) = &mut call.act {
         let polled: Vec<usize> = (0..mops.len())
             .filter(|&mop| mops[mop].first().is_some_and(|step| !step.is_send))
             .collect();
         if let Some(&mop) = polled.first() {
             let mop = &mut mops[mop];
-            let step = chance.below(mop.len());
-            match chance.below(4) {
+            let step = chance.random_below(mop.len());
+            match chance.random_below(4) {
                 0 => drop(mop.remove(step)),
                 1 => mop.insert(0, mop[step].clone()),
                 2 => {
-                    let other = chance.below(mop.len());
+                    let other = chance.random_below(mop.len());
                     mop.swap(step, other);
                 }
                 _ => mop[step].value = i64::try_from(values).expect("small") * 7 % 5 + 1,
@@ -272,10 +274,10 @@ fn mutate_random_call(calls: &mut [Call], chance: &mut SplitMix64) {
     }
     let mut moves = call.message_ops_mut();
     let count = moves.len();
-    match chance.below(5) {
+    match chance.random_below(5) {
         0 if count > 0 => {
-            let step = chance.below(count);
-            moves[step].offset = match chance.below(6) {
+            let step = chance.random_below(count);
+            moves[step].offset = match chance.random_below(6) {
                 0 => None,
                 offset => Some(i64::try_from(offset).expect("small")),
             };
@@ -298,7 +300,7 @@ fn every_class_agrees_with_its_rule() {
         let mut calls = generate_valid_calls(chance, shape);
         let is_right = seed % 2 == 0;
         if !is_right {
-            (0..4 + chance.below(12)).for_each(|_| mutate_random_call(&mut calls, chance));
+            (0..4 + chance.random_below(12)).for_each(|_| mutate_random_call(&mut calls, chance));
         }
         let is_broken = assert_matches_oracle(&calls, seed);
         assert!(!is_broken || !is_right, "seed {seed}: a right log");
@@ -324,7 +326,7 @@ const LARGE: HistoryParams = HistoryParams { keys: 2, ops: 30, has_faults: true,
 fn pick_polled_message(calls: &[Call], chance: &mut SplitMix64) -> Option<MessageOp> {
     let all: Vec<&MessageOp> =
         calls.iter().filter(|c| c.kind == Kind::Ok).flat_map(Call::polls).collect();
-    (!all.is_empty()).then(|| all[chance.below(all.len())].clone())
+    (!all.is_empty()).then(|| all[chance.random_below(all.len())].clone())
 }
 
 /// Applies a mutation to many valid histories. It must apply to more than 70% of them, and `class`
@@ -358,8 +360,8 @@ fn is_same_message(step: &MessageOp, other: &MessageOp) -> bool {
 
 fn polls_mut(calls: &mut [Call]) -> impl Iterator<Item = &mut Vec<MessageOp>> {
     let mops = calls.iter_mut().filter_map(|call| match &mut call.act {
-        ClientAction::Moves(mops) if call.kind == Kind::Ok => Some(mops),
-        ClientAction::Moves(_) | ClientAction::Assign(_) | ClientAction::Crash => None,
+        ClientAction::MicroOps(mops) if call.kind == Kind::Ok => Some(mops),
+        ClientAction::MicroOps(_) | ClientAction::Assign(_) | ClientAction::Crash => None,
     });
     mops.flatten().filter(|mop| mop.first().is_some_and(|step| !step.is_send))
 }
@@ -376,7 +378,7 @@ fn message_missing_from_all_polls_is_a_lost_write() {
         })?;
         polls_mut(calls).for_each(|mop| mop.retain(|step| !is_same_message(step, &message)));
         for call in calls.iter_mut().filter(|call| call.kind != Kind::Ok) {
-            if let ClientAction::Moves(mops) = &mut call.act {
+            if let ClientAction::MicroOps(mops) = &mut call.act {
                 mops.iter_mut()
                     .for_each(|mop| mop.retain(|s| s.is_send || !is_same_message(s, &message)));
             }
@@ -422,19 +424,19 @@ fn repeated_poll_is_nonmonotonic() {
             .filter(|&at| calls[at].kind == Kind::Ok)
             .flat_map(|at| calls[at].polls().last().cloned().map(|step| (at, step)))
             .collect();
-        let (at, step) = polls.get(chance.below(polls.len().max(1)))?.clone();
+        let (at, step) = polls.get(chance.random_below(polls.len().max(1)))?.clone();
         let process = calls[at].process;
         let place = calls.iter().map(|call| call.end).filter(|end| *end != usize::MAX).max()?;
         // The key must stay assigned to the process, which polls it again at the end.
         let keeps = |call: &Call| match &call.act {
             ClientAction::Assign(keys) => call.process != process || keys.contains(&step.key),
-            ClientAction::Moves(_) | ClientAction::Crash => true,
+            ClientAction::MicroOps(_) | ClientAction::Crash => true,
         };
         let goes_on = calls[at + 1..].iter().all(|c| c.process != process || c.kind != Kind::Info);
         if !goes_on || !calls[at + 1..].iter().all(keeps) {
             return None;
         }
-        let act = ClientAction::Moves(vec![vec![step]]);
+        let act = ClientAction::MicroOps(vec![vec![step]]);
         let (start, end) = (place + 1, place + 2);
         calls.push(Call { process, act, kind: Kind::Ok, start, end, is_final: false });
         Some(())
@@ -447,7 +449,7 @@ fn reordered_poll_is_internally_nonmonotonic() {
         let pairs = |mop: &Vec<MessageOp>| mop.windows(2).any(|pair| pair[0].key == pair[1].key);
         let mut mops: Vec<_> = polls_mut(calls).filter(|mop| pairs(mop)).collect();
         let count = mops.len();
-        let mop = mops.get_mut(chance.below(count.max(1)))?;
+        let mop = mops.get_mut(chance.random_below(count.max(1)))?;
         let at = mop.windows(2).position(|pair| pair[0].key == pair[1].key)?;
         mop.swap(at, at + 1);
         Some(())

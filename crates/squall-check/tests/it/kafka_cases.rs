@@ -36,21 +36,21 @@ fn anomaly_names(outcome: &Outcome) -> Vec<&'static str> {
     names
 }
 
-const SENT: [Row<'_>; 3] = [
+const SENDS: [Row<'_>; 3] = [
     (0, Kind::Ok, "send", "[[:send :x 1]]", "[[:send :x [0 1]]]"),
     (0, Kind::Ok, "send", "[[:send :x 2]]", "[[:send :x [5 2]]]"),
     (0, Kind::Ok, "send", "[[:send :x 3]]", "[[:send :x [6 3]]]"),
 ];
 
 fn check_after_sends(more: &[Row<'_>]) -> Outcome {
-    check_rows(&[&SENT[..], more].concat())
+    check_rows(&[&SENDS[..], more].concat())
 }
 
 const fn poll_row(process: i64, answered: &'static str) -> Row<'static> {
     (process, Kind::Ok, "poll", "[[:poll]]", answered)
 }
 
-const ALL: &str = "[[:poll {:x [[0 1] [5 2] [6 3]]}]]";
+const FULL_POLL: &str = "[[:poll {:x [[0 1] [5 2] [6 3]]}]]";
 
 /// The operations that follow three valid sends, with the expected anomaly class and title.
 type Case = (&'static [Row<'static>], &'static str, &'static str);
@@ -63,12 +63,12 @@ const CASES: &[Case] = &[
          3 at offset 6",
     ),
     (
-        &[poll_row(1, ALL), poll_row(2, "[[:poll {:x [[7 2]]}]]")],
+        &[poll_row(1, FULL_POLL), poll_row(2, "[[:poll {:x [[7 2]]}]]")],
         "duplicate",
         "message 2 appears twice in key :x, at offsets 5 and 7",
     ),
     (
-        &[poll_row(1, ALL), poll_row(2, "[[:poll {:x [[5 3]]}]]")],
+        &[poll_row(1, FULL_POLL), poll_row(2, "[[:poll {:x [[5 3]]}]]")],
         "inconsistent-offsets",
         "offset 5 of key :x holds 2 for client 0, but 3 for client 2",
     ),
@@ -87,7 +87,7 @@ const CASES: &[Case] = &[
     ),
     (
         &[
-            poll_row(1, ALL),
+            poll_row(1, FULL_POLL),
             (2, Kind::Ok, "poll", "[[:poll]]", "[[:poll {:x [[0 1]]}]]"),
             (2, Kind::Ok, "poll", "[[:poll]]", "[[:poll {:x [[6 3]]}]]"),
         ],
@@ -95,18 +95,18 @@ const CASES: &[Case] = &[
         "client 2 polled 1 at offset 0 on key :x, then 3 at offset 6, skipping 1 message",
     ),
     (
-        &[poll_row(1, ALL), poll_row(1, "[[:poll {:x [[6 3]]}]]")],
+        &[poll_row(1, FULL_POLL), poll_row(1, "[[:poll {:x [[6 3]]}]]")],
         "nonmonotonic-poll",
         "client 1 polled 3 at offset 6 on key :x, then 3 at offset 6, repeating the same message",
     ),
     (
-        &[poll_row(1, ALL), poll_row(2, "[[:poll {:x [[0 1] [6 3]]}]]")],
+        &[poll_row(1, FULL_POLL), poll_row(2, "[[:poll {:x [[0 1] [6 3]]}]]")],
         "int-poll-skip",
         "client 2 polled 1 at offset 0 on key :x, then in the same operation 3 at offset 6, \
              skipping 1 message",
     ),
     (
-        &[poll_row(1, "[[:poll {:x [[5 2] [0 1]]}]]"), poll_row(2, ALL)],
+        &[poll_row(1, "[[:poll {:x [[5 2] [0 1]]}]]"), poll_row(2, FULL_POLL)],
         "int-nonmonotonic-poll",
         "client 1 polled 2 at offset 5 on key :x, then in the same operation 1 at offset 0, \
              going back to an earlier message",
@@ -148,7 +148,7 @@ const CASES: &[Case] = &[
     ),
     (
         &[
-            poll_row(1, ALL),
+            poll_row(1, FULL_POLL),
             (1, Kind::Ok, "commit_offsets", "{:x 6}", "{:x 6}"),
             (2, Kind::Ok, "list_committed_offsets", "[:x]", "{:x 5}"),
         ],
@@ -191,7 +191,7 @@ fn each_class_is_reported_with_client_key_offset_and_value() {
 #[test]
 fn truncated_run_excuses_missing_messages() {
     for (rows, class, _) in CASES {
-        let mut history = serial_history(&[&SENT[..], rows].concat());
+        let mut history = serial_history(&[&SENDS[..], rows].concat());
         history.mark_interrupted();
         let outcome = check(&history, &Options::default());
         let anomaly = outcome.anomalies.iter().find(|anomaly| anomaly.class.name == *class);
@@ -225,7 +225,7 @@ fn transactions_polling_each_other_form_a_cycle() {
     let options = Options { ww_deps: true, ..Options::default() };
     assert_eq!(check(&history, &options).verdict, Verdict::Held);
     // Without real time, operations of different processes are unordered.
-    let rows = [poll_row(1, "[[:poll {:x [[0 1]]}]]"), SENT[0]];
+    let rows = [poll_row(1, "[[:poll {:x [[0 1]]}]]"), SENDS[0]];
     let options = Options { is_realtime: false, ..Options::default() };
     assert_eq!(check(&serial_history(&rows), &options).verdict, Verdict::Held);
     assert_eq!(check(&serial_history(&rows), &Options::default()).verdict, Verdict::Broken);
@@ -242,7 +242,7 @@ fn allowed_anomalies_are_reported_but_not_violations() {
     assert_eq!((outcome.verdict, anomaly_names(&outcome)), (Verdict::Held, vec!["int-send-skip"]));
     assert_eq!(outcome.result.get("bad-error-types"), Some(&Value::list([])));
     // A subscriber may lose a key and have it reassigned.
-    let again = [poll_row(1, ALL), poll_row(1, "[[:poll {:x [[0 1]]}]]")];
+    let again = [poll_row(1, FULL_POLL), poll_row(1, "[[:poll {:x [[0 1]]}]]")];
     let subscribe = (1, Kind::Ok, "subscribe", "[:x]", "[:x]");
     assert_eq!(check_after_sends(&again).verdict, Verdict::Broken);
     assert_eq!(check_after_sends(&[subscribe, again[0], again[1]]).verdict, Verdict::Held);
@@ -288,9 +288,12 @@ fn seek_or_reassignment_resets_the_position() {
         ("[:y]", again, false, true),
         ("[:y]", "[[:poll {:x [[5 2] [6 3]]}]]", false, true),
     ] {
-        let rows =
-            [poll_row(1, ALL), (1, Kind::Ok, "assign", assign, assign), poll_row(1, answered)];
-        let mut history = serial_history(&[&SENT[..], &rows].concat());
+        let rows = [
+            poll_row(1, FULL_POLL),
+            (1, Kind::Ok, "assign", assign, assign),
+            poll_row(1, answered),
+        ];
+        let mut history = serial_history(&[&SENDS[..], &rows].concat());
         if seeks {
             let assigns = history.events.iter_mut().filter(|event| event.f == "assign");
             assigns.for_each(|e| e.other = vec![("seek-to-beginning?".into(), Value::Bool(true))]);
@@ -299,8 +302,8 @@ fn seek_or_reassignment_resets_the_position() {
         assert_eq!(outcome.verdict == Verdict::Held, is_right, "{assign} {answered} {outcome:?}");
     }
     // Anomalies in a poll are excused if it reports that its keys were rebalanced.
-    let rows = [poll_row(1, ALL), poll_row(2, "[[:poll {:x [[5 2] [0 1]]}]]")];
-    let mut history = serial_history(&[&SENT[..], &rows].concat());
+    let rows = [poll_row(1, FULL_POLL), poll_row(2, "[[:poll {:x [[5 2] [0 1]]}]]")];
+    let mut history = serial_history(&[&SENDS[..], &rows].concat());
     assert_eq!(check(&history, &Options::default()).verdict, Verdict::Broken);
     let last = history.events.last_mut().expect("a poll");
     last.other = vec![("rebalance-log".into(), parse_edn("[{:keys [:x]}]"))];
@@ -346,7 +349,7 @@ fn commits_that_may_have_come_later_excuse_a_lower_offset() {
             Verdict::Broken,
         ),
     ] {
-        let rows = [vec![poll_row(1, ALL)], rows].concat();
+        let rows = [vec![poll_row(1, FULL_POLL)], rows].concat();
         assert_eq!(check_after_sends(&rows).verdict, verdict, "{rows:?}");
     }
 }
@@ -354,7 +357,7 @@ fn commits_that_may_have_come_later_excuse_a_lower_offset() {
 #[test]
 fn the_last_commit_is_blamed() {
     let commits = ["{:x 9}", "{:x 2}", "{:x 6}"];
-    let mut rows: Vec<Row<'_>> = vec![poll_row(1, ALL)];
+    let mut rows: Vec<Row<'_>> = vec![poll_row(1, FULL_POLL)];
     rows.extend(commits.map(|offset| (1, Kind::Ok, "commit_offsets", offset, offset)));
     rows.push((9, Kind::Ok, "list_committed_offsets", "[:x]", "{:x 2}"));
     let title = "client 1 committed offset 6 for key :x, but client 9 later got offset 2";
@@ -363,7 +366,7 @@ fn the_last_commit_is_blamed() {
 
 #[test]
 fn unpolled_messages_count_only_with_a_final_phase() {
-    let rows = [&SENT[..], &[poll_row(1, "[[:poll {:x [[0 1]]}]]")]].concat();
+    let rows = [&SENDS[..], &[poll_row(1, "[[:poll {:x [[0 1]]}]]")]].concat();
     let mut history = serial_history(&rows);
     let outcome = check(&history, &Options::default());
     assert_eq!((outcome.verdict, anomaly_names(&outcome)), (Verdict::Unknown, vec!["unseen"]));
@@ -383,9 +386,9 @@ fn metrics_and_inconclusive_histories() {
     // The consumer lags by 2 seconds: from the completion of the second send to the start of its
     // poll.
     let rows = [
-        SENT[0],
+        SENDS[0],
         (1, Kind::Ok, "assign", "[:x]", "[:x]"),
-        SENT[1],
+        SENDS[1],
         (2, Kind::Ok, "assign", "[:x]", "[:x]"),
         poll_row(1, "[[:poll {:x [[0 1]]}]]"),
         poll_row(1, "[[:poll {:x [[5 2]]}]]"),
@@ -401,7 +404,7 @@ fn metrics_and_inconclusive_histories() {
     assert_eq!(text("info-txn-causes"), "[:net-timeout]");
 
     let twice =
-        check_rows(&[SENT[0], (1, Kind::Ok, "send", "[[:send :x 1]]", "[[:send :x [1 1]]]")]);
+        check_rows(&[SENDS[0], (1, Kind::Ok, "send", "[[:send :x 1]]", "[[:send :x [1 1]]]")]);
     assert_eq!(twice.verdict, Verdict::Unknown);
     assert!(twice.reason.expect("a reason").text.starts_with("1 was sent to key :x by operation"));
     let huge = "[[:send :x [9007199254740992 1]]]";
@@ -411,9 +414,9 @@ fn metrics_and_inconclusive_histories() {
         Verdict::Held
     );
     let strange =
-        [SENT[0], poll_row(1, "[[:poll {:x [[0 1]]}]]"), poll_row(2, "[[:poll {:x [[-1 1]]}]]")];
+        [SENDS[0], poll_row(1, "[[:poll {:x [[0 1]]}]]"), poll_row(2, "[[:poll {:x [[-1 1]]}]]")];
     assert_eq!(check_rows(&strange).verdict, Verdict::Unknown, "no offset");
-    assert_eq!(check_rows(&SENT).verdict, Verdict::NotExercised, "nothing was polled");
+    assert_eq!(check_rows(&SENDS).verdict, Verdict::NotExercised, "nothing was polled");
     let tight = Options { edges_max: 1, ..Options::default() };
     assert_eq!(check(&history, &tight).verdict, Verdict::Unknown);
 }
@@ -421,7 +424,7 @@ fn metrics_and_inconclusive_histories() {
 #[test]
 fn a_log_is_recognised() {
     for rows in [
-        vec![SENT[0]],
+        vec![SENDS[0]],
         vec![(0, Kind::Ok, "txn", "[[:poll]]", "[[:poll {}]]")],
         vec![(0, Kind::Ok, "commit_offsets", "{:x 1}", "{:x 1}")],
     ] {
@@ -434,7 +437,8 @@ fn a_log_is_recognised() {
 #[test]
 fn malformed_micro_operations_are_reported() {
     for text in ["[[:frob :x 1]]", "[[:frob {:x [[0 1]]}]]", "[[:frob]]", "[[:poll 3]]", "7"] {
-        let outcome = check_after_sends(&[poll_row(1, ALL), (1, Kind::Ok, "txn", text, text)]);
+        let outcome =
+            check_after_sends(&[poll_row(1, FULL_POLL), (1, Kind::Ok, "txn", text, text)]);
         let codes: Vec<_> = outcome.problems.iter().map(|problem| problem.code).collect();
         assert_eq!(codes, [ProblemCode::E05], "{text} {outcome:?}");
         assert_eq!(outcome.verdict, Verdict::Unknown, "{text}");
@@ -444,7 +448,7 @@ fn malformed_micro_operations_are_reported() {
 #[test]
 fn skipped_messages_are_listed() {
     let outcome = check_after_sends(&[
-        poll_row(1, ALL),
+        poll_row(1, FULL_POLL),
         poll_row(2, "[[:poll {:x [[0 1]]}]]"),
         poll_row(2, "[[:poll {:x [[6 3]]}]]"),
     ]);

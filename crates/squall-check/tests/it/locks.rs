@@ -159,7 +159,7 @@ fn overlapping_holds_and_decreasing_tokens_are_detected() {
         let mut pairs = given.windows(2).rev();
         let pair = pairs.find(|pair| pair[0].end < Some(pair[1].start))?;
         let (lower, place) = (pair[0].value().as_int()?, pair[1].end?);
-        let by = i64::try_from(chance.below(3)).expect("small");
+        let by = i64::try_from(chance.random_below(3)).expect("small");
         history.events[place].value = Value::Int(lower - by);
         Some(())
     });

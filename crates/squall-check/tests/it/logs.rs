@@ -19,7 +19,7 @@ pub(crate) struct MessageOp {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ClientAction {
     /// Micro-operations: a send, or a poll of any number of messages.
-    Moves(Vec<Vec<MessageOp>>),
+    MicroOps(Vec<Vec<MessageOp>>),
     Assign(Vec<i64>),
     Crash,
 }
@@ -37,13 +37,13 @@ pub(crate) struct Call {
 
 impl Call {
     pub(crate) fn message_ops(&self) -> impl Iterator<Item = &MessageOp> {
-        let mops = if let ClientAction::Moves(mops) = &self.act { &mops[..] } else { &[] };
+        let mops = if let ClientAction::MicroOps(mops) = &self.act { &mops[..] } else { &[] };
         mops.iter().flatten()
     }
 
     pub(crate) fn message_ops_mut(&mut self) -> Vec<&mut MessageOp> {
         let mops =
-            if let ClientAction::Moves(mops) = &mut self.act { &mut mops[..] } else { &mut [] };
+            if let ClientAction::MicroOps(mops) = &mut self.act { &mut mops[..] } else { &mut [] };
         mops.iter_mut().flatten().collect()
     }
 
@@ -59,7 +59,7 @@ impl Call {
         match &self.act {
             ClientAction::Assign(_) => "assign",
             ClientAction::Crash => "crash",
-            ClientAction::Moves(mops) => match &mops[..] {
+            ClientAction::MicroOps(mops) => match &mops[..] {
                 [mop] if mop.first().is_some_and(|step| step.is_send) => "send",
                 [_] => "poll",
                 _ => "txn",
@@ -75,7 +75,7 @@ impl Call {
         match &self.act {
             ClientAction::Assign(keys) => keys.iter().copied().map(Value::Int).collect(),
             ClientAction::Crash => Value::Nil,
-            ClientAction::Moves(mops) => mops
+            ClientAction::MicroOps(mops) => mops
                 .iter()
                 .map(|mop| match &mop[..] {
                     [step] if step.is_send => {
@@ -168,7 +168,7 @@ pub(crate) fn generate_valid_calls(chance: &mut SplitMix64, shape: HistoryParams
     };
     let mut begun = 0;
     while begun < shape.ops || clients.iter().any(|client| client.pending.is_some()) {
-        let at = log.chance.below(clients.len());
+        let at = log.chance.random_below(clients.len());
         let client = &mut clients[at];
         log.event_position += 1;
         match client.pending.take() {
@@ -180,8 +180,9 @@ pub(crate) fn generate_valid_calls(chance: &mut SplitMix64, shape: HistoryParams
             None => {}
             Some((mut call, false)) => {
                 // The request either takes effect or is lost. A lost request cannot succeed.
-                if shape.has_faults && log.chance.below(10) == 0 {
-                    call.kind = if log.chance.below(2) == 0 { Kind::Fail } else { Kind::Info };
+                if shape.has_faults && log.chance.random_below(10) == 0 {
+                    call.kind =
+                        if log.chance.random_below(2) == 0 { Kind::Fail } else { Kind::Info };
                 } else {
                     log.apply(&mut call, client);
                 }
@@ -189,7 +190,7 @@ pub(crate) fn generate_valid_calls(chance: &mut SplitMix64, shape: HistoryParams
             }
             Some((mut call, true)) => {
                 call.end = log.event_position;
-                if call.kind == Kind::Ok && shape.has_faults && log.chance.below(12) == 0 {
+                if call.kind == Kind::Ok && shape.has_faults && log.chance.random_below(12) == 0 {
                     call.kind = Kind::Info;
                 }
                 if matches!(call.act, ClientAction::Crash) {
@@ -212,23 +213,26 @@ pub(crate) fn generate_valid_calls(chance: &mut SplitMix64, shape: HistoryParams
 
 impl Log<'_> {
     fn begin_call(&mut self, client: &Client) -> Call {
-        let key =
-            |chance: &mut SplitMix64, keys: usize| i64::try_from(chance.below(keys)).expect("few");
+        let key = |chance: &mut SplitMix64, keys: usize| {
+            i64::try_from(chance.random_below(keys)).expect("few")
+        };
         let count = self.keys.len();
-        let act = match self.chance.below(12) {
-            0..5 => ClientAction::Moves(vec![self.generate_send()]),
-            5..8 => ClientAction::Moves(vec![Vec::new()]),
+        let act = match self.chance.random_below(12) {
+            0..5 => ClientAction::MicroOps(vec![self.generate_send()]),
+            5..8 => ClientAction::MicroOps(vec![Vec::new()]),
             8..10 => {
-                let mops = (0..1 + self.chance.below(3)).map(|_| match self.chance.below(2) {
-                    0 => Vec::new(),
-                    _ => self.generate_send(),
+                let mops = (0..1 + self.chance.random_below(3)).map(|_| {
+                    match self.chance.random_below(2) {
+                        0 => Vec::new(),
+                        _ => self.generate_send(),
+                    }
                 });
-                ClientAction::Moves(mops.collect())
+                ClientAction::MicroOps(mops.collect())
             }
-            10 if self.chance.below(4) == 0 => ClientAction::Crash,
+            10 if self.chance.random_below(4) == 0 => ClientAction::Crash,
             _ => {
                 let mut keys: Vec<i64> = client.positions.keys().copied().collect();
-                keys.retain(|_| self.chance.below(3) > 0);
+                keys.retain(|_| self.chance.random_below(3) > 0);
                 keys.push(key(self.chance, count));
                 keys.push(key(self.chance, count));
                 keys.sort_unstable();
@@ -248,7 +252,7 @@ impl Log<'_> {
     }
 
     fn generate_send(&mut self) -> Vec<MessageOp> {
-        let at = self.chance.below(self.keys.len());
+        let at = self.chance.random_below(self.keys.len());
         let value = self.next_value[at];
         self.next_value[at] += 1;
         let key = i64::try_from(at).expect("few");
@@ -264,12 +268,12 @@ impl Log<'_> {
                 client.positions =
                     keys.iter().map(|key| (*key, old.get(key).copied().unwrap_or(0))).collect();
             }
-            ClientAction::Moves(mops) => {
+            ClientAction::MicroOps(mops) => {
                 for mop in mops.iter_mut().filter(|mop| mop.is_empty()) {
                     for (&key, position) in &mut client.positions {
                         let at = usize::try_from(key).expect("small");
                         let rest = &self.keys[at][*position..];
-                        let count = self.chance.below(4).min(rest.len());
+                        let count = self.chance.random_below(4).min(rest.len());
                         *position += count;
                         mop.extend(rest[..count].iter().map(|&(offset, value)| MessageOp {
                             is_send: false,
@@ -282,7 +286,7 @@ impl Log<'_> {
                 for step in mops.iter_mut().flatten().filter(|step| step.is_send) {
                     let log = &mut self.keys[usize::try_from(step.key).expect("small")];
                     let next = log.last().map_or(0, |(offset, _)| offset + 1);
-                    let gap = i64::try_from(self.chance.below(3)).expect("small");
+                    let gap = i64::try_from(self.chance.random_below(3)).expect("small");
                     step.offset = Some(next + gap);
                     log.push((next + gap, step.value));
                 }
@@ -307,7 +311,7 @@ impl Log<'_> {
                 let had = |key: &i64| client.positions.get(key).copied();
                 let len = |key: &i64| self.keys[usize::try_from(*key).expect("small")].len();
                 if keys.iter().any(|key| had(key) != Some(len(key))) {
-                    acts.push(ClientAction::Moves(vec![Vec::new()]));
+                    acts.push(ClientAction::MicroOps(vec![Vec::new()]));
                 }
             }
         }

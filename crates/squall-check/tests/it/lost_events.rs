@@ -9,7 +9,7 @@ use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, ProblemCode, Process};
 
 use crate::generate::seeds;
-use crate::metamorphic::{all_fixtures, default_reading};
+use crate::metamorphic::{all_fixtures, default_settings};
 
 /// Applies `change` to each valid history and checks the events that remain.
 fn for_each_valid_history(mut change: impl FnMut(&'static str, &History, &dyn Fn(&[Event], &str))) {
@@ -17,12 +17,12 @@ fn for_each_valid_history(mut change: impl FnMut(&'static str, &History, &dyn Fn
         let checker = checkers::find(family.name).expect("a checker");
         for seed in seeds(60) {
             let whole = (family.generate_history)(seed);
-            if (checker.check)(&whole, &default_reading()).verdict != Verdict::Held {
+            if (checker.check)(&whole, &default_settings()).verdict != Verdict::Held {
                 continue;
             }
             let judge = |events: &[Event], what: &str| {
                 let history = History { events: events.to_vec(), ..History::default() };
-                let outcome = (checker.check)(&history, &default_reading());
+                let outcome = (checker.check)(&history, &default_settings());
                 let is_told =
                     outcome.problems.iter().any(|problem| problem.code.downgrades_verdict());
                 // Missing events cannot be detected if they leave no trace in the history.

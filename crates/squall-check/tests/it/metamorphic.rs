@@ -55,11 +55,13 @@ fn object_history<T: Default>(simulated: &SimulatedObject<T>, seed: u64) -> Hist
 
 pub(crate) fn random_steps(seed: u64) -> Vec<Step> {
     let chance = &mut SplitMix64(seed);
-    let small = |chance: &mut SplitMix64, bound| i64::try_from(chance.below(bound)).expect("small");
-    let byte = |chance: &mut SplitMix64, bound| u8::try_from(chance.below(bound)).expect("small");
+    let small =
+        |chance: &mut SplitMix64, bound| i64::try_from(chance.random_below(bound)).expect("small");
+    let byte =
+        |chance: &mut SplitMix64, bound| u8::try_from(chance.random_below(bound)).expect("small");
     let step = |_| Step {
-        process: chance.below(4),
-        f: chance.below(3),
+        process: chance.random_below(4),
+        f: chance.random_below(3),
         a: small(chance, 3),
         b: small(chance, 3),
         outcome: byte(chance, 10),
@@ -94,8 +96,8 @@ fn kafka_history(seed: u64) -> History {
     let shape = logs::HistoryParams { keys: 2, ops: 8, has_faults: true, has_end: seed % 4 < 2 };
     let mut calls = logs::generate_valid_calls(chance, shape);
     if seed % 2 == 1 {
-        let at = chance.below(calls.len());
-        let offset = i64::try_from(chance.below(6)).expect("small");
+        let at = chance.random_below(calls.len());
+        let offset = i64::try_from(chance.random_below(6)).expect("small");
         calls[at].message_ops_mut().into_iter().take(1).for_each(|step| step.offset = Some(offset));
     }
     logs::build_history(&calls)
@@ -110,7 +112,7 @@ pub(crate) fn serial_history(
     let chance = &mut SplitMix64(seed);
     let mut history = History::default();
     for number in 0..8 {
-        let process = Process::Client(i64::try_from(chance.below(2)).expect("small"));
+        let process = Process::Client(i64::try_from(chance.random_below(2)).expect("small"));
         let (f, asked, answered) = call(chance, number, seed % 2 == 1);
         for (kind, value) in [(Kind::Invoke, asked), (Kind::Ok, answered)] {
             let mut event = Event::new(kind, process.clone(), f, value);
@@ -123,7 +125,7 @@ pub(crate) fn serial_history(
 
 fn counter_history(seed: u64) -> History {
     serial_history(seed, |chance, number, lies| {
-        let is_wrong = lies && chance.below(6) == 0;
+        let is_wrong = lies && chance.random_below(6) == 0;
         if number < 4 {
             return ("add", Value::Int(number), Value::Int(number));
         }
@@ -133,7 +135,7 @@ fn counter_history(seed: u64) -> History {
 
 pub(crate) fn bank_history(seed: u64) -> History {
     serial_history(seed, |chance, number, lies| {
-        let debt = if lies && chance.below(6) == 0 { 1 } else { 0 };
+        let debt = if lies && chance.random_below(6) == 0 { 1 } else { 0 };
         let balances = [(1, 50 - number), (2, 50 + number + debt)];
         let balances = balances.map(|(account, balance)| (account.into(), balance.into()));
         ("read", Value::Nil, Value::map(balances))
@@ -142,20 +144,20 @@ pub(crate) fn bank_history(seed: u64) -> History {
 
 fn unique_ids_history(seed: u64) -> History {
     serial_history(seed, |chance, number, lies| {
-        let id = if lies && chance.below(6) == 0 { 3 } else { number };
+        let id = if lies && chance.random_below(6) == 0 { 3 } else { number };
         ("generate", Value::Nil, Value::Int(id))
     })
 }
 
 fn echo_history(seed: u64) -> History {
     serial_history(seed, |chance, number, lies| {
-        let got = if lies && chance.below(6) == 0 { -1 } else { number };
+        let got = if lies && chance.random_below(6) == 0 { -1 } else { number };
         let reply = Value::map([("echo".into(), Value::Int(got))]);
         ("echo", Value::Int(number), reply)
     })
 }
 
-const PLAIN: CheckerFixture = CheckerFixture {
+const BASE_FIXTURE: CheckerFixture = CheckerFixture {
     name: "",
     generate_history: |_| History::default(),
     failed_op: None,
@@ -204,14 +206,14 @@ fn search_only_fixtures() -> Vec<CheckerFixture> {
             generate_history: |seed| object_history(&simulated_objects::kv_delete(), seed),
             failed_op: Some(|fresh| ("put", pair(0, fresh))),
             pending_op: Some(("get", pair(0, Value::Nil))),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "etcd-kv",
             generate_history: |seed| object_history(&simulated_objects::etcd_kv(), seed),
             failed_op: Some(|fresh| ("put", pair(0, fresh))),
             pending_op: Some(("get", 0.into())),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "set",
@@ -219,14 +221,14 @@ fn search_only_fixtures() -> Vec<CheckerFixture> {
             failed_op: Some(|fresh| ("add", fresh.into())),
             pending_op: Some(("read", Value::Nil)),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "pn-counter",
             generate_history: |seed| object_history(&simulated_objects::pn_counter(), seed),
             failed_op: Some(|fresh| ("add", fresh.into())),
             pending_op: Some(("read", Value::Nil)),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "id-gen",
@@ -234,7 +236,7 @@ fn search_only_fixtures() -> Vec<CheckerFixture> {
             failed_op: Some(|_| ("next", Value::Nil)),
             pending_op: Some(("next", Value::Nil)),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "tso",
@@ -244,7 +246,7 @@ fn search_only_fixtures() -> Vec<CheckerFixture> {
             rename: Some(map_preserving_order),
             // If there are two anomalies, the checker reports only the first.
             allows_swap: false,
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "multi-register",
@@ -252,7 +254,7 @@ fn search_only_fixtures() -> Vec<CheckerFixture> {
             failed_op: Some(|fresh| ("write", Value::list([pair(0, fresh)]))),
             pending_op: Some(("read", Value::list([pair(0, Value::Nil)]))),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "txn-map",
@@ -263,7 +265,7 @@ fn search_only_fixtures() -> Vec<CheckerFixture> {
             }),
             pending_op: Some(("txn", mop("r", Value::Nil))),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
     ]
 }
@@ -276,14 +278,14 @@ fn object_fixtures() -> Vec<CheckerFixture> {
             failed_op: Some(|fresh| ("write", fresh.into())),
             pending_op: Some(("read", Value::Nil)),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "kv",
             generate_history: |seed| object_history(&simulated_objects::kv(), seed),
             failed_op: Some(|fresh| ("put", pair("x", fresh.to_string()))),
             pending_op: Some(("get", pair("x", Value::Nil))),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "fifo",
@@ -291,7 +293,7 @@ fn object_fixtures() -> Vec<CheckerFixture> {
             failed_op: Some(|fresh| ("enqueue", fresh.into())),
             pending_op: Some(("peek", Value::Nil)),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
     ]
 }
@@ -311,7 +313,7 @@ fn txn_and_log_fixtures() -> Vec<CheckerFixture> {
             }),
             pending_op: Some(("txn", mop("r", &[0.into(), Value::Nil]))),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "rw-register",
@@ -322,7 +324,7 @@ fn txn_and_log_fixtures() -> Vec<CheckerFixture> {
             }),
             pending_op: Some(("txn", mop("r", &[0.into(), Value::Nil]))),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "kafka",
@@ -334,7 +336,7 @@ fn txn_and_log_fixtures() -> Vec<CheckerFixture> {
             pending_op: Some(("poll", mop("poll", &[]))),
             rename: Some(map_preserving_order),
             allows_unknown_outcome: false,
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "chat",
@@ -343,13 +345,13 @@ fn txn_and_log_fixtures() -> Vec<CheckerFixture> {
                 let said = [("room", 0.into()), ("user", "u9".into()), ("text", fresh.into())];
                 ("say", Value::record(said))
             }),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "queue",
             generate_history: queues::random_history,
             failed_op: Some(|fresh| ("enqueue", Value::record([("job", fresh.into())]))),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
     ]
 }
@@ -364,21 +366,21 @@ fn membership_fixtures() -> Vec<CheckerFixture> {
                 ("post", Value::record([("to", "n1".into()), ("letter", fresh.into())]))
             }),
             pending_op: Some(("diary", Value::Nil)),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "election",
             generate_history: elections::random_history,
             failed_op: Some(|_| ("leader", Value::Nil)),
             pending_op: Some(("leader", Value::Nil)),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "presence",
             generate_history: presences::random_history,
             failed_op: Some(|_| ("alive", Value::record([("user", "bob".into())]))),
             pending_op: Some(("online", Value::Nil)),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
     ]
 }
@@ -391,14 +393,14 @@ fn key_value_fixtures() -> Vec<CheckerFixture> {
         failed_op: Some(|fresh| ("write", pair(0, fresh))),
         pending_op: Some(("read", pair(0, Value::Nil))),
         rename: Some(map_reversing_order),
-        ..PLAIN
+        ..BASE_FIXTURE
     };
     let placement = CheckerFixture {
         name: "placement",
         generate_history: placements::random_history,
         failed_op: Some(|fresh| ("place", Value::record([("key", fresh.into())]))),
         rename: Some(map_reversing_order),
-        ..PLAIN
+        ..BASE_FIXTURE
     };
     let weak = |guarantee: &Guarantee| CheckerFixture {
         name: guarantee.name(),
@@ -417,7 +419,7 @@ fn lock_fixtures() -> Vec<CheckerFixture> {
         // A pending acquire may have taken the lock forever.
         failed_op: Some(|_| ("acquire", Value::Nil)),
         allows_unknown_outcome: false,
-        ..PLAIN
+        ..BASE_FIXTURE
     };
     vec![
         lock("owner-mutex", |seed| object_history(&simulated_objects::owner_mutex(1), seed)),
@@ -450,14 +452,14 @@ fn counter_and_set_fixtures() -> Vec<CheckerFixture> {
             generate_history: counter_history,
             failed_op: Some(|fresh| ("add", fresh.into())),
             pending_op: Some(("read", Value::Nil)),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "g-counter",
             generate_history: counter_history,
             failed_op: Some(|fresh| ("add", fresh.into())),
             pending_op: Some(("read", Value::Nil)),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "bank",
@@ -469,7 +471,7 @@ fn counter_and_set_fixtures() -> Vec<CheckerFixture> {
                 )
             }),
             pending_op: Some(("read", Value::Nil)),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         CheckerFixture {
             name: "unique-ids",
@@ -477,7 +479,7 @@ fn counter_and_set_fixtures() -> Vec<CheckerFixture> {
             failed_op: Some(|_| ("generate", Value::Nil)),
             pending_op: Some(("generate", Value::Nil)),
             rename: Some(map_reversing_order),
-            ..PLAIN
+            ..BASE_FIXTURE
         },
         // A failed or unanswered echo is a violation when no fault is in force.
         CheckerFixture {
@@ -485,12 +487,12 @@ fn counter_and_set_fixtures() -> Vec<CheckerFixture> {
             generate_history: echo_history,
             rename: Some(map_reversing_order),
             allows_unknown_outcome: false,
-            ..PLAIN
+            ..BASE_FIXTURE
         },
     ]
 }
 
-pub(crate) fn default_reading() -> CheckSettings {
+pub(crate) fn default_settings() -> CheckSettings {
     CheckSettings { nil_read: NilRead::Initial, ..CheckSettings::standard() }
 }
 
@@ -608,7 +610,7 @@ fn make_outcome_unknown(history: &History, which: usize) -> History {
 
 fn assert_verdict_preserved(family: &CheckerFixture) {
     let checker = checkers::find(family.name).expect(family.name);
-    let reading = default_reading();
+    let reading = default_settings();
     let check = |history: &History| (checker.check)(history, &reading);
     let mut broken_count = 0;
     for seed in 0..HISTORIES {
@@ -635,7 +637,7 @@ fn assert_verdict_preserved(family: &CheckerFixture) {
         if expected.0 == Verdict::Broken {
             continue;
         }
-        let which = SplitMix64(seed).below(64);
+        let which = SplitMix64(seed).random_below(64);
         let mut helped = Vec::new();
         if family.allows_unknown_outcome {
             helped.push(("vaguer", make_outcome_unknown(&history, which)));

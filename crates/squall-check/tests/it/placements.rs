@@ -28,15 +28,15 @@ fn placement_history(keys: u64, mut place: impl FnMut(u64, usize) -> usize) -> H
 
 /// Rendezvous hashing: returns the server with the highest score for the key.
 fn rendezvous_server(key: u64, count: usize) -> usize {
-    let score = |server: &usize| SplitMix64(key * 1_000 + *server as u64).below(1 << 30);
+    let score = |server: &usize| SplitMix64(key * 1_000 + *server as u64).random_below(1 << 30);
     (0..count).max_by_key(score).expect("there are servers")
 }
 
 /// Generates a placement history. With an odd seed, some keys may be placed at random.
 pub(crate) fn random_history(seed: u64) -> History {
     let mut chance = SplitMix64(seed);
-    placement_history(3, |key, count| match seed % 2 == 1 && chance.below(4) == 0 {
-        true => chance.below(count),
+    placement_history(3, |key, count| match seed % 2 == 1 && chance.random_below(4) == 0 {
+        true => chance.random_below(count),
         false => rendezvous_server(seed + key, count),
     })
 }
@@ -48,14 +48,14 @@ fn check_placement(history: History) -> String {
 #[test]
 fn each_placement_guarantee_is_checked() {
     let mut chance = SplitMix64(1);
-    let remainder = |key, count| SplitMix64(key).below(count);
+    let remainder = |key, count| SplitMix64(key).random_below(count);
     assert_eq!(
         check_placement(placement_history(400, remainder)),
         "placement broken too-many-moved"
     );
     assert_eq!(check_placement(placement_history(400, |_, _| 0)), "placement broken unbalanced");
     assert_eq!(
-        check_placement(placement_history(9, |_, count| chance.below(count))),
+        check_placement(placement_history(9, |_, count| chance.random_below(count))),
         "placement broken two-places"
     );
     assert_eq!(check_placement(placement_history(0, rendezvous_server)), "placement not exercised");
@@ -64,9 +64,9 @@ fn each_placement_guarantee_is_checked() {
 #[test]
 fn small_sample_of_a_correct_placement_is_never_broken() {
     for seed in 0..500 {
-        let judged = check_placement(placement_history(1 + seed % 40, |key, count| {
+        let checked = check_placement(placement_history(1 + seed % 40, |key, count| {
             rendezvous_server(seed * 40 + key, count)
         }));
-        assert_eq!(judged, "placement held", "seed {seed}");
+        assert_eq!(checked, "placement held", "seed {seed}");
     }
 }

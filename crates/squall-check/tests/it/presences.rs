@@ -34,7 +34,7 @@ pub(crate) fn random_history(seed: u64) -> History {
         if second < 10 && second % 2 == 0 {
             push_operation(&mut history, 0, second, "alive", &["ann"]);
         } else {
-            let lies = seed % 2 == 1 && chance.below(6) == 0;
+            let lies = seed % 2 == 1 && chance.random_below(6) == 0;
             let is_there = (second < 16) != lies;
             push_operation(
                 &mut history,
@@ -71,7 +71,7 @@ fn only_present_users_are_listed() {
 
 #[test]
 fn reads_affected_by_a_fault_are_not_checked() {
-    let judged = |begin: u64, end: u64| {
+    let checked = |begin: u64, end: u64| {
         let faults =
             vec![FaultSpan { begin_ns: begin * 1_000_000_000, end_ns: end * 1_000_000_000 }];
         let options = presence::Options { faults, ..presence::Options::default() };
@@ -82,7 +82,7 @@ fn reads_affected_by_a_fault_are_not_checked() {
         let found = presence::check(&history, &options).anomalies;
         found.iter().map(|it| it.class.name).collect::<Vec<_>>()
     };
-    assert_eq!(judged(0, 1), ["ghost", "not-shown"]);
-    assert_eq!(judged(11, 12), ["ghost"]);
-    assert_eq!(judged(25, 26), ["not-shown"]);
+    assert_eq!(checked(0, 1), ["ghost", "not-shown"]);
+    assert_eq!(checked(11, 12), ["ghost"]);
+    assert_eq!(checked(25, 26), ["not-shown"]);
 }

@@ -13,41 +13,41 @@ use crate::simulated_objects::SplitMix64;
 /// A bug injected into the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum InjectedBug {
-    HandOutReserved,
-    ObeyAnyToken,
-    NeverRunOut,
+    DeliverReserved,
+    AcceptAnyToken,
+    NeverExpire,
     IgnorePriority,
     NewestFirst,
-    HandOutEarly,
-    TryOnceMore,
-    ForgetDeadLetters,
+    DeliverEarly,
+    ExtraAttempt,
+    LoseDeadLetters,
     IgnoreKeys,
     DropOldest,
     AcceptTooMany,
-    ForgetFailed,
-    ForgetCompletion,
-    GiveUpEarly,
-    SameToken,
-    Invent,
+    LoseFailed,
+    LoseCompletion,
+    TooFewAttempts,
+    ReuseToken,
+    PhantomJob,
 }
 
-const MISTAKES: &[(InjectedBug, &str)] = &[
-    (InjectedBug::HandOutReserved, "two-workers"),
-    (InjectedBug::ObeyAnyToken, "late-worker"),
-    (InjectedBug::NeverRunOut, "lost-job"),
+const BUGS: &[(InjectedBug, &str)] = &[
+    (InjectedBug::DeliverReserved, "two-workers"),
+    (InjectedBug::AcceptAnyToken, "late-worker"),
+    (InjectedBug::NeverExpire, "lost-job"),
     (InjectedBug::IgnorePriority, "wrong-priority"),
     (InjectedBug::NewestFirst, "order"),
-    (InjectedBug::HandOutEarly, "too-early"),
-    (InjectedBug::TryOnceMore, "too-many-attempts"),
-    (InjectedBug::ForgetDeadLetters, "lost-job"),
+    (InjectedBug::DeliverEarly, "too-early"),
+    (InjectedBug::ExtraAttempt, "too-many-attempts"),
+    (InjectedBug::LoseDeadLetters, "lost-job"),
     (InjectedBug::IgnoreKeys, "duplicate"),
     (InjectedBug::DropOldest, "lost-job"),
     (InjectedBug::AcceptTooMany, "overfull"),
-    (InjectedBug::ForgetFailed, "lost-job"),
-    (InjectedBug::ForgetCompletion, "duplicate"),
-    (InjectedBug::GiveUpEarly, "given-up-early"),
-    (InjectedBug::SameToken, "token-reused"),
-    (InjectedBug::Invent, "phantom"),
+    (InjectedBug::LoseFailed, "lost-job"),
+    (InjectedBug::LoseCompletion, "duplicate"),
+    (InjectedBug::TooFewAttempts, "given-up-early"),
+    (InjectedBug::ReuseToken, "token-reused"),
+    (InjectedBug::PhantomJob, "phantom"),
 ];
 
 const LIMIT: usize = 6;
@@ -77,7 +77,7 @@ struct Queue {
 enum QueueRequest {
     Enqueue { value: i64, priority: i64, delay_ms: u64 },
     Dequeue { lease_ms: u64 },
-    Of { f: &'static str, value: i64, id: i64, token: i64 },
+    JobAction { f: &'static str, value: i64, id: i64, token: i64 },
     DeadLetters,
 }
 
@@ -93,7 +93,7 @@ impl QueueRequest {
         match self {
             Self::Enqueue { .. } => "enqueue",
             Self::Dequeue { .. } => "dequeue",
-            Self::Of { f, .. } => f,
+            Self::JobAction { f, .. } => f,
             Self::DeadLetters => "dead_letters",
         }
     }
@@ -109,7 +109,7 @@ impl QueueRequest {
                 ("limit", uint_value(LIMIT as u64)),
             ]),
             Self::Dequeue { lease_ms } => Value::record([("lease_ms", uint_value(lease_ms))]),
-            Self::Of { value, id, token, .. } => {
+            Self::JobAction { value, id, token, .. } => {
                 Value::record([("job", value.into()), ("id", id.into()), ("token", token.into())])
             }
             Self::DeadLetters => Value::Nil,
@@ -129,9 +129,9 @@ impl Queue {
     }
 
     fn end_attempt(&mut self, at: usize, now_ms: u64) {
-        let more = u64::from(self.has_bug(InjectedBug::TryOnceMore));
-        let less = u64::from(self.has_bug(InjectedBug::GiveUpEarly));
-        let is_forgotten = self.has_bug(InjectedBug::ForgetFailed);
+        let more = u64::from(self.has_bug(InjectedBug::ExtraAttempt));
+        let less = u64::from(self.has_bug(InjectedBug::TooFewAttempts));
+        let is_forgotten = self.has_bug(InjectedBug::LoseFailed);
         let job = &mut self.jobs[at];
         job.lease = None;
         job.failures += 1;
@@ -143,7 +143,7 @@ impl Queue {
     fn expire_leases(&mut self, now_ms: u64) {
         for at in 0..self.jobs.len() {
             let is_over = self.jobs[at].lease.is_some_and(|(_, until_ms)| until_ms <= now_ms);
-            if is_over && !self.has_bug(InjectedBug::NeverRunOut) {
+            if is_over && !self.has_bug(InjectedBug::NeverExpire) {
                 self.end_attempt(at, now_ms);
             }
         }
@@ -151,8 +151,8 @@ impl Queue {
 
     fn next_ready_job(&self, now_ms: u64) -> Option<usize> {
         let is_free = |job: &Job| {
-            let is_due = job.ready_ms <= now_ms || self.has_bug(InjectedBug::HandOutEarly);
-            let is_free = job.lease.is_none() || self.has_bug(InjectedBug::HandOutReserved);
+            let is_due = job.ready_ms <= now_ms || self.has_bug(InjectedBug::DeliverEarly);
+            let is_free = job.lease.is_none() || self.has_bug(InjectedBug::DeliverReserved);
             !job.is_finished && is_free && is_due
         };
         let rank = |at: &usize| {
@@ -200,24 +200,24 @@ impl Queue {
             }
             QueueRequest::Dequeue { lease_ms } => {
                 let at = self.next_ready_job(now_ms).ok_or("not-yet")?;
-                self.token += i64::from(!self.has_bug(InjectedBug::SameToken));
+                self.token += i64::from(!self.has_bug(InjectedBug::ReuseToken));
                 let token = self.token;
                 let job = &mut self.jobs[at];
                 job.lease = Some((token, now_ms + lease_ms));
                 let name =
-                    if self.bug == Some(InjectedBug::Invent) { -job.value } else { job.value };
+                    if self.bug == Some(InjectedBug::PhantomJob) { -job.value } else { job.value };
                 Ok(with_fields(&value, &[("job", name), ("id", job.id), ("token", token)]))
             }
-            QueueRequest::Of { f, id, token, .. } => {
+            QueueRequest::JobAction { f, id, token, .. } => {
                 let at =
                     self.jobs.iter().position(|job| job.id == id).ok_or("key-does-not-exist")?;
                 let lease = self.jobs[at].lease.filter(|_| !self.jobs[at].is_finished);
                 let is_its = lease.is_some_and(|(own, _)| own == token);
-                if !(is_its || lease.is_some() && self.has_bug(InjectedBug::ObeyAnyToken)) {
+                if !(is_its || lease.is_some() && self.has_bug(InjectedBug::AcceptAnyToken)) {
                     return Err("precondition-failed");
                 }
                 match f {
-                    "complete" if self.has_bug(InjectedBug::ForgetCompletion) => {}
+                    "complete" if self.has_bug(InjectedBug::LoseCompletion) => {}
                     "complete" => (self.jobs[at].is_finished, self.jobs[at].lease) = (true, None),
                     "fail" => self.end_attempt(at, now_ms),
                     _ => self.jobs[at].lease = Some((token, now_ms + 20)),
@@ -225,7 +225,7 @@ impl Queue {
                 Ok(value)
             }
             QueueRequest::DeadLetters => {
-                let is_kept = !self.has_bug(InjectedBug::ForgetDeadLetters);
+                let is_kept = !self.has_bug(InjectedBug::LoseDeadLetters);
                 let dead = self.jobs.iter().filter(|job| job.is_dead && is_kept);
                 Ok(dead.map(|job| Value::Int(job.value)).collect())
             }
@@ -251,11 +251,11 @@ fn push_event(
 ) {
     let mut event = Event::new(kind, Process::Client(who), f, value);
     event.time = now_ms * 1_000_000;
-    event.is_final = now_ms > MAIN_MS;
+    event.is_final = now_ms > MAIN_PHASE_MS;
     history.push(event);
 }
 
-const MAIN_MS: u64 = 400;
+const MAIN_PHASE_MS: u64 = 400;
 
 fn push_completion(
     history: &mut History,
@@ -280,14 +280,15 @@ fn random_request(
     next_value: &mut i64,
 ) -> Option<QueueRequest> {
     if let Some((value, id, token)) = client.reserved_job {
-        let f = ["complete", "complete", "fail", "heartbeat", "", ""][chance.below(6)];
-        return (!f.is_empty()).then_some(QueueRequest::Of { f, value, id, token });
+        let f = ["complete", "complete", "fail", "heartbeat", "", ""][chance.random_below(6)];
+        return (!f.is_empty()).then_some(QueueRequest::JobAction { f, value, id, token });
     }
-    if chance.below(5) < 2 {
+    if chance.random_below(5) < 2 {
         return Some(QueueRequest::Dequeue { lease_ms: 20 });
     }
     // Occasionally enqueue the same job again.
-    let value = if *next_value > 1 && chance.below(5) == 0 { *next_value - 1 } else { *next_value };
+    let value =
+        if *next_value > 1 && chance.random_below(5) == 0 { *next_value - 1 } else { *next_value };
     *next_value = (*next_value).max(value + 1);
     let delay_ms = if value % 4 == 0 { 30 } else { 0 };
     Some(QueueRequest::Enqueue { value, priority: value / 2 % 2, delay_ms })
@@ -302,12 +303,12 @@ pub(crate) fn generate_history(seed: u64, bug: Option<InjectedBug>) -> History {
     let mut next_value = 1;
     // Lost responses can mask a bug, so buggy queues lose fewer of them.
     let losses = if bug.is_some() { 150 } else { 20 };
-    for now_ms in 0..=MAIN_MS {
+    for now_ms in 0..=MAIN_PHASE_MS {
         for client in &mut clients {
             let who = client.process;
             let Some((asked, effect_ms, end_ms, answer)) = &mut client.pending else {
-                if now_ms < MAIN_MS - 20
-                    && chance.below(6) == 0
+                if now_ms < MAIN_PHASE_MS - 20
+                    && chance.random_below(6) == 0
                     && let Some(asked) = random_request(chance, client, &mut next_value)
                 {
                     push_event(
@@ -317,13 +318,13 @@ pub(crate) fn generate_history(seed: u64, bug: Option<InjectedBug>) -> History {
                         who,
                         (asked.function_name(), asked.to_value()),
                     );
-                    let effect_ms = now_ms + 1 + chance.below(5) as u64;
-                    let end_ms = effect_ms + chance.below(5) as u64;
+                    let effect_ms = now_ms + 1 + chance.random_below(5) as u64;
+                    let end_ms = effect_ms + chance.random_below(5) as u64;
                     client.pending = Some((asked, effect_ms, end_ms, None));
                 }
                 continue;
             };
-            if *effect_ms == now_ms && chance.below(losses) > 0 {
+            if *effect_ms == now_ms && chance.random_below(losses) > 0 {
                 *answer = Some(queue.handle_request(asked, now_ms));
             }
             if *end_ms > now_ms {
@@ -331,7 +332,7 @@ pub(crate) fn generate_history(seed: u64, bug: Option<InjectedBug>) -> History {
             }
             let (asked, answer) = (asked.clone(), answer.take());
             client.pending = None;
-            let Some(answer) = answer.filter(|_| chance.below(losses) > 0) else {
+            let Some(answer) = answer.filter(|_| chance.random_below(losses) > 0) else {
                 push_event(
                     &mut history,
                     now_ms,
@@ -348,19 +349,19 @@ pub(crate) fn generate_history(seed: u64, bug: Option<InjectedBug>) -> History {
                     let get = |name| value.get(name).and_then(Value::as_int).unwrap_or(0);
                     client.reserved_job = Some((get("job"), get("id"), get("token")));
                 }
-                (QueueRequest::Of { f: "heartbeat", .. }, Ok(_))
+                (QueueRequest::JobAction { f: "heartbeat", .. }, Ok(_))
                 | (QueueRequest::Enqueue { .. }, _) => {}
                 _ => client.reserved_job = None,
             }
         }
     }
-    drain(&mut history, &mut queue);
+    drain_queue(&mut history, &mut queue);
     history
 }
 
 /// Runs the final phase: one client processes the remaining jobs and reads the dead-letter queue.
-fn drain(history: &mut History, queue: &mut Queue) {
-    let mut now_ms = MAIN_MS + 1_000;
+fn drain_queue(history: &mut History, queue: &mut Queue) {
+    let mut now_ms = MAIN_PHASE_MS + 1_000;
     let mut ask = |now_ms: u64, asked: &QueueRequest| {
         push_event(history, now_ms, Kind::Invoke, 99, (asked.function_name(), asked.to_value()));
         let answer = queue.handle_request(asked, now_ms);
@@ -372,7 +373,7 @@ fn drain(history: &mut History, queue: &mut Queue) {
             let Ok(value) = ask(now_ms, &QueueRequest::Dequeue { lease_ms: 20 }) else { break };
             let get = |name| value.get(name).and_then(Value::as_int).unwrap_or(0);
             let (value, id, token) = (get("job"), get("id"), get("token"));
-            ask(now_ms, &QueueRequest::Of { f: "complete", value, id, token }).ok();
+            ask(now_ms, &QueueRequest::JobAction { f: "complete", value, id, token }).ok();
             now_ms += 1;
         }
         now_ms += queue::LATE_MS + 100;
@@ -383,7 +384,7 @@ fn drain(history: &mut History, queue: &mut Queue) {
 
 /// Returns the history of a correct queue for an even seed, and of a buggy one for an odd seed.
 pub(crate) fn random_history(seed: u64) -> History {
-    let wrong = MISTAKES[usize::try_from(seed / 2).unwrap_or(0) % MISTAKES.len()].0;
+    let wrong = BUGS[usize::try_from(seed / 2).unwrap_or(0) % BUGS.len()].0;
     generate_history(seed, (seed % 2 == 1).then_some(wrong))
 }
 
@@ -402,7 +403,7 @@ fn correct_queue_is_never_broken() {
 
 #[test]
 fn every_injected_bug_is_reported() {
-    for &(mistake, class) in MISTAKES {
+    for &(mistake, class) in BUGS {
         let mut named = 0;
         let mut found = BTreeSet::new();
         for seed in 0..100 {

@@ -220,15 +220,15 @@ fn stale_versions_violate_session_and_real_time_order() {
 /// refers to.
 #[test]
 fn given_version_order_with_duplicate_values() {
-    let judged = |other: &str| {
+    let checked = |other: &str| {
         let history =
             concurrent_history(&["[[:r :y 1] [:w :x 5]]", "[[:w :x 6] [:w :y 1]]", other]);
         let order = vec![(parse_edn(":x"), vec![parse_edn("5"), parse_edn("6")])];
         let given = Registers { version_order: order, ..Registers::standard() };
         check_with_registers(&history, "serializable", &given).verdict
     };
-    assert_eq!(judged("[[:w :x 7]]"), Verdict::Broken);
-    assert_eq!(judged("[[:w :x 5]]"), Verdict::Unknown);
+    assert_eq!(checked("[[:w :x 7]]"), Verdict::Broken);
+    assert_eq!(checked("[[:w :x 5]]"), Verdict::Unknown);
 }
 
 /// The inference that writes follow reads does not apply to models weaker than read committed.

@@ -12,8 +12,9 @@ use squall_history::{History, Kind, Operation, Value};
 
 use crate::generate::config_with_cases;
 use crate::transactions::{
-    Clock, Family, Step, clock_edge_kind, generate_history, graph_cycle_classes,
-    is_strictly_serializable, micro_ops, snapshot_isolation_history, steps_strategy,
+    Family, RequiredOrder, ScheduleStep, generate_history, graph_cycle_classes,
+    is_strictly_serializable, micro_ops, order_edge_kind, snapshot_isolation_history,
+    steps_strategy,
 };
 
 /// Additional assumptions about version order: sequential keys and linearizable keys.
@@ -199,7 +200,7 @@ impl<'h> Oracle<'h> {
                 kinds.extend((is_missed && other == Some(b) && a != b).then_some('a'));
             }
         }
-        kinds.extend(clock_edge_kind(&self.ops, a, b, Clock::Realtime).filter(|_| a != b));
+        kinds.extend(order_edge_kind(&self.ops, a, b, RequiredOrder::Realtime).filter(|_| a != b));
         kinds.sort_unstable();
         kinds.dedup();
         kinds
@@ -283,7 +284,7 @@ fn has_cycle(orders: &BTreeSet<VersionOrder>, key: &Value) -> bool {
 
 /// Asserts soundness under every assumption: a strictly serializable store is accepted, and a
 /// rejected history has no valid order.
-fn assert_sound(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
+fn assert_sound(steps: &[ScheduleStep], is_right: bool) -> Result<bool, TestCaseError> {
     let history = generate_history(Family::RwRegister, steps, 6, is_right);
     let is_explained = is_strictly_serializable(Family::RwRegister, &history);
     prop_assert!(is_explained || !is_right);
@@ -300,8 +301,8 @@ fn assert_sound(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
 }
 
 /// Rewrites the steps so that every write follows a read of its key and no outcome is unknown.
-fn read_before_writes(steps: &[Step]) -> Vec<Step> {
-    let careful = |step: &Step| {
+fn read_before_writes(steps: &[ScheduleStep]) -> Vec<ScheduleStep> {
+    let careful = |step: &ScheduleStep| {
         let read_first =
             |&(writes, key, late): &(bool, i64, bool)| [(false, key, late), (writes, key, late)];
         let outcome = if matches!(step.outcome, 1 | 2) { 9 } else { step.outcome };

@@ -133,7 +133,7 @@ fn has_response(call: &Call) -> bool {
     }
 }
 
-fn expected_answers_verdict(
+fn expected_responses_verdict(
     calls: &[Call],
     f: &str,
     faults: &[FaultSpan],
@@ -216,7 +216,7 @@ proptest! {
         let judged: Vec<&str> = FUNCTIONS.into_iter().filter(is_judged).collect();
         let all: Vec<Verdict> = judged
             .iter()
-            .map(|f| expected_answers_verdict(&calls, f, &faults, &refusals))
+            .map(|f| expected_responses_verdict(&calls, f, &faults, &refusals))
             .collect();
         let broken_count = all.iter().filter(|verdict| **verdict == Verdict::Broken).count();
         let expected = match broken_count {

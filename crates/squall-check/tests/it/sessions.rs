@@ -21,7 +21,7 @@ fn generate_history(
     let mut open: Vec<Option<(&'static str, Value)>> = vec![None; 3];
     let mut ids = [0_i64, 1, 2];
     for _ in 0..ops * 2 {
-        let at = chance.below(3);
+        let at = chance.random_below(3);
         let process = Process::Client(ids[at]);
         let Some((f, asked)) = open[at].take() else {
             let (f, asked) = ask(chance);
@@ -29,11 +29,11 @@ fn generate_history(
             open[at] = Some((f, asked));
             continue;
         };
-        let (kind, value) = match chance.below(8) {
+        let (kind, value) = match chance.random_below(8) {
             0 => (Kind::Fail, asked),
             1 => {
                 // Half of the operations with an unknown outcome take effect.
-                if chance.below(2) == 0 {
+                if chance.random_below(2) == 0 {
                     answer(chance, f, &asked);
                 }
                 ids[at] += 10;
@@ -67,9 +67,12 @@ fn increasing_and_gapless_ids() {
             |_| ("generate", Value::Nil),
             |chance, _, _| {
                 next += 1;
-                let moved =
-                    if lies { i64::try_from(chance.below(3)).expect("small") - 1 } else { 0 };
-                next += if lies && chance.below(8) == 0 { 4 } else { 0 };
+                let moved = if lies {
+                    i64::try_from(chance.random_below(3)).expect("small") - 1
+                } else {
+                    0
+                };
+                next += if lies && chance.random_below(8) == 0 { 4 } else { 0 };
                 Value::Int(next + moved)
             },
         );
@@ -118,9 +121,9 @@ fn gap_check_on_non_integer_ids_gives_unknown() {
 /// Generates adds and reads of a grow-only counter. If `lies` is set, some reads are stale.
 fn grow_only_counter_history(seed: u64, lies: bool) -> History {
     let mut states = vec![0];
-    let ask = |chance: &mut SplitMix64| match chance.below(2) {
+    let ask = |chance: &mut SplitMix64| match chance.random_below(2) {
         0 => ("read", Value::Nil),
-        _ => ("add", Value::Int(i64::try_from(chance.below(4)).expect("small"))),
+        _ => ("add", Value::Int(i64::try_from(chance.random_below(4)).expect("small"))),
     };
     generate_history(&mut SplitMix64(seed), 12, ask, |chance, f, asked| {
         let now = *states.last().expect("a state");
@@ -128,8 +131,8 @@ fn grow_only_counter_history(seed: u64, lies: bool) -> History {
             states.push(now + asked.as_int().expect("an amount"));
             return asked.clone();
         }
-        let is_old = lies && chance.below(3) == 0;
-        Value::Int(if is_old { states[chance.below(states.len())] } else { now })
+        let is_old = lies && chance.random_below(3) == 0;
+        Value::Int(if is_old { states[chance.random_below(states.len())] } else { now })
     })
 }
 
@@ -183,8 +186,8 @@ fn wrong_final_read_is_detected() {
         for add in adds(Kind::Info) {
             sums.extend(sums.clone().iter().map(|sum| sum + int_value(add)));
         }
-        let delta = i64::try_from(1 + chance.below(3)).expect("small");
-        let wrong = sums[0] + delta * if chance.below(2) == 0 { 1 } else { -1 };
+        let delta = i64::try_from(1 + chance.random_below(3)).expect("small");
+        let wrong = sums[0] + delta * if chance.random_below(2) == 0 { 1 } else { -1 };
         for (kind, value) in [(Kind::Invoke, Value::Nil), (Kind::Ok, Value::Int(wrong))] {
             let mut event = Event::new(kind, Process::Client(1000), "read", value);
             event.is_final = true;
@@ -210,9 +213,9 @@ fn lost_commits_are_detected() {
     let offset = |value: &Value| value.get("x").and_then(Value::as_int);
     let mut broken_count = 0;
     for seed in seeds(2_500) {
-        let ask = |chance: &mut SplitMix64| match chance.below(2) {
+        let ask = |chance: &mut SplitMix64| match chance.random_below(2) {
             0 => ("list_committed_offsets", Value::list(["x".into()])),
-            _ => ("commit_offsets", offsets(i64::try_from(chance.below(6)).expect("small"))),
+            _ => ("commit_offsets", offsets(i64::try_from(chance.random_below(6)).expect("small"))),
         };
         // Correct stores keep either the last offset or the highest; buggy ones keep an arbitrary
         // one.
@@ -224,8 +227,8 @@ fn lost_commits_are_detected() {
                 states.push(if is_kept { asked.clone() } else { now });
                 return asked.clone();
             }
-            let is_old = seed % 2 == 1 && chance.below(3) == 0;
-            if is_old { states[chance.below(states.len())].clone() } else { now }
+            let is_old = seed % 2 == 1 && chance.random_below(3) == 0;
+            if is_old { states[chance.random_below(states.len())].clone() } else { now }
         });
         let operations = history.operations().list;
         let of = |f: &'static str| {

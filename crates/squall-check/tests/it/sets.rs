@@ -446,8 +446,8 @@ fn too_little_activity_is_not_exercised() {
     assert_eq!(outcome.result.get("valid?"), Some(&Value::keyword("unknown")));
 }
 
-/// Extends `right()` with a seventh element, whose add spans positions `begin` to `end`. Only the
-/// final reads of n1 and n2 contain it.
+/// Extends `valid_history()` with a seventh element, whose add spans positions `begin` to `end`.
+/// Only the final reads of n1 and n2 contain it.
 fn history_with_late_add(begin: usize, (end, how): (usize, Kind)) -> History {
     let mut events = valid_history().events;
     for read in [27, 29] {

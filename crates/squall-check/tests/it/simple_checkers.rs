@@ -11,9 +11,9 @@ use crate::generate::config_with_cases;
 
 /// An operation by its own client: function, argument, start time, outcome, result, end time and
 /// error.
-type Row = (&'static str, Value, u64, Kind, Value, u64, Option<&'static str>);
+type OperationRow = (&'static str, Value, u64, Kind, Value, u64, Option<&'static str>);
 
-fn build_history(rows: &[Row]) -> History {
+fn build_history(rows: &[OperationRow]) -> History {
     let mut events = Vec::new();
     for (client, row) in (0..).zip(rows) {
         let (f, sent, begin, kind, got, end, error) = row;
@@ -40,13 +40,15 @@ const FAULT: FaultSpan = FaultSpan { begin_ns: 100, end_ns: 200 };
 
 #[test]
 fn echo_verdicts() {
-    let ok: Row = ("echo", "a".into(), 0, Kind::Ok, echo_reply("a"), 1, None);
-    let wrong: Row = ("echo", "a".into(), 0, Kind::Ok, echo_reply("b"), 1, None);
-    let bare: Row = ("echo", "a".into(), 0, Kind::Ok, Value::Nil, 1, None);
-    let timeout: Row = ("echo", "a".into(), 10, Kind::Info, "a".into(), 90, Some("net-timeout"));
-    let cut: Row = ("echo", "a".into(), 10, Kind::Info, "a".into(), 100, Some("net-timeout"));
-    let open: Row = ("echo", "a".into(), 10, Kind::Invoke, Value::Nil, 0, None);
-    let late: Row = ("echo", "a".into(), 201, Kind::Fail, "a".into(), 202, Some("abort"));
+    let ok: OperationRow = ("echo", "a".into(), 0, Kind::Ok, echo_reply("a"), 1, None);
+    let wrong: OperationRow = ("echo", "a".into(), 0, Kind::Ok, echo_reply("b"), 1, None);
+    let bare: OperationRow = ("echo", "a".into(), 0, Kind::Ok, Value::Nil, 1, None);
+    let timeout: OperationRow =
+        ("echo", "a".into(), 10, Kind::Info, "a".into(), 90, Some("net-timeout"));
+    let cut: OperationRow =
+        ("echo", "a".into(), 10, Kind::Info, "a".into(), 100, Some("net-timeout"));
+    let open: OperationRow = ("echo", "a".into(), 10, Kind::Invoke, Value::Nil, 0, None);
+    let late: OperationRow = ("echo", "a".into(), 201, Kind::Fail, "a".into(), 202, Some("abort"));
     for (rows, verdict, class) in [
         (vec![ok.clone()], Verdict::Held, None),
         (vec![ok.clone(), wrong], Verdict::Broken, Some("request-mismatch")),
@@ -63,7 +65,7 @@ fn echo_verdicts() {
         assert_eq!(outcome.anomalies.first().map(|anomaly| anomaly.class.name), class);
         assert_eq!(outcome.reason.is_some(), verdict == Verdict::NotExercised);
     }
-    let wrong: Row = ("echo", "a".into(), 0, Kind::Ok, echo_reply("b"), 1, None);
+    let wrong: OperationRow = ("echo", "a".into(), 0, Kind::Ok, echo_reply("b"), 1, None);
     let outcome = echo::check(&build_history(&[wrong]), &echo::Options::default());
     let errors = "[[\"Expected a message with :echo\" \"a\" \"But received\" \
                   {\"type\" \"echo_ok\", \"echo\" \"b\"}]]";
@@ -78,8 +80,8 @@ fn faults_do_not_excuse_error_responses() {
         (Kind::Info, "crash", "crash"),
         (Kind::Info, "timeout", "timeout"),
     ] {
-        let right: Row = ("echo", "a".into(), 0, Kind::Ok, echo_reply("a"), 1, None);
-        let wrong: Row = ("echo", "a".into(), 110, kind, "a".into(), 120, Some(error));
+        let right: OperationRow = ("echo", "a".into(), 0, Kind::Ok, echo_reply("a"), 1, None);
+        let wrong: OperationRow = ("echo", "a".into(), 110, kind, "a".into(), 120, Some(error));
         let options = echo::Options { faults: vec![FAULT] };
         let outcome = echo::check(&build_history(&[right, wrong]), &options);
         assert_eq!(outcome.verdict, Verdict::Broken, "{error}");
@@ -117,7 +119,7 @@ proptest! {
     fn unique_ids_agree_with_the_definition(
         given in prop::collection::vec((id_strategy(), 0..5_u8), 0..9)
     ) {
-        let rows: Vec<Row> = given
+        let rows: Vec<OperationRow> = given
             .iter()
             .zip(1..)
             .map(|((id, outcome), time)| {
@@ -153,7 +155,7 @@ proptest! {
 
 #[test]
 fn at_most_48_duplicates_are_listed() {
-    let rows: Vec<Row> = (0..120_i64)
+    let rows: Vec<OperationRow> = (0..120_i64)
         .map(|n| ("generate", Value::Nil, n.unsigned_abs(), Kind::Ok, Value::Int(n / 2), 900, None))
         .chain([("generate", Value::Nil, 1, Kind::Ok, Value::Int(55), 900, None)])
         .collect();
@@ -168,10 +170,10 @@ fn at_most_48_duplicates_are_listed() {
 
 #[test]
 fn answers_verdicts() {
-    let call = |begin, kind, error| -> Row {
+    let call = |begin, kind, error| -> OperationRow {
         ("cas", Value::Nil, begin, kind, Value::Nil, begin + 5, error)
     };
-    let read: Row = ("read", Value::Nil, 0, Kind::Ok, Value::Nil, 1, None);
+    let read: OperationRow = ("read", Value::Nil, 0, Kind::Ok, Value::Nil, 1, None);
     for (rows, verdict) in [
         (vec![call(0, Kind::Ok, None)], Verdict::Held),
         (vec![call(150, Kind::Ok, None)], Verdict::Held),
@@ -200,7 +202,7 @@ fn answers_verdicts() {
         let class = outcome.anomalies.first().map(|anomaly| anomaly.class.name);
         assert_eq!(class, (verdict == Verdict::Broken).then_some("no-answer"));
     }
-    let refused: Row = ("read", Value::Nil, 0, Kind::Fail, Value::Nil, 1, Some("abort"));
+    let refused: OperationRow = ("read", Value::Nil, 0, Kind::Fail, Value::Nil, 1, Some("abort"));
     let outcome = answers::check(&build_history(&[refused]), &answers::Options::default());
     assert_eq!(outcome.verdict, Verdict::NotExercised);
 }

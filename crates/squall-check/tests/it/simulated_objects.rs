@@ -9,7 +9,7 @@ use squall_history::{Event, History, Kind, Process, Value};
 pub(crate) struct SplitMix64(pub u64);
 
 impl SplitMix64 {
-    pub(crate) fn below(&mut self, bound: usize) -> usize {
+    pub(crate) fn random_below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -19,7 +19,7 @@ impl SplitMix64 {
     }
 
     fn random_int(&mut self, bound: usize) -> i64 {
-        i64::try_from(self.below(bound)).expect("small")
+        i64::try_from(self.random_below(bound)).expect("small")
     }
 
     fn random_value(&mut self, bound: usize) -> Value {
@@ -27,12 +27,12 @@ impl SplitMix64 {
     }
 
     fn choose(&mut self, words: &[&'static str]) -> &'static str {
-        words[self.below(words.len())]
+        words[self.random_below(words.len())]
     }
 }
 
-/// A simulated object. `ask` builds a request from a unique number, and `answer` returns the
-/// response for a client, or `None` to refuse.
+/// A simulated object. `generate_request` builds a request from a unique number, and `respond`
+/// returns the response for a client, or `None` to refuse.
 pub(crate) struct SimulatedObject<T> {
     generate_request: fn(&mut SplitMix64, i64) -> (&'static str, Value),
     respond: fn(&mut T, i64, &str, &Value) -> Option<Value>,
@@ -55,8 +55,8 @@ impl<T: Default> SimulatedObject<T> {
         ops_max: usize,
         is_split: bool,
     ) -> History {
-        let clients = 2 + chance.below(3);
-        let ops = 2 + chance.below(ops_max - 1);
+        let clients = 2 + chance.random_below(3);
+        let ops = 2 + chance.random_below(ops_max - 1);
         let mut history = History::default();
         let mut objects = [T::default(), T::default()];
         let mut ids: Vec<i64> = (0..).take(clients).collect();
@@ -64,7 +64,7 @@ impl<T: Default> SimulatedObject<T> {
         let mut begun = 0;
         let mut said: Vec<(&str, Value, Value)> = Vec::new();
         for _ in 0..ops * 4 {
-            let client = chance.below(clients);
+            let client = chance.random_below(clients);
             let process = Process::Client(ids[client]);
             let Some(mut op) = pending[client].take() else {
                 if begun < ops {
@@ -77,22 +77,22 @@ impl<T: Default> SimulatedObject<T> {
                 continue;
             };
             let Some(answer) = op.response.take() else {
-                let which = if is_split { chance.below(2) } else { 0 };
+                let which = if is_split { chance.random_below(2) } else { 0 };
                 let answer = (self.respond)(&mut objects[which], ids[client], op.f, &op.argument);
                 pending[client] = Some(PendingOp { response: Some(answer), ..op });
                 continue;
             };
             let mut same = said.iter().filter(|(f, to, _)| (*f, to) == (op.f, &op.argument));
             let answer = match same.next() {
-                Some((.., again)) if is_split && chance.below(2) == 0 => Some(again.clone()),
+                Some((.., again)) if is_split && chance.random_below(2) == 0 => Some(again.clone()),
                 _ => answer,
             };
             if let Some(answer) = &answer {
                 said.push((op.f, op.argument.clone(), answer.clone()));
             }
             let (kind, value) = match answer {
-                _ if chance.below(8) == 0 => (Kind::Info, op.argument),
-                Some(_) if is_split && chance.below(12) == 0 => (Kind::Fail, op.argument),
+                _ if chance.random_below(8) == 0 => (Kind::Info, op.argument),
+                Some(_) if is_split && chance.random_below(12) == 0 => (Kind::Fail, op.argument),
                 Some(answer) => (Kind::Ok, answer),
                 None => (Kind::Fail, op.argument),
             };
@@ -126,7 +126,7 @@ pub(crate) fn register() -> SimulatedObject<Value> {
             "write" => ("write", fresh.into()),
             "cas" => {
                 let recent = Value::Int(fresh - 1 - chance.random_int(3));
-                ("cas", pair(if chance.below(3) == 0 { Value::Nil } else { recent }, fresh))
+                ("cas", pair(if chance.random_below(3) == 0 { Value::Nil } else { recent }, fresh))
             }
             read => (read, Value::Nil),
         },
@@ -152,8 +152,11 @@ pub(crate) fn multi_register() -> SimulatedObject<Map> {
         generate_request: |chance, fresh| {
             let f = chance.choose(&["read", "write"]);
             let first = chance.random_int(3);
-            let keys =
-                if chance.below(2) == 0 { vec![first] } else { vec![first, (first + 1) % 3] };
+            let keys = if chance.random_below(2) == 0 {
+                vec![first]
+            } else {
+                vec![first, (first + 1) % 3]
+            };
             let value = if f == "read" { Value::Nil } else { Value::Int(fresh % 4) };
             (f, keys.into_iter().map(|key| pair(key, value.clone())).collect())
         },
@@ -197,7 +200,7 @@ pub(crate) fn kv() -> SimulatedObject<BTreeMap<Value, String>> {
 pub(crate) fn kv_with_unique_values() -> SimulatedObject<BTreeMap<Value, String>> {
     let generate_request = |chance: &mut SplitMix64, fresh: i64| {
         let f = chance.choose(&["get", "get", "get", "put", "append", "append", "append"]);
-        let word = match chance.below(12) {
+        let word = match chance.random_below(12) {
             0 => String::new(),
             // Occasionally repeat the previous word.
             1 | 2 => format!("{};", fresh - 1),
@@ -296,15 +299,15 @@ pub(crate) fn pn_counter() -> SimulatedObject<i64> {
 }
 
 pub(crate) fn fifo_queue(is_unique: bool) -> SimulatedObject<VecDeque<Value>> {
-    const ALL: &[&str] = &["enqueue", "enqueue", "enqueue", "dequeue", "dequeue", "peek"];
+    const FUNCTIONS: &[&str] = &["enqueue", "enqueue", "enqueue", "dequeue", "dequeue", "peek"];
     SimulatedObject {
         generate_request: if is_unique {
-            |chance, fresh| match chance.choose(&ALL[..5]) {
+            |chance, fresh| match chance.choose(&FUNCTIONS[..5]) {
                 "enqueue" => ("enqueue", Value::Int(fresh)),
                 f => (f, Value::Nil),
             }
         } else {
-            |chance, _| match chance.choose(ALL) {
+            |chance, _| match chance.choose(FUNCTIONS) {
                 "enqueue" => ("enqueue", chance.random_value(3)),
                 f => (f, Value::Nil),
             }
@@ -439,10 +442,10 @@ pub(crate) fn etcd_kv() -> SimulatedObject<RevisionStore> {
     SimulatedObject {
         generate_request: |chance, fresh| {
             let key = chance.random_int(2);
-            match chance.below(6) {
+            match chance.random_below(6) {
                 0 | 1 => ("put", pair(key, fresh)),
                 2 | 3 => ("get", key.into()),
-                4 if chance.below(2) == 0 => ("delete", pair(0, 2)),
+                4 if chance.random_below(2) == 0 => ("delete", pair(0, 2)),
                 4 => ("delete", key.into()),
                 _ => {
                     let compared =
@@ -518,7 +521,7 @@ pub(crate) fn txn_map() -> SimulatedObject<Map> {
                 let value = if f == "r" { Value::Nil } else { Value::Int(fresh) };
                 Value::list([f.into(), key.into(), value])
             };
-            let count = 1 + chance.below(3);
+            let count = 1 + chance.random_below(3);
             ("txn", (0..count).map(|_| access(chance)).collect())
         },
         respond: |map, _, _, argument| {

@@ -18,15 +18,16 @@ pub(crate) fn random_history(seed: u64) -> History {
     let mut versions = [vec![Value::Nil], vec![Value::Nil]];
     let mut open: [Option<Event>; 3] = [None, None, None];
     for number in 0..14_usize {
-        let (client, is_final) = (chance.below(3), number >= 10);
+        let (client, is_final) = (chance.random_below(3), number >= 10);
         for (other, end) in open.iter_mut().enumerate() {
-            if let Some(end) = end.take_if(|_| other == client || is_final || chance.below(2) == 0)
+            if let Some(end) =
+                end.take_if(|_| other == client || is_final || chance.random_below(2) == 0)
             {
                 history.push(end);
             }
         }
-        let key = if is_final { number % 2 } else { chance.below(2) };
-        let (f, value) = match chance.below(6) {
+        let key = if is_final { number % 2 } else { chance.random_below(2) };
+        let (f, value) = match chance.random_below(6) {
             _ if is_final => ("read", Value::Nil),
             0 | 1 => ("write", Value::uint(number as u64 + 10)),
             2 => ("delete", Value::Nil),
@@ -36,9 +37,10 @@ pub(crate) fn random_history(seed: u64) -> History {
         if f != "read" {
             versions.push(value.clone());
         }
-        let is_old = f == "read" && seed % 2 == 1 && versions.len() > 1 && chance.below(4) == 0;
+        let is_old =
+            f == "read" && seed % 2 == 1 && versions.len() > 1 && chance.random_below(4) == 0;
         let told = versions[versions.len() - 1 - usize::from(is_old)].clone();
-        if is_old && chance.below(2) == 0 {
+        if is_old && chance.random_below(2) == 0 {
             versions.pop();
         }
         let [begin, end] = [(Kind::Invoke, value), (Kind::Ok, told)].map(|(kind, value)| {
@@ -119,12 +121,12 @@ fn each_store_guarantee_allows_exactly_what_it_specifies() {
         for (name, verdict) in
             StoreGuarantee::ALL.map(StoreGuarantee::checker).into_iter().zip(verdicts)
         {
-            let judged = external_histories::check_history(
+            let checked = external_histories::check_history(
                 Some(name),
                 external_histories::parse_history(&lines),
                 CheckSettings::standard(),
             );
-            assert_eq!(judged.0, format!("{name} {verdict}"), "{told}");
+            assert_eq!(checked.0, format!("{name} {verdict}"), "{told}");
         }
     }
 }

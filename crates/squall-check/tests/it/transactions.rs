@@ -35,7 +35,7 @@ impl Family {
 
 /// A random choice of the next process to run, and of the transaction that it may start.
 #[derive(Clone, Debug)]
-pub(crate) struct Step {
+pub(crate) struct ScheduleStep {
     process: usize,
     /// For each micro-operation: whether it writes, its key, and whether it takes effect at
     /// completion.
@@ -48,17 +48,17 @@ pub(crate) struct Step {
     bug_selector: u8,
 }
 
-pub(crate) fn steps_strategy(count: usize) -> impl Strategy<Value = Vec<Step>> {
+pub(crate) fn steps_strategy(count: usize) -> impl Strategy<Value = Vec<ScheduleStep>> {
     let mops = prop::collection::vec((any::<bool>(), 0..2_i64, any::<bool>()), 1..4);
     let step =
         (0..3_usize, mops, 0..12_u8, 0..6_u8).prop_map(|(process, mops, outcome, bug_selector)| {
-            Step { process, mops, outcome, bug_selector }
+            ScheduleStep { process, mops, outcome, bug_selector }
         });
     prop::collection::vec(step, 2..count)
 }
 
 struct PendingTxn {
-    step: Step,
+    step: ScheduleStep,
     appended: Vec<i64>,
     results: Vec<Option<Vec<i64>>>,
 }
@@ -90,7 +90,7 @@ impl Store {
 /// bugs that the steps select.
 pub(crate) fn generate_history(
     family: Family,
-    steps: &[Step],
+    steps: &[ScheduleStep],
     txns_max: usize,
     is_right: bool,
 ) -> History {
@@ -163,7 +163,7 @@ fn txn_value(family: Family, txn: &PendingTxn, with_results: bool) -> Value {
 
 /// Runs the steps under snapshot isolation: a transaction reads the state as of its start, and
 /// fails if another has since written one of its keys.
-pub(crate) fn snapshot_isolation_history(family: Family, steps: &[Step]) -> History {
+pub(crate) fn snapshot_isolation_history(family: Family, steps: &[ScheduleStep]) -> History {
     let mut history = History::default();
     let mut store = Store::default();
     let mut pending: Vec<Option<(PendingTxn, Store)>> = (0..3).map(|_| None).collect();
@@ -213,11 +213,11 @@ fn list_items(value: &Value) -> &[Value] {
 /// Returns whether some order of all successful transactions and a subset of the unknown ones
 /// explains every read and respects real time. Slow, but obviously correct.
 pub(crate) fn is_strictly_serializable(family: Family, history: &History) -> bool {
-    is_serializable(family, history, Clock::Realtime)
+    is_serializable(family, history, RequiredOrder::Realtime)
 }
 
 /// Like `is_strictly_serializable`, but respects the order given by `clock` instead of real time.
-pub(crate) fn is_serializable(family: Family, history: &History, clock: Clock) -> bool {
+pub(crate) fn is_serializable(family: Family, history: &History, clock: RequiredOrder) -> bool {
     let operations = history.operations().list;
     let possible: Vec<Operation<'_>> =
         operations.into_iter().filter(|op| op.outcome() != Kind::Fail).collect();
@@ -227,7 +227,7 @@ pub(crate) fn is_serializable(family: Family, history: &History, clock: Clock) -
 type State<'h> = BTreeMap<&'h Value, Vec<Value>>;
 
 fn can_extend_order<'h>(
-    (family, clock): (Family, Clock),
+    (family, clock): (Family, RequiredOrder),
     ops: &[Operation<'h>],
     done: &mut [bool],
     state: &State<'h>,
@@ -237,7 +237,7 @@ fn can_extend_order<'h>(
     }
     for next in 0..ops.len() {
         let waits =
-            |other: usize| !done[other] && clock_edge_kind(ops, other, next, clock).is_some();
+            |other: usize| !done[other] && order_edge_kind(ops, other, next, clock).is_some();
         if done[next] || (0..ops.len()).any(waits) {
             continue;
         }
@@ -274,7 +274,7 @@ fn normalize_read(family: Family, value: &Value) -> Value {
 
 /// The order that transactions must respect in addition to their dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Clock {
+pub(crate) enum RequiredOrder {
     None,
     Process,
     Realtime,
@@ -282,7 +282,7 @@ pub(crate) enum Clock {
 
 /// Returns the classes of all cycles, by examining every pair of transactions and every simple
 /// cycle. The reads of each key must be consistent. Slow, but obviously correct.
-pub(crate) fn cycle_classes(history: &History, clock: Clock) -> BTreeSet<String> {
+pub(crate) fn cycle_classes(history: &History, clock: RequiredOrder) -> BTreeSet<String> {
     let operations = history.operations().list;
     let ops: Vec<Operation<'_>> =
         operations.into_iter().filter(|op| op.outcome() != Kind::Fail).collect();
@@ -311,7 +311,7 @@ fn longest_read<'h>(ops: &[Operation<'h>], key: &Value) -> &'h [Value] {
 
 /// Returns the kinds of edges from `a` to `b`: `w` (ww), `r` (wr), `a` (rw, an anti-dependency),
 /// `p` (process order) and `t` (real time).
-fn edge_kinds(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Vec<char> {
+fn edge_kinds(ops: &[Operation<'_>], a: usize, b: usize, clock: RequiredOrder) -> Vec<char> {
     let mut kinds = Vec::new();
     let (first, second) = (&ops[a], &ops[b]);
     if a == b {
@@ -343,25 +343,25 @@ fn edge_kinds(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Vec<ch
     if second.outcome() == Kind::Ok && micro_ops(second).iter().any(saw) {
         kinds.push('r');
     }
-    kinds.extend(clock_edge_kind(ops, a, b, clock));
+    kinds.extend(order_edge_kind(ops, a, b, clock));
     kinds
 }
 
 /// Returns `p` (process order) or `t` (real time) if `clock` orders `a` before `b`.
-pub(crate) fn clock_edge_kind(
+pub(crate) fn order_edge_kind(
     ops: &[Operation<'_>],
     a: usize,
     b: usize,
-    clock: Clock,
+    clock: RequiredOrder,
 ) -> Option<char> {
     let (first, second) = (&ops[a], &ops[b]);
     let is_ok = first.outcome() == Kind::Ok;
     let same = first.invocation.process == second.invocation.process;
     let is_over = first.end.is_some_and(|end| end < second.start);
     match clock {
-        Clock::None => None,
-        Clock::Process => (is_ok && same && a < b).then_some('p'),
-        Clock::Realtime => (is_ok && is_over).then_some('t'),
+        RequiredOrder::None => None,
+        RequiredOrder::Process => (is_ok && same && a < b).then_some('p'),
+        RequiredOrder::Realtime => (is_ok && is_over).then_some('t'),
     }
 }
 

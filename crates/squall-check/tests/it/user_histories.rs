@@ -11,7 +11,7 @@ pub(crate) fn check_lines(lines: &[&str]) -> String {
     check_lines_with(lines, CheckSettings::standard()).0
 }
 
-/// Like `says`, but also returns the outcome's note.
+/// Like `check_lines`, but also returns the outcome's note.
 fn check_lines_with(lines: &[&str], reading: CheckSettings) -> (String, String) {
     let text: String =
         lines.iter().map(|line| format!("{{{}}}\n", line.replace('\'', "\""))).collect();
@@ -25,7 +25,7 @@ fn check_lines_with(lines: &[&str], reading: CheckSettings) -> (String, String) 
     (said, note.to_owned())
 }
 
-const WRITTEN: [&str; 2] =
+const WRITE_LINES: [&str; 2] =
     ["'process':0,'type':'invoke','f':'write','value':1", "'process':0,'type':'ok','f':'write'"];
 
 #[test]
@@ -37,7 +37,7 @@ fn cas_failure_with_a_mismatch_error_is_verified() {
             "'process':2,'type':'invoke','f':'read'",
             "'process':2,'type':'ok','f':'read','value':1",
         ];
-        let lines = [&WRITTEN[..], &[asked, &refused], &read].concat();
+        let lines = [&WRITE_LINES[..], &[asked, &refused], &read].concat();
         check_lines_with(&lines, CheckSettings::standard())
     };
     for error in [
@@ -68,7 +68,7 @@ fn ok_with_an_error_status_is_not_a_success() {
         ];
         check_lines(
             &[
-                &WRITTEN[..],
+                &WRITE_LINES[..],
                 &["'process':0,'type':'invoke','f':'write','value':2", &written],
                 &read,
             ]
@@ -117,7 +117,7 @@ fn number_and_string_keys_merge_if_responses_equate_them() {
         let asked = format!("'process':1,'type':'invoke','f':'read','key':{asked}");
         let answered =
             format!("'process':1,'type':'ok','f':'read','key':{answered},'value':{value}");
-        let written = WRITTEN.map(|line| format!("{line},'key':1"));
+        let written = WRITE_LINES.map(|line| format!("{line},'key':1"));
         let lines = [&written[0], &written[1], &asked, &answered].map(String::as_str);
         check_lines(&lines)
     };
@@ -132,8 +132,8 @@ fn number_and_string_keys_merge_if_responses_equate_them() {
 #[test]
 fn written_nil_is_not_a_lost_value() {
     let lines = [
-        WRITTEN[0],
-        WRITTEN[1],
+        WRITE_LINES[0],
+        WRITE_LINES[1],
         "'process':0,'type':'invoke','f':'write','value':null",
         "'process':0,'type':'ok','f':'write','value':null",
         "'process':1,'type':'invoke','f':'read'",

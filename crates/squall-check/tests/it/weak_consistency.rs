@@ -40,7 +40,7 @@ fn check(ops: &[Op], guarantee: Guarantee, steps_max: u64) -> squall_check::Outc
     (checkers::find(guarantee.name()).expect("registered").check)(&build_history(ops), &reading)
 }
 
-fn holds(ops: &[Op], guarantee: Guarantee) -> bool {
+fn holds_by_checker(ops: &[Op], guarantee: Guarantee) -> bool {
     let verdict = check(ops, guarantee, 1_000_000).verdict;
     assert_ne!(verdict, Verdict::Unknown, "{ops:?}");
     verdict != Verdict::Broken
@@ -84,7 +84,10 @@ fn examples_from_the_literature_get_their_verdicts() {
         ("answer before question", "wq1 | rq1 wa1 | ra1 rq0", &weak[1..]),
     ];
     for (name, text, expected) in examples {
-        let held = Guarantee::ALL.iter().copied().filter(|&it| holds(&parse_sessions(text), it));
+        let held = Guarantee::ALL
+            .iter()
+            .copied()
+            .filter(|&it| holds_by_checker(&parse_sessions(text), it));
         assert_eq!(held.collect::<Vec<_>>(), *expected, "{name}");
     }
 }
@@ -181,20 +184,22 @@ fn holds_by_brute_force(ops: &[Op], guarantee: Guarantee) -> bool {
 /// Generates up to ten operations. Most reads return an earlier write, and a few any other value.
 fn random_ops(seed: u64) -> Vec<Op> {
     let chance = &mut SplitMix64(seed);
-    let (mut sessions, keys) = (Vec::from_iter(0..2 + chance.below(3)), 1 + chance.below(3));
+    let (mut sessions, keys) =
+        (Vec::from_iter(0..2 + chance.random_below(3)), 1 + chance.random_below(3));
     let mut ops: Vec<Op> = Vec::new();
-    for number in 1..=4 + chance.below(7) {
-        let (client, key) = (chance.below(sessions.len()), chance.below(keys) as u64);
-        let (session, is_write) = (sessions[client], chance.below(5) < 2);
+    for number in 1..=4 + chance.random_below(7) {
+        let (client, key) = (chance.random_below(sessions.len()), chance.random_below(keys) as u64);
+        let (session, is_write) = (sessions[client], chance.random_below(5) < 2);
         let written: Vec<_> = ops.iter().filter(|op| op.is_write && op.key == key).collect();
-        let (value, outcome) = match (is_write, chance.below(16)) {
+        let (value, outcome) = match (is_write, chance.random_below(16)) {
             (true, 0) => (number as u64, Kind::Fail),
             (true, 1 | 2) => (number as u64, Kind::Info),
             (true, _) => (number as u64, Kind::Ok),
-            (false, 0) => (chance.below(8) as u64, Kind::Ok),
-            (false, _) => {
-                (written.get(chance.below(written.len() + 1)).map_or(0, |op| op.value), Kind::Ok)
-            }
+            (false, 0) => (chance.random_below(8) as u64, Kind::Ok),
+            (false, _) => (
+                written.get(chance.random_below(written.len() + 1)).map_or(0, |op| op.value),
+                Kind::Ok,
+            ),
         };
         if outcome == Kind::Info {
             sessions[client] = 10 + number;
@@ -222,7 +227,7 @@ fn random_histories_get_the_verdicts_of_brute_force() {
     let mut held = [0_u64; 4];
     for seed in 0..count {
         let ops = random_ops(seed);
-        let verdicts = Vec::from_iter(Guarantee::ALL.iter().map(|&it| holds(&ops, it)));
+        let verdicts = Vec::from_iter(Guarantee::ALL.iter().map(|&it| holds_by_checker(&ops, it)));
         for (at, &guarantee) in Guarantee::ALL.iter().enumerate() {
             assert_eq!(
                 verdicts[at],
@@ -247,9 +252,9 @@ fn sequential_consistency_is_decided_by_search_or_unknown_at_the_step_limit() {
     let ops = parse_sessions(NEEDS_SEARCH);
     let broken = check(&ops, Sequential, 1_000_000);
     assert!(broken.anomalies[0].title.starts_with("every order"), "{broken:?}");
-    assert!(holds(&ops, Causal));
+    assert!(holds_by_checker(&ops, Causal));
     assert_eq!(check(&ops, Sequential, 0).verdict, Verdict::Unknown);
-    assert!(holds(&ops[..ops.len() - 1], Sequential));
+    assert!(holds_by_checker(&ops[..ops.len() - 1], Sequential));
 }
 
 #[test]

@@ -12,8 +12,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_local;
 
 use crate::{
-    Abilities, Pending, Sent, Session, indeterminate_error, refusal, request_type, to_plain_text,
-    unavailable_error,
+    Capabilities, Pending, SendOutcome, Session, indeterminate_error, refusal, request_type,
+    to_plain_text, unavailable_error,
 };
 
 /// Maximum length of a line. A longer one is a protocol violation.
@@ -77,8 +77,8 @@ impl Adapter {
                 }
                 None if line.trim_ascii().is_empty() => {}
                 None => {
-                    let shown = indeterminate_error(String::from_utf8_lossy(&line)).text;
-                    return format!("the adapter printed a line that is not a response: {shown}");
+                    let excerpt = indeterminate_error(String::from_utf8_lossy(&line)).text;
+                    return format!("the adapter printed a line that is not a response: {excerpt}");
                 }
             }
         }
@@ -112,7 +112,7 @@ impl Adapter {
     ///
     /// # Errors
     /// Fails if the adapter does not respond with `init_ok`.
-    pub async fn init(&self, request: &Value) -> Result<Abilities, Refusal> {
+    pub async fn init(&self, request: &Value) -> Result<Capabilities, Refusal> {
         let response = self.call(SETUP_CLIENT, request).await?;
         if request_type(&response) != "init_ok" {
             return Err(indeterminate_error(format!("the adapter answered init with {response}")));
@@ -120,12 +120,15 @@ impl Adapter {
         let list =
             |name: &str| Some(response[name].as_array()?.iter().map(to_plain_text).collect());
         // An adapter that lists no optional fields probably does not know about them.
-        Ok(Abilities { functions: list("functions"), fields: list("fields").or(Some(Vec::new())) })
+        Ok(Capabilities {
+            functions: list("functions"),
+            fields: list("fields").or(Some(Vec::new())),
+        })
     }
 
     /// Creates the session of one of the workload's clients.
     #[must_use]
-    pub fn session(self: &Rc<Self>, client: &str) -> Box<dyn Session> {
+    pub fn new_session(self: &Rc<Self>, client: &str) -> Box<dyn Session> {
         Box::new(AdapterSession { adapter: Rc::clone(self), client: client.to_owned() })
     }
 }
@@ -136,7 +139,7 @@ struct AdapterSession {
 }
 
 impl Session for AdapterSession {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.adapter.call(&self.client, request).await.map(Sent::Done) })
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
+        Box::pin(async { self.adapter.call(&self.client, request).await.map(SendOutcome::Done) })
     }
 }

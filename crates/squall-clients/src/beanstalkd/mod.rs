@@ -9,7 +9,7 @@ use squall_node::{Refusal, code};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
 use crate::{
-    Abilities, Client, Pending, Protocol, Sent, Session, Target, indeterminate_error,
+    Capabilities, Client, Pending, Protocol, SendOutcome, Session, Target, indeterminate_error,
     parse_stored_value, refusal, request_type, to_owned_names, unavailable_error,
     unsupported_error,
 };
@@ -19,24 +19,24 @@ pub(crate) static BEANSTALKD: Client = Client {
     port: 11300,
     workloads: &["queue"],
     options: &[],
-    configure: |_| Ok(Box::new(Beanstalkd)),
+    configure: |_| Ok(Box::new(BeanstalkdProtocol)),
 };
 
 /// The time to run of every job, in seconds. It must never expire, because beanstalkd lets any
 /// client delete a job that is no longer reserved.
 const TIME_TO_RUN: u64 = 86_400;
 /// Maximum size of a response line or a job. A larger one makes the outcome unknown.
-const BYTES_MAX: u64 = 1 << 20;
+const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 
-struct Beanstalkd;
+struct BeanstalkdProtocol;
 
-impl Protocol for Beanstalkd {
-    fn abilities(&self) -> Abilities {
+impl Protocol for BeanstalkdProtocol {
+    fn capabilities(&self) -> Capabilities {
         let functions = to_owned_names(&["enqueue", "dequeue", "complete", "fail", "heartbeat"]);
-        Abilities { functions, fields: to_owned_names(&["priority"]) }
+        Capabilities { functions, fields: to_owned_names(&["priority"]) }
     }
 
-    fn session(&self, target: Target) -> Box<dyn Session> {
+    fn new_session(&self, target: Target) -> Box<dyn Session> {
         Box::new(BeanstalkdSession { target, idle_connection: None, reserved: None })
     }
 }
@@ -58,13 +58,18 @@ impl BeanstalkdSession {
         };
         stream.write_all(format!("{command}\r\n").as_bytes()).await.map_err(indeterminate_error)?;
         let (mut line, mut job) = (String::new(), Vec::new());
-        (&mut stream).take(BYTES_MAX).read_line(&mut line).await.map_err(indeterminate_error)?;
+        (&mut stream)
+            .take(RESPONSE_BYTES_MAX)
+            .read_line(&mut line)
+            .await
+            .map_err(indeterminate_error)?;
         if !line.ends_with('\n') {
             return Err(indeterminate_error("the connection was closed"));
         }
         let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
         if let ["RESERVED", _, size] = line.split_whitespace().collect::<Vec<_>>()[..] {
-            let size = size.parse::<u64>().map_err(indeterminate_error)?.min(BYTES_MAX) + 2;
+            let size =
+                size.parse::<u64>().map_err(indeterminate_error)?.min(RESPONSE_BYTES_MAX) + 2;
             if (&mut stream).take(size).read_to_end(&mut job).await.map_err(indeterminate_error)?
                 as u64
                 != size
@@ -121,7 +126,7 @@ impl BeanstalkdSession {
     }
 
     /// Forgets a connection that the server has closed, so that no request is sent on it.
-    async fn check_connection(&mut self) {
+    async fn drop_closed_connection(&mut self) {
         let Some(stream) = &mut self.idle_connection else { return };
         let poll = |cx: &mut std::task::Context<'_>| {
             let is_readable = std::pin::pin!(stream.fill_buf()).poll(cx).is_ready();
@@ -138,10 +143,10 @@ fn not_reserved_error() -> Refusal {
 }
 
 impl Session for BeanstalkdSession {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
         Box::pin(async {
-            self.check_connection().await;
-            self.execute(request).await.map(Sent::Done)
+            self.drop_closed_connection().await;
+            self.execute(request).await.map(SendOutcome::Done)
         })
     }
 }

@@ -12,11 +12,11 @@ const UNREAD_MAX: usize = 100_000;
 
 /// The feeds of the rooms that a client has entered, by name.
 #[derive(Default)]
-pub(super) struct Feeds(pub(super) BTreeMap<String, Feed>);
+pub(super) struct RoomFeeds(pub(super) BTreeMap<String, RoomFeed>);
 
 /// One room's messages. They are neither sorted nor deduplicated, so the checker sees any defect.
 #[derive(Default)]
-pub(super) struct Feed {
+pub(super) struct RoomFeed {
     /// Whether the current connection is subscribed to the room.
     pub(super) is_live: bool,
     /// The sequence number after which the unread messages should start.
@@ -27,7 +27,7 @@ pub(super) struct Feed {
     unread: VecDeque<Value>,
 }
 
-impl Feeds {
+impl RoomFeeds {
     /// Records a frame if it is a message in one of the rooms.
     pub(super) fn record(&mut self, frame: &Value) {
         let message = &frame["data"];
@@ -41,16 +41,16 @@ impl Feeds {
             feed.unread.push_back(message.clone());
         }
         if feed.unread.len() > UNREAD_MAX {
-            *feed = Feed::default();
+            *feed = RoomFeed::default();
         }
     }
 
-    pub(super) fn feed_mut(&mut self, room: &str) -> &mut Feed {
+    pub(super) fn feed_mut(&mut self, room: &str) -> &mut RoomFeed {
         self.0.entry(room.to_owned()).or_default()
     }
 }
 
-impl Feed {
+impl RoomFeed {
     /// Starts a subscription in which the server must push only the messages after `last`.
     pub(super) fn start_after(&mut self, last: u64) {
         self.skip_to(last);
@@ -71,7 +71,7 @@ impl Feed {
     }
 
     /// Removes and returns the next messages.
-    pub(super) fn take(&mut self, limit: usize) -> Vec<Value> {
+    pub(super) fn take_messages(&mut self, limit: usize) -> Vec<Value> {
         let page: Vec<_> = self.unread.drain(..limit.min(self.unread.len())).collect();
         // The workload continues after the last message of a page, even if it is out of order.
         self.last_read = self.last_read.max(page.last().map_or(0, sequence_number));
@@ -99,18 +99,18 @@ mod tests {
     /// A client joins after message 2, and fetches the messages up to `fetched` from the history.
     /// Returns its next page, if only the first `early` pushes arrive before it skips them.
     fn next_page(pushes: &[u64], early: usize, fetched: u64) -> Vec<u64> {
-        let push = |feeds: &mut Feeds, sequences: &[u64]| {
+        let push = |feeds: &mut RoomFeeds, sequences: &[u64]| {
             for sequence in sequences {
                 let data = json!({ "room": "garden", "sequence": sequence });
                 feeds.record(&json!({ "type": "message", "data": data }));
             }
         };
-        let mut feeds = Feeds::default();
+        let mut feeds = RoomFeeds::default();
         feeds.feed_mut("garden").start_after(2);
         push(&mut feeds, &pushes[..early]);
         feeds.feed_mut("garden").skip_to(fetched);
         push(&mut feeds, &pushes[early..]);
-        feeds.feed_mut("garden").take(usize::MAX).iter().map(sequence_number).collect()
+        feeds.feed_mut("garden").take_messages(usize::MAX).iter().map(sequence_number).collect()
     }
 
     #[test]

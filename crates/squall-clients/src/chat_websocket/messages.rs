@@ -8,9 +8,9 @@ use squall_node::Refusal;
 use tokio::time::timeout;
 
 use super::connection::Connection;
-use super::feeds::{Feeds, sequence_number, to_workload_message};
+use super::feeds::{RoomFeeds, sequence_number, to_workload_message};
 use crate::{
-    Pending, Sent, Session, Target, indeterminate_error, request_type, to_plain_text,
+    Pending, SendOutcome, Session, Target, indeterminate_error, request_type, to_plain_text,
     unsupported_error,
 };
 
@@ -22,12 +22,12 @@ pub(super) struct Subscriber {
     /// Whether the server supports `resume`.
     supports_resume: bool,
     idle_connection: Option<Connection>,
-    feeds: Feeds,
+    feeds: RoomFeeds,
 }
 
 impl Subscriber {
     pub(super) fn new(target: Target, supports_resume: bool) -> Self {
-        Self { target, supports_resume, idle_connection: None, feeds: Feeds::default() }
+        Self { target, supports_resume, idle_connection: None, feeds: RoomFeeds::default() }
     }
 
     async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
@@ -142,12 +142,12 @@ impl Subscriber {
         let feed = self.feeds.feed_mut(room);
         let page = if since >= feed.last_read {
             feed.skip_to(since);
-            feed.take(limit)
+            feed.take_messages(limit)
         } else {
-            let ask = json!({ "type": "history", "room": room, "since": since });
+            let query = json!({ "type": "history", "room": room, "since": since });
             let in_room = |data: &Value| data["room"] == room;
             let record = &mut |frame: &Value| self.feeds.record(frame);
-            history_messages(&connection.call(ask, ("history", &in_room), record).await?).to_vec()
+            history_messages(&connection.call(query, ("history", &in_room), record).await?).to_vec()
         };
         let messages = page.iter().take(limit).map(to_workload_message).collect::<Value>();
         Ok(json!({ "messages": messages }))
@@ -159,7 +159,7 @@ fn history_messages(history: &Value) -> &[Value] {
 }
 
 impl Session for Subscriber {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.execute(request).await.map(Sent::Done) })
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
+        Box::pin(async { self.execute(request).await.map(SendOutcome::Done) })
     }
 }

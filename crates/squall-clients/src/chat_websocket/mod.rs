@@ -18,16 +18,16 @@ pub(crate) static CHAT_WEBSOCKET: Client = Client {
     options: &["resume"],
     configure: |options| {
         let resumes = options.get("resume").map(Entry::flag).transpose()?.unwrap_or(true);
-        Ok(Box::new(Chat { supports_resume: resumes }))
+        Ok(Box::new(ChatProtocol { supports_resume: resumes }))
     },
 };
 
-struct Chat {
+struct ChatProtocol {
     supports_resume: bool,
 }
 
-impl Protocol for Chat {
-    fn session(&self, target: Target) -> Box<dyn Session> {
+impl Protocol for ChatProtocol {
+    fn new_session(&self, target: Target) -> Box<dyn Session> {
         match target.workload {
             "presence" => Box::new(PresenceSession::new(target)),
             _ => Box::new(Subscriber::new(target, self.supports_resume)),

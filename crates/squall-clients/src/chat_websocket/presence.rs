@@ -6,13 +6,13 @@ use squall_node::Refusal;
 
 use super::connection::Connection;
 use crate::{
-    Pending, Sent, Session, Target, indeterminate_error, request_type, to_plain_text,
+    Pending, SendOutcome, Session, Target, indeterminate_error, request_type, to_plain_text,
     unsupported_error,
 };
 
 const ROOM: &str = "lobby";
 /// The prefix of the observers' names, which are removed from the results.
-const OBSERVER: &str = "observer-";
+const OBSERVER_PREFIX: &str = "observer-";
 
 pub(super) struct PresenceSession {
     target: Target,
@@ -41,16 +41,17 @@ impl PresenceSession {
     async fn list_online_users(&mut self) -> Result<Value, Refusal> {
         let idle = self.observer.take();
         let mut connection =
-            self.ensure_joined(idle, &format!("{OBSERVER}{}", self.target.client)).await?;
-        let ask = json!({ "type": "presence", "room": ROOM });
-        let presence = connection.call(ask, ("presence", &|_| true), &mut |_| {}).await?;
+            self.ensure_joined(idle, &format!("{OBSERVER_PREFIX}{}", self.target.client)).await?;
+        let query = json!({ "type": "presence", "room": ROOM });
+        let presence = connection.call(query, ("presence", &|_| true), &mut |_| {}).await?;
         self.observer = Some(connection);
         let listed = presence["users"].as_array();
         let listed =
             listed.ok_or_else(|| indeterminate_error(format!("no list of users in {presence}")))?;
         let online = listed.iter().filter(|it| it["status"] == "online");
-        let users =
-            online.map(|it| to_plain_text(&it["user"])).filter(|name| !name.starts_with(OBSERVER));
+        let users = online
+            .map(|it| to_plain_text(&it["user"]))
+            .filter(|name| !name.starts_with(OBSERVER_PREFIX));
         Ok(json!({ "users": users.collect::<Vec<_>>() }))
     }
 
@@ -74,14 +75,14 @@ impl PresenceSession {
 }
 
 impl Session for PresenceSession {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
         Box::pin(async {
             let result = match request_type(request) {
                 "alive" => self.send_heartbeat(&to_plain_text(&request["user"])).await,
                 "online" => self.list_online_users().await,
                 _ => Err(unsupported_error(request)),
             };
-            result.map(Sent::Done)
+            result.map(SendOutcome::Done)
         })
     }
 }

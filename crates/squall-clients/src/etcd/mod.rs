@@ -8,8 +8,9 @@ use squall_node::Refusal;
 
 use crate::http::HttpClient;
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, cas_mismatch_error, indeterminate_error,
-    parse_stored_value, request_type, run_prefix, to_plain_text, unsupported_error,
+    Client, Pending, Protocol, SendOutcome, Session, Target, cas_mismatch_error,
+    indeterminate_error, parse_stored_value, request_type, run_key_prefix, to_plain_text,
+    unsupported_error,
 };
 
 pub(crate) static ETCD: Client = Client {
@@ -19,30 +20,30 @@ pub(crate) static ETCD: Client = Client {
     options: &["serializable"],
     configure: |options| {
         let serializable = options.get("serializable").map_or(Ok(false), Entry::flag)?;
-        Ok(Box::new(Etcd { serializable, prefix: run_prefix() }))
+        Ok(Box::new(EtcdProtocol { serializable, prefix: run_key_prefix() }))
     },
 };
 
 #[derive(Clone)]
-struct Etcd {
+struct EtcdProtocol {
     /// Whether a member serves reads from its own copy, without asking the leader.
     serializable: bool,
     prefix: String,
 }
 
-impl Protocol for Etcd {
-    fn finds_leader(&self) -> bool {
+impl Protocol for EtcdProtocol {
+    fn can_find_leader(&self) -> bool {
         true
     }
 
-    fn session(&self, target: Target) -> Box<dyn Session> {
+    fn new_session(&self, target: Target) -> Box<dyn Session> {
         Box::new(Connection { http: HttpClient::new(target), etcd: self.clone() })
     }
 }
 
 struct Connection {
     http: HttpClient,
-    etcd: Etcd,
+    etcd: EtcdProtocol,
 }
 
 fn encode_base64(value: &Value) -> String {
@@ -111,8 +112,8 @@ impl Connection {
 }
 
 impl Session for Connection {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.execute(request).await.map(Sent::Done) })
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
+        Box::pin(async { self.execute(request).await.map(SendOutcome::Done) })
     }
 
     /// Waits for a leader, which a linearizable read needs.

@@ -12,15 +12,15 @@ use squall_terminal::suggestions::unknown_name_message;
 
 use super::response::{self, StatusCase, StatusOutcome, example_mapping};
 use super::session::MappedSession;
-use crate::{Abilities, Protocol, Session, Target};
+use crate::{Capabilities, Protocol, Session, Target};
 
 /// The workloads that can be mapped, and their request types.
 const WORKLOADS: &[(&str, &[RequestType])] = &[
     ("lin-kv", &[READ, WRITE, optional("cas", &["key", "from", "to"], &[])]),
     ("store", &[READ, WRITE, optional("delete", &["key"], &[])]),
     ("g-set", &[required("add", &["element"], &[]), required("read", &[], &["value"])]),
-    ("g-counter", COUNTER),
-    ("pn-counter", COUNTER),
+    ("g-counter", COUNTER_REQUESTS),
+    ("pn-counter", COUNTER_REQUESTS),
     (
         "bank",
         &[
@@ -32,8 +32,8 @@ const WORKLOADS: &[(&str, &[RequestType])] = &[
     ("election", &[required("leader", &[], &["term", "leader"])]),
     ("placement", &[required("place", &["key", "servers"], &["server"])]),
     ("search", &[required("search", &["query", "mode", "limit"], &["results"])]),
-    ("txn-list-append", TRANSACTIONS),
-    ("txn-rw-register", TRANSACTIONS),
+    ("txn-list-append", TXN_REQUESTS),
+    ("txn-rw-register", TXN_REQUESTS),
     (
         "queue",
         &[
@@ -61,9 +61,9 @@ const WORKLOADS: &[(&str, &[RequestType])] = &[
 ];
 const READ: RequestType = required("read", &["key"], &["value"]);
 const WRITE: RequestType = required("write", &["key", "value"], &[]);
-const COUNTER: &[RequestType] =
+const COUNTER_REQUESTS: &[RequestType] =
     &[required("add", &["delta"], &[]), required("read", &[], &["value"])];
-const TRANSACTIONS: &[RequestType] = &[required("txn", &["txn"], &["txn"])];
+const TXN_REQUESTS: &[RequestType] = &[required("txn", &["txn"], &["txn"])];
 
 /// A request type of a workload.
 pub(super) struct RequestType {
@@ -77,13 +77,13 @@ pub(super) struct RequestType {
     pub(super) outputs: &'static [&'static str],
 }
 
-type Names = &'static [&'static str];
+type FieldNames = &'static [&'static str];
 
-const fn required(name: &'static str, inputs: Names, outputs: Names) -> RequestType {
+const fn required(name: &'static str, inputs: FieldNames, outputs: FieldNames) -> RequestType {
     RequestType { name, is_required: true, inputs, optional_inputs: &[], outputs }
 }
 
-const fn optional(name: &'static str, inputs: Names, outputs: Names) -> RequestType {
+const fn optional(name: &'static str, inputs: FieldNames, outputs: FieldNames) -> RequestType {
     RequestType { is_required: false, ..required(name, inputs, outputs) }
 }
 
@@ -109,12 +109,12 @@ struct Mapping {
 }
 
 impl Protocol for Mapping {
-    fn abilities(&self) -> Abilities {
+    fn capabilities(&self) -> Capabilities {
         let functions = Some(self.routes.keys().cloned().collect());
-        Abilities { functions, fields: Some(self.optional_fields.clone()) }
+        Capabilities { functions, fields: Some(self.optional_fields.clone()) }
     }
 
-    fn session(&self, target: Target) -> Box<dyn Session> {
+    fn new_session(&self, target: Target) -> Box<dyn Session> {
         Box::new(MappedSession::new(Arc::clone(&self.routes), target))
     }
 }
@@ -151,14 +151,14 @@ fn parse_route(
     function: &RequestType,
     fields: &mut Vec<String>,
 ) -> Result<Route, Error> {
-    let ask = entry.require("ask", "\"GET /items/{key}\"")?;
-    let text = ask.text()?;
+    let request = entry.require("ask", "\"GET /items/{key}\"")?;
+    let text = request.text()?;
     let parts =
         text.trim().split_once(' ').map(|(method, path)| (method.to_uppercase(), path.trim()));
     let parts = parts.and_then(|(method, path)| Some((method.parse().ok()?, path)));
     let (method, path) =
         parts.filter(|(_, path)| path.starts_with('/') && !path.contains(' ')).ok_or_else(
-            || ask.error("ask must be a method and a path, such as \"GET /items/{key}\""),
+            || request.error("ask must be a method and a path, such as \"GET /items/{key}\""),
         )?;
     let (path, body) = (path.to_owned(), Body::Text(String::new()));
     let mut route = Route { method, path, headers: Vec::new(), body, statuses: BTreeMap::new() };
@@ -211,10 +211,11 @@ fn check_placeholders(
 ) -> Result<(), Error> {
     let known = [function.inputs, function.optional_inputs, &["client"]].concat();
     let mut record = |name: &str| {
-        let name = name.trim_end_matches(super::session::AS_STRING);
+        let name = name.trim_end_matches(super::session::STRING_SUFFIX);
         used.insert(name.to_owned());
         known.contains(&name).then(String::new)
     };
-    let filled = super::session::fill_json(&entry.json(), &mut |name| Some(json!(record(name)?)));
+    let filled =
+        super::session::render_json_template(&entry.json(), &mut |name| Some(json!(record(name)?)));
     filled.map(drop).map_err(|name| entry.error(unknown_name_message("placeholder", &name, &known)))
 }

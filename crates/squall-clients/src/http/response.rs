@@ -9,18 +9,18 @@ use super::mapping::RequestType;
 use crate::to_plain_text;
 
 /// The errors that a status can stand for.
-const ERRORS: &[(&str, u64)] = &[
+const ERROR_CODES: &[(&str, u64)] = &[
     ("unavailable", code::TEMPORARILY_UNAVAILABLE),
     ("temporarily-unavailable", code::TEMPORARILY_UNAVAILABLE),
     ("key-does-not-exist", code::KEY_DOES_NOT_EXIST),
     ("precondition-failed", code::PRECONDITION_FAILED),
     ("txn-conflict", code::TXN_CONFLICT),
     ("not-yet", code::NOT_YET),
-    ("unknown", crate::UNKNOWN),
+    ("unknown", crate::UNKNOWN_OUTCOME_CODE),
 ];
 
 /// The keys with which a case tests the body.
-const CONDITIONS: [&str; 3] = ["when", "has", "contains"];
+const CONDITION_KEYS: [&str; 3] = ["when", "has", "contains"];
 
 /// The meaning of a status.
 pub(super) enum StatusOutcome {
@@ -39,7 +39,7 @@ enum Condition {
     /// The value at this JSON pointer equals the given one.
     Equals(String, Value),
     /// There is a value other than null at this JSON pointer.
-    Has(String),
+    Exists(String),
     /// The body contains this text.
     Contains(String),
 }
@@ -51,7 +51,7 @@ impl StatusCase {
             Condition::Equals(at, value) => {
                 body.pointer(at).is_some_and(|it| to_plain_text(it) == to_plain_text(value))
             }
-            Condition::Has(at) => body.pointer(at).is_some_and(|it| !it.is_null()),
+            Condition::Exists(at) => body.pointer(at).is_some_and(|it| !it.is_null()),
             Condition::Contains(text) => to_plain_text(body).contains(text),
         })
     }
@@ -75,7 +75,7 @@ pub(super) fn parse_cases(
                 .push(Condition::Equals(validate_pointer(test, test.key.clone())?, test.json()));
         }
         if let Some(has) = entry.get("has") {
-            conditions.push(Condition::Has(validate_pointer(has, has.text()?)?));
+            conditions.push(Condition::Exists(validate_pointer(has, has.text()?)?));
         }
         conditions
             .extend(entry.get("contains").map(Entry::text).transpose()?.map(Condition::Contains));
@@ -101,8 +101,8 @@ fn validate_pointer(entry: &Entry, text: String) -> Result<String, Error> {
 
 fn parse_error_name(entry: &Entry) -> Result<StatusOutcome, Error> {
     let name = entry.text()?;
-    let found = ERRORS.iter().find(|(known, _)| *known == name);
-    let known: Vec<_> = ERRORS.iter().map(|(name, _)| *name).collect();
+    let found = ERROR_CODES.iter().find(|(known, _)| *known == name);
+    let known: Vec<_> = ERROR_CODES.iter().map(|(name, _)| *name).collect();
     let (_, code) =
         found.ok_or_else(|| entry.error(unknown_name_message("error", &name, &known)))?;
     Ok(StatusOutcome::Error(*code))
@@ -116,16 +116,16 @@ fn parse_outcome(
     if !entry.is_table() {
         return parse_error_name(entry);
     } else if let Some(name) = entry.get("error") {
-        entry.check_known_keys(&[&["error"][..], &CONDITIONS].concat())?;
+        entry.check_known_keys(&[&["error"][..], &CONDITION_KEYS].concat())?;
         return parse_error_name(name);
     }
-    let fields = entry.table()?.iter().filter(|it| !CONDITIONS.contains(&it.key.as_str()));
+    let fields = entry.table()?.iter().filter(|it| !CONDITION_KEYS.contains(&it.key.as_str()));
     let fields: Vec<_> = fields.collect();
     if function.outputs.is_empty() && !fields.is_empty() {
         return Err(entry.error(format!("{} has no result: write {status} = {{}}", function.name)));
     }
     let token: &[&str] = if function.name == "dequeue" { &["token"] } else { &[] };
-    entry.check_known_keys(&[function.outputs, token, &CONDITIONS, &["error"]].concat())?;
+    entry.check_known_keys(&[function.outputs, token, &CONDITION_KEYS, &["error"]].concat())?;
     if let Some(missing) = function.outputs.iter().find(|name| entry.get(name).is_none()) {
         return Err(
             entry.error(format!("the result needs {missing}: {}", example_mapping(function)))

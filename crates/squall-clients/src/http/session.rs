@@ -13,14 +13,15 @@ use super::HttpClient;
 use super::mapping::{Body, Route};
 use super::response::StatusOutcome;
 use crate::{
-    Pending, Sent, Session, Target, indeterminate_error, refusal, request_type, to_plain_text,
-    unsupported_error,
+    Pending, SendOutcome, Session, Target, indeterminate_error, refusal, request_type,
+    to_plain_text, unsupported_error,
 };
 
 /// The suffix of a placeholder that stands for a JSON string even if its value is a number.
-pub(super) const AS_STRING: &str = ".text";
+pub(super) const STRING_SUFFIX: &str = ".text";
 /// The characters that are escaped in a URL: all but RFC 3986's unreserved ones.
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const URL_ESCAPE_SET: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 pub(super) struct MappedSession {
     routes: Arc<BTreeMap<String, Route>>,
@@ -59,7 +60,7 @@ impl MappedSession {
         for (name, pointer) in pointers {
             let absent =
                 || indeterminate_error(format!("the response has no {pointer}: {}", text()));
-            let value = select(&body, pointer).ok_or_else(absent)?;
+            let value = select_by_pointers(&body, pointer).ok_or_else(absent)?;
             // An id goes back to the server as it came.
             result
                 .insert(name.clone(), if name == "id" { value } else { normalize_integers(value) });
@@ -73,8 +74,8 @@ impl MappedSession {
 }
 
 impl Session for MappedSession {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.execute(request).await.map(Sent::Done) })
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
+        Box::pin(async { self.execute(request).await.map(SendOutcome::Done) })
     }
 }
 
@@ -83,20 +84,23 @@ fn build_request(
     route: &Route,
     fields: &Value,
 ) -> Result<(hyper::http::request::Builder, String), String> {
-    let mut value = |name: &str| match name.strip_suffix(AS_STRING) {
+    let mut value = |name: &str| match name.strip_suffix(STRING_SUFFIX) {
         Some(name) => fields.get(name).map(|value| to_plain_text(value).into()),
         None => fields.get(name).cloned(),
     };
-    let mut escaped =
-        |name: &str| Some(utf8_percent_encode(&to_plain_text(&value(name)?), ESCAPED).to_string());
+    let mut escaped = |name: &str| {
+        Some(utf8_percent_encode(&to_plain_text(&value(name)?), URL_ESCAPE_SET).to_string())
+    };
     let path = template::fill(&route.path, &mut escaped)?;
     let mut head = hyper::Request::builder().method(&route.method).uri(path);
     for (name, text) in &route.headers {
-        head = head.header(name, fill_text(text, &mut value)?);
+        head = head.header(name, render_text_template(text, &mut value)?);
     }
     let (body, media_type) = match &route.body {
-        Body::Text(text) => (fill_text(text, &mut value)?, "text/plain"),
-        Body::Json(json) => (fill_json(json, &mut value)?.to_string(), "application/json"),
+        Body::Text(text) => (render_text_template(text, &mut value)?, "text/plain"),
+        Body::Json(json) => {
+            (render_json_template(json, &mut value)?.to_string(), "application/json")
+        }
     };
     if !body.is_empty() && route.headers.iter().all(|(name, _)| name != CONTENT_TYPE) {
         head = head.header(CONTENT_TYPE, media_type);
@@ -106,30 +110,33 @@ fn build_request(
 
 type ValueLookup<'v> = &'v mut dyn FnMut(&str) -> Option<Value>;
 
-fn fill_text(text: &str, value: ValueLookup<'_>) -> Result<String, String> {
+fn render_text_template(text: &str, value: ValueLookup<'_>) -> Result<String, String> {
     template::fill(text, &mut |name| value(name).as_ref().map(to_plain_text))
 }
 
 /// Fills in all strings of a JSON value. A placeholder that is a whole string keeps its type.
-pub(super) fn fill_json(json: &Value, value: ValueLookup<'_>) -> Result<Value, String> {
+pub(super) fn render_json_template(json: &Value, value: ValueLookup<'_>) -> Result<Value, String> {
     match json {
         Value::String(text) => match template::sole_placeholder(text) {
             Some(name) => value(name).ok_or_else(|| name.to_owned()),
-            None => fill_text(text, value).map(Value::from),
+            None => render_text_template(text, value).map(Value::from),
         },
-        Value::Array(items) => items.iter().map(|item| fill_json(item, value)).collect(),
+        Value::Array(items) => items.iter().map(|item| render_json_template(item, value)).collect(),
         Value::Object(pairs) => pairs
             .iter()
-            .map(|(key, it)| Ok((fill_text(key, value)?, fill_json(it, value)?)))
+            .map(|(key, it)| {
+                Ok((render_text_template(key, value)?, render_json_template(it, value)?))
+            })
             .collect(),
         other => Ok(other.clone()),
     }
 }
 
 /// Applies a pointer, or zips the lists that several pointers select.
-fn select(body: &Value, pointer: &Value) -> Option<Value> {
+fn select_by_pointers(body: &Value, pointer: &Value) -> Option<Value> {
     let Value::Array(pointers) = pointer else { return follow_pointer(body, pointer.as_str()?) };
-    let columns: Vec<_> = pointers.iter().map(|it| select(body, it)).collect::<Option<_>>()?;
+    let columns: Vec<_> =
+        pointers.iter().map(|it| select_by_pointers(body, it)).collect::<Option<_>>()?;
     let row =
         |at: usize| columns.iter().map(|column| column.get(at).cloned()).collect::<Option<Value>>();
     (0..columns.first()?.as_array()?.len()).map(row).collect()

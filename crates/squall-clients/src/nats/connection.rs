@@ -8,7 +8,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use crate::{indeterminate_error, parse_stored_value, unavailable_error};
 
 /// Maximum size of a line or a message. A larger one makes the outcome unknown.
-const BYTES_MAX: u64 = 64 << 20;
+const MESSAGE_BYTES_MAX: u64 = 64 << 20;
 
 pub(super) struct Connection {
     stream: BufReader<Stream>,
@@ -47,8 +47,10 @@ impl Connection {
             let line = self.read_line().await?;
             let words: Vec<_> = line.split_whitespace().collect();
             let [operation @ ("MSG" | "HMSG"), to, .., size] = words[..] else { continue };
-            let (size, mut body) =
-                (size.parse::<u64>().map_err(indeterminate_error)?.min(BYTES_MAX), Vec::new());
+            let (size, mut body) = (
+                size.parse::<u64>().map_err(indeterminate_error)?.min(MESSAGE_BYTES_MAX),
+                Vec::new(),
+            );
             (&mut self.stream)
                 .take(size)
                 .read_to_end(&mut body)
@@ -74,7 +76,7 @@ impl Connection {
     async fn read_line(&mut self) -> Result<String, Refusal> {
         let mut line = String::new();
         (&mut self.stream)
-            .take(BYTES_MAX)
+            .take(MESSAGE_BYTES_MAX)
             .read_line(&mut line)
             .await
             .map_err(indeterminate_error)?;

@@ -9,8 +9,9 @@ use squall_node::Refusal;
 
 use self::connection::Connection;
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, indeterminate_error, parse_stored_value,
-    request_type, run_prefix, to_plain_text, unavailable_error, unsupported_error,
+    Client, Pending, Protocol, SendOutcome, Session, Target, indeterminate_error,
+    parse_stored_value, request_type, run_key_prefix, to_plain_text, unavailable_error,
+    unsupported_error,
 };
 
 pub(crate) static NATS: Client = Client {
@@ -25,7 +26,7 @@ pub(crate) static NATS: Client = Client {
 const REPLICAS_MAX: u16 = 5;
 
 #[derive(Clone)]
-struct Nats {
+struct NatsProtocol {
     /// The number of copies of the stream. The default is one on each node.
     replicas: Option<u16>,
     /// The argument of `CONNECT`.
@@ -40,21 +41,21 @@ fn configure(entry: &Entry) -> Result<Box<dyn Protocol>, Error> {
     let options = json!({
         "verbose": false, "headers": true, "no_responders": true, "user": user, "pass": password,
     });
-    Ok(Box::new(Nats { replicas, options, stream: run_prefix() }))
+    Ok(Box::new(NatsProtocol { replicas, options, stream: run_key_prefix() }))
 }
 
-impl Protocol for Nats {
-    fn finds_leader(&self) -> bool {
+impl Protocol for NatsProtocol {
+    fn can_find_leader(&self) -> bool {
         true
     }
 
-    fn session(&self, target: Target) -> Box<dyn Session> {
+    fn new_session(&self, target: Target) -> Box<dyn Session> {
         Box::new(Publisher { nats: self.clone(), target, idle_connection: None })
     }
 }
 
 struct Publisher {
-    nats: Nats,
+    nats: NatsProtocol,
     target: Target,
     idle_connection: Option<Connection>,
 }
@@ -121,8 +122,8 @@ impl Publisher {
 }
 
 impl Session for Publisher {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.execute(request).await.map(Sent::Done) })
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
+        Box::pin(async { self.execute(request).await.map(SendOutcome::Done) })
     }
 
     /// Creates the stream. Doing so again with the same settings has no effect.
@@ -130,7 +131,7 @@ impl Session for Publisher {
         Box::pin(async {
             let nodes = self.target.machines.nodes().iter().filter(|it| it.machine.port.is_some());
             let all = nodes.count().min(REPLICAS_MAX.into());
-            let Nats { replicas, stream, .. } = &self.nats;
+            let NatsProtocol { replicas, stream, .. } = &self.nats;
             let config = json!({
                 "name": stream, "subjects": [format!("{stream}.*")], "storage": "file",
                 "num_replicas": replicas.map_or(all, usize::from),

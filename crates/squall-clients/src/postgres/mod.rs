@@ -11,8 +11,9 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
 
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, indeterminate_error, parse_stored_value,
-    refusal, run_prefix, to_plain_text, unavailable_error, unsupported_error,
+    Client, Pending, Protocol, SendOutcome, Session, Target, indeterminate_error,
+    parse_stored_value, refusal, run_key_prefix, to_plain_text, unavailable_error,
+    unsupported_error,
 };
 
 pub(crate) static POSTGRES: Client = Client {
@@ -24,11 +25,11 @@ pub(crate) static POSTGRES: Client = Client {
 };
 
 const ISOLATION_LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
-const CREATE: &str =
+const CREATE_TABLE: &str =
     "CREATE TABLE IF NOT EXISTS squall (key text PRIMARY KEY, value text NOT NULL)";
 
 #[derive(Clone)]
-struct Postgres {
+struct PostgresProtocol {
     config: Config,
     isolation: String,
     prefix: String,
@@ -45,21 +46,21 @@ fn configure(options: &Entry) -> Result<Box<dyn Protocol>, Error> {
     let (mut config, user) = (Config::new(), options.text_or("user", "postgres")?);
     config.dbname(options.text_or("database", &user)?).password(options.text_or("password", "")?);
     config.user(user).application_name("squall");
-    Ok(Box::new(Postgres { config, isolation, prefix: run_prefix() }))
+    Ok(Box::new(PostgresProtocol { config, isolation, prefix: run_key_prefix() }))
 }
 
-impl Protocol for Postgres {
-    fn finds_leader(&self) -> bool {
+impl Protocol for PostgresProtocol {
+    fn can_find_leader(&self) -> bool {
         true
     }
 
-    fn session(&self, target: Target) -> Box<dyn Session> {
+    fn new_session(&self, target: Target) -> Box<dyn Session> {
         Box::new(Connection { postgres: self.clone(), target, idle_client: None })
     }
 }
 
 struct Connection {
-    postgres: Postgres,
+    postgres: PostgresProtocol,
     target: Target,
     /// A connection that is not in a transaction.
     idle_client: Option<tokio_postgres::Client>,
@@ -143,7 +144,7 @@ impl Connection {
         Ok(json!({ "txn": steps }))
     }
 
-    async fn run_transaction(&mut self, request: &Value) -> Result<Sent, Refusal> {
+    async fn run_transaction(&mut self, request: &Value) -> Result<SendOutcome, Refusal> {
         let client = self.connect().await?;
         let fields = match self.execute_statements(&client, request).await {
             Ok(fields) => fields,
@@ -155,12 +156,12 @@ impl Connection {
         let committed = client.simple_query("COMMIT").await;
         self.idle_client = Some(client);
         committed.map_err(|error| classify_error(&error, indeterminate_error))?;
-        Ok(Sent::Done(fields))
+        Ok(SendOutcome::Done(fields))
     }
 }
 
 impl Session for Connection {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
         Box::pin(self.run_transaction(request))
     }
 
@@ -169,7 +170,7 @@ impl Session for Connection {
         Box::pin(async {
             if self.is_leader().await? {
                 let client = self.connect().await?;
-                query(&client, CREATE).await?;
+                query(&client, CREATE_TABLE).await?;
                 if self.target.workload == "bank" {
                     bank::open_accounts(&client, &self.postgres.prefix).await?;
                 }

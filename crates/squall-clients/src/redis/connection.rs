@@ -19,7 +19,7 @@ use crate::{Pending, indeterminate_error, unavailable_error};
 const REPLY_BYTES_MAX: usize = 64 << 20;
 
 /// The errors with which Redis refuses a command before executing it.
-const DEFINITE: &[&str] = &[
+const DEFINITE_ERRORS: &[&str] = &[
     "ASK",
     "CLUSTERDOWN",
     "DENIED",
@@ -122,7 +122,7 @@ fn frame_to_value(frame: OwnedFrame) -> Result<Value, Refusal> {
         OwnedFrame::Array(frames) => frames.into_iter().map(frame_to_value).collect(),
         OwnedFrame::Null => Ok(Value::Null),
         OwnedFrame::Error(text)
-            if DEFINITE.contains(&text.split(' ').next().unwrap_or_default()) =>
+            if DEFINITE_ERRORS.contains(&text.split(' ').next().unwrap_or_default()) =>
         {
             Err(unavailable_error(text))
         }

@@ -18,8 +18,9 @@ use squall_node::Refusal;
 use self::connection::Connection;
 use self::topology::{Address, SentinelConfig};
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, cas_mismatch_error, indeterminate_error,
-    parse_stored_value, request_type, run_prefix, to_plain_text, unsupported_error,
+    Client, Pending, Protocol, SendOutcome, Session, Target, cas_mismatch_error,
+    indeterminate_error, parse_stored_value, request_type, run_key_prefix, to_plain_text,
+    unsupported_error,
 };
 
 pub(crate) static SINGLE: Client = Client {
@@ -66,7 +67,7 @@ pub(crate) enum Mode {
 }
 
 #[derive(Clone)]
-struct Redis {
+struct RedisProtocol {
     mode: Mode,
     /// The number of replicas that must acknowledge a write.
     wait_replicas: u16,
@@ -79,18 +80,18 @@ struct Redis {
 pub(crate) fn configure(options: &Entry, mode: Mode) -> Result<Box<dyn Protocol>, Error> {
     let wait_replicas =
         options.get("wait").map_or(Ok(0), |wait_replicas| wait_replicas.number(0, 100))?;
-    let (password, prefix) = (options.text_or("password", "")?, run_prefix());
+    let (password, prefix) = (options.text_or("password", "")?, run_key_prefix());
     let shard_keys =
         shards::shard_keys(&prefix, matches!(mode, Mode::Cluster | Mode::Squall)).into();
-    Ok(Box::new(Redis { mode, wait_replicas, password, prefix, shard_keys }))
+    Ok(Box::new(RedisProtocol { mode, wait_replicas, password, prefix, shard_keys }))
 }
 
-impl Protocol for Redis {
-    fn finds_leader(&self) -> bool {
+impl Protocol for RedisProtocol {
+    fn can_find_leader(&self) -> bool {
         self.mode != Mode::Squall
     }
 
-    fn session(&self, target: Target) -> Box<dyn Session> {
+    fn new_session(&self, target: Target) -> Box<dyn Session> {
         Box::new(RedisSession {
             redis: self.clone(),
             target,
@@ -101,7 +102,7 @@ impl Protocol for Redis {
 }
 
 struct RedisSession {
-    redis: Redis,
+    redis: RedisProtocol,
     target: Target,
     connection: Option<Connection>,
     /// The latest error, which determines the next server.
@@ -115,7 +116,7 @@ fn parse_stored_reply(reply: &Value) -> Value {
     reply.as_str().map_or_else(|| reply.clone(), |text| parse_stored_value(text.as_bytes()))
 }
 
-impl Redis {
+impl RedisProtocol {
     /// Returns the command for a request. `part` selects the key of a set or a counter.
     fn build_command(
         &self,
@@ -171,7 +172,7 @@ impl RedisSession {
         if let Some(connection) = self.connection.take().filter(is_usable) {
             return Ok(self.connection.insert(connection));
         }
-        let (Redis { mode, password, .. }, target) = (&self.redis, &self.target);
+        let (RedisProtocol { mode, password, .. }, target) = (&self.redis, &self.target);
         let address = match (
             mode,
             self.last_error.take().and_then(|error| parse_moved_address(target, &error)),
@@ -185,7 +186,7 @@ impl RedisSession {
             }
             (_, None) => target.node_address(),
         };
-        Ok(self.connection.insert(topology::open(target, address, password).await?))
+        Ok(self.connection.insert(topology::open_connection(target, address, password).await?))
     }
 
     async fn send_command(
@@ -228,20 +229,20 @@ impl RedisSession {
 }
 
 impl Session for RedisSession {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
         Box::pin(async {
             if self.target.pipelines && !self.target.is_final {
-                return self.send_command(request, 0).await.map(Sent::Pipelined);
+                return self.send_command(request, 0).await.map(SendOutcome::Pipelined);
             } else if request_type(request) == "read" && request["key"].is_null() {
                 let mut parts = Vec::new();
                 for part in 0..self.redis.shard_keys.len() {
                     parts.push(self.call(request, part).await?["value"].take());
                 }
-                return Ok(Sent::Done(json!({ "value": shards::merge(parts) })));
+                return Ok(SendOutcome::Done(json!({ "value": shards::merge_shards(parts) })));
             }
             // Additions take turns among the parts.
             let turn = usize::try_from(self.target.next_token()).unwrap_or(0);
-            self.call(request, turn).await.map(Sent::Done)
+            self.call(request, turn).await.map(SendOutcome::Done)
         })
     }
 
@@ -259,7 +260,7 @@ impl Session for RedisSession {
 
     fn prepare(&mut self) -> Pending<'_, ()> {
         Box::pin(async {
-            let Redis { mode, password, .. } = self.redis.clone();
+            let RedisProtocol { mode, password, .. } = self.redis.clone();
             match mode {
                 Mode::Sentinel(sentinels) => {
                     topology::check_sentinels(&self.target, &sentinels, &password).await

@@ -8,18 +8,18 @@ use serde_json::Value;
 
 const SLOTS: u16 = 16_384;
 /// The number of parts. Every master gets one, if there are at most half as many of equal size.
-const PARTS: u16 = 16;
+const SHARD_COUNT: u16 = 16;
 
 /// Returns the keys of the parts, in the order of their slots.
 pub(super) fn shard_keys(prefix: &str, is_sharded: bool) -> Vec<String> {
     let candidates = || (0_u32..).map(|number| format!("{prefix}:part:{number}"));
     let key_in =
-        |part| candidates().find(|it| redis_keyslot(it.as_bytes()) / (SLOTS / PARTS) == part);
-    (0..if is_sharded { PARTS } else { 1 }).filter_map(key_in).collect()
+        |part| candidates().find(|it| redis_keyslot(it.as_bytes()) / (SLOTS / SHARD_COUNT) == part);
+    (0..if is_sharded { SHARD_COUNT } else { 1 }).filter_map(key_in).collect()
 }
 
 /// Returns the union of sets or the sum of counters. A part of another type is returned as it is.
-pub(super) fn merge(parts: Vec<Value>) -> Value {
+pub(super) fn merge_shards(parts: Vec<Value>) -> Value {
     let merged = parts.into_iter().reduce(|all, part| match (all, part) {
         (Value::Array(mut all), Value::Array(part)) => {
             all.extend(part);

@@ -10,7 +10,7 @@ use crate::{Target, to_plain_text, unavailable_error};
 pub(super) type Address = (usize, u16);
 
 /// Connects to a server, and authenticates if there is a password.
-pub(super) async fn open(
+pub(super) async fn open_connection(
     target: &Target,
     address: Address,
     password: &str,
@@ -38,7 +38,7 @@ async fn query_sentinel(
     what: &str,
     SentinelConfig { master, password }: &SentinelConfig,
 ) -> Result<Value, Refusal> {
-    let mut connection = open(target, sentinel, "").await?;
+    let mut connection = open_connection(target, sentinel, "").await?;
     if !password.is_empty() {
         // A Sentinel without a password rejects this, but serves the next command anyway.
         connection.call(&["AUTH", password]).await.ok();
@@ -85,7 +85,7 @@ pub(super) async fn check_sentinels(
         return Err(unavailable_error("the Sentinels have not found each other"));
     }
     let replicas = query_sentinel(target, target.node_address(), "SLAVES", settings).await?;
-    let role = open(target, own, password).await?.call(&["ROLE"]).await?;
+    let role = open_connection(target, own, password).await?.call(&["ROLE"]).await?;
     if role[0] != "master" || count(&replicas) < count(&role[2]).max(1) {
         return Err(unavailable_error("Sentinel has not found the master's replicas"));
     }
@@ -95,7 +95,7 @@ pub(super) async fn check_sentinels(
             fields.chunks(2).find(|it| it[0] == name).map(|it| to_plain_text(&it[it.len() - 1]))
         };
         let (host, port) = (field("ip").unwrap_or_default(), field("port").unwrap_or_default());
-        let role = open(target, target.resolve_address(&host, &port)?, password)
+        let role = open_connection(target, target.resolve_address(&host, &port)?, password)
             .await?
             .call(&["ROLE"])
             .await?;

@@ -5,8 +5,8 @@ use serde_json::Value;
 
 use crate::http::HttpClient;
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, indeterminate_error, refusal, request_type,
-    to_plain_text,
+    Client, Pending, Protocol, SendOutcome, Session, Target, indeterminate_error, refusal,
+    request_type, to_plain_text,
 };
 
 pub(crate) static NODE: Client = Client {
@@ -20,7 +20,7 @@ pub(crate) static NODE: Client = Client {
 struct HostedNodeProtocol;
 
 impl Protocol for HostedNodeProtocol {
-    fn session(&self, target: Target) -> Box<dyn Session> {
+    fn new_session(&self, target: Target) -> Box<dyn Session> {
         Box::new(HostedNodeSession(HttpClient::new(target)))
     }
 }
@@ -28,7 +28,7 @@ impl Protocol for HostedNodeProtocol {
 struct HostedNodeSession(HttpClient);
 
 impl Session for HostedNodeSession {
-    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
+    fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
         Box::pin(async {
             let head = Request::post(format!("/{}", request_type(request)));
             let (status, body) = self.0.send(head, request.to_string()).await?;
@@ -39,7 +39,7 @@ impl Session for HostedNodeSession {
                 ("error", Some(code)) => {
                     Err(refusal(code, body["text"].as_str().unwrap_or_default()))
                 }
-                _ => Ok(Sent::Done(body)),
+                _ => Ok(SendOutcome::Done(body)),
             }
         })
     }

@@ -19,7 +19,7 @@ use squall_terminal::out::print_stderr;
 use squall_terminal::stop;
 
 /// A page that has not polled for this long is considered closed.
-const WATCHED_FOR: Duration = Duration::from_secs(1);
+const PAGE_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often members are polled for their status, with and without an open page.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -28,7 +28,7 @@ const LEADER_FIELDS: [&str; 3] = ["role", "term", "leader"];
 /// The lifecycle state of a member that has never been started.
 const ABSENT: &str = "absent";
 /// How long the distribution of group leaders must be stable before it is reported.
-const SHARED_AFTER: Duration = Duration::from_secs(2);
+const DISTRIBUTION_SETTLE_TIME: Duration = Duration::from_secs(2);
 
 /// The number of group replicas on each member.
 type ReplicaCounts = BTreeMap<String, u64>;
@@ -129,7 +129,7 @@ impl Member {
 
     /// Returns the last view that the member's node reported.
     pub(super) fn node_view(&self) -> Option<&Map<String, Value>> {
-        self.last_status.as_ref().map(|told| &told.node)
+        self.last_status.as_ref().map(|status| &status.node)
     }
 
     /// Returns the fields that changed since pages were last updated. Removed fields are null.
@@ -328,8 +328,8 @@ impl Cluster {
         let (_, (_, groups)) = led.first()?;
         let shares = led.iter().map(|(name, (count, _))| format!("{name} {count}"));
         let shares = shares.collect::<Vec<_>>().join(", ");
-        let is_whole = led.iter().map(|(_, (count, _))| count).sum::<u64>() == *groups;
-        is_whole.then(|| format!("Groups led by each member: {shares}."))
+        let is_complete = led.iter().map(|(_, (count, _))| count).sum::<u64>() == *groups;
+        is_complete.then(|| format!("Groups led by each member: {shares}."))
     }
 
     /// Returns the current number of replicas per member. A member that is down keeps its last
@@ -356,7 +356,7 @@ impl Cluster {
         let (last, since) = &mut self.distribution;
         if *last != now {
             (*last, *since) = (now, Some(Instant::now()));
-        } else if since.take_if(|since| since.elapsed() >= SHARED_AFTER).is_some() {
+        } else if since.take_if(|since| since.elapsed() >= DISTRIBUTION_SETTLE_TIME).is_some() {
             let (shares, copies) = now;
             let text = format!(
                 "{shares}{}",
@@ -387,7 +387,7 @@ impl Cluster {
             let process =
                 process.as_mut().filter(|process| !process.is_paused && !*is_status_pending);
             if let Some(process) = process {
-                process.write_line(channel::STATUS);
+                process.write_line(channel::STATUS_COMMAND);
                 *is_status_pending = true;
             }
         }
@@ -396,24 +396,24 @@ impl Cluster {
     /// Returns whether a page is open.
     #[must_use]
     pub fn is_watched(&self) -> bool {
-        self.page_polled_at.is_some_and(|at| at.elapsed() < WATCHED_FOR)
+        self.page_polled_at.is_some_and(|at| at.elapsed() < PAGE_IDLE_TIMEOUT)
     }
 
     /// Handles an event from a member's process. Events from earlier incarnations are ignored.
     pub(super) fn handle_event(&mut self, event: ProcessEvent) {
-        let (ProcessEvent::Told(incarnation, _) | ProcessEvent::Ended(incarnation, _)) = event;
+        let (ProcessEvent::Output(incarnation, _) | ProcessEvent::Exited(incarnation, _)) = event;
         let member = &mut self.members[incarnation.member];
         if member.incarnation_count != incarnation.number + 1 || member.process.is_none() {
             return;
         }
         match event {
-            ProcessEvent::Told(_, line) => {
+            ProcessEvent::Output(_, line) => {
                 member.is_status_pending = false;
-                if let Ok(told) = serde_json::from_str(&line) {
-                    self.handle_status(incarnation.member, told);
+                if let Ok(report) = serde_json::from_str(&line) {
+                    self.handle_status(incarnation.member, report);
                 }
             }
-            ProcessEvent::Ended(_, last) => {
+            ProcessEvent::Exited(_, last) => {
                 let status = member.process.take().map(|mut process| process.wait());
                 if let Some(Ok(status)) = status {
                     self.handle_exit(incarnation.member, status, &last);
@@ -422,12 +422,12 @@ impl Cluster {
         }
     }
 
-    fn handle_status(&mut self, at: usize, told: StatusReport) {
+    fn handle_status(&mut self, at: usize, status: StatusReport) {
         let (is_watched, member) = (self.is_watched(), &mut self.members[at]);
-        let before = member.last_status.replace(told);
-        let sent = member.last_status.iter().flat_map(|told| &told.sent).filter(|_| is_watched);
+        let before = member.last_status.replace(status);
+        let sent = member.last_status.iter().flat_map(|status| &status.sent).filter(|_| is_watched);
         for (to, count) in sent {
-            let known = before.as_ref().and_then(|told| told.sent.get(to)).copied();
+            let known = before.as_ref().and_then(|status| status.sent.get(to)).copied();
             let new = count.saturating_sub(known.unwrap_or(0));
             if new > 0 {
                 self.event_log.record_message_count(&self.names[at], to, new);
@@ -463,7 +463,7 @@ impl Cluster {
     }
 
     /// Returns everything that has happened since the page last polled.
-    pub(super) fn poll_updates(&mut self, ask: PollRequest) -> PollResponse {
+    pub(super) fn poll_updates(&mut self, request: PollRequest) -> PollResponse {
         self.page_polled_at = Some(Instant::now());
         let mut verdict = self.verdict.clone();
         if let Some(finished) = &self.finish_result {
@@ -475,7 +475,7 @@ impl Cluster {
                 verdict[*name]["workers"] = self.workers.iter().map(Worker::to_json).collect();
             }
         }
-        self.event_log.poll_updates(ask, verdict)
+        self.event_log.poll_updates(request, verdict)
     }
 
     /// Replaces an overlong event log with a snapshot of the current state.

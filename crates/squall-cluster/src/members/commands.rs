@@ -31,9 +31,9 @@ const TASKS_MAX: u64 = 10_000;
 /// The result of a command.
 pub(super) enum CommandOutput {
     /// A sentence that has already been published in the event log.
-    Told(String),
+    Published(String),
     /// A response for the caller only.
-    Answer(String),
+    Response(String),
 }
 
 /// Sleeps for `time`, or until shutdown is requested.
@@ -59,37 +59,37 @@ impl Members {
                 let request = (self.clients.parse)(&f, &args)?;
                 let at = cluster.names.iter().position(|name| *name == node).unwrap_or(0);
                 drop(cluster);
-                return Ok(CommandOutput::Answer(self.send_request(at, &*request)));
+                return Ok(CommandOutput::Response(self.send_request(at, &*request)));
             }
             Action::Load(rate) => {
                 drop(cluster);
-                return self.set_load(rate).map(CommandOutput::Told);
+                return self.set_load(rate).map(CommandOutput::Published);
             }
             Action::Put(count) => {
                 drop(cluster);
-                return self.enqueue_tasks(count).map(CommandOutput::Told);
+                return self.enqueue_tasks(count).map(CommandOutput::Published);
             }
             Action::Finish => {
                 drop(cluster);
-                return self.finish().map(CommandOutput::Told);
+                return self.finish().map(CommandOutput::Published);
             }
             Action::Wait(time) => {
                 drop(cluster);
                 sleep_unless_stopped(time);
-                return Ok(CommandOutput::Told(String::new()));
+                return Ok(CommandOutput::Published(String::new()));
             }
             Action::Help(text) => {
                 let more = self.clients.example.split(", ").filter(|it| !text.contains(it));
                 let all: Vec<_> =
                     [text.as_str()].into_iter().chain(more).chain(["wait 2s"]).collect();
-                return Ok(CommandOutput::Answer(all.join(", ")));
+                return Ok(CommandOutput::Response(all.join(", ")));
             }
             Action::Status => {
-                return Ok(CommandOutput::Answer(cluster.summary(self.clients.things)));
+                return Ok(CommandOutput::Response(cluster.summary(self.clients.things)));
             }
             action => cluster.apply(&action).map_err(failed)??,
         }
-        Ok(CommandOutput::Told(cluster.event_log.pending_text_from(before)))
+        Ok(CommandOutput::Published(cluster.event_log.pending_text_from(before)))
     }
 
     /// Sends a user's request to a member and describes the outcome.
@@ -112,8 +112,8 @@ impl Members {
         let deadline = now() + TIMEOUT;
         let runs = || self.lock_cluster().members[at].is_paused() == Some(false);
         let is_closed = || {
-            let door = TcpStream::connect_timeout(&address, TIMEOUT);
-            door.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+            let stream = TcpStream::connect_timeout(&address, TIMEOUT);
+            stream.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
         };
         while now() < deadline && is_closed() && runs() {
             thread::sleep(CONNECT_RETRY_DELAY);
@@ -196,13 +196,13 @@ impl Members {
             begun.map_err(|error| format!("command failed: {error}"))?;
         }
         drop(cluster);
-        let is_whole = load.finish();
+        let is_complete = load.finish();
         let mut cluster = self.lock_cluster();
         let count = |name: &str| cluster.verdict["counts"][name].as_u64().unwrap_or(0);
         let (acknowledged, lost) = (format_thousands(count("acknowledged")), count("lost"));
         let things = self.clients.things;
-        let (tone, word, text) = match lost {
-            _ if !is_whole => {
+        let (tone, verdict, text) = match lost {
+            _ if !is_complete => {
                 let text = "Some members did not respond to the final reads.".to_owned();
                 (SentenceKind::Unknown, Verdict::Unknown, text)
             }
@@ -218,7 +218,7 @@ impl Members {
             }
         };
         cluster.event_log.add_message(tone, &text);
-        cluster.finish_result = Some(json!({ "word": word.as_str(), "text": text }));
+        cluster.finish_result = Some(json!({ "word": verdict.as_str(), "text": text }));
         Ok(text)
     }
 }
@@ -239,7 +239,7 @@ impl Cluster {
                     if breaks { SentenceKind::Fault } else { SentenceKind::Heal },
                     &text,
                 );
-                Ok(CommandOutput::Told(text))
+                Ok(CommandOutput::Published(text))
             }
             Ok(Err(why)) => Err(why),
             Err(error) => Err(format!("command failed: {error}")),

@@ -86,12 +86,12 @@ impl EventLog {
     pub(super) fn add_trace_line(&mut self, line: &Line<'_>) -> String {
         let row = self.scene.len();
         self.scene.add(line);
-        let said = self.scene.sentences_from(row).into_iter().map(|(_, text)| text);
-        let said: Vec<_> = said.collect();
-        let text = said.join(" ");
+        let sentences = self.scene.sentences_from(row).into_iter().map(|(_, text)| text);
+        let sentences: Vec<_> = sentences.collect();
+        let text = sentences.join(" ");
         // The outcome of an operation is reported only to its client.
         if line.k != Kind::Op {
-            self.pending_messages.extend(said);
+            self.pending_messages.extend(sentences);
         }
         text
     }
@@ -118,9 +118,12 @@ impl EventLog {
     }
 
     /// Returns everything that has happened since the page last polled.
-    pub(super) fn poll_updates(&self, ask: PollRequest, verdict: Value) -> PollResponse {
-        let keep =
-            if ask.branch == self.truncation_count { ask.rows.min(self.scene.len()) } else { 0 };
+    pub(super) fn poll_updates(&self, request: PollRequest, verdict: Value) -> PollResponse {
+        let keep = if request.branch == self.truncation_count {
+            request.rows.min(self.scene.len())
+        } else {
+            0
+        };
         PollResponse {
             branch: self.truncation_count,
             keep,
@@ -136,12 +139,13 @@ impl EventLog {
         self.scene.len() > ROWS_MAX
     }
 
-    /// Clears the log. `tell` then records the current state, which is not printed in the terminal.
-    pub(super) fn reset(&mut self, tell: impl FnOnce(&mut Self)) {
+    /// Clears the log. `record_state` then records the current state, which is not printed in the
+    /// terminal.
+    pub(super) fn reset(&mut self, record_state: impl FnOnce(&mut Self)) {
         self.scene = empty_scene(&self.names).with_wording(self.wording);
         self.truncation_count += 1;
         let news = self.take_pending();
-        tell(self);
+        record_state(self);
         self.pending_messages = news;
     }
 }
@@ -170,20 +174,20 @@ mod tests {
 
     #[test]
     fn a_page_that_knows_a_former_scene_gets_the_new_one_whole() {
-        let mut story = EventLog::new(&["n1".to_owned()], |_, _| None);
-        let rows = |look: PollResponse| {
-            serde_json::from_str::<Vec<Value>>(&look.rows).expect("rows").len()
+        let mut log = EventLog::new(&["n1".to_owned()], |_, _| None);
+        let rows = |poll: PollResponse| {
+            serde_json::from_str::<Vec<Value>>(&poll.rows).expect("rows").len()
         };
-        story.record_lifecycle("n1", 0, "kill", None);
-        assert_eq!(story.pending_text_from(0), "n1 was killed.");
-        let look = |story: &EventLog, rows| {
-            story.poll_updates(PollRequest { rows, ..PollRequest::default() }, json!({}))
+        log.record_lifecycle("n1", 0, "kill", None);
+        assert_eq!(log.pending_text_from(0), "n1 was killed.");
+        let poll = |log: &EventLog, rows| {
+            log.poll_updates(PollRequest { rows, ..PollRequest::default() }, json!({}))
         };
         // The three rows are the member, the kill and its sentence.
-        assert_eq!((look(&story, 1).keep, rows(look(&story, 1))), (1, 2));
-        story.reset(|story| story.record_lifecycle("n1", 0, "kill", None));
-        assert_eq!(story.take_pending().len(), 1, "the restored state is not reported again");
-        let all = look(&story, 3);
+        assert_eq!((poll(&log, 1).keep, rows(poll(&log, 1))), (1, 2));
+        log.reset(|log| log.record_lifecycle("n1", 0, "kill", None));
+        assert_eq!(log.take_pending().len(), 1, "the restored state is not reported again");
+        let all = poll(&log, 3);
         assert_eq!((all.branch, all.keep, rows(all)), (1, 0, 3));
     }
 }

@@ -46,10 +46,10 @@ pub(crate) use self::worker::Worker;
 /// How long a page waits for the response to a request. Later responses appear in the event list.
 const PAGE_TIMEOUT: Duration = Duration::from_millis(300);
 /// The reply to a page when the response takes longer.
-const LATE: &str = "This is taking a while; the result will appear in the event list.";
+const TIMEOUT_REPLY: &str = "This is taking a while; the result will appear in the event list.";
 /// The command that a page sends automatically when it opens. Users type `load 12` instead, which
 /// continues without a page.
-const PAGE_LOAD: &str = "load while watched";
+const PAGE_LOAD_COMMAND: &str = "load while watched";
 
 /// A shared handle for observing the members and injecting faults.
 #[derive(Clone, Debug)]
@@ -106,8 +106,8 @@ impl Members {
         let done = self.execute(words);
         self.print_pending_events()?;
         match done {
-            Ok(CommandOutput::Told(_)) => Ok(()),
-            Ok(CommandOutput::Answer(text)) => print_stdout(&text),
+            Ok(CommandOutput::Published(_)) => Ok(()),
+            Ok(CommandOutput::Response(text)) => print_stdout(&text),
             Err(why) => print_stdout(&escape_for_display(&why)),
         }
     }
@@ -150,7 +150,7 @@ impl RunSource for Members {
         })
     }
 
-    fn look(&mut self, ask: PollRequest) -> PollResponse {
+    fn look(&mut self, request: PollRequest) -> PollResponse {
         if let Some(load) = self.load.get() {
             load.record_page_poll();
         }
@@ -158,11 +158,11 @@ impl RunSource for Members {
             self.panel_poller_started
                 .call_once(|| panel::spawn_panel_poller(Arc::clone(&self.cluster), panel));
         }
-        self.lock_cluster().poll_updates(ask)
+        self.lock_cluster().poll_updates(request)
     }
 
     fn act(&mut self, _at: Option<u64>, words: &str) -> Result<String, String> {
-        if words == PAGE_LOAD {
+        if words == PAGE_LOAD_COMMAND {
             return Ok(self.begin_page_load());
         }
         let (members, words) = (self.clone(), words.to_owned());
@@ -179,8 +179,10 @@ impl RunSource for Members {
             }
         });
         match done.recv_timeout(PAGE_TIMEOUT) {
-            Ok(done) => done.map(|(CommandOutput::Told(text) | CommandOutput::Answer(text))| text),
-            Err(_) => Ok(LATE.to_owned()),
+            Ok(done) => {
+                done.map(|(CommandOutput::Published(text) | CommandOutput::Response(text))| text)
+            }
+            Err(_) => Ok(TIMEOUT_REPLY.to_owned()),
         }
     }
 }

@@ -37,10 +37,10 @@ pub(crate) struct Incarnation {
 /// An event from a member's process.
 #[derive(Debug)]
 pub(crate) enum ProcessEvent {
-    /// A line of standard output; see `run/channel.rs`.
-    Told(Incarnation, String),
+    /// A line of standard output; see `channel.rs`.
+    Output(Incarnation, String),
     /// The process has exited and closed its standard error. Holds the last line written there.
-    Ended(Incarnation, String),
+    Exited(Incarnation, String),
 }
 
 /// A running or paused process.
@@ -68,10 +68,10 @@ impl Process {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn()?;
         let (input, output, log) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
-        let told = events.clone();
+        let sender = events.clone();
         thread::spawn(move || {
             for line in read_lines(output) {
-                told.send(ProcessEvent::Told(incarnation, line)).ok();
+                sender.send(ProcessEvent::Output(incarnation, line)).ok();
             }
         });
         let ended = events.clone();
@@ -81,7 +81,7 @@ impl Process {
                 print_stderr(&line);
                 last = line;
             }
-            ended.send(ProcessEvent::Ended(incarnation, last)).ok();
+            ended.send(ProcessEvent::Exited(incarnation, last)).ok();
         });
         Ok(Self { child, input, is_paused: false })
     }

@@ -25,11 +25,11 @@ impl Supervisor {
         Self { members, inbox }
     }
 
-    /// Waits up to `most` until all members are reachable. If one fails to start, stops the others,
-    /// since the cause probably applies to all of them, and returns its exit code.
-    pub(crate) fn wait_until_reachable(&self, most: Duration) -> Option<u8> {
+    /// Waits up to `timeout` until all members are reachable. If one fails to start, stops the
+    /// others, since the cause probably applies to all of them, and returns its exit code.
+    pub(crate) fn wait_until_reachable(&self, timeout: Duration) -> Option<u8> {
         let begun = Instant::now();
-        while begun.elapsed() < most && !stop::is_requested() {
+        while begun.elapsed() < timeout && !stop::is_requested() {
             self.poll_once();
             let cluster = self.members.lock_cluster();
             if cluster.has_failed_member() {
@@ -47,10 +47,10 @@ impl Supervisor {
         None
     }
 
-    /// Waits up to `most` for a leader to be elected.
-    pub(crate) fn wait_for_leader(&self, most: Duration) {
+    /// Waits up to `timeout` for a leader to be elected.
+    pub(crate) fn wait_for_leader(&self, timeout: Duration) {
         let begun = Instant::now();
-        while begun.elapsed() < most
+        while begun.elapsed() < timeout
             && !stop::is_requested()
             && self.members.describe_leaders().is_none()
         {
@@ -136,7 +136,7 @@ mod tests {
         while members.lock_cluster().is_alive(0) {
             watch.poll_once();
         }
-        let said = members.lock_cluster().event_log.pending_text_from(0);
-        assert!(said.contains("n1 exited unexpectedly: the disk is full"), "{said}");
+        let text = members.lock_cluster().event_log.pending_text_from(0);
+        assert!(text.contains("n1 exited unexpectedly: the disk is full"), "{text}");
     }
 }

@@ -132,9 +132,10 @@ mod tests {
         let args = vec!["-c".into(), "read end".into()];
         let mut worker =
             Worker::start("worker-1", "/bin/sh".into(), args).expect("the shell starts");
-        let mut says = |action: fn(String) -> Action| {
-            let said = worker.execute(&action("worker-1".to_owned())).expect("no OS error occurs");
-            (said.unwrap_or_else(|why| why), worker.to_json()["life"].clone())
+        let mut execute = |action: fn(String) -> Action| {
+            let output =
+                worker.execute(&action("worker-1".to_owned())).expect("no OS error occurs");
+            (output.unwrap_or_else(|why| why), worker.to_json()["life"].clone())
         };
         for (action, text, incarnation) in [
             (Action::Start as fn(String) -> Action, "worker-1 is already running", "up"),
@@ -143,7 +144,7 @@ mod tests {
             (Action::Pause, "worker-1 is not running", "down"),
             (Action::Start, "worker-1 restarted.", "up"),
         ] {
-            assert_eq!(says(action), (text.to_owned(), incarnation.into()));
+            assert_eq!(execute(action), (text.to_owned(), incarnation.into()));
         }
     }
 }

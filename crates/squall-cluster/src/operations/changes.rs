@@ -18,7 +18,7 @@ fn is_routable(address: &str) -> bool {
 impl ClusterReport {
     /// Returns the list after a change, or `None` if it has been made already. The cluster needs
     /// `members_min` members.
-    pub(super) fn list_after_change(
+    pub(super) fn members_after_change(
         &self,
         change: &MembershipChange,
         members_min: usize,
@@ -226,7 +226,7 @@ mod tests {
         members_min: usize,
     ) -> String {
         report
-            .list_after_change(change, members_min)
+            .members_after_change(change, members_min)
             .expect_err("the change is refused")
             .to_string()
     }
@@ -237,7 +237,7 @@ mod tests {
             MembershipChange::Leave { name: name.into() }
         });
         assert!(refusal_message(&report, &leave("n2"), 1).ends_with("n3 is unreachable"));
-        assert!(report.list_after_change(&leave("n3"), 1).unwrap().is_some());
+        assert!(report.members_after_change(&leave("n3"), 1).unwrap().is_some());
         assert!(refusal_message(&report, &leave("n3"), 3).contains("add one first"));
         assert!(refusal_message(&report, &leave("n7"), 1).ends_with("n1, n2, n3"));
     }
@@ -255,7 +255,7 @@ mod tests {
             assert!(refusal_message(&report, &leave, 1).contains("no majority: n3 is "));
         }
         let mut report = sample_report([true; 3]);
-        assert!(report.list_after_change(&leave, 1).is_ok());
+        assert!(report.members_after_change(&leave, 1).is_ok());
         report.groups[0].members = Some((vec![0, 1], vec![2]));
         assert!(refusal_message(&report, &leave, 1).ends_with("n3 is not a voter yet"));
     }
@@ -274,9 +274,9 @@ mod tests {
         let add = MembershipChange::Add { name: "n4".into(), address: "host4:1".into() };
         let join = |disk| MembershipChange::Join { name: "n4".into(), disk };
         for change in [add, join(7)] {
-            report.list = report.list_after_change(&change, 1).unwrap().unwrap();
+            report.list = report.members_after_change(&change, 1).unwrap().unwrap();
             report.levels.push(FEATURE_LEVEL);
-            assert!(report.list_after_change(&change, 1).unwrap().is_none());
+            assert!(report.members_after_change(&change, 1).unwrap().is_none());
         }
         assert!(refusal_message(&report, &join(8), 1).contains("--recover n4"));
     }

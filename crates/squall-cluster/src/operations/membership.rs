@@ -137,7 +137,7 @@ fn format_member_list(report: &ClusterReport, is_json: bool) -> String {
 }
 
 /// Stores the member list in the empty directory of a member that joins or recovers.
-pub(crate) fn join(
+pub(crate) fn join_cluster(
     system: &Descriptor,
     (name, data): (&str, &Path),
     (address, security): (&str, Option<&TlsConfig>),

@@ -13,7 +13,7 @@ mod membership;
 mod session;
 
 pub use self::backup::{is_snapshot, restore, save, save_stopped, save_survivors};
-pub(crate) use self::membership::join;
+pub(crate) use self::membership::join_cluster;
 pub use self::membership::{MEMBER_EXAMPLES, MemberArgs, member};
-pub(crate) use self::server::{serve, status};
+pub(crate) use self::server::{query_status, serve};
 pub use self::session::{ADDRESS_HINT, Session, TlsArgs};

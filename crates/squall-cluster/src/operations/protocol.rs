@@ -10,12 +10,12 @@ use serde::{Deserialize, Serialize};
 use squall_node::Refusal;
 use squall_tcp::{Channel, MemberList};
 
-const DATA: u8 = b'd';
-const RESULT: u8 = b'r';
+const DATA_FRAME: u8 = b'd';
+const RESULT_FRAME: u8 = b'r';
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Request {
-    /// Returns a [`Report`].
+    /// Returns a [`ClusterReport`].
     Report,
     /// Returns the new member list. Only the leader of group 0 accepts this.
     Change(MembershipChange),
@@ -138,14 +138,14 @@ impl From<serde_json::Error> for Error {
 }
 
 pub(super) fn send_data(channel: &mut Channel, bytes: &[u8]) -> io::Result<()> {
-    channel.send(&[&[DATA], bytes].concat())
+    channel.send(&[&[DATA_FRAME], bytes].concat())
 }
 
 pub(super) fn send_result(
     channel: &mut Channel,
     result: &Result<serde_json::Value, Error>,
 ) -> io::Result<()> {
-    channel.send(&[vec![RESULT], serde_json::to_vec(result)?].concat())
+    channel.send(&[vec![RESULT_FRAME], serde_json::to_vec(result)?].concat())
 }
 
 /// Sends a request, passes the data frames to `sink`, and returns the result.
@@ -158,7 +158,7 @@ pub(super) fn call<T: DeserializeOwned>(
     loop {
         let frame = channel.receive()?;
         match frame.split_first() {
-            Some((&DATA, bytes)) => sink(bytes)?,
+            Some((&DATA_FRAME, bytes)) => sink(bytes)?,
             _ => {
                 return serde_json::from_slice::<Result<T, Error>>(
                     frame.get(1..).unwrap_or_default(),

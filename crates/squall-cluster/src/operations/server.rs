@@ -22,7 +22,7 @@ const CONNECTIONS_MAX: usize = 16;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const POLLS_MAX: usize = 1_000;
 /// Before a removal, each member has this long to show that it is still running.
-const ROLL_CALL_TIME_MAX: Duration = Duration::from_secs(3);
+const LIVENESS_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum size of a data frame. A larger piece is split.
 const FRAME_BYTES: usize = 4 << 20;
 
@@ -56,14 +56,18 @@ fn no_majority_error() -> Error {
     Error::Unavailable("a majority of the members did not respond".to_owned())
 }
 
-fn call_control(handle: &Handle, group: u16, request: control::Request) -> Result<Response, Error> {
+fn send_control_request(
+    handle: &Handle,
+    group: u16,
+    request: control::Request,
+) -> Result<Response, Error> {
     let control = handle.control(Control { group, request, response: None });
     Ok(control.and_then(|control| control.response).ok_or_else(not_running_error)??)
 }
 
 /// Returns the status of a member's groups, or `None` unless it is running.
-pub(crate) fn status(handle: &Handle) -> Option<Status> {
-    match call_control(handle, 0, control::Request::Status) {
+pub(crate) fn query_status(handle: &Handle) -> Option<Status> {
+    match send_control_request(handle, 0, control::Request::Status) {
         Ok(Response::Status(status)) => Some(status),
         _ => None,
     }
@@ -94,18 +98,18 @@ impl Server {
     fn execute(&self, request: Request, channel: &mut Channel) -> Result<Value, Error> {
         match request {
             Request::Report => {
-                Ok(json!(self.build_report(status(&self.handle).unwrap_or_default())?))
+                Ok(json!(self.build_report(query_status(&self.handle).unwrap_or_default())?))
             }
             Request::Change(change) => self.change_membership(&change).map(|list| json!(list)),
             Request::Export(group) => {
                 let Response::Export(number) =
-                    call_control(&self.handle, group, control::Request::BeginExport)?
+                    send_control_request(&self.handle, group, control::Request::BeginExport)?
                 else {
                     return Err(not_running_error());
                 };
                 let result = self.export((group, number), channel);
                 // This fails only if the export is already gone.
-                call_control(&self.handle, group, control::Request::EndExport(number)).ok();
+                send_control_request(&self.handle, group, control::Request::EndExport(number)).ok();
                 result
             }
             Request::ExportContents => {
@@ -144,7 +148,7 @@ impl Server {
             let members = self.handle.cluster_health().ok_or_else(not_running_error)?.members;
             let is_silent = |at: &usize| members[*at].silence.is_some_and(|it| it > elapsed);
             let silent: Vec<_> = (0..members.len()).filter(is_silent).collect();
-            if silent.is_empty() || elapsed >= ROLL_CALL_TIME_MAX {
+            if silent.is_empty() || elapsed >= LIVENESS_TIMEOUT {
                 return Ok(silent);
             }
             thread::sleep(POLL_INTERVAL);
@@ -157,7 +161,7 @@ impl Server {
         let silent = if is_departure { self.silent_members()? } else { Vec::new() };
         let mut proposed = 0;
         for _ in 0..POLLS_MAX {
-            let status = status(&self.handle).ok_or_else(not_running_error)?;
+            let status = query_status(&self.handle).ok_or_else(not_running_error)?;
             let (committed, list) = status.member_list.clone();
             if committed < proposed {
                 thread::sleep(POLL_INTERVAL);
@@ -174,14 +178,14 @@ impl Server {
                 return Err(Error::Unavailable("the leader has changed".to_owned()));
             }
             let members_min = self.system.layout.map_or(1, |layout| layout.copies);
-            let Some(list) = report.list_after_change(change, members_min)? else {
+            let Some(list) = report.members_after_change(change, members_min)? else {
                 return Ok(report.list);
             };
             if let MembershipChange::Remove { name } = change {
                 self.check_removable(&report, name)?;
             }
             proposed = list.version;
-            call_control(
+            send_control_request(
                 &self.handle,
                 0,
                 control::Request::Propose(proposed, serde_json::to_vec(&list)?),
@@ -211,7 +215,7 @@ impl Server {
     fn export(&self, (group, number): (u16, u64), channel: &mut Channel) -> Result<Value, Error> {
         let (mut last, mut polls) = (control::EntryId::default(), 0..POLLS_MAX);
         loop {
-            match call_control(&self.handle, group, control::Request::Export(number))? {
+            match send_control_request(&self.handle, group, control::Request::Export(number))? {
                 Response::Pending => {
                     polls.next().ok_or_else(no_majority_error)?;
                     thread::sleep(POLL_INTERVAL);

@@ -43,7 +43,7 @@ pub(super) fn load_access_config(
     }
     let known: Vec<_> = lines.iter().map(|line| Sha256::digest(line.as_bytes())).collect();
     // Compare hashes, so that timing reveals nothing about a password except its length.
-    let knows = move |said: &[u8]| known.contains(&Sha256::digest(said));
+    let knows = move |password: &[u8]| known.contains(&Sha256::digest(password));
     Ok(AccessControl { knows: Some(Arc::new(knows)), tls, pages })
 }
 
@@ -131,11 +131,11 @@ pub(super) fn load_peer_security(args: &RunArgs) -> Result<Option<TlsConfig>, Fa
 pub(super) fn check_exposed_addresses(
     args: &RunArgs,
     entry: &AccessControl,
-    doors: &[(&Endpoint, SocketAddr)],
+    endpoints: &[(&Endpoint, SocketAddr)],
     own: SocketAddr,
 ) -> Result<(), Failure> {
-    let mut unguarded = doors.iter().filter(|(door, address)| {
-        entry.knows.is_some() && !door.has_passwords && !address.ip().is_loopback()
+    let mut unguarded = endpoints.iter().filter(|(endpoint, address)| {
+        entry.knows.is_some() && !endpoint.has_passwords && !address.ip().is_loopback()
     });
     if let Some((Endpoint { protocol, .. }, address)) = unguarded.next() {
         return Err(Failure::configuration(format!(
@@ -153,15 +153,15 @@ pub(super) fn check_exposed_addresses(
         return Ok(());
     }
     let has_both = entry.knows.is_some() && entry.tls.is_some();
-    let why = |door: &Endpoint| match door.has_passwords {
+    let why = |endpoint: &Endpoint| match endpoint.has_passwords {
         true if has_both => None,
         true => Some("pass --passwords, --tls-cert and --tls-key".to_owned()),
-        false => Some(format!("{} does not support passwords", door.protocol)),
+        false => Some(format!("{} does not support passwords", endpoint.protocol)),
     };
-    let doors = doors.iter().map(|(door, address)| (*address, why(door)));
+    let endpoints = endpoints.iter().map(|(endpoint, address)| (*address, why(endpoint)));
     let unsigned = "members do not authenticate each other; pass --members-ca";
     let own = (own, args.members_ca.is_none().then(|| unsigned.to_owned()));
-    let open = doors.chain([own]).filter(|(address, _)| !address.ip().is_loopback());
+    let open = endpoints.chain([own]).filter(|(address, _)| !address.ip().is_loopback());
     match open.filter_map(|(address, why)| Some((address, why?))).next() {
         None => Ok(()),
         Some((address, why)) => Err(Failure::configuration(format!(

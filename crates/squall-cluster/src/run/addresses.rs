@@ -12,7 +12,7 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 
 /// The offset from a member's client port to its port for other members.
-const MEMBER_PORTS: u16 = 10_000;
+const PEER_PORT_OFFSET: u16 = 10_000;
 
 /// Parses the member list and sorts it by name, so that the order on the command line does not
 /// matter.
@@ -53,8 +53,8 @@ pub(crate) fn parse_peer(text: &str, is_alone: bool) -> Result<Peer, Failure> {
 
 /// Validates a member's name, which is also used as a directory name.
 pub(crate) fn check_name(name: &str) -> Result<(), Failure> {
-    let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-_.".contains(&b);
-    if name.is_empty() || name.starts_with(['.', '-']) || !name.bytes().all(is_fit) {
+    let is_allowed = |b: u8| b.is_ascii_alphanumeric() || b"-_.".contains(&b);
+    if name.is_empty() || name.starts_with(['.', '-']) || !name.bytes().all(is_allowed) {
         let text = format!("invalid member name {name:?}: use letters, digits and hyphens");
         return Err(Failure::usage(text));
     }
@@ -113,11 +113,11 @@ pub(super) fn reserve_port(port: u16) -> Option<TcpSocket> {
 /// Checks that `count` members can be given distinct ports, starting from the first member's
 /// `wanted` ports.
 pub(super) fn check_ports(wanted: &[u16], count: u16) -> Result<(), Failure> {
-    let limits = [u16::MAX - MEMBER_PORTS - NODES_MAX, u16::MAX - NODES_MAX];
+    let limits = [u16::MAX - PEER_PORT_OFFSET - NODES_MAX, u16::MAX - NODES_MAX];
     for (at, port) in wanted.iter().enumerate() {
-        let most = limits[at.min(1)];
-        if *port >= most {
-            return Err(Failure::usage(format!("--port: {port} must be below {most}")));
+        let limit = limits[at.min(1)];
+        if *port >= limit {
+            return Err(Failure::usage(format!("--port: {port} must be below {limit}")));
         }
         let is_near = |other: &&u16| **other > 0 && *port > 0 && other.abs_diff(*port) < count;
         if let Some(other) = wanted[..at].iter().find(is_near) {
@@ -140,25 +140,27 @@ pub(super) fn allocate_ports(system: &System, args: &RunArgs) -> Result<Vec<Port
     let is_free =
         |port: u16| (0..args.node_count).all(|at| listen(port.saturating_add(at)).is_ok());
     if args.port.is_empty()
-        && let Some(door) = system.doors.last().filter(|door| door.is_extra && !is_free(door.port))
+        && let Some(endpoint) =
+            system.doors.last().filter(|endpoint| endpoint.is_extra && !is_free(endpoint.port))
     {
         print_stderr(&format!(
             "port {} or one of the following ports is unavailable, so {} is disabled",
-            door.port, door.protocol
+            endpoint.port, endpoint.protocol
         ));
         wanted.pop();
     }
     let mut held = Vec::new();
     for at in 0..args.node_count {
         let of_first = |port: u16| if port == 0 { 0 } else { port + at };
-        let doors = wanted.iter().map(|port| listen(of_first(*port)));
-        let doors = doors.collect::<Result<Vec<_>, _>>()?;
-        let member = if wanted[0] == 0 { 0 } else { wanted[0] + at + MEMBER_PORTS };
+        let listeners = wanted.iter().map(|port| listen(of_first(*port)));
+        let listeners = listeners.collect::<Result<Vec<_>, _>>()?;
+        let member = if wanted[0] == 0 { 0 } else { wanted[0] + at + PEER_PORT_OFFSET };
         // The user did not choose this port, and an outgoing connection may be using it, so fall
         // back to any free one.
-        held.push((doors, listen(member).or_else(|_| listen(0))?));
+        held.push((listeners, listen(member).or_else(|_| listen(0))?));
     }
     // All listeners were open at the same time, so their ports are distinct.
-    let ports = held.into_iter().map(|(doors, member)| Ports::from_listeners(doors, member));
+    let ports =
+        held.into_iter().map(|(listeners, member)| Ports::from_listeners(listeners, member));
     ports.collect::<io::Result<_>>().map_err(|error| Failure::environment(error.to_string()))
 }

@@ -8,7 +8,8 @@ pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
     let (name, count) = (system.name, args.node_count);
     let chosen = system.ports(args);
     // Optional listeners that were not requested stay closed.
-    let inside: Vec<_> = system.doors[..chosen.len()].iter().map(|door| door.port).collect();
+    let inside: Vec<_> =
+        system.doors[..chosen.len()].iter().map(|endpoint| endpoint.port).collect();
     let chosen = chosen.into_iter().zip(&inside);
     // Port 0 means any free port, which cannot be known in advance, so use the default.
     let chosen: Vec<_> =
@@ -63,7 +64,8 @@ pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
              \"{name}\", \"--probe\", \"--listen\", \"{own}\"]\n      interval: 5s\n"
         ));
     }
-    let workers = if system.worker.is_some() && !args.no_workers { workers::COUNT } else { 0 };
+    let workers =
+        if system.worker.is_some() && !args.no_workers { workers::WORKER_COUNT } else { 0 };
     let all: Vec<_> = (1..=count).map(|n| format!("http://n{n}:{}", inside[0])).collect();
     for worker in 1..=workers {
         text.push_str(&format!(

@@ -20,9 +20,9 @@ use squall_terminal::out::{print_stderr, print_stdout, shell_quote};
 use squall_terminal::stop;
 
 /// How long to wait for the members to start listening.
-pub(super) const READY_MAX: Duration = Duration::from_secs(10);
+pub(super) const READY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for the first leader, which is needed only for the startup message.
-const LEADER_MAX: Duration = Duration::from_secs(3);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often to retry reading from the terminal, which fails in a background job.
 const STDIN_RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -38,13 +38,13 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
     let ports = allocate_ports(system, args)?;
     let profile = Profile { name: system.name, clients: &system.clients, panel: system.panel };
     let (members, watch) = Members::start(profile, build_launches(system, args, &ports)?)?;
-    if let Some(code) = watch.wait_until_reachable(READY_MAX) {
+    if let Some(code) = watch.wait_until_reachable(READY_TIMEOUT) {
         // The member has already printed its error.
         return Ok(code);
     }
     let mut text =
         open_page(&members, profile, PageArgs { page: args.page, no_page: args.no_page })?;
-    watch.wait_for_leader(LEADER_MAX);
+    watch.wait_for_leader(LEADER_TIMEOUT);
     let leader =
         members.describe_leaders().unwrap_or_else(|| "No leader has been elected yet.".to_owned());
     let workers = match system.worker.is_some() && !args.no_workers {
@@ -63,7 +63,7 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
     print_stdout(&text)?;
     members.set_workers(workers);
     members.discard_pending_events();
-    read_commands(members);
+    spawn_command_reader(members);
     let code = watch.run_until_shutdown();
     args.trace.as_deref().map_or(Ok(()), merge_traces)?;
     Ok(code)
@@ -106,11 +106,11 @@ fn build_launches(
     let data = system.data_dir(args);
     let launch = |(number, (name, ports)): (u16, &(String, &Ports))| {
         let clients = SocketAddr::from((Ipv4Addr::LOCALHOST, ports.client_ports[0]));
-        let doors: Vec<_> =
+        let endpoints: Vec<_> =
             ports.client_ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
         let words = ["run", system.name, "--with-parent", "--me", name, "--members"];
         let mut command: Vec<_> = words.iter().map(Into::into).collect();
-        command.extend([members.join(",").into(), "--listen".into(), doors.join(",").into()]);
+        command.extend([members.join(",").into(), "--listen".into(), endpoints.join(",").into()]);
         command.extend(["--data".into(), data.clone().into()]);
         if io::stderr().is_terminal() {
             // In a terminal, the parent reports these events as sentences instead.
@@ -153,15 +153,16 @@ fn format_members(system: &System, args: &RunArgs, ports: &[Ports]) -> String {
             false => String::new(),
         };
         let data = data.display().to_string();
-        let doors = system.doors.iter().zip(&ports.client_ports);
-        let doors: String = doors.map(|(it, port)| format!("{}{port}    ", it.client)).collect();
-        text.push_str(&format!("  n{number}  {doors}{}{joins}\n", shell_quote(&data)));
+        let endpoints = system.doors.iter().zip(&ports.client_ports);
+        let endpoints: String =
+            endpoints.map(|(it, port)| format!("{}{port}    ", it.client)).collect();
+        text.push_str(&format!("  n{number}  {endpoints}{}{joins}\n", shell_quote(&data)));
     }
     text
 }
 
 /// Executes typed commands on a new thread until end of file.
-pub(super) fn read_commands(members: Members) {
+pub(super) fn spawn_command_reader(members: Members) {
     thread::spawn(move || {
         stop::fail_background_reads();
         let (mut line, is_script) = (Vec::new(), !io::stdin().is_terminal());

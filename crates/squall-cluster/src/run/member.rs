@@ -29,17 +29,17 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     })?;
     args.recover.as_ref().map_or(Ok(()), |name| check_is_member(name, &names))?;
     let own = resolve_address(&members[place].address)?;
-    let doors = match &args.listen[..] {
+    let endpoints = match &args.listen[..] {
         [] => system.ports(args).into_iter().map(|port| SocketAddr::new(own.ip(), port)).collect(),
         chosen => chosen.iter().map(|text| resolve_address(text)).collect::<Result<Vec<_>, _>>()?,
     };
     let announced = args.announce.clone();
-    announced.as_deref().map_or(Ok(()), check_announced)?;
+    announced.as_deref().map_or(Ok(()), check_announce_flag)?;
     let passwords = args.passwords.as_deref().map(read_passwords).transpose()?.unwrap_or_default();
     let entry = load_access_config(args, &passwords)?;
     let metrics = args.metrics.as_deref().map(resolve_address).transpose()?;
-    let open = system.doors.iter().zip(doors.iter().copied());
-    let open: Vec<_> = open.chain(metrics.map(|address| (&METRICS, address))).collect();
+    let open = system.doors.iter().zip(endpoints.iter().copied());
+    let open: Vec<_> = open.chain(metrics.map(|address| (&METRICS_ENDPOINT, address))).collect();
     check_exposed_addresses(args, &entry, &open, own)?;
     RequiredClaims::set(args);
     let memory_limit = memory_limit(args, 1).filter(|bytes| *bytes > 0);
@@ -53,7 +53,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
         contents: Arc::clone(&contents),
     });
     let mut watched = None;
-    let options = build_options(args, (members, place), doors[0], data);
+    let options = build_options(args, (members, place), endpoints[0], data);
     let mut ready = |handle: Handle| {
         security.iter().for_each(|security| handle.enable_tls(security.clone()));
         supervise(&handle, args, memory_limit);
@@ -65,14 +65,14 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
             }
         }
         if args.with_parent {
-            channel::serve_parent(Box::new(channel::Replica(handle, names.clone())));
+            channel::serve_parent_commands(Box::new(channel::Replica(handle, names.clone())));
         }
     };
     let (levels, jwt_secrets, contents) =
         (args.level.clone(), read_jwt_secrets(args)?, contents.clone());
     let start = StartConfig {
         options,
-        doors,
+        doors: endpoints,
         announced,
         entry,
         passwords,
@@ -105,7 +105,7 @@ fn build_options(
     clients: SocketAddr,
     data: PathBuf,
 ) -> Options {
-    NAME.get_or_init(|| members[me].name.clone());
+    MEMBER_NAME.get_or_init(|| members[me].name.clone());
     let recovers = args.recover.as_ref() == Some(&members[me].name);
     let (trace, fail_sync) = (args.trace.clone(), args.fail_sync);
     Options { members, me, clients, data, recovers, trace, fail_sync, remark: log }
@@ -125,7 +125,7 @@ fn resolve_members(
         (Some(list), _) => list,
         (None, Some(at)) => {
             let recovers = args.recover.as_deref() == Some(me);
-            operations::join(system, (me, data), (at, security), recovers)?
+            operations::join_cluster(system, (me, data), (at, security), recovers)?
         }
         (None, None) => {
             let founders = args.founders.map_or(given.len(), usize::from);
@@ -142,26 +142,26 @@ pub(super) fn memory_limit(args: &RunArgs, count: u16) -> Option<u64> {
 }
 
 /// Describes the metrics listener for the access check.
-const METRICS: Endpoint = Endpoint::http(0);
+const METRICS_ENDPOINT: Endpoint = Endpoint::http(0);
 
 /// Validates `--announce`, whose value ends up in clients' URLs and in the page's content security
 /// policy.
-fn check_announced(address: &str) -> Result<(), Failure> {
-    let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-.:[]".contains(&b);
+fn check_announce_flag(address: &str) -> Result<(), Failure> {
+    let is_allowed = |b: u8| b.is_ascii_alphanumeric() || b"-.:[]".contains(&b);
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-    if port.is_none_or(|port| port == 0) || !address.bytes().all(is_fit) {
+    if port.is_none_or(|port| port == 0) || !address.bytes().all(is_allowed) {
         return Err(Failure::usage(format!("--announce: {address:?} is not a HOST:PORT address")));
     }
     Ok(())
 }
 
 /// The name of the member that runs in this process.
-static NAME: OnceLock<String> = OnceLock::new();
+static MEMBER_NAME: OnceLock<String> = OnceLock::new();
 
 /// Prints a log line with a timestamp and the member's name, since local members share a terminal.
 fn log(text: &str) {
     let time = jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S%.3f");
-    print_stderr(&format!("{time} {}: {text}", NAME.get().map_or("", String::as_str)));
+    print_stderr(&format!("{time} {}: {text}", MEMBER_NAME.get().map_or("", String::as_str)));
 }
 
 /// Converts a member's error into its exit code and message.

@@ -24,7 +24,7 @@ use crate::system::{Descriptor as System, Endpoint, StartConfig};
 
 const NODES_MAX: u16 = 9;
 /// A member that does not accept a connection within this time is unhealthy.
-const PROBE_MAX: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the default data directory, which is named after the system unless that directory holds
 /// a program. `squall new` uses the same name, so resetting the data would otherwise delete the
@@ -55,10 +55,10 @@ impl System {
             _ => args.port.get(at).copied(),
         };
         let is_chosen = !args.port.is_empty() || args.me.is_some();
-        let doors = self.doors.iter().enumerate();
-        let doors =
-            doors.filter(|(at, door)| !(door.is_extra && is_chosen && chosen(*at).is_none()));
-        doors.map(|(at, door)| chosen(at).unwrap_or(door.port)).collect()
+        let endpoints = self.doors.iter().enumerate();
+        let endpoints = endpoints
+            .filter(|(at, endpoint)| !(endpoint.is_extra && is_chosen && chosen(*at).is_none()));
+        endpoints.map(|(at, endpoint)| chosen(at).unwrap_or(endpoint.port)).collect()
     }
 }
 
@@ -83,7 +83,7 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
         return workers::run_worker(system, name, &args.listen, args.with_parent);
     }
     if args.probe {
-        return probe(&args.listen);
+        return probe_addresses(&args.listen);
     }
     if args.jwt_secrets.is_some() && !system.accepts_tokens {
         return Err(Failure::usage(format!("--jwt-secrets: {name} does not accept tokens")));
@@ -94,7 +94,7 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     check_levels(systems, system, &args.level)?;
     for (name, count) in [("--port", args.port.len()), ("--listen", args.listen.len())] {
         if count > system.doors.len() {
-            let known: Vec<_> = system.doors.iter().map(|door| door.protocol).collect();
+            let known: Vec<_> = system.doors.iter().map(|endpoint| endpoint.protocol).collect();
             let text = format!("{name}: {} supports only {}", system.name, known.join(" and "));
             return Err(Failure::usage(text));
         }
@@ -146,10 +146,10 @@ fn check_founders(system: &System, args: &RunArgs, founders: u16) -> Result<(), 
 }
 
 /// Returns exit code 0 if every address accepts connections. Used for container health checks.
-fn probe(addresses: &[String]) -> Result<u8, Failure> {
+fn probe_addresses(addresses: &[String]) -> Result<u8, Failure> {
     let is_open = |address: &String| {
         let address = addresses::resolve_address(address)?;
-        Ok(TcpStream::connect_timeout(&address, PROBE_MAX).is_ok())
+        Ok(TcpStream::connect_timeout(&address, PROBE_TIMEOUT).is_ok())
     };
     let all = addresses.iter().map(is_open).collect::<Result<Vec<_>, Failure>>()?;
     Ok(u8::from(all.contains(&false)))

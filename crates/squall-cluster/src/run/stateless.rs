@@ -9,8 +9,8 @@ use squall_terminal::out::print_stdout;
 use squall_terminal::stop;
 use tokio::net::TcpSocket;
 
-use super::local_cluster::{READY_MAX, open_page, read_commands};
-use crate::channel::{Supervised, serve_parent};
+use super::local_cluster::{READY_TIMEOUT, open_page, spawn_command_reader};
+use crate::channel::{Supervised, serve_parent_commands};
 use crate::members::{Launch, Members};
 use crate::{ClientProfile, Panel};
 
@@ -52,7 +52,7 @@ impl ChildArgs {
     pub fn attach(&self, member: Box<dyn Supervised>) {
         if self.with_parent {
             member.deafen(self.deaf_to.clone());
-            serve_parent(member);
+            serve_parent_commands(member);
         }
     }
 }
@@ -100,7 +100,7 @@ pub fn supervise(
 ) -> Result<u8, Failure> {
     stop::install_handler();
     let (members, watch) = Members::start(profile, launches)?;
-    if let Some(code) = watch.wait_until_reachable(READY_MAX) {
+    if let Some(code) = watch.wait_until_reachable(READY_TIMEOUT) {
         return Ok(code);
     }
     let (page, example) = (open_page(&members, profile, page)?, profile.clients.example);
@@ -108,6 +108,6 @@ pub fn supervise(
         "{page}\n{listing}\nType what to do: {example}, status.\nPress Ctrl-C to stop."
     ))?;
     members.discard_pending_events();
-    read_commands(members);
+    spawn_command_reader(members);
     Ok(watch.run_until_shutdown())
 }

@@ -12,7 +12,7 @@ use crate::members::Worker;
 use squall_terminal::exit::Failure;
 
 /// The number of workers.
-pub(super) const COUNT: usize = 3;
+pub(super) const WORKER_COUNT: usize = 3;
 
 /// Starts the workers for the members that listen on `ports`.
 pub(super) fn start(system: &str, ports: &[Ports]) -> Result<Vec<Worker>, Failure> {
@@ -24,7 +24,7 @@ pub(super) fn start(system: &str, ports: &[Ports]) -> Result<Vec<Worker>, Failur
         let args = ["run", system, "--work-as", &name, "--listen", &members, "--with-parent"];
         Worker::start(&name, program.clone(), args.map(Into::into).into())
     };
-    Ok((1..=COUNT).map(start).collect::<io::Result<_>>()?)
+    Ok((1..=WORKER_COUNT).map(start).collect::<io::Result<_>>()?)
 }
 
 /// Formats the list of workers for the terminal.

@@ -134,13 +134,13 @@ fn combinations(varied: &[VariedFlag], typed: &[OsString]) -> Result<Vec<Combina
 
 /// Returns the command line, with the random seed added if one was drawn.
 fn repro_command(typed: &[OsString], drawn: Option<u64>) -> String {
-    let words = typed.iter().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let words = typed.iter().skip(1).map(|arg| arg.to_string_lossy().into_owned());
     let mut words: Vec<_> = ["squall".to_owned()].into_iter().chain(words).collect();
     if let Some(seed) = drawn {
-        let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+        let end = words.iter().position(|arg| arg == "--").unwrap_or(words.len());
         words.splice(end..end, ["--seed".to_owned(), format!("0x{seed:x}")]);
     }
-    words.iter().map(|word| shell_quote(word)).collect::<Vec<_>>().join(" ")
+    words.iter().map(|arg| shell_quote(arg)).collect::<Vec<_>>().join(" ")
 }
 
 /// Formats a varied value for display.
@@ -166,17 +166,18 @@ impl Bench {
             let plan = plan(&request.settings, request.seed.unwrap_or(seed));
             let mut plan =
                 Arc::new(request.cluster.iter().fold(plan, |plan, it| it.adapt_plan(plan)));
-            let kept = Store::new(&request.store).create_run(&plan.workload, &run_dir_name())?;
-            let done = execute_plan(&mut plan, &kept, request.log_options)
-                .inspect_err(|_| kept.abandon())?;
-            let judged = done.0;
+            let saved_run =
+                Store::new(&request.store).create_run(&plan.workload, &run_dir_name())?;
+            let done = execute_plan(&mut plan, &saved_run, request.log_options)
+                .inspect_err(|_| saved_run.abandon())?;
+            let checked = done.0;
             let row = RunResult {
                 values: values.clone(),
                 plan,
-                verdict: judged.word,
-                reason: judged.explain_verdict(),
-                metrics: metric_values(&judged.results),
-                dir: kept.path,
+                verdict: checked.word,
+                reason: checked.explain_verdict(),
+                metrics: metric_values(&checked.results),
+                dir: saved_run.path,
             };
             if request.is_json {
                 print_stdout(&self.json_run_line(&row))?;
@@ -215,18 +216,18 @@ impl Bench {
 
     /// Writes the table and the plots, and returns their paths.
     fn save(&self, store: &str, workload: &str) -> Result<Vec<PathBuf>, Failure> {
-        let kept = Store::new(store).create_run(workload, &run_dir_name())?;
+        let saved_run = Store::new(store).create_run(workload, &run_dir_name())?;
         let mut files = vec![("md", self.to_markdown().into_bytes())];
         match self.plot().render_files() {
             Ok(drawn) => files.extend(drawn),
             Err(error) => print_stderr(&format!("squall: cannot draw the comparison: {error}")),
         }
         let put = |(kind, bytes): (&str, Vec<u8>)| {
-            let path = kept.path.join(format!("bench.{kind}"));
+            let path = saved_run.path.join(format!("bench.{kind}"));
             let failed = |error| format!("cannot write {}: {error}", path.display());
             fs::write(&path, bytes).map_err(|error| Failure::input_output(failed(error)))?;
             Ok(path)
         };
-        files.into_iter().map(put).collect::<Result<_, _>>().inspect_err(|_| kept.abandon())
+        files.into_iter().map(put).collect::<Result<_, _>>().inspect_err(|_| saved_run.abandon())
     }
 }

@@ -22,7 +22,7 @@ const COLUMNS: &[(&str, &str)] = &[
 ];
 
 /// Maximum number of failing runs to explain.
-const EXPLAINED_MAX: usize = 10;
+const EXPLAINED_RUNS_MAX: usize = 10;
 
 impl Bench {
     /// Returns a title such as `broadcast by topology and rate`.
@@ -122,19 +122,19 @@ impl Bench {
     /// Appends the reason and the replay command for each run that did not pass.
     fn write_failures(&self, paint: Painter, text: &mut String) {
         let bad: Vec<_> = self.rows.iter().filter(|row| row.verdict != RunVerdict::Held).collect();
-        for row in bad.iter().take(EXPLAINED_MAX) {
+        for row in bad.iter().take(EXPLAINED_RUNS_MAX) {
             let (name, why) =
                 (self.format_combination(&row.values), row.reason.as_deref().unwrap_or_default());
-            let word = colorize(row.verdict, row.verdict.as_str(), paint);
+            let verdict = colorize(row.verdict, row.verdict.as_str(), paint);
             let dir = row.dir.display().to_string();
             text.push_str(&format!(
-                "  {word}  {}  {}\n",
+                "  {verdict}  {}  {}\n",
                 escape_for_display(&name),
                 escape_for_display(why)
             ));
             text.push_str(&format!("      squall replay {}\n", shell_quote(&dir)));
         }
-        if let Some(more) = bad.len().checked_sub(EXPLAINED_MAX).filter(|more| *more > 0) {
+        if let Some(more) = bad.len().checked_sub(EXPLAINED_RUNS_MAX).filter(|more| *more > 0) {
             text.push_str(&format!("  … and {more} more runs that did not pass\n"));
         }
         if !bad.is_empty() {
@@ -148,8 +148,8 @@ fn column_widths(cells: &[Vec<String>]) -> Vec<usize> {
     (0..cells[0].len()).map(|column| width(column).unwrap_or(0)).collect()
 }
 
-fn colorize(word: RunVerdict, text: &str, paint: Painter) -> String {
-    match word {
+fn colorize(verdict: RunVerdict, text: &str, paint: Painter) -> String {
+    match verdict {
         RunVerdict::Held => paint.success(text),
         RunVerdict::Broken | RunVerdict::NodeError => paint.failure(text),
         RunVerdict::Unknown | RunVerdict::NotExercised => paint.warning(text),

@@ -11,7 +11,7 @@ use squall_history::{History, Value, jsonl};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, shell_quote};
 
-use super::flags::{FAILED_CASES, NIL_READS, THIN_AIRS, flag_value_name};
+use super::flags::{FAILED_CAS_VALUES, NIL_READ_VALUES, THIN_AIR_VALUES, flag_value_name};
 
 /// Returns the header settings that make a counterexample use the same options as the full history.
 /// `check` holds the settings from the full history's header.
@@ -21,36 +21,39 @@ pub(super) fn header_settings(
     is_keyed: bool,
     check: &Value,
 ) -> Value {
-    let word = |word: Option<&'static str>| word.map_or(Value::Nil, Value::str);
+    let to_value = |to_value: Option<&'static str>| to_value.map_or(Value::Nil, Value::str);
     let models: Vec<_> = reading.models().iter().map(|model| model.friendly()).collect();
-    let mut told = vec![("model", Value::str(checker.name))];
+    let mut settings = vec![("model", Value::str(checker.name))];
     let pairs = |pairs: &[(Value, Value)]| {
         pairs.iter().map(|(key, value)| Value::list([key.clone(), value.clone()])).collect()
     };
     if checker.has_initial() {
-        told.push(("initial", pairs(&reading.registers.initial)));
+        settings.push(("initial", pairs(&reading.registers.initial)));
     }
     if checker.has_models {
-        told.push(("consistency_models", models.join(",").into()));
+        settings.push(("consistency_models", models.join(",").into()));
         let Registers { linearizable_keys, sequential_keys, .. } = reading.registers;
-        told.push(("linearizable_keys", linearizable_keys.into()));
-        told.push(("sequential_keys", sequential_keys.into()));
-        told.push(("thin_air", word(flag_value_name(THIN_AIRS, reading.registers.thin_air))));
+        settings.push(("linearizable_keys", linearizable_keys.into()));
+        settings.push(("sequential_keys", sequential_keys.into()));
+        settings.push((
+            "thin_air",
+            to_value(flag_value_name(THIN_AIR_VALUES, reading.registers.thin_air)),
+        ));
         let orders = reading.registers.version_order.iter();
         let orders = orders.map(|(key, values)| (key.clone(), Value::list(values.iter().cloned())));
-        told.push(("version_order", pairs(&orders.collect::<Vec<_>>())));
+        settings.push(("version_order", pairs(&orders.collect::<Vec<_>>())));
     } else {
-        told.push(("nil_read", word(flag_value_name(NIL_READS, reading.nil_read))));
+        settings.push(("nil_read", to_value(flag_value_name(NIL_READ_VALUES, reading.nil_read))));
         let failed_cas = match reading.failed_cas {
-            FailedCas::Observe => word(flag_value_name(FAILED_CASES, reading.failed_cas)),
+            FailedCas::Observe => to_value(flag_value_name(FAILED_CAS_VALUES, reading.failed_cas)),
             // Unless `drop` was requested explicitly, the errors of failed operations still count.
             FailedCas::Drop => check.get("failed_cas").cloned().unwrap_or_default(),
         };
-        told.push(("failed_cas", failed_cas));
-        told.push(("independent", is_keyed.into()));
+        settings.push(("failed_cas", failed_cas));
+        settings.push(("independent", is_keyed.into()));
     }
-    told.push(("real_time", reading.has_real_time.into()));
-    Value::record(told)
+    settings.push(("real_time", reading.has_real_time.into()));
+    Value::record(settings)
 }
 
 /// Writes the minimal counterexample of the most severe anomaly that has one, along with the
@@ -58,7 +61,7 @@ pub(super) fn header_settings(
 pub(super) fn write_core(
     to: &str,
     history: &History,
-    told: Value,
+    settings: Value,
     outcome: &Outcome,
 ) -> Result<(), Failure> {
     let mut cores = outcome.anomalies.iter().filter_map(|anomaly| anomaly.core.as_ref());
@@ -72,6 +75,6 @@ pub(super) fn write_core(
     };
     let cannot = |error| Failure::cannot_create(format!("{}: {error}", shell_quote(to)));
     let mut part = core.extract_from(history);
-    part.header.check = told;
+    part.header.check = settings;
     fs::write(to, jsonl::write(&part)).map_err(cannot)
 }

@@ -15,11 +15,11 @@ use squall_terminal::out::shell_quote;
 /// The accepted values of a flag, by name.
 pub(super) type FlagValues<T> = &'static [(&'static str, T)];
 
-pub(super) const NIL_READS: FlagValues<NilRead> =
+pub(super) const NIL_READ_VALUES: FlagValues<NilRead> =
     &[("any", NilRead::Any), ("initial", NilRead::Initial)];
-pub(super) const FAILED_CASES: FlagValues<FailedCas> =
+pub(super) const FAILED_CAS_VALUES: FlagValues<FailedCas> =
     &[("drop", FailedCas::Drop), ("observe", FailedCas::Observe)];
-pub(super) const THIN_AIRS: FlagValues<ThinAir> =
+pub(super) const THIN_AIR_VALUES: FlagValues<ThinAir> =
     &[("broken", ThinAir::Broken), ("initial", ThinAir::Initial)];
 
 /// How the events of a history are ordered.
@@ -29,11 +29,11 @@ pub(super) enum EventOrder {
     Time,
 }
 
-pub(super) const ORDERS: FlagValues<EventOrder> =
+pub(super) const ORDER_VALUES: FlagValues<EventOrder> =
     &[("lines", EventOrder::Lines), ("time", EventOrder::Time)];
 
-pub(super) fn find_flag_value<T: Copy>(rules: FlagValues<T>, word: &str) -> Option<T> {
-    rules.iter().find(|(name, _)| *name == word).map(|(_, rule)| *rule)
+pub(super) fn find_flag_value<T: Copy>(rules: FlagValues<T>, arg: &str) -> Option<T> {
+    rules.iter().find(|(name, _)| *name == arg).map(|(_, rule)| *rule)
 }
 
 pub(super) fn flag_value_name<T: PartialEq>(rules: FlagValues<T>, rule: T) -> Option<&'static str> {
@@ -44,43 +44,43 @@ pub(super) fn parse_number(flag: &str, text: Option<&str>, usual: u64) -> Result
     let Some(text) = text else { return Ok(usual) };
     let wrong = |error: ParseIntError| {
         let is_more = *error.kind() == IntErrorKind::PosOverflow;
-        let most = if is_more { format!(" to {}", u64::MAX) } else { String::new() };
-        Failure::usage(format!("{flag} must be a number from 1{most}, got {text:?}"))
+        let upper_bound = if is_more { format!(" to {}", u64::MAX) } else { String::new() };
+        Failure::usage(format!("{flag} must be a number from 1{upper_bound}, got {text:?}"))
     };
     text.parse::<NonZeroU64>().map(NonZeroU64::get).map_err(wrong)
 }
 
 pub(super) fn parse_flag_value<T: Copy>(
     flag: &str,
-    word: Option<&str>,
+    arg: Option<&str>,
     known: FlagValues<T>,
 ) -> Result<Option<T>, Failure> {
-    let Some(word) = word else { return Ok(None) };
+    let Some(arg) = arg else { return Ok(None) };
     let names: Vec<_> = known.iter().map(|(name, _)| *name).collect();
-    let wrong = || Failure::usage(format!("{flag} must be {}, got {word:?}", names.join(" or ")));
-    find_flag_value(known, word).map(Some).ok_or_else(wrong)
+    let wrong = || Failure::usage(format!("{flag} must be {}, got {arg:?}", names.join(" or ")));
+    find_flag_value(known, arg).map(Some).ok_or_else(wrong)
 }
 
 /// Parses a comma-separated list of consistency models.
 pub(crate) fn parse_models(list: Option<&str>) -> Result<Vec<Model>, Failure> {
     let names: Vec<_> = Model::all().map(Model::friendly).collect();
     let words = list.into_iter().flat_map(|list| list.split(',')).map(str::trim);
-    let model = |word: &str| {
+    let model = |name: &str| {
         let wrong = || {
             Failure::usage(squall_terminal::suggestions::unknown_name_message(
                 "consistency model",
-                word,
+                name,
                 &names,
             ))
         };
-        Model::from_name(word).ok_or_else(wrong)
+        Model::from_name(name).ok_or_else(wrong)
     };
     words.map(model).collect()
 }
 
 /// Returns the known facts and assumptions about the registers in transactions.
 pub(super) fn parse_register_options(args: &CheckArgs) -> Result<Registers, Failure> {
-    let thin_air = parse_flag_value("--thin-air", args.thin_air.as_deref(), THIN_AIRS);
+    let thin_air = parse_flag_value("--thin-air", args.thin_air.as_deref(), THIN_AIR_VALUES);
     let mut known = Registers {
         sequential_keys: args.assume_sequential_keys,
         linearizable_keys: args.assume_linearizable_keys,

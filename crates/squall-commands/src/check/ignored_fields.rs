@@ -34,13 +34,13 @@ pub(super) fn ignored_field_note(
     checker: &Checker,
     history: &History,
     reading: &CheckSettings,
-    (outcome, shown): (&Outcome, &str),
+    (outcome, file_name): (&Outcome, &str),
 ) -> Result<Option<String>, Failure> {
     match SuspectField::find(checker, history, reading, outcome) {
         Some(it) if it.is_success_assumed => {
-            Err(Failure::data(format!("{shown}: {}", it.question())))
+            Err(Failure::data(format!("{file_name}: {}", it.format_question())))
         }
-        marker => Ok(marker.map(|marker| marker.note())),
+        marker => Ok(marker.map(|marker| marker.format_note())),
     }
 }
 
@@ -84,7 +84,7 @@ impl SuspectField {
         Some(Self { description, is_success_assumed: is_one_line })
     }
 
-    fn question(&self) -> String {
+    fn format_question(&self) -> String {
         format!(
             "the verdict depends on whether the requests with {} succeeded; if their outcome is \
              unknown, give them \"type\":\"info\"; if they did, remove that field",
@@ -92,7 +92,7 @@ impl SuspectField {
         )
     }
 
-    fn note(&self) -> String {
+    fn format_note(&self) -> String {
         format!(
             "{} was ignored; if it marks an unknown outcome, there is no violation, and those \
              events need the type `info`",

@@ -16,8 +16,8 @@ const ETCD_MODEL: &str = "kv-delete";
 impl CheckRequest<'_> {
     /// Returns the detected format if it differs from the requested one.
     fn detect_other_format(&self, begin: &[u8]) -> Option<&'static Format> {
-        let asked = self.format?;
-        formats::detect(begin).filter(|seen| seen.name != asked.name)
+        let requested = self.format?;
+        formats::detect(begin).filter(|seen| seen.name != requested.name)
     }
 
     /// Reads a file and returns its format and history.
@@ -25,14 +25,14 @@ impl CheckRequest<'_> {
         &self,
         file: &str,
     ) -> Result<(&'static Format, jsonl::ParsedHistory), Failure> {
-        let shown = shell_quote(file);
-        let cannot = |error| Failure::no_input(format!("{shown}: {error}"));
+        let file_name = shell_quote(file);
+        let cannot = |error| Failure::no_input(format!("{file_name}: {error}"));
         let mut input = open_input(file).map_err(cannot)?;
         let dialect = Dialect::detect(input.fill_buf().map_err(cannot)?);
         if let Some(dialect) = dialect {
             let mut text = Vec::new();
             input.read_to_end(&mut text).map_err(cannot)?;
-            input = Box::new(Cursor::new(self.convert(dialect, &text, &shown)?));
+            input = Box::new(Cursor::new(self.convert(dialect, &text, &file_name)?));
         }
         let other = self.detect_other_format(input.fill_buf().map_err(cannot)?);
         let advice = match other {
@@ -43,11 +43,11 @@ impl CheckRequest<'_> {
             None => "; use --skip-bad-lines to skip it".to_owned(),
         };
         let bad = |format: &Format, problem| {
-            Failure::data(format!("{shown}, read as {}: {problem}{advice}", format.title))
+            Failure::data(format!("{file_name}, read as {}: {problem}{advice}", format.title))
         };
         // Large histories are usually in JSON lines, so stream that format line by line.
         let own = formats::find("jsonl")
-            .filter(|own| self.format.is_none_or(|asked| asked.name == own.name));
+            .filter(|own| self.format.is_none_or(|chosen| chosen.name == own.name));
         if let Some(own) = own.filter(|_| !self.skips_bad_lines)
             && (self.format.is_some() || (own.looks_like)(input.fill_buf().map_err(cannot)?))
         {
@@ -61,8 +61,8 @@ impl CheckRequest<'_> {
             if self.skips_bad_lines { formats::detect_skipping_bad_lines } else { formats::detect };
         let format = self.format.or_else(|| detect(&text)).ok_or_else(|| {
             if text.starts_with(&[0x1f, 0x8b]) {
-                let read = format!("gzip -dc {shown} | squall check -");
-                return Failure::data(format!("{shown} is compressed; run: {read}"));
+                let read = format!("gzip -dc {file_name} | squall check -");
+                return Failure::data(format!("{file_name} is compressed; run: {read}"));
             }
             let has_events = |format: &&Format| {
                 let read = format.read_without_bad_lines(&text);
@@ -70,13 +70,13 @@ impl CheckRequest<'_> {
             };
             if let Some(format) = formats::detect_skipping_bad_lines(&text).filter(has_events) {
                 return Failure::data(format!(
-                    "{shown} does not begin with a history; use --skip-bad-lines to skip the \
+                    "{file_name} does not begin with a history; use --skip-bad-lines to skip the \
                      first lines and read the rest as {}",
                     format.title
                 ));
             }
             let what = if text.trim_ascii().is_empty() { "is empty" } else { "is not a history" };
-            Failure::data(format!("{shown} {what}; supported formats: {}", known()))
+            Failure::data(format!("{file_name} {what}; supported formats: {}", known()))
         })?;
         let read = if self.skips_bad_lines {
             format.read_without_bad_lines(&text)
@@ -86,15 +86,15 @@ impl CheckRequest<'_> {
         Ok((format, read.map_err(|problem| bad(format, problem))?))
     }
 
-    fn convert(&self, dialect: Dialect, text: &[u8], shown: &str) -> Result<Vec<u8>, Failure> {
-        let wrong = |why: String| Failure::data(format!("{shown}: {why}"));
+    fn convert(&self, dialect: Dialect, text: &[u8], file_name: &str) -> Result<Vec<u8>, Failure> {
+        let wrong = |why: String| Failure::data(format!("{file_name}: {why}"));
         let mut lines = dialect.convert(text, &self.op_names).map_err(wrong)?;
         if dialect == Dialect::Etcd {
             if self.checker.is_some_and(|checker| checker.name != ETCD_MODEL) {
                 let why = "a report from etcd's robustness tests can only be checked with --model";
                 return Err(wrong(format!("{why} {ETCD_MODEL}")));
             }
-            print_stderr(&format!("squall: {shown}: {ETCD_NOTE}"));
+            print_stderr(&format!("squall: {file_name}: {ETCD_NOTE}"));
             let check = serde_json::json!({ "model": ETCD_MODEL });
             let header = format!("{{\"type\":\"history\",\"check\":{check}}}\n");
             lines.splice(..0, header.into_bytes());

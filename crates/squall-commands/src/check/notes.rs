@@ -11,7 +11,7 @@ use squall_history::{Event, History, Kind, Problem, ProblemCode, Value, shorten,
 use squall_terminal::out::shell_quote;
 
 /// Maximum number of field names to list in a note.
-const FIELDS_SHOWN: usize = 8;
+const LISTED_FIELDS_MAX: usize = 8;
 /// Maximum number of distinct values to track per field.
 const VALUES_MAX: usize = 100;
 /// Maximum length of a field value in a message, in characters.
@@ -105,33 +105,33 @@ pub(super) fn unparsed_transaction_error(history: &History) -> Option<String> {
 }
 
 /// Returns the message that asks the user to resolve an ambiguity that prevents a verdict.
-pub(super) fn ambiguity_question(checker: &Checker, doubt: Ambiguity, shown: &str) -> String {
+pub(super) fn ambiguity_question(checker: &Checker, doubt: Ambiguity, file_name: &str) -> String {
     match doubt {
         Ambiguity::Keys => format!(
-            "{shown}: the verdict depends on whether two-element lists are key-value pairs; add \
-             --independent if they are, or --no-independent if they are plain values"
+            "{file_name}: the verdict depends on whether two-element lists are key-value pairs; \
+             add --independent if they are, or --no-independent if they are plain values"
         ),
         Ambiguity::Names => format!(
-            "{shown}: the verdict depends on whether the values of `acquire` name locks; add \
+            "{file_name}: the verdict depends on whether the values of `acquire` name locks; add \
              --independent if they do, or --no-independent if there is only one lock and they \
              mean something else, such as clients"
         ),
         Ambiguity::KeyTypes => format!(
-            "{shown}: some keys are a number in one event and a string in another, such as 1 and \
-             \"1\", and the verdict depends on whether they are the same; use one type for each \
-             key"
+            "{file_name}: some keys are a number in one event and a string in another, such as 1 \
+             and \"1\", and the verdict depends on whether they are the same; use one type for \
+             each key"
         ),
         Ambiguity::Answers => format!(
-            "{shown}: the verdict depends on whether some responses are [KEY VALUE] pairs or \
+            "{file_name}: the verdict depends on whether some responses are [KEY VALUE] pairs or \
              plain lists; add a \"key\" field to every event to resolve this"
         ),
         Ambiguity::Tokens => format!(
-            "{shown}: the verdict depends on whether the responses 0 and 1 are fencing tokens; if \
-             they are, add --model fenced; if 1 means that the lock was granted, use true and \
+            "{file_name}: the verdict depends on whether the responses 0 and 1 are fencing tokens; \
+             if they are, add --model fenced; if 1 means that the lock was granted, use true and \
              false instead"
         ),
         Ambiguity::Model(other) => format!(
-            "{shown} holds as {other} but is broken as {}, and the file does not specify its \
+            "{file_name} holds as {other} but is broken as {}, and the file does not specify its \
              model; choose one with --model",
             checker.name
         ),
@@ -139,16 +139,16 @@ pub(super) fn ambiguity_question(checker: &Checker, doubt: Ambiguity, shown: &st
 }
 
 /// Returns the message that asks whether `field` identifies objects.
-pub(super) fn key_question(field: &str, shown: &str) -> String {
+pub(super) fn key_question(field: &str, file_name: &str) -> String {
     format!(
-        "{shown}: the verdict depends on whether `{field}` identifies the object of a request; if \
-         it does, rename the field to `key`; if not, add --no-independent"
+        "{file_name}: the verdict depends on whether `{field}` identifies the object of a request; \
+         if it does, rename the field to `key`; if not, add --no-independent"
     )
 }
 
 /// Returns a note that a failing history may involve several objects, whose operations are mixed in
 /// the proof.
-pub(super) fn objects_note(field: &str) -> String {
+pub(super) fn multiple_objects_note(field: &str) -> String {
     format!(
         "if `{field}` identifies the object of a request, rename it to `key`; the history is then \
          still broken, but because of different operations"
@@ -156,11 +156,11 @@ pub(super) fn objects_note(field: &str) -> String {
 }
 
 /// Returns the message that asks whether a field's value means that the request succeeded.
-pub(super) fn status_question(field: &str, value: &Value, shown: &str) -> String {
+pub(super) fn status_question(field: &str, value: &Value, file_name: &str) -> String {
     let value = shorten(value.to_edn(), FIELD_CHARS_MAX);
     format!(
-        "{shown}: the verdict depends on whether a request with `{field}` {value} succeeded; add \
-         a `type` field to such requests: `ok`, `fail` (it did not happen) or `info` (unknown)"
+        "{file_name}: the verdict depends on whether a request with `{field}` {value} succeeded; \
+         add a `type` field to such requests: `ok`, `fail` (it did not happen) or `info` (unknown)"
     )
 }
 
@@ -215,13 +215,13 @@ pub(super) fn contradictory_responses_note(
     let checker = checkers::find(name).filter(|_| verdict != Verdict::Broken)?;
     history.reindex_by_position();
     checker.normalize_with_keys(&mut history, reading.is_keyed);
-    let told = if name == "set" {
+    let note = if name == "set" {
         "the results of `add` and `remove` (whether the element was present) were not checked"
     } else {
         "the totals that `add` returned were not checked"
     };
     let is_broken = checker.check_history(&history, reading).verdict == Verdict::Broken;
-    is_broken.then(|| format!("{told}; if they are exact, the history is broken"))
+    is_broken.then(|| format!("{note}; if they are exact, the history is broken"))
 }
 
 /// Returns a note if ordering the events by timestamp would change the verdict.
@@ -251,14 +251,15 @@ pub(super) fn alternative_verdict_notes(
     outcome: &Outcome,
     guessed: InferredSettings,
 ) -> Vec<String> {
-    let keys = key_note(checker, history, reading, outcome);
+    let keys = key_type_note(checker, history, reading, outcome);
     let is_guessed = guessed.model.then_some(());
-    let stricter = is_guessed.and_then(|()| stricter_note(checker, history, reading, outcome));
+    let stricter =
+        is_guessed.and_then(|()| stricter_model_note(checker, history, reading, outcome));
     keys.into_iter().chain(stricter).collect()
 }
 
 /// Returns a note if the history would fail under a stricter model.
-fn stricter_note(
+fn stricter_model_note(
     checker: &Checker,
     history: &History,
     reading: &CheckSettings,
@@ -273,7 +274,7 @@ fn stricter_note(
 }
 
 /// Returns a note if treating keys such as `1` and `"1"` as distinct affects the result.
-fn key_note(
+fn key_type_note(
     checker: &Checker,
     history: &History,
     reading: &CheckSettings,
@@ -311,7 +312,7 @@ fn ignored_fields_note(history: &History) -> Option<String> {
         !has_values || different.len() > 1 && different.len() * 2 <= *count
     };
     let names = fields.iter().filter(|(_, values)| matters(values)).map(|(name, _)| *name);
-    let names = names.take(FIELDS_SHOWN).collect::<Vec<_>>().join(", ");
+    let names = names.take(LISTED_FIELDS_MAX).collect::<Vec<_>>().join(", ");
     let what = if has_values { "" } else { "no event has a \"value\" field; " };
     (!names.is_empty()).then(|| format!("{what}these fields were ignored: {names}"))
 }

@@ -20,7 +20,7 @@ impl CheckedHistory {
     }
 
     pub(super) fn write_text(&self, file: &str, paint: Painter, out: &mut String) {
-        let word = match self.outcome.verdict {
+        let label = match self.outcome.verdict {
             Verdict::Held => paint.success("✓ held"),
             Verdict::Broken => paint.failure("✗ broken"),
             Verdict::Unknown => paint.warning("? unknown"),
@@ -30,7 +30,7 @@ impl CheckedHistory {
         let n = |n: usize| format_thousands(n as u64);
         let name = if file == STDIN { "standard input" } else { file };
         out.push_str(&format!(
-            "{word}  {}  {}\n",
+            "{label}  {}  {}\n",
             paint.bold(&escape_for_display(name)),
             self.guarantee()
         ));
@@ -68,7 +68,7 @@ impl CheckedHistory {
         for problem in self.outcome.problems.iter().take(3) {
             out.push_str(&format!("      {}\n", escape_for_display(&problem.to_string())));
         }
-        let show = |tone, text: &str| crate::violation_report::apply_tone(paint, tone, text);
+        let show = |tone, text: &str| crate::violation_report::style_fragment(paint, tone, text);
         let anomalies = &self.outcome.anomalies;
         for line in
             text::format_anomalies_with_nodes(anomalies, "the --json output", &show, &self.nodes)
@@ -109,8 +109,8 @@ impl CheckedHistory {
         }
         let goes_on =
             |problem: &Problem| matches!(problem.code, ProblemCode::E04 | ProblemCode::E07);
-        let is_asked = self.flags.contains(" --reuse-processes");
-        if self.outcome.problems.iter().any(goes_on) && !self.checker.has_owners && !is_asked {
+        let has_flag = self.flags.contains(" --reuse-processes");
+        if self.outcome.problems.iter().any(goes_on) && !self.checker.has_owners && !has_flag {
             let command = format!("{same} --reuse-processes");
             next.push((command, "treats a client that continues without a response as new"));
         }
@@ -147,8 +147,8 @@ impl CheckedHistory {
         line["file"] = file.into();
         line["format"] = self.format.name.into();
         line["promise"] = self.guarantee().into();
-        for (name, told) in [("ruled_out", "not"), ("not_ruled_out", "not-ruled-out")] {
-            if let Some(Value::Set(models) | Value::List(models)) = self.outcome.result.get(told) {
+        for (name, key) in [("ruled_out", "not"), ("not_ruled_out", "not-ruled-out")] {
+            if let Some(Value::Set(models) | Value::List(models)) = self.outcome.result.get(key) {
                 line[name] = models.iter().filter_map(Value::as_text).collect();
             }
         }

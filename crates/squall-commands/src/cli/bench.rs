@@ -16,16 +16,16 @@ Examples:
   squall bench broadcast --vary node-count=5,25 --vary latency=10,100 --time-limit 20
   squall bench lin-kv --vary nemesis=,partition,partition+kill";
 
-pub(super) const AFTER: &str = "\
+pub(super) const AFTER_HELP: &str = "\
 Every combination runs with the same seed and is saved like any other test run. Without --bin, runs
 use virtual time, so latencies include messages and disks but not CPU time. The worst verdict
 determines the exit code.";
 
 /// Help heading for `--vary`.
-const COMBINATIONS: &str = "Combinations";
+const VARY_HEADING: &str = "Combinations";
 
 /// Hides the flags that request or report multiple runs of a test, which do not apply here.
-pub(super) fn hide_multi_run(arg: Arg) -> Arg {
+pub(super) fn hide_multi_run_flag(arg: Arg) -> Arg {
     let is_many = ["seeds", "shard", "jobs", "test_count", "double", "no_shrink", "junit"]
         .contains(&arg.get_id().as_str());
     arg.hide(is_many)
@@ -35,7 +35,7 @@ pub(super) fn hide_multi_run(arg: Arg) -> Arg {
 pub struct BenchArgs {
     /// Run the test with each of these values for a flag. Repeat the flag to run all combinations.
     /// Within a value, write + instead of a comma: nemesis=kill,partition+kill.
-    #[arg(long, value_name = "FLAG=A,B,…", help_heading = COMBINATIONS)]
+    #[arg(long, value_name = "FLAG=A,B,…", help_heading = VARY_HEADING)]
     pub(crate) vary: Vec<String>,
     #[command(flatten)]
     pub test: TestArgs,
@@ -51,7 +51,7 @@ pub(crate) struct VariedFlag {
 }
 
 /// Flags that take a comma-separated list.
-const LISTS: &[&str] = &["consistency-models", "nemesis", "nodes"];
+const LIST_FLAGS: &[&str] = &["consistency-models", "nemesis", "nodes"];
 
 impl VariedFlag {
     /// Parses `FLAG=A,B`.
@@ -73,7 +73,7 @@ impl VariedFlag {
             return Err(Failure::usage(text));
         };
         let values = values.split(',').map(str::to_owned).collect();
-        Ok(Self { flag: flag.to_owned(), values, is_list: LISTS.contains(&flag) })
+        Ok(Self { flag: flag.to_owned(), values, is_list: LIST_FLAGS.contains(&flag) })
     }
 }
 
@@ -95,7 +95,7 @@ pub(crate) fn test_args_with_values(
         OsString::from(format!("--{}={value}", varied.flag))
     };
     let mut words = typed.to_vec();
-    let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+    let end = words.iter().position(|arg| arg == "--").unwrap_or(words.len());
     words.splice(end..end, chosen.iter().map(flag));
     match Cli::try_parse_from(words) {
         Ok(Cli { verb: Some(Verb::Bench(args)) }) => Ok(args.test),

@@ -142,10 +142,11 @@ impl CheckArgs {
             ("--assume-sequential-keys", self.assume_sequential_keys),
         ];
         let with_value =
-            with_value.into_iter().filter_map(|(flag, word)| Some((flag, word.as_ref()?)));
+            with_value.into_iter().filter_map(|(flag, value)| Some((flag, value.as_ref()?)));
         let initial = self.initial.iter().map(|pair| ("--initial", pair));
-        let with_value =
-            with_value.chain(initial).map(|(flag, word)| format!(" {flag} {}", shell_quote(word)));
+        let with_value = with_value
+            .chain(initial)
+            .map(|(flag, value)| format!(" {flag} {}", shell_quote(value)));
         let alone =
             alone.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| format!(" {flag}"));
         with_value.chain(alone).collect()

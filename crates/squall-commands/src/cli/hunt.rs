@@ -30,7 +30,7 @@ Exit codes:
   130  interrupted";
 
 /// The flags of `squall test` that do not apply to a hunt, by id.
-pub(crate) const REFUSED: &[(&str, &str)] = &[
+pub(crate) const UNSUPPORTED_FLAGS: &[(&str, &str)] = &[
     ("keep_ports", "--keep-ports"),
     ("outage", "--outage"),
     ("test_count", "--test-count"),
@@ -40,10 +40,10 @@ pub(crate) const REFUSED: &[(&str, &str)] = &[
 ];
 
 /// Adapts the help of the flags that a hunt shares with `squall test`.
-pub fn adapt(arg: Arg) -> Arg {
+pub fn adapt_for_hunt(arg: Arg) -> Arg {
     let varied = |arg: Arg, help: &'static str| arg.help(help).hide_default_value(true);
     match arg.get_id().as_str() {
-        id if REFUSED.iter().any(|(refused, _)| *refused == id) => arg.hide(true),
+        id if UNSUPPORTED_FLAGS.iter().any(|(refused, _)| *refused == id) => arg.hide(true),
         "node_count" => varied(arg, "Number of nodes [default: 3 to 5]"),
         "rate" => varied(arg, "Total requests per second [default: varies]"),
         "time_limit" => varied(arg, "Length of each run, in seconds [default: varies]"),

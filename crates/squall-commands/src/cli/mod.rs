@@ -51,22 +51,22 @@ pub enum Verb {
     /// Run a cluster under faults and check the results that its clients observed.
     #[command(
         before_help = test::EXAMPLES,
-        after_help = test::AFTER,
+        after_help = test::AFTER_HELP,
         allow_negative_numbers = true
     )]
     Test(Box<TestArgs>),
     /// Run a test with several values of a flag, and compare latencies and message counts.
     #[command(
         before_help = bench::EXAMPLES,
-        after_help = bench::AFTER,
+        after_help = bench::AFTER_HELP,
         allow_negative_numbers = true,
-        mut_args = bench::hide_multi_run
+        mut_args = bench::hide_multi_run_flag
     )]
     Bench(Box<BenchArgs>),
     /// Watch a cluster in a browser and inject faults interactively.
     #[command(
         before_help = play::EXAMPLES,
-        after_help = play::AFTER,
+        after_help = play::AFTER_HELP,
         allow_negative_numbers = true,
         mut_args = play::adapt_for_interactive
     )]

@@ -11,7 +11,7 @@ Examples:
   squall play --cluster etcd.toml             real servers
   squall play lin-kv --no-page < script.txt   run a script without a browser";
 
-pub(super) const AFTER: &str = "\
+pub(super) const AFTER_HELP: &str = "\
 Type commands on the page or in the terminal: kill n2, start n2, pause n2, resume n2, cut n1 n3,
 isolate n2, heal, write x 7 at n3, read x at n3, wait 2s, status, finish.
 
@@ -23,19 +23,19 @@ const INTERACTIVE_DEFAULTS: &[(&str, &str, &str)] = &[
     ("time_limit", "1h", "How long the run lasts unless you type finish [default: 1h]"),
     (
         "latency",
-        SLOW,
+        VISIBLE_LATENCY,
         "Mean latency of messages between nodes, in ms [default: 10; in real time: 100]",
     ),
 ];
 /// Flags that do not apply to an interactive run.
 const HIDDEN_FLAGS: &[&str] = &["json", "log_net_send", "log_net_recv", "asserts", "availability"];
 /// Placeholder for a latency that is long enough to make messages visible.
-const SLOW: &str = "visible";
+const VISIBLE_LATENCY: &str = "visible";
 
 /// Adapts a `squall test` flag for interactive use: hides it if it does not apply, or changes its
 /// default.
 pub(super) fn adapt_for_interactive(arg: Arg) -> Arg {
-    let arg = bench::hide_multi_run(arg);
+    let arg = bench::hide_multi_run_flag(arg);
     let id = arg.get_id().as_str().to_owned();
     match INTERACTIVE_DEFAULTS.iter().find(|(name, ..)| *name == id) {
         Some((_, value, help)) => arg.default_value(*value).hide_default_value(true).help(*help),
@@ -64,7 +64,7 @@ impl PlayArgs {
     pub(crate) fn into_test_args(self) -> (TestArgs, TestArgs) {
         let with = |latency: &str| {
             let mut test = self.test.clone();
-            if test.latency == SLOW {
+            if test.latency == VISIBLE_LATENCY {
                 // The packets of real servers are not shown.
                 if test.cluster.is_some() { "0" } else { latency }.clone_into(&mut test.latency);
             }

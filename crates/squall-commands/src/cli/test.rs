@@ -17,7 +17,7 @@ Examples:
   squall test broadcast --bin ./node.py --latency 100 --assert 'msgs-per-op<30'
   squall test --cluster compose.yaml --client etcd --nemesis partition,kill";
 
-pub(super) const AFTER: &str = "\
+pub(super) const AFTER_HELP: &str = "\
 Built-in nodes run in virtual time, which is much faster than real time and fully determined by the
 seed. So do programs given with --bin that use squall's libraries; other programs run in real time.
 Arguments after -- are passed to the nodes.

@@ -61,9 +61,9 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// Probes all languages in parallel.
 pub(super) fn check_languages() -> Vec<CheckResult> {
     thread::scope(|scope| {
-        let asked: Vec<_> =
+        let probe: Vec<_> =
             LANGUAGES.iter().map(|language| scope.spawn(|| language.check())).collect();
-        let mut all: Vec<_> = asked.into_iter().filter_map(|asked| asked.join().ok()).collect();
+        let mut all: Vec<_> = probe.into_iter().filter_map(|probe| probe.join().ok()).collect();
         all.extend([check_typescript(), check_venv(), check_docker()]);
         all
     })
@@ -76,7 +76,7 @@ fn check_typescript() -> CheckResult {
     {
         let text = "Node.js and npm are not both installed";
         return CheckResult::problem(
-            CheckStatus::Without,
+            CheckStatus::Unavailable,
             name,
             text,
             "to install them: https://nodejs.org",
@@ -95,13 +95,13 @@ fn check_venv() -> CheckResult {
         None => {
             let text = "sessions in Python cannot install their libraries";
             let help = "on Debian and Ubuntu: sudo apt install python3-venv";
-            CheckResult::problem(CheckStatus::Without, "venv", text, help)
+            CheckResult::problem(CheckStatus::Unavailable, "venv", text, help)
         }
     }
 }
 
 fn check_docker() -> CheckResult {
-    let without = |text, help| CheckResult::problem(CheckStatus::Without, "docker", text, help);
+    let without = |text, help| CheckResult::problem(CheckStatus::Unavailable, "docker", text, help);
     if query_version(&["docker", "--version"]).is_none() {
         return without("not installed", "to install it: https://docs.docker.com/get-docker");
     }
@@ -121,7 +121,7 @@ impl Language {
             None => {
                 let text = "not installed: nodes in this language cannot run here";
                 let help = format!("to install it: {}", self.install_hint);
-                CheckResult::problem(CheckStatus::Without, self.name, text, &help)
+                CheckResult::problem(CheckStatus::Unavailable, self.name, text, &help)
             }
         }
     }
@@ -139,15 +139,15 @@ pub(crate) fn query_version(command: &[&str]) -> Option<String> {
         .spawn()
         .ok()?;
     let (out, err) = (child.stdout.take()?, child.stderr.take()?);
-    let (tell, told) = channel();
+    let (sender, receiver) = channel();
     thread::spawn(move || {
         let mut text = String::new();
         // Java prints its version to standard error.
-        out.take(BYTES_MAX).read_to_string(&mut text).ok();
-        err.take(BYTES_MAX).read_to_string(&mut text).ok();
-        tell.send(text).ok();
+        out.take(OUTPUT_BYTES_MAX).read_to_string(&mut text).ok();
+        err.take(OUTPUT_BYTES_MAX).read_to_string(&mut text).ok();
+        sender.send(text).ok();
     });
-    let text = told.recv_timeout(VERSION_TIMEOUT);
+    let text = receiver.recv_timeout(VERSION_TIMEOUT);
     if text.is_err() {
         child.kill().ok();
     }
@@ -157,4 +157,4 @@ pub(crate) fn query_version(command: &[&str]) -> Option<String> {
 }
 
 /// Maximum number of bytes to read from each output stream.
-const BYTES_MAX: u64 = 4_096;
+const OUTPUT_BYTES_MAX: u64 = 4_096;

@@ -33,7 +33,7 @@ struct CheckResult {
 enum CheckStatus {
     Ok,
     /// An optional feature is unavailable.
-    Without,
+    Unavailable,
     /// A requirement is missing, so squall cannot run.
     Missing,
 }
@@ -81,7 +81,7 @@ fn format_text(all: &[CheckResult], is_able: bool) -> String {
     for CheckResult { name, state, text: what, help } in all {
         let mark = match state {
             CheckStatus::Ok => paint.success("✓ ok     "),
-            CheckStatus::Without => paint.warning("– absent "),
+            CheckStatus::Unavailable => paint.warning("– absent "),
             CheckStatus::Missing => paint.failure("✗ missing"),
         };
         text.push_str(&format!("  {mark}  {name:<12} {}\n", escape_for_display(what)));
@@ -102,7 +102,7 @@ fn format_json_lines(all: &[CheckResult], exit: u8) -> String {
         let CheckResult { name, state, text, help } = found;
         let state = match state {
             CheckStatus::Ok => "ok",
-            CheckStatus::Without => "without",
+            CheckStatus::Unavailable => "without",
             CheckStatus::Missing => "missing",
         };
         json!({ "v": 1, "type": "found", "name": name, "state": state, "text": text, "help": help })
@@ -116,11 +116,11 @@ fn format_json_lines(all: &[CheckResult], exit: u8) -> String {
 fn check_run_dir(dir: &Path) -> CheckResult {
     let absolute = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
     let nearest = absolute.ancestors().find(|path| path.exists()).unwrap_or(&absolute);
-    let shown = dir.display();
+    let label = dir.display();
     match check_writable(nearest) {
-        Ok(()) => CheckResult::ok("store", format!("runs can be saved in {shown}")),
+        Ok(()) => CheckResult::ok("store", format!("runs can be saved in {label}")),
         Err(error) => {
-            let text = format!("runs cannot be saved in {shown}: {}: {error}", nearest.display());
+            let text = format!("runs cannot be saved in {label}: {}: {error}", nearest.display());
             CheckResult::problem(
                 CheckStatus::Missing,
                 "store",
@@ -170,10 +170,10 @@ fn check_open_file_limit() -> CheckResult {
         ),
         Ok((soft, _)) => {
             let text = format!("at most {soft} at a time, which is too few for large clusters");
-            CheckResult::problem(CheckStatus::Without, name, text, "ulimit -n 4096")
+            CheckResult::problem(CheckStatus::Unavailable, name, text, "ulimit -n 4096")
         }
         Err(error) => CheckResult::problem(
-            CheckStatus::Without,
+            CheckStatus::Unavailable,
             name,
             format!("cannot read the limit: {error}"),
             "ulimit -n",
@@ -192,7 +192,7 @@ fn check_procfs() -> CheckResult {
     }
     let text = "processes that leave their node's process group will not be stopped";
     CheckResult::problem(
-        CheckStatus::Without,
+        CheckStatus::Unavailable,
         "/proc",
         text,
         "use Linux, or avoid starting daemons from nodes",
@@ -211,7 +211,7 @@ fn check_backends() -> Vec<CheckResult> {
     ];
     let result = |(name, check, text): (_, Result<(), Unavailable>, &str)| match check {
         Ok(()) => CheckResult::ok(name, text),
-        Err(it) => CheckResult::problem(CheckStatus::Without, name, it.why, it.remedy),
+        Err(it) => CheckResult::problem(CheckStatus::Unavailable, name, it.why, it.remedy),
     };
     checks.into_iter().map(result).collect()
 }
@@ -223,7 +223,7 @@ fn check_port() -> CheckResult {
         (Err(error), Ok(_)) => {
             let text = format!("{SERVE_PORT} cannot be used: {error}");
             CheckResult::problem(
-                CheckStatus::Without,
+                CheckStatus::Unavailable,
                 "port",
                 text,
                 "squall serve -p 0 uses any free port",
@@ -251,7 +251,7 @@ fn check_terminal() -> CheckResult {
     } else {
         ("plain text: the output is not a terminal", "run squall in a terminal to enable colors")
     };
-    CheckResult::problem(CheckStatus::Without, name, text, help)
+    CheckResult::problem(CheckStatus::Unavailable, name, text, help)
 }
 
 /// Checks that the locale can display the symbols used in diagrams and verdicts.
@@ -263,5 +263,5 @@ fn check_locale() -> CheckResult {
         return CheckResult::ok("letters", format!("✓ ✗ → can be displayed ({locale})"));
     }
     let text = "the locale is not UTF-8, so ✓ ✗ → may not display correctly";
-    CheckResult::problem(CheckStatus::Without, "letters", text, "export LANG=C.UTF-8")
+    CheckResult::problem(CheckStatus::Unavailable, "letters", text, "export LANG=C.UTF-8")
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use squall_history::Kind;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
-use squall_view::Sequence;
+use squall_view::EventSequence;
 use squall_workbench::hunt::{Hunt, HuntFinding, fault_counts};
 use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, Store};
 use squall_world::Plan;
@@ -19,18 +19,18 @@ use super::request::HuntRequest;
 use crate::test::{execute_plan, run_dir_name};
 
 /// The file that marks a saved run as a finding.
-const FILE: &str = "finding.json";
+const FINDING_FILE: &str = "finding.json";
 /// The plan as it was found, before shrinking.
-const ORIGINAL_FILE: &str = "original.json";
+const ORIGINAL_PLAN_FILE: &str = "original.json";
 /// Maximum number of saved findings that a hunt tries first.
-const SAVED_MAX: usize = 20;
+const SAVED_FINDINGS_MAX: usize = 20;
 /// Maximum number of attempts to make a nondeterministic program fail while it is recorded.
 const ATTEMPTS_MAX: usize = 5;
 
 /// Where a finding came from.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Origin {
+pub(super) enum FindingOrigin {
     /// The run with this number.
     Run(u64),
     /// An earlier finding in this directory.
@@ -50,9 +50,9 @@ pub(super) struct RunSize {
 }
 
 impl RunSize {
-    pub(super) fn from_run(plan: &Plan, judged: &CheckedRun) -> Self {
+    pub(super) fn from_run(plan: &Plan, checked: &CheckedRun) -> Self {
         let requests =
-            judged.history.events.iter().filter(|it| it.process.is_client() && !it.is_final);
+            checked.history.events.iter().filter(|it| it.process.is_client() && !it.is_final);
         let operations = requests.filter(|it| it.kind == Kind::Invoke).count() as u64;
         Self { operations, faults: fault_counts(plan) }
     }
@@ -65,18 +65,18 @@ pub(super) struct RepeatStats {
     pub(super) failed: u64,
 }
 
-/// The contents of [`FILE`].
+/// The contents of [`FINDING_FILE`].
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct FindingMetadata {
     /// See [`HuntRequest::describe_subject`].
     subject: String,
-    pub(super) origin: Origin,
+    pub(super) origin: FindingOrigin,
     /// The size before shrinking, if the finding was shrunk.
     pub(super) original: Option<RunSize>,
     pub(super) size: RunSize,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) repeats: Option<RepeatStats>,
-    pub(crate) sequence: Sequence,
+    pub(crate) sequence: EventSequence,
 }
 
 /// A finding and its saved run.
@@ -88,9 +88,9 @@ pub(super) struct SavedFinding {
 }
 
 impl FindingMetadata {
-    /// Reads the description of the run in `folder`, if that is a finding.
+    /// Reads the description of the run in `dir`, if that is a finding.
     pub(crate) fn read(dir: &Path) -> Option<Self> {
-        serde_json::from_slice(&fs::read(dir.join(FILE)).ok()?).ok()
+        serde_json::from_slice(&fs::read(dir.join(FINDING_FILE)).ok()?).ok()
     }
 }
 
@@ -107,35 +107,35 @@ pub(super) fn run_and_update_plan(
     request: &HuntRequest,
     plan: &mut Arc<Plan>,
 ) -> Result<(SavedRunDir, CheckedRun), Failure> {
-    let kept = Store::new(&request.test.store).create_run(&plan.workload, &run_dir_name())?;
-    let performed = execute_plan(plan, &kept, request.test.log_options);
-    let (judged, _) = performed.inspect_err(|_| kept.abandon())?;
-    Ok((kept, judged))
+    let saved = Store::new(&request.test.store).create_run(&plan.workload, &run_dir_name())?;
+    let performed = execute_plan(plan, &saved, request.test.log_options);
+    let (checked, _) = performed.inspect_err(|_| saved.abandon())?;
+    Ok((saved, checked))
 }
 
 /// Shrinks a finding, and saves its run.
-pub(super) fn save(
+pub(super) fn shrink_and_save(
     request: &HuntRequest,
     hunt: &Hunt,
     finding: &HuntFinding,
-    origin: Origin,
+    origin: FindingOrigin,
 ) -> Result<SavedFinding, Failure> {
-    let is_shrunk = request.test.shrinks && matches!(origin, Origin::Run(_));
+    let is_shrunk = request.test.shrinks && matches!(origin, FindingOrigin::Run(_));
     let time_limit = request.shrink_time;
     let shrunk = is_shrunk.then(|| hunt.shrink(finding, time_limit, stop::flag())).transpose()?;
     let smallest = shrunk.as_ref().map(|it| Arc::new(it.plan.clone()));
     let plans = smallest.iter().cycle().take(ATTEMPTS_MAX).chain([finding.plan(); ATTEMPTS_MAX]);
     // An interruption must not lose the finding, or cut its run short.
-    let (kept, plan, judged) = stop::with_stop_deferred(|| run_until_failure(request, plans))?;
+    let (saved, plan, checked) = stop::with_stop_deferred(|| run_until_failure(request, plans))?;
     let shrunk = shrunk.filter(|it| it.plan == *plan);
     let original = shrunk.map(|it| RunSize {
         operations: it.original_operations,
         faults: fault_counts(finding.plan()),
     });
     if original.is_some() {
-        write_file(&kept.path.join(ORIGINAL_FILE), &finding.plan().to_json())?;
+        write_file(&saved.path.join(ORIGINAL_PLAN_FILE), &finding.plan().to_json())?;
     }
-    record_finding(request, (kept.path, plan, judged), origin, original)
+    record_finding(request, (saved.path, plan, checked), origin, original)
 }
 
 /// Runs plans until one fails, and keeps only the last run. For a deterministic node, the first
@@ -146,9 +146,9 @@ fn run_until_failure<'p>(
 ) -> Result<(SavedRunDir, Arc<Plan>, CheckedRun), Failure> {
     let mut last: Option<(SavedRunDir, Arc<Plan>, CheckedRun)> = None;
     for plan in plans {
-        let (kept, judged) = run_and_save(request, Arc::clone(plan))?;
-        let has_failed = matches!(judged.word, RunVerdict::Broken | RunVerdict::NodeError);
-        last.replace((kept, Arc::clone(plan), judged)).iter().for_each(|it| it.0.abandon());
+        let (saved, checked) = run_and_save(request, Arc::clone(plan))?;
+        let has_failed = matches!(checked.word, RunVerdict::Broken | RunVerdict::NodeError);
+        last.replace((saved, Arc::clone(plan), checked)).iter().for_each(|it| it.0.abandon());
         if has_failed || stop::is_requested() {
             break;
         }
@@ -160,7 +160,7 @@ fn run_until_failure<'p>(
 pub(super) fn record_finding(
     request: &HuntRequest,
     run: (PathBuf, Arc<Plan>, CheckedRun),
-    origin: Origin,
+    origin: FindingOrigin,
     original: Option<RunSize>,
 ) -> Result<SavedFinding, Failure> {
     record_repeated_finding(request, run, origin, (original, None))
@@ -169,7 +169,7 @@ pub(super) fn record_finding(
 pub(super) fn record_repeated_finding(
     request: &HuntRequest,
     (dir, plan, checked): (PathBuf, Arc<Plan>, CheckedRun),
-    origin: Origin,
+    origin: FindingOrigin,
     (original, repeats): (Option<RunSize>, Option<RepeatStats>),
 ) -> Result<SavedFinding, Failure> {
     let trace = BufReader::new(File::open(dir.join("trace.jsonl"))?);
@@ -181,18 +181,22 @@ pub(super) fn record_repeated_finding(
         repeats,
         sequence: summarize_trace(trace, &checked),
     };
-    write_file(&dir.join(FILE), &format!("{:#}\n", serde_json::json!(metadata)))?;
+    write_file(&dir.join(FINDING_FILE), &format!("{:#}\n", serde_json::json!(metadata)))?;
     Ok(SavedFinding { dir, plan, checked, metadata })
 }
 
 /// Summarizes a trace up to the completion of the last operation in the first anomaly.
-fn summarize_trace(trace: impl BufRead, judged: &CheckedRun) -> Sequence {
-    let anomaly = judged.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
+fn summarize_trace(trace: impl BufRead, checked: &CheckedRun) -> EventSequence {
+    let anomaly = checked.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
     let operations = anomaly.iter().flat_map(|anomaly| &anomaly.ops);
     let proof: Vec<u64> = operations.flat_map(|op| [op.invoke, op.index]).collect();
-    let last = judged.history.events.iter().find(|it| Some(&it.index) == proof.iter().max());
-    let has_assertion = judged.findings.iter().any(|(finding, _)| finding.code == "always");
-    Sequence::from_trace(trace, last.filter(|_| !has_assertion).map(|event| event.time), &proof)
+    let last = checked.history.events.iter().find(|it| Some(&it.index) == proof.iter().max());
+    let has_assertion = checked.findings.iter().any(|(finding, _)| finding.code == "always");
+    EventSequence::from_trace(
+        trace,
+        last.filter(|_| !has_assertion).map(|event| event.time),
+        &proof,
+    )
 }
 
 fn write_file(path: &Path, text: &str) -> Result<(), Failure> {
@@ -209,7 +213,7 @@ pub(super) fn list_saved_findings(request: &HuntRequest) -> Vec<(String, Plan)> 
     dirs.sort();
     let (subject, mut found) = (request.describe_subject(), Vec::<(String, Plan)>::new());
     for dir in dirs.iter().rev() {
-        if found.len() < SAVED_MAX
+        if found.len() < SAVED_FINDINGS_MAX
             && FindingMetadata::read(dir).is_some_and(|it| it.subject == subject)
             && let Ok(plan) = crate::replay::read_plan(&dir.join("plan.json"))
             && plan.clock == squall_world::ClockKind::Virtual

@@ -8,15 +8,15 @@ use squall_terminal::stop;
 
 use super::request::HuntRequest;
 use super::{report, search_in_virtual_time};
-use crate::cli::hunt::{HuntArgs, adapt};
+use crate::cli::hunt::{HuntArgs, adapt_for_hunt};
 use crate::test::{ClockChoice, DecidingRun, RunPurpose};
 
 /// The verdict does not depend on shrinking, so a learner need not wait long for it.
 const SHRINK_TIME: Duration = Duration::from_secs(6);
 
 #[derive(Parser)]
-#[command(mut_args = adapt, args_override_self = true)]
-struct Command {
+#[command(mut_args = adapt_for_hunt, args_override_self = true)]
+struct HuntCommand {
     #[command(flatten)]
     args: HuntArgs,
 }
@@ -27,7 +27,7 @@ struct Command {
 /// # Errors
 /// If the words are invalid, or the program cannot be run.
 pub fn find_violation(words: &[String]) -> Result<Option<DecidingRun>, Failure> {
-    let command = Command::try_parse_from(["hunt".to_owned()].iter().chain(words))
+    let command = HuntCommand::try_parse_from(["hunt".to_owned()].iter().chain(words))
         .map_err(|error| Failure::usage(format!("{}: {error}", words.join(" "))))?;
     let mut request = HuntRequest::from_args(&command.args)?;
     (request.shrink_time, request.shows_progress) = (Some(SHRINK_TIME), false);

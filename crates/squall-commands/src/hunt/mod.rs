@@ -23,11 +23,11 @@ use squall_workbench::hunt::{DismissalReason, Hunt, HuntFinding, HuntRun, Limits
 use squall_world::Plan;
 
 pub(crate) use self::finding::FindingMetadata;
-use self::finding::Origin;
+use self::finding::FindingOrigin;
 pub use self::grading::find_violation;
 use self::report::{HuntOutcome, HuntScope};
 use self::request::HuntRequest;
-pub(crate) use self::shard::{FILE as SHARD_FILE, merge};
+pub(crate) use self::shard::{SHARD_FILE, merge};
 use self::tally::HuntTally;
 use crate::cli::hunt::HuntArgs;
 use crate::test::{ClockChoice, JunitReport, RunPurpose, run_dir_name};
@@ -129,7 +129,7 @@ fn search_in_virtual_time(
     if let Some((finding, origin)) = search.found {
         let mut status = StatusLine::new();
         status.set("found a violation; shrinking it");
-        outcome.finding = Some(finding::save(request, hunt, &finding, origin)?);
+        outcome.finding = Some(finding::shrink_and_save(request, hunt, &finding, origin)?);
     } else if let Some(plan) = search.first_exception.filter(|_| request.shard.is_none()) {
         outcome.exception_run = Some(finding::run_and_save(request, plan)?.0.path);
     }
@@ -141,7 +141,7 @@ fn search_in_virtual_time(
 struct Search {
     /// The number of the next run.
     next_run: u64,
-    found: Option<(HuntFinding, Origin)>,
+    found: Option<(HuntFinding, FindingOrigin)>,
     real_clock_reason: Option<String>,
     first_exception: Option<Arc<Plan>>,
 }
@@ -161,7 +161,7 @@ impl Search {
         if self.is_finished() {
             return Ok(());
         }
-        let mut progress = request.shows_progress.then(|| Progress::new(request));
+        let mut progress = request.shows_progress.then(|| ProgressLine::new(request));
         let limits = Limits::new(self.next_run..request.runs.end, deadline, request.test.jobs);
         Ok(hunt.search(&limits, stop::flag(), |run: HuntRun| {
             self.next_run = run.number + 1;
@@ -173,7 +173,8 @@ impl Search {
             if let Some(DismissalReason::OwnTime(why)) = run.doubt {
                 self.real_clock_reason = Some(why);
             }
-            self.found = self.found.take().or(run.finding.map(|it| (it, Origin::Run(run.number))));
+            self.found =
+                self.found.take().or(run.finding.map(|it| (it, FindingOrigin::Run(run.number))));
         })?)
     }
 }
@@ -183,14 +184,14 @@ fn recheck_saved_findings(
     request: &HuntRequest,
     hunt: &Hunt,
     status: &mut StatusLine,
-) -> Result<Option<(HuntFinding, Origin)>, Failure> {
+) -> Result<Option<(HuntFinding, FindingOrigin)>, Failure> {
     let saved: Vec<(String, Plan)> =
         if request.budget.is_some() { finding::list_saved_findings(request) } else { Vec::new() };
     let count = saved.len();
     for (dir, plan) in saved.into_iter().take_while(|_| !stop::is_requested()) {
         status.set(&format!("trying the saved finding {}", escape_for_display(&dir)));
-        if let Some(finding) = hunt.retry(plan)? {
-            return Ok(Some((finding, Origin::Saved(dir))));
+        if let Some(finding) = hunt.rerun_plan(plan)? {
+            return Ok(Some((finding, FindingOrigin::Saved(dir))));
         }
     }
     status.clear();
@@ -205,13 +206,13 @@ fn recheck_saved_findings(
 }
 
 /// The progress line on the terminal.
-struct Progress<'r> {
+struct ProgressLine<'r> {
     request: &'r HuntRequest,
     status: StatusLine,
     shown_at: Instant,
 }
 
-impl<'r> Progress<'r> {
+impl<'r> ProgressLine<'r> {
     fn new(request: &'r HuntRequest) -> Self {
         Self { request, status: StatusLine::new(), shown_at: request.started_at }
     }

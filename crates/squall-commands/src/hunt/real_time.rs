@@ -10,7 +10,7 @@ use squall_workbench::hunt::{Hunt, HuntRun};
 use squall_workbench::{RunVerdict, SavedRunDir};
 use squall_world::RecordKind;
 
-use super::finding::{self, Origin};
+use super::finding::{self, FindingOrigin};
 use super::report::{HuntOutcome, HuntScope};
 use super::request::HuntRequest;
 use crate::test::trial_run;
@@ -51,19 +51,19 @@ pub(super) fn search(
         {
             break;
         }
-        let (kept, judged) = finding::run_and_save(request, Arc::clone(&plan))?;
+        let (saved, checked) = finding::run_and_save(request, Arc::clone(&plan))?;
         previous.take().iter().for_each(SavedRunDir::abandon);
-        let run = HuntRun::from_checked(number, &plan, &judged);
+        let run = HuntRun::from_checked(number, &plan, &checked);
         outcome.tally.add(&run);
-        if matches!(judged.word, RunVerdict::Broken | RunVerdict::NodeError) {
-            let run = (kept.path, plan, judged);
+        if matches!(checked.word, RunVerdict::Broken | RunVerdict::NodeError) {
+            let run = (saved.path, plan, checked);
             outcome.finding =
-                Some(finding::record_finding(request, run, Origin::Run(number), None)?);
+                Some(finding::record_finding(request, run, FindingOrigin::Run(number), None)?);
             break;
         } else if !run.exceptions.is_empty() && outcome.exception_run.is_none() {
-            outcome.exception_run = Some(kept.path);
+            outcome.exception_run = Some(saved.path);
         } else {
-            previous = Some(kept);
+            previous = Some(saved);
         }
     }
     Ok(outcome)

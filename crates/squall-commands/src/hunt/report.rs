@@ -13,12 +13,12 @@ use squall_terminal::out::{
     write_paragraph,
 };
 use squall_terminal::stop;
-use squall_view::{Sequence, StepKind};
+use squall_view::{EventSequence, StepKind};
 use squall_workbench::hunt::Hunt;
 use squall_workbench::{RunVerdict, has_program};
 use squall_world::{ClockKind, Plan};
 
-use super::finding::{Origin, RepeatStats, RunSize, SavedFinding};
+use super::finding::{FindingOrigin, RepeatStats, RunSize, SavedFinding};
 use super::request::HuntRequest;
 use super::tally::HuntTally;
 use crate::test::report::{self, MARGIN, ReportData};
@@ -150,7 +150,7 @@ impl HuntOutcome {
         .map(|()| exit)
     }
 
-    fn to_json(&self, word: RunVerdict, exit: u8) -> String {
+    fn to_json(&self, result: RunVerdict, exit: u8) -> String {
         let (scope, tally) = (&self.scope, &self.tally);
         let counterexample = |SavedFinding { dir, checked, metadata, .. }: &SavedFinding| {
             let line = json!({
@@ -165,9 +165,9 @@ impl HuntOutcome {
         };
         let mut schedules = tally.verdicts.clone();
         schedules.insert("tried".to_owned(), tally.runs);
-        schedules.extend(scope.asked.map(|asked| ("asked".to_owned(), asked)));
+        schedules.extend(scope.asked.map(|count| ("asked".to_owned(), count)));
         let verdict = json!({
-            "v": 1, "type": "verdict", "verb": "hunt", "verdict": word.as_str(), "exit": exit,
+            "v": 1, "type": "verdict", "verb": "hunt", "verdict": result.as_str(), "exit": exit,
             "workload": scope.workload, "seed": format!("0x{:x}", scope.seed),
             "schedules": schedules, "reactive": tally.reactive_runs, "node_counts": tally.sizes,
             "operations": tally.operations, "faults": tally.faults, "goals": tally.goals,
@@ -180,11 +180,11 @@ impl HuntOutcome {
         format!("{}{verdict}", self.finding.as_ref().map(counterexample).unwrap_or_default())
     }
 
-    fn to_text(&self, word: RunVerdict, took: Option<Duration>) -> String {
+    fn to_text(&self, verdict: RunVerdict, took: Option<Duration>) -> String {
         let (paint, scope) = (Painter::stdout(), &self.scope);
-        let mark = match word {
+        let mark = match verdict {
             RunVerdict::Held => paint.success("✓ no violation found"),
-            _ => report::verdict_label(word, paint),
+            _ => report::verdict_label(verdict, paint),
         };
         let subject = self
             .finding
@@ -209,11 +209,11 @@ impl HuntOutcome {
             }
             None => {}
         }
-        match word {
+        match verdict {
             RunVerdict::Held => {
                 out.push_str("This is not a proof: a longer hunt may still find a bug.");
             }
-            RunVerdict::Broken | RunVerdict::NodeError => out.push_str(word.closing_line()),
+            RunVerdict::Broken | RunVerdict::NodeError => out.push_str(verdict.closing_line()),
             _ if stop::is_requested() => out.push_str("The hunt was interrupted."),
             RunVerdict::Unknown if !self.undecided.is_empty() => {
                 out.push_str("Some runs had no verdict, so they may hide lost data.");
@@ -233,11 +233,11 @@ impl HuntOutcome {
     /// Appends the rows on the extent of the search.
     fn write_search_stats(&self, took: Option<Duration>, out: &mut String) {
         let tally = &self.tally;
-        let Some((least, most)) = tally.sizes.first().zip(tally.sizes.last()) else { return };
-        let sizes = if least == most {
-            pluralize(*least as u64, "node")
+        let Some((min, max)) = tally.sizes.first().zip(tally.sizes.last()) else { return };
+        let sizes = if min == max {
+            pluralize(*min as u64, "node")
         } else {
-            format!("{least} to {most} nodes")
+            format!("{min} to {max} nodes")
         };
         let took = took.map(|it| format!(" in {:.1} s", it.as_secs_f64())).unwrap_or_default();
         let (runs, operations) =
@@ -318,7 +318,8 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
     out.push_str(&report::format_violation(&ReportData::new(plan, checked, "hunt")));
     write_sequence(&metadata.sequence, out);
     let RunSize { operations, faults } = &metadata.size;
-    let is_shrunk = metadata.original.is_some() || matches!(metadata.origin, Origin::Saved(_));
+    let is_shrunk =
+        metadata.original.is_some() || matches!(metadata.origin, FindingOrigin::Saved(_));
     let name = if is_shrunk { "needs" } else { "had" };
     let faults = if faults.is_empty() { "no faults".to_owned() } else { format_counts(faults) };
     let has_final = checked.history.events.iter().any(|event| event.is_final);
@@ -338,17 +339,17 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
     if let Some(RepeatStats { tried, failed }) = metadata.repeats.filter(|it| it.tried > 0) {
         write_row("reproduces", &format!("in {failed} of {}", pluralize(tried, "repeat")), out);
     }
-    let shown = ReportData { dir: Some(dir), ..ReportData::new(plan, checked, "hunt") };
-    crate::servers::report::errors(&shown)
+    let data = ReportData { dir: Some(dir), ..ReportData::new(plan, checked, "hunt") };
+    crate::servers::report::errors(&data)
         .iter()
         .for_each(|(name, it)| write_command_row(name, it, out));
-    if let Origin::Saved(dir) = &metadata.origin {
+    if let FindingOrigin::Saved(dir) = &metadata.origin {
         write_row("tried", "an earlier finding, which still fails:", out);
         write_command_row("", &escape_for_display(dir), out);
     }
 }
 
-pub(super) fn write_sequence(sequence: &Sequence, out: &mut String) {
+pub(super) fn write_sequence(sequence: &EventSequence, out: &mut String) {
     let paint = Painter::stdout();
     let width = sequence.steps.iter().map(|step| step.actors.chars().count()).max().unwrap_or(0);
     out.push_str(&format!("  {}\n", paint.bold("What happened")));

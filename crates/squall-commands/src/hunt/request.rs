@@ -8,7 +8,7 @@ use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workbench::hunt::{FixedSettings, Hunt};
 
 use crate::cli::TestArgs;
-use crate::cli::hunt::{HuntArgs, REFUSED};
+use crate::cli::hunt::{HuntArgs, UNSUPPORTED_FLAGS};
 use crate::test::{
     ClockChoice, Shard, TestRequest, parse_integer, parse_seconds_as_ms, random_seed,
 };
@@ -42,7 +42,7 @@ pub(super) struct HuntRequest {
 impl HuntRequest {
     pub(super) fn from_args(args: &HuntArgs) -> Result<Self, Failure> {
         let given = |id: &str| args.given.contains(id);
-        if let Some((_, flag)) = REFUSED.iter().find(|(id, _)| given(id)) {
+        if let Some((_, flag)) = UNSUPPORTED_FLAGS.iter().find(|(id, _)| given(id)) {
             return Err(Failure::usage(format!(
                 "{flag} applies to squall test, not to squall hunt"
             )));

@@ -11,7 +11,7 @@ use squall_workbench::hunt::{HuntRun, fault_counts};
 use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, mix};
 use squall_world::Plan;
 
-use super::finding::{self, Origin, RepeatStats, RunSize, SavedFinding};
+use super::finding::{self, FindingOrigin, RepeatStats, RunSize, SavedFinding};
 use super::report::{self, HuntOutcome, HuntScope};
 use super::request::HuntRequest;
 use crate::servers::Cluster;
@@ -109,7 +109,12 @@ fn shrink_and_repeat(
     best.saved.mark_latest()?;
     let (run, original) =
         ((best.saved.path, best.plan, best.checked), request.test.shrinks.then_some(original));
-    finding::record_repeated_finding(request, run, Origin::Run(number), (original, Some(repeats)))
+    finding::record_repeated_finding(
+        request,
+        run,
+        FindingOrigin::Run(number),
+        (original, Some(repeats)),
+    )
 }
 
 /// Removes all faults, then halves of them and so on, whenever the run still fails without them.

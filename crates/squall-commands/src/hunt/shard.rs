@@ -24,9 +24,9 @@ use crate::test::{
     CommandLine, JunitReport, Shard, check_complete, copy_dir, program_checksums, run_dir_name,
 };
 
-pub(crate) const FILE: &str = "hunt-shard.json";
+pub(crate) const SHARD_FILE: &str = "hunt-shard.json";
 /// The version of the file's format.
-const FORMAT: u64 = 1;
+const FORMAT_VERSION: u64 = 1;
 
 #[derive(Deserialize, Serialize)]
 struct ShardFile {
@@ -60,7 +60,7 @@ pub(super) fn save(
 ) -> Result<(), Failure> {
     let name = |finding: &SavedFinding| finding.dir.file_name().unwrap_or_default().into();
     let file = ShardFile {
-        v: FORMAT,
+        v: FORMAT_VERSION,
         shard,
         identity: HuntIdentity {
             squall: env!("CARGO_PKG_VERSION").to_owned(),
@@ -74,9 +74,9 @@ pub(super) fn save(
         tally: outcome.tally.clone(),
         finding: outcome.finding.as_ref().map(name),
     };
-    let kept =
+    let saved =
         Store::new(&request.test.store).create_run(&outcome.scope.workload, &run_dir_name())?;
-    let (path, partial) = (kept.path.join(FILE), kept.path.join("hunt-shard.partial"));
+    let (path, partial) = (saved.path.join(SHARD_FILE), saved.path.join("hunt-shard.partial"));
     fs::write(&partial, format!("{}\n", serde_json::json!(file)))
         .and_then(|()| fs::rename(&partial, &path))
         .map_err(|error| Failure::input_output(format!("cannot write {}: {error}", path.display())))
@@ -88,8 +88,9 @@ pub(crate) fn merge(args: &MergeArgs, paths: &[PathBuf]) -> Result<u8, Failure> 
     let junit = args.junit.as_deref().map(JunitReport::create).transpose()?;
     let (_, first) = &shards[0];
     let runs = &first.identity.runs;
-    let asked = Some(runs.end.saturating_sub(runs.start));
-    let mut outcome = HuntOutcome::new(HuntScope { shard: None, asked, ..first.scope.clone() });
+    let requested = Some(runs.end.saturating_sub(runs.start));
+    let mut outcome =
+        HuntOutcome::new(HuntScope { shard: None, asked: requested, ..first.scope.clone() });
     for (path, shard) in shards {
         outcome.tally.merge(shard.tally);
         if let Some(name) = shard.finding {
@@ -131,15 +132,15 @@ fn validate_and_sort(paths: &[PathBuf]) -> Result<Vec<(PathBuf, ShardFile)>, Fai
 }
 
 fn read_shard(path: &Path) -> Result<ShardFile, Failure> {
-    let shown = path.display();
+    let label = path.display();
     let damaged =
-        |why: String| Failure::data(format!("{shown}: {why}; copy or run this shard again"));
+        |why: String| Failure::data(format!("{label}: {why}; copy or run this shard again"));
     let bytes = fs::read(path)
-        .map_err(|error| Failure::no_input(format!("cannot read {shown}: {error}")))?;
+        .map_err(|error| Failure::no_input(format!("cannot read {label}: {error}")))?;
     let json: serde_json::Value =
         serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
-    if json["v"].as_u64() > Some(FORMAT) {
-        return Err(Failure::data(format!("{shown} needs a newer version of squall")));
+    if json["v"].as_u64() > Some(FORMAT_VERSION) {
+        return Err(Failure::data(format!("{label} needs a newer version of squall")));
     }
     let file: ShardFile = serde_json::from_value(json).map_err(|it| damaged(it.to_string()))?;
     if file.shard.index >= file.shard.count || workloads::find(&file.scope.workload).is_none() {
@@ -176,8 +177,8 @@ fn import_finding(dir: &Path, workload: &str, store: &Path) -> Result<SavedFindi
         .ok_or_else(|| unreadable("finding.json is missing or damaged".to_owned()))?;
     let plan = Arc::new(crate::replay::read_plan(&dir.join("plan.json"))?);
     let checked = check_saved_run(&plan, dir).map_err(|error| unreadable(error.to_string()))?;
-    let kept = Store::new(store).create_run(workload, &run_dir_name())?;
-    copy_dir(dir, &kept.path).inspect_err(|_| kept.abandon())?;
-    kept.mark_latest()?;
-    Ok(SavedFinding { dir: kept.path, plan, checked, metadata })
+    let saved = Store::new(store).create_run(workload, &run_dir_name())?;
+    copy_dir(dir, &saved.path).inspect_err(|_| saved.abandon())?;
+    saved.mark_latest()?;
+    Ok(SavedFinding { dir: saved.path, plan, checked, metadata })
 }

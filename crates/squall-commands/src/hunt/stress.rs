@@ -10,7 +10,7 @@ use squall_workbench::hunt::Hunt;
 use squall_workbench::shim;
 use squall_world::Plan;
 
-use super::finding::{self, Origin};
+use super::finding::{self, FindingOrigin};
 use super::report::HuntOutcome;
 use super::request::HuntRequest;
 use crate::test::Programs;
@@ -40,20 +40,20 @@ pub(super) fn run(
         }
         plan.phases.recovery_ms = recovery_ms;
         let plan = Arc::new(plan.clone());
-        let (kept, judged) = finding::run_and_save(request, Arc::clone(&plan))?;
-        outcome.stress = Some(describe(&plan));
+        let (saved, checked) = finding::run_and_save(request, Arc::clone(&plan))?;
+        outcome.stress = Some(describe_stress_run(&plan));
         let may_be_slow =
-            recovery_ms < usual_ms && judged.history.events.iter().any(|it| it.is_final);
-        match judged.word {
-            RunVerdict::Broken if may_be_slow => kept.abandon(),
+            recovery_ms < usual_ms && checked.history.events.iter().any(|it| it.is_final);
+        match checked.word {
+            RunVerdict::Broken if may_be_slow => saved.abandon(),
             RunVerdict::Broken | RunVerdict::NodeError => {
-                let run = (kept.path, plan, judged);
+                let run = (saved.path, plan, checked);
                 outcome.finding =
-                    Some(finding::record_finding(request, run, Origin::RealTime, None)?);
+                    Some(finding::record_finding(request, run, FindingOrigin::RealTime, None)?);
                 break;
             }
             _ => {
-                kept.abandon();
+                saved.abandon();
                 break;
             }
         }
@@ -61,7 +61,7 @@ pub(super) fn run(
     Ok(())
 }
 
-fn describe(plan: &Plan) -> String {
+fn describe_stress_run(plan: &Plan) -> String {
     let is_go = Programs::from_plan(plan).has_go_source();
     let detector = match (plan.knobs.contains_key(shim::RACE_KNOB), is_go) {
         (true, _) => ", with Go's race detector",

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use squall_workbench::hunt::{DismissalReason, HuntRun, Outcomes};
+use squall_workbench::hunt::{DismissalReason, FunctionOutcomes, HuntRun};
 
 use crate::test::Warnings;
 
@@ -22,7 +22,7 @@ pub(super) struct HuntTally {
     pub(super) faults: BTreeMap<String, u64>,
     /// The number of runs in which each `sometimes` assertion was true.
     pub(super) goals: BTreeMap<String, u64>,
-    functions: BTreeMap<String, Outcomes>,
+    functions: BTreeMap<String, FunctionOutcomes>,
     pub(super) warnings: Warnings,
     /// The number of runs that failed only with the default recovery time.
     pub(super) slow_recoveries: u64,

@@ -20,7 +20,7 @@ use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::{RunVerdict, process_spec};
 use squall_world::{ClockKind, Plan, ProcessSpec};
 
-use crate::test::INPUTS_FOLDER;
+use crate::test::INPUTS_DIR;
 
 /// The module that makes Python's `breakpoint()` use the terminal, since stdin carries messages.
 const BREAKPOINT_MODULE: &str = include_str!("squall_breakpoint.py");
@@ -101,7 +101,7 @@ fn open_recording(dir: Option<&Path>, node: &str) -> Result<BufReader<File>, Fai
     let Some(dir) = dir else {
         return Err(Failure::usage("--node needs a saved run; first replay the plan without it"));
     };
-    let path = dir.join(INPUTS_FOLDER).join(format!("{node}.jsonl"));
+    let path = dir.join(INPUTS_DIR).join(format!("{node}.jsonl"));
     File::open(&path).map(BufReader::new).map_err(|error| {
         let plan = dir.join("plan.json");
         Failure::no_input(format!(

@@ -8,7 +8,7 @@ use serde_json::Value;
 use squall_world::Plan;
 
 /// Knobs that may contain paths.
-const PATHS: [&str; 4] = ["bin", "bins", "args", "node_cwd"];
+const PATH_KNOBS: [&str; 4] = ["bin", "bins", "args", "node_cwd"];
 
 /// Replaces the paths in a plan that was read from `file`, and returns the new ones. `is_of_run`
 /// means that the file is in a run directory, where it was probably recorded.
@@ -18,7 +18,7 @@ pub(super) fn relocate(plan: &mut Plan, file: &Path, is_of_run: bool) -> Vec<Pat
         return Vec::new();
     };
     let mut moved = Vec::new();
-    let knobs = plan.knobs.iter_mut().filter(|(name, _)| PATHS.contains(&name.as_str()));
+    let knobs = plan.knobs.iter_mut().filter(|(name, _)| PATH_KNOBS.contains(&name.as_str()));
     let values = knobs.flat_map(|(_, value)| match value {
         Value::Array(list) => list.iter_mut().collect(),
         Value::Object(map) => map.values_mut().collect(),

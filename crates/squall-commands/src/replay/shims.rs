@@ -22,11 +22,11 @@ pub(super) fn configure_shims(plan: &mut Plan, is_replaced: bool) -> Result<(), 
     }
     let needs_shims =
         matches!(programs.find_without_turn_protocol(false)?, Some((_, Probe::NoTurns)));
-    if !needs_shims && !plan.knobs.contains_key(shim::KNOB) {
+    if !needs_shims && !plan.knobs.contains_key(shim::SHIM_KNOB) {
         return Ok(());
     }
     match programs.shim_incompatibility()? {
-        None => drop(plan.knobs.insert(shim::KNOB.to_owned(), true.into())),
+        None => drop(plan.knobs.insert(shim::SHIM_KNOB.to_owned(), true.into())),
         Some(why) => {
             print_stderr(&format!(
                 "squall: this plan now runs in real time: {}",
@@ -42,10 +42,10 @@ pub(super) fn configure_shims(plan: &mut Plan, is_replaced: bool) -> Result<(), 
 /// have them already, or cannot have any.
 pub(super) fn add_shims(plan: &mut Plan) -> Result<bool, Failure> {
     let programs = Programs::from_plan(plan);
-    let is_possible = !plan.knobs.contains_key(shim::KNOB)
+    let is_possible = !plan.knobs.contains_key(shim::SHIM_KNOB)
         && programs.may_load_shims()
         && programs.shim_incompatibility()?.is_none();
-    plan.knobs.extend(is_possible.then(|| (shim::KNOB.to_owned(), true.into())));
+    plan.knobs.extend(is_possible.then(|| (shim::SHIM_KNOB.to_owned(), true.into())));
     Ok(is_possible)
 }
 

@@ -21,7 +21,7 @@ pub(super) struct OpenFile {
 
 /// A run's HTML and SVG files may contain scripts, as the viewer does. This policy keeps them from
 /// reaching any server, including this one, or the page that opened them.
-const SANDBOX: &str = "sandbox allow-scripts; default-src 'none'; img-src data:; \
+const SANDBOX_POLICY: &str = "sandbox allow-scripts; default-src 'none'; img-src data:; \
                        style-src 'unsafe-inline'; script-src 'unsafe-inline'; \
                        base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
@@ -58,7 +58,7 @@ impl OpenFile {
         let headers = [
             (CONTENT_TYPE, self.content_type.to_owned()),
             (CONTENT_LENGTH, size.to_string()),
-            (CONTENT_SECURITY_POLICY, SANDBOX.to_owned()),
+            (CONTENT_SECURITY_POLICY, SANDBOX_POLICY.to_owned()),
         ];
         (headers, body).into_response()
     }

@@ -11,7 +11,7 @@ use super::page::{format_size, render_page};
 use squall_terminal::out::escape_for_display;
 
 /// Maximum size of a text preview, in bytes.
-const SHOWN_BYTES: u64 = 4_096;
+const PREVIEW_BYTES_MAX: u64 = 4_096;
 /// Maximum number of entries listed. The rest are only counted.
 const ENTRIES_MAX: usize = 2_000;
 
@@ -52,14 +52,14 @@ pub(super) fn render_listing(dir: &Directory) -> io::Result<Markup> {
         @if !pictures.is_empty() {
             div.pictures { @for entry in pictures { (render_thumbnail(entry)) } }
         }
-        @for entry in others { (file(entry)) }
+        @for entry in others { (render_file(entry)) }
         @if more > 0 { p { "… and " (more) " more" } }
     };
     let title = dir.components.last().map_or("Store", String::as_str);
     Ok(render_page(&escape_for_display(title), &render_breadcrumbs(dir), &content))
 }
 
-/// Renders breadcrumb links from the run directory down to `folder`.
+/// Renders breadcrumb links from the run directory down to `dir`.
 fn render_breadcrumbs(dir: &Directory) -> Markup {
     html! {
         span.trail {
@@ -99,13 +99,13 @@ fn render_thumbnail(entry: &ListingEntry) -> Markup {
     }
 }
 
-fn file(entry: &ListingEntry) -> Markup {
+fn render_file(entry: &ListingEntry) -> Markup {
     html! {
         section {
             (entry.render_heading())
             @if let Some(text) = read_text_preview(&entry.path) {
                 pre tabindex="0" { (escape_for_display(&text)) }
-                @if entry.size > SHOWN_BYTES {
+                @if entry.size > PREVIEW_BYTES_MAX {
                     p.more { a href=(percent_encode(&entry.name)) { "Show the whole file" } }
                 }
             }
@@ -132,7 +132,7 @@ fn list_entries(dir: &Directory) -> io::Result<Vec<ListingEntry>> {
 /// Returns the start of a file, if it contains text.
 fn read_text_preview(path: &Path) -> Option<String> {
     let mut bytes = Vec::new();
-    File::open(path).ok()?.take(SHOWN_BYTES).read_to_end(&mut bytes).ok()?;
+    File::open(path).ok()?.take(PREVIEW_BYTES_MAX).read_to_end(&mut bytes).ok()?;
     let text = match std::str::from_utf8(&bytes) {
         Ok(text) => text,
         // The limit may have split the last character.

@@ -10,7 +10,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 /// The target of a request path.
 #[derive(Debug)]
 pub(super) enum Location {
-    Folder(Directory),
+    Directory(Directory),
     /// A directory to send as an archive: the path ends in `.zip`, but no such file exists.
     Zip(Directory),
     File(PathBuf),
@@ -36,7 +36,7 @@ impl Location {
         if let Some(found) = canonicalize_within(&root, &components) {
             return match fs::metadata(&found).ok()? {
                 data if data.is_dir() => {
-                    Some(Self::Folder(Directory { root, path: found, components }))
+                    Some(Self::Directory(Directory { root, path: found, components }))
                 }
                 data if data.is_file() => Some(Self::File(found)),
                 // Opening a pipe or a device could block forever.
@@ -98,6 +98,7 @@ pub(super) fn percent_decode(part: &str) -> Option<String> {
 
 /// Percent-encodes a name as a URL component.
 pub(super) fn percent_encode(name: &str) -> String {
-    const OTHERS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    utf8_percent_encode(name, OTHERS).to_string()
+    const ESCAPED_CHARS: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(name, ESCAPED_CHARS).to_string()
 }

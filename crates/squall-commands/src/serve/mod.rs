@@ -103,8 +103,8 @@ fn router(site: ServerState) -> Router {
 }
 
 /// The content security policy: pages may load only styles and images from this server.
-const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; \
-                      form-action 'none'; frame-ancestors 'none'";
+const SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri \
+                      'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// Rejects requests for other host names, and adds security headers to responses.
 async fn security_middleware(
@@ -116,7 +116,7 @@ async fn security_middleware(
         return squall_web::misdirected_response();
     }
     let mut response = next.run(request).await;
-    squall_web::add_security_headers(&mut response, POLICY);
+    squall_web::add_security_headers(&mut response, SECURITY_POLICY);
     response
 }
 
@@ -136,7 +136,7 @@ async fn serve_playback(State(site): State<Arc<ServerState>>, request: Request) 
     run_blocking(move || {
         let (dir, name) = path.rsplit_once('/').unwrap_or((&path, "?"));
         let run = match Location::resolve(&site.store, dir) {
-            Some(Location::Folder(run)) if run.path.join("trace.jsonl").is_file() => run,
+            Some(Location::Directory(run)) if run.path.join("trace.jsonl").is_file() => run,
             _ => return page::not_found_response("There is no such run in the run directory"),
         };
         match name {
@@ -156,13 +156,13 @@ async fn serve_playback(State(site): State<Arc<ServerState>>, request: Request) 
 async fn serve_files(State(site): State<Arc<ServerState>>, request: Request) -> Response {
     let path = request.uri().path().strip_prefix("/files/").unwrap_or_default().to_owned();
     let found = run_blocking(move || match Location::resolve(&site.store, &path) {
-        Some(Location::Folder(dir)) if path.is_empty() || path.ends_with('/') => {
+        Some(Location::Directory(dir)) if path.is_empty() || path.ends_with('/') => {
             Ok(listing::render_listing(&dir)
                 .map_or_else(|error| page::error_response(&error), page::html_response))
         }
         // Add the trailing slash, because the page's links are relative to the directory.
-        Some(Location::Folder(dir)) => Ok(dir.redirect()),
-        Some(Location::Zip(dir)) => Err(zip::stream(dir)),
+        Some(Location::Directory(dir)) => Ok(dir.redirect()),
+        Some(Location::Zip(dir)) => Err(zip::stream_archive(dir)),
         Some(Location::File(file)) => Err(files::open(&file)),
         None => {
             Ok(page::not_found_response("There is no such file or directory among the saved runs"))

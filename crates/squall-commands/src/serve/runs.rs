@@ -14,7 +14,7 @@ use crate::test::report::describe_cluster;
 use squall_terminal::out::escape_for_display;
 
 /// The number of runs per page.
-const PAGE_RUNS: usize = 128;
+const RUNS_PER_PAGE: usize = 128;
 
 /// A summary of a run's outcome.
 struct RunSummary {
@@ -33,15 +33,15 @@ pub(super) fn render_run_list(store: &Path, after: Option<&str>) -> Markup {
     let name_of = |run: &RunEntry| format!("{}/{}", run.workload, run.name);
     let known = after.and_then(|after| runs.iter().position(|run| name_of(run) == after));
     let from = known.map_or(0, |at| at + 1);
-    let shown = &runs[from..runs.len().min(from + PAGE_RUNS)];
-    let next = shown.last().filter(|_| from + shown.len() < runs.len()).map(name_of);
+    let page = &runs[from..runs.len().min(from + RUNS_PER_PAGE)];
+    let next = page.last().filter(|_| from + page.len() < runs.len()).map(name_of);
     let content = html! {
         @if runs.is_empty() {
             p { "There are no runs in " code { (store.display()) } " yet. To create one, run:" }
             pre { "squall test broadcast" }
         } @else {
-            p.count { (from + 1) "–" (from + shown.len()) " of " (runs.len()) ", newest first" }
-            ol.runs { @for run in shown { li { (render_run_entry(run)) } } }
+            p.count { (from + 1) "–" (from + page.len()) " of " (runs.len()) ", newest first" }
+            ol.runs { @for run in page { li { (render_run_entry(run)) } } }
             @if from > 0 || next.is_some() {
                 nav aria-label="Pages" {
                     @if from > 0 { a href="/" { "Newest" } }
@@ -56,7 +56,7 @@ pub(super) fn render_run_list(store: &Path, after: Option<&str>) -> Markup {
 }
 
 fn render_run_entry(run: &RunEntry) -> Markup {
-    let RunSummary { verdict: (symbol, word, class), description, reason } =
+    let RunSummary { verdict: (symbol, label, class), description, reason } =
         RunSummary::from_run(run);
     let url = listing_url(&[run.workload.clone(), run.name.clone()]);
     let zip = format!("{}.zip", url.trim_end_matches('/'));
@@ -69,7 +69,7 @@ fn render_run_entry(run: &RunEntry) -> Markup {
         ("logs", "node-logs"),
     ];
     html! {
-        div.verdict { span class={ "mark " (class) } aria-hidden="true" { (symbol) } (word) }
+        div.verdict { span class={ "mark " (class) } aria-hidden="true" { (symbol) } (label) }
         div.run {
             h2 { a href=(url) { (run.workload) } small { (format_run_time(&run.name)) } }
             @if let Some(description) = description {

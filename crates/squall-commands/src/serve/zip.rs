@@ -15,7 +15,7 @@ use super::location::Directory;
 use squall_terminal::out::print_stderr;
 
 /// Starts writing the archive to a pipe, and returns the pipe's read end.
-pub(super) fn stream(dir: Directory) -> io::Result<OpenFile> {
+pub(super) fn stream_archive(dir: Directory) -> io::Result<OpenFile> {
     let (reader, writer) = io::pipe()?;
     thread::spawn(move || {
         let name = dir.components.last().map_or("store", String::as_str);
@@ -34,7 +34,7 @@ pub(super) fn stream(dir: Directory) -> io::Result<OpenFile> {
 }
 
 /// Files of at least this size need ZIP64 fields, which not every program supports.
-const LARGE: u64 = 1 << 32;
+const ZIP64_BYTES_MIN: u64 = 1 << 32;
 
 /// Adds a directory recursively under `name`. Skips symbolic links, since their targets are either
 /// already included or outside.
@@ -71,6 +71,6 @@ fn file_options(file: &fs::Metadata) -> SimpleFileOptions {
         let year = u16::try_from(time.year()).ok()?;
         DateTime::from_date_and_time(year, month, day, hour, minute, second).ok()
     });
-    let options = SimpleFileOptions::default().large_file(file.len() >= LARGE);
+    let options = SimpleFileOptions::default().large_file(file.len() >= ZIP64_BYTES_MIN);
     written.map_or(options, |time| options.last_modified_time(time))
 }

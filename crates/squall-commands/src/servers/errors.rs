@@ -18,22 +18,22 @@ const QUOTES_MAX: usize = 3;
 /// Maximum length of a quote, in characters.
 const QUOTE_CHARS_MAX: usize = 200;
 /// The words that mark an error in a log, from the most to the least severe.
-const SEVERE: [&str; 6] = ["panic", "fatal", "corrupt", "exception", "error", "[err]"];
+const ERROR_KEYWORDS: [&str; 6] = ["panic", "fatal", "corrupt", "exception", "error", "[err]"];
 /// The labels of lines that are harmless even if they mention an error.
-const INFORMATIONAL: [&str; 4] = ["[inf]", "[info]", "level=info", "\"level\":\"info\""];
+const HARMLESS_LABELS: [&str; 4] = ["[inf]", "[info]", "level=info", "\"level\":\"info\""];
 
 /// Returns the rows of the report, each with its name.
-pub(crate) fn error_rows(shown: &ReportData<'_>) -> Vec<(&'static str, String)> {
-    if !shown.plan.has_servers() || shown.checked.word == RunVerdict::Held {
+pub(crate) fn error_rows(report: &ReportData<'_>) -> Vec<(&'static str, String)> {
+    if !report.plan.has_servers() || report.checked.word == RunVerdict::Held {
         return Vec::new();
     }
-    let logged = shown.dir.map(|dir| logged_errors(&dir.join("trace.jsonl"))).unwrap_or_default();
+    let logged = report.dir.map(|dir| logged_errors(&dir.join("trace.jsonl"))).unwrap_or_default();
     let section = |(name, quotes): (&'static str, Vec<String>)| {
         let lines = |quote: &String| wrap_text(&escape_for_display(quote), COLUMNS - MARGIN, "  ");
         let lines: Vec<_> = quotes.iter().take(QUOTES_MAX).flat_map(lines).collect();
         [name].into_iter().chain(std::iter::repeat("")).zip(lines)
     };
-    [("errors", client_errors(shown)), ("logged", logged)].into_iter().flat_map(section).collect()
+    [("errors", client_errors(report)), ("logged", logged)].into_iter().flat_map(section).collect()
 }
 
 /// Returns a text without its numbers, so that errors that differ only in those count as one.
@@ -78,8 +78,8 @@ fn logged_errors(trace: &Path) -> Vec<String> {
         let lower = message.to_lowercase();
         if line.k == Kind::Phase && line.name.as_deref() == Some("main") {
             begun_ns = line.t;
-        } else if let Some(rank) = SEVERE.iter().position(|word| lower.contains(word))
-            && !INFORMATIONAL.iter().any(|label| lower.contains(label))
+        } else if let Some(rank) = ERROR_KEYWORDS.iter().position(|word| lower.contains(word))
+            && !HARMLESS_LABELS.iter().any(|label| lower.contains(label))
         {
             let ms = line.t.saturating_sub(begun_ns) / 1_000_000;
             let message = shorten(message.trim().to_owned(), QUOTE_CHARS_MAX);

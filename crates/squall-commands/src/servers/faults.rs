@@ -7,16 +7,16 @@ use squall_terminal::exit::Failure;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::POWER;
 use squall_world::faults::{self, Fault};
-use squall_world::real::{BIT_FLIP, COMMAND, LEADER_FAULTS, TRUNCATE};
+use squall_world::real::{BIT_FLIP_FAULT, COMMAND_FAULT, LEADER_FAULTS_KNOB, TRUNCATE_FAULT};
 use squall_world::{EventPlan, Plan};
 
 pub(super) const TORN_WRITE: &str = "torn-write";
 pub(super) const CLOCK_SKEW: &str = "clock-skew";
 /// The suffix of a fault that is aimed at the current leader.
-pub(super) const AT_LEADER: &str = "-leader";
+pub(super) const LEADER_SUFFIX: &str = "-leader";
 
 /// The names for `--nemesis`, besides the file's commands.
-pub(super) const NAMES: &[&str] = &[
+pub(super) const FAULT_NAMES: &[&str] = &[
     "partition",
     "partition-one-way",
     "partition-ring",
@@ -29,8 +29,8 @@ pub(super) const NAMES: &[&str] = &[
     "dup",
     "reorder",
     TORN_WRITE,
-    BIT_FLIP,
-    TRUNCATE,
+    BIT_FLIP_FAULT,
+    TRUNCATE_FAULT,
     CLOCK_SKEW,
     "partition-leader",
     "kill-leader",
@@ -45,8 +45,9 @@ pub(super) struct CustomFaults(Vec<(String, bool, bool)>);
 
 impl CustomFaults {
     pub(super) fn from_cluster_file(file: &ClusterFile) -> Result<Self, Failure> {
-        let is_reserved =
-            |name: &str| faults::find(name).is_some() || name == POWER || name.ends_with(AT_LEADER);
+        let is_reserved = |name: &str| {
+            faults::find(name).is_some() || name == POWER || name.ends_with(LEADER_SUFFIX)
+        };
         let entries = file.settings.get("commands").and_then(|it| it.table().ok());
         if let Some(entry) = entries.into_iter().flatten().find(|it| is_reserved(&it.key)) {
             let error =
@@ -54,7 +55,7 @@ impl CustomFaults {
             return Err(Failure::data(file.format_error(&error)));
         }
         Ok(Self(
-            file.commands()
+            file.fault_commands()
                 .map(|(name, restarts, removes)| (name.to_owned(), restarts, removes))
                 .collect(),
         ))
@@ -72,7 +73,7 @@ impl CustomFaults {
 
     /// Parses the value of `--nemesis`.
     pub(super) fn parse(&self, list: &str) -> Result<Vec<String>, Failure> {
-        let known: Vec<_> = NAMES.iter().copied().chain(self.names()).collect();
+        let known: Vec<_> = FAULT_NAMES.iter().copied().chain(self.names()).collect();
         let mut names: Vec<String> = Vec::new();
         for name in list.split(',').map(str::trim).filter(|name| !["", "none"].contains(name)) {
             if !known.contains(&name) {
@@ -94,7 +95,7 @@ impl CustomFaults {
         let command = self.0.iter().find(|(command, ..)| command == name);
         let (what, mut words) = match (name, command) {
             (_, Some((_, restart, remove))) => (
-                COMMAND,
+                COMMAND_FAULT,
                 json!({ "nodes": nodes, "name": name, "restart": restart, "remove": remove }),
             ),
             ("partition", _) => (name, json!({ "groups": [nodes, others] })),
@@ -132,9 +133,9 @@ impl CustomFaults {
                 || victims.iter().cycle().nth(usize::try_from(id).ok()?).map(String::as_str);
             let target = if self.is_permanent(&name) { victim() } else { drawn };
             if let Some(node) = target.filter(|_| has_one_target(&name)).map(str::to_owned) {
-                aimed.extend(name.ends_with(AT_LEADER).then_some(id));
+                aimed.extend(name.ends_with(LEADER_SUFFIX).then_some(id));
                 let shape =
-                    self.build_event(name.trim_end_matches(AT_LEADER), &[node], &plan.nodes);
+                    self.build_event(name.trim_end_matches(LEADER_SUFFIX), &[node], &plan.nodes);
                 *event = EventPlan { id, at_us: event.at_us, for_us: event.for_us, ..shape };
             }
         }
@@ -144,12 +145,12 @@ impl CustomFaults {
 
 /// Marks the events with these ids as aimed at the leader.
 pub(super) fn target_leader(plan: &mut Plan, ids: &[u64]) {
-    plan.knobs.remove(LEADER_FAULTS);
-    plan.knobs.extend((!ids.is_empty()).then(|| (LEADER_FAULTS.to_owned(), Value::from(ids))));
+    plan.knobs.remove(LEADER_FAULTS_KNOB);
+    plan.knobs.extend((!ids.is_empty()).then(|| (LEADER_FAULTS_KNOB.to_owned(), Value::from(ids))));
 }
 
 pub(super) fn is_corruption_fault(name: &str) -> bool {
-    [BIT_FLIP, TRUNCATE].contains(&name)
+    [BIT_FLIP_FAULT, TRUNCATE_FAULT].contains(&name)
 }
 
 /// Returns the nodes whose files a random schedule may corrupt. They stay a minority for the whole

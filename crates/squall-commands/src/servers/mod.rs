@@ -18,7 +18,7 @@ use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
 use squall_world::real::CLUSTER;
 use squall_world::{Bounds, EventPlan, Plan, Shape, World};
 
-use self::faults::{AT_LEADER, CLOCK_SKEW, CustomFaults, TORN_WRITE};
+use self::faults::{CLOCK_SKEW, CustomFaults, LEADER_SUFFIX, TORN_WRITE};
 use self::schedule::Schedule;
 use crate::cli::{FROM_FILE, TestArgs};
 
@@ -97,9 +97,9 @@ impl Cluster {
             (None, [first, rest @ ..]) => (Some(first.as_str()), rest),
             (named, rest) => (named.as_deref(), rest),
         };
-        if let Some(word) = rest.iter().chain(&args.args).next() {
+        if let Some(arg) = rest.iter().chain(&args.args).next() {
             return Err(Failure::usage(format!(
-                "unexpected {word:?}: servers get their arguments from the file"
+                "unexpected {arg:?}: servers get their arguments from the file"
             )));
         }
         let file =
@@ -129,7 +129,7 @@ impl Cluster {
                 "squall: some of the file's faults start after the time limit, so they are skipped",
             );
         }
-        file.guess_warning()
+        file.guessed_servers_warning()
             .iter()
             .for_each(|guess| print_stderr(&format!("squall: {}", escape_for_display(guess))));
         let network =
@@ -142,7 +142,8 @@ impl Cluster {
                 POWER => file.uses_data_directory() && network.check_power_loss().is_ok(),
                 name => settings.nodes.len() > 1 || !name.starts_with("partition"),
             };
-            faults = variations::USUAL.into_iter().filter(applies).map(str::to_owned).collect();
+            faults =
+                variations::DEFAULT_FAULTS.into_iter().filter(applies).map(str::to_owned).collect();
             faults.extend(own_kinds);
         }
         settings.faults = faults.iter().filter_map(|name| faults::find_generator(name)).collect();
@@ -178,7 +179,7 @@ impl Cluster {
     fn needs_power_loss(&self) -> bool {
         let loses_power = |event: &EventPlan| event.words.get("power") == Some(&true.into());
         self.has_fault_matching(|name| {
-            [POWER, TORN_WRITE].contains(&name.trim_end_matches(AT_LEADER))
+            [POWER, TORN_WRITE].contains(&name.trim_end_matches(LEADER_SUFFIX))
         }) || self.schedule.events.iter().any(loses_power)
     }
 
@@ -188,13 +189,13 @@ impl Cluster {
         let power = self.needs_power_loss().then(|| (POWER, network.check_power_loss()));
         let clocks = self
             .has_fault_matching(|it| it == CLOCK_SKEW)
-            .then(|| (CLOCK_SKEW, Clock::check(network)));
+            .then(|| (CLOCK_SKEW, Clock::check_supported(network)));
         for (name, checked) in power.into_iter().chain(clocks) {
             checked.map_err(|it| {
                 Failure::environment(format!("{name}: {}; try: {}", it.why, it.remedy))
             })?;
         }
-        let is_aimed = self.has_fault_matching(|it| it.ends_with(AT_LEADER))
+        let is_aimed = self.has_fault_matching(|it| it.ends_with(LEADER_SUFFIX))
             || !self.schedule.leader_event_ids.is_empty();
         let problem = if self.has_fault_matching(faults::is_corruption_fault)
             && network == Backend::Compose
@@ -301,9 +302,9 @@ fn fill_defaults_and_parse(
 fn raise_open_file_limit() {
     use nix::sys::resource::{Resource, getrlimit, setrlimit};
     // macOS refuses more, whatever the hard limit says.
-    const WANTED: u64 = 10_240;
+    const OPEN_FILES_MAX: u64 = 10_240;
     if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
-        setrlimit(Resource::RLIMIT_NOFILE, WANTED.min(hard).max(soft), hard).ok();
+        setrlimit(Resource::RLIMIT_NOFILE, OPEN_FILES_MAX.min(hard).max(soft), hard).ok();
     }
 }
 

@@ -7,13 +7,13 @@ use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::POWER;
 use squall_world::EventPlan;
-use squall_world::real::{BIT_FLIP, TRUNCATE};
+use squall_world::real::{BIT_FLIP_FAULT, TRUNCATE_FAULT};
 
-use super::faults::{AT_LEADER, CLOCK_SKEW, CustomFaults, TORN_WRITE, is_corruption_fault};
+use super::faults::{CLOCK_SKEW, CustomFaults, LEADER_SUFFIX, TORN_WRITE, is_corruption_fault};
 use crate::test::parse_seconds_as_ms;
 
 /// The kinds of fault, each with the key that only it has.
-const KINDS: &[(&str, Option<&str>)] = &[
+const FAULT_KINDS: &[(&str, Option<&str>)] = &[
     ("partition", Some("from")),
     ("partition-one-way", Some("from")),
     ("kill", None),
@@ -22,8 +22,8 @@ const KINDS: &[(&str, Option<&str>)] = &[
     ("drop", Some("percent")),
     ("delay", Some("by")),
     (TORN_WRITE, None),
-    (BIT_FLIP, None),
-    (TRUNCATE, None),
+    (BIT_FLIP_FAULT, None),
+    (TRUNCATE_FAULT, None),
     (CLOCK_SKEW, Some("by")),
 ];
 /// The name that stands for the current leader, unless a node has it.
@@ -139,10 +139,10 @@ fn parse_event(
         )));
     }
     let action = entry.require("do", "\"partition\"")?;
-    let kinds = || KINDS.iter().copied().chain(commands.names().map(|name| (name, None)));
+    let kinds = || FAULT_KINDS.iter().copied().chain(commands.names().map(|name| (name, None)));
     let (what, known) = (action.text()?, kinds().map(|(name, _)| name).collect::<Vec<_>>());
     let kind = kinds().find(|(name, _)| *name == what);
-    if let Some(plain) = what.strip_suffix(AT_LEADER).filter(|_| kind.is_none()) {
+    if let Some(plain) = what.strip_suffix(LEADER_SUFFIX).filter(|_| kind.is_none()) {
         return Err(action.error(format!("use do = \"{plain}\" with nodes = [\"{LEADER}\"]")));
     }
     let (_, own) =

@@ -9,13 +9,14 @@ use squall_workbench::POWER;
 use squall_world::{EventPlan, Plan};
 
 use super::Cluster;
-use super::faults::{self, AT_LEADER, CLOCK_SKEW, TORN_WRITE};
+use super::faults::{self, CLOCK_SKEW, LEADER_SUFFIX, TORN_WRITE};
 use super::schedule::Schedule;
 
 /// The faults of a hunt without `--nemesis`, if they apply to the cluster.
-pub(super) const USUAL: [&str; 5] = ["partition", POWER, "kill", "pause", "partition-one-way"];
+pub(super) const DEFAULT_FAULTS: [&str; 5] =
+    ["partition", POWER, "kill", "pause", "partition-one-way"];
 /// The faults whose parameters only the random generator can draw.
-const DRAWN: [&str; 7] =
+const RANDOM_ONLY_FAULTS: [&str; 7] =
     ["partition-ring", "partition-bridge", "drop", "delay", "dup", "reorder", CLOCK_SKEW];
 /// The length of each crash in a series, in µs.
 const CRASH_US: u64 = 300_000;
@@ -23,7 +24,8 @@ const CRASH_US: u64 = 300_000;
 impl Cluster {
     /// Replaces the random schedule of a hunt's run, unless that run is one of the mixtures.
     pub(crate) fn vary_schedule(&self, mut plan: Plan, run: u64) -> Plan {
-        let kinds: Vec<_> = self.faults.iter().filter(|it| !DRAWN.contains(&it.as_str())).collect();
+        let kinds: Vec<_> =
+            self.faults.iter().filter(|it| !RANDOM_ONLY_FAULTS.contains(&it.as_str())).collect();
         let count = kinds.len() as u64;
         let turn = if run < count {
             Some(run)
@@ -41,7 +43,7 @@ impl Cluster {
 
     fn single_fault_schedule(&self, plan: &Plan, name: &str, is_first: bool) -> Schedule {
         let (mut random, main_us) = (Random::new(plan.seed), plan.phases.main_ms * 1_000);
-        let (kind, all) = (name.trim_end_matches(AT_LEADER), &plan.nodes);
+        let (kind, all) = (name.trim_end_matches(LEADER_SUFFIX), &plan.nodes);
         let mut nodes = if self.custom_faults.is_permanent(kind) {
             faults::corruptible_nodes(plan)
         } else {

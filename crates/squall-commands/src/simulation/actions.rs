@@ -266,16 +266,16 @@ impl PlanEditor<'_> {
     fn add_request(&mut self, node: &str, f: &str, args: &[String]) -> Result<(), String> {
         check_manual_request(&self.plan.workload, f, args)?;
         let at_us = self.at_us;
-        let asked =
+        let request =
             ManualRequest { at_us, node: node.to_owned(), f: f.to_owned(), args: args.to_vec() };
-        self.update_manual_ops(|it| it.asks.get_or_insert_default().push(asked))
+        self.update_manual_ops(|it| it.asks.get_or_insert_default().push(request))
     }
 
     /// Sets the background load. Gaps between requests are uniformly distributed from 0 to twice
     /// their mean.
     fn set_load(&mut self, rate: u64) -> Result<(), String> {
         let main_ms = self.plan.phases.main_ms.max(1);
-        let rate_max = MEAN_MAX.saturating_mul(1_000) / main_ms;
+        let rate_max = MEAN_REQUESTS_MAX.saturating_mul(1_000) / main_ms;
         if rate > rate_max {
             return Err(format!(
                 "a run of {} s allows at most {rate_max} requests per second; shorten it with \
@@ -301,7 +301,7 @@ impl PlanEditor<'_> {
 const SLOTS_MIN: u64 = 20_000;
 /// Maximum expected number of requests. Above this, a run might need more slots than a plan can
 /// hold.
-const MEAN_MAX: u64 = OpsPlan::SLOTS_MAX / 16 * 15;
+const MEAN_REQUESTS_MAX: u64 = OpsPlan::SLOTS_MAX / 16 * 15;
 
 /// Returns enough slots for all background requests, assuming the highest load from the start. The
 /// gaps are random, so a margin is added to the mean.

@@ -11,16 +11,16 @@ use super::{AppliedAction, InteractiveRun, actions};
 use squall_page::commands::Action;
 
 /// Maximum number of snapshots, and the interval between them in ns.
-const MARKS_MAX: usize = 6;
-const MARK_EVERY_NS: u64 = 300_000_000;
+const SNAPSHOTS_MAX: usize = 6;
+const SNAPSHOT_INTERVAL_NS: u64 = 300_000_000;
 /// No more snapshots are taken once a run has more rows than this.
-const MARK_ROWS_MAX: usize = 200_000;
+const SNAPSHOT_ROWS_MAX: usize = 200_000;
 /// Acting further in the past than this saves the abandoned timeline for `return`. Pages read ahead
 /// by less.
-const FUTURE_NS: u64 = 2_000_000_000;
+const SAVE_THRESHOLD_NS: u64 = 2_000_000_000;
 
 impl InteractiveRun {
-    /// Applies an action at `to_run_ns` since the start. Returns the index of the first sentence at
+    /// Applies an action at `at_ns` since the start. Returns the index of the first sentence at
     /// or after that time.
     pub(super) fn apply(&mut self, at_ns: u64, action: Action) -> Result<usize, String> {
         if self.is_finished && at_ns >= self.stage.simulated_ns {
@@ -52,8 +52,8 @@ impl InteractiveRun {
         done.push(AppliedAction { at_us, action, plan_change });
         self.actions = done;
         self.is_finished = false;
-        let said = &self.stage.observer.descriptions;
-        Ok(said.partition_point(|said| said.at_us < at_ns / 1_000))
+        let events = &self.stage.observer.descriptions;
+        Ok(events.partition_point(|events| events.at_us < at_ns / 1_000))
     }
 
     /// Returns the actions up to plan time `at_us`, and the resulting plan.
@@ -73,7 +73,7 @@ impl InteractiveRun {
         Ok((done, Arc::new(plan)))
     }
 
-    /// Replays the run with a new plan until just after `to_run_ns`, from the latest earlier
+    /// Replays the run with a new plan until just after `at_ns`, from the latest earlier
     /// snapshot or from the start. An edited message may have been sent before that snapshot, so
     /// older ones are tried too.
     pub(super) fn replay_until(
@@ -82,21 +82,21 @@ impl InteractiveRun {
         at_ns: u64,
         is_touched: bool,
     ) -> Result<Simulator, String> {
-        let is_right = |stage: &Simulator| {
+        let is_valid = |stage: &Simulator| {
             !is_touched || stage.world.has_applied_edit(plan.edits.len().saturating_sub(1))
         };
         let marks = self.snapshots.iter().filter(|mark| mark.simulated_ns <= at_ns);
-        let marks = marks.rev().take(if is_touched { MARKS_MAX } else { 1 });
+        let marks = marks.rev().take(if is_touched { SNAPSHOTS_MAX } else { 1 });
         for mut stage in marks.filter_map(Simulator::fork) {
             stage.amend_plan(plan)?;
             stage.run_until(at_ns + 1);
-            if is_right(&stage) {
+            if is_valid(&stage) {
                 return Ok(stage);
             }
         }
         let mut stage = Simulator::new(plan).map_err(|error| error.to_string())?;
         stage.run_until(at_ns + 1);
-        if is_right(&stage) {
+        if is_valid(&stage) {
             Ok(stage)
         } else {
             Err("that message is not in flight; type step to list the ones that are".to_owned())
@@ -105,19 +105,21 @@ impl InteractiveRun {
 
     /// Takes a snapshot if one is due.
     pub(super) fn maybe_snapshot(&mut self) {
-        let last_ns = self.snapshots.back().map_or(0, |mark| mark.simulated_ns + MARK_EVERY_NS);
-        if self.stage.simulated_ns < last_ns || self.stage.observer.scene.len() > MARK_ROWS_MAX {
+        let last_ns =
+            self.snapshots.back().map_or(0, |mark| mark.simulated_ns + SNAPSHOT_INTERVAL_NS);
+        if self.stage.simulated_ns < last_ns || self.stage.observer.scene.len() > SNAPSHOT_ROWS_MAX
+        {
             return;
         }
         self.snapshots.extend(self.stage.fork());
-        if self.snapshots.len() > MARKS_MAX {
+        if self.snapshots.len() > SNAPSHOTS_MAX {
             self.snapshots.pop_front();
         }
     }
 
-    /// Switches to a new branch that matches the current one up to `to_run_ns`.
+    /// Switches to a new branch that matches the current one up to `at_ns`.
     fn switch_branch(&mut self, stage: Simulator, at_ns: u64) {
-        if self.stage.simulated_ns > at_ns + FUTURE_NS {
+        if self.stage.simulated_ns > at_ns + SAVE_THRESHOLD_NS {
             self.save_timeline();
         }
         self.shared_row_counts
@@ -133,7 +135,7 @@ impl InteractiveRun {
         self.abandoned_timeline = Some((self.actions.clone(), self.stage.simulated_ns));
     }
 
-    /// Rewinds the run to `to_run_ns` since the start, undoing everything after it.
+    /// Rewinds the run to `at_ns` since the start, undoing everything after it.
     pub(super) fn rewind(&mut self, at_ns: u64) -> Result<String, String> {
         let at_us = self.stage.to_plan_us(at_ns);
         let (done, plan) = self.actions_until(at_us)?;

@@ -35,19 +35,19 @@ impl CauseSearch {
             by_hand.finish_us.get_or_insert(at_us);
             by_hand.write_to(&mut plan);
             let plan = Arc::new(plan);
-            let judged = check_run(&plan, run(&plan, None).ok()?);
-            let needed = minimize(&plan, &judged, MinimizeOptions::FAULTS, &stops).ok()?;
+            let checked = check_run(&plan, run(&plan, None).ok()?);
+            let needed = minimize(&plan, &checked, MinimizeOptions::FAULTS, &stops).ok()?;
             let is_needed = |plan_change: PlanChange| match plan_change {
                 PlanChange::Fault(id) => {
                     needed.remaining_faults().any(|fault: &MinimizedFault| fault.id == id)
                 }
                 PlanChange::Edit(place) => needed.edits.get(place) == Some(&true),
             };
-            let kept =
+            let indices =
                 actions.iter().enumerate().filter(|(_, (_, plan_change))| is_needed(*plan_change));
-            let kept: Vec<_> = kept.map(|(place, _)| place).collect();
+            let indices: Vec<_> = indices.map(|(place, _)| place).collect();
             let all: Vec<_> = actions.iter().map(|(words, _)| words).collect();
-            answer.send(json!({ "all": all, "kept": kept })).ok()
+            answer.send(json!({ "all": all, "kept": indices })).ok()
         });
         Self { result_rx, stop }
     }

@@ -31,18 +31,18 @@ impl FinishedRun {
     /// Runs the whole plan in virtual time and saves it in the run directory `store`.
     pub(super) fn run_and_save(plan: &Arc<Plan>, store: &Path) -> Result<Self, Failure> {
         let begun = now();
-        let kept = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
+        let run_dir = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
         let run = || -> Result<CheckedRun, Failure> {
-            kept.write_plan(plan)?;
-            let report = squall_workbench::run(plan, Some(kept.create_trace()?))?;
-            let judged = check_run(plan, check_trace_written(report, &kept)?);
-            kept.finish(&judged)?;
-            Ok(judged)
+            run_dir.write_plan(plan)?;
+            let report = squall_workbench::run(plan, Some(run_dir.create_trace()?))?;
+            let checked = check_run(plan, check_trace_written(report, &run_dir)?);
+            run_dir.finish(&checked)?;
+            Ok(checked)
         };
-        let judged = run().inspect_err(|_| kept.abandon())?;
+        let checked = run().inspect_err(|_| run_dir.abandon())?;
         // Keep the run even if its diagrams cannot be written.
-        kept.write_diagrams(&judged).ok();
-        Self::new(plan, &judged, now().saturating_sub(begun), &kept.path)
+        run_dir.write_diagrams(&checked).ok();
+        Self::new(plan, &checked, now().saturating_sub(begun), &run_dir.path)
     }
 
     pub(super) fn new(
@@ -54,7 +54,7 @@ impl FinishedRun {
         let results: Value = serde_json::from_str(&checked.results.to_json())
             .map_err(|error| Failure::data(error.to_string()))?;
         let smallest = MinimalPlan::find(plan, checked, dir, MinimizeOptions::BRIEF)?;
-        let shown = ReportData {
+        let data = ReportData {
             plan,
             checked,
             wall_time,
@@ -65,7 +65,7 @@ impl FinishedRun {
             suggestion: None,
             real_time_reason: None,
         };
-        let report = report::format_report(&shown, &smallest.to_text());
+        let report = report::format_report(&data, &smallest.to_text());
         let (verdict, dir) = (verdict_from_results(&results), dir.to_owned());
         Ok(Self { verdict_kind: checked.word, verdict, report, dir })
     }
@@ -75,10 +75,10 @@ impl FinishedRun {
 /// for example).
 pub(super) fn check_trace_written(
     mut report: Report,
-    kept: &SavedRunDir,
+    run_dir: &SavedRunDir,
 ) -> Result<Report, Failure> {
     match report.trace_error.take() {
-        Some(error) => Err(StoreError::Write(kept.path.join("trace.jsonl"), error).into()),
+        Some(error) => Err(StoreError::Write(run_dir.path.join("trace.jsonl"), error).into()),
         None => Ok(report),
     }
 }

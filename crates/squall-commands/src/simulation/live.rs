@@ -28,10 +28,10 @@ use squall_terminal::stop;
 
 /// How long an action waits for its result before returning. Pages receive no rows during this
 /// time.
-const TIMEOUT: Duration = Duration::from_millis(300);
+const ACTION_TIMEOUT: Duration = Duration::from_millis(300);
 /// How long the terminal waits for the response to a request. Pages keep receiving rows during this
 /// time.
-const ANSWER: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to poll the trace for new events.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -41,7 +41,7 @@ pub(crate) struct LiveRun {
     base_plan: Arc<Plan>,
     observer: TraceObserver,
     verdict: RunningVerdict,
-    jobs: Sender<Job>,
+    jobs: Sender<WorldJob>,
     waker: LoopWaker,
     started_at: Instant,
     thread: Option<JoinHandle<Result<FinishedRun, Failure>>>,
@@ -62,7 +62,7 @@ struct PendingCommand {
 }
 
 /// A job for the World's thread.
-type Job = Box<dyn FnOnce(&mut RunningWorld) + Send>;
+type WorldJob = Box<dyn FnOnce(&mut RunningWorld) + Send>;
 
 /// A running World and its plan so far.
 struct RunningWorld {
@@ -140,13 +140,13 @@ impl LiveRun {
         let begun = Instant::now();
         loop {
             self.observer.process_new_lines();
-            let told = match self.observer.first_completion(from) {
+            let summary = match self.observer.first_completion(from) {
                 Some(answer) if is_ask => answer.text.clone(),
                 None if is_ask => String::new(),
                 _ => self.observer.descriptions_from(from, false),
             };
-            if !told.is_empty() || begun.elapsed() > TIMEOUT {
-                return told;
+            if !summary.is_empty() || begun.elapsed() > ACTION_TIMEOUT {
+                return summary;
             }
             thread::sleep(POLL_INTERVAL);
         }
@@ -207,7 +207,7 @@ impl RunSource for LiveRun {
         }))
     }
 
-    fn look(&mut self, ask: PollRequest) -> PollResponse {
+    fn look(&mut self, request: PollRequest) -> PollResponse {
         self.poll_finished();
         self.observer.process_new_lines();
         if self.verdict.is_check_due()
@@ -216,7 +216,7 @@ impl RunSource for LiveRun {
         {
             self.verdict.check_history(&plan, so_far);
         }
-        let keep = ask.rows.min(self.observer.scene.len());
+        let keep = request.rows.min(self.observer.scene.len());
         let is_over = self.thread.is_none();
         let now_us = u64::try_from(self.started_at.elapsed().as_micros()).unwrap_or(u64::MAX);
         let end_us = self.observer.scene.end_us();
@@ -270,7 +270,7 @@ impl RunSource for LiveRun {
             }
             _ => {}
         }
-        let asked = match &action {
+        let notice = match &action {
             Action::Ask { .. } => format!("{} is in progress.", words.trim()),
             Action::Finish => {
                 "Ending all faults. The clients will then send their final requests.".to_owned()
@@ -291,14 +291,14 @@ impl RunSource for LiveRun {
         };
         self.run_job(apply).ok_or_else(over)??;
         if is_ask && at_us.is_none() {
-            return Ok(self.defer_outcome(ANSWER, from, Some(asked)));
+            return Ok(self.defer_outcome(RESPONSE_TIMEOUT, from, Some(notice)));
         }
-        let told = if !is_ask && !asked.is_empty() {
+        let summary = if !is_ask && !notice.is_empty() {
             String::new()
         } else {
             self.await_effect(from, is_ask)
         };
-        Ok(if told.is_empty() { asked } else { told })
+        Ok(if summary.is_empty() { notice } else { summary })
     }
 
     fn outcome(&mut self) -> Option<String> {
@@ -306,7 +306,7 @@ impl RunSource for LiveRun {
         self.observer.process_new_lines();
         let Some(awaited) = &self.pending_command else { return Some(String::new()) };
         let is_late = self.thread.is_none() || awaited.started_at.elapsed() >= awaited.timeout;
-        let told = match &awaited.timeout_message {
+        let summary = match &awaited.timeout_message {
             Some(text) => {
                 let answer = self
                     .observer
@@ -317,7 +317,7 @@ impl RunSource for LiveRun {
             None => is_late.then(|| self.observer.descriptions_from(awaited.first_sentence, true)),
         }?;
         self.pending_command = None;
-        Some(told)
+        Some(summary)
     }
 
     fn report(&mut self) -> Option<String> {
@@ -344,13 +344,13 @@ fn run(
     store: &Path,
     shows_stderr: bool,
     inbox: TraceBuffer,
-    (ready, jobs): (Sender<LoopWaker>, Receiver<Job>),
+    (ready, jobs): (Sender<LoopWaker>, Receiver<WorldJob>),
 ) -> Result<FinishedRun, Failure> {
     let begun = now();
-    let kept = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
+    let run_dir = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
     let mut ready = Some(ready);
     let perform = || -> Result<FinishedRun, Failure> {
-        let (mut plan, logs) = (plan, kept.node_log_dir()?);
+        let (mut plan, logs) = (plan, run_dir.node_log_dir()?);
         let (mut world, servers, programs) = if plan.has_servers() {
             let (world, servers) = crate::servers::start(&mut plan, &logs)?;
             (world, Some(servers), None)
@@ -359,7 +359,7 @@ fn run(
             let (world, processes) = build_process_world(&plan, &homes)?;
             (world, None, Some((processes, homes)))
         };
-        let trace = TeeWriter(kept.create_trace()?, inbox.clone());
+        let trace = TeeWriter(run_dir.create_trace()?, inbox.clone());
         world.record(Box::new(trace), &squall_workbench::trace_header(&plan));
         let doorbell = world.doorbell();
         stop::set_callback(move || doorbell.stop());
@@ -389,25 +389,25 @@ fn run(
         if let Some(servers) = servers {
             servers.finish(&mut report);
         }
-        kept.write_plan(&plan)?;
-        update_plan_digest(&kept.path.join("trace.jsonl"), &plan)?;
-        let judged = check_run(&plan, check_trace_written(report, &kept)?);
-        kept.finish(&judged)?;
-        kept.write_diagrams(&judged).ok();
-        FinishedRun::new(&plan, &judged, now().saturating_sub(begun), &kept.path)
+        run_dir.write_plan(&plan)?;
+        update_plan_digest(&run_dir.path.join("trace.jsonl"), &plan)?;
+        let checked = check_run(&plan, check_trace_written(report, &run_dir)?);
+        run_dir.finish(&checked)?;
+        run_dir.write_diagrams(&checked).ok();
+        FinishedRun::new(&plan, &checked, now().saturating_sub(begun), &run_dir.path)
     };
-    perform().inspect_err(|_| kept.abandon())
+    perform().inspect_err(|_| run_dir.abandon())
 }
 
 /// Updates the plan digest in the trace's first line, since the plan has grown after that line was
 /// written.
 fn update_plan_digest(trace: &Path, plan: &Plan) -> Result<(), Failure> {
-    const KEY: &[u8] = b"\"plan\":\"";
+    const DIGEST_KEY: &[u8] = b"\"plan\":\"";
     let mut file = File::options().read(true).write(true).open(trace)?;
     let mut start = Vec::new();
     Read::by_ref(&mut file).take(4_096).read_to_end(&mut start)?;
-    if let Some(at) = start.windows(KEY.len()).position(|part| part == KEY) {
-        file.seek(SeekFrom::Start((at + KEY.len()) as u64))?;
+    if let Some(at) = start.windows(DIGEST_KEY.len()).position(|part| part == DIGEST_KEY) {
+        file.seek(SeekFrom::Start((at + DIGEST_KEY.len()) as u64))?;
         file.write_all(format!("{:016x}", plan.digest()).as_bytes())?;
     }
     Ok(())

@@ -41,17 +41,17 @@ use squall_terminal::out::{escape_for_display, shell_quote};
 pub(crate) use self::live::LiveRun;
 
 /// Maximum real time that one poll spends running the World. The next poll continues from there.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_BUDGET: Duration = Duration::from_millis(100);
 /// Virtual time to simulate between two checks of that limit, in ns.
 const STEP_NS: u64 = 20_000_000;
 /// How far a page requests ahead of the time that it displays, in virtual ns.
-const PAGE_NS: u64 = 1_000_000_000;
+const PAGE_LOOKAHEAD_NS: u64 = 1_000_000_000;
 /// A page that has not polled for this long is considered closed.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How far beyond the simulated time a page may act, in virtual ns.
-const AHEAD_NS: u64 = 10_000_000_000;
+const ACTION_AHEAD_NS_MAX: u64 = 10_000_000_000;
 /// How long the terminal waits for the response to a request, in virtual ns.
-const ANSWER_NS: u64 = 10_000_000_000;
+const RESPONSE_TIMEOUT_NS: u64 = 10_000_000_000;
 
 /// A cluster of built-in nodes in virtual time.
 #[derive(Debug)]
@@ -150,8 +150,8 @@ impl InteractiveRun {
         };
         let mut from = None;
         for (at_ns, action) in actions {
-            let said = self.apply(at_ns, action)?;
-            from.get_or_insert(said);
+            let index = self.apply(at_ns, action)?;
+            from.get_or_insert(index);
         }
         let done = self.stage.observer.descriptions_from(from.unwrap_or(0), false);
         Ok(done + "\nAs a result, several nodes request votes at the same time.")
@@ -169,7 +169,9 @@ impl InteractiveRun {
         let mut lines = vec![self.stage.observer.descriptions_from(from, true)];
         let in_flight = &self.stage.observer.in_flight;
         lines.push(match in_flight.len() {
-            0 => format!("No messages were in flight for {} s.", ANSWER_NS / 1_000_000_000),
+            0 => {
+                format!("No messages were in flight for {} s.", RESPONSE_TIMEOUT_NS / 1_000_000_000)
+            }
             _ => "In flight; type hold, drop, double or deliver, followed by one of these:"
                 .to_owned(),
         });
@@ -190,17 +192,17 @@ impl InteractiveRun {
     ) -> Result<String, String> {
         let Action::Ask { node, f, args } = action.clone() else { return Ok(String::new()) };
         let from = self.apply(at_ns, action)?;
-        let asked = format!("Sent to {node}: {}.", [&[f], &args[..]].concat().join(" "));
+        let notice = format!("Sent to {node}: {}.", [&[f], &args[..]].concat().join(" "));
         if at_us.is_some() {
-            return Ok(asked);
+            return Ok(notice);
         }
         let answered =
             |stage: &Simulator| stage.observer.first_completion(from).map(|it| it.is_retryable);
         if let Some(comes_too_early) = self.advance_until(answered) {
-            let told = self.stage.observer.descriptions_from(from, false);
+            let summary = self.stage.observer.descriptions_from(from, false);
             return Ok(match self.displayed_ns() {
-                None if comes_too_early => format!("{told}\n{}", self.not_ready_hint(&node)),
-                _ => told,
+                None if comes_too_early => format!("{summary}\n{}", self.not_ready_hint(&node)),
+                _ => summary,
             });
         }
         let hint = match self.displayed_ns() {
@@ -208,13 +210,13 @@ impl InteractiveRun {
             Some(_) => "press play on the page",
             None => "type wait 10s",
         };
-        Ok(format!("{asked} Time is paused: {hint}."))
+        Ok(format!("{notice} Time is paused: {hint}."))
     }
 
-    /// Advances time in small steps until `find` succeeds, the run ends or [`ANSWER_NS`] has
-    /// elapsed.
+    /// Advances time in small steps until `find` succeeds, the run ends or [`RESPONSE_TIMEOUT_NS`]
+    /// has elapsed.
     fn advance_until<T>(&mut self, find: impl Fn(&Simulator) -> Option<T>) -> Option<T> {
-        let until_ns = self.stage.simulated_ns + ANSWER_NS;
+        let until_ns = self.stage.simulated_ns + RESPONSE_TIMEOUT_NS;
         while self.stage.simulated_ns < until_ns && self.stage.world.end().is_none() {
             if let Some(found) = find(&self.stage) {
                 return Some(found);
@@ -256,8 +258,8 @@ impl InteractiveRun {
 
     /// Returns the time that an open page is displaying.
     fn displayed_ns(&self) -> Option<u64> {
-        let shown = self.displayed_time.filter(|(_, at)| at.elapsed() < PAGE_TIMEOUT);
-        shown.map(|(shown_ns, _)| shown_ns)
+        let displayed = self.displayed_time.filter(|(_, at)| at.elapsed() < PAGE_TIMEOUT);
+        displayed.map(|(shown_ns, _)| shown_ns)
     }
 
     /// Returns the time at which typed commands apply: the time shown on the page, or else the
@@ -322,13 +324,17 @@ impl RunSource for InteractiveRun {
         }))
     }
 
-    fn look(&mut self, ask: PollRequest) -> PollResponse {
+    fn look(&mut self, request: PollRequest) -> PollResponse {
         let begun = Instant::now();
-        let until_ns = ask.until_us.saturating_mul(1_000);
+        let until_ns = request.until_us.saturating_mul(1_000);
         if until_ns > 0 {
-            self.displayed_time = until_ns.checked_sub(PAGE_NS).map(|shown_ns| (shown_ns, begun));
+            self.displayed_time =
+                until_ns.checked_sub(PAGE_LOOKAHEAD_NS).map(|shown_ns| (shown_ns, begun));
         }
-        while !self.is_finished && self.stage.simulated_ns < until_ns && begun.elapsed() < LOOK {
+        while !self.is_finished
+            && self.stage.simulated_ns < until_ns
+            && begun.elapsed() < POLL_BUDGET
+        {
             self.maybe_snapshot();
             self.stage.run_until(until_ns.min(self.stage.simulated_ns + STEP_NS));
             if self.stage.world.end().is_some() {
@@ -339,7 +345,7 @@ impl RunSource for InteractiveRun {
             self.verdict.check_history(&self.stage.plan, self.stage.world.partial_report());
         }
         self.start_cause_search();
-        let keep = self.valid_row_count(ask.branch, ask.rows);
+        let keep = self.valid_row_count(request.branch, request.rows);
         let mut verdict = self.verdict.poll_json();
         verdict["load"] = actions::current_load(&self.stage.plan).into();
         PollResponse {
@@ -357,7 +363,7 @@ impl RunSource for InteractiveRun {
             Action::parse(words, &self.base_plan.nodes, &available_functions(&self.base_plan))?;
         let known_ns = self.stage.simulated_ns;
         let at_ns = match at_us {
-            Some(us) => us.saturating_mul(1_000).min(known_ns + AHEAD_NS),
+            Some(us) => us.saturating_mul(1_000).min(known_ns + ACTION_AHEAD_NS_MAX),
             None => self.now_ns(),
         };
         let is_of_time =
@@ -386,12 +392,12 @@ impl RunSource for InteractiveRun {
                 let from = self.stage.observer.descriptions.len();
                 self.stage.run_until(known_ns.saturating_add(to_nanos(time)));
                 self.verdict.check_history(&self.stage.plan, self.stage.world.partial_report());
-                let mut told = self.stage.observer.descriptions_from(from, true);
+                let mut summary = self.stage.observer.descriptions_from(from, true);
                 if let Some(text) = self.verdict.take_violation_message() {
-                    let gap = if told.is_empty() { "" } else { "\n" };
-                    told.push_str(&format!("{gap}Broken: {text}."));
+                    let gap = if summary.is_empty() { "" } else { "\n" };
+                    summary.push_str(&format!("{gap}Broken: {text}."));
                 }
-                Ok(told)
+                Ok(summary)
             }
             Action::Step if at_us.is_some() => {
                 Err("on the page, use the buttons next to the clock to step".into())

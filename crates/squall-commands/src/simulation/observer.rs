@@ -13,22 +13,22 @@ use squall_view::Scene;
 use squall_page::commands::MessageId;
 
 /// The status of a node that exited without being killed.
-const ENDED: &str = "exited on its own";
+const EXITED: &str = "exited on its own";
 /// The error name with which a node indicates that a retry may succeed.
-const NOT_NOW: &str = "temporarily-unavailable";
+const RETRYABLE_ERROR: &str = "temporarily-unavailable";
 
 /// Buffers a World's trace so that it can be read during the run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TraceBuffer(Arc<Mutex<Vec<u8>>>);
 
 impl TraceBuffer {
-    /// Calls `hear` for each line written since the last call.
-    pub(super) fn drain_lines(&self, mut hear: impl FnMut(&Line<'_>)) {
+    /// Calls `on_line` for each line written since the last call.
+    pub(super) fn drain_lines(&self, mut on_line: impl FnMut(&Line<'_>)) {
         let text = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         for text in text.split(|byte| *byte == b'\n').filter(|text| !text.is_empty()) {
             // This skips the trace's header, which does not parse as a `Line`.
             if let Ok(line) = serde_json::from_slice(text) {
-                hear(&line);
+                on_line(&line);
             }
         }
     }
@@ -122,9 +122,9 @@ impl TraceObserver {
             _ => {}
         }
         let process = line.process.filter(|_| line.k == Kind::Op);
-        let said = self.scene.sentences_from(before).into_iter();
-        let is_retryable = line.error.is_some_and(|error| error.get().contains(NOT_NOW));
-        self.descriptions.extend(said.map(|(at_us, text)| EventDescription {
+        let sentences = self.scene.sentences_from(before).into_iter();
+        let is_retryable = line.error.is_some_and(|error| error.get().contains(RETRYABLE_ERROR));
+        self.descriptions.extend(sentences.map(|(at_us, text)| EventDescription {
             at_us,
             text,
             process,
@@ -161,7 +161,7 @@ impl TraceObserver {
                 self.down_nodes.remove(&node);
                 self.views.remove(&node);
             }
-            "exit" => drop(self.down_nodes.insert(node, ENDED)),
+            "exit" => drop(self.down_nodes.insert(node, EXITED)),
             _ => drop(self.down_nodes.insert(node, "down")),
         }
     }
@@ -172,25 +172,25 @@ impl TraceObserver {
 
     /// Returns whether a node exited on its own and has not been restarted.
     pub(super) fn has_exited(&self, node: &str) -> bool {
-        self.down_nodes.get(node) == Some(&ENDED)
+        self.down_nodes.get(node) == Some(&EXITED)
     }
 
     /// Returns the first completion of a user's request at or after sentence index `from`.
     pub(super) fn first_completion(&self, from: usize) -> Option<&EventDescription> {
-        let mut said = self.descriptions.get(from..).unwrap_or_default().iter();
-        said.find(|said| said.process.is_some_and(|process| process < 0))
+        let mut events = self.descriptions.get(from..).unwrap_or_default().iter();
+        events.find(|events| events.process.is_some_and(|process| process < 0))
     }
 
     /// Returns the sentences from index `from` onward, omitting background requests.
     pub(super) fn descriptions_from(&self, from: usize, has_times: bool) -> String {
-        let said = self.descriptions.get(from..).unwrap_or_default().iter();
+        let events = self.descriptions.get(from..).unwrap_or_default().iter();
         // Interactive clients have negative ids.
-        let told = said.filter(|said| said.process.is_none_or(|process| process < 0));
+        let visible = events.filter(|events| events.process.is_none_or(|process| process < 0));
         let line = |EventDescription { at_us, text, .. }: &EventDescription| {
             let (s, ms) = (at_us / 1_000_000, at_us / 1_000 % 1_000);
             if has_times { format!("{s:>4}.{ms:03} s  {text}") } else { text.clone() }
         };
-        told.map(line).collect::<Vec<_>>().join("\n")
+        visible.map(line).collect::<Vec<_>>().join("\n")
     }
 
     /// Returns the running node that claims to be leader. If several do, returns the one with the
@@ -216,14 +216,14 @@ impl TraceObserver {
             other => other.to_string(),
         };
         let fields = view.into_iter().flatten().filter(|(_, value)| *value != "");
-        let told = fields.map(|(name, value)| match name.as_str() {
+        let labels = fields.map(|(name, value)| match name.as_str() {
             "role" => (0, text(value)),
             "term" => (1, format!("term {}", text(value))),
             name => (2, format!("{name} {}", text(value))),
         });
-        let mut told: Vec<_> = told.collect();
-        told.sort_by_key(|(place, _)| *place);
-        let told: Vec<_> = told.into_iter().map(|(_, text)| text).collect();
-        if told.is_empty() { "running".to_owned() } else { told.join(", ") }
+        let mut labels: Vec<_> = labels.collect();
+        labels.sort_by_key(|(place, _)| *place);
+        let labels: Vec<_> = labels.into_iter().map(|(_, text)| text).collect();
+        if labels.is_empty() { "running".to_owned() } else { labels.join(", ") }
     }
 }

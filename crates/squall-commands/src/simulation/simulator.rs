@@ -8,7 +8,7 @@ use squall_world::{Plan, World};
 use super::observer::TraceObserver;
 
 /// How soon after the start of the main phase a run can be changed, in ns.
-const BEGUN_NS: u64 = 1_000_000;
+const EARLIEST_EDIT_NS: u64 = 1_000_000;
 
 /// A World that has been simulated up to a certain time.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl Simulator {
             world.handle_next_event();
         }
         // At this point the clients have started, but nothing else has happened.
-        let simulated_ns = world.now_ns() + BEGUN_NS;
+        let simulated_ns = world.now_ns() + EARLIEST_EDIT_NS;
         let mut stage = Self { plan: Arc::clone(plan), world, observer, simulated_ns };
         stage.run_until(simulated_ns);
         Ok(stage)

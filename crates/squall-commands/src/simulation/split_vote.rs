@@ -19,11 +19,11 @@ use squall_page::commands::{Action, MessageAction, MessageId};
 const STEPS: u64 = 20;
 const STEP_NS: u64 = 1_500_000;
 /// Maximum time to wait for an election to produce a leader, in ns.
-const VOTE_NS: u64 = 4_000_000_000;
+const ELECTION_WAIT_NS: u64 = 4_000_000_000;
 /// Virtual time by which a fork advances at each step, in ns.
-const LOOK_NS: u64 = 20_000_000;
+const FORK_STEP_NS: u64 = 20_000_000;
 /// The name of the vote request message.
-const VOTE: &str = "vote";
+const VOTE_REQUEST: &str = "vote";
 
 /// Actions with their times, in ns since the start.
 pub(super) type TimedActions = Vec<(u64, Action)>;
@@ -78,9 +78,9 @@ pub(super) fn find_split_vote(
 /// Finds the next message that `from` will send to `to`.
 fn next_message(stage: &Simulator, from: &str, to: &str) -> Option<SentMessage> {
     let (mut stage, mut found) = (stage.fork()?, None);
-    let (mut known_ns, until_ns) = (stage.simulated_ns, stage.simulated_ns + VOTE_NS);
+    let (mut known_ns, until_ns) = (stage.simulated_ns, stage.simulated_ns + ELECTION_WAIT_NS);
     while found.is_none() && known_ns < until_ns {
-        known_ns += LOOK_NS;
+        known_ns += FORK_STEP_NS;
         stage.world.run_until(known_ns);
         stage.world.flush_trace();
         stage.observer.inbox.drain_lines(|line| {
@@ -134,9 +134,9 @@ impl ElectionHistory {
         }
         stage.amend_plan(&Arc::new(plan))?;
         let (mut votes, mut known_ns) = (Self::default(), stage.simulated_ns);
-        let until_ns = known_ns + VOTE_NS;
+        let until_ns = known_ns + ELECTION_WAIT_NS;
         while votes.winners.is_empty() && known_ns < until_ns {
-            known_ns += LOOK_NS;
+            known_ns += FORK_STEP_NS;
             stage.world.run_until(known_ns);
             stage.world.flush_trace();
             stage.observer.inbox.drain_lines(|line| votes.observe_line(line));
@@ -145,7 +145,7 @@ impl ElectionHistory {
     }
 
     fn observe_line(&mut self, line: &Line<'_>) {
-        if line.k == Kind::Send && line.name.as_deref() == Some(VOTE) {
+        if line.k == Kind::Send && line.name.as_deref() == Some(VOTE_REQUEST) {
             self.vote_requests.push(SentMessage::from_trace_line(line));
         }
         let Some(fields) = line.fields.filter(|_| line.k == Kind::View) else { return };

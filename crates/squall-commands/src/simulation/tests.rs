@@ -18,21 +18,21 @@ fn start_run(line: &str) -> InteractiveRun {
         .expect("the plan is valid")
 }
 
-fn poll_updates(play: &mut InteractiveRun, ask: PollRequest) -> (PollResponse, Vec<Value>) {
+fn poll_updates(play: &mut InteractiveRun, request: PollRequest) -> (PollResponse, Vec<Value>) {
     // A single poll advances the run only briefly.
-    let mut look = play.look(ask);
-    while look.end_us < ask.until_us {
-        look = play.look(ask);
+    let mut response = play.look(request);
+    while response.end_us < request.until_us {
+        response = play.look(request);
     }
-    let rows = serde_json::from_str(&look.rows).expect("rows are JSON");
-    (look, rows)
+    let rows = serde_json::from_str(&response.rows).expect("rows are JSON");
+    (response, rows)
 }
 
-/// Polls until the verdict satisfies `is_right`, since not every poll recomputes it.
-fn wait_for_verdict(play: &mut InteractiveRun, is_right: impl Fn(&Value) -> bool) -> Value {
+/// Polls until the verdict satisfies `is_expected`, since not every poll recomputes it.
+fn wait_for_verdict(play: &mut InteractiveRun, is_expected: impl Fn(&Value) -> bool) -> Value {
     loop {
         let verdict = poll_updates(play, PollRequest::default()).0.verdict;
-        if is_right(&verdict) {
+        if is_expected(&verdict) {
             return verdict;
         }
         std::thread::yield_now();
@@ -46,16 +46,16 @@ fn a_deed_in_the_past_keeps_the_rows_before_it() {
         let (first, mut rows) =
             poll_updates(&mut play, PollRequest { until_us: 3 * SECOND, ..PollRequest::default() });
         assert_eq!((first.branch, first.keep), (0, 0));
-        let told = play.act(Some(2 * SECOND), "kill n2").expect("n2 is running");
-        assert_eq!(told, "n2 was killed.");
-        let ask = PollRequest { branch: 0, rows: rows.len(), until_us: 3 * SECOND };
-        let (second, more) = poll_updates(&mut play, ask);
+        let output = play.act(Some(2 * SECOND), "kill n2").expect("n2 is running");
+        assert_eq!(output, "n2 was killed.");
+        let request = PollRequest { branch: 0, rows: rows.len(), until_us: 3 * SECOND };
+        let (second, more) = poll_updates(&mut play, request);
         assert_eq!(second.branch, 1);
         let is_later = |row: &Value| row[1].as_u64().is_some_and(|at_us| at_us > 2 * SECOND);
-        let kept = &rows[..second.keep];
-        assert!(kept.len() > rows.len() / 3, "{node}: {} of {}", kept.len(), rows.len());
+        let retained = &rows[..second.keep];
+        assert!(retained.len() > rows.len() / 3, "{node}: {} of {}", retained.len(), rows.len());
         // Definition rows have no timestamp.
-        assert!(!kept.iter().any(is_later), "{node}");
+        assert!(!retained.iter().any(is_later), "{node}");
         rows.truncate(second.keep);
         rows.extend(more);
         let (_, whole) = poll_updates(&mut play, PollRequest::default());
@@ -100,8 +100,8 @@ fn the_status_is_that_of_the_moment_which_is_shown() {
 fn who_asks_is_told_that_time_stands_still() {
     let mut play = start_run("squall play lin-kv --rate 0 --rpc-timeout 20");
     play.act(None, "pause n1").expect("n1 is running");
-    let told = play.act(None, "read x at n1").expect("the request is accepted");
-    assert_eq!(told, "Sent to n1: read x. Time is paused: type wait 10s.");
+    let output = play.act(None, "read x at n1").expect("the request is accepted");
+    assert_eq!(output, "Sent to n1: read x. Time is paused: type wait 10s.");
 }
 
 #[test]
@@ -134,16 +134,16 @@ fn a_run_that_could_not_be_kept_is_told_and_can_be_kept_later() {
     let mut play = start_run("squall play echo --time-limit 1");
     play.store = PathBuf::from("/dev/null");
     // The run ends on its own while a page is polling.
-    let ask = PollRequest { until_us: 60 * SECOND, ..PollRequest::default() };
-    while !play.look(ask).is_over {}
+    let request = PollRequest { until_us: 60 * SECOND, ..PollRequest::default() };
+    while !play.look(request).is_over {}
     let report = play.report().expect("the failure is reported");
     assert!(report.starts_with("cannot create /dev/null/echo: "), "{report}");
     assert_eq!(play.exit(), 73);
     let scratch = tempfile::tempdir().expect("a temporary directory");
     play.store = scratch.path().join("files");
-    let kept = play.act(None, "finish");
+    let saved = play.act(None, "finish");
     std::fs::remove_dir_all(&play.store).expect("the run directory exists");
-    assert!(kept.is_ok_and(|said| said.starts_with("The run is over: held.")));
+    assert!(saved.is_ok_and(|said| said.starts_with("The run is over: held.")));
     assert_eq!(play.exit(), 0);
 }
 

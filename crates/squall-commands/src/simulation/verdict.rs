@@ -11,10 +11,10 @@ use super::cause_search::CauseSearch;
 use squall_page::verdict_from_results;
 use squall_terminal::out::escape_for_display;
 
-/// Checking may use at most 1/`SHARE` of the elapsed time.
-const SHARE: u32 = 20;
+/// Checking may use at most 1/`CHECK_TIME_DIVISOR` of the elapsed time.
+const CHECK_TIME_DIVISOR: u32 = 20;
 /// The verdict shown until a violation is found.
-const NOTHING: &str = "nothing broken so far";
+const NO_VIOLATION: &str = "nothing broken so far";
 
 /// The verdict so far.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub(super) struct RunningVerdict {
 
 impl Default for RunningVerdict {
     fn default() -> Self {
-        let verdict = json!({ "word": NOTHING, "promises": [] });
+        let verdict = json!({ "word": NO_VIOLATION, "promises": [] });
         Self {
             verdict,
             is_final: false,
@@ -53,9 +53,9 @@ impl RunningVerdict {
         if !ClusterKnob::from_plan(plan).is_some_and(|knob| knob.keep_ports) {
             return Self::default();
         }
-        let word = RunVerdict::Unknown.as_str();
-        let finished = json!({ "word": word, "text": "Nothing is checked in this run" });
-        let verdict = json!({ "word": word, "promises": [], "finished": finished });
+        let label = RunVerdict::Unknown.as_str();
+        let finished = json!({ "word": label, "text": "Nothing is checked in this run" });
+        let verdict = json!({ "word": label, "promises": [], "finished": finished });
         Self { verdict, is_final: true, is_unchecked: true, ..Self::default() }
     }
 
@@ -96,7 +96,8 @@ impl RunningVerdict {
 
     /// Returns whether another check fits the time budget and could change the verdict.
     pub(super) fn is_check_due(&self) -> bool {
-        let is_early = self.last_check.is_some_and(|(at, took)| at.elapsed() < took * SHARE);
+        let is_early =
+            self.last_check.is_some_and(|(at, took)| at.elapsed() < took * CHECK_TIME_DIVISOR);
         !is_early && !self.is_final
     }
 
@@ -106,13 +107,13 @@ impl RunningVerdict {
             return;
         }
         let (begun, events) = (Instant::now(), so_far.events);
-        let judged = check_run(plan, so_far);
-        let results: Value = serde_json::from_str(&judged.results.to_json()).unwrap_or_default();
+        let checked = check_run(plan, so_far);
+        let results: Value = serde_json::from_str(&checked.results.to_json()).unwrap_or_default();
         self.verdict = verdict_from_results(&results);
-        if judged.word == RunVerdict::Broken {
+        if checked.word == RunVerdict::Broken {
             self.is_final = true;
         } else {
-            self.verdict["word"] = NOTHING.into();
+            self.verdict["word"] = NO_VIOLATION.into();
         }
         (self.checked_event_count, self.last_check) = (events, Some((begun, begun.elapsed())));
     }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use squall_terminal::out::{COLUMNS, shell_quote};
 
 /// Groups of flags in which setting one removes the others.
-const GROUPS: &[&[&str]] = &[
+const EXCLUSIVE_FLAGS: &[&[&str]] = &[
     &["--seed", "--seeds", "--shard", "--test-count"],
     // Some workloads need a client count that depends on the node count.
     &["--node-count", "--node", "-n", "--nodes", "--nodes-file", "--concurrency"],
@@ -39,34 +39,34 @@ impl CommandLine {
 
     /// Returns the current command line if its subcommand is `verb`.
     pub(crate) fn current_for_subcommand(verb: &str) -> Option<Self> {
-        let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+        let words = std::env::args_os().skip(1).map(|arg| arg.to_string_lossy().into_owned());
         let typed = Self::from_args(words);
         (typed.words.get(1)? == verb).then_some(typed)
     }
 
     fn from_args(words: impl Iterator<Item = String>) -> Self {
         let mut words: Vec<String> = ["squall".to_owned()].into_iter().chain(words).collect();
-        let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+        let end = words.iter().position(|arg| arg == "--").unwrap_or(words.len());
         let rest = words.split_off(end);
         Self { words, rest }
     }
 
     /// Sets a flag, replacing any earlier value and any conflicting flags.
     pub(crate) fn with_flag(self, flag: &str, value: &str) -> Self {
-        let group = GROUPS.iter().find(|group| group.contains(&flag));
-        let is_replaced = |word: &str| {
-            let name = word.split('=').next().unwrap_or(word);
+        let group = EXCLUSIVE_FLAGS.iter().find(|group| group.contains(&flag));
+        let is_replaced = |arg: &str| {
+            let name = arg.split('=').next().unwrap_or(arg);
             name == flag || group.is_some_and(|group| group.contains(&name))
         };
         let (mut words, mut place) = (Vec::new(), None);
         let mut typed = self.words.into_iter();
-        while let Some(word) = typed.next() {
-            if !is_replaced(&word) {
-                words.push(word);
+        while let Some(arg) = typed.next() {
+            if !is_replaced(&arg) {
+                words.push(arg);
                 continue;
             }
             place.get_or_insert(words.len());
-            if !word.contains('=') {
+            if !arg.contains('=') {
                 typed.next();
             }
         }
@@ -78,11 +78,11 @@ impl CommandLine {
     /// Removes the flags that may differ between the shards of a sweep.
     pub(crate) fn without_local_flags(self) -> Self {
         let (mut words, mut typed) = (Vec::new(), self.words.into_iter());
-        while let Some(word) = typed.next() {
-            let name = word.split('=').next().unwrap_or_default();
+        while let Some(arg) = typed.next() {
+            let name = arg.split('=').next().unwrap_or_default();
             if !["--shard", "--store", "--jobs", "--junit", "--json"].contains(&name) {
-                words.push(word);
-            } else if name == word && name != "--json" {
+                words.push(arg);
+            } else if name == arg && name != "--json" {
                 typed.next();
             }
         }
@@ -93,10 +93,10 @@ impl CommandLine {
     pub(crate) fn to_hunt(&self, workload: &str, args: &[String]) -> Self {
         let mut words = ["squall", "hunt", workload].map(str::to_owned).to_vec();
         let mut typed = self.words.iter();
-        while let Some(word) = typed.next() {
-            if HUNT_FLAGS.contains(&word.split('=').next().unwrap_or_default()) {
-                words.push(word.clone());
-                words.extend(typed.by_ref().take(usize::from(!word.contains('='))).cloned());
+        while let Some(arg) = typed.next() {
+            if HUNT_FLAGS.contains(&arg.split('=').next().unwrap_or_default()) {
+                words.push(arg.clone());
+                words.extend(typed.by_ref().take(usize::from(!arg.contains('='))).cloned());
             }
         }
         // Node arguments may also come before the flags, and are then repeated as they were parsed.
@@ -118,9 +118,9 @@ impl CommandLine {
     /// Returns whether `flag` appears exactly once, with this value.
     pub(crate) fn has_single_value(&self, flag: &str, value: &str) -> bool {
         let words = self.words.iter().zip(self.words.iter().skip(1).map(Some).chain([None]));
-        let mut values = words.filter_map(|(word, next)| match word.split_once('=') {
+        let mut values = words.filter_map(|(arg, next)| match arg.split_once('=') {
             Some((name, value)) if name == flag => Some(value),
-            _ if word == flag => Some(next.map_or("", String::as_str)),
+            _ if arg == flag => Some(next.map_or("", String::as_str)),
             _ => None,
         });
         values.next() == Some(value) && values.next().is_none()
@@ -128,25 +128,25 @@ impl CommandLine {
 
     /// Returns whether `flag` appears in the command.
     pub(crate) fn has_flag(&self, flag: &str) -> bool {
-        self.words.iter().any(|word| word.split('=').next() == Some(flag))
+        self.words.iter().any(|arg| arg.split('=').next() == Some(flag))
     }
 
-    fn shell_words(&self) -> impl Iterator<Item = String> {
-        self.words.iter().chain(&self.rest).map(|word| shell_quote(word).into_owned())
+    fn quoted_args(&self) -> impl Iterator<Item = String> {
+        self.words.iter().chain(&self.rest).map(|arg| shell_quote(arg).into_owned())
     }
 
     /// Formats the command on one line.
     pub(crate) fn to_line(&self) -> String {
-        self.shell_words().collect::<Vec<_>>().join(" ")
+        self.quoted_args().collect::<Vec<_>>().join(" ")
     }
 
     /// Wraps the command to fit after `margin`, with backslash continuations so that it can be
     /// pasted into a shell.
     pub(crate) fn to_wrapped_lines(&self, margin: usize) -> Vec<String> {
-        const CONTINUED: &str = " \\";
-        let width = COLUMNS - margin - CONTINUED.len();
+        const CONTINUATION: &str = " \\";
+        let width = COLUMNS - margin - CONTINUATION.len();
         let mut lines: Vec<String> = Vec::new();
-        let mut words = self.shell_words().peekable();
+        let mut words = self.quoted_args().peekable();
         while let Some(mut word) = words.next() {
             // Keep a flag and its value on the same line.
             if word.starts_with('-')
@@ -160,7 +160,7 @@ impl CommandLine {
                     line.push_str(&word);
                 }
                 Some(line) => {
-                    line.push_str(CONTINUED);
+                    line.push_str(CONTINUATION);
                     lines.push(format!("  {word}"));
                 }
                 None => lines.push(word),
@@ -200,9 +200,9 @@ mod tests {
             ("test -n a --node b echo", "--node-count 3", "squall test --node-count 3 echo"),
             ("test echo --recovery=1", "--recovery 5", "squall test echo --recovery 5"),
         ];
-        for (line, flag, told) in cases {
+        for (line, flag, expected) in cases {
             let (flag, value) = flag.split_once(' ').unwrap();
-            assert_eq!(parse_command_line(line).with_flag(flag, value).to_line(), told);
+            assert_eq!(parse_command_line(line).with_flag(flag, value).to_line(), expected);
         }
     }
 

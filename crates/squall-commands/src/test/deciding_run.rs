@@ -67,7 +67,8 @@ impl DecidingRun {
             let is_virtual = request.timing.is_virtual();
             let clock = if is_virtual { ClockKind::Virtual } else { ClockKind::Wall };
             let mut plan = Plan { clock, ..plan.clone() };
-            plan.knobs.extend(request.timing.has_shims.then(|| (shim::KNOB.into(), true.into())));
+            plan.knobs
+                .extend(request.timing.has_shims.then(|| (shim::SHIM_KNOB.into(), true.into())));
             plan
         })
     }
@@ -75,17 +76,17 @@ impl DecidingRun {
     /// Describes the saved run of a hunt's finding.
     pub(crate) fn from_finding(
         plan: Arc<Plan>,
-        judged: CheckedRun,
+        checked: CheckedRun,
         dir: PathBuf,
         events: String,
     ) -> Self {
         let (wall_time, why_real, has_many_seeds) = (Duration::ZERO, None, false);
-        Self { plan, judged, wall_time, dir, why_real, has_many_seeds, events }
+        Self { plan, judged: checked, wall_time, dir, why_real, has_many_seeds, events }
     }
 
     /// Returns the messages and faults that led to the violation, if a hunt found it.
     #[must_use]
-    pub fn events(&self) -> &str {
+    pub fn events_text(&self) -> &str {
         &self.events
     }
 
@@ -124,7 +125,7 @@ impl TestRequest {
                     |run: thread::ScopedJoinHandle<'_, _>| run.join().expect("runs do not panic");
                 runs.into_iter().map(end).collect::<Result<Vec<_>, _>>()
             })?;
-            let bad = some.iter().zip(words).find(|(_, word)| *word != RunVerdict::Held);
+            let bad = some.iter().zip(words).find(|(_, verdict)| *verdict != RunVerdict::Held);
             if let Some((seed, _)) = bad {
                 return Ok(*seed);
             }
@@ -138,19 +139,19 @@ impl TestRequest {
     /// Runs and saves a plan. If the run needs real time, rebuilds the plan and runs it again.
     fn run_and_save(&mut self, make: &dyn Fn(&Self) -> Plan) -> Result<DecidingRun, Failure> {
         let plan = Arc::new(make(self));
-        let kept = Store::new(&self.store).create_run(&plan.workload, &run_dir_name())?;
-        let (judged, wall_time) = execute_plan(&mut Arc::clone(&plan), &kept, self.log_options)
-            .inspect_err(|_| kept.abandon())?;
-        if let Some(timing) = self.timing.fallback_for_rerun(&self.settings, &plan, &judged)? {
-            kept.abandon();
+        let run_dir = Store::new(&self.store).create_run(&plan.workload, &run_dir_name())?;
+        let (checked, wall_time) = execute_plan(&mut Arc::clone(&plan), &run_dir, self.log_options)
+            .inspect_err(|_| run_dir.abandon())?;
+        if let Some(timing) = self.timing.fallback_for_rerun(&self.settings, &plan, &checked)? {
+            run_dir.abandon();
             self.timing = timing;
             return self.run_and_save(make);
         }
-        let (dir, why_real) = (kept.path.clone(), self.timing.real_time_reason.clone());
+        let (dir, why_real) = (run_dir.path.clone(), self.timing.real_time_reason.clone());
         let has_many_seeds = self.seeds.as_ref().is_some_and(|seeds| seeds.end - seeds.start > 1);
         Ok(DecidingRun {
             plan,
-            judged,
+            judged: checked,
             wall_time,
             dir,
             why_real,

@@ -52,14 +52,14 @@ pub(super) fn create_temp_dir() -> Result<PathBuf, Failure> {
     let parent = std::env::temp_dir();
     create_dir(&parent)?;
     let directory = tempfile::TempDir::with_prefix(format!("squall-{}-", std::process::id()));
-    Ok(directory.map_err(|error| create_dir_error(&parent, &error))?.keep())
+    Ok(directory.map_err(|error| dir_creation_error(&parent, &error))?.keep())
 }
 
 fn create_dir(path: &Path) -> Result<(), Failure> {
-    fs::create_dir_all(path).map_err(|error| create_dir_error(path, &error))
+    fs::create_dir_all(path).map_err(|error| dir_creation_error(path, &error))
 }
 
-fn create_dir_error(path: &Path, error: &io::Error) -> Failure {
+fn dir_creation_error(path: &Path, error: &io::Error) -> Failure {
     Failure::cannot_create(format!("cannot create {}: {error}", path.display()))
 }
 
@@ -105,7 +105,7 @@ pub(crate) fn build_process_world(
         shows_stderr: homes.shows_stderr,
         env: Vec::new(),
     };
-    Ok(squall_workbench::build_recording(plan, habitat, homes.inputs.as_deref())?)
+    Ok(squall_workbench::build_with_recording(plan, habitat, homes.inputs.as_deref())?)
 }
 
 /// Runs a plan whose nodes are external programs.
@@ -220,9 +220,9 @@ mod tests {
 
     #[test]
     fn every_phase_of_a_run_says_how_long_it_takes() {
-        let told = [3, 5, 15].map(|seconds| format_progress(seconds, [5, 10]));
+        let lines = [3, 5, 15].map(|seconds| format_progress(seconds, [5, 10]));
         assert_eq!(
-            told,
+            lines,
             [
                 "3 of 15 s: clients send requests for 5 s, then the nodes recover for 10 s",
                 "5 of 15 s: the nodes recover for 10 s, then clients do their final reads",

@@ -53,19 +53,27 @@ impl JunitReport {
         self.cases.push(case);
     }
 
-    /// Writes the file. `word` is the overall verdict of the test.
-    pub(crate) fn write(&self, workload: &str, word: RunVerdict) -> Result<(), Failure> {
+    /// Writes the file. `verdict` is the overall verdict of the test.
+    pub(crate) fn write(&self, workload: &str, verdict: RunVerdict) -> Result<(), Failure> {
         let failed = |error: io::Error| {
             Failure::input_output(format!("cannot write {}: {error}", self.path.display()))
         };
         let mut text = Vec::new();
-        self.write_document(workload, word, &mut text).map_err(failed)?;
+        self.write_document(workload, verdict, &mut text).map_err(failed)?;
         fs::write(&self.path, text).map_err(failed)
     }
 
-    fn write_document(&self, workload: &str, word: RunVerdict, out: impl Write) -> io::Result<()> {
-        let outcomes: Vec<_> =
-            self.cases.iter().map(|case| JunitOutcome::from_verdict(case.verdict, word)).collect();
+    fn write_document(
+        &self,
+        workload: &str,
+        verdict: RunVerdict,
+        out: impl Write,
+    ) -> io::Result<()> {
+        let outcomes: Vec<_> = self
+            .cases
+            .iter()
+            .map(|case| JunitOutcome::from_verdict(case.verdict, verdict))
+            .collect();
         let count = |outcome| outcomes.iter().filter(|it| **it == outcome).count().to_string();
         let (tests, failures) = (self.cases.len().to_string(), count(JunitOutcome::Failure));
         let (errors, skipped) = (count(JunitOutcome::Error), count(JunitOutcome::Skipped));
@@ -106,8 +114,8 @@ enum JunitOutcome {
 impl JunitOutcome {
     /// Only `held` counts as a pass. A few `not exercised` seeds do not fail a sweep that otherwise
     /// held.
-    fn from_verdict(word: RunVerdict, of_all: RunVerdict) -> Self {
-        match word {
+    fn from_verdict(verdict: RunVerdict, of_all: RunVerdict) -> Self {
+        match verdict {
             RunVerdict::Held => Self::Passed,
             RunVerdict::Broken => Self::Failure,
             RunVerdict::NotExercised if of_all == RunVerdict::Held => Self::Skipped,
@@ -142,11 +150,11 @@ impl TestCase {
             element = element.with_attribute(("time", seconds.as_str()));
         }
         let Some(kind) = outcome.element_name() else { return element.write_empty().map(drop) };
-        let word = self.verdict.as_str();
-        let why = self.reason.as_deref().unwrap_or(word).replace('\n', " ");
+        let verdict = self.verdict.as_str();
+        let why = self.reason.as_deref().unwrap_or(verdict).replace('\n', " ");
         element.write_inner_content(|xml| {
             xml.create_element(kind)
-                .with_attributes([("type", word), ("message", &escape_for_display(&why))])
+                .with_attributes([("type", verdict), ("message", &escape_for_display(&why))])
                 .write_text_content(BytesText::new(&escape_for_display(
                     &self.repro_instructions,
                 )))?;

@@ -58,7 +58,7 @@ use squall_terminal::stop;
 /// exported page alone.
 pub(crate) const COMMAND_FILE: &str = "command.txt";
 /// The directory in a run's directory that records the input of each program.
-pub(crate) const INPUTS_FOLDER: &str = "node-inputs";
+pub(crate) const INPUTS_DIR: &str = "node-inputs";
 
 /// Runs a single test, a series of tests or a sweep.
 pub fn run(args: &TestArgs) -> Result<u8, Failure> {
@@ -146,29 +146,29 @@ fn run_seed(
 ) -> Result<(RunVerdict, String), Failure> {
     let mut plan = Arc::new(request.generate_plan(seed));
     let store = Store::new(&request.store);
-    let kept = store.create_run(&plan.workload, &run_dir_name())?;
+    let run_dir = store.create_run(&plan.workload, &run_dir_name())?;
     if request.is_json {
         print_stdout(&report::json_start_line(&plan))?;
     }
-    let (judged, wall_time) =
-        execute_plan(&mut plan, &kept, request.log_options).inspect_err(|_| kept.abandon())?;
-    let rerun = request.timing.fallback_for_rerun(&request.settings, &plan, &judged);
-    if let Some(timing) = rerun.inspect_err(|_| kept.abandon())? {
-        kept.abandon();
+    let (checked, wall_time) = execute_plan(&mut plan, &run_dir, request.log_options)
+        .inspect_err(|_| run_dir.abandon())?;
+    let rerun = request.timing.fallback_for_rerun(&request.settings, &plan, &checked);
+    if let Some(timing) = rerun.inspect_err(|_| run_dir.abandon())? {
+        run_dir.abandon();
         request.timing = timing;
         return run_seed(request, seed, junit);
     }
     let is_only = request.seeds.is_none() && request.test_count == 1;
     let next = CommandLine::current()
         .filter(|_| is_only)
-        .and_then(|typed| Suggestion::after_run(&typed, request, &plan, &judged));
-    let shrink = || MinimalPlan::find(&plan, &judged, &kept.path, MinimizeOptions::BRIEF);
+        .and_then(|typed| Suggestion::after_run(&typed, request, &plan, &checked));
+    let shrink = || MinimalPlan::find(&plan, &checked, &run_dir.path, MinimizeOptions::BRIEF);
     let smallest = request.shrinks.then(shrink).transpose()?;
-    let shown = ReportData {
+    let data = ReportData {
         plan: &plan,
-        checked: &judged,
+        checked: &checked,
         wall_time,
-        dir: Some(&kept.path),
+        dir: Some(&run_dir.path),
         subcommand: "test",
         requested_faults: &request.settings.faults,
         minimal_plan: smallest.as_ref().and_then(MinimalPlan::shrink_result),
@@ -177,52 +177,52 @@ fn run_seed(
     };
     let minimal = smallest.as_ref().map(MinimalPlan::to_text).unwrap_or_default();
     if request.is_json {
-        let (lines, mut verdict) = report::json_parts(&shown);
+        let (lines, mut verdict) = report::format_json_output(&data);
         verdict["needed"] = smallest.as_ref().map(MinimalPlan::to_json).unwrap_or_default();
         print_stdout(&format!("{lines}{verdict}"))?;
-    } else if request.seeds.is_some() && judged.word == RunVerdict::Held {
+    } else if request.seeds.is_some() && checked.word == RunVerdict::Held {
         // In a series, only runs that did not pass get a full report.
-        print_stdout(&report::format_headline(&shown, Painter::stdout()))?;
+        print_stdout(&report::format_headline(&data, Painter::stdout()))?;
     } else if !request.has_closing_line {
-        print_stdout(report::format_without_closing(&shown, &minimal).trim_end())?;
+        print_stdout(report::format_without_closing(&data, &minimal).trim_end())?;
     } else {
-        print_stdout(&report::format_report(&shown, &minimal))?;
+        print_stdout(&report::format_report(&data, &minimal))?;
     }
     let repro_instructions =
-        format!("squall replay {}", shell_quote(&kept.path.display().to_string()));
+        format!("squall replay {}", shell_quote(&run_dir.path.display().to_string()));
     if let Some(junit) = junit {
         let repro_instructions = repro_instructions.clone();
         let seconds = Some(wall_time.as_secs_f64());
         junit.add(TestCase {
             seed,
-            verdict: judged.word,
-            reason: judged.explain_verdict(),
+            verdict: checked.word,
+            reason: checked.explain_verdict(),
             repro_instructions,
             seconds,
         });
     }
-    Ok((judged.word, repro_instructions))
+    Ok((checked.word, repro_instructions))
 }
 
 /// Runs a plan, checks the result, and saves it with its diagrams in the run's directory. For real
 /// servers, the plan is first restricted to the requests that their client supports.
 pub(crate) fn execute_plan(
     plan: &mut Arc<Plan>,
-    kept: &SavedRunDir,
+    run_dir: &SavedRunDir,
     loud: LogOptions,
 ) -> Result<(CheckedRun, Duration), Failure> {
     let begun = now();
-    kept.write_plan(plan)?;
-    let trace = Some(MessageLogger::wrap(kept.create_trace()?, loud));
+    run_dir.write_plan(plan)?;
+    let trace = Some(MessageLogger::wrap(run_dir.create_trace()?, loud));
     let report = if plan.has_servers() {
-        let started = crate::servers::start(plan, &kept.node_log_dir()?)?;
-        kept.write_plan(plan)?;
+        let started = crate::servers::start(plan, &run_dir.node_log_dir()?)?;
+        run_dir.write_plan(plan)?;
         let report = run_with_servers(Arc::make_mut(plan), trace, started);
-        kept.write_plan(plan)?;
+        run_dir.write_plan(plan)?;
         report
     } else if has_program(plan) {
-        let homes = DataDirs::new(kept.node_log_dir()?, loud.stderr)?;
-        let homes = homes.with_input_recording(kept.path.join(INPUTS_FOLDER))?;
+        let homes = DataDirs::new(run_dir.node_log_dir()?, loud.stderr)?;
+        let homes = homes.with_input_recording(run_dir.path.join(INPUTS_DIR))?;
         run_with_programs(plan, trace, &homes)?
     } else {
         run_in_virtual_time(plan, trace)?
@@ -230,21 +230,21 @@ pub(crate) fn execute_plan(
     if let Some(error) = &report.trace_error {
         return Err(Failure::input_output(format!(
             "cannot write {}: {error}; the run was not saved, and latest is unchanged",
-            kept.path.join("trace.jsonl").display()
+            run_dir.path.join("trace.jsonl").display()
         )));
     }
-    let judged = check_run(plan, report);
-    kept.finish(&judged)?;
+    let checked = check_run(plan, report);
+    run_dir.finish(&checked)?;
     if let Some(typed) = CommandLine::current() {
         let line = typed.with_flag("--seed", &format!("0x{:x}", plan.seed)).to_line();
         // Failing to record the command is no reason to discard the run.
-        fs::write(kept.path.join(COMMAND_FILE), line + "\n").ok();
+        fs::write(run_dir.path.join(COMMAND_FILE), line + "\n").ok();
     }
     let wall = now().saturating_sub(begun);
-    if let Err(missing) = kept.write_diagrams(&judged) {
+    if let Err(missing) = run_dir.write_diagrams(&checked) {
         print_stderr(&format!("squall: {missing}"));
     }
-    Ok((judged, wall))
+    Ok((checked, wall))
 }
 
 /// Returns a random seed, for when none was given. The seed is always printed.

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use squall_workbench::shim::{self, Mode};
+use squall_workbench::shim::{self, LaunchMode};
 use squall_world::ProcessSpec;
 
 use super::command_line::CommandLine;
@@ -37,7 +37,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
         shim::invalidate_builds(&source);
         return Ok(source);
     }
-    check_typescript(path, NODE)?;
+    check_typescript(path, NODEJS)?;
     let hint = if is_bare && !path.exists() { ", here or in PATH" } else { "" };
     let spec = ProcessSpec {
         program: path.to_owned(),
@@ -62,7 +62,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
 pub fn resolve_command(bin: &str, args: &[String]) -> Result<(PathBuf, Vec<String>), Failure> {
     let (program, mut args) = (find_program(bin)?, args.to_vec());
     find_script(&program, &mut args, None)?;
-    Ok((shim::executable(&program, Mode::Plain)?, args))
+    Ok((shim::executable(&program, LaunchMode::Plain)?, args))
 }
 
 /// Returns an error message with the correct syntax for a value such as `--bin "python3 node.py"`.
@@ -73,7 +73,7 @@ fn inline_args_error(name: &str) -> Option<String> {
     let right = match CommandLine::current().filter(|typed| typed.has_single_value("--bin", name)) {
         Some(typed) => typed.with_flag("--bin", program).with_node_args(words).to_line(),
         None => {
-            let words: Vec<_> = words.iter().map(|word| shell_quote(word)).collect();
+            let words: Vec<_> = words.iter().map(|arg| shell_quote(arg)).collect();
             format!("--bin {} -- {}", shell_quote(program), words.join(" "))
         }
     };
@@ -126,14 +126,14 @@ pub(super) fn find_script(
     Ok(())
 }
 
-const NODE: &str = "node";
+const NODEJS: &str = "node";
 /// The first Node releases that can run TypeScript: 22.18, and 23.6 in the next major version.
 const TYPESCRIPT_SINCE: [(u64, u64); 2] = [(22, 18), (23, 6)];
 
 /// Returns the installed Node version if it cannot run TypeScript. A missing Node is reported
 /// elsewhere, as a missing interpreter.
 pub fn outdated_nodejs_version() -> Option<String> {
-    version_without_typescript(NODE)
+    version_without_typescript(NODEJS)
 }
 
 fn version_without_typescript(node: &str) -> Option<String> {
@@ -153,7 +153,7 @@ fn check_typescript(path: &Path, node: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let Some(version) = version_without_typescript(node) else { return Ok(()) };
-    let shown = path.display().to_string();
+    let script = path.display().to_string();
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
     let dir = dir.unwrap_or(Path::new("."));
     let compiled = path.with_extension("js").display().to_string();
@@ -166,12 +166,12 @@ fn check_typescript(path: &Path, node: &str) -> Result<(), Failure> {
         }
         _ => format!(
             "npx --package typescript tsc --target es2022 --module commonjs {} && chmod +x {}",
-            shell_quote(&shown),
+            shell_quote(&script),
             shell_quote(&compiled)
         ),
     };
     Err(Failure::environment(format!(
-        "SQ09 --bin: Node {version} cannot run TypeScript (22.18 or newer can); compile {shown}, \
+        "SQ09 --bin: Node {version} cannot run TypeScript (22.18 or newer can); compile {script}, \
          then use --bin {compiled}; try: {build}"
     )))
 }

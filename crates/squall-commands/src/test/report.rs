@@ -72,18 +72,18 @@ impl<'a> ReportData<'a> {
 }
 
 /// Maximum number of findings to show; the rest are only counted.
-const SHOWN_MAX: usize = 5;
+const FINDINGS_MAX: usize = 5;
 /// Maximum number of characters to show from a line of node output.
-const LINE_SHOWN: usize = 160;
+const LINE_CHARS_MAX: usize = 160;
 /// Number of characters to show before the marked position in a long line.
-const BEFORE_SHOWN: usize = 60;
+const CONTEXT_CHARS: usize = 60;
 
 /// Returns the human-readable report, with `last` inserted before Maelstrom's closing line.
-pub(crate) fn format_report(shown: &ReportData<'_>, last: &str) -> String {
-    let mut text = format_without_closing(shown, last);
-    let word = shown.checked.word;
-    match word {
-        RunVerdict::Held if has_node_bug(shown.checked) => {
+pub(crate) fn format_report(data: &ReportData<'_>, last: &str) -> String {
+    let mut text = format_without_closing(data, last);
+    let verdict = data.checked.word;
+    match verdict {
+        RunVerdict::Held if has_node_bug(data.checked) => {
             text.push_str("Apart from the error marked with ! above: ");
         }
         // Maelstrom's closing line for these verdicts confuses first-time readers, so introduce it.
@@ -92,49 +92,49 @@ pub(crate) fn format_report(shown: &ReportData<'_>, last: &str) -> String {
         }
         _ => {}
     }
-    text.push_str(word.closing_line());
+    text.push_str(verdict.closing_line());
     text
 }
 
 /// Returns the human-readable report, ending with `last`.
-pub(crate) fn format_without_closing(shown: &ReportData<'_>, last: &str) -> String {
+pub(crate) fn format_without_closing(data: &ReportData<'_>, last: &str) -> String {
     let paint = Painter::stdout();
-    let word = shown.checked.word;
+    let verdict = data.checked.word;
     let mut text = String::new();
-    text.push_str(&format!("{}\n\n", format_headline(shown, paint)));
-    if shown.suggestion.is_some_and(|next| next.goal == SuggestionGoal::Naming) {
+    text.push_str(&format!("{}\n\n", format_headline(data, paint)));
+    if data.suggestion.is_some_and(|next| next.goal == SuggestionGoal::NameWorkload) {
         let doubt = format!(
             "No workload was given, so the node was tested with {}. If it implements a different \
              workload, ignore this report and run the command shown under \"next\".",
-            shown.plan.workload
+            data.plan.workload
         );
         write_paragraph(2, &doubt, &mut text);
         text.push('\n');
     }
-    if let Some(meaning) = verdict_explanation(word) {
+    if let Some(meaning) = verdict_explanation(verdict) {
         write_paragraph(2, meaning, &mut text);
         text.push('\n');
     }
     // Show a node's errors first if they explain what its clients observed.
-    let is_cause = word != RunVerdict::Held
-        && shown
+    let is_cause = verdict != RunVerdict::Held
+        && data
             .checked
             .findings
             .iter()
             .any(|it| explains_bad_responses(it) || it.0.code == "always");
     if is_cause {
-        write_findings(shown, paint, &mut text);
+        write_findings(data, paint, &mut text);
     }
-    for (_, outcome) in shown.checked.promises.iter().filter(|(_, it)| has_anomalies(it)) {
-        render_violation(outcome, (shown.checked, shown.minimal_plan), paint, &mut text);
+    for (_, outcome) in data.checked.promises.iter().filter(|(_, it)| has_anomalies(it)) {
+        render_violation(outcome, (data.checked, data.minimal_plan), paint, &mut text);
     }
-    write_guarantees(shown, paint, &mut text);
+    write_guarantees(data, paint, &mut text);
     if !is_cause {
-        write_findings(shown, paint, &mut text);
+        write_findings(data, paint, &mut text);
     }
-    write_metrics(shown, paint, &mut text);
-    write_assertions(shown, paint, &mut text);
-    write_next_commands(shown, paint, &mut text);
+    write_metrics(data, paint, &mut text);
+    write_assertions(data, paint, &mut text);
+    write_next_commands(data, paint, &mut text);
     if !last.is_empty() {
         text.push_str(last);
         text.push('\n');
@@ -144,37 +144,37 @@ pub(crate) fn format_without_closing(shown: &ReportData<'_>, last: &str) -> Stri
 
 /// Returns whether a node has a bug that its clients may not notice, such as a handler that fails
 /// or never responds.
-pub(super) fn has_node_bug(judged: &CheckedRun) -> bool {
-    judged.findings.iter().any(|(finding, _)| ["SQ12", "SQ14", "SQ16"].contains(&finding.code))
+pub(super) fn has_node_bug(checked: &CheckedRun) -> bool {
+    checked.findings.iter().any(|(finding, _)| ["SQ12", "SQ14", "SQ16"].contains(&finding.code))
 }
 
 /// Explains why a run did not pass, without advice, for callers that add their own.
-pub fn format_failure_reasons(shown: &ReportData<'_>) -> String {
+pub fn format_failure_reasons(data: &ReportData<'_>) -> String {
     let paint = Painter::stdout();
     let mut text = String::new();
-    if shown.checked.findings.iter().any(explains_bad_responses) {
-        write_findings(shown, paint, &mut text);
+    if data.checked.findings.iter().any(explains_bad_responses) {
+        write_findings(data, paint, &mut text);
     }
-    for (_, outcome) in shown.checked.promises.iter().filter(|(_, it)| has_anomalies(it)) {
-        render_first_anomaly(outcome, shown.checked, paint, &mut text);
+    for (_, outcome) in data.checked.promises.iter().filter(|(_, it)| has_anomalies(it)) {
+        render_first_anomaly(outcome, data.checked, paint, &mut text);
     }
     let is_false = |it: &AssertionResult| it.verdict == Verdict::Broken;
-    if text.is_empty() && !shown.checked.asserted.iter().any(is_false) {
-        write_guarantees(shown, paint, &mut text);
+    if text.is_empty() && !data.checked.asserted.iter().any(is_false) {
+        write_guarantees(data, paint, &mut text);
     }
-    write_assertions(shown, paint, &mut text);
+    write_assertions(data, paint, &mut text);
     text
 }
 
 /// Explains a failed run: the problems with its nodes, and the first anomaly of each guarantee.
-pub(crate) fn format_violation(shown: &ReportData<'_>) -> String {
+pub(crate) fn format_violation(data: &ReportData<'_>) -> String {
     let (paint, mut text) = (Painter::stdout(), String::new());
-    write_findings(shown, paint, &mut text);
-    for (_, outcome) in shown.checked.promises.iter().filter(|(_, it)| has_anomalies(it)) {
-        render_first_anomaly(outcome, shown.checked, paint, &mut text);
+    write_findings(data, paint, &mut text);
+    for (_, outcome) in data.checked.promises.iter().filter(|(_, it)| has_anomalies(it)) {
+        render_first_anomaly(outcome, data.checked, paint, &mut text);
     }
     if text.is_empty() {
-        write_guarantees(shown, paint, &mut text);
+        write_guarantees(data, paint, &mut text);
     }
     text
 }
@@ -195,8 +195,8 @@ pub(super) fn explains_bad_responses((finding, _): &(Finding, u64)) -> bool {
 }
 
 /// Returns an explanation for verdicts that are not self-explanatory.
-pub(super) fn verdict_explanation(word: RunVerdict) -> Option<&'static str> {
-    match word {
+pub(super) fn verdict_explanation(verdict: RunVerdict) -> Option<&'static str> {
+    match verdict {
         RunVerdict::NotExercised => Some(
             "No violation was found, but there was too little activity to check every \
                  guarantee.",
@@ -208,8 +208,8 @@ pub(super) fn verdict_explanation(word: RunVerdict) -> Option<&'static str> {
     }
 }
 
-pub(crate) fn verdict_label(word: RunVerdict, paint: Painter) -> String {
-    match word {
+pub(crate) fn verdict_label(verdict: RunVerdict, paint: Painter) -> String {
+    match verdict {
         RunVerdict::Held => paint.success("✓ held"),
         RunVerdict::Broken => paint.failure("✗ broken"),
         RunVerdict::Unknown => paint.warning("? unknown"),
@@ -219,12 +219,12 @@ pub(crate) fn verdict_label(word: RunVerdict, paint: Painter) -> String {
 }
 
 /// Returns the first line of the report.
-pub(super) fn format_headline(shown: &ReportData<'_>, paint: Painter) -> String {
-    let plan = shown.plan;
+pub(super) fn format_headline(data: &ReportData<'_>, paint: Painter) -> String {
+    let plan = data.plan;
     let seed = paint.bold(&format!("seed 0x{:x}", plan.seed));
-    let word = verdict_label(shown.checked.word, paint);
+    let label = verdict_label(data.checked.word, paint);
     let workload = paint.bold(&plan.workload);
-    format!("{word}  {workload}  {}  {seed}", describe_cluster(plan))
+    format!("{label}  {workload}  {}  {seed}", describe_cluster(plan))
 }
 
 /// Describes the cluster: its node count, node implementation and clock.
@@ -252,35 +252,36 @@ pub(crate) fn describe_cluster(plan: &Plan) -> String {
     format!("{nodes}, {what}{mixed}, {clock}")
 }
 
-fn write_guarantees(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
-    let words = shown.checked.promises.iter().map(|(_, outcome)| outcome.verdict.as_str());
+fn write_guarantees(data: &ReportData<'_>, paint: Painter, out: &mut String) {
+    let words = data.checked.promises.iter().map(|(_, outcome)| outcome.verdict.as_str());
     let width = words.map(str::len).max().unwrap_or(0);
-    let is_idle = !shown.checked.history.events.iter().any(|event| event.process.is_client());
-    let has_own_time = ClockChoice::real_time_reason(shown.checked).is_some();
-    for (name, outcome) in &shown.checked.promises {
-        let word = outcome.verdict.as_str();
+    let is_idle = !data.checked.history.events.iter().any(|event| event.process.is_client());
+    let has_own_time = ClockChoice::real_time_reason(data.checked).is_some();
+    for (name, outcome) in &data.checked.promises {
+        let label = outcome.verdict.as_str();
         let symbol = match outcome.verdict {
             Verdict::Held => paint.success("✓"),
             Verdict::Broken => paint.failure("✗"),
             Verdict::Unknown | Verdict::NotExercised => paint.warning("?"),
         };
-        out.push_str(&format!("  {symbol} {word:<width$}  {name}\n"));
+        out.push_str(&format!("  {symbol} {label:<width$}  {name}\n"));
         if let Some(reason) = &outcome.reason {
             // Skip a reason that was already printed as a finding.
-            let is_said = shown.checked.findings.iter().any(|(found, _)| found.what == reason.text);
-            if !is_said {
+            let is_reported =
+                data.checked.findings.iter().any(|(found, _)| found.what == reason.text);
+            if !is_reported {
                 write_paragraph(width + 6, &escape_for_display(&reason.text), out);
             }
-            if !shown.checked.findings.iter().any(explains_bad_responses) {
-                let how = match shown.suggestion {
-                    Some(next) if is_idle && next.goal == SuggestionGoal::Verdict => {
+            if !data.checked.findings.iter().any(explains_bad_responses) {
+                let how = match data.suggestion {
+                    Some(next) if is_idle && next.goal == SuggestionGoal::ReachVerdict => {
                         format!("{}, as shown below", next.description)
                     }
                     _ if is_idle => {
                         "increase --rate or --time-limit so that clients send requests".to_owned()
                     }
                     _ if has_own_time => "use real time: --clock wall".to_owned(),
-                    _ => advice_with_flags(shown.plan, reason),
+                    _ => advice_with_flags(data.plan, reason),
                 };
                 let how = format!("to get a verdict: {how}");
                 write_paragraph(width + 6, &how, out);
@@ -293,8 +294,8 @@ fn write_guarantees(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
             render_anomalies(&outcome.anomalies, "results.json", paint, out);
         }
     }
-    if shown.checked.end != End::Done {
-        let end = metric_text(&shown.checked.results, "end");
+    if data.checked.end != End::Done {
+        let end = metric_text(&data.checked.results, "end");
         let text = if has_own_time { "a node uses its own clock" } else { &end };
         out.push_str(&format!("  {} the run ended early: {text}\n", paint.warning("?")));
     }
@@ -328,15 +329,15 @@ fn advice_with_flags(plan: &Plan, reason: &Reason) -> String {
     longer.chain(others).collect::<Vec<_>>().join(", or ")
 }
 
-fn write_findings(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
-    let findings = &shown.checked.findings;
+fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
+    let findings = &data.checked.findings;
     let is_same =
         |a: &Finding, b: &Finding| (a.code, &a.what, &a.help) == (b.code, &b.what, &b.help);
     let is_new = |(at, (finding, _)): &(usize, &(Finding, u64))| {
         !findings[..*at].iter().any(|(other, _)| is_same(other, finding))
     };
     let different: Vec<_> = findings.iter().enumerate().filter(is_new).collect();
-    for (_, (finding, _)) in different.iter().take(SHOWN_MAX) {
+    for (_, (finding, _)) in different.iter().take(FINDINGS_MAX) {
         let mut same: Vec<_> = findings.iter().filter(|(it, _)| is_same(it, finding)).collect();
         same.sort_by_key(|(it, _)| (it.node.len(), it.node.as_str()));
         let [(first, count), others @ ..] = &same[..] else { continue };
@@ -346,12 +347,12 @@ fn write_findings(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
             write_paragraph(6, &format!("also on {}", nodes.join(", ")), out);
         }
     }
-    if let Some(rest) = different.len().checked_sub(SHOWN_MAX).filter(|rest| *rest > 0) {
+    if let Some(rest) = different.len().checked_sub(FINDINGS_MAX).filter(|rest| *rest > 0) {
         out.push_str(&format!("  … and {rest} more findings in results.json\n"));
     }
-    let told = findings.iter().any(|(finding, _)| finding.code == "SQ06");
-    if !told {
-        for (node, how) in &shown.checked.exits {
+    let has_exit = findings.iter().any(|(finding, _)| finding.code == "SQ06");
+    if !has_exit {
+        for (node, how) in &data.checked.exits {
             out.push_str(&format!(
                 "  {} {node} exited unexpectedly: {}\n",
                 paint.failure("SQ06"),
@@ -416,7 +417,7 @@ fn write_line_with_caret(line: &str, column: u64, out: &mut String) {
         out.push_str(&format!("      {}\n", visible_part(line, 0)));
         return;
     };
-    let from = if chars < LINE_SHOWN { 0 } else { chars - BEFORE_SHOWN };
+    let from = if chars < LINE_CHARS_MAX { 0 } else { chars - CONTEXT_CHARS };
     let gap = " ".repeat(chars - from + usize::from(from > 0));
     out.push_str(&format!("      {}\n      {gap}^ here\n", visible_part(line, from)));
 }
@@ -424,17 +425,17 @@ fn write_line_with_caret(line: &str, column: u64, out: &mut String) {
 /// Returns the visible part of a line, starting at character `from`.
 fn visible_part(line: &str, from: usize) -> String {
     let rest = line.chars().skip(from);
-    let shown: String = rest.clone().take(LINE_SHOWN).collect();
-    let shown = escape_for_display(&shown);
+    let visible: String = rest.clone().take(LINE_CHARS_MAX).collect();
+    let visible = escape_for_display(&visible);
     let before = if from > 0 { "…" } else { "" };
-    let after = if rest.count() > LINE_SHOWN { "…" } else { "" };
-    format!("{before}{shown}{after}")
+    let after = if rest.count() > LINE_CHARS_MAX { "…" } else { "" };
+    format!("{before}{visible}{after}")
 }
 
-fn write_metrics(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
-    let judged = shown.checked;
+fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
+    let checked = data.checked;
     let count = |kind| {
-        let events = judged.history.events.iter();
+        let events = checked.history.events.iter();
         events.filter(|e| e.kind == kind && e.process.is_client()).count() as u64
     };
     let mut row = |name: &str, text: &str| {
@@ -443,16 +444,16 @@ fn write_metrics(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
     let [invoked, ok, fail, info] =
         [Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info].map(|kind| format_thousands(count(kind)));
     row("operations", &format!("{invoked}: {ok} ok, {fail} failed, {info} unknown"));
-    if judged.has_servers() {
-        servers::report_rows(shown.plan, judged).iter().for_each(|(name, text)| row(name, text));
-    } else if let Some(functions) = shown.plan.text_knob("functions") {
+    if checked.has_servers() {
+        servers::report_rows(data.plan, checked).iter().for_each(|(name, text)| row(name, text));
+    } else if let Some(functions) = data.plan.text_knob("functions") {
         let functions = functions.replace(',', ", ");
         row("functions", &format!("only {functions}: the node declares no others"));
     }
     if let Some(per_op) =
-        metric_value(&judged.results, "msgs-per-op").filter(|_| !judged.has_servers())
+        metric_value(&checked.results, "msgs-per-op").filter(|_| !checked.has_servers())
     {
-        let total = metric_value(&judged.results, "server-messages").unwrap_or_default();
+        let total = metric_value(&checked.results, "server-messages").unwrap_or_default();
         let total = total.parse().map_or(total, format_thousands);
         let per_op = per_op.parse().map_or(per_op, |n: f64| format!("{n:.2}"));
         let text = match total.as_str() {
@@ -461,18 +462,18 @@ fn write_metrics(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
         };
         row("messages", &text);
     }
-    for (name, text) in latency_rows(&judged.results) {
+    for (name, text) in latency_rows(&checked.results) {
         row(name, &text);
     }
     let faults: Vec<_> =
-        judged.faults.iter().map(|(kind, count)| format!("{kind}\u{a0}{count}")).collect();
+        checked.faults.iter().map(|(kind, count)| format!("{kind}\u{a0}{count}")).collect();
     let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
     // A no-break space keeps each count with its fault.
     for (at, line) in wrap_text(&faults, COLUMNS - MARGIN, "").iter().enumerate() {
         row(if at == 0 { "faults" } else { "" }, &line.replace('\u{a0}', " "));
     }
-    if judged.has_servers() {
-        for doubt in servers::fault_coverage_notes(shown.plan, judged) {
+    if checked.has_servers() {
+        for doubt in servers::fault_coverage_notes(data.plan, checked) {
             let lines = wrap_text(&doubt, COLUMNS - MARGIN - 2, "");
             row(
                 "",
@@ -480,19 +481,18 @@ fn write_metrics(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
             );
         }
     } else {
-        write_fault_warnings(shown, paint, &mut row);
+        write_fault_warnings(data, paint, &mut row);
     }
-    servers::errors(shown).iter().for_each(|(name, text)| row(name, text));
-    write_unmet_goals(shown, paint, &mut row);
-    let seconds = shown.wall_time.as_secs_f64();
+    servers::errors(data).iter().for_each(|(name, text)| row(name, text));
+    write_unmet_goals(data, paint, &mut row);
+    let seconds = data.wall_time.as_secs_f64();
     // Real-time runs are not reproducible, so their hash is omitted.
-    let hash = match shown.plan.clock {
-        ClockKind::Virtual => format!(", hash {:016x}", judged.hash),
+    let hash = match data.plan.clock {
+        ClockKind::Virtual => format!(", hash {:016x}", checked.hash),
         ClockKind::Wall => String::new(),
     };
     row("took", &format!("{seconds:.2} s{hash}"));
-    if let Some(why) =
-        shown.real_time_reason.filter(|_| shown.checked.word != RunVerdict::NodeError)
+    if let Some(why) = data.real_time_reason.filter(|_| data.checked.word != RunVerdict::NodeError)
     {
         row("", &format!("using real time: {}", escape_for_display(why)));
     }
@@ -500,37 +500,37 @@ fn write_metrics(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
 }
 
 /// Adds rows about triggers that never fired, and `sometimes` assertions that were never true.
-fn write_unmet_goals(shown: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(&str, &str)) {
-    for unmet in &shown.checked.unmet {
+fn write_unmet_goals(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(&str, &str)) {
+    for unmet in &data.checked.unmet {
         row("", &format!("{} {}", paint.warning("?"), escape_for_display(unmet)));
     }
     // The goals of built-in nodes include features that a workload never uses.
     let goals =
-        shown.checked.goals.iter().filter(|_| has_program(shown.plan) && !shown.plan.has_servers());
+        data.checked.goals.iter().filter(|_| has_program(data.plan) && !data.plan.has_servers());
     for (name, _) in goals.filter(|(_, count)| **count == 0) {
         row("never true", &format!("sometimes {}", escape_for_display(name)));
     }
 }
 
 /// Adds rows about requested faults that did not occur or had no effect.
-fn write_fault_warnings(shown: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(&str, &str)) {
-    let judged = shown.checked;
+fn write_fault_warnings(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(&str, &str)) {
+    let checked = data.checked;
     let missing =
-        shown.requested_faults.iter().filter(|fault| !judged.faults.contains_key(fault.name));
+        data.requested_faults.iter().filter(|fault| !checked.faults.contains_key(fault.name));
     let (impossible, missing): (Vec<_>, Vec<_>) =
-        missing.map(|fault| fault.name).partition(|name| is_fault_inapplicable(shown.plan, name));
+        missing.map(|fault| fault.name).partition(|name| is_fault_inapplicable(data.plan, name));
     if !impossible.is_empty() {
         row("", &format!("{} disk faults do not apply to external programs", paint.warning("?")));
     }
-    if !missing.is_empty() && judged.end == End::Done {
+    if !missing.is_empty() && checked.end == End::Done {
         let text = format!("never injected: {}. To change that, increase", missing.join(", "));
         row("", &format!("{} {text}", paint.warning("?")));
         row("", "--time-limit, reduce --nemesis-interval, or try another --seed");
     }
-    if metric_value(&judged.results, "cut-messages").as_deref() == Some("0") {
+    if metric_value(&checked.results, "cut-messages").as_deref() == Some("0") {
         let mark = paint.warning("?");
         row("", &format!("{mark} the partitions had no effect: no message crossed them."));
-        if shown.plan.knobs.contains_key("bin") {
+        if data.plan.knobs.contains_key("bin") {
             row("", "Messages sent via the nodes' own sockets or files bypass squall.");
         }
     }
@@ -554,8 +554,8 @@ fn latency_rows(results: &Value) -> Vec<(&'static str, String)> {
     ]
 }
 
-fn write_assertions(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
-    for asserted in &shown.checked.asserted {
+fn write_assertions(data: &ReportData<'_>, paint: Painter, out: &mut String) {
+    for asserted in &data.checked.asserted {
         let symbol = match asserted.verdict {
             Verdict::Held => paint.success("✓"),
             Verdict::Broken => paint.failure("✗"),
@@ -564,45 +564,44 @@ fn write_assertions(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
         let figure = asserted.figure.as_deref().unwrap_or("this run has no such metric");
         out.push_str(&format!("  {symbol} assert {}  ({figure})\n", asserted.text));
     }
-    if !shown.checked.asserted.is_empty() {
+    if !data.checked.asserted.is_empty() {
         out.push('\n');
     }
 }
 
 /// Appends the paths of the run's files and the suggested next commands.
-fn write_next_commands(shown: &ReportData<'_>, paint: Painter, out: &mut String) {
-    let Some(dir) = shown.dir else { return };
-    let word = shell_quote(&dir.display().to_string()).into_owned();
+fn write_next_commands(data: &ReportData<'_>, paint: Painter, out: &mut String) {
+    let Some(dir) = data.dir else { return };
+    let quoted = shell_quote(&dir.display().to_string()).into_owned();
     let mut row = |name: &str, text: &str| {
         out.push_str(&format!("  {} {text}\n", paint.faint(&format!("{name:<10}"))));
     };
-    row("saved in", &word);
-    let is_broken = shown.checked.word == RunVerdict::Broken;
+    row("saved in", &quoted);
+    let is_broken = data.checked.word == RunVerdict::Broken;
     for (name, file) in [("diagrams", "timeline.html"), ("", "messages.svg")] {
         if is_broken && dir.join(file).is_file() {
-            row(name, &format!("{word}/{file}"));
+            row(name, &format!("{quoted}/{file}"));
         }
     }
-    if has_program(shown.plan) {
-        row("logs", &format!("{word}/node-logs/"));
+    if has_program(data.plan) {
+        row("logs", &format!("{quoted}/node-logs/"));
     }
-    let replay = format!("squall replay {word}");
-    let is_program = has_program(shown.plan);
-    let was_stopped = matches!(shown.checked.end, End::Interrupted);
-    let is_wrong = shown.checked.word != RunVerdict::Held || has_node_bug(shown.checked);
-    if is_program && shown.suggestion.is_none() && is_wrong && !was_stopped {
-        let fix =
-            if shown.plan.has_servers() { "change the configuration" } else { "fix the node" };
+    let replay = format!("squall replay {quoted}");
+    let is_program = has_program(data.plan);
+    let was_stopped = matches!(data.checked.end, End::Interrupted);
+    let is_wrong = data.checked.word != RunVerdict::Held || has_node_bug(data.checked);
+    if is_program && data.suggestion.is_none() && is_wrong && !was_stopped {
+        let fix = if data.plan.has_servers() { "change the configuration" } else { "fix the node" };
         row("next", &format!("{fix}, then replay this run:"));
         row("", &replay);
     } else {
         row("again", &replay);
     }
-    if let Some(next) = shown.suggestion {
+    if let Some(next) = data.suggestion {
         row("next", &format!("{}:", next.description));
         next.command.to_wrapped_lines(MARGIN).iter().for_each(|line| row("", line));
     }
-    if let Some(hunt) = shown.suggestion.and_then(|next| next.hunt.as_ref()) {
+    if let Some(hunt) = data.suggestion.and_then(|next| next.hunt.as_ref()) {
         row("or", "search for the bugs that random faults miss:");
         hunt.to_wrapped_lines(MARGIN).iter().for_each(|line| row("", line));
     }
@@ -629,8 +628,8 @@ pub(crate) fn json_start_line(plan: &Plan) -> String {
 }
 
 /// Returns the `--json` output in two parts: the leading lines, and the verdict for the last line.
-pub(crate) fn json_parts(shown: &ReportData<'_>) -> (String, serde_json::Value) {
-    let ReportData { plan, checked, dir, subcommand, .. } = shown;
+pub(crate) fn format_json_output(data: &ReportData<'_>) -> (String, serde_json::Value) {
+    let ReportData { plan, checked, dir, subcommand, .. } = data;
     let exit = if stop::is_requested() { INTERRUPTED } else { checked.word.exit_code() };
     let mut out = String::new();
     for (finding, count) in &checked.findings {

@@ -22,10 +22,10 @@ pub(super) fn run(
     mut junit: Option<JunitReport>,
 ) -> Result<u8, Failure> {
     let settings = request.settings.clone();
-    let asked = seeds.end - seeds.start;
-    let seconds = asked.saturating_mul(settings.time_limit_ms + settings.recovery_ms) / 1_000;
+    let total = seeds.end - seeds.start;
+    let seconds = total.saturating_mul(settings.time_limit_ms + settings.recovery_ms) / 1_000;
     print_stderr(&format!(
-        "squall: {asked} seeds take about {} in real time; the test stops at the first failure",
+        "squall: {total} seeds take about {} in real time; the test stops at the first failure",
         format_duration(seconds)
     ));
     if let Some(why) = &request.timing.real_time_reason {
@@ -35,10 +35,10 @@ pub(super) fn run(
     // Track the worst run, which determines the overall verdict.
     let (mut worst, mut again) = (RunVerdict::Held, None);
     for seed in seeds.clone() {
-        let (word, replay) = run_seed(request, seed, junit.as_mut())?;
-        *words.entry(word).or_default() += 1;
-        if word > worst {
-            (worst, again) = (word, Some(replay));
+        let (verdict, replay) = run_seed(request, seed, junit.as_mut())?;
+        *words.entry(verdict).or_default() += 1;
+        if verdict > worst {
+            (worst, again) = (verdict, Some(replay));
         }
         if stop::is_requested() || matches!(worst, RunVerdict::Broken | RunVerdict::NodeError) {
             break;
@@ -54,7 +54,7 @@ pub(super) fn run(
             Some([vec!["for more confidence, try the next seeds:".to_owned()], command].concat())
         };
         let next = again.map(|again| vec![again]).or_else(more).unwrap_or_default();
-        print_stdout(&format_summary(settings.workload.name, (&words, asked), worst, &next))?;
+        print_stdout(&format_summary(settings.workload.name, (&words, total), worst, &next))?;
     }
     Ok(if stop::is_requested() { INTERRUPTED } else { worst.exit_code() })
 }
@@ -67,15 +67,16 @@ pub(super) fn next_seeds_command(typed: &CommandLine, seeds: &Range<u64>) -> Opt
 
 fn format_summary(
     workload: &str,
-    (words, asked): (&BTreeMap<RunVerdict, u64>, u64),
+    (words, total): (&BTreeMap<RunVerdict, u64>, u64),
     worst: RunVerdict,
     next: &[String],
 ) -> String {
     let paint = Painter::stdout();
-    let counts: Vec<_> = words.iter().map(|(word, n)| format!("{} {n}", word.as_str())).collect();
+    let counts: Vec<_> =
+        words.iter().map(|(verdict, n)| format!("{} {n}", verdict.as_str())).collect();
     let done = words.values().sum::<u64>();
-    let seeds = if done < asked {
-        format!("{} of {} seeds", format_thousands(done), format_thousands(asked))
+    let seeds = if done < total {
+        format!("{} of {} seeds", format_thousands(done), format_thousands(total))
     } else {
         format!("{} seeds", format_thousands(done))
     };

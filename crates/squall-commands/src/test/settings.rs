@@ -23,7 +23,7 @@ use super::nearby::NearbyNode;
 use super::program::{find_program, find_script};
 use super::sweep::Shard;
 use super::values::{
-    MANY, parse_integer, parse_millionths, parse_milliseconds, parse_seconds_as_ms,
+    COUNT_LIMIT, parse_integer, parse_millionths, parse_milliseconds, parse_seconds_as_ms,
     parse_seed_flag, parse_seed_range,
 };
 use crate::check;
@@ -103,7 +103,7 @@ impl TestRequest {
             seeds,
             shard,
             jobs,
-            test_count: parse_integer("--test-count", &args.test_count, 1..MANY)?,
+            test_count: parse_integer("--test-count", &args.test_count, 1..COUNT_LIMIT)?,
             runs_twice: args.double,
             shrinks: !args.no_shrink,
             store: PathBuf::from(&args.store),
@@ -231,7 +231,8 @@ fn parse_workload_options(
         _ => {}
     }
     let number = |flag: &str, text: &Option<String>| -> Result<Option<Value>, Failure> {
-        let number = text.as_ref().map(|text| parse_integer(flag, text, 1..MANY)).transpose()?;
+        let number =
+            text.as_ref().map(|text| parse_integer(flag, text, 1..COUNT_LIMIT)).transpose()?;
         Ok(number.map(Value::from))
     };
     let stall = args.stall.as_ref().map(|text| text.trim_end_matches('s').to_owned());
@@ -267,8 +268,8 @@ fn parse_workload_options(
             )));
         }
         let limit = OPTION_LIMITS.iter().find(|(known, _)| *known == name);
-        if let Some((_, most)) = limit.filter(|(_, most)| value.as_u64() > Some(*most)) {
-            return Err(Failure::usage(format!("{flag} {value}: the limit is {most}")));
+        if let Some((_, max)) = limit.filter(|(_, max)| value.as_u64() > Some(*max)) {
+            return Err(Failure::usage(format!("{flag} {value}: the limit is {max}")));
         }
         // `Settings::with_byzantine` sets its own knob.
         options.extend((name != BYZANTINE).then_some((name, value)));
@@ -571,10 +572,10 @@ fn parse_availability(text: Option<&str>) -> Result<Target, Failure> {
         None => Ok(Target::None),
         Some("total") => Ok(Target::Total),
         Some(text) => {
-            let least = parse_millionths("--availability", text).ok();
-            let least = least.and_then(|least| u32::try_from(least).ok());
-            let least = least.filter(|least| *least <= 1_000_000);
-            least.map(Target::Millionths).ok_or_else(|| {
+            let min = parse_millionths("--availability", text).ok();
+            let min = min.and_then(|min| u32::try_from(min).ok());
+            let min = min.filter(|min| *min <= 1_000_000);
+            min.map(Target::Millionths).ok_or_else(|| {
                 Failure::usage(format!(
                     "--availability {text}: expected total, or a number from 0 to 1"
                 ))

@@ -35,11 +35,11 @@ pub(crate) struct Suggestion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SuggestionGoal {
     /// Specify the workload, since the node may implement a different one.
-    Naming,
+    NameWorkload,
     /// Collect enough data for a verdict.
-    Verdict,
+    ReachVerdict,
     /// Test a different node, or harsher conditions.
-    More,
+    TestFurther,
 }
 
 impl Suggestion {
@@ -49,7 +49,7 @@ impl Suggestion {
         typed: &CommandLine,
         request: &TestRequest,
         plan: &Plan,
-        judged: &CheckedRun,
+        checked: &CheckedRun,
     ) -> Option<Self> {
         let TestRequest { settings, nearby_node, .. } = request;
         if let Some(nearby_node) = nearby_node {
@@ -57,18 +57,18 @@ impl Suggestion {
             return Some(Self {
                 description: "test your own node",
                 command,
-                goal: SuggestionGoal::More,
+                goal: SuggestionGoal::TestFurther,
                 hunt: None,
             });
         }
         let named;
         let typed = if request.uses_default_workload {
-            if judged.word != RunVerdict::Held {
+            if checked.word != RunVerdict::Held {
                 let command = typed.clone().with_flag("-w", "NAME");
                 return Some(Self {
-                    description: NAME,
+                    description: WORKLOAD_HINT,
                     command,
-                    goal: SuggestionGoal::Naming,
+                    goal: SuggestionGoal::NameWorkload,
                     hunt: None,
                 });
             }
@@ -77,30 +77,30 @@ impl Suggestion {
         } else {
             typed
         };
-        let (description, command) = match judged.word {
-            RunVerdict::Held if has_node_bug(judged) => return None,
+        let (description, command) = match checked.word {
+            RunVerdict::Held if has_node_bug(checked) => return None,
             RunVerdict::Held => match &request.cluster {
                 Some(cluster) => suggest_harder_server_test(typed, settings, cluster),
                 None => suggest_harder_test(typed, settings),
             },
             _ if request.cluster.is_some() => return None,
-            RunVerdict::NotExercised | RunVerdict::Unknown if judged.end == End::Done => {
-                if judged.findings.iter().any(explains_bad_responses) {
+            RunVerdict::NotExercised | RunVerdict::Unknown if checked.end == End::Done => {
+                if checked.findings.iter().any(explains_bad_responses) {
                     return None;
                 }
-                let mut reasons = judged.promises.iter().filter_map(|(_, outcome)| {
+                let mut reasons = checked.promises.iter().filter_map(|(_, outcome)| {
                     outcome.reason.as_ref().filter(|_| outcome.verdict != Verdict::Held)
                 });
                 suggest_conclusive_test(typed, settings, plan, reasons.next()?)?
             }
             _ => return None,
         };
-        let goal = if judged.word == RunVerdict::Held {
-            SuggestionGoal::More
+        let goal = if checked.word == RunVerdict::Held {
+            SuggestionGoal::TestFurther
         } else {
-            SuggestionGoal::Verdict
+            SuggestionGoal::ReachVerdict
         };
-        let hunt = suggest_hunt(typed, request).filter(|_| judged.word == RunVerdict::Held);
+        let hunt = suggest_hunt(typed, request).filter(|_| checked.word == RunVerdict::Held);
         Some(Self { description, command, goal, hunt })
     }
 }
@@ -163,13 +163,13 @@ fn suggest_conclusive_test(
     let typed = typed.clone();
     let remedy = reason.remedy();
     if let Some(seconds) = required_recovery_secs(reason) {
-        return Some((RECOVER, typed.with_flag("--recovery", &seconds.to_string())));
+        return Some((RECOVERY_HINT, typed.with_flag("--recovery", &seconds.to_string())));
     }
     if remedy == Some(Remedy::MoreRecovery) {
         let (given_s, enough_s) =
             (settings.recovery_ms / 1_000, sufficient_recovery_secs(settings.time_limit_ms));
         let seconds = if given_s < enough_s { enough_s } else { 2 * given_s };
-        return Some((RECOVER, typed.with_flag("--recovery", &seconds.to_string())));
+        return Some((RECOVERY_HINT, typed.with_flag("--recovery", &seconds.to_string())));
     }
     if settings.rate_millionths == 0 {
         return Some(("make clients send requests", typed.with_flag("--rate", "10")));
@@ -197,5 +197,5 @@ fn suggest_conclusive_test(
     }
 }
 
-const NAME: &str = "replace NAME with the workload that the node implements";
-const RECOVER: &str = "give the nodes enough time to recover";
+const WORKLOAD_HINT: &str = "replace NAME with the workload that the node implements";
+const RECOVERY_HINT: &str = "give the nodes enough time to recover";

@@ -64,8 +64,8 @@ pub(super) fn parse_milliseconds(
 pub(crate) fn parse_integer(flag: &str, text: &str, bounds: Range<u64>) -> Result<u64, Failure> {
     let number = text.parse::<u64>().ok().filter(|number| bounds.contains(number));
     number.ok_or_else(|| {
-        let (least, most) = (bounds.start, bounds.end - 1);
-        Failure::usage(format!("{flag} {text}: expected a whole number from {least} to {most}"))
+        let (min, max) = (bounds.start, bounds.end - 1);
+        Failure::usage(format!("{flag} {text}: expected a whole number from {min} to {max}"))
     })
 }
 
@@ -91,4 +91,4 @@ pub(super) fn parse_seed_range(text: &str) -> Result<Range<u64>, Failure> {
 }
 
 /// Exclusive upper bound for counts, such as the number of test repetitions.
-pub(super) const MANY: u64 = 1_000_000_001;
+pub(super) const COUNT_LIMIT: u64 = 1_000_000_001;

@@ -123,10 +123,10 @@ impl Log {
         self.apply_compaction(index);
         let last = self.segments.last().map_or(0, |segment| segment.epoch);
         let oldest = self.entries.front().map_or(last, |entry| entry.epoch);
-        let kept = self.segments.partition_point(|segment| segment.epoch < oldest);
+        let obsolete = self.segments.partition_point(|segment| segment.epoch < oldest);
         let sequence = self.state.next_sequence - 1;
         self.obsolete_segments
-            .extend(self.segments.drain(..kept).map(|segment| (sequence, segment.file)));
+            .extend(self.segments.drain(..obsolete).map(|segment| (sequence, segment.file)));
         Ok(())
     }
 
@@ -231,14 +231,14 @@ impl Log {
             self.segments.push(Segment { epoch, file });
             self.epoch_max = epoch;
             self.is_sealed = false;
-            self.drop_orphans(device)?;
+            self.drop_orphan_segments(device)?;
         }
         self.end = at + scratch.len() as u64;
         self.state.next_sequence += 1;
         Ok(EntryLocation { epoch, size, offset: at + start as u64 })
     }
 
-    fn drop_orphans<D: Device>(&mut self, device: &mut D) -> Result<(), DiskError> {
+    fn drop_orphan_segments<D: Device>(&mut self, device: &mut D) -> Result<(), DiskError> {
         for epoch in std::mem::take(&mut self.orphans) {
             let file = device.open(&segment::file_name(&self.name, epoch))?;
             device.remove(file)?;
@@ -247,8 +247,8 @@ impl Log {
     }
 
     fn apply_truncation(&mut self, index: u64) {
-        let kept = usize::try_from(index - self.state.first_index).unwrap_or(usize::MAX);
-        self.entries.truncate(kept);
+        let new_len = usize::try_from(index - self.state.first_index).unwrap_or(usize::MAX);
+        self.entries.truncate(new_len);
         self.state.next_index = index;
     }
 

@@ -83,10 +83,10 @@ pub(super) fn parse(
     ignores_checksums: bool,
 ) -> Option<ParsedRecord<'_>> {
     let head = bytes.first_chunk::<HEADER_BYTES>()?;
-    let word = |at: usize| head[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
+    let u32_at = |at: usize| head[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
     let long = |at: usize| head[at..].first_chunk().map_or(0, |&b| u64::from_le_bytes(b));
-    let is_whole = || ignores_checksums || word(42) == header_checksum(head);
-    if (word(8), word(12)) != (epoch, group) || !is_whole() {
+    let is_intact = || ignores_checksums || u32_at(42) == header_checksum(head);
+    if (u32_at(8), u32_at(12)) != (epoch, group) || !is_intact() {
         return None;
     }
     let record_type = match head[17] {
@@ -97,10 +97,10 @@ pub(super) fn parse(
     };
     let (kind, index, term, durable) = (head[16], long(18), long(26), long(34));
     let header = Header { epoch, group, kind, record_type, index, term, durable };
-    let length = usize::try_from(word(0)).ok()?;
+    let length = usize::try_from(u32_at(0)).ok()?;
     let crc = |payload: &[u8]| crc32c::crc32c_append(crc32c::crc32c(&head[8..]), payload);
     let payload = bytes[HEADER_BYTES..].get(..length);
-    let payload = payload.filter(|payload| ignores_checksums || crc(payload) == word(4));
+    let payload = payload.filter(|payload| ignores_checksums || crc(payload) == u32_at(4));
     Some(ParsedRecord { header, payload, size: record_size(length) })
 }
 

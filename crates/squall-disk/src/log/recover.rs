@@ -14,7 +14,7 @@ use crate::store::{TrustLevel, name_checksum};
 type SegmentsByEpoch = BTreeMap<u32, LoadedSegment>;
 
 /// The granularity at which the zeros at the end of a segment are skipped.
-const BLANK_BYTES: usize = 512;
+const ZERO_SKIP_BYTES: usize = 512;
 
 struct LoadedSegment {
     file: FileId,
@@ -56,8 +56,8 @@ impl Log {
         if let Some(durable) = trust.trusted_upto {
             log.rewrite(device, &found, durable.max(claimed))?;
         }
-        let is_kept = |epoch: u32| log.segments.iter().any(|segment| segment.epoch == epoch);
-        log.orphans = found.keys().copied().filter(|&epoch| !is_kept(epoch)).collect();
+        let is_live = |epoch: u32| log.segments.iter().any(|segment| segment.epoch == epoch);
+        log.orphans = found.keys().copied().filter(|&epoch| !is_live(epoch)).collect();
         // The next write must go to a segment with a higher epoch than any orphan.
         log.is_sealed |= !log.orphans.is_empty();
         log.state.durable_sequence = if trust.is_settled { log.state.next_sequence - 1 } else { 0 };
@@ -232,8 +232,9 @@ fn max_durable_sequence(piece: &LoadedSegment, epoch: u32, group: u32) -> u64 {
     let mut claimed = piece.header.map_or(0, |header| header.state.durable_sequence);
     let mut at = segment::HEADER_BYTES;
     // No record starts in the preallocated zeros.
-    let blank = piece.bytes.rchunks(BLANK_BYTES).take_while(|it| **it == [0; BLANK_BYTES]).count();
-    while at < piece.bytes.len() - blank * BLANK_BYTES {
+    let blank =
+        piece.bytes.rchunks(ZERO_SKIP_BYTES).take_while(|it| **it == [0; ZERO_SKIP_BYTES]).count();
+    while at < piece.bytes.len() - blank * ZERO_SKIP_BYTES {
         match record::parse(&piece.bytes[at..], epoch, group, false) {
             Some(parsed) => {
                 claimed = claimed.max(parsed.header.durable);

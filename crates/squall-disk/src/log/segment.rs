@@ -61,21 +61,21 @@ impl Header {
         if bytes.iter().all(|&byte| byte == 0) {
             return Ok(None);
         }
-        let word = |at: usize| bytes[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
+        let u32_at = |at: usize| bytes[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
         let long = |at: usize| bytes[at..].first_chunk().map_or(0, |&b| u64::from_le_bytes(b));
         if bytes[..8] != MAGIC {
             return Err("is not a squall log, or its header is damaged".to_owned());
         }
-        if word(64) != crc32c::crc32c(&bytes[..64]) {
+        if u32_at(64) != crc32c::crc32c(&bytes[..64]) {
             return Err("has a damaged header".to_owned());
         }
-        if word(8) != VERSION {
-            let version = word(8);
+        if u32_at(8) != VERSION {
+            let version = u32_at(8);
             return Err(format!(
                 "has format version {version}, but this program supports only version {VERSION}"
             ));
         }
-        if (word(12), word(16)) != (epoch, group) {
+        if (u32_at(12), u32_at(16)) != (epoch, group) {
             return Err("belongs to another log, or was renamed".to_owned());
         }
         let state = LogCounters {
@@ -84,7 +84,7 @@ impl Header {
             next_sequence: long(48),
             durable_sequence: long(56),
         };
-        Ok(Some(Self { epoch, group, previous_epoch: word(20), previous_end: long(24), state }))
+        Ok(Some(Self { epoch, group, previous_epoch: u32_at(20), previous_end: long(24), state }))
     }
 }
 

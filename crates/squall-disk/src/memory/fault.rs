@@ -46,7 +46,7 @@ impl DiskFault {
 
 const DOMAIN_DISK_FAULT: u64 = 0x6861_726d_0000_0001;
 /// Maximum length of a short read.
-const SHORT_BYTES_MAX: usize = 100;
+const SHORT_READ_BYTES_MAX: usize = 100;
 
 /// The active faults of a device.
 #[derive(Clone, Debug, Default)]
@@ -62,22 +62,22 @@ pub(super) struct Faults {
     /// lost data.
     pub(super) has_failed: bool,
     /// The corruption that overlays each damaged sector.
-    damage: BTreeMap<(FileId, u64), Damage>,
+    damage: BTreeMap<(FileId, u64), SectorDamage>,
 }
 
 #[derive(Clone, Debug)]
-enum Damage {
+enum SectorDamage {
     Unreadable,
-    Shows(Box<[u8]>),
+    Corrupted(Box<[u8]>),
 }
 
 /// The effect of a sync that reported success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SyncEffect {
     /// The changes are durable.
-    All,
+    Durable,
     /// The sync had no effect.
-    Not,
+    Ignored,
 }
 
 fn injected_error(what: &str) -> DiskError {
@@ -92,8 +92,8 @@ impl Faults {
             return Err(injected_error("reading"));
         }
         let length = into.len();
-        let most = if self.reads_are_short { length.min(SHORT_BYTES_MAX) } else { length };
-        Ok(&mut into[..most])
+        let limit = if self.reads_are_short { length.min(SHORT_READ_BYTES_MAX) } else { length };
+        Ok(&mut into[..limit])
     }
 
     /// Applies any corruption to bytes that were read.
@@ -112,12 +112,12 @@ impl Faults {
         for (&(_, sector), damage) in
             self.damage.range((file, *sectors.start())..=(file, *sectors.end()))
         {
-            let Damage::Shows(shown) = damage else {
+            let SectorDamage::Corrupted(corrupt) = damage else {
                 bytes.fill(0);
                 return Err(injected_error("reading a sector"));
             };
             let start = sector * SECTOR_BYTES;
-            for (at, byte) in (start..).zip(shown.iter()) {
+            for (at, byte) in (start..).zip(corrupt.iter()) {
                 if (offset..end).contains(&at) {
                     bytes[usize::try_from(at - offset).expect("the offset is within the buffer")] =
                         *byte;
@@ -154,16 +154,16 @@ impl Faults {
             self.has_failed = true;
             return Err(injected_error("syncing"));
         }
-        Ok(if self.ignores_syncs { SyncEffect::Not } else { SyncEffect::All })
+        Ok(if self.ignores_syncs { SyncEffect::Ignored } else { SyncEffect::Durable })
     }
 }
 
 impl MemoryDevice {
     /// Injects a fault that lasts until [`MemoryDevice::heal`]. `key` selects the location of any
     /// corruption. Returns `false` if there was no data to corrupt.
-    pub fn inject_fault(&mut self, harm: DiskFault, key: u64) -> bool {
+    pub fn inject_fault(&mut self, fault: DiskFault, key: u64) -> bool {
         let faults = &mut self.faults;
-        match harm {
+        match fault {
             DiskFault::FailingReads => faults.reads_fail = true,
             DiskFault::FailingWrites => faults.writes_fail = true,
             DiskFault::FailingSyncs => faults.syncs_fail = true,
@@ -174,7 +174,7 @@ impl MemoryDevice {
             | DiskFault::Rotten
             | DiskFault::Misdirected
             | DiskFault::Headless => {
-                return self.damage_sector(harm, key);
+                return self.damage_sector(fault, key);
             }
         }
         true
@@ -187,37 +187,37 @@ impl MemoryDevice {
 
     /// Corrupts a sector that holds durable data. The choice of sector depends on `key` and the
     /// disk's contents.
-    fn damage_sector(&mut self, harm: DiskFault, key: u64) -> bool {
+    fn damage_sector(&mut self, fault: DiskFault, key: u64) -> bool {
         let mut sectors = Vec::new();
         for &file in self.durable_names.values() {
             let length = self.files[file.index()].durable.len() as u64;
-            let most = if harm == DiskFault::Headless { length.min(1) } else { length };
-            let count = most.div_ceil(SECTOR_BYTES);
+            let limit = if fault == DiskFault::Headless { length.min(1) } else { length };
+            let count = limit.div_ceil(SECTOR_BYTES);
             sectors.extend((0..count).map(|sector| (file, sector)));
         }
         let draw = |lane: u64| random_word(draw_key(key, DOMAIN_DISK_FAULT, 0, 0), 0, lane);
         let Some(at) = draw(0).checked_rem(sectors.len() as u64) else { return false };
         let (file, sector) = sectors[usize::try_from(at).expect("the index fits in a usize")];
-        let mut shown = self.durable_sector(file, sector);
-        let damage = match harm {
-            DiskFault::Unreadable => Damage::Unreadable,
-            DiskFault::Headless => Damage::Shows(vec![0; shown.len()].into()),
+        let mut contents = self.durable_sector(file, sector);
+        let damage = match fault {
+            DiskFault::Unreadable => SectorDamage::Unreadable,
+            DiskFault::Headless => SectorDamage::Corrupted(vec![0; contents.len()].into()),
             DiskFault::Misdirected => {
                 // Move the sector's data to the next sector, if the file has more than one.
                 let length = self.files[file.index()].durable.len() as u64;
                 let other = (sector + 1) % length.div_ceil(SECTOR_BYTES);
                 if other != sector {
                     let room = self.durable_sector(file, other).len();
-                    let strayed = shown[..shown.len().min(room)].into();
-                    self.faults.damage.insert((file, other), Damage::Shows(strayed));
+                    let strayed = contents[..contents.len().min(room)].into();
+                    self.faults.damage.insert((file, other), SectorDamage::Corrupted(strayed));
                 }
-                Damage::Shows(vec![0; shown.len()].into())
+                SectorDamage::Corrupted(vec![0; contents.len()].into())
             }
             _ => {
-                let bit = draw(1) % (shown.len() as u64 * 8);
-                shown[usize::try_from(bit / 8).expect("the index fits in a usize")] ^=
+                let bit = draw(1) % (contents.len() as u64 * 8);
+                contents[usize::try_from(bit / 8).expect("the index fits in a usize")] ^=
                     1 << (bit % 8);
-                Damage::Shows(shown.into())
+                SectorDamage::Corrupted(contents.into())
             }
         };
         self.faults.damage.insert((file, sector), damage);

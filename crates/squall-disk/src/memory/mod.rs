@@ -15,7 +15,7 @@ use crate::device::{Device, FileId, SECTOR_BYTES, SyncMark};
 /// An in-memory disk: a durable image, and the ordered list of changes made since.
 ///
 /// - `pending` holds the changes that no finished sync has covered, in order. `issued_count` counts
-///   all changes ever made, so `issued - pending.len()` of them are applied.
+///   all changes ever made, so `issued_count - pending.len()` of them are applied.
 /// - `used` is the sum of the visible lengths of the files that have a name.
 /// - Changes covered by a failed sync are visible but no longer pending. They are lost at the next
 ///   restart or, if `has_page_cache` is set, at the next power loss.
@@ -114,12 +114,12 @@ impl MemoryDevice {
     pub fn power_loss(&mut self, key: u64) {
         let pending = std::mem::take(&mut self.pending);
         let arena = std::mem::take(&mut self.pending_data);
-        let mut kept = SurvivingChanges::new(key, self);
+        let mut survivors = SurvivingChanges::new(key, self);
         for change in &pending {
-            kept.draw_survival(change);
+            survivors.draw_survival(change);
         }
         for (at, change) in pending.iter().enumerate() {
-            if let Some(change) = kept.surviving_part(at, change) {
+            if let Some(change) = survivors.surviving_part(at, change) {
                 self.apply(change, &arena);
             }
         }
@@ -292,7 +292,7 @@ impl Device for MemoryDevice {
         let covered = covered.min(self.pending.len());
         let outcome = self.faults.on_sync();
         self.is_inherited &= outcome.is_err();
-        if outcome == Ok(fault::SyncEffect::Not) {
+        if outcome == Ok(fault::SyncEffect::Ignored) {
             return Ok(());
         }
         let arena = std::mem::take(&mut self.pending_data);

@@ -8,19 +8,19 @@ use super::{Change, ChangeKind, FileImage, MemoryDevice};
 const TEAR_BYTES: u64 = 512;
 const DOMAIN_CRASH: u64 = 0x6372_6173_685f_6469;
 /// Lanes of a file's random draws. The first three are drawn once per change.
-const LANE_KEPT: u64 = 0;
+const LANE_SURVIVAL: u64 = 0;
 const LANE_TORN: u64 = 1;
-const LANE_TEAR: u64 = 2;
+const LANE_TEAR_OFFSET: u64 = 2;
 const LANE_RATE: u64 = 3;
 
 /// The pending changes that survive a power loss.
 pub(super) struct SurvivingChanges {
-    files: Vec<FileDraws>,
+    files: Vec<FileSurvivalState>,
     ordinals: Vec<(bool, u64)>,
     next: usize,
 }
 
-struct FileDraws {
+struct FileSurvivalState {
     key: u64,
     count: u64,
     /// The probability, in quarters, that a change to this file survives.
@@ -32,7 +32,7 @@ impl SurvivingChanges {
     pub(super) fn new(key: u64, device: &MemoryDevice) -> Self {
         let draws = |file: &FileImage| {
             let key = draw_key(key, DOMAIN_CRASH, hash_text(&file.name), 0);
-            FileDraws {
+            FileSurvivalState {
                 key,
                 count: 0,
                 survival_quarters: random_word(key, 0, LANE_RATE) % 5,
@@ -45,18 +45,19 @@ impl SurvivingChanges {
     pub(super) fn draw_survival(&mut self, change: &Change) {
         let file = &mut self.files[change.file.index()];
         file.count += 1;
-        let is_kept = random_word(file.key, file.count, LANE_KEPT) % 4 < file.survival_quarters;
-        if is_kept && matches!(change.kind, ChangeKind::Write { .. }) {
+        let survives =
+            random_word(file.key, file.count, LANE_SURVIVAL) % 4 < file.survival_quarters;
+        if survives && matches!(change.kind, ChangeKind::Write { .. }) {
             file.last_surviving_write = Some(self.next);
         }
-        self.ordinals.push((is_kept, file.count));
+        self.ordinals.push((survives, file.count));
         self.next += 1;
     }
 
     /// Returns the part of a change that survives, if any.
     pub(super) fn surviving_part(&self, at: usize, change: &Change) -> Option<Change> {
-        let (is_kept, ordinal) = self.ordinals[at];
-        if !is_kept {
+        let (survives, ordinal) = self.ordinals[at];
+        if !survives {
             return None;
         }
         let file = &self.files[change.file.index()];
@@ -68,7 +69,7 @@ impl SurvivingChanges {
         if !is_torn || bounds == 0 {
             return Some(*change);
         }
-        let tear = (first + random_word(file.key, ordinal, LANE_TEAR) % bounds) * TEAR_BYTES;
+        let tear = (first + random_word(file.key, ordinal, LANE_TEAR_OFFSET) % bounds) * TEAR_BYTES;
         let length = usize::try_from(tear - offset).expect("the tear is within the write");
         Some(Change { kind: ChangeKind::Write { offset, start, length }, ..*change })
     }

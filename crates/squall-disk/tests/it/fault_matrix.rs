@@ -10,33 +10,33 @@ use squall_node::{Bounds, Disk, DiskError};
 
 /// The number, name and definition of each fault.
 const FAULTS: &[(u32, &str, FaultScenario)] = &[
-    (0, "none, a kill", FaultScenario { end: RunEnd::Kill, ..QUIET }),
-    (1, "disk-lost", FaultScenario { max_record_size: 9_000, ..QUIET }),
-    (2, "disk-torn", QUIET),
-    (3, "disk-sync-slow", FaultScenario { sync_ticks: 20, ..QUIET }),
-    (4, "disk-stall", FaultScenario { sync_ticks: STALLED, ..QUIET }),
+    (0, "none, a kill", FaultScenario { end: RunEnd::Kill, ..NO_FAULT }),
+    (1, "disk-lost", FaultScenario { max_record_size: 9_000, ..NO_FAULT }),
+    (2, "disk-torn", NO_FAULT),
+    (3, "disk-sync-slow", FaultScenario { sync_ticks: 20, ..NO_FAULT }),
+    (4, "disk-stall", FaultScenario { sync_ticks: STALLED, ..NO_FAULT }),
     (
         5,
         "disk-eio",
-        FaultScenario { disk_fault: Some(DiskFault::FailingSyncs), end: RunEnd::Kill, ..QUIET },
+        FaultScenario { disk_fault: Some(DiskFault::FailingSyncs), end: RunEnd::Kill, ..NO_FAULT },
     ),
     (
         6,
         "disk-full",
-        FaultScenario { disk_fault: Some(DiskFault::Full(50)), end: RunEnd::Kill, ..QUIET },
+        FaultScenario { disk_fault: Some(DiskFault::Full(50)), end: RunEnd::Kill, ..NO_FAULT },
     ),
-    (7, "disk-lying", LYING),
-    (8, "disk-misdirect", FaultScenario { disk_fault: Some(DiskFault::Misdirected), ..DAMAGE }),
-    (9, "disk-latent", FaultScenario { disk_fault: Some(DiskFault::Unreadable), ..DAMAGE }),
-    (10, "disk-rot", FaultScenario { disk_fault: Some(DiskFault::Rotten), ..DAMAGE }),
-    (11, "disk-meta", FaultScenario { disk_fault: Some(DiskFault::Headless), ..DAMAGE }),
+    (7, "disk-lying", LYING_SYNCS),
+    (8, "disk-misdirect", FaultScenario { disk_fault: Some(DiskFault::Misdirected), ..CORRUPTION }),
+    (9, "disk-latent", FaultScenario { disk_fault: Some(DiskFault::Unreadable), ..CORRUPTION }),
+    (10, "disk-rot", FaultScenario { disk_fault: Some(DiskFault::Rotten), ..CORRUPTION }),
+    (11, "disk-meta", FaultScenario { disk_fault: Some(DiskFault::Headless), ..CORRUPTION }),
     (
         12,
         "disk-short-read",
-        FaultScenario { disk_fault: Some(DiskFault::ShortReads), end: RunEnd::Kill, ..QUIET },
+        FaultScenario { disk_fault: Some(DiskFault::ShortReads), end: RunEnd::Kill, ..NO_FAULT },
     ),
-    (13, "disk-rename", FaultScenario { compacts_at: 39, ..QUIET }),
-    (14, "disk-stale-file", FaultScenario { compacts_at: 36, ..QUIET }),
+    (13, "disk-rename", FaultScenario { compacts_at: 39, ..NO_FAULT }),
+    (14, "disk-stale-file", FaultScenario { compacts_at: 36, ..NO_FAULT }),
 ];
 
 /// A fault to inject into a log, and the way the run ends.
@@ -63,7 +63,7 @@ enum RunEnd {
     PowerLoss,
 }
 
-const QUIET: FaultScenario = FaultScenario {
+const NO_FAULT: FaultScenario = FaultScenario {
     disk_fault: None,
     fault_at: 30,
     sync_ticks: 2,
@@ -73,25 +73,25 @@ const QUIET: FaultScenario = FaultScenario {
     may_lose_data: false,
     may_refuse: false,
 };
-const DAMAGE: FaultScenario = FaultScenario {
+const CORRUPTION: FaultScenario = FaultScenario {
     max_record_size: 9_000,
     fault_at: TICKS - 1,
     end: RunEnd::Kill,
     may_refuse: true,
-    ..QUIET
+    ..NO_FAULT
 };
-const LYING: FaultScenario = FaultScenario {
+const LYING_SYNCS: FaultScenario = FaultScenario {
     disk_fault: Some(DiskFault::LyingSyncs),
     max_record_size: 9_000,
     may_lose_data: true,
     may_refuse: true,
-    ..QUIET
+    ..NO_FAULT
 };
 
 const TICKS: u64 = 40;
 const STALLED: u64 = u64::MAX;
 /// A server that is unresponsive for more ticks than this is presumed dead.
-const SILENCE_MAX: u64 = 5;
+const SILENT_TICKS_MAX: u64 = 5;
 
 /// A server that stores records in a log.
 trait LogServer {
@@ -183,7 +183,7 @@ struct NaiveLog {
     syncing: Option<SyncMark>,
 }
 
-const PATIENCE: u64 = 4;
+const TIMEOUT_TICKS: u64 = 4;
 
 impl NaiveLog {
     fn read_records(&mut self) -> Vec<Vec<u8>> {
@@ -227,9 +227,9 @@ impl LogServer for NaiveLog {
 
     fn tick(&mut self, sync_ticks: u64) -> Option<usize> {
         if std::mem::take(&mut self.must_sync) {
-            self.wait = if sync_ticks == STALLED { TICKS } else { sync_ticks.min(PATIENCE) };
+            self.wait = if sync_ticks == STALLED { TICKS } else { sync_ticks.min(TIMEOUT_TICKS) };
             let mark = self.device.begin_sync();
-            self.syncing = Some(mark).filter(|_| sync_ticks <= PATIENCE);
+            self.syncing = Some(mark).filter(|_| sync_ticks <= TIMEOUT_TICKS);
         }
         if self.wait > 0 {
             self.wait -= 1;
@@ -300,7 +300,7 @@ fn run_scenario(
             Some(now) => (kept, silence) = (kept.max(now), 0),
             None => silence += 1,
         }
-        if silence > SILENCE_MAX {
+        if silence > SILENT_TICKS_MAX {
             return Err("is silent while its disk works");
         }
     }

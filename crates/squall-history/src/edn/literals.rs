@@ -9,7 +9,7 @@ use crate::value::Value;
 /// Maximum number of digits in a non-decimal integer, and in each part of a ratio.
 const DIGITS_MAX: usize = 1_000;
 
-const NO_NUMBER: &str = "invalid number";
+const INVALID_NUMBER: &str = "invalid number";
 
 /// Parses a token that starts with a digit, after an optional sign.
 pub(super) fn parse_number(token: &str) -> Result<Value, &'static str> {
@@ -34,7 +34,7 @@ pub(super) fn parse_number(token: &str) -> Result<Value, &'static str> {
         }
         None => return parse_decimal(sign, digits),
     };
-    Value::number(&format!("{sign}{integer}")).ok_or(NO_NUMBER)
+    Value::number(&format!("{sign}{integer}")).ok_or(INVALID_NUMBER)
 }
 
 fn is_digits(text: &str) -> bool {
@@ -71,13 +71,13 @@ fn parse_radix_integer(token: &str) -> Result<Option<String>, &'static str> {
 /// Converts digits in `base` to decimal.
 fn radix_to_decimal(digits: &str, base: u32) -> Option<String> {
     /// Each part holds nine decimal digits. The least significant part comes first.
-    const PART: u64 = 1_000_000_000;
+    const LIMB_BASE: u64 = 1_000_000_000;
     let mut parts = vec![0];
     for digit in digits.chars() {
         let mut carry = u64::from(digit.to_digit(base)?);
         for part in &mut parts {
             let sum = *part * u64::from(base) + carry;
-            (*part, carry) = (sum % PART, sum / PART);
+            (*part, carry) = (sum % LIMB_BASE, sum / LIMB_BASE);
         }
         if carry > 0 {
             parts.push(carry);
@@ -91,7 +91,7 @@ fn radix_to_decimal(digits: &str, base: u32) -> Option<String> {
 /// Reduces a ratio to lowest terms, or to an integer if possible.
 fn reduce_ratio(sign: &str, numerator: &str, denominator: &str) -> Result<Value, &'static str> {
     if !is_digits(numerator) || !is_digits(denominator) {
-        return Err(NO_NUMBER);
+        return Err(INVALID_NUMBER);
     }
     let parse = |digits: &str| digits.parse::<u128>();
     let (Ok(numerator), Ok(denominator)) = (parse(numerator), parse(denominator)) else {
@@ -103,7 +103,7 @@ fn reduce_ratio(sign: &str, numerator: &str, denominator: &str) -> Result<Value,
     }
     match denominator.checked_div(divisor) {
         None | Some(0) => Err("the denominator of a ratio cannot be 0"),
-        Some(1) => Value::number(&format!("{sign}{}", numerator / divisor)).ok_or(NO_NUMBER),
+        Some(1) => Value::number(&format!("{sign}{}", numerator / divisor)).ok_or(INVALID_NUMBER),
         Some(denominator) => {
             Ok(Value::Symbol(format!("{sign}{}/{denominator}", numerator / divisor).into()))
         }
@@ -123,12 +123,12 @@ fn parse_decimal(sign: &str, token: &str) -> Result<Value, &'static str> {
         _ if is_exact && exponent.is_empty() && !mantissa.contains('.') => ".0",
         _ => "",
     };
-    Value::number(&format!("{sign}{mantissa}{point}{exponent}")).ok_or(NO_NUMBER)
+    Value::number(&format!("{sign}{mantissa}{point}{exponent}")).ok_or(INVALID_NUMBER)
 }
 
 /// Parses a character name, given without its backslash.
 pub(super) fn parse_character(name: &str) -> Result<Value, &'static str> {
-    const UNKNOWN: &str = "unknown character name";
+    const UNKNOWN_NAME: &str = "unknown character name";
     let code = |digits: &str, base, count| {
         let is_code = digits.len() <= count && digits.chars().all(|c| c.is_digit(base));
         u32::from_str_radix(digits, base).ok().filter(|_| is_code).and_then(char::from_u32)
@@ -136,18 +136,20 @@ pub(super) fn parse_character(name: &str) -> Result<Value, &'static str> {
     let mut chars = name.chars();
     let c = match (chars.next(), chars.next()) {
         (Some(c), None) => c,
-        _ => match NAMED.iter().find(|(_, known)| *known == name) {
+        _ => match NAMED_CHARS.iter().find(|(_, known)| *known == name) {
             Some((c, _)) => *c,
             None => match (name.strip_prefix('u'), name.strip_prefix('o')) {
-                (Some(digits), _) if digits.len() == 4 => code(digits, 16, 4).ok_or(UNKNOWN)?,
-                (_, Some(digits)) => {
-                    code(digits, 8, 3).filter(|c| *c <= '\u{ff}').ok_or(UNKNOWN)?
+                (Some(digits), _) if digits.len() == 4 => {
+                    code(digits, 16, 4).ok_or(UNKNOWN_NAME)?
                 }
-                _ => return Err(UNKNOWN),
+                (_, Some(digits)) => {
+                    code(digits, 8, 3).filter(|c| *c <= '\u{ff}').ok_or(UNKNOWN_NAME)?
+                }
+                _ => return Err(UNKNOWN_NAME),
             },
         },
     };
-    let text = match NAMED.iter().find(|(named, _)| *named == c) {
+    let text = match NAMED_CHARS.iter().find(|(named, _)| *named == c) {
         Some((_, name)) => format!("\\{name}"),
         None if c.is_control() || c.is_whitespace() => format!("\\u{:04x}", u32::from(c)),
         None => format!("\\{c}"),
@@ -155,7 +157,7 @@ pub(super) fn parse_character(name: &str) -> Result<Value, &'static str> {
     Ok(Value::Symbol(text.into()))
 }
 
-const NAMED: [(char, &str); 6] = [
+const NAMED_CHARS: [(char, &str); 6] = [
     ('\n', "newline"),
     (' ', "space"),
     ('\t', "tab"),
@@ -171,10 +173,10 @@ const NAMED: [(char, &str); 6] = [
 pub(super) fn parse_tagged(tag: &str, form: Value) -> Result<Value, &'static str> {
     let symbol = |text: String| Ok(Value::Symbol(text.into()));
     match (tag, &form) {
-        ("inst", Value::Str(text)) => symbol(canonical_instant(text).ok_or(NO_INSTANT)?),
-        ("inst", _) => Err(NO_INSTANT),
-        ("uuid", Value::Str(text)) => symbol(canonical_uuid(text).ok_or(NO_UUID)?),
-        ("uuid", _) => Err(NO_UUID),
+        ("inst", Value::Str(text)) => symbol(canonical_instant(text).ok_or(INVALID_INSTANT)?),
+        ("inst", _) => Err(INVALID_INSTANT),
+        ("uuid", Value::Str(text)) => symbol(canonical_uuid(text).ok_or(INVALID_UUID)?),
+        ("uuid", _) => Err(INVALID_UUID),
         // A Java object has a class, an address and a string form. The address is dropped, since it
         // differs between equal objects.
         ("object", Value::List(parts)) => match &**parts {
@@ -199,7 +201,7 @@ pub(crate) fn is_tag((key, value): &(Value, Value)) -> bool {
         && name.bytes().all(super::read::is_symbol_byte)
 }
 
-const NO_INSTANT: &str = "#inst needs a date and time such as \"2020-01-31T23:59:59.000Z\"";
+const INVALID_INSTANT: &str = "#inst needs a date and time such as \"2020-01-31T23:59:59.000Z\"";
 
 /// Returns a timestamp in its canonical spelling.
 fn canonical_instant(text: &str) -> Option<String> {
@@ -333,18 +335,18 @@ fn format_timestamp(seconds: i64, nanoseconds: u32) -> Option<String> {
     ))
 }
 
-const NO_UUID: &str = "#uuid needs a string such as \"f81d4fae-7dec-11d0-a765-00a0c91e6bf6\"";
+const INVALID_UUID: &str = "#uuid needs a string such as \"f81d4fae-7dec-11d0-a765-00a0c91e6bf6\"";
 
 /// Returns a UUID in its canonical spelling: zero-padded and in lower case.
 fn canonical_uuid(text: &str) -> Option<String> {
-    const SIZES: [usize; 5] = [8, 4, 4, 4, 12];
+    const GROUP_LENGTHS: [usize; 5] = [8, 4, 4, 4, 12];
     let parts: Vec<&str> = text.split('-').collect();
     let is_part = |(part, size): (&&str, usize)| {
         (1..=size).contains(&part.len()) && part.bytes().all(|b| b.is_ascii_hexdigit())
     };
-    if parts.len() != SIZES.len() || !parts.iter().zip(SIZES).all(is_part) {
+    if parts.len() != GROUP_LENGTHS.len() || !parts.iter().zip(GROUP_LENGTHS).all(is_part) {
         return None;
     }
-    let parts = parts.iter().zip(SIZES).map(|(part, size)| format!("{part:0>size$}"));
+    let parts = parts.iter().zip(GROUP_LENGTHS).map(|(part, size)| format!("{part:0>size$}"));
     Some(format!("#uuid \"{}\"", parts.collect::<Vec<_>>().join("-").to_ascii_lowercase()))
 }

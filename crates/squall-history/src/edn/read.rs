@@ -464,7 +464,7 @@ impl<'a> EdnReader<'a> {
 
 /// Returns whether a byte can be part of a symbol, keyword or number. All non-ASCII bytes can.
 pub(super) fn is_symbol_byte(b: u8) -> bool {
-    const IS_ONE: [bool; 256] = {
+    const SYMBOL_BYTES: [bool; 256] = {
         let mut table = [false; 256];
         let mut b = 0_u8;
         loop {
@@ -482,7 +482,7 @@ pub(super) fn is_symbol_byte(b: u8) -> bool {
         }
         table
     };
-    IS_ONE[usize::from(b)]
+    SYMBOL_BYTES[usize::from(b)]
 }
 
 /// Resolves a key of `#:namespace{…}`: `:a` becomes `:namespace/a`, and `:_/a` becomes `:a`.

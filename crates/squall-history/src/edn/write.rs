@@ -6,7 +6,7 @@ use crate::lookalikes::non_ascii_space_len;
 use crate::value::Value;
 
 /// Target line width of the pretty printer.
-const WIDTH: usize = 80;
+const LINE_WIDTH: usize = 80;
 
 impl Value {
     /// Formats the value as EDN on one line, like Clojure's `pr`. Sets are sorted.
@@ -63,7 +63,7 @@ impl Value {
 /// will follow on its last line.
 fn write_pretty(value: &Value, indent: usize, closing: usize, out: &mut String) {
     let line = value.to_edn();
-    if indent + line.chars().count() + closing <= WIDTH {
+    if indent + line.chars().count() + closing <= LINE_WIDTH {
         out.push_str(&line);
         return;
     }
@@ -118,7 +118,7 @@ fn write_map_start<'p>(pairs: &'p [(Value, Value)], out: &mut String) -> &'p [(V
 /// Returns whether `value` is a collection that is too long to follow its key on the same line.
 fn needs_own_line(value: &Value, column: usize, closing: usize) -> bool {
     let is_collection = matches!(value, Value::List(_) | Value::Set(_) | Value::Map(_));
-    is_collection && column + value.to_edn().chars().count() + closing > WIDTH
+    is_collection && column + value.to_edn().chars().count() + closing > LINE_WIDTH
 }
 
 fn write_pretty_items(

@@ -13,14 +13,14 @@ use crate::event::{Event, History, Kind, Name};
 use crate::value::Value;
 
 /// Fields that report whether a key or element existed.
-const FLAGS: [&str; 8] =
+const EXISTENCE_FLAGS: [&str; 8] =
     ["found", "isfound", "exists", "existed", "present", "hit", "deleted", "removed"];
 /// Fields that report whether a key or element was created.
-const MADE: [&str; 4] = ["created", "inserted", "added", "stored"];
+const CREATION_FLAGS: [&str; 4] = ["created", "inserted", "added", "stored"];
 
 /// Returns whether a field reports existence or creation.
 pub(super) fn is_existence_flag(field: &str) -> bool {
-    matches_name(field, &FLAGS) || matches_name(field, &MADE)
+    matches_name(field, &EXISTENCE_FLAGS) || matches_name(field, &CREATION_FLAGS)
 }
 
 /// Converts existence and creation flags into results.
@@ -34,8 +34,10 @@ pub(super) fn normalize_existence_flags(history: &mut History) {
 
 fn normalize_event(event: &mut Event, are_keyed: bool) {
     let names: &[&str] = match &*event.f {
-        "read" | "r" | "get" | "peek" | "dequeue" | "delete" | "remove" | "contains" => &FLAGS,
-        "put-if-absent" => &MADE,
+        "read" | "r" | "get" | "peek" | "dequeue" | "delete" | "remove" | "contains" => {
+            &EXISTENCE_FLAGS
+        }
+        "put-if-absent" => &CREATION_FLAGS,
         _ => return,
     };
     if event.f == "delete" && unkeyed_value(event, are_keyed).as_text() == Some("") {

@@ -11,14 +11,14 @@
 
 use std::collections::BTreeMap;
 
-use super::keys::{KEYS, unkeyed_value};
+use super::keys::{KEY_FIELDS, unkeyed_value};
 use super::results::{find_result_field, returns_argument_and_result};
 use crate::event::{Event, Kind, Process};
 use crate::event_fields::is_transaction_step;
 use crate::value::Value;
 
 /// Functions that return a result and take no argument other than a key.
-pub(super) const ASKING: [&str; 11] = [
+pub(super) const QUERY_FUNCTIONS: [&str; 11] = [
     "read",
     "get",
     "r",
@@ -44,17 +44,17 @@ impl ValueConventions {
     /// Returns the position of the first operation whose value could be either its argument or its
     /// result, with a hint.
     pub(super) fn infer(events: &[Event], has_keys: bool) -> Result<Self, (usize, String)> {
-        let asked = Self { has_keys, has_tokens: has_fencing_tokens(events, has_keys)? };
+        let conventions = Self { has_keys, has_tokens: has_fencing_tokens(events, has_keys)? };
         let has_one_value = |event: &Event| {
             event.kind == Kind::Ok
                 && returns_argument_and_result(&event.f)
                 && find_result_field(event).is_none()
                 && !event.value.is_nil()
-                && unkeyed_value(event, asked.has_keys).as_pair().is_none()
+                && unkeyed_value(event, conventions.has_keys).as_pair().is_none()
         };
         match events.iter().position(has_one_value) {
             Some(place) => Err((place, ambiguous_value_hint(&events[place]))),
-            None => Ok(asked),
+            None => Ok(conventions),
         }
     }
 
@@ -66,7 +66,9 @@ impl ValueConventions {
             Some(steps) if !steps.is_empty() => None,
             // If the result has its own field, the value is the argument.
             _ if find_result_field(event).is_some() => Some(inner.clone()),
-            _ if ASKING.contains(&&*event.f) || self.is_result(&event.f, inner) => Some(Value::Nil),
+            _ if QUERY_FUNCTIONS.contains(&&*event.f) || self.is_result(&event.f, inner) => {
+                Some(Value::Nil)
+            }
             _ if returns_argument_and_result(&event.f) => {
                 Some(inner.as_pair().map_or(inner, |(argument, _)| argument).clone())
             }
@@ -124,7 +126,7 @@ fn has_fencing_tokens(events: &[Event], has_keys: bool) -> Result<bool, (usize, 
         return Ok(false);
     }
     // The lock's name may be in a separate field, which is read later.
-    let has_name = has_keys || first.other.iter().any(|(name, _)| KEYS.contains(&&**name));
+    let has_name = has_keys || first.other.iter().any(|(name, _)| KEY_FIELDS.contains(&&**name));
     let is_released = events.iter().any(|event| event.f == "release" && !event.value.is_nil());
     if has_name || is_released || !differs {
         return Ok(has_name);

@@ -9,7 +9,7 @@ use crate::jsonl::pair_value_with;
 use crate::value::Value;
 
 /// Field names for the key of an operation.
-pub(super) const KEYS: [&str; 11] = [
+pub(super) const KEY_FIELDS: [&str; 11] = [
     "k", "object", "obj", "register", "account", "topic", "queue", "lock", "resource", "bucket",
     "name",
 ];
@@ -48,7 +48,7 @@ pub(super) fn set_unkeyed_value(event: &mut Event, are_keyed: bool, inner: Value
 }
 
 /// Field names that often, but not always, hold a key.
-const MAYBE_KEYS: [&str; 27] = [
+const LIKELY_KEY_FIELDS: [&str; 27] = [
     "element",
     "elem",
     "member",
@@ -79,7 +79,7 @@ const MAYBE_KEYS: [&str; 27] = [
 ];
 
 /// Field names that never hold a key.
-const NO_KEYS: [&str; 18] = [
+const NON_KEY_FIELDS: [&str; 18] = [
     "host",
     "hostname",
     "server",
@@ -110,12 +110,12 @@ pub fn keyed_by_any_field(history: &History) -> Option<(Name, History)> {
 /// Like [`keyed_by_any_field`], but considers only field names that usually hold keys.
 #[must_use]
 pub fn keyed_by_common_field(history: &History) -> Option<(Name, History)> {
-    keyed_by_field(history, |name| MAYBE_KEYS.contains(&name))
+    keyed_by_field(history, |name| LIKELY_KEY_FIELDS.contains(&name))
 }
 
 fn keyed_by_field(history: &History, is_it: fn(&str) -> bool) -> Option<(Name, History)> {
-    let asked = |event: &&Event| event.kind == Kind::Invoke && event.process.is_client();
-    let first = history.events.iter().find(asked)?;
+    let is_request = |event: &&Event| event.kind == Kind::Invoke && event.process.is_client();
+    let first = history.events.iter().find(is_request)?;
     let mut names = first.other.iter().map(|(name, _)| name).filter(|name| is_it(name));
     let name = names.find(|name| is_likely_key_field(&history.events, name))?.clone();
     let mut history = history.clone();
@@ -125,27 +125,27 @@ fn keyed_by_field(history: &History, is_it: fn(&str) -> bool) -> Option<(Name, H
 }
 
 fn is_likely_key_field(events: &[Event], name: &str) -> bool {
-    let asked = || events.iter().filter(|it| it.kind == Kind::Invoke && it.process.is_client());
+    let requests = || events.iter().filter(|it| it.kind == Kind::Invoke && it.process.is_client());
     let object = |event: &'_ Event| {
         event.other.iter().find(|(field, _)| field == name).map(|(_, value)| value.clone())
     };
-    let Some(objects) = asked().map(object).collect::<Option<Vec<_>>>() else { return false };
+    let Some(objects) = requests().map(object).collect::<Option<Vec<_>>>() else { return false };
     let different: BTreeSet<_> = objects.iter().collect();
     if different.len() < 2 || different.len() == objects.len() {
         return false;
     }
-    if MAYBE_KEYS.contains(&name) {
+    if LIKELY_KEY_FIELDS.contains(&name) {
         return true;
     }
     // Be stricter with unknown names: a field that is constant per client describes the client, and
     // a number may be a counter.
-    let by_client: BTreeSet<_> = asked().map(|event| &event.process).zip(&objects).collect();
-    let clients: BTreeSet<_> = asked().map(|event| &event.process).collect();
+    let by_client: BTreeSet<_> = requests().map(|event| &event.process).zip(&objects).collect();
+    let clients: BTreeSet<_> = requests().map(|event| &event.process).collect();
     let names = || different.iter().all(|object| object.as_text().is_some());
     let is_named_so = ["id", "key", "name"].iter().any(|end| normalize_name(name).ends_with(end));
     by_client.len() > clients.len()
         && (is_named_so || names())
-        && !NO_KEYS.contains(&name)
+        && !NON_KEY_FIELDS.contains(&name)
         && LoggedOutcome::from_field(name, &Value::Nil).is_none()
 }
 
@@ -154,7 +154,7 @@ fn is_likely_key_field(events: &[Event], name: &str) -> bool {
 fn find_key_field(events: &[Event]) -> Option<&'static str> {
     let invocations =
         events.iter().filter(|event| event.kind == Kind::Invoke && event.process.is_client());
-    let mut fields = KEYS.map(|name| (name, 0, BTreeSet::new()));
+    let mut fields = KEY_FIELDS.map(|name| (name, 0, BTreeSet::new()));
     for event in invocations {
         let steps = event.value.as_list().unwrap_or_default();
         if event.f == "txn" || !steps.is_empty() && steps.iter().all(is_transaction_step) {
@@ -193,11 +193,11 @@ fn unpack_key_value_objects(events: &mut [Event]) -> bool {
         let value = ["value", "v", "val"].iter().find_map(|name| pairs.get(name));
         Some(((*key).clone(), value.map_or(Value::Nil, |value| (*value).clone())))
     };
-    let mut asked = events
+    let mut requests = events
         .iter()
         .filter(|event| event.kind == Kind::Invoke && event.process.is_client())
         .peekable();
-    if asked.peek().is_none() || !asked.all(|event| parts(&event.value).is_some()) {
+    if requests.peek().is_none() || !requests.all(|event| parts(&event.value).is_some()) {
         return false;
     }
     for event in events.iter_mut().filter(|event| event.process.is_client()) {

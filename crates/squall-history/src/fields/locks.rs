@@ -8,15 +8,15 @@
 //!
 //! The client is taken from `process`, or from the object if `process` is missing.
 
-use super::keys::KEYS;
-use super::results::TOKENS;
+use super::keys::KEY_FIELDS;
+use super::results::TOKEN_FIELDS;
 use crate::event::{Event, History, Kind, Process};
-use crate::event_fields::{self, CLIENTS};
+use crate::event_fields::{self, PROCESS_FIELDS};
 use crate::jsonl::pair_value_with;
 use crate::value::Value;
 
 /// Field names for the duration of a lease.
-const TIMES: [&str; 6] = ["ttl", "ttl_ms", "lease", "lease_ms", "timeout", "timeout_ms"];
+const LEASE_FIELDS: [&str; 6] = ["ttl", "ttl_ms", "lease", "lease_ms", "timeout", "timeout_ms"];
 
 /// The fields of a lock operation's object.
 #[derive(Default)]
@@ -33,13 +33,13 @@ impl LockFields {
         let mut given = Self::default();
         for (name, value) in members.iter() {
             let name = name.as_text()?;
-            let place = if KEYS.contains(&name) || name == "key" {
+            let place = if KEY_FIELDS.contains(&name) || name == "key" {
                 &mut given.lock
-            } else if CLIENTS.contains(&name) || name == "holder" {
+            } else if PROCESS_FIELDS.contains(&name) || name == "holder" {
                 &mut given.client
-            } else if TOKENS.contains(&name) {
+            } else if TOKEN_FIELDS.contains(&name) {
                 &mut given.token
-            } else if TIMES.contains(&name) {
+            } else if LEASE_FIELDS.contains(&name) {
                 continue;
             } else {
                 return None;

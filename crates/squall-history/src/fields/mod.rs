@@ -51,7 +51,7 @@ impl ParsedHistory {
         existence::normalize_existence_flags(&mut self.history);
         let has_invocation =
             |read: &Self| read.history.events.iter().any(|event| event.kind == Kind::Invoke);
-        let is_whole = has_invocation(&self);
+        let had_invocation = has_invocation(&self);
         let mut read = self.split_operations()?;
         fill_completion_functions(&mut read.history.events);
         results::move_arguments_to_values(&mut read.history);
@@ -60,7 +60,7 @@ impl ParsedHistory {
         results::move_results_to_values(&mut read.history);
         transactions::normalize_transactions(&mut read.history);
         omitted_steps::fill_omitted_steps(&mut read.history);
-        if !is_whole && has_invocation(&read) {
+        if !had_invocation && has_invocation(&read) {
             read.history.mark_sorted_by_time();
         }
         Ok(read)

@@ -10,21 +10,21 @@
 
 use super::arguments::is_cas_field;
 use super::existence::is_existence_flag;
-use super::invocations::ASKING;
-use super::keys::{KEYS, has_keys, unkeyed_value};
+use super::invocations::QUERY_FUNCTIONS;
+use super::keys::{KEY_FIELDS, has_keys, unkeyed_value};
 use super::outcomes::LoggedOutcome;
-use super::results::{ANSWERS, ARGUMENTS, TOKENS};
+use super::results::{ARGUMENT_FIELDS, RESULT_FIELDS, TOKEN_FIELDS};
 use crate::event::{self, Event, History, Name};
 use crate::jsonl::pair_value_with;
 use crate::value::Value;
 
 /// Field names for a request object. A number in such a field is a request ID instead.
-const REQUESTS: [&str; 5] = ["request", "req", "params", "parameters", "payload"];
+const REQUEST_FIELDS: [&str; 5] = ["request", "req", "params", "parameters", "payload"];
 /// Field names for the value inside an object.
-const VALUES: [&str; 5] = ["value", "val", "v", "data", "result"];
+const VALUE_FIELDS: [&str; 5] = ["value", "val", "v", "data", "result"];
 
 /// Field names for a generated ID inside an object.
-const IDS: [&str; 3] = ["id", "uuid", "uid"];
+const ID_FIELDS: [&str; 3] = ["id", "uuid", "uid"];
 
 /// The fields of an object, sorted by role.
 #[derive(Default)]
@@ -40,14 +40,15 @@ impl ObjectFields {
     fn classify(object: &Value, (f, is_answer, are_maps): (&str, bool, bool)) -> Option<Self> {
         let Value::Map(pairs) = object else { return None };
         let gives_id = is_answer && ["generate", "next"].contains(&f);
-        let is_value = |name: &str| VALUES.contains(&name) || gives_id && IDS.contains(&name);
-        let is_named = |name: &str| is_value(name) || TOKENS.contains(&name);
+        let is_value =
+            |name: &str| VALUE_FIELDS.contains(&name) || gives_id && ID_FIELDS.contains(&name);
+        let is_named = |name: &str| is_value(name) || TOKEN_FIELDS.contains(&name);
         let named = pairs.iter().filter(|(name, _)| name.as_text().is_some_and(is_named));
         let is_open = is_answer && !are_maps && named.count() == 1;
         let mut members = Self::default();
         for (name, value) in pairs.iter() {
             let name = name.as_text()?;
-            let place = if name == "key" || KEYS.contains(&name) {
+            let place = if name == "key" || KEY_FIELDS.contains(&name) {
                 &mut members.key
             } else if is_value(name) {
                 &mut members.value
@@ -55,7 +56,7 @@ impl ObjectFields {
                 || !is_answer && is_cas_field(name)
                 || is_answer
                     && (LoggedOutcome::from_field(name, value).is_some()
-                        || TOKENS.contains(&name)
+                        || TOKEN_FIELDS.contains(&name)
                         || is_existence_flag(name))
             {
                 members.others.push((event::to_name(name), value.clone()));
@@ -76,7 +77,7 @@ pub(super) fn flatten_objects(history: &mut History) {
     let mut are_keyed = has_keys(history);
     let writes_map = |event: &Event| {
         let is_map = |value: &Value| matches!(value, Value::Map(_));
-        !ASKING.contains(&&*event.f) && is_map(unkeyed_value(event, are_keyed))
+        !QUERY_FUNCTIONS.contains(&&*event.f) && is_map(unkeyed_value(event, are_keyed))
     };
     let are_maps = history.events.iter().any(writes_map);
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
@@ -92,8 +93,8 @@ fn flatten_event(event: &mut Event, are_keyed: bool, are_maps: bool) -> bool {
     let mut has_key = false;
     for at in (0..event.other.len()).rev() {
         let (name, object) = &event.other[at];
-        let is_answer = ANSWERS.contains(&&**name);
-        if !is_answer && !REQUESTS.contains(&&**name) && !ARGUMENTS.contains(&&**name) {
+        let is_answer = RESULT_FIELDS.contains(&&**name);
+        if !is_answer && !REQUEST_FIELDS.contains(&&**name) && !ARGUMENT_FIELDS.contains(&&**name) {
             continue;
         }
         let members = ObjectFields::classify(object, (&event.f, is_answer, are_maps));

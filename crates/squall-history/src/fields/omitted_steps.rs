@@ -13,7 +13,7 @@ use crate::event_fields::is_transaction_step;
 use crate::value::Value;
 
 /// Number of invocations sampled to detect write transactions.
-const EVENTS_LOOKED_AT: usize = 200;
+const SAMPLE_EVENTS: usize = 200;
 
 /// Copies the steps that a response omits from its invocation.
 pub(super) fn fill_omitted_steps(history: &mut History) {
@@ -21,22 +21,22 @@ pub(super) fn fill_omitted_steps(history: &mut History) {
         |event: &Event| event.value.as_list().is_some_and(|steps| steps.iter().any(is_write));
     let first = history.events.iter().filter(|event| event.kind == Kind::Invoke);
     // A sample is enough, since all transactions in a history have the same shape.
-    if !first.take(EVENTS_LOOKED_AT).any(has_steps) {
+    if !first.take(SAMPLE_EVENTS).any(has_steps) {
         return;
     }
     // The position of each process's last invocation.
-    let mut asked: BTreeMap<&Process, usize> = BTreeMap::new();
+    let mut invoked: BTreeMap<&Process, usize> = BTreeMap::new();
     let mut found = Vec::new();
     for (place, event) in history.events.iter().enumerate() {
         if event.kind == Kind::Invoke {
-            asked.insert(&event.process, place);
+            invoked.insert(&event.process, place);
         } else if event.kind == Kind::Ok
-            && let Some(told) = event.value.as_list().or(event.value.is_nil().then_some(&[]))
-            && let Some(asked) = asked.get(&event.process)
-            && let Some(asked) = history.events[*asked].value.as_list()
-            && told.len() < asked.len()
+            && let Some(returned) = event.value.as_list().or(event.value.is_nil().then_some(&[]))
+            && let Some(invoked) = invoked.get(&event.process)
+            && let Some(invoked) = history.events[*invoked].value.as_list()
+            && returned.len() < invoked.len()
         {
-            found.extend(merge_steps(asked, told).map(|value| (place, value)));
+            found.extend(merge_steps(invoked, returned).map(|value| (place, value)));
         }
     }
     for (place, value) in found {
@@ -52,23 +52,23 @@ fn is_write(step: &Value) -> bool {
     is_transaction_step(step) && matches!(step_function(step), Some("w" | "write" | "append"))
 }
 
-/// Merges the read results in `told` into the steps in `asked`. Returns `None` if they do not
+/// Merges the read results in `returned` into the steps in `invoked`. Returns `None` if they do not
 /// match.
-fn merge_steps(asked: &[Value], told: &[Value]) -> Option<Value> {
+fn merge_steps(invoked: &[Value], returned: &[Value]) -> Option<Value> {
     // A response that echoes one write is expected to echo all of them.
-    if !asked.iter().all(is_transaction_step) || told.iter().any(is_write) {
+    if !invoked.iter().all(is_transaction_step) || returned.iter().any(is_write) {
         return None;
     }
-    if told.is_empty() && !asked.iter().all(is_write) {
+    if returned.is_empty() && !invoked.iter().all(is_write) {
         return Some(Value::Nil);
     }
-    let mut told = told.iter().peekable();
+    let mut returned = returned.iter().peekable();
     let key = |step: &Value| step.as_list().and_then(|parts| parts.get(1)).cloned();
-    let all = asked.iter().map(|step| {
+    let all = invoked.iter().map(|step| {
         let is_it =
             |other: &&Value| step_function(other) == step_function(step) && key(other) == key(step);
-        told.next_if(is_it).unwrap_or(step).clone()
+        returned.next_if(is_it).unwrap_or(step).clone()
     });
     let all: Value = all.collect();
-    told.next().is_none().then_some(all)
+    returned.next().is_none().then_some(all)
 }

@@ -2,7 +2,7 @@
 //!
 //! Case and separators are ignored, so `timedOut` matches `timed_out`.
 
-use super::invocations::ASKING;
+use super::invocations::QUERY_FUNCTIONS;
 use crate::event::{Event, Kind};
 use crate::value::Value;
 
@@ -21,7 +21,7 @@ pub enum LoggedOutcome {
 }
 
 /// Words that indicate an outcome when they make up the entire string.
-const WORDS: [(LoggedOutcome, &[&str]); 4] = [
+const OUTCOME_WORDS: [(LoggedOutcome, &[&str]); 4] = [
     (
         LoggedOutcome::Done,
         &[
@@ -75,7 +75,7 @@ const WORDS: [(LoggedOutcome, &[&str]); 4] = [
 
 /// Substrings of statuses and errors from gRPC, HTTP, operating systems and databases. The first
 /// match wins.
-const PARTS: [(LoggedOutcome, &[&str]); 3] = [
+const OUTCOME_SUBSTRINGS: [(LoggedOutcome, &[&str]); 3] = [
     (
         LoggedOutcome::Refused,
         &[
@@ -132,7 +132,7 @@ const PARTS: [(LoggedOutcome, &[&str]); 3] = [
 ];
 
 /// Fields that indicate whether a request succeeded.
-const SUCCESSES: [&str; 19] = [
+const SUCCESS_FIELDS: [&str; 19] = [
     "success",
     "successful",
     "succeeded",
@@ -154,12 +154,12 @@ const SUCCESSES: [&str; 19] = [
     "acked",
 ];
 /// Fields that, if true, indicate that a request had no effect.
-const REFUSALS: [&str; 4] = ["aborted", "rolledback", "rejected", "refused"];
+const REFUSAL_FIELDS: [&str; 4] = ["aborted", "rolledback", "rejected", "refused"];
 /// Fields that hold an HTTP-style status code or a status word.
-const STATUSES: [&str; 8] =
+const STATUS_FIELDS: [&str; 8] =
     ["status", "state", "statuscode", "httpstatus", "httpcode", "responsecode", "code", "outcome"];
 /// Fields that hold an error.
-const ERRORS: [&str; 9] = [
+const ERROR_FIELDS: [&str; 9] = [
     "error",
     "err",
     "errors",
@@ -171,12 +171,12 @@ const ERRORS: [&str; 9] = [
     "exception",
 ];
 /// Fields that may explain a failure, but can hold anything after a success.
-const REASONS: [&str; 10] = [
+const REASON_FIELDS: [&str; 10] = [
     "reason", "cause", "detail", "details", "message", "msg", "reply", "response", "result", "info",
 ];
 /// Fields that, if true, indicate an unknown outcome. A number in them is a configured limit
 /// instead.
-const FLAGS: [&str; 13] = [
+const UNKNOWN_OUTCOME_FLAGS: [&str; 13] = [
     "failed",
     "timeout",
     "timedout",
@@ -204,7 +204,8 @@ pub fn normalize_name(text: &str) -> String {
 /// Maximum length of a known field name.
 const NAME_MAX: usize = 16;
 
-/// A field name normalized as by [`letters`]. It avoids allocating, since there may be millions.
+/// A field name normalized as by [`normalize_name`]. It avoids allocating, since there may be
+/// millions.
 struct NormalizedName {
     letters: [u8; NAME_MAX],
     /// 0 if the name is too long or not ASCII, so that it matches no known name.
@@ -242,12 +243,14 @@ pub(super) fn matches_name(field: &str, names: &[&str]) -> bool {
 #[must_use]
 pub fn indicates_error(value: &Value) -> bool {
     // Go prints `<nil>`, and Python `None`.
-    const NONE: [&str; 9] =
+    const NULL_SPELLINGS: [&str; 9] =
         ["", "none", "null", "nil", "undefined", "noerror", "ok", "success", "false"];
     match value {
         Value::Nil | Value::Bool(false) | Value::Int(0) => false,
         Value::List(parts) | Value::Set(parts) => !parts.is_empty(),
-        value => !value.as_text().is_some_and(|text| NONE.contains(&normalize_name(text).as_str())),
+        value => !value
+            .as_text()
+            .is_some_and(|text| NULL_SPELLINGS.contains(&normalize_name(text).as_str())),
     }
 }
 
@@ -261,7 +264,7 @@ impl LoggedOutcome {
             return None;
         }
         let word = normalize_name(text);
-        WORDS.iter().find(|(_, words)| words.contains(&&*word)).map(|(ending, _)| *ending)
+        OUTCOME_WORDS.iter().find(|(_, words)| words.contains(&&*word)).map(|(ending, _)| *ending)
     }
 
     /// Interprets a status such as `200`, `"DEADLINE_EXCEEDED"` or `"500 Internal Server Error"`.
@@ -278,7 +281,7 @@ impl LoggedOutcome {
             None => Self::from_text(text).or_else(|| {
                 let word = normalize_name(text);
                 let has = |(_, parts): &&(Self, &[&str])| parts.iter().any(|it| word.contains(it));
-                PARTS.iter().find(has).map(|(ending, _)| *ending)
+                OUTCOME_SUBSTRINGS.iter().find(has).map(|(ending, _)| *ending)
             }),
         }
     }
@@ -297,16 +300,16 @@ impl LoggedOutcome {
                 _ => None,
             },
         };
-        if is_one_of(&SUCCESSES) {
+        if is_one_of(&SUCCESS_FIELDS) {
             Some(if flag == Some(false) { Self::Refused } else { Self::Done })
-        } else if is_one_of(&REFUSALS) {
+        } else if is_one_of(&REFUSAL_FIELDS) {
             Some(if flag == Some(true) { Self::Refused } else { Self::Done })
-        } else if is_one_of(&STATUSES) {
+        } else if is_one_of(&STATUS_FIELDS) {
             Self::from_status(value)
-        } else if is_one_of(&ERRORS) {
+        } else if is_one_of(&ERROR_FIELDS) {
             let why = Self::from_status(value).filter(|ending| *ending != Self::Done);
             Some(if indicates_error(value) { why.unwrap_or(Self::Failed) } else { Self::Done })
-        } else if is_one_of(&FLAGS) {
+        } else if is_one_of(&UNKNOWN_OUTCOME_FLAGS) {
             let is_number = matches!(value, Value::Int(_) | Value::Number(_));
             Some(if flag == Some(true) && !is_number { Self::Unknown } else { Self::Done })
         } else {
@@ -317,13 +320,13 @@ impl LoggedOutcome {
     /// Returns whether a field holds a status, whether or not its value is recognized.
     #[must_use]
     pub fn is_status_field(field: &str) -> bool {
-        matches_name(field, &STATUSES)
+        matches_name(field, &STATUS_FIELDS)
     }
 
     /// Returns whether a field is a plain success flag. Many programs log every response as `ok`,
     /// so a false flag does not contradict that type.
     fn is_success_flag(field: &str) -> bool {
-        matches_name(field, &SUCCESSES)
+        matches_name(field, &SUCCESS_FIELDS)
     }
 
     /// Returns the precedence of this outcome among an event's fields. A timeout overrides a plain
@@ -371,7 +374,7 @@ impl<'e> FailureField<'e> {
         // On a tie, the first field wins.
         let heaviest = |a: Self, b: Self| if weight(&b) > weight(&a) { b } else { a };
         let own = fields().filter_map(objection).reduce(heaviest)?;
-        let reasons = fields().filter(|(field, _)| matches_name(field, &REASONS));
+        let reasons = fields().filter(|(field, _)| matches_name(field, &REASON_FIELDS));
         let reasons = reasons.filter_map(|(field, value)| {
             let outcome = value.as_text().and_then(|_| LoggedOutcome::from_status(value));
             let outcome = outcome
@@ -391,8 +394,8 @@ impl<'e> FailureField<'e> {
 /// Returns whether a function is read-only, so that any failure is definite. `dequeue` is not: the
 /// item is gone even if the response is lost.
 fn is_read_only(function: &str) -> bool {
-    let asks = ASKING.contains(&function) && function != "dequeue";
-    asks || ["contains", "history"].contains(&function)
+    let is_query = QUERY_FUNCTIONS.contains(&function) && function != "dequeue";
+    is_query || ["contains", "history"].contains(&function)
 }
 
 /// Downgrades an `ok` event whose fields report an error. It becomes `fail` for a refusal or a

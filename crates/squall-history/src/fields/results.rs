@@ -16,35 +16,37 @@ use super::keys::has_keys;
 use super::outcomes::LoggedOutcome;
 
 /// Field names for an operation's argument.
-pub(super) const ARGUMENTS: [&str; 4] = ["input", "argument", "args", "arg"];
+pub(super) const ARGUMENT_FIELDS: [&str; 4] = ["input", "argument", "args", "arg"];
 /// Field names for an operation's result.
-pub(super) const ANSWERS: [&str; 12] = [
+pub(super) const RESULT_FIELDS: [&str; 12] = [
     "result", "output", "response", "answer", "returned", "return", "ret", "res", "reply", "out",
     "resp", "data",
 ];
 /// Functions without a result. A response of `false` means that nothing changed; any other is
 /// ignored.
-const SILENT: [&str; 8] = ["write", "w", "set", "put", "append", "add", "broadcast", "enqueue"];
+const VOID_FUNCTIONS: [&str; 8] =
+    ["write", "w", "set", "put", "append", "add", "broadcast", "enqueue"];
 
 /// Mutating functions whose results are significant.
-const CHANGING: [&str; 6] = ["cas", "acquire", "release", "transfer", "remove", "delete"];
+const MUTATORS_WITH_RESULT: [&str; 6] =
+    ["cas", "acquire", "release", "transfer", "remove", "delete"];
 
 /// Mutating functions for which a refusal is a normal result.
-const REFUSED: [&str; 4] = ["cas", "acquire", "release", "transfer"];
+const REFUSABLE_FUNCTIONS: [&str; 4] = ["cas", "acquire", "release", "transfer"];
 
 /// Field names for a lock's fencing token.
-pub(super) const TOKENS: [&str; 4] = ["token", "fence", "fencing_token", "fencingToken"];
+pub(super) const TOKEN_FIELDS: [&str; 4] = ["token", "fence", "fencing_token", "fencingToken"];
 
 /// Returns whether `name` is a known field for an argument or result.
 #[must_use]
 pub fn is_known_field(name: &str) -> bool {
-    ARGUMENTS.contains(&name) || ANSWERS.contains(&name)
+    ARGUMENT_FIELDS.contains(&name) || RESULT_FIELDS.contains(&name)
 }
 
 /// Returns the value of a result field that was not moved into `value`, if any.
 #[must_use]
 pub fn unused_result(event: &Event) -> Option<&Value> {
-    find_field(event, &ANSWERS).map(|at| &event.other[at].1)
+    find_field(event, &RESULT_FIELDS).map(|at| &event.other[at].1)
 }
 
 /// Returns whether the `ok` value of a function is the pair of its argument and result, as in
@@ -74,7 +76,9 @@ fn indicates_failure(function: &str, answer: &Value) -> bool {
     };
     match ending {
         None | Some(LoggedOutcome::Done) => false,
-        Some(LoggedOutcome::Refused | LoggedOutcome::Failed) => !REFUSED.contains(&function),
+        Some(LoggedOutcome::Refused | LoggedOutcome::Failed) => {
+            !REFUSABLE_FUNCTIONS.contains(&function)
+        }
         Some(LoggedOutcome::Unknown) => true,
     }
 }
@@ -82,22 +86,22 @@ fn indicates_failure(function: &str, answer: &Value) -> bool {
 /// Moves argument fields into the values of invocations.
 pub(super) fn move_arguments_to_values(history: &mut History) {
     let has_keys = has_keys(history);
-    let asked = history.events.iter_mut().filter(|event| event.kind == Kind::Invoke);
-    for event in asked.filter(|event| event.process.is_client()) {
+    let invocations = history.events.iter_mut().filter(|event| event.kind == Kind::Invoke);
+    for event in invocations.filter(|event| event.process.is_client()) {
         let key = event.value.as_pair().filter(|_| has_keys);
         let is_free = key.map_or(&event.value, |(_, inner)| inner).is_nil();
-        let Some(at) = find_field(event, &ARGUMENTS).filter(|_| is_free) else { continue };
-        let told = &event.other[at].1;
-        let told = match told.as_list() {
+        let Some(at) = find_field(event, &ARGUMENT_FIELDS).filter(|_| is_free) else { continue };
+        let argument = &event.other[at].1;
+        let argument = match argument.as_list() {
             // Unwrap an argument list with at most one element.
             Some(all @ ([] | [_])) if all.iter().all(|one| one.as_list().is_none()) => {
                 all.first().cloned().unwrap_or_default()
             }
-            _ => told.clone(),
+            _ => argument.clone(),
         };
         event.value = match key {
-            Some((key, _)) => Value::list([key.clone(), told]),
-            None => told,
+            Some((key, _)) => Value::list([key.clone(), argument]),
+            None => argument,
         };
         event.other.remove(at);
     }
@@ -110,12 +114,12 @@ pub(super) fn move_results_to_values(history: &mut History) {
     }
     let has_keys = has_keys(history);
     // The argument of each process's last invocation.
-    let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut invoked: BTreeMap<Process, Value> = BTreeMap::new();
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
         if event.kind == Kind::Invoke {
-            asked.insert(event.process.clone(), event.value.clone());
+            invoked.insert(event.process.clone(), event.value.clone());
         }
-        let argument = asked.get(&event.process).cloned().unwrap_or_default();
+        let argument = invoked.get(&event.process).cloned().unwrap_or_default();
         let inner = event.value.as_pair().filter(|_| has_keys).map(|(_, inner)| inner);
         let is_free = event.value == argument || inner.unwrap_or(&event.value).is_nil();
         if event.kind == Kind::Ok
@@ -129,7 +133,8 @@ pub(super) fn move_results_to_values(history: &mut History) {
 
 pub(super) fn find_result_field(event: &Event) -> Option<usize> {
     let is_lock = event.f.ends_with("acquire");
-    find_field(event, &ANSWERS).or_else(|| find_field(event, &TOKENS).filter(|_| is_lock))
+    find_field(event, &RESULT_FIELDS)
+        .or_else(|| find_field(event, &TOKEN_FIELDS).filter(|_| is_lock))
 }
 
 fn find_field(event: &Event, names: &[&str]) -> Option<usize> {
@@ -137,13 +142,13 @@ fn find_field(event: &Event, names: &[&str]) -> Option<usize> {
 }
 
 /// Makes the field at index `at` the event's value, paired with the key if there is one.
-fn move_to_value(event: &mut Event, at: usize, has_keys: bool, asked: &Value) {
-    let changes = SILENT.contains(&&*event.f) || CHANGING.contains(&&*event.f);
+fn move_to_value(event: &mut Event, at: usize, has_keys: bool, invoked: &Value) {
+    let changes = VOID_FUNCTIONS.contains(&&*event.f) || MUTATORS_WITH_RESULT.contains(&&*event.f);
     if changes && indicates_failure(&event.f, &event.other[at].1) {
         event.error = Some(event.other.remove(at).1);
         return;
     }
-    if SILENT.contains(&&*event.f) && event.other[at].1 != Value::Bool(false) {
+    if VOID_FUNCTIONS.contains(&&*event.f) && event.other[at].1 != Value::Bool(false) {
         return;
     }
     let (_, mut told) = event.other.remove(at);
@@ -160,9 +165,9 @@ fn move_to_value(event: &mut Event, at: usize, has_keys: bool, asked: &Value) {
     }
     // These functions always take a key.
     let is_of_key = ["put-if-absent", "get-and-set"].contains(&&*event.f);
-    let key = asked.as_pair().filter(|_| has_keys || is_of_key);
+    let key = invoked.as_pair().filter(|_| has_keys || is_of_key);
     if returns_argument_and_result(&event.f) {
-        let argument = key.map_or(asked, |(_, argument)| argument);
+        let argument = key.map_or(invoked, |(_, argument)| argument);
         told = Value::list([argument.clone(), told]);
     }
     event.value = match key {

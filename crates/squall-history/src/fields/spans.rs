@@ -28,7 +28,7 @@ use super::invocations::ValueConventions;
 use super::outcomes::downgrade_ok_on_error;
 
 /// Field names for the start time, without suffixes such as `time` or a unit.
-const BEGINS: [&str; 10] = [
+const START_FIELDS: [&str; 10] = [
     "start",
     "started",
     "begin",
@@ -41,7 +41,7 @@ const BEGINS: [&str; 10] = [
     "called",
 ];
 /// Field names for the end time.
-const ENDS: [&str; 14] = [
+const END_FIELDS: [&str; 14] = [
     "done",
     "end",
     "ended",
@@ -58,9 +58,10 @@ const ENDS: [&str; 14] = [
     "respond",
 ];
 /// Start and end names that may instead hold the function or its result.
-const UNCLEAR: [&str; 7] = ["done", "call", "called", "return", "returned", "response", "respond"];
+const AMBIGUOUS_FIELDS: [&str; 7] =
+    ["done", "call", "called", "return", "returned", "response", "respond"];
 /// Words in a field name that merely indicate a time.
-const OF_TIME: [&str; 6] = ["time", "timestamp", "ts", "at", "real", "clock"];
+const TIME_WORDS: [&str; 6] = ["time", "timestamp", "ts", "at", "real", "clock"];
 const UNITS: [&str; 12] = [
     "ns",
     "nanos",
@@ -76,9 +77,9 @@ const UNITS: [&str; 12] = [
     "seconds",
 ];
 /// An end time at or above this value means a timeout. Porcupine's users write the largest `int64`.
-const NEVER: i64 = 9_000_000_000_000_000_000;
+const TIMEOUT_THRESHOLD: i64 = 9_000_000_000_000_000_000;
 /// Functions for which the caller's identity matters.
-const OWNED: [&str; 3] = ["acquire", "release", "try-acquire"];
+const CALLER_BOUND_FUNCTIONS: [&str; 3] = ["acquire", "release", "try-acquire"];
 
 /// Classifies a field name as a start (`true`) or end (`false`) time, with its unit if it has one.
 fn classify_time_field(name: &str) -> Option<(bool, Option<String>)> {
@@ -92,11 +93,11 @@ fn classify_time_field(name: &str) -> Option<(bool, Option<String>)> {
             word.extend(c.to_lowercase());
         }
     }
-    words.retain(|word| !word.is_empty() && !OF_TIME.contains(&word.as_str()));
+    words.retain(|word| !word.is_empty() && !TIME_WORDS.contains(&word.as_str()));
     let unit = words.pop_if(|word| UNITS.contains(&word.as_str()));
     let [word] = &words[..] else { return None };
-    let is_begin = BEGINS.contains(&word.as_str());
-    (is_begin || ENDS.contains(&word.as_str())).then_some((is_begin, unit))
+    let is_begin = START_FIELDS.contains(&word.as_str());
+    (is_begin || END_FIELDS.contains(&word.as_str())).then_some((is_begin, unit))
 }
 
 /// The names of the fields that hold an operation's start and end times.
@@ -112,7 +113,7 @@ impl TimeFields {
     fn find(fields: &[(Name, Value)]) -> Result<Option<Self>, String> {
         let (mut begins, mut ends) = (Vec::new(), Vec::new());
         for (name, value) in fields {
-            let is_unclear = || UNCLEAR.contains(&name.to_lowercase().as_str());
+            let is_unclear = || AMBIGUOUS_FIELDS.contains(&name.to_lowercase().as_str());
             let may_be_time = match value {
                 Value::Nil | Value::Int(_) | Value::Number(_) => true,
                 value => {
@@ -124,7 +125,7 @@ impl TimeFields {
             }
         }
         for side in [&mut begins, &mut ends].into_iter().filter(|side| side.len() > 1) {
-            side.retain(|(name, _)| !UNCLEAR.contains(&name.to_lowercase().as_str()));
+            side.retain(|(name, _)| !AMBIGUOUS_FIELDS.contains(&name.to_lowercase().as_str()));
         }
         match (&begins[..], &ends[..]) {
             ([], _) | (_, []) => Ok(None),
@@ -215,7 +216,7 @@ struct Span {
 
 /// The state of one sequential client.
 #[derive(Default)]
-struct ClientLane {
+struct SequentialClient {
     /// The end time of the last operation, and its tie-breaking rank at that time.
     last: Option<(Value, u32)>,
     /// The index of the last operation's span.
@@ -229,7 +230,7 @@ struct ClientLane {
 struct SpanSplitter {
     time_fields: TimeFields,
     /// The lanes of each process. Threads that share a name become separate clients.
-    lanes: BTreeMap<Process, Vec<ClientLane>>,
+    lanes: BTreeMap<Process, Vec<SequentialClient>>,
     /// Per operation: whether it ended at the same time as its client started the next one.
     touches_next: Vec<bool>,
 }
@@ -254,7 +255,7 @@ impl SpanSplitter {
         self.touches_next = vec![false; spans.len()];
         spans.sort_by(|a, b| (&a.begin, &a.end).cmp(&(&b.begin, &b.end)));
         let has_keys = history.header.check.get("independent").is_some();
-        let asked = ValueConventions::infer(&history.events, has_keys)
+        let conventions = ValueConventions::infer(&history.events, has_keys)
             .map_err(|(place, hint)| refused(place, &history.events[place], &hint))?;
         // Each entry holds a time, a tie-breaking rank, a span's index, and whether it is the
         // span's end.
@@ -264,7 +265,7 @@ impl SpanSplitter {
             moments.push((&span.begin, begin, at, false));
             moments.extend(span.end.as_ref().map(|time| (time, end, at, true)));
             let event = &mut history.events[span.position];
-            if span.end.is_none() && OWNED.contains(&&*event.f) {
+            if span.end.is_none() && CALLER_BOUND_FUNCTIONS.contains(&&*event.f) {
                 // The client keeps its name, so end the operation with an unknown outcome.
                 event.kind = Kind::Info;
                 self.touches_next[at] = true;
@@ -285,7 +286,8 @@ impl SpanSplitter {
         for (time, _, at, is_end) in moments {
             let place = spans[at].position;
             let event = &history.events[place];
-            let event = if is_end { event.clone() } else { asked.reconstruct_invocation(event) };
+            let event =
+                if is_end { event.clone() } else { conventions.reconstruct_invocation(event) };
             let time = match time {
                 Value::Int(seconds) if are_seconds => seconds.saturating_mul(1_000_000_000).into(),
                 time => (*time).clone(),
@@ -301,14 +303,14 @@ impl SpanSplitter {
     /// already has an operation in progress.
     fn tie_break_ranks(&mut self, at: usize, span: &Span, event: &mut Event) -> (u32, u32) {
         let lanes = self.lanes.entry(event.process.clone()).or_default();
-        let is_free = |lane: &ClientLane| {
+        let is_free = |lane: &SequentialClient| {
             !lane.is_outcome_unknown && lane.last.as_ref().is_none_or(|(end, _)| *end <= span.begin)
         };
         let free = lanes.iter().position(is_free).unwrap_or(lanes.len());
         // A lock's owner keeps its name, even if its operations overlap.
-        let number = if OWNED.contains(&&*event.f) { 0 } else { free };
+        let number = if CALLER_BOUND_FUNCTIONS.contains(&&*event.f) { 0 } else { free };
         if number == lanes.len() {
-            lanes.push(ClientLane::default());
+            lanes.push(SequentialClient::default());
         }
         if number > 0 {
             event.process = match &event.process {
@@ -347,9 +349,9 @@ impl TimeFields {
         event.other.truncate(event.other.len() - usize::from(is_untyped));
         let mut time = |name: &Name| {
             let at = event.other.iter().position(|(other, _)| other == name);
-            let told = at.map(|at| event.other.remove(at).1).filter(|told| !told.is_nil());
-            let Some(told) = told else { return Ok(None) };
-            let (time, of_date) = parse_time(&told)
+            let raw = at.map(|at| event.other.remove(at).1).filter(|raw| !raw.is_nil());
+            let Some(raw) = raw else { return Ok(None) };
+            let (time, of_date) = parse_time(&raw)
                 .ok_or_else(|| format!("`{name}` is neither a number nor a timestamp"))?;
             if *is_date.get_or_insert(of_date) != of_date {
                 return Err(format!("`{name}` mixes dates and numbers"));
@@ -358,8 +360,9 @@ impl TimeFields {
         };
         let (begin, end) = (time(&self.begin)?, time(&self.end)?);
         let begin = begin.ok_or_else(|| format!("`{}` is missing", self.begin))?;
-        let never =
-            |end: &Value| *end >= Value::Int(NEVER) || *end == Value::Int(-1) && *end < begin;
+        let never = |end: &Value| {
+            *end >= Value::Int(TIMEOUT_THRESHOLD) || *end == Value::Int(-1) && *end < begin
+        };
         let end = end.filter(|end| !never(end));
         if end.as_ref().is_some_and(|end| *end < begin) {
             return Err(format!("`{}` is before `{}`", self.end, self.begin));
@@ -376,9 +379,9 @@ impl TimeFields {
     /// suggests different units.
     fn unit_mismatch_hint(&self, spans: &[Span]) -> Option<String> {
         /// Start times below this value are too small to judge.
-        const LARGE: i64 = 1_000_000;
+        const START_TIME_MIN: i64 = 1_000_000;
         /// The ratio that counts as suspicious. Time units differ by at least 1,000.
-        const FACTOR: i64 = 100;
+        const SUSPICIOUS_RATIO: i64 = 100;
         let begin = spans.iter().map(|span| &span.begin).max()?;
         let end = spans.iter().filter_map(|span| span.end.as_ref()).min()?;
         let whole = |value: &Value| {
@@ -386,7 +389,7 @@ impl TimeFields {
             text.split('.').next().and_then(|whole| whole.parse::<i64>().ok())
         };
         let (begin, end) = (whole(begin)?, whole(end)?);
-        let is_other = spans.len() > 1 && begin > LARGE && end / FACTOR > begin;
+        let is_other = spans.len() > 1 && begin > START_TIME_MIN && end / SUSPICIOUS_RATIO > begin;
         is_other.then(|| {
             let Self { begin, end } = self;
             format!("`{begin}` and `{end}` seem to have different units, such as ms and ns")

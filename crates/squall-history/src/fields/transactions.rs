@@ -24,17 +24,17 @@ const FUNCTIONS: [(&str, &[&str]); 3] = [
     ("append", &["append", "appends"]),
 ];
 /// Field names for a step's function, key and value.
-const DOES: [&str; 8] = ["op", "f", "type", "action", "fn", "func", "kind", "operation"];
-const KEYS: [&str; 7] = ["key", "k", "register", "variable", "var", "object", "obj"];
-const VALUES: [&str; 4] = ["value", "v", "val", "result"];
+const FUNCTION_FIELDS: [&str; 8] = ["op", "f", "type", "action", "fn", "func", "kind", "operation"];
+const KEY_FIELDS: [&str; 7] = ["key", "k", "register", "variable", "var", "object", "obj"];
+const VALUE_FIELDS: [&str; 4] = ["value", "v", "val", "result"];
 /// Field names for the list of steps.
-const STEPS: [&str; 6] = ["ops", "operations", "steps", "mops", "txn", "transaction"];
+const STEP_LIST_FIELDS: [&str; 6] = ["ops", "operations", "steps", "mops", "txn", "transaction"];
 /// Number of events sampled to detect objects. A program writes all its transactions in the same
 /// format.
-const EVENTS_LOOKED_AT: usize = 100;
+const SAMPLE_EVENTS: usize = 100;
 
-fn parse_function(word: &str) -> Option<&'static str> {
-    let is_it = |words: &&[&str]| words.iter().any(|other| other.eq_ignore_ascii_case(word));
+fn parse_function(text: &str) -> Option<&'static str> {
+    let is_it = |words: &&[&str]| words.iter().any(|other| other.eq_ignore_ascii_case(text));
     FUNCTIONS.iter().find(|(_, words)| is_it(words)).map(|(name, _)| *name)
 }
 
@@ -76,7 +76,7 @@ impl Step {
 /// Converts every transaction to a list of steps, if any is written with objects.
 pub(super) fn normalize_transactions(history: &mut History) {
     let clients = || history.events.iter().filter(|event| event.process.is_client());
-    if !clients().take(EVENTS_LOOKED_AT).any(has_object) {
+    if !clients().take(SAMPLE_EVENTS).any(has_object) {
         return;
     }
     // A two-element list in a read is a key and value if writes use that shape, and otherwise two
@@ -89,11 +89,11 @@ pub(super) fn normalize_transactions(history: &mut History) {
     let Some(mut all) = clients().map(steps).collect::<Option<Vec<_>>>() else { return };
     convert_numeric_keys(&mut all);
     // The position of each process's last invocation.
-    let mut asked: BTreeMap<&Process, usize> = BTreeMap::new();
+    let mut invoked: BTreeMap<&Process, usize> = BTreeMap::new();
     for (at, event) in clients().enumerate() {
         if event.kind == Kind::Invoke {
-            asked.insert(&event.process, at);
-        } else if let Some(&begun) = asked.get(&event.process) {
+            invoked.insert(&event.process, at);
+        } else if let Some(&begun) = invoked.get(&event.process) {
             let (before, rest) = all.split_at_mut(at);
             align_steps(&mut before[begun], &mut rest[0]);
         }
@@ -127,7 +127,7 @@ fn fields_with_steps(event: &Event) -> impl Iterator<Item = &(Name, Value)> {
 }
 
 fn is_steps_field(name: &str) -> bool {
-    STEPS.contains(&name) || parse_function(name).is_some()
+    STEP_LIST_FIELDS.contains(&name) || parse_function(name).is_some()
 }
 
 /// Returns an event's value, or an object made of its step fields.
@@ -164,7 +164,9 @@ impl StepParser {
                 Some(steps?.into_iter().flatten().collect())
             }
             Value::Map(members) => match &members[..] {
-                [(name, steps)] if name.as_text().is_some_and(|name| STEPS.contains(&name)) => {
+                [(name, steps)]
+                    if name.as_text().is_some_and(|name| STEP_LIST_FIELDS.contains(&name)) =>
+                {
                     self.parse_steps(steps)
                 }
                 _ => self.parse_step_group(value),
@@ -229,24 +231,24 @@ impl StepParser {
 /// Parses an object with separate fields for the function, key and value.
 fn parse_step_object(members: &[(Value, Value)]) -> Option<Step> {
     let (mut f, mut key, mut value) = (None, None, None);
-    for (name, told) in members {
+    for (name, field) in members {
         let name = name.as_text()?;
-        let place = if DOES.contains(&name) {
+        let place = if FUNCTION_FIELDS.contains(&name) {
             &mut f
-        } else if KEYS.contains(&name) {
+        } else if KEY_FIELDS.contains(&name) {
             &mut key
-        } else if VALUES.contains(&name) {
+        } else if VALUE_FIELDS.contains(&name) {
             &mut value
         } else {
             return None;
         };
-        if place.replace(told.clone()).is_some() {
+        if place.replace(field.clone()).is_some() {
             return None;
         }
     }
     let f = parse_function(f?.as_text()?)?;
-    let is_whole = f == "r" || value.is_some();
-    is_whole.then_some(Step { f, key: key?, value, is_key_from_name: false })
+    let is_complete = f == "r" || value.is_some();
+    is_complete.then_some(Step { f, key: key?, value, is_key_from_name: false })
 }
 
 /// Converts keys that came from field names to numbers, if other keys are numbers.
@@ -263,26 +265,27 @@ fn convert_numeric_keys(all: &mut [Vec<Step>]) {
 }
 
 /// Aligns the steps of a transaction's request and response, so that both have the same order.
-fn align_steps(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
+fn align_steps(invoked: &mut Vec<Step>, answered: &mut Vec<Step>) {
     if answered.is_empty() {
         return;
     }
-    let is_same = asked.len() == answered.len()
-        && asked
+    let is_same = invoked.len() == answered.len()
+        && invoked
             .iter()
             .zip(answered.iter())
-            .all(|(asked, told)| asked.has_same_function_and_key(told));
+            .all(|(invoked, returned)| invoked.has_same_function_and_key(returned));
     if !is_same {
         // A response may contain only the reads.
-        let told = |step: &Step| {
-            answered.iter().find(|told| told.has_same_function_and_key(step)).cloned()
+        let returned = |step: &Step| {
+            answered.iter().find(|returned| returned.has_same_function_and_key(step)).cloned()
         };
-        let is_asked = |told: &Step| asked.iter().any(|step| step.has_same_function_and_key(told));
-        let steps = asked.iter().map(|step| match told(step) {
+        let is_invoked =
+            |returned: &Step| invoked.iter().any(|step| step.has_same_function_and_key(returned));
+        let steps = invoked.iter().map(|step| match returned(step) {
             None if !step.is_read() => Some(step.clone()),
-            told => told,
+            returned => returned,
         });
-        match steps.collect::<Option<Vec<_>>>().filter(|_| answered.iter().all(is_asked)) {
+        match steps.collect::<Option<Vec<_>>>().filter(|_| answered.iter().all(is_invoked)) {
             Some(steps) => *answered = steps,
             None => return,
         }
@@ -294,7 +297,7 @@ fn align_steps(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
             && answered.iter().any(|other| other.is_observed_by(step))
     };
     let own: Vec<bool> = answered.iter().map(is_own).collect();
-    for steps in [asked, answered] {
+    for steps in [invoked, answered] {
         let (last, first): (Vec<_>, Vec<_>) =
             std::mem::take(steps).into_iter().zip(&own).partition(|(_, own)| **own);
         steps.extend(first.into_iter().chain(last).map(|(step, _)| step));

@@ -25,7 +25,7 @@ pub fn matches_format(text: &[u8]) -> bool {
 }
 
 /// The words that precede an event.
-const MARK: [&str; 3] = ["INFO", "jepsen.util", "-"];
+const EVENT_PREFIX: [&str; 3] = ["INFO", "jepsen.util", "-"];
 /// Maximum number of words in a leading timestamp.
 const TIME_WORDS_MAX: usize = 3;
 
@@ -34,7 +34,8 @@ fn event_offset(line: &str) -> Option<usize> {
     let mut words = line.split_ascii_whitespace().enumerate().skip_while(|(at, word)| {
         *at < TIME_WORDS_MAX && word.starts_with(|c: char| c.is_ascii_digit())
     });
-    let is_marked = MARK.iter().all(|mark| words.next().is_some_and(|(_, word)| word == *mark));
+    let is_marked =
+        EVENT_PREFIX.iter().all(|mark| words.next().is_some_and(|(_, word)| word == *mark));
     is_marked.then(|| jepsen_log::event_offset(line)).flatten()
 }
 

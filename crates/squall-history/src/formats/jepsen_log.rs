@@ -16,7 +16,7 @@ use crate::problem::{Problem, ProblemCode};
 /// The name of the Jepsen logger that prints events.
 const LOGGER: &str = "jepsen.util";
 /// Number of lines examined to detect this format.
-const LINES_LOOKED_AT: usize = 1_000;
+const SAMPLE_LINES: usize = 1_000;
 
 /// Returns whether one of the first lines of `text` is an event in this format.
 #[must_use]
@@ -26,7 +26,7 @@ pub fn matches_format(text: &[u8]) -> bool {
 
 /// Returns whether `event_offset` finds an event in one of the first lines.
 pub(super) fn has_event(text: &[u8], place_of_event: fn(&str) -> Option<usize>) -> bool {
-    let mut lines = raw_lines(text).take(LINES_LOOKED_AT);
+    let mut lines = raw_lines(text).take(SAMPLE_LINES);
     lines.any(|line| std::str::from_utf8(line.text).is_ok_and(|it| place_of_event(it).is_some()))
 }
 

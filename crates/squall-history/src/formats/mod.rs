@@ -40,12 +40,12 @@ pub struct Format {
 #[derive(Clone, Copy, Debug)]
 enum BadLineStrategy {
     /// Each line can be validated independently.
-    Alone,
+    PerLine,
     /// Events may span lines. The function parses them one at a time and reports invalid ones as
     /// problems. It returns `None` if events do not start on their own lines.
-    Apart(fn(&[u8]) -> Option<ParsedHistory>),
+    MultiLine(fn(&[u8]) -> Option<ParsedHistory>),
     /// An invalid line may be detected only at the end of the input.
-    Together,
+    WholeInput,
 }
 
 /// Maximum number of invalid lines skipped in one file.
@@ -58,7 +58,7 @@ impl Format {
     /// # Errors
     /// Fails if more than 1,000 lines are invalid, or if skipping lines does not resolve the error.
     pub fn read_without_bad_lines(&self, text: &[u8]) -> Result<ParsedHistory, Problem> {
-        if let BadLineStrategy::Apart(read) = self.bad_lines
+        if let BadLineStrategy::MultiLine(read) = self.bad_lines
             && let Some(mut read) = read(text)
         {
             return if read.lines_skipped <= BAD_LINES_MAX {
@@ -67,7 +67,7 @@ impl Format {
                 Err(read.problems.swap_remove(BAD_LINES_MAX))
             };
         }
-        let is_by_line = matches!(self.bad_lines, BadLineStrategy::Alone);
+        let is_by_line = matches!(self.bad_lines, BadLineStrategy::PerLine);
         let mut text = text.to_vec();
         let mut bad = Vec::new();
         // The offset and line count of the prefix that is known to be valid.
@@ -81,7 +81,7 @@ impl Format {
                     return Ok(read);
                 }
                 Err(mut problem) => {
-                    let emptied = blank_line(&mut text[start..], problem.line);
+                    let emptied = blank_out_line(&mut text[start..], problem.line);
                     let lines_right = problem.line - 1;
                     problem.line += lines_before;
                     let Some(emptied) = emptied.filter(|_| bad.len() < BAD_LINES_MAX) else {
@@ -106,7 +106,7 @@ struct BlankedLine {
 }
 
 /// Overwrites a line (1-based) with spaces. Returns `None` if it was already blank.
-fn blank_line(text: &mut [u8], line: usize) -> Option<BlankedLine> {
+fn blank_out_line(text: &mut [u8], line: usize) -> Option<BlankedLine> {
     let before = text.split_inclusive(|&b| b == b'\n').take(line - 1);
     let offset = before.map(<[u8]>::len).sum();
     let line = text[offset..].split_mut(|&b| b == b'\n').next()?;
@@ -152,7 +152,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: jsonl::matches_format,
         read: jsonl::read,
         facts: FormatConventions::JEPSEN,
-        bad_lines: BadLineStrategy::Alone,
+        bad_lines: BadLineStrategy::PerLine,
     },
     Format {
         name: "json",
@@ -160,7 +160,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: json_array::matches_format,
         read: json_array::read,
         facts: FormatConventions::JEPSEN,
-        bad_lines: BadLineStrategy::Apart(json_array::read_as_json_lines),
+        bad_lines: BadLineStrategy::MultiLine(json_array::read_as_json_lines),
     },
     Format {
         name: "dbcop",
@@ -168,7 +168,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: dbcop::matches_format,
         read: dbcop::read,
         facts: FormatConventions::SESSIONS,
-        bad_lines: BadLineStrategy::Together,
+        bad_lines: BadLineStrategy::WholeInput,
     },
     Format {
         name: "porcupine-kv",
@@ -176,7 +176,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: porcupine_kv::matches_format,
         read: edn::read,
         facts: FormatConventions { is_nil_initial: true, ..FormatConventions::JEPSEN },
-        bad_lines: BadLineStrategy::Apart(edn::read_each_event),
+        bad_lines: BadLineStrategy::MultiLine(edn::read_each_event),
     },
     Format {
         name: "edn",
@@ -184,7 +184,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: edn::matches_format,
         read: edn::read,
         facts: FormatConventions::JEPSEN,
-        bad_lines: BadLineStrategy::Apart(edn::read_each_event),
+        bad_lines: BadLineStrategy::MultiLine(edn::read_each_event),
     },
     Format {
         name: "etcd-log",
@@ -196,7 +196,7 @@ pub static FORMATS: &[Format] = &[
             is_failed_cas_observed: true,
             ..FormatConventions::JEPSEN
         },
-        bad_lines: BadLineStrategy::Alone,
+        bad_lines: BadLineStrategy::PerLine,
     },
     Format {
         name: "jepsen-log",
@@ -204,7 +204,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: jepsen_log::matches_format,
         read: jepsen_log::read,
         facts: FormatConventions::JEPSEN,
-        bad_lines: BadLineStrategy::Alone,
+        bad_lines: BadLineStrategy::PerLine,
     },
     Format {
         name: "plume",
@@ -212,7 +212,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: plume::matches_format,
         read: plume::read,
         facts: FormatConventions::SESSIONS,
-        bad_lines: BadLineStrategy::Alone,
+        bad_lines: BadLineStrategy::PerLine,
     },
     Format {
         name: "awdit",
@@ -220,7 +220,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: awdit::matches_format,
         read: awdit::read,
         facts: FormatConventions::SESSIONS,
-        bad_lines: BadLineStrategy::Alone,
+        bad_lines: BadLineStrategy::PerLine,
     },
     Format {
         name: "history-txt",
@@ -228,7 +228,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: text::matches_format,
         read: text::read,
         facts: FormatConventions::JEPSEN,
-        bad_lines: BadLineStrategy::Alone,
+        bad_lines: BadLineStrategy::PerLine,
     },
 ];
 

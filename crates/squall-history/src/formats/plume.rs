@@ -19,7 +19,7 @@ use crate::problem::{Problem, ProblemCode};
 use crate::value::Value;
 
 /// The transaction number of aborted operations.
-const ABORTED: i64 = -1;
+const ABORTED_TXN: i64 = -1;
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
@@ -49,7 +49,7 @@ pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
             Problem::new(ProblemCode::E01, (number, start + column - 1), line, &hint)
         };
         let (is_read, [key, value, session, transaction]) = parse_op(line).map_err(wrong)?;
-        let is_aborted = transaction == ABORTED;
+        let is_aborted = transaction == ABORTED_TXN;
         let transaction = sessions.get_or_insert_transaction(session, transaction, (number, start));
         transaction.is_aborted = is_aborted;
         let written = if value == 0 { Value::Nil } else { Value::Int(value) };

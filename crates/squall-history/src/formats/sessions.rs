@@ -71,11 +71,11 @@ impl Sessions {
         let (problems, lines_skipped) = (self.problems, self.comments_count);
         let mut read = ParsedHistory { problems, lines_skipped, ..ParsedHistory::default() };
         for (session, transaction) in self.transactions {
-            let asked = Value::list(transaction.ops.iter().map(without_result));
+            let invoked = Value::list(transaction.ops.iter().map(without_result));
             let done = if transaction.is_aborted { Kind::Fail } else { Kind::Ok };
             let value = Value::list(transaction.ops);
             let process = Process::Client(session);
-            for (kind, value) in [(Kind::Invoke, asked), (done, value)] {
+            for (kind, value) in [(Kind::Invoke, invoked), (done, value)] {
                 read.lines.add(read.history.events.len(), transaction.position);
                 read.history.push(Event::new(kind, process.clone(), "txn", value));
             }

@@ -8,7 +8,7 @@ fn parse_edn(text: &str) -> Value {
 }
 
 /// Each row holds several spellings of the same value.
-const SAME: &[&[&str]] = &[
+const EQUIVALENT_SPELLINGS: &[&[&str]] = &[
     &["2", "+2", "2N", "4/2", "0x2", "0X02", "02", "2r10", "36r2"],
     &["31", "0x1F", "037"],
     &["-31", "-0x1f", "-037N", "-2R11111", "-62/2"],
@@ -62,10 +62,12 @@ const SAME: &[&[&str]] = &[
 
 #[test]
 fn equal_values_are_equal_in_every_spelling() {
-    let rows: Vec<Vec<Value>> =
-        SAME.iter().map(|row| row.iter().map(|text| parse_edn(text)).collect()).collect();
+    let rows: Vec<Vec<Value>> = EQUIVALENT_SPELLINGS
+        .iter()
+        .map(|row| row.iter().map(|text| parse_edn(text)).collect())
+        .collect();
     for (at, row) in rows.iter().enumerate() {
-        for (spelled, text) in row.iter().zip(SAME[at]) {
+        for (spelled, text) in row.iter().zip(EQUIVALENT_SPELLINGS[at]) {
             assert_eq!(*spelled, row[0], "{text}");
             assert_eq!(
                 parse_edn(&spelled.to_edn()),

@@ -4,12 +4,12 @@
 use squall_history::formats::{self, FORMATS, edn};
 use squall_history::{History, Problem, jsonl};
 
-use crate::detect::TEXTS;
+use crate::detect::SAMPLES;
 
 /// Default number of corrupted inputs per format.
-const TEXTS_USUAL: u64 = 20_000;
+const DEFAULT_INPUT_COUNT: u64 = 20_000;
 /// Fragments to insert, chosen because they tend to trip up parsers.
-const PIECES: &[&[u8]] = &[
+const FRAGMENTS: &[&[u8]] = &[
     b"{",
     b"}",
     b"[",
@@ -57,7 +57,9 @@ fn corrupt(random: &mut Random, text: &[u8]) -> Vec<u8> {
             0 => text.truncate(at),
             1 if at < text.len() => text[at] ^= 1 << random.below(8),
             2 if at < text.len() => drop(text.remove(at)),
-            3 => drop(text.splice(at..at, PIECES[random.below(PIECES.len())].iter().copied())),
+            3 => {
+                drop(text.splice(at..at, FRAGMENTS[random.below(FRAGMENTS.len())].iter().copied()));
+            }
             4 => {
                 let from = random.below(text.len() + 1).min(at);
                 let part = text[from..at].to_vec();
@@ -87,9 +89,9 @@ fn assert_round_trip(history: &History, write: WriteFn, read: ReadFn, shown: &dy
 #[test]
 fn corrupt_input_gives_a_history_or_a_located_problem() {
     let asked = std::env::var("SQUALL_FUZZ_TEXTS").ok().and_then(|text| text.parse().ok());
-    let texts_count = asked.unwrap_or(TEXTS_USUAL);
+    let texts_count = asked.unwrap_or(DEFAULT_INPUT_COUNT);
     for format in FORMATS {
-        let texts = TEXTS.iter().filter(|(name, _)| *name == format.name);
+        let texts = SAMPLES.iter().filter(|(name, _)| *name == format.name);
         let texts: Vec<&str> = texts.map(|&(_, text)| text).collect();
         for seed in 0..texts_count {
             let random = &mut Random(seed);

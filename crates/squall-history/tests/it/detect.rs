@@ -4,7 +4,7 @@ use squall_history::formats::{self, FORMATS, edn};
 use squall_history::{Event, History, Kind, ProblemCode, Process, Value, jsonl, text};
 
 /// Sample inputs for each format.
-pub(crate) const TEXTS: &[(&str, &str)] = &[
+pub(crate) const SAMPLES: &[(&str, &str)] = &[
     (
         "jsonl",
         "{\"v\":1,\"type\":\"history\"}\n{\"type\":\"invoke\",\"process\":0,\"f\":\"read\"}\n",
@@ -40,14 +40,18 @@ pub(crate) const TEXTS: &[(&str, &str)] = &[
 
 #[test]
 fn only_known_formats_are_detected() {
-    for (name, text) in TEXTS {
+    for (name, text) in SAMPLES {
         let format = formats::detect(text.as_bytes());
         assert_eq!(format.map(|format| format.name), Some(*name), "{text}");
         let read = (formats::find(name).expect("a form").read)(text.as_bytes());
         assert!(read.is_ok(), "{name}: {read:?}");
     }
     for format in FORMATS {
-        assert!(TEXTS.iter().any(|(name, _)| *name == format.name), "{} has no text", format.name);
+        assert!(
+            SAMPLES.iter().any(|(name, _)| *name == format.name),
+            "{} has no text",
+            format.name
+        );
     }
     for nothing in ["", " \n\n", "hello", "7", "\0\0\0", "r(x", "0\t1\t2", "<html>"] {
         assert!(formats::detect(nothing.as_bytes()).is_none(), "{nothing:?}");
@@ -187,7 +191,7 @@ fn leading_junk_does_not_prevent_format_detection() {
         let read = formats::find(name).map(|format| (format.read)(text.as_bytes()));
         read.is_some_and(|read| read.is_ok_and(|read| !read.history.events.is_empty()))
     };
-    for (name, text) in TEXTS.iter().filter(has_events) {
+    for (name, text) in SAMPLES.iter().filter(has_events) {
         let behind = format!("started at noon\n-----\n# by hand\n{text}");
         let format = formats::detect_skipping_bad_lines(behind.as_bytes());
         assert_eq!(format.map(|format| format.name), Some(*name), "{behind}");

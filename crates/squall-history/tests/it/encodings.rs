@@ -15,7 +15,7 @@ fn encode_utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(bytes).collect()
 }
 
-const WAYS: &[(&str, EncodeFn)] = &[
+const ENCODINGS: &[(&str, EncodeFn)] = &[
     ("as it is", |text| text.into()),
     ("without the last newline", |text| text.trim_end().into()),
     ("with CRLF", |text| text.replace('\n', "\r\n").into()),
@@ -42,7 +42,7 @@ fn json_objects(history: &History) -> impl Iterator<Item = String> {
     history.events.iter().map(line)
 }
 
-const FORMS: &[(&str, WriteFn)] = &[
+const FORMATS: &[(&str, WriteFn)] = &[
     ("jsonl", jsonl::write),
     ("json", |history| format!("[{}]\n", json_objects(history).collect::<Vec<_>>().join(",\n"))),
     ("json", |history| {
@@ -88,9 +88,9 @@ proptest! {
     })]
     #[test]
     fn events_are_the_same_in_every_format_and_encoding(history in arb_history()) {
-        for (name, write) in FORMS {
+        for (name, write) in FORMATS {
             let text = write(&history);
-            for (way, save) in WAYS {
+            for (way, save) in ENCODINGS {
                 let mut read = Vec::new();
                 decoding_reader(&*save(&text)).unwrap().read_to_end(&mut read).unwrap();
                 let told = format!("{name} {way}: {text:?}");

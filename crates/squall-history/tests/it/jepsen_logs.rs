@@ -13,7 +13,7 @@ const PREFIXES: &[&str] = &[
     "\u{1b}[32mINFO\u{1b}[0m jepsen.util: ",
 ];
 
-fn read(name: &str, text: &str) -> History {
+fn parse_log(name: &str, text: &str) -> History {
     let format = formats::detect(text.as_bytes()).map(|format| format.name);
     assert_eq!(format, Some(name), "{text}");
     let read = (formats::find(name).expect("a form").read)(text.as_bytes());
@@ -36,7 +36,7 @@ fn events_are_found_in_logs_of_every_version() {
         let others = "INFO [2022-01-02 03:04:05,678] main - jepsen.core Running test\n\
                       java.lang.Exception: jepsen.util 3 of 5 :ok\n";
         let lines = printed.map(|event| format!("{prefix}{event}\n")).join(others);
-        assert_eq!(read("jepsen-log", &format!("{others}{lines}")), alone, "{prefix}");
+        assert_eq!(parse_log("jepsen-log", &format!("{others}{lines}")), alone, "{prefix}");
     }
 }
 
@@ -56,7 +56,7 @@ fn jepsen_history_txt_has_plain_text_errors() {
                    0\t:info\t:write\t3\tERROR: could not serialize\n  Detail: try again\n\
                    1\t:invoke\t:read\tnil\n\
                    1\t:OK\t:read\t3\n";
-    let events = read("history-txt", printed).events;
+    let events = parse_log("history-txt", printed).events;
     let error = "ERROR: could not serialize\nDetail: try again";
     assert_eq!(events[1].error, Some(error.into()));
     assert_eq!((events.len(), events[3].kind), (4, Kind::Ok));

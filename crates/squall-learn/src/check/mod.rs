@@ -19,7 +19,7 @@ use crate::cli::LessonArgs;
 use crate::course::LessonMetadata;
 use crate::from_scratch::{self, ExerciseCommands};
 use crate::location::LessonLocation;
-use crate::progress::DONE;
+use crate::progress::STARS_TO_PASS;
 use crate::project::{self, RunOverrides, Service};
 use crate::rules::{self, Rules, Violation};
 use crate::status_line::StatusTicker;
@@ -52,7 +52,7 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
 }
 
 /// The code under test, ready to start.
-enum Subject {
+enum TestSubject {
     /// The program of a lesson's node, followed by its arguments.
     Node(Vec<String>),
     Service(Service),
@@ -123,13 +123,13 @@ impl Grader<'_> {
                 break;
             }
             *suspect = None;
-            let Some(storm) = self.run_saved_faults(at, &subject)? else { continue };
+            let Some(fault_run) = self.run_saved_faults(at, &subject)? else { continue };
             if is_outdated() {
                 return Ok(INTERRUPTED);
             }
-            print_stdout(&self.format_result(("storm", None, "Your own faults"), &storm))?;
-            if storm.judged.word != RunVerdict::Held {
-                (missed, is_storm_missed) = (Some((None, storm)), true);
+            print_stdout(&self.format_result(("storm", None, "Your own faults"), &fault_run))?;
+            if fault_run.judged.word != RunVerdict::Held {
+                (missed, is_storm_missed) = (Some((None, fault_run)), true);
                 break;
             }
         }
@@ -147,22 +147,24 @@ impl Grader<'_> {
     /// Performs the runs of the star at index `at`, then checks its rules, and then hunts.
     fn test_star(
         &self,
-        subject: &Subject,
+        subject: &TestSubject,
         at: usize,
         suspect: Option<u64>,
         ticker: &StatusTicker,
     ) -> Result<StarOutcome, Failure> {
         let star = &self.metadata.star[at];
         let (main, under_test) = match subject {
-            Subject::Node(program) => {
+            TestSubject::Node(program) => {
                 let main = star.evaluate(self.metadata, (program, suspect), ticker)?;
                 let plan = Arc::clone(&main.plan);
-                (main, rules::Subject::Node(plan))
+                (main, rules::TestedProgram::Node(plan))
             }
-            Subject::Service(service) => match service.evaluate_star((at, &star.run), ticker)? {
-                Ok(main) => (main, rules::Subject::Service(service.write_launcher()?)),
-                Err(why) => return Ok(StarOutcome::NotStarted(why)),
-            },
+            TestSubject::Service(service) => {
+                match service.evaluate_star((at, &star.run), ticker)? {
+                    Ok(main) => (main, rules::TestedProgram::Service(service.write_launcher()?)),
+                    Err(why) => return Ok(StarOutcome::NotStarted(why)),
+                }
+            }
         };
         if main.judged.word != RunVerdict::Held {
             return Ok(StarOutcome::Run(main.into()));
@@ -173,7 +175,7 @@ impl Grader<'_> {
                 return Ok(StarOutcome::BrokenRule(violation));
             }
         }
-        let Subject::Node(program) = subject else { return Ok(StarOutcome::Run(main.into())) };
+        let TestSubject::Node(program) = subject else { return Ok(StarOutcome::Run(main.into())) };
         for (index, flags) in star.hunt.iter().enumerate().take_while(|_| !stop::is_requested()) {
             ticker.begin_step(&format!("search {} of {}", index + 1, star.hunt.len()));
             let seed = self.parse_seed()?.map(|seed| format!(" --seed {seed}")).unwrap_or_default();
@@ -192,20 +194,26 @@ impl Grader<'_> {
     /// Returns the rules of the star at index `at`.
     fn star_rules(&self, at: usize) -> Option<Rules<'static>> {
         let is_strict = from_scratch::is_exercise_dir(&self.location.dir);
-        Some(Rules { script: self.location.lesson.file(rules::FILE)?, star: at + 1, is_strict })
+        Some(Rules {
+            script: self.location.lesson.file(rules::RULES_FILE)?,
+            star: at + 1,
+            is_strict,
+        })
     }
 
     /// `--rules`: checks the rules of each star, without its runs and searches.
-    fn check_only_rules(&self, subject: &Subject) -> Result<u8, Failure> {
+    fn check_only_rules(&self, subject: &TestSubject) -> Result<u8, Failure> {
         if self.star_rules(0).is_none() {
             return Err(Failure::usage("--rules: this lesson has no scripted peers"));
         }
         let under_test = match subject {
-            Subject::Node(program) => {
+            TestSubject::Node(program) => {
                 let trial = self.metadata.star[0].test_args(TRIAL_FLAGS, self.metadata, program)?;
-                rules::Subject::Node(DecidingRun::find(&trial, None)?.plan)
+                rules::TestedProgram::Node(DecidingRun::find(&trial, None)?.plan)
             }
-            Subject::Service(service) => rules::Subject::Service(service.write_launcher()?),
+            TestSubject::Service(service) => {
+                rules::TestedProgram::Service(service.write_launcher()?)
+            }
         };
         for (at, rules) in
             self.star_order(None).into_iter().filter_map(|at| Some((at, self.star_rules(at)?)))
@@ -228,10 +236,10 @@ impl Grader<'_> {
     fn run_saved_faults(
         &self,
         at: usize,
-        subject: &Subject,
+        subject: &TestSubject,
     ) -> Result<Option<DecidingRun>, Failure> {
-        let Subject::Node(program) = subject else { return Ok(None) };
-        if at + 1 != usize::from(DONE) || self.args.star.is_some() {
+        let TestSubject::Node(program) = subject else { return Ok(None) };
+        if at + 1 != usize::from(STARS_TO_PASS) || self.args.star.is_some() {
             return Ok(None);
         }
         let Some(plan) = saved_faults::load_saved_plan(&self.location.dir, Path::new(&program[0]))?
@@ -245,7 +253,7 @@ impl Grader<'_> {
 
     /// Prints the heading, and builds the code. Changes to the lesson's directory, so that the runs
     /// are saved there.
-    fn prepare_subject(&self) -> Result<Subject, Failure> {
+    fn prepare_subject(&self) -> Result<TestSubject, Failure> {
         let dir = &self.location.dir;
         if self.location.lesson.session.is_none()
             && self.args.bin.is_none()
@@ -254,12 +262,15 @@ impl Grader<'_> {
             env::set_current_dir(dir)?;
             self.print_heading(Path::new("from scratch"))?;
             let commands = ExerciseCommands::prepare(dir)?;
-            return commands.map_or(Ok(Vec::new()), |it| it.node_command(dir)).map(Subject::Node);
+            return commands
+                .map_or(Ok(Vec::new()), |it| it.node_command(dir))
+                .map(TestSubject::Node);
         } else if self.location.lesson.session.is_none() {
             let main = self.program_path()?;
             env::set_current_dir(&self.location.dir)?;
             self.print_heading(&main)?;
-            return new::build(&main).map(|it| Subject::Node(vec![it.to_string_lossy().into()]));
+            return new::build(&main)
+                .map(|it| TestSubject::Node(vec![it.to_string_lossy().into()]));
         }
         if self.args.bin.is_some() {
             return Err(Failure::usage("--bin: a session always runs server.py or server.ts"));
@@ -267,7 +278,7 @@ impl Grader<'_> {
         let options = RunOverrides { seed: self.parse_seed()?, network: self.args.network.clone() };
         let service = Service::prepare(self.location, &options)?;
         self.print_heading(&service.main_file)?;
-        Ok(Subject::Service(service))
+        Ok(TestSubject::Service(service))
     }
 
     /// Prints the lesson's title and the name of the file under test.

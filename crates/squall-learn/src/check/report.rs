@@ -10,15 +10,15 @@ use super::Grader;
 use crate::course::sessions;
 use crate::hints::{self, problem_names, select_hint};
 use crate::overview::format_stars;
-use crate::progress::{DONE, Progress};
+use crate::progress::{Progress, STARS_TO_PASS};
 use crate::rules::Violation;
 use crate::{from_scratch, project};
 
 /// The key of the hint for a server that exits before it opens its port.
-const NOT_STARTED: &str = "did not start";
+const NOT_STARTED_KEY: &str = "did not start";
 /// The key of the hint for a broken rule.
-const RULE: &str = "rule";
-const LAST_STAGE: &str = "squall learn, for another project";
+const RULE_HINT_KEY: &str = "rule";
+const LAST_STAGE_ADVICE: &str = "squall learn, for another project";
 /// Maximum number of findings shown for a star that the program earned anyway.
 const FINDINGS_MAX: usize = 3;
 
@@ -30,29 +30,29 @@ impl Grader<'_> {
         (kind, at, title): (&str, Option<usize>, &str),
         decisive: &DecidingRun,
     ) -> String {
-        let judged = &decisive.judged;
+        let checked = &decisive.judged;
         if self.args.json {
-            let hint = select_hint(self.metadata, at, judged);
+            let hint = select_hint(self.metadata, at, checked);
             return json!({
                 "v": 1, "type": kind,
-                "star": at.map(|at| at + 1), "verdict": judged.word.as_str(),
-                "seed": format!("0x{:x}", decisive.plan.seed), "signs": problem_names(judged),
+                "star": at.map(|at| at + 1), "verdict": checked.word.as_str(),
+                "seed": format!("0x{:x}", decisive.plan.seed), "signs": problem_names(checked),
                 "hint": hint.as_ref().map(|(_, text)| text), "hint-key": hint.map(|(key, _)| key),
-                "msgs-per-op": messages_per_request(judged), "why": judged.explain_verdict(),
+                "msgs-per-op": messages_per_request(checked), "why": checked.explain_verdict(),
             })
             .to_string();
         }
         let paint = Painter::stdout();
-        let word = match judged.word {
+        let label = match checked.word {
             RunVerdict::Held => paint.success("✓ held"),
             RunVerdict::Broken => paint.failure("✗ broken"),
             RunVerdict::NodeError => paint.failure("! node error"),
             RunVerdict::Unknown | RunVerdict::NotExercised => {
-                paint.warning(&format!("? {}", judged.word.as_str()))
+                paint.warning(&format!("? {}", checked.word.as_str()))
             }
         };
-        let cost = messages_per_request(judged)
-            .filter(|cost| judged.word == RunVerdict::Held && *cost > 0.0);
+        let cost = messages_per_request(checked)
+            .filter(|cost| checked.word == RunVerdict::Held && *cost > 0.0);
         let digits = |cost: f64| if cost < 0.1 { 3 } else { 1 };
         let cost = cost.map(|cost| format!("  {cost:.*} messages per request", digits(cost)));
         let mut cost = cost.unwrap_or_default();
@@ -60,7 +60,7 @@ impl Grader<'_> {
             cost.push_str("  in real time, one seed only");
         }
         let (stars, cost) = ("★".repeat(at.map_or(0, |at| at + 1)), paint.faint(&cost));
-        let mut text = format!("  {stars:<4} {title:<36} {word}{cost}");
+        let mut text = format!("  {stars:<4} {title:<36} {label}{cost}");
         if let Some(exception) =
             decisive.plan.has_servers().then(project::latest_exception).flatten()
         {
@@ -69,7 +69,7 @@ impl Grader<'_> {
             text.truncate(text.trim_end().len());
         }
         // A program can earn a star and still have findings.
-        let findings = judged.findings.iter().filter(|_| judged.word == RunVerdict::Held);
+        let findings = checked.findings.iter().filter(|_| checked.word == RunVerdict::Held);
         for (finding, _) in findings.take(FINDINGS_MAX) {
             text.push_str(&format!(
                 "\n       {} {}",
@@ -86,13 +86,13 @@ impl Grader<'_> {
         (at, held): (usize, &[bool]),
         why: &str,
     ) -> Result<u8, Failure> {
-        let (word, hint) =
-            (RunVerdict::NodeError, hints::lookup_hint(self.metadata, Some(at), NOT_STARTED));
+        let (verdict, hint) =
+            (RunVerdict::NodeError, hints::lookup_hint(self.metadata, Some(at), NOT_STARTED_KEY));
         let hint = hint.map_or("Fix the error above.", |(_, text)| text);
         print_stdout(&if self.args.json {
             let line = json!({
-                "v": 1, "type": "star", "star": at + 1, "verdict": word.as_str(),
-                "signs": [NOT_STARTED], "hint": hint, "hint-key": NOT_STARTED, "why": why,
+                "v": 1, "type": "star", "star": at + 1, "verdict": verdict.as_str(),
+                "signs": [NOT_STARTED_KEY], "hint": hint, "hint-key": NOT_STARTED_KEY, "why": why,
             });
             line.to_string()
         } else {
@@ -101,7 +101,7 @@ impl Grader<'_> {
         })?;
         let mut text = format!("\n  {}\n\n", why.replace('\n', "\n  "));
         write_paragraph(2, &format!("Hint: {hint}"), &mut text);
-        self.finish(held, Some((word, text)))
+        self.finish(held, Some((verdict, text)))
     }
 
     /// Reports that the program breaks a rule of the star at index `at`.
@@ -110,11 +110,11 @@ impl Grader<'_> {
         (at, held): (usize, &[bool]),
         violation: &Violation,
     ) -> Result<u8, Failure> {
-        let hint = hints::lookup_hint(self.metadata, Some(at), RULE).map(|(_, text)| text);
+        let hint = hints::lookup_hint(self.metadata, Some(at), RULE_HINT_KEY).map(|(_, text)| text);
         print_stdout(&if self.args.json {
             let line = json!({
                 "v": 1, "type": "star", "star": at + 1, "verdict": RunVerdict::Broken.as_str(),
-                "signs": [RULE], "hint": hint, "hint-key": RULE,
+                "signs": [RULE_HINT_KEY], "hint": hint, "hint-key": RULE_HINT_KEY,
                 "rule": violation.title, "why": violation.text,
             });
             line.to_string()
@@ -151,8 +151,9 @@ impl Grader<'_> {
         if progress.record_stars(self.location.lesson, stars) {
             progress.write()?;
         }
-        let is_done = stars >= DONE;
-        let exit = missed.as_ref().filter(|_| !is_done).map_or(0, |(word, _)| word.exit_code());
+        let is_done = stars >= STARS_TO_PASS;
+        let exit =
+            missed.as_ref().filter(|_| !is_done).map_or(0, |(verdict, _)| verdict.exit_code());
         if self.args.json {
             let name = self.location.lesson.name;
             let line = json!({
@@ -175,7 +176,7 @@ impl Grader<'_> {
             let is_scratch = from_scratch::is_exercise_dir(&self.location.dir);
             let deploys = !self.metadata.probe.is_empty() && !is_scratch;
             let next = match following.filter(|_| lesson.is_session()) {
-                _ if is_scratch => stage.map_or(LAST_STAGE.to_owned(), |stage| {
+                _ if is_scratch => stage.map_or(LAST_STAGE_ADVICE.to_owned(), |stage| {
                     format!("squall learn start {}", stage.label())
                 }),
                 _ if deploys => "deploy it".to_owned(),
@@ -212,7 +213,7 @@ impl Grader<'_> {
             text.push('\n');
         }
         text.push_str(&report::format_failure_reasons(&missed.report_data()));
-        text.push_str(missed.events());
+        text.push_str(missed.events_text());
         if let Some((_, hint)) = select_hint(self.metadata, at, &missed.judged) {
             write_paragraph(2, &format!("Hint: {hint}"), &mut text);
             text.push('\n');
@@ -225,6 +226,6 @@ impl Grader<'_> {
 }
 
 /// Returns the number of messages between nodes per request.
-fn messages_per_request(judged: &CheckedRun) -> Option<f64> {
-    metric_value(&judged.results, "msgs-per-op")?.parse().ok()
+fn messages_per_request(checked: &CheckedRun) -> Option<f64> {
+    metric_value(&checked.results, "msgs-per-op")?.parse().ok()
 }

@@ -5,7 +5,7 @@
 use std::io;
 use std::path::Path;
 
-use super::{Lesson, Program, Session};
+use super::{Lesson, LessonProgram, Session};
 
 #[path = "../../scan.rs"]
 mod scan;
@@ -68,7 +68,11 @@ fn assemble_lesson(name: &'static str, files: Files) -> Option<Lesson> {
     let text = |wanted: &str| own.iter().find(|(path, _)| *path == wanted).map(|(_, text)| *text);
     let program = |(language, file): &(&'static str, &str)| {
         let starter = text(&format!("starter/{language}/{file}"))?;
-        Some(Program { language, starter, solution: text(&format!("solution/{language}/{file}"))? })
+        Some(LessonProgram {
+            language,
+            starter,
+            solution: text(&format!("solution/{language}/{file}"))?,
+        })
     };
     let files = own.iter().copied().filter(|(path, _)| !path.contains('/'));
     Some(Lesson {

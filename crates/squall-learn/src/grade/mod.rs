@@ -17,12 +17,12 @@ use self::report::ReportFiles;
 use self::submission::{Grade, Submission};
 use crate::cli::learn::GradeArgs;
 use crate::course::Lesson;
-use crate::progress::DONE;
+use crate::progress::STARS_TO_PASS;
 
 /// Grades the submissions, and returns 0 if every one completes its lesson.
 pub(crate) fn run(args: &GradeArgs) -> Result<u8, Failure> {
     let lessons =
-        args.lesson.iter().map(|word| Lesson::find(word)).collect::<Result<Vec<_>, _>>()?;
+        args.lesson.iter().map(|name| Lesson::find(name)).collect::<Result<Vec<_>, _>>()?;
     if let Some(lesson) = lessons.iter().find(|lesson| !lesson.has_exercise()) {
         return Err(Failure::usage(format!("lesson {} has no program to grade", lesson.label())));
     }
@@ -62,7 +62,7 @@ pub(crate) fn run(args: &GradeArgs) -> Result<u8, Failure> {
     grades.sort_by_key(|(index, _)| *index);
     let grades: Vec<Grade<'_>> = grades.into_iter().map(|(_, grade)| grade).collect();
     reports.write(&grades, seed)?;
-    let complete = grades.iter().filter(|grade| grade.stars >= DONE).count();
+    let complete = grades.iter().filter(|grade| grade.stars >= STARS_TO_PASS).count();
     print_stdout(&format!(
         "\n{complete} of {} submissions complete their lesson.",
         submissions.len()

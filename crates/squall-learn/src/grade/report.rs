@@ -11,7 +11,7 @@ use squall_terminal::out::{COLUMNS, Painter, escape_for_display};
 use super::submission::Grade;
 use crate::cli::learn::GradeArgs;
 use crate::overview::format_stars;
-use crate::progress::DONE;
+use crate::progress::STARS_TO_PASS;
 
 /// The output files. They are created first, so that a wrong path does not waste the grading.
 pub(super) struct ReportFiles {
@@ -48,7 +48,8 @@ impl ReportFiles {
 /// Formats a grade, with room for `width` characters of the student's name.
 pub(super) fn format_grade(grade: &Grade<'_>, width: usize) -> String {
     let (paint, lesson) = (Painter::stdout(), grade.submission.lesson);
-    let mark = if grade.stars >= DONE { paint.success("✓") } else { paint.failure("✗") };
+    let mark =
+        if grade.stars >= STARS_TO_PASS { paint.success("✓") } else { paint.failure("✗") };
     let (student, label) =
         (escape_for_display(&grade.submission.student), lesson.map(|it| it.label()));
     let start = format!(
@@ -80,7 +81,7 @@ fn write_csv(mut file: File, grades: &[Grade<'_>], seed: u64) -> io::Result<()> 
             escape_spreadsheet_cell(&grade.submission.student).as_str(),
             lesson_name(grade),
             &grade.stars.to_string(),
-            if grade.stars >= DONE { "yes" } else { "no" },
+            if grade.stars >= STARS_TO_PASS { "yes" } else { "no" },
             &grade.result,
             &escape_spreadsheet_cell(&grade.reason),
             &format!("{seed:#x}"),
@@ -100,7 +101,7 @@ fn escape_spreadsheet_cell(text: &str) -> String {
 
 fn write_junit(mut file: File, grades: &[Grade<'_>]) -> io::Result<()> {
     file.write_all(b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n")?;
-    let failures = grades.iter().filter(|grade| grade.stars < DONE).count().to_string();
+    let failures = grades.iter().filter(|grade| grade.stars < STARS_TO_PASS).count().to_string();
     let tests = grades.len().to_string();
     let counts = [("name", "squall learn"), ("tests", &tests), ("failures", &failures)];
     let case = |xml: &mut Writer<File>, grade: &Grade<'_>| {
@@ -109,7 +110,7 @@ fn write_junit(mut file: File, grades: &[Grade<'_>]) -> io::Result<()> {
         let (took, reason) = (format!("{took:.3}"), escape_for_display(&grade.reason));
         let names = [("classname", &*student), ("name", lesson_name(grade)), ("time", &took)];
         let element = xml.create_element("testcase").with_attributes(names);
-        if grade.stars >= DONE {
+        if grade.stars >= STARS_TO_PASS {
             return element.write_empty().map(drop);
         }
         let failure = [("type", &*grade.result), ("message", &reason)];

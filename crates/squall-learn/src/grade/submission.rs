@@ -19,7 +19,7 @@ use crate::location::{detect_lesson, is_dir_for_lesson};
 use crate::{from_scratch, new};
 
 /// The files and directories that are not copied: results, and what a build creates anew.
-const LEFT_OUT: &[&str] = &[
+const EXCLUDED: &[&str] = &[
     "squall-progress.txt",
     "storm.json",
     "store",
@@ -32,10 +32,10 @@ const LEFT_OUT: &[&str] = &[
     ".git",
 ];
 /// Maximum size of a submission's sources. A larger one is not graded.
-const BYTES_MAX: u64 = 200 << 20;
+const SOURCE_BYTES_MAX: u64 = 200 << 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long a check may take to stop its nodes after a timeout.
-const GRACE: Duration = Duration::from_secs(3);
+const GRACE_PERIOD: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(super) struct Submission {
@@ -58,7 +58,7 @@ pub(super) struct Grade<'s> {
 }
 
 impl Submission {
-    /// Returns the work in `folder`, which is a lesson's directory or contains some. Without any
+    /// Returns the work in `dir`, which is a lesson's directory or contains some. Without any
     /// `wanted` lessons, returns all that are there.
     pub(super) fn find(dir: &Path, wanted: &[&'static Lesson]) -> Result<Vec<Self>, Failure> {
         let unreadable = |error| Failure::no_input(format!("{}: {error}", dir.display()));
@@ -104,7 +104,7 @@ fn check_copy(
 ) -> io::Result<(u8, String, String)> {
     let home = TempDir::with_prefix("squall-grade-")?;
     let copy = home.path().join(lesson.dir_name());
-    copy_sources(dir, &copy, &mut BYTES_MAX.clone())?;
+    copy_sources(dir, &copy, &mut SOURCE_BYTES_MAX.clone())?;
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| home.path().join(name));
     let mut child = Command::new(env::current_exe()?)
         .args(["learn", "check", lesson.name, "--json", "--seed", &seed.to_string()])
@@ -119,7 +119,7 @@ fn check_copy(
     let stdout = String::from_utf8_lossy(&fs::read(stdout)?).into_owned();
     if !has_ended {
         kill_process_group(Pid::from_child(&child), Signal::TERM).ok();
-        if !wait_with_timeout(&mut child, GRACE, false)? {
+        if !wait_with_timeout(&mut child, GRACE_PERIOD, false)? {
             kill_process_group(Pid::from_child(&child), Signal::KILL).ok();
             child.wait()?;
         }
@@ -165,7 +165,7 @@ fn copy_sources(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> 
         let (entry, too_large) = (entry?, || io::Error::other("the submission exceeds 200 MiB"));
         let (data, target) = (entry.metadata()?, to.join(entry.file_name()));
         *bytes_left = bytes_left.checked_sub(data.len().max(4_096)).ok_or_else(too_large)?;
-        if data.is_file() && !LEFT_OUT[..2].iter().any(|name| entry.file_name() == *name) {
+        if data.is_file() && !EXCLUDED[..2].iter().any(|name| entry.file_name() == *name) {
             fs::copy(entry.path(), &target)?;
             if fs::read(&target)?.starts_with(b"#!") {
                 fs::set_permissions(target, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
@@ -180,5 +180,5 @@ fn copy_sources(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> 
 /// A student's own package may be called `store`, too.
 fn is_generated_dir(dir: &Path) -> bool {
     let has_runs = || dir.join("latest").symlink_metadata().is_ok();
-    LEFT_OUT.iter().any(|name| dir.ends_with(name)) && (!dir.ends_with("store") || has_runs())
+    EXCLUDED.iter().any(|name| dir.ends_with(name)) && (!dir.ends_with("store") || has_runs())
 }

@@ -3,15 +3,15 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{GO_MOD, PACKAGE, TSCONFIG, create_file, ensure_files_absent, unknown_name_error};
+use super::{GO_MOD, PACKAGE_JSON, TSCONFIG, create_file, ensure_files_absent, unknown_name_error};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
 
 /// The name that `squall new` accepts in place of a workload.
-pub(super) const ADAPTER: &str = "adapter";
+pub(super) const ADAPTER_ARG: &str = "adapter";
 /// The word that `squall new` accepts in place of a language.
-pub(super) const CLUSTER: &str = "cluster";
+pub(super) const CLUSTER_ARG: &str = "cluster";
 
 /// The names and contents of files.
 type Files = &'static [(&'static str, &'static str)];
@@ -69,7 +69,7 @@ const ADAPTERS: &[Adapter] = &[
     Adapter {
         names: ["typescript", "ts"],
         main_file: template!("adapter.ts"),
-        files: &[("package.json", PACKAGE), ("tsconfig.json", TSCONFIG)],
+        files: &[("package.json", PACKAGE_JSON), ("tsconfig.json", TSCONFIG)],
         build_command: "npm install && npm run build",
         run_command: "node adapter.js",
     },
@@ -84,10 +84,10 @@ const ADAPTERS: &[Adapter] = &[
 
 /// Writes an example or an adapter. Returns `None` if the arguments ask for neither.
 pub(super) fn run(args: &NewArgs) -> Option<Result<u8, Failure>> {
-    if args.language == CLUSTER {
+    if args.language == CLUSTER_ARG {
         return Some(create_example(args));
     }
-    (args.workload == ADAPTER).then(|| create_adapter(args))
+    (args.workload == ADAPTER_ARG).then(|| create_adapter(args))
 }
 
 fn create_example(args: &NewArgs) -> Result<u8, Failure> {
@@ -154,7 +154,7 @@ fn create_adapter(args: &NewArgs) -> Result<u8, Failure> {
          functions at the top of {}, and the nodes in cluster.toml.",
         main_file.0
     );
-    create_files(&args.dir.clone().unwrap_or_else(|| ADAPTER.into()), &all, &advice, &commands)
+    create_files(&args.dir.clone().unwrap_or_else(|| ADAPTER_ARG.into()), &all, &advice, &commands)
 }
 
 /// Writes the files, and prints the next steps.

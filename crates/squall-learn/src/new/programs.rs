@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{PACKAGE, TSCONFIG, create_file, ensure_files_absent, unknown_name_error};
+use super::{PACKAGE_JSON, TSCONFIG, create_file, ensure_files_absent, unknown_name_error};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
@@ -104,7 +104,7 @@ impl ProgramTemplate {
             // Adapt the node's configuration files to this program's file names.
             let program = language.program.trim_start_matches("./");
             let of_this = |text: &str| text.replace("node.ts", main).replace("node.js", program);
-            files.push(("package.json", of_this(PACKAGE)));
+            files.push(("package.json", of_this(PACKAGE_JSON)));
             files.push(("tsconfig.json", of_this(TSCONFIG)));
         }
         let dir = args.dir.clone().unwrap_or_else(|| PathBuf::from(self.name));

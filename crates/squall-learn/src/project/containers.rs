@@ -19,19 +19,19 @@ use crate::check::{Grader, parse_test_args};
 use crate::course::Probe;
 use crate::status_line::StatusTicker;
 
-const FILE: &str = "compose.yaml";
+const COMPOSE_FILE: &str = "compose.yaml";
 /// How long a probe is retried, which gives the services time to start and elect a leader.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// Maximum number of characters shown from an unexpected response.
-const SHOWN_CHARS_MAX: usize = 200;
+const QUOTE_CHARS_MAX: usize = 200;
 const FAULTS_TITLE: &str = "A private copy survives faults";
 
 /// Runs the session's probes and its fault test. Returns 0 if all of them pass.
 pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
     let Grader { location, metadata, args } = grader;
-    if metadata.probe.is_empty() || !location.dir.join(FILE).exists() {
+    if metadata.probe.is_empty() || !location.dir.join(COMPOSE_FILE).exists() {
         let last = location.lesson.session.and_then(|session| session.siblings().last());
         return Err(Failure::usage(match last {
             Some(last) => {
@@ -42,7 +42,7 @@ pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
     }
     env::set_current_dir(&location.dir)?;
     stop::install_handler();
-    grader.print_heading(Path::new(FILE))?;
+    grader.print_heading(Path::new(COMPOSE_FILE))?;
     let nonce = format!("probe{:x}", squall_commands::test::random_seed());
     let mut prober = Prober { nonce, captured: String::new(), addresses: BTreeMap::new() };
     for probe in &metadata.probe {
@@ -58,7 +58,8 @@ pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
         }
     }
     let ticker = StatusTicker::start(FAULTS_TITLE.to_owned());
-    let decisive = DecidingRun::find(&parse_test_args(&["--cluster", FILE], "--seed 1")?, None)?;
+    let decisive =
+        DecidingRun::find(&parse_test_args(&["--cluster", COMPOSE_FILE], "--seed 1")?, None)?;
     drop(ticker);
     print_stdout(&grader.format_result(("containers", None, FAULTS_TITLE), &decisive))?;
     if !args.json {
@@ -120,8 +121,11 @@ impl Prober {
                 }
             }
             if begun.elapsed() > PROBE_TIMEOUT || stop::is_requested() {
-                let (ask, problems) = (self.expand_placeholders(&probe.ask), problems.join(" "));
-                return Ok(Some(format!("{ask} did not get the expected response. {problems}")));
+                let (request, problems) =
+                    (self.expand_placeholders(&probe.ask), problems.join(" "));
+                return Ok(Some(format!(
+                    "{request} did not get the expected response. {problems}"
+                )));
             }
             thread::sleep(RETRY_DELAY);
         }
@@ -146,25 +150,29 @@ impl Prober {
     }
 
     fn send(&mut self, probe: &Probe, address: SocketAddr) -> Result<(), String> {
-        let ask = self.expand_placeholders(&probe.ask);
+        let request = self.expand_placeholders(&probe.ask);
         let body = probe
             .body
             .as_ref()
             .map(|body| serde_json::from_str::<Value>(&self.expand_placeholders(body)));
         let body = body.transpose().map_err(|error| error.to_string())?;
         let reply = Client::new(vec![format!("http://{address}")])
-            .send(ask.split_once(' ').unwrap_or(("GET", &ask)), body.as_ref(), REQUEST_TIMEOUT)
+            .send(
+                request.split_once(' ').unwrap_or(("GET", &request)),
+                body.as_ref(),
+                REQUEST_TIMEOUT,
+            )
             .map_err(|error| error.to_string())?;
         let text = reply.body.to_string();
-        let kept = probe.keep.as_ref().map(|pointer| reply.body.pointer(pointer));
+        let capture = probe.keep.as_ref().map(|pointer| reply.body.pointer(pointer));
         let is_expected = reply.status == probe.status.unwrap_or(200)
             && text.contains(&self.expand_placeholders(&probe.contains))
-            && kept != Some(None);
+            && capture != Some(None);
         if !is_expected {
-            let text: String = text.chars().take(SHOWN_CHARS_MAX).collect();
+            let text: String = text.chars().take(QUOTE_CHARS_MAX).collect();
             return Err(format!("status {} with {text}", reply.status));
         }
-        if let Some(Some(value)) = kept {
+        if let Some(Some(value)) = capture {
             self.captured = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         }
         Ok(())

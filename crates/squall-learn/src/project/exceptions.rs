@@ -8,9 +8,9 @@ use std::path::Path;
 /// Maximum number of bytes searched in each log.
 const LOG_BYTES_MAX: u64 = 4 << 20;
 /// Parts of the paths of frames that are not the learner's.
-const FOREIGN: &[&str] = &["/lib/python", "<frozen", "node_modules", "node:", "<anonymous>"];
+const LIBRARY_PATHS: &[&str] = &["/lib/python", "<frozen", "node_modules", "node:", "<anonymous>"];
 /// Parts of the errors that a correct server logs when a client or a peer disappears.
-const EXPECTED: &[&str] = &["Connection", "Cancelled", "aborted", "ECONN", "EPIPE"];
+const EXPECTED_ERRORS: &[&str] = &["Connection", "Cancelled", "aborted", "ECONN", "EPIPE"];
 
 /// Describes the first exception in the logs in a directory, if there is one.
 pub(super) fn find_first_in_dir(directory: &Path) -> Option<String> {
@@ -27,7 +27,7 @@ pub(super) fn find_first_in_dir(directory: &Path) -> Option<String> {
 /// Returns the first exception's message, and its innermost frame in the learner's code.
 fn parse_first_exception(log: &str) -> Option<(String, String)> {
     let lines: Vec<_> = log.lines().collect();
-    let is_own = |frame: &&&str| !FOREIGN.iter().any(|part| frame.contains(part));
+    let is_own = |frame: &&&str| !LIBRARY_PATHS.iter().any(|part| frame.contains(part));
     let file_name = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
     let found = |(at, line): (usize, &&str)| {
         let rest = &lines[at + 1..];
@@ -43,7 +43,9 @@ fn parse_first_exception(log: &str) -> Option<(String, String)> {
         Some(((*line).to_owned(), file_name(frame.trim_end_matches([')', '{', ' ']))))
     };
     let starts = lines.iter().enumerate().filter(|(_, line)| !line.starts_with(' '));
-    starts.filter_map(found).find(|(error, _)| !EXPECTED.iter().any(|part| error.contains(part)))
+    starts
+        .filter_map(found)
+        .find(|(error, _)| !EXPECTED_ERRORS.iter().any(|part| error.contains(part)))
 }
 
 #[cfg(test)]

@@ -45,10 +45,10 @@ impl Language {
         }
     }
 
-    fn parse(word: &str) -> Result<Self, Failure> {
-        let found = Self::ALL.into_iter().find(|it| Some(it.name()) == new::language_name(word));
+    fn parse(text: &str) -> Result<Self, Failure> {
+        let found = Self::ALL.into_iter().find(|it| Some(it.name()) == new::language_name(text));
         let known = Self::ALL.map(Self::name);
-        found.ok_or_else(|| Failure::usage(unknown_name_message("session language", word, &known)))
+        found.ok_or_else(|| Failure::usage(unknown_name_message("session language", text, &known)))
     }
 
     /// Returns the language of the service in a directory, if there is one.
@@ -94,7 +94,7 @@ pub(crate) fn play(args: &PlayArgs) -> Result<u8, Failure> {
         .write_cluster_file("play", None, &status)?;
     let mut flags: Vec<&str> = args.flags.iter().map(String::as_str).collect();
     let own: Vec<_> = own.split_whitespace().chain(["--rate", "0"]).collect();
-    for default in own.chunk_by(|_, word| !word.starts_with("--")) {
+    for default in own.chunk_by(|_, arg| !arg.starts_with("--")) {
         if !flags.iter().any(|flag| flag.split('=').next() == Some(default[0])) {
             flags.extend(default);
         }

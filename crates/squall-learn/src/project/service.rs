@@ -19,12 +19,12 @@ use crate::status_line::StatusTicker;
 use crate::tools::{self, NPM, VENV_PYTHON};
 
 /// The directory for the generated cluster files, which learners can also run themselves.
-const CHECKS: &str = "checks";
+const CHECKS_DIR: &str = "checks";
 /// The name of a session's usual cluster file.
-const CLUSTER: &str = "cluster.toml";
+const CLUSTER_FILE: &str = "cluster.toml";
 /// The script beside the cluster files that starts squall, or a program in the project's directory.
-const LAUNCHER: &str = "run.sh";
-const HEADER: &str = "# Written by squall learn, which replaces this file each time.";
+const LAUNCHER_FILE: &str = "run.sh";
+const GENERATED_HEADER: &str = "# Written by squall learn, which replaces this file each time.";
 
 /// Describes the first exception that a server logged in the latest run, if there was one.
 pub(crate) fn latest_exception() -> Option<String> {
@@ -80,7 +80,7 @@ impl Service {
     fn run_flags(&self, run: &ClusterRun) -> String {
         let mut words: Vec<_> = run.flags.split_whitespace().map(str::to_owned).collect();
         if let Some(seed) = self.options.seed
-            && let Some(flag) = words.iter().position(|word| word == "--seed")
+            && let Some(flag) = words.iter().position(|arg| arg == "--seed")
         {
             words[flag + 1] = seed.to_string();
         }
@@ -91,13 +91,13 @@ impl Service {
     /// Writes the script that starts the service's programs, and returns its absolute path.
     pub(crate) fn write_launcher(&self) -> Result<PathBuf, Failure> {
         let text = format!(
-            "{HEADER}\nprogram=$1 && shift\n[ \"$program\" != squall ] || exec {} \"$@\"\n\
-             cd .. || exit\n{}",
+            "{GENERATED_HEADER}\nprogram=$1 && shift\n[ \"$program\" != squall ] || exec \
+             {} \"$@\"\ncd .. || exit\n{}",
             shell_quote(&env::current_exe()?.to_string_lossy()),
             self.command
         );
-        let path = Path::new(CHECKS).join(LAUNCHER);
-        fs::create_dir_all(CHECKS).and_then(|()| fs::write(&path, text)).map_err(|error| {
+        let path = Path::new(CHECKS_DIR).join(LAUNCHER_FILE);
+        fs::create_dir_all(CHECKS_DIR).and_then(|()| fs::write(&path, text)).map_err(|error| {
             Failure::input_output(format!("cannot write {}: {error}", path.display()))
         })?;
         Ok(std::path::absolute(path)?)
@@ -159,18 +159,18 @@ impl Service {
         template: Option<&str>,
         settings: &str,
     ) -> Result<String, Failure> {
-        let (template, label) = (template.unwrap_or(CLUSTER), self.lesson.label());
+        let (template, label) = (template.unwrap_or(CLUSTER_FILE), self.lesson.label());
         let missing = || Failure::data(format!("session {label} has no {template}"));
-        let mut text = format!("{HEADER}\n{settings}");
+        let mut text = format!("{GENERATED_HEADER}\n{settings}");
         let mut rest = self.session.file(template).ok_or_else(missing)?;
         while let Some((before, after)) = rest.split_once("<<")
             && let Some((program, after)) = after.split_once(">>")
         {
-            text.push_str(&format!("{before}sh {LAUNCHER} {program}"));
+            text.push_str(&format!("{before}sh {LAUNCHER_FILE} {program}"));
             rest = after;
         }
         self.write_launcher()?;
-        let path = format!("{CHECKS}/{label}-{name}.toml");
+        let path = format!("{CHECKS_DIR}/{label}-{name}.toml");
         fs::write(&path, text + rest)
             .map_err(|error| Failure::input_output(format!("cannot write {path}: {error}")))?;
         Ok(path)

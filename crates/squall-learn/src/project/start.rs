@@ -18,7 +18,7 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
     let (here, label) = (working_dir()?, lesson.label());
     let home = find_course_dir(&here);
     let dir = project_dir(lesson, args.dir.as_deref(), &here);
-    let shown = shell_quote(&relative_path(&dir, &here).to_string_lossy()).into_owned();
+    let dir_arg = shell_quote(&relative_path(&dir, &here).to_string_lossy()).into_owned();
     let language = select_language(args, &dir, &home)?;
     let files = session.starter_files(language.name());
     let is_present = |name: &str| dir.join(name).symlink_metadata().is_ok();
@@ -31,7 +31,7 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
     };
     if let Some(obstacle) = obstacle {
         return Err(Failure::cannot_create(format!(
-            "{shown} already contains {obstacle}, so nothing was written; choose a different \
+            "{dir_arg} already contains {obstacle}, so nothing was written; choose a different \
              directory with --dir DIR"
         )));
     }
@@ -44,9 +44,9 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
 
     let before = session.siblings().take_while(|it| it.name != lesson.name).last();
     let mut summary = match (previous, before) {
-        (None, None) => format!("Created {shown} with {}.", join_paths(own.keys().copied())),
+        (None, None) => format!("Created {dir_arg} with {}.", join_paths(own.keys().copied())),
         (None, Some(before)) => format!(
-            "Created {shown} from the solution of session {}, and added {}.",
+            "Created {dir_arg} from the solution of session {}, and added {}.",
             before.number(),
             join_paths(own.keys().copied())
         ),
@@ -70,8 +70,8 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
     let mut text = String::new();
     write_paragraph(0, &summary, &mut text);
     text.push('\n');
-    if shown != "." {
-        text.push_str(&format!("  cd {shown}\n"));
+    if dir_arg != "." {
+        text.push_str(&format!("  cd {dir_arg}\n"));
     }
     text.push_str("  squall learn check     test your service\n");
     text.push_str("  squall learn play      run it, and inject faults by hand\n");
@@ -117,7 +117,7 @@ fn select_language(args: &StartArgs, dir: &Path, home: &Path) -> Result<Language
     }
 }
 
-/// Returns the path from `here` to `folder`, if that is short.
+/// Returns the path from `here` to `dir`, if that is short.
 fn relative_path(dir: &Path, here: &Path) -> PathBuf {
     let sibling = here.parent().and_then(|parent| dir.strip_prefix(parent).ok());
     match (dir.strip_prefix(here), sibling) {

@@ -18,7 +18,7 @@ use squall_workbench::process_spec;
 use squall_world::{ClockKind, DataSnapshot, ProcessSpec, StandaloneError, StandaloneProcess};
 use tempfile::TempDir;
 
-use super::Subject;
+use super::TestedProgram;
 use super::http::HttpHarness;
 use super::values::{to_json, to_lua};
 
@@ -31,8 +31,8 @@ const STEPS_MAX: usize = 14;
 /// A node's name, its program and environment, and whether to wait for its port.
 type StartRequest = (String, String, BTreeMap<String, String>, bool);
 
-pub(super) struct Host {
-    subject: Subject,
+pub(super) struct ProgramHost {
+    subject: TestedProgram,
     dir: TempDir,
     process: Option<StandaloneProcess>,
     /// Only for a service.
@@ -49,10 +49,12 @@ pub(super) struct Host {
     pub(super) error: Option<StandaloneError>,
 }
 
-impl Host {
-    pub(super) fn new(subject: Subject) -> std::io::Result<Self> {
+impl ProgramHost {
+    pub(super) fn new(subject: TestedProgram) -> std::io::Result<Self> {
         Ok(Self {
-            http: matches!(subject, Subject::Service(_)).then(HttpHarness::new).transpose()?,
+            http: matches!(subject, TestedProgram::Service(_))
+                .then(HttpHarness::new)
+                .transpose()?,
             subject,
             dir: TempDir::with_prefix("squall-rule-")?,
             process: None,
@@ -98,11 +100,11 @@ impl Host {
         env: BTreeMap<String, String>,
     ) -> Result<ProcessSpec> {
         let mut spec = match &self.subject {
-            Subject::Node(plan) => {
+            TestedProgram::Node(plan) => {
                 let spec = process_spec(plan, name, self.dir.path()).map_err(Error::runtime)?;
                 spec.ok_or_else(|| Error::runtime("there is no program"))?
             }
-            Subject::Service(launcher) => {
+            TestedProgram::Service(launcher) => {
                 let (data, port) = (self.dir.path().join(name), self.http.as_ref());
                 let port = port.map(|http| http.address.port().to_string()).unwrap_or_default();
                 let usual = [("HOST", "127.0.0.1".into()), ("PORT", port.into())];
@@ -207,18 +209,18 @@ impl Host {
     }
 }
 
-impl Subject {
+impl TestedProgram {
     pub(super) fn uses_virtual_time(&self) -> bool {
         matches!(self, Self::Node(plan) if plan.clock == ClockKind::Virtual)
     }
 }
 
 /// Defines the table `host`, and the globals that need no Lua code.
-pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<Host>>) -> Result<()> {
+pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Result<()> {
     fn define_function<A: FromLuaMulti, R: IntoLuaMulti>(
-        (lua, host, table): (&Lua, &Rc<RefCell<Host>>, &Table),
+        (lua, host, table): (&Lua, &Rc<RefCell<ProgramHost>>, &Table),
         name: &str,
-        call: impl Fn(&Lua, &mut Host, A) -> Result<R> + 'static,
+        call: impl Fn(&Lua, &mut ProgramHost, A) -> Result<R> + 'static,
     ) -> Result<()> {
         let host = Rc::clone(host);
         table.set(name, lua.create_function(move |lua, it| call(lua, &mut host.borrow_mut(), it))?)
@@ -246,7 +248,7 @@ pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<Host>>) -> Result<()>
         Ok(())
     })?;
     define_function(private, "tear", |_, host, ()| {
-        Ok(host.snapshot.take().is_some_and(|snapshot| snapshot.tear(1).unwrap_or(false)))
+        Ok(host.snapshot.take().is_some_and(|snapshot| snapshot.tear_write(1).unwrap_or(false)))
     })?;
     define_function(private, "kill", |_, host, ()| {
         host.kill();

@@ -23,11 +23,11 @@ use squall_terminal::out::{COLUMNS, Painter, escape_for_display, write_paragraph
 use squall_terminal::stop;
 use squall_world::{ClockKind, Plan, StandaloneError};
 
-use self::host::Host;
+use self::host::ProgramHost;
 use crate::course::Lesson;
 
 /// The file with a lesson's rules.
-pub(crate) const FILE: &str = "rules.lua";
+pub(crate) const RULES_FILE: &str = "rules.lua";
 const PRELUDE: &str = include_str!("prelude.lua");
 /// The number of failures in real time after which a rule counts as broken.
 const REAL_TIME_ATTEMPTS: usize = 3;
@@ -39,7 +39,7 @@ const LOG_LINES_MAX: usize = 6;
 
 /// The program under test.
 #[derive(Clone, Debug)]
-pub(crate) enum Subject {
+pub(crate) enum TestedProgram {
     /// A node, which is started as in this plan.
     Node(Arc<Plan>),
     /// An HTTP service, with the absolute path of the script that starts its programs.
@@ -76,7 +76,7 @@ enum AttemptOutcome {
 
 impl Rules<'_> {
     /// Returns the first rule that the program breaks.
-    pub(crate) fn check(&self, subject: &Subject) -> Result<Option<Violation>, Failure> {
+    pub(crate) fn check(&self, subject: &TestedProgram) -> Result<Option<Violation>, Failure> {
         let count = self.load(subject).map_err(invalid_script_error)?.2.len();
         let (next, end) = (AtomicUsize::new(0), AtomicUsize::new(count));
         let work = || -> Result<Option<(usize, Violation)>, Failure> {
@@ -98,7 +98,11 @@ impl Rules<'_> {
         Ok(found.into_iter().flatten().min_by_key(|(index, _)| *index).map(|(_, found)| found))
     }
 
-    fn check_rule(&self, mut subject: Subject, index: usize) -> Result<Option<Violation>, Failure> {
+    fn check_rule(
+        &self,
+        mut subject: TestedProgram,
+        index: usize,
+    ) -> Result<Option<Violation>, Failure> {
         let mut failures = 0;
         loop {
             match self.attempt_rule(&subject, index).map_err(invalid_script_error)? {
@@ -113,7 +117,7 @@ impl Rules<'_> {
                     }
                 }
                 AttemptOutcome::NeedsRealTime => {
-                    if let Subject::Node(plan) = &mut subject {
+                    if let TestedProgram::Node(plan) = &mut subject {
                         Arc::make_mut(plan).clock = ClockKind::Wall;
                     }
                 }
@@ -122,9 +126,12 @@ impl Rules<'_> {
     }
 
     /// Runs the script in a new interpreter, and returns the star's rules.
-    fn load(&self, subject: &Subject) -> mlua::Result<(Lua, Rc<RefCell<Host>>, Vec<Table>)> {
+    fn load(
+        &self,
+        subject: &TestedProgram,
+    ) -> mlua::Result<(Lua, Rc<RefCell<ProgramHost>>, Vec<Table>)> {
         let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, LuaOptions::new())?;
-        let host = Rc::new(RefCell::new(Host::new(subject.clone())?));
+        let host = Rc::new(RefCell::new(ProgramHost::new(subject.clone())?));
         values::install_globals(&lua)?;
         host::install_globals(&lua, &host)?;
         lua.globals().set("from_scratch", self.is_strict)?;
@@ -136,7 +143,7 @@ impl Rules<'_> {
         Ok((lua, host, rules))
     }
 
-    fn attempt_rule(&self, subject: &Subject, index: usize) -> mlua::Result<AttemptOutcome> {
+    fn attempt_rule(&self, subject: &TestedProgram, index: usize) -> mlua::Result<AttemptOutcome> {
         let (lua, host, rules) = self.load(subject)?;
         let protected: Function = lua.globals().get("pcall")?;
         let (is_ok, error): (bool, Value) =
@@ -157,7 +164,7 @@ impl Rules<'_> {
             }
         };
         let log = host.read_log();
-        let has_trace = ["Traceback", "Error", "panic"].iter().any(|word| log.contains(word));
+        let has_trace = ["Traceback", "Error", "panic"].iter().any(|marker| log.contains(marker));
         let lines = log.lines().rev().take(LOG_LINES_MAX).map(str::to_owned);
         let mut log: Vec<_> = lines.filter(|_| has_trace || host.error.is_some()).collect();
         log.reverse();
@@ -169,9 +176,9 @@ impl Rules<'_> {
 /// Runs the script of an earlier lesson.
 #[expect(clippy::needless_pass_by_value, reason = "Lua passes its arguments by value")]
 fn include_script(lua: &Lua, lesson: String) -> mlua::Result<()> {
-    let script = Lesson::find(&lesson).ok().and_then(|it| it.file(FILE));
+    let script = Lesson::find(&lesson).ok().and_then(|it| it.file(RULES_FILE));
     let script = script.ok_or_else(|| mlua::Error::runtime(format!("{lesson} has no rules")))?;
-    lua.load(script).set_name(format!("={lesson}/{FILE}")).exec()
+    lua.load(script).set_name(format!("={lesson}/{RULES_FILE}")).exec()
 }
 
 fn invalid_script_error(error: mlua::Error) -> Failure {

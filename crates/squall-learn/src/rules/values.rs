@@ -4,13 +4,13 @@ use mlua::{Lua, Result, Table, Value};
 use serde_json::{Map, Number, Value as Json};
 
 /// The name in the registry of the metatable that marks a table as a list, even if it is empty.
-const LIST: &str = "list";
+const LIST_METATABLE: &str = "list";
 /// Maximum nesting depth, which a table that contains itself would exceed.
 const DEPTH_MAX: usize = 128;
 
 /// Defines `null`, `list`, `is_list` and `show`.
 pub(super) fn install_globals(lua: &Lua) -> Result<()> {
-    lua.set_named_registry_value(LIST, lua.create_table()?)?;
+    lua.set_named_registry_value(LIST_METATABLE, lua.create_table()?)?;
     let globals = lua.globals();
     globals.set("null", Value::NULL)?;
     globals.set("list", lua.create_function(mark_as_list)?)?;
@@ -20,7 +20,7 @@ pub(super) fn install_globals(lua: &Lua) -> Result<()> {
 }
 
 fn mark_as_list(lua: &Lua, table: Table) -> Result<Table> {
-    table.set_metatable(Some(lua.named_registry_value(LIST)?))?;
+    table.set_metatable(Some(lua.named_registry_value(LIST_METATABLE)?))?;
     Ok(table)
 }
 

@@ -41,8 +41,8 @@ use squall_terminal::out::print_stdout;
 
 /// The content security policy: pages may load resources from this server and submit forms to run
 /// commands.
-const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; \
-                      base-uri 'none'; form-action 'self' http://127.0.0.1:*; \
+const SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; script-src \
+                      'self'; base-uri 'none'; form-action 'self' http://127.0.0.1:*; \
                       frame-ancestors 'none'";
 /// Maximum size of a form submission, in bytes.
 const FORM_BYTES_MAX: usize = 4 << 10;
@@ -87,7 +87,7 @@ async fn guard_request(request: Request, next: middleware::Next) -> Response {
         return squall_web::misdirected_response();
     }
     let mut response = next.run(request).await;
-    squall_web::add_security_headers(&mut response, POLICY);
+    squall_web::add_security_headers(&mut response, SECURITY_POLICY);
     // With `no-referrer`, browsers would hide the origin of form submissions.
     response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
     response
@@ -137,21 +137,21 @@ struct WatchRequest {
 async fn handle_watch(
     State(site): State<Arc<Site>>,
     headers: HeaderMap,
-    Form(asked): Form<WatchRequest>,
+    Form(form): Form<WatchRequest>,
 ) -> Response {
-    if asked.key != site.key || !squall_web::is_same_origin(&headers) {
+    if form.key != site.key || !squall_web::is_same_origin(&headers) {
         return (StatusCode::FORBIDDEN, "reload the lesson and try again\n").into_response();
     }
-    let Ok(lesson) = Lesson::find(&asked.lesson) else {
+    let Ok(lesson) = Lesson::find(&form.lesson) else {
         return StatusCode::NOT_FOUND.into_response();
     };
     let command = ShellCommand::extract_all(lesson)
         .into_iter()
-        .nth(asked.command)
+        .nth(form.command)
         .filter(ShellCommand::is_watchable);
     let Some(command) = command else { return StatusCode::NOT_FOUND.into_response() };
     // The page uses this to open just before the failure, and to link back to the command.
-    let origin = format!("lesson={}/{}/{}", site.port, lesson.name, asked.command);
+    let origin = format!("lesson={}/{}/{}", site.port, lesson.name, form.command);
     match tokio::task::spawn_blocking(move || start_live_run(&command)).await {
         Ok(Ok(address)) => Redirect::to(&format!("{address}&{origin}")).into_response(),
         Ok(Err(failure)) => (StatusCode::BAD_REQUEST, failure.into_text()).into_response(),

@@ -5,7 +5,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::markup;
 use crate::course::{Lesson, LessonMetadata, lessons, sessions};
-use crate::guides::{GUIDES, Guide, LISTED};
+use crate::guides::{GUIDES, Guide, LISTED_COUNT};
 use crate::learning_paths::{LearningPath, MEETING_FORMAT};
 use crate::overview::{format_stars, next_lesson, sections, selected_path};
 use crate::progress::Progress;
@@ -52,8 +52,8 @@ pub(super) fn render_guide(guide: &Guide, progress: &Progress) -> Markup {
 
 /// Renders the home page.
 pub(super) fn render_index(progress: &Progress) -> Markup {
-    let shown: Vec<_> = sections(progress).into_iter().flat_map(|it| it.lessons).collect();
-    let next = next_lesson(&shown, progress);
+    let listed: Vec<_> = sections(progress).into_iter().flat_map(|it| it.lessons).collect();
+    let next = next_lesson(&listed, progress);
     let content = html! {
         h1 { "Learn to build distributed systems" }
         p.lead {
@@ -192,14 +192,14 @@ fn render_language_menu(here: Option<&Lesson>) -> Markup {
 
 fn render_sidebar(progress: &Progress, here: Option<&Lesson>) -> Markup {
     let sections = sections(progress);
-    let shown = || sections.iter().flat_map(|section| &section.lessons);
-    let done = shown().filter(|lesson| progress.is_done(lesson)).count();
+    let listed = || sections.iter().flat_map(|section| &section.lessons);
+    let done = listed().filter(|lesson| progress.is_done(lesson)).count();
     html! {
         h2 {
             @if let Some(path) = selected_path(progress) { "Path: " (path.name) }
             @else { "All lessons" }
         }
-        p { (done) " of " (shown().count()) " done" }
+        p { (done) " of " (listed().count()) " done" }
         @for section in &sections {
             h3 { (section.title) }
             ul { @for lesson in &section.lessons {
@@ -207,7 +207,7 @@ fn render_sidebar(progress: &Progress, here: Option<&Lesson>) -> Markup {
             } }
         }
         h3 { "Guides" }
-        ul { @for guide in &GUIDES[..LISTED] {
+        ul { @for guide in &GUIDES[..LISTED_COUNT] {
             li { a href={ "/" (guide.name) } { span.number {} span.name { (guide.label()) } } }
         } }
     }

@@ -73,8 +73,8 @@ impl Predictions {
     pub(super) fn render_choices(&self) -> Option<Markup> {
         let [table, row, cell] = self.position;
         let answer = self.answers()?.get(row - 1)?.get(cell - 1)?.to_lowercase();
-        let is_right = |choice: &&String| answer.contains(&choice.to_lowercase());
-        let right = self.choices.iter().filter(is_right).max_by_key(|choice| choice.len());
+        let is_correct = |choice: &&String| answer.contains(&choice.to_lowercase());
+        let right = self.choices.iter().filter(is_correct).max_by_key(|choice| choice.len());
         (row > 1 && self.tables[table - 1][row - 1][cell - 1].is_empty()).then(|| {
             html! {
                 div.pills role="group" aria-label="Your prediction" {

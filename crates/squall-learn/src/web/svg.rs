@@ -5,13 +5,13 @@ use maud::{Markup, html};
 use crate::diagram::{Diagram, Step};
 
 /// The approximate width of a character in pixels, used to keep labels clear of the next lifeline.
-const LETTER: usize = 8;
+const CHAR_WIDTH: usize = 8;
 /// Minimum distance between two lifelines, in pixels.
 const GAP_MIN: usize = 110;
 /// Layout sizes in pixels: the header, a message row, a line of a note, and the margin.
-const HEAD: usize = 44;
-const ROW: usize = 30;
-const NOTE_LINE: usize = 17;
+const HEADER_HEIGHT: usize = 44;
+const ROW_HEIGHT: usize = 30;
+const NOTE_LINE_HEIGHT: usize = 17;
 const MARGIN: usize = 12;
 
 /// Renders the diagram, with a text description of its steps for screen readers.
@@ -20,17 +20,17 @@ pub(super) fn render(diagram: &Diagram) -> Markup {
     let name_width =
         |at: usize| diagram.participants.get(at).map_or(0, |name| text_width(name) + 20);
     let last = diagram.participants.len().saturating_sub(1);
-    let wide = places.last().copied().unwrap_or(0)
+    let total_width = places.last().copied().unwrap_or(0)
         + (name_width(last) / 2).max(note_overhang(diagram, last));
-    let wide = wide + MARGIN;
-    let (steps, high) = render_steps(diagram, &places);
-    let told = diagram.render_text(0).join(". ");
+    let total_width = total_width + MARGIN;
+    let (steps, total_height) = render_steps(diagram, &places);
+    let alt_text = diagram.render_text(0).join(". ");
     html! {
         figure.diagram {
-            svg viewBox=(format!("0 0 {wide} {high}")) width=(wide)
-                role="img" aria-label=(told) {
+            svg viewBox=(format!("0 0 {total_width} {total_height}")) width=(total_width)
+                role="img" aria-label=(alt_text) {
                 @for (at, (name, x)) in diagram.participants.iter().zip(&places).enumerate() {
-                    path.lifeline d=(format!("M{x} 30V{}", high - 4)) {}
+                    path.lifeline d=(format!("M{x} 30V{}", total_height - 4)) {}
                     rect.participant x=(x - name_width(at) / 2) y="4" width=(name_width(at))
                         height="26" rx="6" {}
                     text x=(x) y="17" { (name) }
@@ -42,7 +42,7 @@ pub(super) fn render(diagram: &Diagram) -> Markup {
 }
 
 fn text_width(text: &str) -> usize {
-    text.chars().count() * LETTER
+    text.chars().count() * CHAR_WIDTH
 }
 
 /// Returns the x coordinate of each lifeline, spaced so that all labels fit.
@@ -81,26 +81,26 @@ fn note_overhang(diagram: &Diagram, at: usize) -> usize {
 }
 
 fn render_steps(diagram: &Diagram, places: &[usize]) -> (Markup, usize) {
-    let mut y = HEAD;
+    let mut y = HEADER_HEIGHT;
     let mut parts = Vec::new();
     for step in &diagram.steps {
         match step {
             Step::Message { from, to, text, is_lost } => {
                 parts.push(render_message((places[*from], places[*to]), y, text, *is_lost));
-                y += ROW;
+                y += ROW_HEIGHT;
             }
             Step::Note { first, last, lines } => {
                 let middle = usize::midpoint(places[*first], places[*last]);
-                let wide = lines.iter().map(|line| text_width(line)).max().unwrap_or(0) + 16;
-                let high = lines.len() * NOTE_LINE + 8;
+                let box_width = lines.iter().map(|line| text_width(line)).max().unwrap_or(0) + 16;
+                let box_height = lines.len() * NOTE_LINE_HEIGHT + 8;
                 parts.push(html! {
-                    rect.note x=(middle.saturating_sub(wide / 2)) y=(y) width=(wide) height=(high)
-                        rx="4" {}
+                    rect.note x=(middle.saturating_sub(box_width / 2)) y=(y)
+                        width=(box_width) height=(box_height) rx="4" {}
                     @for (at, line) in lines.iter().enumerate() {
-                        text.note x=(middle) y=(y + 13 + at * NOTE_LINE) { (line) }
+                        text.note x=(middle) y=(y + 13 + at * NOTE_LINE_HEIGHT) { (line) }
                     }
                 });
-                y += high + 10;
+                y += box_height + 10;
             }
         }
     }

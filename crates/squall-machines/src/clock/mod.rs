@@ -27,7 +27,7 @@ impl Clock {
     ///
     /// # Errors
     /// Fails if they cannot, or if libfaketime is not installed.
-    pub fn check(backend: Backend) -> Result<(), Unavailable> {
+    pub fn check_supported(backend: Backend) -> Result<(), Unavailable> {
         if backend == Backend::Compose || !cfg!(target_os = "linux") {
             let why = "libfaketime cannot be loaded into these servers".to_owned();
             return Err(Unavailable { why, remedy: "use a TOML file on Linux" });
@@ -41,7 +41,7 @@ impl Clock {
     /// Creates the clock of a node, with no offset.
     ///
     /// # Errors
-    /// Fails if [`Clock::check`] does, or if the clock's files cannot be written.
+    /// Fails if [`Clock::check_supported`] does, or if the clock's files cannot be written.
     pub fn create(machines: &Machines, node: usize) -> io::Result<Self> {
         let library =
             find_libfaketime().ok_or_else(|| io::Error::other(format!("{LIBRARY} is missing")))?;

@@ -10,7 +10,7 @@ use serde_json::Value;
 /// Maximum size of the files in one bind mount. A larger one is refused.
 const BYTES_MAX: u64 = 2 << 30;
 /// The kernel's file systems, which cannot be copied. They are mounted read-only.
-const SYSTEM: [&str; 5] = ["/dev", "/proc", "/sys", "/run", "/var/run"];
+const SYSTEM_PATHS: [&str; 5] = ["/dev", "/proc", "/sys", "/run", "/var/run"];
 
 /// Returns the host path of a bind mount, and whether it is writable.
 pub(super) fn bind_source(volume: &Value) -> Option<(&str, bool)> {
@@ -30,7 +30,7 @@ fn unescape_path(source: &str) -> PathBuf {
 
 fn is_system_path(path: &Path) -> bool {
     let is_special = path.metadata().is_ok_and(|it| !it.is_dir() && !it.is_file());
-    is_special || path.parent().is_none() || SYSTEM.iter().any(|it| path.starts_with(it))
+    is_special || path.parent().is_none() || SYSTEM_PATHS.iter().any(|it| path.starts_with(it))
 }
 
 /// The paths that are replaced by copies. None is inside another.

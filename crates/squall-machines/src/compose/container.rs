@@ -14,7 +14,7 @@ use crate::{Change, Exit, Status};
 
 /// An entry in a service's queue.
 #[derive(Debug)]
-pub(super) enum Job {
+pub(super) enum ContainerJob {
     Apply(Change),
     Notify(oneshot::Sender<()>),
 }
@@ -29,13 +29,13 @@ pub(super) struct Container {
 
 impl Container {
     /// Starts the task that applies changes to the container, in order.
-    pub(super) fn spawn_controller(self) -> UnboundedSender<Job> {
+    pub(super) fn spawn_controller(self) -> UnboundedSender<ContainerJob> {
         let (sender, mut jobs) = unbounded_channel();
         spawn_local(async move {
             while let Some(job) = jobs.recv().await {
                 match job {
-                    Job::Apply(change) => self.apply(change).await,
-                    Job::Notify(done) => done.send(()).unwrap_or_default(),
+                    ContainerJob::Apply(change) => self.apply(change).await,
+                    ContainerJob::Notify(done) => done.send(()).unwrap_or_default(),
                 }
             }
         });

@@ -7,11 +7,11 @@ use serde_json::{Map, Value, json};
 use squall_config::Entry;
 
 use super::bind_mounts::{self, MountCopies};
-use super::replicas::{self, REPLICA};
+use super::replicas::{self, REPLICA_KEY};
 use super::{capture_output, find_compose_command, run_docker};
 
 /// The keys of a service that conflict with a holder's network, or would hide a fault.
-const REPLACED: &[&str] = &[
+const REPLACED_KEYS: &[&str] = &[
     "networks",
     "ports",
     "expose",
@@ -26,10 +26,10 @@ const REPLACED: &[&str] = &[
     "mac_address",
     "logging",
     "x-squall",
-    REPLICA,
+    REPLICA_KEY,
 ];
 /// The files that Compose reads by default. It merges `NAME.override.yaml` into them.
-const DEFAULT_NAMES: [&str; 2] = ["compose", "docker-compose"];
+const DEFAULT_FILE_NAMES: [&str; 2] = ["compose", "docker-compose"];
 
 /// A Compose file with its variables, includes and defaults resolved.
 #[derive(Clone, Debug)]
@@ -95,9 +95,9 @@ impl Service {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         let networks =
             object_fields(&service["networks"]).flat_map(|(_, it)| array_items(&it["aliases"]));
-        let own = [&service["hostname"], &service["container_name"], &service[REPLICA]["of"]];
+        let own = [&service["hostname"], &service["container_name"], &service[REPLICA_KEY]["of"]];
         let own =
-            own.into_iter().chain(networks).chain(array_items(&service[REPLICA]["containers"]));
+            own.into_iter().chain(networks).chain(array_items(&service[REPLICA_KEY]["containers"]));
         let links = object_fields(all).flat_map(|(_, other)| array_items(&other["links"]));
         let links = links.filter_map(|link| link.as_str()?.strip_prefix(name)?.strip_prefix(':'));
         let aliases = links.map(str::to_owned).chain(own.filter_map(text));
@@ -135,7 +135,8 @@ impl ComposeFile {
         config.args(overrides.iter().flat_map(|it| [Path::new("--file"), it])).arg("config");
         file.resolved =
             Entry::from_yaml(&capture_output(&mut config)?).map_err(|error| error.text)?.json();
-        let services = replicas::expand(&file.resolved["services"], &default_project_name(path))?;
+        let services =
+            replicas::expand_replicas(&file.resolved["services"], &default_project_name(path))?;
         file.resolved = file.resolved.as_object().cloned().unwrap_or_default().into();
         file.resolved["services"] = services;
         let all = &file.resolved["services"];
@@ -149,7 +150,7 @@ impl ComposeFile {
     /// Returns the file that `docker compose up` would merge into the one at `path`, if it exists.
     #[must_use]
     pub fn find_override_file(path: &Path) -> Option<PathBuf> {
-        let stem = path.file_stem()?.to_str().filter(|stem| DEFAULT_NAMES.contains(stem))?;
+        let stem = path.file_stem()?.to_str().filter(|stem| DEFAULT_FILE_NAMES.contains(stem))?;
         let named = |extension| path.with_file_name(format!("{stem}.override.{extension}"));
         ["yaml", "yml"].into_iter().map(named).find(|file| file.is_file())
     }
@@ -157,7 +158,7 @@ impl ComposeFile {
     /// Returns the name under which the file declares a service, or the service of a replica.
     #[must_use]
     pub fn declared_name(&self, service: &str) -> &str {
-        self.resolved["services"][service][REPLICA]["of"].as_str().unwrap_or_default()
+        self.resolved["services"][service][REPLICA_KEY]["of"].as_str().unwrap_or_default()
     }
 
     /// Returns a service's image, or else its build context.
@@ -215,8 +216,8 @@ impl ComposeFile {
         let mut services = Map::new();
         for (node, Service { name, .. }) in self.services.iter().enumerate() {
             let original = object_fields(&self.resolved["services"][name]);
-            let kept = original.filter(|(key, _)| !REPLACED.contains(&key.as_str()));
-            let mut service: Value = kept.map(|(key, it)| (key.clone(), it.clone())).collect();
+            let retained = original.filter(|(key, _)| !REPLACED_KEYS.contains(&key.as_str()));
+            let mut service: Value = retained.map(|(key, it)| (key.clone(), it.clone())).collect();
             service["network_mode"] = format!("container:{}", self.holder_name(node)).into();
             service["container_name"] = self.container_name(node).into();
             service["restart"] = "no".into();

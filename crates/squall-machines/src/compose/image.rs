@@ -8,16 +8,17 @@ use std::{env, fs, io};
 use super::{capture_output, run_docker};
 
 /// The image that `deploy/Dockerfile` builds, for computers on which squall is not a Linux program.
-const PREBUILT: &str = "squall";
+const PREBUILT_IMAGE: &str = "squall";
 
 /// Builds an image from this executable and its libraries, so that nothing is downloaded. Returns
 /// the image's name.
 pub(super) fn build(tag: &str, context: &Path) -> Result<String, String> {
     if !cfg!(target_os = "linux") {
-        return run_docker(["image", "inspect", PREBUILT]).map(|_| PREBUILT.to_owned()).map_err(|_| {
+        let inspection = run_docker(["image", "inspect", PREBUILT_IMAGE]);
+        return inspection.map(|_| PREBUILT_IMAGE.to_owned()).map_err(|_| {
             format!(
-                "the image {PREBUILT} is missing; in squall's source directory, run: docker build \
-                 -t {PREBUILT} -f deploy/Dockerfile ."
+                "the image {PREBUILT_IMAGE} is missing; in squall's source directory, run: docker \
+                 build -t {PREBUILT_IMAGE} -f deploy/Dockerfile ."
             )
         });
     }
@@ -34,7 +35,7 @@ fn populate_build_context(context: &Path) -> io::Result<()> {
     fs::copy(&squall, root.join("squall"))?;
     // `ldd` fails on a static executable, which needs no libraries.
     let libraries = capture_output(Command::new("ldd").arg(&squall)).unwrap_or_default();
-    for library in libraries.split_whitespace().filter_map(|word| word.strip_prefix('/')) {
+    for library in libraries.split_whitespace().filter_map(|token| token.strip_prefix('/')) {
         let copy = root.join(library);
         fs::create_dir_all(copy.parent().unwrap_or(&root))?;
         fs::copy(Path::new("/").join(library), copy)?;

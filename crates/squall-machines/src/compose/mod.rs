@@ -25,7 +25,7 @@ use tokio::task::spawn_blocking;
 
 use self::bind_mounts::MountCopies;
 pub(crate) use self::bind_mounts::copy_tree;
-use self::container::{Container, Job};
+use self::container::{Container, ContainerJob};
 pub use self::file::{ComposeFile, Service};
 use crate::protocol::Role;
 use crate::switch::{Address, RETRANSMISSION_LIMIT};
@@ -34,7 +34,7 @@ use crate::{Change, Exit};
 /// Waits for stdin to close, then removes the project named `$1` and its directory `$2`. `$3` is
 /// the role that removes the copies of bind mounts, which may belong to other users. The remaining
 /// arguments are the Compose command. The last line of input names a process group to kill first.
-const CLEAN_UP: &str = r#"
+const CLEANUP_SCRIPT: &str = r#"
 project=$1 dir=$2 clear=$3
 shift 3
 while read -r line; do running=$line; done
@@ -138,7 +138,7 @@ pub(crate) struct Project {
     /// Removes the project when its stdin closes, even if squall is killed.
     cleanup_process: std::cell::RefCell<Child>,
     /// Each service's queue of changes, which Docker must apply in order.
-    changes: Vec<UnboundedSender<Job>>,
+    changes: Vec<UnboundedSender<ContainerJob>>,
     containers: Vec<Container>,
     /// Whether Compose has begun to start the services, but has not succeeded.
     is_starting: Cell<bool>,
@@ -155,7 +155,7 @@ impl Project {
         let ([_, clear], mut cleanup_process) =
             (Role::Clear("/project/binds".into()).args(), Command::new("/bin/sh"));
         cleanup_process
-            .args(["-c", CLEAN_UP, "sh", &file.project])
+            .args(["-c", CLEANUP_SCRIPT, "sh", &file.project])
             .arg(&dir)
             .arg(clear)
             .args(file.command);
@@ -245,13 +245,13 @@ impl Project {
     }
 
     pub(crate) fn queue_change(&self, node: usize, change: Change) {
-        self.changes[node].send(Job::Apply(change)).ok();
+        self.changes[node].send(ContainerJob::Apply(change)).ok();
     }
 
     /// Waits until Docker has applied all changes to a service.
     pub(crate) async fn wait_for_changes(&self, node: usize) {
         let (sender, done) = oneshot::channel();
-        self.changes[node].send(Job::Notify(sender)).ok();
+        self.changes[node].send(ContainerJob::Notify(sender)).ok();
         done.await.ok();
     }
 

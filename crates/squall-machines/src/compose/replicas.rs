@@ -6,11 +6,11 @@ use super::file::{array_items, object_fields};
 use crate::NODES_MAX;
 
 /// The key under which a replica records its service and its other host names.
-pub(super) const REPLICA: &str = "x-squall-replica";
+pub(super) const REPLICA_KEY: &str = "x-squall-replica";
 
 /// Replaces a service `db` that has several replicas with `db-1`, `db-2` and so on, and removes one
 /// that has none. `project` is the name that Compose would put in the names of their containers.
-pub(super) fn expand(services: &Value, project: &str) -> Result<Value, String> {
+pub(super) fn expand_replicas(services: &Value, project: &str) -> Result<Value, String> {
     let count = |service: &Value| {
         service["deploy"]["replicas"].as_u64().or(service["scale"].as_u64()).unwrap_or(1)
     };
@@ -39,7 +39,7 @@ pub(super) fn expand(services: &Value, project: &str) -> Result<Value, String> {
         }
         for (index, replica) in (1..).zip(names(name)) {
             let containers = ['-', '_'].map(|it| format!("{project}{it}{name}{it}{index}"));
-            service[REPLICA] = json!({ "of": name, "containers": containers });
+            service[REPLICA_KEY] = json!({ "of": name, "containers": containers });
             if expanded.insert(replica.clone(), service.clone()).is_some() {
                 return Err(format!("{replica} is the name of a service and of a replica"));
             }

@@ -46,9 +46,9 @@ pub(super) fn apply(dir: &Path, damage: Damage, seed: u64) -> io::Result<Option<
                 format!("flipped a bit of byte {offset} in {name}")
             }
             Damage::Truncation => {
-                let kept = length - 1 - random.below(length.min(TRUNCATED_BYTES_MAX));
-                file.set_len(kept)?;
-                format!("truncated {name} to {kept} of the {length} bytes in use")
+                let new_len = length - 1 - random.below(length.min(TRUNCATED_BYTES_MAX));
+                file.set_len(new_len)?;
+                format!("truncated {name} to {new_len} of the {length} bytes in use")
             }
         };
         return file.sync_all().map(|()| Some(description));

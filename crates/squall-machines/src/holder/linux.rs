@@ -35,7 +35,7 @@ fn enter_user_namespace(id: u32, others: CloneFlags) -> io::Result<()> {
 }
 
 /// Runs the holder in new namespaces. Only a child process can enter a new PID namespace.
-pub(super) fn isolate(identity: &Identity) -> io::Result<()> {
+pub(super) fn run_in_namespaces(identity: &Identity) -> io::Result<()> {
     let others = CloneFlags::CLONE_NEWPID
         | CloneFlags::CLONE_NEWNET
         | CloneFlags::CLONE_NEWUTS
@@ -53,7 +53,7 @@ pub(super) fn init(identity: &Identity) -> io::Result<Devices> {
         .and_then(|()| mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none))
         .map_err(error_context("create a mount namespace"))?;
     sethostname(name).map_err(error_context("set the host name"))?;
-    let size = format!("size={},mode=700", disk::BYTES_MAX);
+    let size = format!("size={},mode=700", disk::CAPACITY_BYTES);
     let tmpfs = |at: &Path| mount(none, at, Some("tmpfs"), MsFlags::empty(), Some(size.as_str()));
     tmpfs(dir).map_err(error_context("mount a data directory"))?;
     let file = dir.join("hosts");
@@ -70,7 +70,7 @@ pub(super) fn init(identity: &Identity) -> io::Result<Devices> {
     fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0").ok();
     fs::write(RETRANSMISSION_LIMIT.path, RETRANSMISSION_LIMIT.value).ok();
     let power = PowerSwitch::default();
-    let network = Some(network::connect(addresses, &power, Some(*connection))?);
+    let network = Some(network::create_device(addresses, &power, Some(*connection))?);
     let disk = can_lose_power.then(|| disk::mount(dir, power.clone())).transpose()?;
     Ok(Devices { network, disk, power })
 }

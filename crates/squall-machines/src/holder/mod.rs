@@ -78,12 +78,14 @@ pub fn main(role: &str) -> io::Result<()> {
     match serde_json::from_str(role)? {
         Role::Plain(dir) => with_private_dir(&dir, || serve(Devices::default(), false)),
         #[cfg(target_os = "linux")]
-        Role::Isolate(identity) => with_private_dir(&identity.dir, || linux::isolate(&identity)),
+        Role::Isolate(identity) => {
+            with_private_dir(&identity.dir, || linux::run_in_namespaces(&identity))
+        }
         #[cfg(target_os = "linux")]
         Role::Init(identity) => serve(linux::init(&identity)?, true),
         #[cfg(target_os = "linux")]
         Role::Container(addresses) => {
-            let network = Some(network::connect(&addresses, &PowerSwitch::default(), None)?);
+            let network = Some(network::create_device(&addresses, &PowerSwitch::default(), None)?);
             serve(Devices { network, ..Devices::default() }, false)
         }
         Role::Copy { from, to } => crate::compose::copy_tree(&from, &to),

@@ -19,8 +19,8 @@ use crate::switch::Address;
 const MTU: u16 = 65_000;
 
 /// Creates the device, and returns the function that injects packets from the switch. While the
-/// power is off, only packets to and from `guest` pass.
-pub(super) fn connect(
+/// power is off, only packets to and from `connection` pass.
+pub(super) fn create_device(
     addresses: &[Address],
     power: &PowerSwitch,
     connection: Option<Ipv4Addr>,
@@ -72,9 +72,9 @@ fn add_address(interface: u32, Address { ip, prefix }: Address) -> nix::Result<(
 
 fn send_netlink(kind: u16, body: &[u8]) -> nix::Result<()> {
     const HEADER_BYTES: usize = 16;
-    const REQUEST: u16 = 1;
+    const NLM_F_REQUEST: u16 = 1;
     let length = u32::try_from(HEADER_BYTES + body.len()).unwrap_or_default().to_ne_bytes();
-    let request = [&length[..], &kind.to_ne_bytes(), &REQUEST.to_ne_bytes(), &[0; 8], body];
+    let request = [&length[..], &kind.to_ne_bytes(), &NLM_F_REQUEST.to_ne_bytes(), &[0; 8], body];
     let (family, protocol) = (AddressFamily::Netlink, SockProtocol::NetlinkRoute);
     let route = socket::socket(family, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol)?;
     socket::send(route.as_raw_fd(), &request.concat(), MsgFlags::empty()).map(drop)

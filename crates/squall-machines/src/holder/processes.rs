@@ -22,7 +22,7 @@ use crate::protocol::{ControlMessage, Frame, LaunchSpec, Role, Status};
 use crate::sockets;
 
 /// How often to check for processes that have exited.
-const TICK: Duration = Duration::from_millis(20);
+const REAP_INTERVAL: Duration = Duration::from_millis(20);
 /// Maximum number of 1 ms pauses to wait for killed processes to die.
 const KILL_PAUSES_MAX: u32 = 10_000;
 /// Maximum number of 1 ms pauses to wait for a write to tear.
@@ -75,7 +75,7 @@ impl Supervisor {
     /// Executes orders until the channel closes, then kills all processes.
     pub(super) fn run(mut self, orders: &Receiver<SupervisorRequest>) {
         loop {
-            match orders.recv_timeout(TICK) {
+            match orders.recv_timeout(REAP_INTERVAL) {
                 Ok(order) => self.execute(order),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return self.kill_all(),

@@ -291,8 +291,8 @@ impl DriverBase {
     pub(super) fn halt(&mut self, before: usize, fx: &mut Effects) {
         let Some(reason) = self.halt_reason.take() else { return };
         self.discard_unsent();
-        let said = fx.list.split_off(before);
-        fx.list.extend(said.into_iter().filter(|effect| !matches!(effect, Effect::Send(_))));
+        let effects = fx.list.split_off(before);
+        fx.list.extend(effects.into_iter().filter(|effect| !matches!(effect, Effect::Send(_))));
         fx.list.push(Effect::Halt { reason });
     }
 
@@ -342,10 +342,10 @@ impl DriverBase {
             fx.list.push(Effect::Send(message));
         }
         self.first_effect = fx.list.len();
-        let asked = self.notify_at.len();
+        let waiting = self.notify_at.len();
         self.notify_at.retain(|&position| position > self.durable);
         self.record_self_votes();
-        self.notify_at.len() < asked
+        self.notify_at.len() < waiting
     }
 
     // ---- sending messages ----

@@ -25,7 +25,7 @@ const EXPIRED_MAX: usize = 16;
 /// Invariants:
 /// - A timer in `timers` whose token is not in `due` has expired.
 /// - `pending` has a row for each open call of `base`.
-pub(crate) struct Core<N: Node> {
+pub(crate) struct DriverCore<N: Node> {
     pub(crate) base: DriverBase,
     timers: BTreeMap<N::Timer, Token>,
     pub(super) due: MonotonicMap<Token, N::Timer>,
@@ -41,7 +41,7 @@ struct Responses<M> {
     refusals: Vec<(ActorId, Refusal)>,
 }
 
-impl<N: Node> Core<N> {
+impl<N: Node> DriverCore<N> {
     pub(super) fn new(identity: Identity, rules: Rules) -> Self {
         let (base, timers, ready) =
             (DriverBase::new(identity, rules), BTreeMap::new(), VecDeque::new());
@@ -79,14 +79,19 @@ impl<N: Node> Core<N> {
 
     pub(crate) fn call_quorum(
         &mut self,
-        ask: QuorumRequest<'_, N>,
+        request: QuorumRequest<'_, N>,
         message: &N::Message,
         pending: N::Pending,
         fx: &mut Effects,
     ) {
-        let id =
-            self.base.open_quorum((ask.peers, ask.need), encode_message(message), ask.policy, fx);
-        let responses = Responses { filter: ask.counts, replies: Vec::new(), refusals: Vec::new() };
+        let id = self.base.open_quorum(
+            (request.peers, request.need),
+            encode_message(message),
+            request.policy,
+            fx,
+        );
+        let responses =
+            Responses { filter: request.counts, replies: Vec::new(), refusals: Vec::new() };
         self.pending.push(id, (pending, Some(responses)));
     }
 
@@ -191,7 +196,7 @@ fn report_malformed(
     CallError::Malformed(text)
 }
 
-impl<N: Node> Deref for Core<N> {
+impl<N: Node> Deref for DriverCore<N> {
     type Target = DriverBase;
 
     fn deref(&self) -> &DriverBase {
@@ -199,13 +204,13 @@ impl<N: Node> Deref for Core<N> {
     }
 }
 
-impl<N: Node> DerefMut for Core<N> {
+impl<N: Node> DerefMut for DriverCore<N> {
     fn deref_mut(&mut self) -> &mut DriverBase {
         &mut self.base
     }
 }
 
-impl<N: Node> Clone for Core<N>
+impl<N: Node> Clone for DriverCore<N>
 where
     N::Message: Clone,
 {

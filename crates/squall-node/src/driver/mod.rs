@@ -20,7 +20,7 @@ use alloc::sync::Arc;
 use alloc::vec::{Drain, Vec};
 
 pub(crate) use self::base::{DrawState, DriverBase, SendCondition};
-pub(crate) use self::core::Core;
+pub(crate) use self::core::DriverCore;
 pub use self::erased::{DynDriver, Launcher};
 pub use self::nested::{Nested, NestingHost};
 use crate::{
@@ -113,7 +113,7 @@ pub struct Rules {
 
 /// A node, together with the state that implements the node contract for it.
 pub struct Driver<N: Node> {
-    core: Core<N>,
+    core: DriverCore<N>,
     node: N,
     last_view: View,
     halted: bool,
@@ -128,7 +128,12 @@ impl<N: Node> Driver<N> {
     #[must_use]
     pub fn new(node: N, identity: Identity, rules: Rules) -> Self {
         assert!(identity.members.is_sorted(), "members must be sorted by id");
-        Self { core: Core::new(identity, rules), node, last_view: View::default(), halted: false }
+        Self {
+            core: DriverCore::new(identity, rules),
+            node,
+            last_view: View::default(),
+            halted: false,
+        }
     }
 
     /// Passes one input to the node and appends the requested effects to `fx`.
@@ -406,18 +411,18 @@ impl<N: Node> Driver<N> {
     }
 }
 
-/// Emits the fields of `view` that have changed or disappeared since it was last `shown`.
-fn emit_view_changes(view: View, shown: &mut View, fx: &mut Effects) {
-    if view == *shown {
+/// Emits the fields of `view` that have changed or disappeared since `previous`.
+fn emit_view_changes(view: View, previous: &mut View, fx: &mut Effects) {
+    if view == *previous {
         return;
     }
     let mut changed = view.clone();
-    changed.fields.retain(|field| !shown.fields.contains(field));
-    changed.replicated.retain(|digest| !shown.replicated.contains(digest));
-    for name in shown.names().filter(|name| !view.names().any(|still| still == *name)) {
+    changed.fields.retain(|field| !previous.fields.contains(field));
+    changed.replicated.retain(|digest| !previous.replicated.contains(digest));
+    for name in previous.names().filter(|name| !view.names().any(|still| still == *name)) {
         changed.set(String::from(name), Field::Gone);
     }
-    *shown = view;
+    *previous = view;
     fx.list.push(Effect::View(changed));
 }
 

@@ -44,7 +44,7 @@ pub(crate) enum OpResult<M> {
     Slept,
     Reply(Outcome<M>),
     Quorum(QuorumOutcome<M>),
-    Wrote(Result<Position, DiskError>),
+    Written(Result<Position, DiskError>),
     Value(Result<Option<Vec<u8>>, DiskError>),
     Index(Result<u64, DiskError>),
     Records(Result<Vec<StoredRecord>, DiskError>),
@@ -83,13 +83,13 @@ impl DiskCommand {
     fn execute<A: AsyncNode>(self, ctx: &mut Ctx<'_, Async<A>>) -> OpResult<A::Message> {
         let mut disk = ctx.disk();
         match self {
-            Self::Put { cell, value } => OpResult::Wrote(disk.put(&cell, &value)),
+            Self::Put { cell, value } => OpResult::Written(disk.put(&cell, &value)),
             Self::Get { cell } => OpResult::Value(disk.get(&cell)),
             Self::Append { log, term, kind, payload } => {
                 OpResult::Index(disk.append(&log, term, kind, &payload))
             }
-            Self::TruncateFrom { log, index } => OpResult::Wrote(disk.truncate_from(&log, index)),
-            Self::Compact { log, index } => OpResult::Wrote(disk.compact(&log, index)),
+            Self::TruncateFrom { log, index } => OpResult::Written(disk.truncate_from(&log, index)),
+            Self::Compact { log, index } => OpResult::Written(disk.compact(&log, index)),
             Self::ReadAll { log } => {
                 let mut records = Vec::new();
                 let read = disk.read_all(&log, |record| {

@@ -12,7 +12,7 @@ use core::pin::Pin;
 use core::task::{Context, Poll};
 
 use super::command::{Command, DiskCommand, OpResult};
-use super::{Async, AsyncNode, OpId, Shared};
+use super::{Async, AsyncNode, OpId, SharedState};
 use crate::driver::DrawState;
 use crate::{
     ActorId, Ctx, DiskError, Duration, Instant, Outcome, Policy, Position, QuorumOutcome,
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// A task's interface to its runtime. This handle is cheap to clone.
-pub struct Cx<A: AsyncNode>(Rc<RefCell<Shared<A>>>);
+pub struct Cx<A: AsyncNode>(Rc<RefCell<SharedState<A>>>);
 
 /// A log record that owns its payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,16 +68,16 @@ impl ContextSnapshot {
 }
 
 impl<A: AsyncNode> Cx<A> {
-    pub(super) fn new(shared: Rc<RefCell<Shared<A>>>) -> Self {
+    pub(super) fn new(shared: Rc<RefCell<SharedState<A>>>) -> Self {
         Self(shared)
     }
 
-    /// Calls `look` with mutable access to the node's state.
+    /// Calls `f` with mutable access to the node's state.
     ///
     /// # Panics
-    /// Panics if `look` itself uses this context.
-    pub fn with<T>(&self, look: impl FnOnce(&mut A) -> T) -> T {
-        look(&mut self.0.borrow_mut().state)
+    /// Panics if `f` itself uses this context.
+    pub fn with<T>(&self, f: impl FnOnce(&mut A) -> T) -> T {
+        f(&mut self.0.borrow_mut().state)
     }
 
     /// Returns this node's id.
@@ -314,7 +314,7 @@ impl<A: AsyncNode> Cx<A> {
         command: DiskCommand,
     ) -> impl Future<Output = Result<Position, DiskError>> + use<A> {
         self.submit_disk_op(command, |done| match done {
-            OpResult::Wrote(position) => Some(position),
+            OpResult::Written(position) => Some(position),
             _ => None,
         })
     }
@@ -352,7 +352,7 @@ impl<A: AsyncNode> Cx<A> {
 
 /// A future for the result of one operation.
 struct OpFuture<A: AsyncNode, T> {
-    shared: Rc<RefCell<Shared<A>>>,
+    shared: Rc<RefCell<SharedState<A>>>,
     op: OpId,
     extract: fn(OpResult<A::Message>) -> Option<T>,
 }

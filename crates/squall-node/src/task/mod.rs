@@ -59,14 +59,14 @@ type Task = Pin<Box<dyn Future<Output = ()>>>;
 
 /// An adapter that implements [`Node`] for an `async` node.
 pub struct Async<A: AsyncNode> {
-    shared: Rc<RefCell<Shared<A>>>,
+    shared: Rc<RefCell<SharedState<A>>>,
     tasks: BTreeMap<TaskId, Task>,
     task_id_counter: TaskId,
 }
 
 /// State shared between the node and its tasks. It is never borrowed for longer than one method
 /// call.
-pub(crate) struct Shared<A: AsyncNode> {
+pub(crate) struct SharedState<A: AsyncNode> {
     pub(crate) state: A,
     pub(crate) snapshot: cx::ContextSnapshot,
     pub(crate) op_id_counter: OpId,
@@ -84,7 +84,7 @@ impl<A: AsyncNode> Async<A> {
     /// Creates a node with this initial state.
     #[must_use]
     pub fn new(state: A) -> Self {
-        let shared = Shared {
+        let shared = SharedState {
             state,
             snapshot: cx::ContextSnapshot::default(),
             op_id_counter: 0,
@@ -152,7 +152,7 @@ impl<A: AsyncNode> Async<A> {
     }
 }
 
-impl<A: AsyncNode> Shared<A> {
+impl<A: AsyncNode> SharedState<A> {
     /// Stores the result of an operation and wakes the task that is waiting for it, if any.
     fn wake(&mut self, op: OpId, done: OpResult<A::Message>) {
         if let Some(&task) = self.waiting.get(&op) {

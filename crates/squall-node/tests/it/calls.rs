@@ -4,7 +4,7 @@ use squall_node::{CallError, Duration, Input, Policy, Rules};
 
 use crate::rig::{CLIENT, N1, N2, Rig, ScriptedNode, scripted_rig, test_message};
 
-const ONCE: Policy = Policy::once(Duration::from_millis(10));
+const NO_RETRY: Policy = Policy::once(Duration::from_millis(10));
 
 fn caller_rig(policy: fn() -> Policy) -> Rig<ScriptedNode> {
     // A handler cannot capture variables, so the message name selects the policy.
@@ -12,9 +12,9 @@ fn caller_rig(policy: fn() -> Policy) -> Rig<ScriptedNode> {
     let mut rig = scripted_rig(|ctx, input| match input {
         Input::Message { body, .. } => {
             let policy = match &*body.0 {
-                "go" => ONCE,
+                "go" => NO_RETRY,
                 "patient" => retry_policy(),
-                "hedge" => Policy { hedge_after: Some(Duration::from_millis(2)), ..ONCE },
+                "hedge" => Policy { hedge_after: Some(Duration::from_millis(2)), ..NO_RETRY },
                 _ => Policy::forever(Duration::from_millis(10)),
             };
             if body.1 == 1 {
@@ -43,13 +43,13 @@ fn retry_policy() -> Policy {
         retries: 2,
         backoff_min: Duration::from_millis(4),
         backoff_max: Duration::from_millis(6),
-        ..ONCE
+        ..NO_RETRY
     }
 }
 
 #[test]
 fn first_response_completes_a_call_and_later_ones_are_late() {
-    let mut rig = caller_rig(|| ONCE);
+    let mut rig = caller_rig(|| NO_RETRY);
     assert_eq!(rig.driver.calls_count(), 1);
     assert_eq!(rig.deliver_response(N2, 2, ("ok", 4)), ["late @2 re=2"], "that id was never used");
     assert_eq!(rig.deliver_response(N1, 1, ("ok", 5)), ["@3 ok 5"]);
@@ -62,14 +62,14 @@ fn first_response_completes_a_call_and_later_ones_are_late() {
 #[test]
 fn error_or_undecodable_response_completes_a_call() {
     for (name, expected) in [("error", "@3 refused 20"), ("gibberish", "@3 malformed 0")] {
-        let effects = caller_rig(|| ONCE).deliver_response(N1, 1, (name, 20));
+        let effects = caller_rig(|| NO_RETRY).deliver_response(N1, 1, (name, 20));
         assert_eq!(effects.last().unwrap(), expected);
     }
 }
 
 #[test]
 fn a_call_without_an_answer_times_out() {
-    let mut rig = caller_rig(|| ONCE);
+    let mut rig = caller_rig(|| NO_RETRY);
     assert_eq!(rig.fire_timer(1), ["@3 timeout 0"]);
     assert_eq!(rig.deliver_response(N1, 1, ("ok", 5)), ["late @1 re=1"]);
 }
@@ -98,7 +98,7 @@ fn retries_back_off_and_use_fresh_ids() {
 
 #[test]
 fn retry_waits_only_for_the_writes_before_the_first_attempt() {
-    let mut rig = caller_rig(|| ONCE);
+    let mut rig = caller_rig(|| NO_RETRY);
     rig.deliver_response(N1, 1, ("ok", 0));
     assert_eq!(rig.deliver(CLIENT, None, ("forever", 1)), ["arm 2 10ms"], "the request is held");
     rig.flush();
@@ -112,7 +112,7 @@ fn retry_waits_only_for_the_writes_before_the_first_attempt() {
 
 #[test]
 fn hedged_request_runs_alongside_the_original() {
-    let mut rig = caller_rig(|| ONCE);
+    let mut rig = caller_rig(|| NO_RETRY);
     rig.fire_timer(1);
     assert_eq!(
         rig.deliver(CLIENT, None, ("hedge", 0)),
@@ -129,7 +129,7 @@ fn hedged_request_runs_alongside_the_original() {
 #[test]
 fn response_to_a_previous_incarnation_never_matches() {
     for incarnation in [0, 1, 7] {
-        let act = caller_rig(|| ONCE).driver.node().clone();
+        let act = caller_rig(|| NO_RETRY).driver.node().clone();
         let mut rig = Rig::new(act, incarnation, Rules::default());
         let id = (u64::from(incarnation) << 32).max(1);
         let effects = rig.deliver(CLIENT, None, ("go", 0));
@@ -142,7 +142,7 @@ fn response_to_a_previous_incarnation_never_matches() {
 
 #[test]
 fn endless_retries_use_bounded_memory() {
-    let mut rig = caller_rig(|| ONCE);
+    let mut rig = caller_rig(|| NO_RETRY);
     rig.fire_timer(1);
     rig.deliver(CLIENT, None, ("forever", 0));
     for token in 2..1002 {

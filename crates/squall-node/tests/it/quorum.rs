@@ -53,19 +53,19 @@ fn start_quorum_call(kind: &'static str, writes: u64) -> (Rig<ScriptedNode>, Vec
     (rig, effects)
 }
 
-const BOTH: [&str; 3] = ["@1 ask 0 id=1", "@2 ask 0 id=2", "arm 1 10ms"];
+const SENT_TO_BOTH: [&str; 3] = ["@1 ask 0 id=1", "@2 ask 0 id=2", "arm 1 10ms"];
 
 #[test]
 fn requests_go_to_peers_in_id_order_and_never_to_the_caller() {
     for kind in ["majority", "count", "others", "joint"] {
-        assert_eq!(start_quorum_call(kind, 0).1, BOTH);
+        assert_eq!(start_quorum_call(kind, 0).1, SENT_TO_BOTH);
     }
 }
 
 #[test]
 fn the_caller_counts_when_its_writes_are_durable() {
     let (mut rig, effects) = start_quorum_call("majority", 0);
-    assert_eq!(effects, BOTH);
+    assert_eq!(effects, SENT_TO_BOTH);
     assert_eq!(rig.deliver_response(N2, 2, ("ok", 0)), ["@3 reached 10"], "nothing was written");
     assert_eq!(rig.deliver_response(N1, 1, ("ok", 0)), ["late @1 re=1"]);
 

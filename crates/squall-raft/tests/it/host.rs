@@ -9,7 +9,7 @@ use squall_raft::{Config, EntryId, EntryKind, Index, Members, Message, Raft, Tim
 #[derive(Clone, Debug)]
 pub(crate) enum HostMessage {
     Member(Message),
-    Ask(String),
+    Command(String),
 }
 
 impl From<Message> for HostMessage {
@@ -18,13 +18,13 @@ impl From<Message> for HostMessage {
     }
 }
 
-const ASK: &str = "ask";
+const COMMAND_NAME: &str = "ask";
 
 impl Wire for HostMessage {
     fn name(&self) -> Cow<'static, str> {
         match self {
             Self::Member(message) => message.name(),
-            Self::Ask(_) => ASK.into(),
+            Self::Command(_) => COMMAND_NAME.into(),
         }
     }
 
@@ -35,13 +35,13 @@ impl Wire for HostMessage {
     fn encode(&self, out: &mut Vec<u8>) {
         match self {
             Self::Member(message) => message.encode(out),
-            Self::Ask(text) => out.extend_from_slice(text.as_bytes()),
+            Self::Command(text) => out.extend_from_slice(text.as_bytes()),
         }
     }
 
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
-        if name == ASK {
-            return Ok(Self::Ask(String::from_utf8_lossy(body).into_owned()));
+        if name == COMMAND_NAME {
+            return Ok(Self::Command(String::from_utf8_lossy(body).into_owned()));
         }
         Message::decode(name, form, body).map(Self::Member)
     }
@@ -190,7 +190,9 @@ impl Node for TestHost {
             return;
         };
         match input {
-            Input::Message { body: HostMessage::Ask(text), .. } => self.handle_command(ctx, &text),
+            Input::Message { body: HostMessage::Command(text), .. } => {
+                self.handle_command(ctx, &text);
+            }
             Input::Message { from, body: HostMessage::Member(message) } => {
                 raft.step(ctx, squall_raft::Input::Message { from: from.actor, message });
             }

@@ -282,7 +282,7 @@ fn parse_number_arg(args: &mut Args<'_>, key: &str) -> Result<Option<u64>, Box<d
 
 /// The file names in the `testdata` directory of etcd-io/raft. Each scenario is covered by a script
 /// here, and each script lists the scenarios that it covers.
-const OF_ETCD: &[&str] = &[
+const ETCD_SCRIPTS: &[&str] = &[
     "async_storage_writes",
     "async_storage_writes_append_aba_race",
     "async_storage_writes_apply_nonlocally_committed",
@@ -330,6 +330,7 @@ fn every_etcd_scenario_is_covered() {
             names.map(str::to_owned).collect::<Vec<_>>()
         })
         .collect();
-    let untold: Vec<_> = OF_ETCD.iter().filter(|name| !told.iter().any(|it| it == *name)).collect();
+    let untold: Vec<_> =
+        ETCD_SCRIPTS.iter().filter(|name| !told.iter().any(|it| it == *name)).collect();
     assert!(untold.is_empty(), "{untold:?}");
 }

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use squall_node::binary::Reader;
 use squall_node::{ActorId, Ctx, Disk, DiskError, Refusal, code};
 
-use super::rebalance::CELL;
+use super::rebalance::PLACEMENT_CELL;
 use super::{Groups, Placement, ShardedService};
 use crate::control::{Control, GroupStatus, Inspection, Request, Response, Status};
 
@@ -16,7 +16,7 @@ use crate::control::{Control, GroupStatus, Inspection, Request, Response, Status
 /// # Errors
 /// Fails if the disk is unreadable or corrupt.
 pub fn voting_groups(disk: &mut dyn Disk, member: ActorId) -> Result<Vec<u16>, DiskError> {
-    let cell = disk.get(CELL)?.unwrap_or_default();
+    let cell = disk.get(PLACEMENT_CELL)?.unwrap_or_default();
     let places = Placement::decode(&mut Reader::new(&cell));
     let places = places.map_err(|_| DiskError::Corrupt("invalid placement table".to_owned()))?;
     let mut groups = places.groups_hosted_by(member);
@@ -28,8 +28,8 @@ impl<S: ShardedService> Groups<S> {
     pub(super) fn handle_admin_request(&mut self, ctx: &mut Ctx<'_, Self>, control: &mut Control) {
         if matches!(control.request, Request::Status) {
             control.response = Some(Ok(Response::Status(self.status(ctx))));
-        } else if let Some(kept) = self.replicas.get_mut(&control.group) {
-            ctx.control_inner(kept, control);
+        } else if let Some(replica) = self.replicas.get_mut(&control.group) {
+            ctx.control_inner(replica, control);
         } else {
             let text = "this member does not host the group".to_owned();
             control.response = Some(Err(Refusal { code: code::TEMPORARILY_UNAVAILABLE, text }));
@@ -39,11 +39,11 @@ impl<S: ShardedService> Groups<S> {
     pub(super) fn inspect(&mut self, ctx: &mut Ctx<'_, Self>, inspection: &mut Inspection) {
         inspection.is_running = true;
         inspection.is_recovering |= self.options.recovers && self.replicas.is_empty();
-        for (&group, kept) in &mut self.replicas {
+        for (&group, replica) in &mut self.replicas {
             let known = inspection.digests.len();
-            ctx.control_inner(kept, inspection);
+            ctx.control_inner(replica, inspection);
             inspection.digests[known..].iter_mut().for_each(|digest| digest.group = group);
-            inspection.recovering_groups.extend(kept.node().is_recovering().then_some(group));
+            inspection.recovering_groups.extend(replica.node().is_recovering().then_some(group));
         }
     }
 
@@ -51,8 +51,8 @@ impl<S: ShardedService> Groups<S> {
         let mut status = Status::default();
         for group in 0..self.layout.groups {
             let mut control = Control { group, request: Request::Status, response: None };
-            if let Some(kept) = self.replicas.get_mut(&group) {
-                ctx.control_inner(kept, &mut control);
+            if let Some(replica) = self.replicas.get_mut(&group) {
+                ctx.control_inner(replica, &mut control);
             }
             let mut lags = Vec::new();
             if let Some(Ok(Response::Status(local))) = control.response {

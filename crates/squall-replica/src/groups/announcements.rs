@@ -14,7 +14,7 @@ use crate::node::Announcement;
 use crate::record::{put_named_message, read_named_message};
 
 /// The name of the message that carries an announcement to another member.
-pub(super) const NAME: &str = "announcement";
+pub(super) const MESSAGE_NAME: &str = "announcement";
 
 impl<S: ShardedService> Groups<S> {
     /// Delivers the announcements of the groups that this member leads.
@@ -30,7 +30,7 @@ impl<S: ShardedService> Groups<S> {
             let mut body = Vec::new();
             [first, last].iter().for_each(|index| put_u64(&mut body, index.0));
             put_named_message(&mut body, &message);
-            let (name, form) = (NAME.into(), Form::Binary);
+            let (name, form) = (MESSAGE_NAME.into(), Form::Binary);
             let word = EncodedMessage { msg_id: None, in_reply_to: None, name, form, body };
             let carrier = Message::Within { group, word };
             for peer in ctx.peers().into_iter().filter(|peer| self.peers.contains_key(peer)) {

@@ -36,10 +36,10 @@ impl<S: ShardedService> Groups<S> {
         if is_write {
             groups.extend(0..self.layout.groups);
         }
-        for (group, kept) in
+        for (group, replica) in
             self.replicas.iter().filter(|(group, _)| !is_write && self.is_voter_in(**group))
         {
-            match kept.node().leader() {
+            match replica.node().leader() {
                 Some((_, leader)) if leader == me => groups.push(*group),
                 Some(_) => {}
                 // No member would include this group's keys in its response.
@@ -62,7 +62,7 @@ impl<S: ShardedService> Groups<S> {
         let own = Sender { actor: me, msg_id: Some(number) };
         for group in groups {
             match self.serving_replica_mut(group) {
-                Some(kept) => ctx.request_inner(kept, own, Word::Proxy(signed.clone())),
+                Some(replica) => ctx.request_inner(replica, own, Word::Proxy(signed.clone())),
                 None => self.relay(ctx, own, group, signed.clone()),
             }
         }

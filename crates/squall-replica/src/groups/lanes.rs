@@ -12,20 +12,20 @@ use squall_node::{ActorId, Ctx, Instant, Sender};
 use super::{Groups, Level, ShardedService};
 
 /// A client and a group.
-pub(super) type LaneKey = (ActorId, u16);
+pub(super) type PipelineKey = (ActorId, u16);
 
 /// The unanswered requests of all clients. Their number is bounded by the clients' windows.
 #[derive(Clone, Debug)]
-pub(super) struct Lanes<M> {
-    relayed: BTreeMap<LaneKey, Lane>,
-    held: BTreeMap<LaneKey, VecDeque<(Sender, M, Level)>>,
+pub(super) struct ClientPipelines<M> {
+    relayed: BTreeMap<PipelineKey, ClientPipeline>,
+    held: BTreeMap<PipelineKey, VecDeque<(Sender, M, Level)>>,
     /// See [`Groups::without_lanes`].
     is_disabled: bool,
 }
 
 /// The requests that were relayed since the lane was last empty.
 #[derive(Clone, Copy, Debug, Default)]
-struct Lane {
+struct ClientPipeline {
     /// The member that the last request was sent to.
     to: Option<ActorId>,
     in_flight: usize,
@@ -33,12 +33,12 @@ struct Lane {
     has_write: bool,
 }
 
-impl<M> Lanes<M> {
+impl<M> ClientPipelines<M> {
     pub(super) const fn new() -> Self {
         Self { relayed: BTreeMap::new(), held: BTreeMap::new(), is_disabled: false }
     }
 
-    pub(super) fn begin_request(&mut self, key: LaneKey, is_write: bool) {
+    pub(super) fn begin_request(&mut self, key: PipelineKey, is_write: bool) {
         if self.is_disabled {
             return;
         }
@@ -48,13 +48,13 @@ impl<M> Lanes<M> {
         lane.in_flight += 1;
     }
 
-    pub(super) fn record_target(&mut self, key: LaneKey, to: Option<ActorId>) {
+    pub(super) fn record_target(&mut self, key: PipelineKey, to: Option<ActorId>) {
         if let Some(lane) = self.relayed.get_mut(&key) {
             lane.to = to;
         }
     }
 
-    pub(super) fn end_request(&mut self, key: LaneKey) {
+    pub(super) fn end_request(&mut self, key: PipelineKey) {
         let Some(lane) = self.relayed.get_mut(&key) else { return };
         lane.in_flight -= 1;
         if lane.in_flight == 0 {
@@ -63,7 +63,7 @@ impl<M> Lanes<M> {
     }
 
     /// Returns whether retrying one of the lane's requests could reorder a read and a write.
-    pub(super) fn forbids_retry(&self, key: LaneKey) -> bool {
+    pub(super) fn forbids_retry(&self, key: PipelineKey) -> bool {
         self.relayed.get(&key).is_some_and(|lane| lane.is_pipelined && lane.has_write)
     }
 }
@@ -97,9 +97,9 @@ impl<S: ShardedService> Groups<S> {
     }
 
     /// Dispatches the held requests whose predecessors have been answered.
-    pub(super) fn release_held(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn release_held_requests(&mut self, ctx: &mut Ctx<'_, Self>) {
         let keys = self.lanes.held.keys().copied();
-        let free: Vec<LaneKey> =
+        let free: Vec<PipelineKey> =
             keys.filter(|key| !self.has_route_changed(*key, ctx.now())).collect();
         for key in free {
             for request in self.lanes.held.remove(&key).unwrap_or_default() {
@@ -109,13 +109,13 @@ impl<S: ShardedService> Groups<S> {
     }
 
     /// Returns whether an unanswered request took a different route than a new one would.
-    fn has_route_changed(&self, key @ (client, group): LaneKey, now: Instant) -> bool {
+    fn has_route_changed(&self, key @ (client, group): PipelineKey, now: Instant) -> bool {
         let relayed = self.lanes.relayed.get(&key);
-        let kept = self.replicas.get(&group);
-        if kept.is_some() && self.is_voter_in(group) {
+        let replica = self.replicas.get(&group);
+        if replica.is_some() && self.is_voter_in(group) {
             return relayed.is_some();
         }
         relayed.is_some_and(|lane| lane.to != self.relay_targets(group, now).first().copied())
-            || kept.is_some_and(|kept| kept.node().has_pending_request(client))
+            || replica.is_some_and(|replica| replica.node().has_pending_request(client))
     }
 }

@@ -26,13 +26,13 @@ pub enum Level {
 }
 
 /// Maximum quorum size in a level.
-const COPIES_MAX: u8 = 3;
+const QUORUM_MAX: u8 = 3;
 
 impl FromStr for Level {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
-        let count = |digit: u8| digit.checked_sub(b'0').filter(|n| (1..=COPIES_MAX).contains(n));
+        let count = |digit: u8| digit.checked_sub(b'0').filter(|n| (1..=QUORUM_MAX).contains(n));
         let level = match name.trim().to_ascii_lowercase().as_bytes() {
             b"leader" | b"strong" => Some(Self::Leader),
             b"stale" => Some(Self::Stale),

@@ -74,10 +74,10 @@ pub struct Gossip {
 }
 
 /// Reserved message names, which binary client messages must not use.
-const WITHIN: &str = "within";
-const NEWS: &str = "news";
-const SEAT: &str = "seat";
-const AT: &str = "at";
+const GROUP_MESSAGE: &str = "within";
+const GOSSIP: &str = "news";
+const MEMBERSHIP: &str = "seat";
+const AT_LEVEL: &str = "at";
 
 impl From<&Outgoing> for EncodedMessage {
     fn from(message: &Outgoing) -> Self {
@@ -103,33 +103,33 @@ pub(super) fn read_group_id(from: &mut Reader<'_>) -> Result<u16, WireError> {
 impl<M: Wire> Wire for Message<M> {
     fn name(&self) -> Cow<'static, str> {
         match self {
-            Self::Client(word) => word.name(),
+            Self::Client(message) => message.name(),
             Self::Anyway(_) => ANYWAY.into(),
-            Self::At(..) => AT.into(),
+            Self::At(..) => AT_LEVEL.into(),
             Self::Exchange { step, .. } => step.name().into(),
-            Self::Within { .. } => WITHIN.into(),
-            Self::News(_) => NEWS.into(),
-            Self::Seat { .. } => SEAT.into(),
+            Self::Within { .. } => GROUP_MESSAGE.into(),
+            Self::News(_) => GOSSIP.into(),
+            Self::Seat { .. } => MEMBERSHIP.into(),
         }
     }
 
     fn form(&self) -> Form {
         match self {
-            Self::Client(word) => word.form(),
+            Self::Client(message) => message.form(),
             _ => Form::Binary,
         }
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Client(word) => word.encode(out),
-            Self::Within { group, word } => {
+            Self::Client(message) => message.encode(out),
+            Self::Within { group, word: message } => {
                 put_u32(out, (*group).into());
-                put_optional_id(out, word.msg_id);
-                put_optional_id(out, word.in_reply_to);
-                put_bytes(out, word.name.as_bytes());
-                out.push(u8::from(word.form == Form::Json));
-                put_bytes(out, &word.body);
+                put_optional_id(out, message.msg_id);
+                put_optional_id(out, message.in_reply_to);
+                put_bytes(out, message.name.as_bytes());
+                out.push(u8::from(message.form == Form::Json));
+                put_bytes(out, &message.body);
             }
             Self::Anyway(question) => put_named_message(out, question),
             Self::At(level, request) => {
@@ -161,7 +161,7 @@ impl<M: Wire> Wire for Message<M> {
     }
 
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
-        if form == Form::Binary && name == WITHIN {
+        if form == Form::Binary && name == GROUP_MESSAGE {
             let mut from = Reader::new(body);
             let (group, msg_id, in_reply_to) = (
                 read_group_id(&mut from)?,
@@ -170,16 +170,16 @@ impl<M: Wire> Wire for Message<M> {
             );
             let name = Cow::Owned(from.text()?);
             let form = if from.u8()? == 1 { Form::Json } else { Form::Binary };
-            let word =
+            let message =
                 EncodedMessage { msg_id, in_reply_to, name, form, body: from.bytes()?.to_vec() };
-            return from.end().map(|()| Self::Within { group, word });
+            return from.end().map(|()| Self::Within { group, word: message });
         }
         if form == Form::Binary && name == ANYWAY {
             let mut from = Reader::new(body);
             let question = read_named_message(&mut from)?;
             return from.end().map(|()| Self::Anyway(question));
         }
-        if form == Form::Binary && name == NEWS {
+        if form == Form::Binary && name == GOSSIP {
             let mut from = Reader::new(body);
             let (address, count) = (from.text()?, from.u32()?);
             let leader =
@@ -188,18 +188,18 @@ impl<M: Wire> Wire for Message<M> {
             let places = Placement::decode(&mut from)?;
             return from.end().map(|()| Self::News(Gossip { address, leaders, places }));
         }
-        if form == Form::Binary && name == SEAT {
+        if form == Form::Binary && name == MEMBERSHIP {
             let mut from = Reader::new(body);
-            let (whom, joins) = (from.text()?, from.u8()? == 1);
-            return from.end().map(|()| Self::Seat { whom, joins });
+            let (member, joins) = (from.text()?, from.u8()? == 1);
+            return from.end().map(|()| Self::Seat { whom: member, joins });
         }
-        if form == Form::Binary && name == AT {
+        if form == Form::Binary && name == AT_LEVEL {
             let mut from = Reader::new(body);
             let level = from.text()?.parse().map_err(WireError::Malformed)?;
             let request = read_named_message(&mut from)?;
             return from.end().map(|()| Self::At(level, request));
         }
-        if form == Form::Binary && versions::NAMES.contains(&name) {
+        if form == Form::Binary && versions::RESERVED_NAMES.contains(&name) {
             let mut from = Reader::new(body);
             let (number, step) = (from.u64()?, QuorumMessage::decode(name, &mut from)?);
             return from.end().map(|()| Self::Exchange { number, step });

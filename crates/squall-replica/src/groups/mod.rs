@@ -38,7 +38,7 @@ use squall_raft::{Index, Term};
 pub use self::admin::voting_groups;
 use self::gather::ScatterGather;
 pub use self::injected_bug::InjectedBug;
-use self::lanes::Lanes;
+use self::lanes::ClientPipelines;
 pub use self::layout::{Layout, SLOTS};
 pub use self::level::{Level, Levels};
 pub use self::message::{EncodedMessage, Gossip, Message};
@@ -53,15 +53,15 @@ use crate::record::ForwardedRequest;
 use crate::service::{Service, StateOperation};
 
 /// Gossip interval.
-const NEWS_EVERY: Duration = Duration::from_millis(250);
+const GOSSIP_INTERVAL: Duration = Duration::from_millis(250);
 /// A member that has been silent for this long is considered unreachable.
-const SILENCE_MAX: Duration = NEWS_EVERY.saturating_mul(4);
+const PEER_TIMEOUT: Duration = GOSSIP_INTERVAL.saturating_mul(4);
 /// How long a member must have been reachable before leadership is transferred to it.
-const SETTLED: Duration = Duration::from_secs(3);
+const STABLE_AFTER: Duration = Duration::from_secs(3);
 /// The first ID of relayed requests. Local groups use lower IDs, and may still receive a late
 /// response after they have moved away.
-const FIRST_ASKED: u64 = 1 << 63;
-const UNKNOWN_PLACE: &str = "no replica of this key is reachable: try again";
+const FIRST_RELAY_ID: u64 = 1 << 63;
+const NO_REPLICA_ERROR: &str = "no replica of this key is reachable: try again";
 
 /// A peer that this member has heard from since it started.
 #[derive(Clone, Debug)]
@@ -75,11 +75,11 @@ struct PeerState {
 
 impl PeerState {
     fn is_reachable(&self, now: Instant) -> bool {
-        now.since(self.last_seen) < SILENCE_MAX
+        now.since(self.last_seen) < PEER_TIMEOUT
     }
 
     fn is_stable(&self, now: Instant) -> bool {
-        self.is_reachable(now) && now.since(self.reachable_since) >= SETTLED
+        self.is_reachable(now) && now.since(self.reachable_since) >= STABLE_AFTER
     }
 }
 
@@ -186,7 +186,7 @@ pub struct Groups<S: ShardedService> {
     contact: ContactTracker,
     scatter_gathers: BTreeMap<u64, ScatterGather<S::Message>>,
     relayed: BTreeMap<u64, RelayedRequest>,
-    lanes: Lanes<S::Message>,
+    lanes: ClientPipelines<S::Message>,
     /// When this member last led each group while that group had keys.
     last_led: BTreeMap<u16, Instant>,
     /// The time of the last periodic check.
@@ -227,7 +227,7 @@ impl<S: ShardedService> Groups<S> {
             contact: ContactTracker::new(Instant(0)),
             scatter_gathers: BTreeMap::new(),
             relayed: BTreeMap::new(),
-            lanes: Lanes::new(),
+            lanes: ClientPipelines::new(),
             last_led: BTreeMap::new(),
             last_check: Instant(0),
             memory_limit: None,
@@ -261,13 +261,13 @@ impl<S: ShardedService> Groups<S> {
         Self { injected_bug, ..self }
     }
 
-    fn has_injected_bug(&self, mistake: InjectedBug) -> bool {
-        self.injected_bug == Some(mistake)
+    fn has_injected_bug(&self, bug: InjectedBug) -> bool {
+        self.injected_bug == Some(bug)
     }
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         let me = ctx.me();
-        self.last_request_id = FIRST_ASKED | u64::from(ctx.incarnation()) << 32;
+        self.last_request_id = FIRST_RELAY_ID | u64::from(ctx.incarnation()) << 32;
         (self.me, self.contact) = (me, ContactTracker::new(ctx.now()));
         self.churn_interval = self.options.shuffle.take();
         self.inboxes.resize_with(self.layout.groups.into(), Vec::new);
@@ -331,7 +331,7 @@ impl<S: ShardedService> Groups<S> {
         group: u16,
         (from, request, level): (Sender, S::Message, Level),
     ) {
-        let word = match level {
+        let message = match level {
             Level::Stale if matches!(S::ask(&request), Ok(StateOperation::Read(_))) => {
                 Word::Anyway(request)
             }
@@ -344,10 +344,10 @@ impl<S: ShardedService> Groups<S> {
             _ => Word::Client(request),
         };
         if self.has_requests_for(group) || self.serving_replica_mut(group).is_some() {
-            return self.inboxes[usize::from(group)].push((from, word));
+            return self.inboxes[usize::from(group)].push((from, message));
         }
-        let Word::Client(request) = word else {
-            return self.relay_message(ctx, from, group, (&word, level == Level::Async));
+        let Word::Client(request) = message else {
+            return self.relay_message(ctx, from, group, (&message, level == Level::Async));
         };
         // Blocking requests are not relayed: the other member would not notice if the client
         // disconnected.
@@ -397,7 +397,7 @@ impl<S: ShardedService> Groups<S> {
         if !self.scatter_gathers.is_empty() {
             self.gather(ctx);
         }
-        self.release_held(ctx);
+        self.release_held_requests(ctx);
         self.deliver_inboxes(ctx);
         self.deliver_announcements(ctx);
     }
@@ -405,15 +405,15 @@ impl<S: ShardedService> Groups<S> {
     /// Redirects a blocking request to the leader of its key.
     fn redirect(&self, ctx: &mut Ctx<'_, Self>, from: Sender, request: &S::Message) {
         let moved = S::slot(request).ok().flatten().and_then(|slot| self.moved_redirection(slot));
-        let text = moved.unwrap_or_else(|| UNKNOWN_PLACE.to_owned());
+        let text = moved.unwrap_or_else(|| NO_REPLICA_ERROR.to_owned());
         ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, text);
     }
 
     /// Redirects the clients that are blocked in a group which has moved away. With `all`, also
     /// ends the requests whose outcome is still unknown.
     fn redirect_blocked(&mut self, ctx: &mut Ctx<'_, Self>, group: u16, all: bool) {
-        let Some(kept) = self.replicas.get_mut(&group) else { return };
-        for (from, request, is_unsure) in kept.node_mut().take_blocked(all) {
+        let Some(replica) = self.replicas.get_mut(&group) else { return };
+        for (from, request, is_unsure) in replica.node_mut().take_blocked(all) {
             if is_unsure {
                 ctx.refuse(from, code::TIMEOUT, "the key has moved to other members");
             } else {
@@ -440,12 +440,12 @@ impl<S: ShardedService> Groups<S> {
     fn can_serve_stale(&self, group: u16, now: Instant) -> bool {
         let members = self.placement.members(group);
         members.is_some_and(|members| self.contact.is_cut_off(self.me, &members.voters, now))
-            && self.replicas.get(&group).is_none_or(|kept| kept.node().has_replayed())
+            && self.replicas.get(&group).is_none_or(|replica| replica.node().has_replayed())
     }
 
     /// Sends gossip to all peers.
     fn send_gossip(&mut self, ctx: &mut Ctx<'_, Self>) {
-        ctx.arm(NEWS_EVERY, GroupsTimer::News);
+        ctx.arm(GOSSIP_INTERVAL, GroupsTimer::News);
         let leaders = self.leaders.iter().map(|(group, (term, leader))| (*group, *term, *leader));
         let (address, leaders) = (self.address.clone(), leaders.collect());
         let news = Gossip { address, leaders, places: self.placement.clone() };
@@ -491,7 +491,7 @@ impl<S: ShardedService> Groups<S> {
     /// replica, `-` for none.
     fn format_roles(&self) -> String {
         let letter = |group: u16| match self.replicas.get(&group) {
-            Some(kept) if is_led_by(kept, self.me) => 'L',
+            Some(replica) if is_led_by(replica, self.me) => 'L',
             Some(_) if !self.leaving_since.contains_key(&group) => 'c',
             _ => '-',
         };
@@ -523,21 +523,23 @@ impl<S: ShardedService> Groups<S> {
 
     /// Returns the latest known leader of `group`.
     fn leader(&self, group: u16) -> Option<ActorId> {
-        let own = self.replicas.get(&group).and_then(|kept| kept.node().leader());
+        let own = self.replicas.get(&group).and_then(|replica| replica.node().leader());
         let (_, leader) = own.max(self.leaders.get(&group).copied())?;
         Some(leader)
     }
 
     /// Updates the known leaders and placement from the local groups.
     fn refresh_from_replicas(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let led =
-            self.replicas.iter().filter_map(|(group, kept)| Some((*group, kept.node().leader()?)));
+        let led = self
+            .replicas
+            .iter()
+            .filter_map(|(group, replica)| Some((*group, replica.node().leader()?)));
         for (group, (term, leader)) in led.collect::<Vec<_>>() {
             self.record_leader(group, term, leader);
         }
         let mut is_news = false;
-        for (group, kept) in &self.replicas {
-            if let Some((at, members)) = kept.node().members() {
+        for (group, replica) in &self.replicas {
+            if let Some((at, members)) = replica.node().members() {
                 is_news |= self.placement.record_group_members(*group, at, members);
             }
         }
@@ -547,9 +549,9 @@ impl<S: ShardedService> Groups<S> {
     }
 }
 
-/// Returns whether the local replica `kept` considers `member` its leader.
-fn is_led_by<S: ShardedService>(kept: &Nested<Replicated<S>>, member: ActorId) -> bool {
-    kept.node().leader().is_some_and(|(_, leader)| leader == member)
+/// Returns whether the local `replica` considers `member` its leader.
+fn is_led_by<S: ShardedService>(replica: &Nested<Replicated<S>>, member: ActorId) -> bool {
+    replica.node().leader().is_some_and(|(_, leader)| leader == member)
 }
 
 /// Decodes a group's response.
@@ -586,21 +588,21 @@ impl<S: ShardedService> Node for Groups<S> {
                 self.handle_quorum_message(ctx, from.actor, number, step);
             }
             Input::Message { body: Message::Within { group, word }, .. }
-                if word.name == announcements::NAME =>
+                if word.name == announcements::MESSAGE_NAME =>
             {
                 self.receive_announcement(ctx, group, &word.body);
             }
             Input::Message { from, body: Message::Within { group, word } } => {
                 // This is the response to a relayed request, even if its group is still (or again)
                 // hosted here.
-                if word.in_reply_to.is_some_and(|number| number >= FIRST_ASKED) {
+                if word.in_reply_to.is_some_and(|number| number >= FIRST_RELAY_ID) {
                     return self.handle_relay_response(ctx, &word);
                 }
-                let Some(kept) = self.replicas.get_mut(&group) else { return };
+                let Some(replica) = self.replicas.get_mut(&group) else { return };
                 let EncodedMessage { msg_id, in_reply_to, form, .. } = word;
                 let (from, name, body) = (from.actor, &*word.name, &word.body[..]);
                 let arrival = IncomingMessage { from, msg_id, in_reply_to, name, form, body };
-                ctx.deliver_to_inner(kept, arrival);
+                ctx.deliver_to_inner(replica, arrival);
             }
             Input::Message { from, body: Message::News(news) } => {
                 self.handle_gossip(ctx, from.actor, news);
@@ -609,8 +611,8 @@ impl<S: ShardedService> Node for Groups<S> {
                 self.handle_membership_request(ctx, from, &whom, joins);
             }
             Input::Timer(GroupsTimer::Group(group, token)) => {
-                if let Some(kept) = self.replicas.get_mut(&group) {
-                    ctx.fire_inner_timer(kept, token);
+                if let Some(replica) = self.replicas.get_mut(&group) {
+                    ctx.fire_inner_timer(replica, token);
                 }
             }
             Input::Timer(GroupsTimer::News) => self.run_periodic_checks(ctx),
@@ -663,7 +665,7 @@ impl<S: ShardedService> Node for Groups<S> {
     }
 
     fn view(&self, out: &mut View) {
-        let led = self.replicas.values().filter(|kept| is_led_by(kept, self.me)).count();
+        let led = self.replicas.values().filter(|replica| is_led_by(replica, self.me)).count();
         out.set("leads", format!("{led} of {}", self.layout.groups));
         let copies =
             self.replicas.keys().filter(|group| !self.leaving_since.contains_key(group)).count();
@@ -679,7 +681,7 @@ impl<S: ShardedService> Node for Groups<S> {
             let counts: Vec<_> = counts.iter().map(|count| format!("{count}")).collect();
             out.set("keys_by_group", counts.join(" "));
             let recovering =
-                self.replicas.values().filter(|kept| kept.node().is_recovering()).count();
+                self.replicas.values().filter(|replica| replica.node().is_recovering()).count();
             let knows_nothing = self.options.recovers && self.replicas.is_empty();
             if recovering > 0 || knows_nothing {
                 out.set("recovering", recovering.max(1) as u64);

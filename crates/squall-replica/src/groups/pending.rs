@@ -29,7 +29,7 @@ const BYTES_MAX: u64 = 256 << 20;
 const OVERHEAD_BYTES: u64 = 200;
 /// Interval at which a replica retries submitting a pending write to its group. The leader makes
 /// its first attempt immediately; the others wait one interval.
-const HAND_OVER_EVERY: Duration = Duration::from_millis(750);
+const RESUBMIT_INTERVAL: Duration = Duration::from_millis(750);
 /// Maximum number of writes submitted at once. The rest wait for the next gossip round.
 const SUBMIT_MAX: usize = 5_000;
 /// Maximum bytes of submitted values in flight. Further writes wait.
@@ -65,15 +65,15 @@ struct PendingWrite {
 }
 
 impl PendingWrite {
-    fn bytes(&self) -> u64 {
+    fn size_bytes(&self) -> u64 {
         self.value.value.as_ref().map_or(0, Vec::len) as u64
     }
 
     /// Returns whether the write should be submitted now. A write in flight gets an extra
     /// microsecond per byte.
     fn is_due(&self, now: Instant) -> bool {
-        let more = Duration(if self.is_submitted { self.bytes() * 1_000 } else { 0 });
-        now.since(self.last_attempt + more) >= HAND_OVER_EVERY
+        let more = Duration(if self.is_submitted { self.size_bytes() * 1_000 } else { 0 });
+        now.since(self.last_attempt + more) >= RESUBMIT_INTERVAL
     }
 }
 
@@ -186,7 +186,7 @@ impl<S: ShardedService> Groups<S> {
         };
         let Ok(index) = appended else { return false };
         self.pending.add((place.clone(), new), (index, record.len()), ctx.now());
-        if self.replicas.get(&place.group).is_some_and(|kept| is_led_by(kept, self.me)) {
+        if self.replicas.get(&place.group).is_some_and(|replica| is_led_by(replica, self.me)) {
             self.submit_pending_write(ctx, &place);
         }
         true
@@ -204,12 +204,12 @@ impl<S: ShardedService> Groups<S> {
         });
         let now = ctx.now();
         let under_way = writes.values().filter(|write| write.is_submitted && !write.is_due(now));
-        let mut bytes: u64 = under_way.map(PendingWrite::bytes).sum();
+        let mut bytes: u64 = under_way.map(PendingWrite::size_bytes).sum();
         let due =
             writes.iter().filter(|(place, it)| it.is_due(now) && self.can_submit(place.group));
         let due = due.take(SUBMIT_MAX).take_while(|(_, write)| {
-            bytes += write.bytes();
-            bytes - write.bytes() < IN_FLIGHT_BYTES_MAX
+            bytes += write.size_bytes();
+            bytes - write.size_bytes() < IN_FLIGHT_BYTES_MAX
         });
         let due: Vec<GroupKey> = due.map(|(place, _)| place.clone()).collect();
         self.pending.writes = writes;
@@ -220,7 +220,7 @@ impl<S: ShardedService> Groups<S> {
     /// Returns whether the group may currently have a leader to accept a command.
     fn can_submit(&self, group: u16) -> bool {
         let own = self.replicas.get(&group).filter(|_| self.is_voter_in(group));
-        own.is_none_or(|kept| kept.node().leader().is_some())
+        own.is_none_or(|replica| replica.node().leader().is_some())
     }
 
     /// Submits a pending write to its group.
@@ -247,8 +247,8 @@ impl<S: ShardedService> Groups<S> {
             request: S::merge(&place.key, new),
         };
         let own = Sender { actor: self.me, msg_id: Some(self.last_request_id) };
-        if let Some(kept) = self.serving_replica_mut(place.group) {
-            return ctx.request_inner(kept, own, Word::Proxy(request));
+        if let Some(replica) = self.serving_replica_mut(place.group) {
+            return ctx.request_inner(replica, own, Word::Proxy(request));
         }
         ctx.reached("groups: a pending write follows its group to other members");
         self.pending.forwarded.insert(self.last_request_id, (place.clone(), version));

@@ -17,8 +17,8 @@ use super::Layout;
 ///
 /// - A group has an entry as soon as its membership is known. The entry with the highest log index
 ///   wins.
-/// - A member belongs to the cluster if its counter in `seats` is odd. Each change increments the
-///   counter, and the highest value wins.
+/// - A member belongs to the cluster if its counter in `membership_counters` is odd. Each change
+///   increments the counter, and the highest value wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Placement {
     membership_counters: BTreeMap<ActorId, u64>,
@@ -85,9 +85,9 @@ impl Placement {
     /// Returns the groups in which `member` is a voter or learner.
     #[must_use]
     pub fn groups_hosted_by(&self, member: ActorId) -> Vec<u16> {
-        let keeps = |members: &Members| members.all_nodes().contains(&member);
-        let kept = self.groups.iter().filter(|(_, (_, members))| keeps(members));
-        kept.map(|(group, _)| *group).collect()
+        let is_host = |members: &Members| members.all_nodes().contains(&member);
+        let hosted = self.groups.iter().filter(|(_, (_, members))| is_host(members));
+        hosted.map(|(group, _)| *group).collect()
     }
 
     /// Records a group's membership as of log index `at`. Returns whether the membership changed.
@@ -160,7 +160,7 @@ impl Placement {
             }
             let Some(to) = to else { continue };
             let more = load(from).saturating_sub(load(to));
-            if more >= 2 && even.as_ref().is_none_or(|(most, _)| more > *most) {
+            if more >= 2 && even.as_ref().is_none_or(|(max_gap, _)| more > *max_gap) {
                 even = Some((more, Move { group, from: None, to: Some(to) }));
             }
         }
@@ -173,8 +173,8 @@ impl Placement {
         voters: &[ActorId],
         load: impl Fn(ActorId) -> usize,
     ) -> Option<ActorId> {
-        let most = |&&it: &&ActorId| (!self.is_member(it), load(it), core::cmp::Reverse(it));
-        voters.iter().max_by_key(most).copied()
+        let rank = |&&it: &&ActorId| (!self.is_member(it), load(it), core::cmp::Reverse(it));
+        voters.iter().max_by_key(rank).copied()
     }
 
     pub(super) fn encode(&self, out: &mut Vec<u8>) {

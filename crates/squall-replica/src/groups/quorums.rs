@@ -20,7 +20,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Retry interval for replicas that have not responded.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of open requests per member. Further requests are refused.
-const OPEN_MAX: usize = 100_000;
+const OPEN_REQUESTS_MAX: usize = 100_000;
 /// The request ID of messages that expect no response.
 const NO_RESPONSE: u64 = 0;
 
@@ -58,9 +58,9 @@ struct Operation<M> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Phase {
     /// Queued behind an earlier request from the same client for the same key.
-    Waits,
-    Queries,
-    Stores(Versioned),
+    Queued,
+    Querying,
+    Storing(Versioned),
 }
 
 impl<M> QuorumCoordinator<M> {
@@ -96,7 +96,7 @@ impl<S: ShardedService> Groups<S> {
             return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, crate::OUT_OF_MEMORY);
         }
         let copies = self.group_replicas(group).len();
-        if copies == 0 || self.quorums.operations.len() >= OPEN_MAX {
+        if copies == 0 || self.quorums.operations.len() >= OPEN_REQUESTS_MAX {
             return ctx.refuse(
                 from,
                 code::TEMPORARILY_UNAVAILABLE,
@@ -118,7 +118,7 @@ impl<S: ShardedService> Groups<S> {
             is_strict: read + write > copies,
             started_at: ctx.now(),
             sent_at: ctx.now(),
-            phase: if is_first { Phase::Queries } else { Phase::Waits },
+            phase: if is_first { Phase::Querying } else { Phase::Queued },
             newest: Versioned::default(),
             responses: BTreeMap::new(),
         };
@@ -138,9 +138,9 @@ impl<S: ShardedService> Groups<S> {
         let (place, is_strict) = (operation.key.clone(), operation.is_strict);
         let group = place.group;
         let step = match &operation.phase {
-            Phase::Waits => return,
-            Phase::Queries => QuorumMessage::Query { place, is_strict },
-            Phase::Stores(new) => QuorumMessage::Keep(place, new.clone()),
+            Phase::Queued => return,
+            Phase::Querying => QuorumMessage::Query { place, is_strict },
+            Phase::Storing(new) => QuorumMessage::Keep(place, new.clone()),
         };
         let mut silent = self.group_replicas(group);
         silent.retain(|member| !self.quorums.operations[&number].responses.contains_key(member));
@@ -214,7 +214,7 @@ impl<S: ShardedService> Groups<S> {
         let takes_first = self.has_injected_bug(InjectedBug::FirstAnswer);
         let Some(operation) = self.quorums.operations.get_mut(&number) else { return };
         match (&operation.phase, answer) {
-            (Phase::Queries, QuorumMessage::Found(found)) => {
+            (Phase::Querying, QuorumMessage::Found(found)) => {
                 let is_first = operation.responses.is_empty();
                 operation.responses.insert(from, found.version);
                 if is_first || (found.version > operation.newest.version && !takes_first) {
@@ -224,7 +224,7 @@ impl<S: ShardedService> Groups<S> {
                     self.finish_query_phase(ctx, number);
                 }
             }
-            (Phase::Stores(new), QuorumMessage::Kept) => {
+            (Phase::Storing(new), QuorumMessage::Kept) => {
                 operation.responses.insert(from, new.version);
                 if operation.responses.len() >= operation.write_quorum {
                     self.finish_operation(ctx, number, None);
@@ -247,7 +247,7 @@ impl<S: ShardedService> Groups<S> {
             let above = if is_by_clock { 0 } else { seen.time_us.saturating_add(1) };
             let (time_us, tie) = (above.max(ctx.wall() / 1_000), ctx.random().next_u64());
             let (version, value) = (Version { time_us, tie }, value.map(<[u8]>::to_vec));
-            operation.phase = Phase::Stores(Versioned { version, value });
+            operation.phase = Phase::Storing(Versioned { version, value });
             operation.responses.clear();
             return self.send_current_phase(ctx, number);
         }
@@ -258,7 +258,7 @@ impl<S: ShardedService> Groups<S> {
             operation.responses.len() >= operation.write_quorum || seen == Version::default();
         if operation.is_strict && writes_back && !is_safe {
             ctx.reached("groups: a read writes its result back");
-            operation.phase = Phase::Stores(operation.newest.clone());
+            operation.phase = Phase::Storing(operation.newest.clone());
             return self.send_current_phase(ctx, number);
         }
         if !behind.is_empty() && writes_back {
@@ -285,7 +285,7 @@ impl<S: ShardedService> Groups<S> {
         row.pop_front();
         let Some(&next) = row.front() else { return drop(self.quorums.queues.remove(&name)) };
         if let Some(operation) = self.quorums.operations.get_mut(&next) {
-            (operation.phase, operation.started_at) = (Phase::Queries, ctx.now());
+            (operation.phase, operation.started_at) = (Phase::Querying, ctx.now());
         }
         self.send_current_phase(ctx, next);
     }
@@ -294,7 +294,7 @@ impl<S: ShardedService> Groups<S> {
     pub(super) fn retry_quorum_requests(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
         let is_due = |(_, it): &(&u64, &Operation<S::Message>)| {
-            it.phase != Phase::Waits && now.since(it.sent_at) >= RETRY_INTERVAL
+            it.phase != Phase::Queued && now.since(it.sent_at) >= RETRY_INTERVAL
         };
         let due: Vec<u64> =
             self.quorums.operations.iter().filter(is_due).map(|(n, _)| *n).collect();
@@ -316,7 +316,7 @@ impl<S: ShardedService> Groups<S> {
     /// Returns the error for a request that missed its quorum. A write's outcome is unknown,
     /// because even a single replica may still propagate it.
     fn quorum_error(&self, operation: &Operation<S::Message>) -> Refusal {
-        let is_storing = matches!(operation.phase, Phase::Stores(_));
+        let is_storing = matches!(operation.phase, Phase::Storing(_));
         let is_write = matches!(S::access(&operation.request), Some(KeyAccess::Write(..)));
         let is_unknown =
             is_storing && is_write && !self.has_injected_bug(InjectedBug::FalseRefusal);

@@ -15,12 +15,12 @@ use crate::message::{Message as Word, RebalanceAction};
 use crate::node::{Replicated, SHUFFLES};
 
 /// The cell that stores the placement table.
-pub(super) const CELL: &str = "places";
+pub(super) const PLACEMENT_CELL: &str = "places";
 /// Grace period in which a group that has left this member still responds to earlier requests.
 const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// Retry interval for a failed leadership transfer. It is long because a group rejects commands
 /// during a transfer.
-const HAND_OVER_EVERY: Duration = Duration::from_secs(30);
+const TRANSFER_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 /// Added to a group's incarnation each time it returns to this member without a restart, so that
 /// old responses are not mistaken for new ones.
 const INCARNATION_STRIDE: u32 = 1 << 20;
@@ -28,7 +28,7 @@ const INCARNATION_STRIDE: u32 = 1 << 20;
 impl<S: ShardedService> Groups<S> {
     /// Loads the placement table from disk, or initializes it with the founders.
     pub(super) fn load_placement(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), String> {
-        let cell = ctx.disk().get(CELL).map_err(|error| error.to_string())?;
+        let cell = ctx.disk().get(PLACEMENT_CELL).map_err(|error| error.to_string())?;
         self.placement = match cell {
             Some(cell) => {
                 let mut from = Reader::new(&cell);
@@ -56,17 +56,17 @@ impl<S: ShardedService> Groups<S> {
     pub(super) fn apply_placement(&mut self, ctx: &mut Ctx<'_, Self>) {
         let mut cell = Vec::new();
         self.placement.encode(&mut cell);
-        match ctx.disk().put(CELL, &cell) {
+        match ctx.disk().put(PLACEMENT_CELL, &cell) {
             // If the disk is full, the next change saves the table. Other members have it in the
             // meantime.
             Ok(_) | Err(DiskError::Full) => {}
             Err(error) => return ctx.halt(format!("cannot save the placement table: {error}")),
         }
-        let kept = self.placement.groups_hosted_by(ctx.me());
-        for group in self.replicas.keys().filter(|group| !kept.contains(group)) {
+        let hosted = self.placement.groups_hosted_by(ctx.me());
+        for group in self.replicas.keys().filter(|group| !hosted.contains(group)) {
             self.leaving_since.entry(*group).or_insert_with(|| ctx.now());
         }
-        for group in kept {
+        for group in hosted {
             if self.leaving_since.remove(&group).is_none() && !self.replicas.contains_key(&group) {
                 self.open_group(ctx, group);
             }
@@ -87,7 +87,7 @@ impl<S: ShardedService> Groups<S> {
         let identity = Identity { me, roster, members, incarnation };
         let node = Replicated::new(self.options.clone()).with_founders(founders);
         // Cluster clients subscribe on all members, and must receive each announcement only once.
-        let mut node = node.with_leader_only_announcements().collecting_announcements();
+        let mut node = node.with_leader_only_announcements().with_collected_announcements();
         if let Some(limit) = &self.memory_limit {
             node.share_memory_limit(limit.clone());
         }
@@ -98,8 +98,8 @@ impl<S: ShardedService> Groups<S> {
 
     /// Stops the groups that have left this member, once their grace period has passed.
     pub(super) fn stop_departed_groups(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let (now, most) = (ctx.now(), self.options.patience + GRACE_PERIOD);
-        let is_over = |(_, since): &(&u16, &squall_node::Instant)| now.since(**since) >= most;
+        let (now, timeout) = (ctx.now(), self.options.patience + GRACE_PERIOD);
+        let is_over = |(_, since): &(&u16, &squall_node::Instant)| now.since(**since) >= timeout;
         let over: Vec<u16> =
             self.leaving_since.iter().filter(is_over).map(|(group, _)| *group).collect();
         for group in self.leaving_since.keys().copied().collect::<Vec<_>>() {
@@ -118,21 +118,25 @@ impl<S: ShardedService> Groups<S> {
     /// time.
     pub(super) fn rebalance(&mut self, ctx: &mut Ctx<'_, Self>) {
         let (me, now) = (ctx.me(), ctx.now());
-        let is_heard = |member: ActorId| {
+        let is_reachable = |member: ActorId| {
             member == me || self.peers.get(&member).is_some_and(|other| other.is_reachable(now))
         };
-        let is_led = |group: u16| self.leader(group).is_some_and(is_heard);
-        let next = self.placement.next_move(self.layout.copies, is_led, is_heard);
+        let is_led = |group: u16| self.leader(group).is_some_and(is_reachable);
+        let next = self.placement.next_move(self.layout.copies, is_led, is_reachable);
         if let Some(Move { group, from, to }) = next
-            && let Some(kept) = self.replicas.get_mut(&group)
-            && is_led_by(kept, me)
-            && let Some((_, members)) = kept.node().members()
+            && let Some(replica) = self.replicas.get_mut(&group)
+            && is_led_by(replica, me)
+            && let Some((_, members)) = replica.node().members()
         {
             let own = Sender { actor: me, msg_id: None };
             // A leader transfers leadership before it leaves, which keeps the outage short.
-            let heir = members.voters.iter().find(|&&it| it != me && is_heard(it));
+            let heir = members.voters.iter().find(|&&it| it != me && is_reachable(it));
             if let Some(&heir) = heir.filter(|_| from == Some(me)) {
-                return ctx.request_inner(kept, own, Word::Wish(RebalanceAction::HandOver(heir)));
+                return ctx.request_inner(
+                    replica,
+                    own,
+                    Word::Wish(RebalanceAction::HandOver(heir)),
+                );
             }
             let mut next = members.clone();
             match to {
@@ -149,7 +153,7 @@ impl<S: ShardedService> Groups<S> {
                 }
             }
             ctx.reached("groups: a member replaces another");
-            return ctx.request_inner(kept, own, Word::Wish(RebalanceAction::Members(next)));
+            return ctx.request_inner(replica, own, Word::Wish(RebalanceAction::Members(next)));
         }
         self.balance_leadership(ctx);
     }
@@ -164,20 +168,22 @@ impl<S: ShardedService> Groups<S> {
             has_settled && self.placement.is_member(member)
         };
         let is_due = |group: &u16| {
-            self.last_transfer_at.get(group).is_none_or(|at| now.since(*at) >= HAND_OVER_EVERY)
+            self.last_transfer_at
+                .get(group)
+                .is_none_or(|at| now.since(*at) >= TRANSFER_RETRY_INTERVAL)
         };
         let next =
-            self.replicas.iter().filter(|(group, kept)| is_led_by(kept, me) && is_due(group));
+            self.replicas.iter().filter(|(group, replica)| is_led_by(replica, me) && is_due(group));
         let next = next.filter_map(|(group, _)| {
             let voters = &self.placement.members(*group)?.voters;
             Some((*group, next_transfer_target(me, voters, &led, is_settled)?))
         });
         let Some((group, heir)) = next.min() else { return };
         self.last_transfer_at.insert(group, now);
-        if let Some(kept) = self.replicas.get_mut(&group) {
+        if let Some(replica) = self.replicas.get_mut(&group) {
             ctx.reached("groups: leadership moves to a member that leads fewer groups");
             let own = Sender { actor: me, msg_id: None };
-            ctx.request_inner(kept, own, Word::Wish(RebalanceAction::HandOver(heir)));
+            ctx.request_inner(replica, own, Word::Wish(RebalanceAction::HandOver(heir)));
         }
     }
 
@@ -186,12 +192,12 @@ impl<S: ShardedService> Groups<S> {
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: Sender,
-        whom: &str,
+        target: &str,
         joins: bool,
     ) {
         let is_meant = |(member, name): &(&ActorId, &String)| {
             let other = self.peers.get(member);
-            S::is_called(name, whom) || other.is_some_and(|other| other.address == whom)
+            S::is_called(name, target) || other.is_some_and(|other| other.address == target)
         };
         let Some(member) = self.names.iter().find(is_meant).map(|(member, _)| *member) else {
             return ctx.refuse(from, code::PRECONDITION_FAILED, "Unknown node");

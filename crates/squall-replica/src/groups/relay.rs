@@ -100,11 +100,11 @@ impl<S: ShardedService> Groups<S> {
 
     /// Returns the reachable replicas of a group on other members, leader first.
     pub(super) fn relay_targets(&self, group: u16, now: Instant) -> Vec<ActorId> {
-        let is_heard = |member: &ActorId| *member != self.me && self.can_reach(*member, now);
+        let is_reachable = |member: &ActorId| *member != self.me && self.can_reach(*member, now);
         let leader = self.leader(group);
         let others = self.placement.members(group).into_iter().flat_map(|it| &it.voters);
         let others = others.copied().filter(|member| leader != Some(*member));
-        leader.into_iter().chain(others).filter(is_heard).collect()
+        leader.into_iter().chain(others).filter(is_reachable).collect()
     }
 
     /// Sends a request to the next target.
@@ -155,11 +155,15 @@ impl<S: ShardedService> Groups<S> {
     }
 
     /// Handles another member's response to a relayed request.
-    pub(super) fn handle_relay_response(&mut self, ctx: &mut Ctx<'_, Self>, word: &EncodedMessage) {
-        let relayed = word.in_reply_to.and_then(|number| self.relayed.remove(&number));
+    pub(super) fn handle_relay_response(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        message: &EncodedMessage,
+    ) {
+        let relayed = message.in_reply_to.and_then(|number| self.relayed.remove(&number));
         let Some(it) = relayed else { return };
         self.lanes.end_request((it.from.actor, it.group));
-        let answer = decode_response::<S::Message>(&word.name, word.form, &word.body);
+        let answer = decode_response::<S::Message>(&message.name, message.form, &message.body);
         // A refusal is not definite if a duplicate may have been applied, whether from a retry or
         // from the network.
         let is_only_copy = it.attempts < 2 && self.options.is_once;

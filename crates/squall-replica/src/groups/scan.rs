@@ -12,14 +12,14 @@ use squall_node::{Duration, Instant};
 use super::{Groups, ShardedService, is_led_by};
 
 /// How long a former leader still includes a group in new scans.
-const RECENTLY: Duration = Duration::from_secs(60);
+const FORMER_LEADER_WINDOW: Duration = Duration::from_secs(60);
 
 impl<S: ShardedService> Groups<S> {
     /// Records the non-empty groups that this member leads.
     pub(super) fn record_led_groups(&mut self, now: Instant) {
-        for (group, kept) in &self.replicas {
-            let has_keys = kept.node().state().is_some_and(|state| S::keys_count(state) > 0);
-            if has_keys && is_led_by(kept, self.me) {
+        for (group, replica) in &self.replicas {
+            let has_keys = replica.node().state().is_some_and(|state| S::keys_count(state) > 0);
+            if has_keys && is_led_by(replica, self.me) {
                 self.last_led.insert(*group, now);
             }
         }
@@ -35,7 +35,7 @@ impl<S: ShardedService> Groups<S> {
     ) -> S::Message {
         let Some(covered) = S::scanned_groups(&request) else { return request };
         let bit = |group: u16| 1_u64.checked_shl(group.into()).unwrap_or(0);
-        let is_recent = |at: &Instant| covered == 0 && now.since(*at) < RECENTLY;
+        let is_recent = |at: &Instant| covered == 0 && now.since(*at) < FORMER_LEADER_WINDOW;
         let is_needed = |group: &u16| {
             groups.contains(group)
                 || covered & bit(*group) != 0

@@ -95,18 +95,18 @@ pub enum QuorumMessage {
 
 const QUERY: &str = "query";
 const FOUND: &str = "found";
-const KEEP: &str = "keep";
-const KEPT: &str = "kept";
+const STORE: &str = "keep";
+const STORED: &str = "kept";
 /// Reserved message names, which binary client messages must not use.
-pub(super) const NAMES: [&str; 4] = [QUERY, FOUND, KEEP, KEPT];
+pub(super) const RESERVED_NAMES: [&str; 4] = [QUERY, FOUND, STORE, STORED];
 
 impl QuorumMessage {
     pub(super) const fn name(&self) -> &'static str {
         match self {
             Self::Query { .. } => QUERY,
             Self::Found(_) => FOUND,
-            Self::Keep(..) => KEEP,
-            Self::Kept => KEPT,
+            Self::Keep(..) => STORE,
+            Self::Kept => STORED,
         }
     }
 
@@ -129,8 +129,8 @@ impl QuorumMessage {
         Ok(match name {
             QUERY => Self::Query { place: GroupKey::decode(from)?, is_strict: from.u8()? == 1 },
             FOUND => Self::Found(Versioned::decode(from)?),
-            KEEP => Self::Keep(GroupKey::decode(from)?, Versioned::decode(from)?),
-            KEPT => Self::Kept,
+            STORE => Self::Keep(GroupKey::decode(from)?, Versioned::decode(from)?),
+            STORED => Self::Kept,
             _ => return Err(WireError::UnknownName),
         })
     }

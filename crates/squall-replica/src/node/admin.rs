@@ -17,7 +17,7 @@ use crate::state::State;
 /// Maximum number of concurrent exports, each of which retains a view. Further ones are refused.
 const EXPORTS_MAX: usize = 4;
 /// Approximate size of the piece that one step exports.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 const NOT_LEADER: &str = "this member is not the leader";
 
 /// The exports in progress, by number.
@@ -110,7 +110,7 @@ impl<S: Service> Group<S> {
             }
             Export::Writing(last, view, cursor) => {
                 let (last, mut next) = (*last, Some(*cursor));
-                while let Some(at) = next.filter(|_| piece.len() < PIECE_BYTES) {
+                while let Some(at) = next.filter(|_| piece.len() < CHUNK_BYTES) {
                     next = S::State::snapshot_from(view, at, &mut |it| piece.extend_from_slice(it));
                 }
                 match next {

@@ -103,12 +103,14 @@ impl<S: Service> Group<S> {
         outcome: Outcome<<S::State as State>::Answer>,
     ) {
         let answer = match outcome {
-            Outcome::First(answer) => answer,
-            Outcome::Again(answer) => {
+            Outcome::Applied(answer) => answer,
+            Outcome::Duplicate(answer) => {
                 ctx.reached("replica: a duplicate request gets its original response");
                 answer
             }
-            Outcome::Old => Err(indefinite_error("the client has since sent a newer request")),
+            Outcome::Superseded => {
+                Err(indefinite_error("the client has since sent a newer request"))
+            }
         };
         self.reply(ctx, to, answer);
     }

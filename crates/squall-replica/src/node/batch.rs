@@ -22,7 +22,7 @@ use crate::service::Service;
 pub(super) const BATCH_BYTES_MAX: usize = 64 << 10;
 
 /// The offset of the first record, after the header and that record's length.
-const FIRST_RECORD: usize = BATCH_HEADER.len() + size_of::<u32>();
+const FIRST_RECORD_OFFSET: usize = BATCH_HEADER.len() + size_of::<u32>();
 
 /// The next entry. It is empty between steps, and on any member other than the leader.
 pub(super) struct Batch<S: Service> {
@@ -46,18 +46,18 @@ impl<S: Service> Batch<S> {
         self.requests.is_empty()
     }
 
-    pub(super) const fn bytes(&self) -> usize {
+    pub(super) const fn size_bytes(&self) -> usize {
         self.entry.len()
     }
 
     /// Returns whether the client with this hash has a command in the batch.
-    pub(super) fn has_command_of(&self, client: u64) -> bool {
+    pub(super) fn has_command_from(&self, client: u64) -> bool {
         self.clients.contains(&client)
     }
 
-    /// Encodes a command, and returns the size of its record. Either [`Batch::accept`] or
-    /// [`Batch::reject`] must follow.
-    pub(super) fn encode(
+    /// Encodes a command, and returns the size of its record. Either [`Batch::accept_request`] or
+    /// [`Batch::remove_last_record`] must follow.
+    pub(super) fn encode_command(
         &mut self,
         request: &ForwardedRequest<S::Message>,
         command: &impl Wire,
@@ -77,13 +77,13 @@ impl<S: Service> Batch<S> {
         self.entry.len() - start
     }
 
-    pub(super) fn accept(&mut self, request: PendingRequest<S>, timeout: Option<Duration>) {
+    pub(super) fn accept_request(&mut self, request: PendingRequest<S>, timeout: Option<Duration>) {
         self.clients.push(squall_node::hash_text(&request.forward.id.owner.client));
         self.requests.push((request, timeout));
     }
 
     /// Removes the record of `size` bytes that was just encoded.
-    pub(super) fn reject(&mut self, size: usize) {
+    pub(super) fn remove_last_record(&mut self, size: usize) {
         self.entry.truncate(self.entry.len() - size - size_of::<u32>());
         if self.is_empty() {
             self.clear_entry();
@@ -99,7 +99,7 @@ impl<S: Service> Batch<S> {
     /// Returns the entry. A single command needs no header, so older members can read it.
     fn entry(&self) -> &[u8] {
         let is_single = self.requests.len() == 1 && !self.needs_header;
-        &self.entry[if is_single { FIRST_RECORD } else { 0 }..]
+        &self.entry[if is_single { FIRST_RECORD_OFFSET } else { 0 }..]
     }
 }
 
@@ -125,7 +125,7 @@ impl<S: Service> Group<S> {
         self.batch.clear_entry();
         let mut requests = mem::take(&mut self.batch.requests);
         match proposed {
-            Ok(placed) => self.await_commit(ctx, placed, &requests),
+            Ok(placed) => self.track_proposal(ctx, placed, &requests),
             Err(why) => {
                 let index = self.raft.status().last.index.next();
                 self.memory.iter_mut().for_each(|memory| memory.cancel(index));
@@ -140,7 +140,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Records a new entry. Its clients wait for the commit, unless their writes are asynchronous.
-    fn await_commit(
+    fn track_proposal(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         entry_id: EntryId,

@@ -84,15 +84,15 @@ struct BlockingRequest<S: Service> {
 
 /// The next action for a request.
 enum NextAction<S: Service> {
-    Answer(ClientResponse<S>),
+    Respond(ClientResponse<S>),
     /// Wait until a topic is touched.
     Park,
     /// Retry after a short delay.
-    Rest,
+    RetryLater,
     /// Ask the leader for a read index.
-    Look,
+    RequestReadIndex,
     /// Send the command to the leader.
-    Try,
+    Attempt,
 }
 
 impl<S: Service> BlockingRequests<S> {
@@ -284,11 +284,11 @@ impl<S: Service> Group<S> {
     pub(super) fn register_blocking_request(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: PendingRequest<S>,
+        pending: PendingRequest<S>,
         (mut topics, wait_ms): (Vec<u64>, u64),
         query: Option<<S::State as State>::Query>,
     ) {
-        let PendingRequest { from, forward, received_at, .. } = asked;
+        let PendingRequest { from, forward, received_at, .. } = pending;
         if self.blocking.contains(from) {
             // This is a duplicate, and shares the original's response.
             return;
@@ -387,12 +387,12 @@ impl<S: Service> Group<S> {
             let step =
                 step.unwrap_or_else(|| self.next_action_from_state(&mut wait, &mut view, now));
             let (from, until) = (wait.from, wait.deadline);
-            let asks = match step {
-                NextAction::Look => Some(RequestMode::Look),
-                NextAction::Try => Some(self.prepare_next_attempt(ctx, &mut wait, options)),
+            let next_mode = match step {
+                NextAction::RequestReadIndex => Some(RequestMode::ReadIndex),
+                NextAction::Attempt => Some(self.prepare_next_attempt(ctx, &mut wait, options)),
                 _ => None,
             };
-            let asked = asks.map(|turn| {
+            let pending = next_mode.map(|turn| {
                 wait.touch_count_at_attempt = self.blocking.touch_count;
                 if S::State::KNOWS_OWNERS {
                     wait.forward.id.owner.first = self.clients.record_request(from);
@@ -402,16 +402,16 @@ impl<S: Service> Group<S> {
             });
             self.blocking.requests.insert(number, wait);
             match step {
-                NextAction::Answer(answer) => {
+                NextAction::Respond(answer) => {
                     self.blocking.finish(number, answer.is_ok());
                     self.respond(ctx, from, answer);
                 }
                 NextAction::Park => self.blocking.park(number, until, false),
-                NextAction::Rest => self.blocking.park(number, now + RETRY_DELAY, true),
-                NextAction::Look | NextAction::Try => {}
+                NextAction::RetryLater => self.blocking.park(number, now + RETRY_DELAY, true),
+                NextAction::RequestReadIndex | NextAction::Attempt => {}
             }
-            if let Some(asked) = asked {
-                self.handle_request(ctx, asked, Some(options.patience));
+            if let Some(pending) = pending {
+                self.handle_request(ctx, pending, Some(options.patience));
             }
         }
     }
@@ -427,12 +427,12 @@ impl<S: Service> Group<S> {
     ) -> Option<NextAction<S>> {
         let refusal = match outcome {
             Err(refusal) => refusal,
-            answer => return Some(NextAction::Answer(answer)),
+            answer => return Some(NextAction::Respond(answer)),
         };
         if refusal.code == code::NOT_YET {
             wait.was_early = true;
             if wait.is_last_attempt {
-                return Some(NextAction::Answer(Err(refusal)));
+                return Some(NextAction::Respond(Err(refusal)));
             }
             let is_over = now >= wait.deadline;
             return (!is_over && !self.blocking.is_outdated(wait)).then_some(NextAction::Park);
@@ -440,21 +440,21 @@ impl<S: Service> Group<S> {
         let passes = [code::TIMEOUT, code::TEMPORARILY_UNAVAILABLE, code::ABORT];
         if !passes.contains(&refusal.code) {
             let refusal = if wait.was_early {
-                S::unblocked(&self.state.state, &wait.forward.request, refusal)
+                S::unblocked_error(&self.state.state, &wait.forward.request, refusal)
             } else {
                 refusal
             };
-            return Some(NextAction::Answer(Err(refusal)));
+            return Some(NextAction::Respond(Err(refusal)));
         }
         // The leader is missing or has changed. The next leader will know whether the command took
         // effect.
         wait.may_be_in_flight |= refusal.code == code::TIMEOUT && wait.query.is_none();
         let end = if wait.may_be_in_flight { wait.deadline + timeout } else { wait.deadline };
         if now < end && !wait.is_disconnected {
-            return Some(NextAction::Rest);
+            return Some(NextAction::RetryLater);
         }
         let is_early = wait.was_early && !wait.may_be_in_flight;
-        Some(NextAction::Answer(Err(if is_early { not_yet() } else { refusal })))
+        Some(NextAction::Respond(Err(if is_early { not_yet() } else { refusal })))
     }
 
     /// Decides the next step for a request, based on the local state.
@@ -468,28 +468,28 @@ impl<S: Service> Group<S> {
         let id = &wait.forward.id;
         if let Some(query) = &wait.query {
             if !wait.has_reached_read_index && !wait.is_disconnected {
-                return NextAction::Look;
+                return NextAction::RequestReadIndex;
             }
             let view = view.get_or_insert_with(|| self.state.state.view());
             return match S::State::query(view, query) {
                 Err(refusal) if refusal.code == code::NOT_YET && !is_over => NextAction::Park,
-                answer => NextAction::Answer(answer.map(|it| Message::Client(S::answer(it)))),
+                answer => NextAction::Respond(answer.map(|it| Message::Client(S::answer(it)))),
             };
         }
         match self.state.blocking_outcome(&id.owner.client, id.number.unwrap_or(0)) {
-            Some(Outcome::First(answer) | Outcome::Again(answer)) => {
-                return NextAction::Answer(answer.map(|it| Message::Client(S::answer(it))));
+            Some(Outcome::Applied(answer) | Outcome::Duplicate(answer)) => {
+                return NextAction::Respond(answer.map(|it| Message::Client(S::answer(it))));
             }
-            Some(Outcome::Old) => {
+            Some(Outcome::Superseded) => {
                 let refusal = indefinite_error("the client has since sent a newer request");
-                return NextAction::Answer(Err(refusal));
+                return NextAction::Respond(Err(refusal));
             }
             None => {}
         }
         if wait.is_disconnected {
             let is_sure = !wait.may_be_in_flight;
             let refusal = if is_sure { not_yet() } else { indefinite_error("the client has left") };
-            return NextAction::Answer(Err(refusal));
+            return NextAction::Respond(Err(refusal));
         }
         let is_early = match S::ask(&wait.forward.request) {
             Ok(StateOperation::Wait { command, .. }) => {
@@ -498,16 +498,16 @@ impl<S: Service> Group<S> {
             _ => false,
         };
         if is_early && !wait.has_reached_read_index && !wait.was_early {
-            return NextAction::Look;
+            return NextAction::RequestReadIndex;
         }
         wait.was_early |= is_early;
         match (wait.was_early && is_over, is_early) {
             // The request has timed out, but a copy may be in flight. A final attempt keeps it from
             // taking effect later.
-            (true, _) if wait.may_be_in_flight => NextAction::Try,
-            (true, _) => NextAction::Answer(Err(not_yet())),
+            (true, _) if wait.may_be_in_flight => NextAction::Attempt,
+            (true, _) => NextAction::Respond(Err(not_yet())),
             (false, true) => NextAction::Park,
-            (false, false) => NextAction::Try,
+            (false, false) => NextAction::Attempt,
         }
     }
 
@@ -526,7 +526,7 @@ impl<S: Service> Group<S> {
         let all = Sender { actor, msg_id: None }..=wait.from;
         let first = self.blocking.by_sender.range(all).next();
         let open_from = first.and_then(|(from, _)| from.msg_id).or(msg_id).unwrap_or(0);
-        RequestMode::Again { open_from, is_last: wait.is_last_attempt }
+        RequestMode::Attempt { open_from, is_last: wait.is_last_attempt }
     }
 }
 

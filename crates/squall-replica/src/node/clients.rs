@@ -14,14 +14,14 @@ use crate::service::Service;
 use crate::state::Owner;
 
 /// Interval at which a departure is resent to the leader until it appears in the log.
-const REPEAT_AFTER: Duration = Duration::from_secs(1);
+const RESEND_INTERVAL: Duration = Duration::from_secs(1);
 /// After this long without a message from a member, the leader treats its clients as disconnected.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The connected clients. Empty unless the state tracks owners.
 #[derive(Clone, Debug)]
 pub(super) struct Clients {
-    /// See [`Presence`](crate::presence::Presence).
+    /// See [`ClientPresence`](crate::presence::ClientPresence).
     era: u64,
     connected: BTreeMap<ActorId, Client>,
     /// Disconnected clients, each with its last request ID and the time when the leader was
@@ -115,15 +115,16 @@ impl<S: Service> Group<S> {
             (self.clients.era, self.clients.connected) = (first, BTreeMap::new());
         }
         let Some(leader) = self.leader(me) else { return };
-        let is_due = |told: Option<Instant>| told.is_none_or(|at| now.since(at) >= REPEAT_AFTER);
+        let is_due =
+            |sent_at: Option<Instant>| sent_at.is_none_or(|at| now.since(at) >= RESEND_INTERVAL);
         let mut departures = Vec::new();
         if first < self.clients.era && is_due(self.clients.era_announced_at) {
             self.clients.era_announced_at = Some(now);
             departures.push(Departure::Era { member: me, era: self.clients.era - 1 });
         }
-        for (owner, (last, told)) in &mut self.clients.leaving {
-            if is_due(*told) {
-                *told = Some(now);
+        for (owner, (last, sent_at)) in &mut self.clients.leaving {
+            if is_due(*sent_at) {
+                *sent_at = Some(now);
                 departures.push(Departure::Client {
                     member: me,
                     owner: owner.clone(),
@@ -138,7 +139,7 @@ impl<S: Service> Group<S> {
                 ctx.send(leader, &Message::Departure(departure));
             }
         }
-        if leader == me && now.since(self.clients.last_expiry_check) >= REPEAT_AFTER {
+        if leader == me && now.since(self.clients.last_expiry_check) >= RESEND_INTERVAL {
             self.expire_silent_members(ctx);
         }
     }
@@ -161,15 +162,16 @@ impl<S: Service> Group<S> {
     fn expire_silent_members(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let (me, now) = (ctx.me(), ctx.now());
         // A new leader restarts the silence timers, since it has not yet heard from anyone.
-        let is_fresh = now.since(self.clients.last_expiry_check) >= REPEAT_AFTER.saturating_mul(3);
+        let is_fresh =
+            now.since(self.clients.last_expiry_check) >= RESEND_INTERVAL.saturating_mul(3);
         self.clients.last_expiry_check = now;
         if is_fresh {
             self.clients.last_seen.clear();
         }
         let with_clients: Vec<_> = self.state.presence.members().collect();
         for (member, era) in with_clients {
-            let heard = *self.clients.last_seen.entry(member).or_insert(now);
-            if member != me && now.since(heard) >= SILENCE_MAX {
+            let seen_at = *self.clients.last_seen.entry(member).or_insert(now);
+            if member != me && now.since(seen_at) >= MEMBER_TIMEOUT {
                 ctx.reached("replica: a leader expires the clients of an unresponsive member");
                 self.propose_departure(ctx, Departure::Era { member, era });
                 self.clients.last_seen.insert(member, now);

@@ -42,8 +42,8 @@ impl fmt::Debug for ReplicaTimer {
 
 /// The group clock.
 ///
-/// `shown` is its last reading in milliseconds, and when that was taken. Only the leader's clock
-/// runs; a follower keeps the time of the last applied entry. If the state has no deadlines,
+/// `last_reading` is its last reading in milliseconds, and when that was taken. Only the leader's
+/// clock runs; a follower keeps the time of the last applied entry. If the state has no deadlines,
 /// nothing can expire early, so all clocks run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct GroupClock {
@@ -111,8 +111,8 @@ impl GroupClock {
 
     /// Returns when the clock will reach `time_ms` if it keeps running, or `None` on overflow.
     fn instant_at(&self, time_ms: u64) -> Option<Instant> {
-        let (shown, then) = self.last_reading;
-        then.checked_add(Duration::from_millis(time_ms.saturating_sub(shown)))
+        let (reading_ms, then) = self.last_reading;
+        then.checked_add(Duration::from_millis(time_ms.saturating_sub(reading_ms)))
     }
 }
 

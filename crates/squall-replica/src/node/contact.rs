@@ -33,9 +33,9 @@ impl ContactTracker {
     ) -> bool {
         let (mut count, mut reached) = (0, 0);
         for voter in voters {
-            let heard = *self.last_seen.get(voter).unwrap_or(&self.started);
+            let seen_at = *self.last_seen.get(voter).unwrap_or(&self.started);
             count += 1;
-            reached += usize::from(*voter == me || now.since(heard) < CUT_OFF_AFTER);
+            reached += usize::from(*voter == me || now.since(seen_at) < CUT_OFF_AFTER);
         }
         2 * reached <= count
     }

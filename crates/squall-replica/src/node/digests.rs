@@ -23,7 +23,7 @@ const IDLE_AFTER: Duration = Duration::from_secs(1);
 /// Approximate number of bytes that one inspection hashes.
 const STEP_BYTES: usize = 128 << 10;
 /// Number of digests that are kept for slower members to compare with. The oldest is dropped.
-const KEPT_MAX: usize = 3;
+const RETAINED_MAX: usize = 3;
 
 pub(super) struct Digests<S: Service> {
     hashing: Option<PartialDigest<S>>,
@@ -68,7 +68,7 @@ impl<S: Service> Digests<S> {
             });
             let Some(next) = next else {
                 self.completed.push_front(*digest);
-                self.completed.truncate(KEPT_MAX);
+                self.completed.truncate(RETAINED_MAX);
                 self.hashing = None;
                 return;
             };
@@ -94,7 +94,7 @@ impl<S: Service> Group<S> {
         }
     }
 
-    pub(super) fn inspect(&mut self, now: Instant, inspection: &mut Inspection) {
+    pub(super) fn update_inspection(&mut self, now: Instant, inspection: &mut Inspection) {
         inspection.is_running = true;
         inspection.is_recovering |= self.raft.is_recovering();
         inspection.state_bytes += self.state.state.bytes();

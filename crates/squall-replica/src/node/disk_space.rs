@@ -12,15 +12,15 @@ use crate::service::{Priority, Service};
 /// transfers leadership.
 pub(super) const RECLAIM_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum size of a command that is attempted when a majority has only reserve space left.
-const SHORT_BYTES: usize = 4 << 10;
+const SMALL_COMMAND_BYTES: usize = 4 << 10;
 
-pub(super) const OWN_DISK: &str = "the leader's disk is full";
-const OTHER_DISKS: &str = "the disks of too many members are full";
+pub(super) const LEADER_DISK_FULL: &str = "the leader's disk is full";
+const MAJORITY_DISKS_FULL: &str = "the disks of too many members are full";
 
 /// Returns whether a request was refused or abandoned because of full disks.
 #[must_use]
 pub fn is_disk_full(refusal: &Refusal) -> bool {
-    [OWN_DISK, OTHER_DISKS].iter().any(|reason| refusal.text.ends_with(reason))
+    [LEADER_DISK_FULL, MAJORITY_DISKS_FULL].iter().any(|reason| refusal.text.ends_with(reason))
 }
 
 impl<S: Service> Group<S> {
@@ -45,7 +45,7 @@ impl<S: Service> Group<S> {
             return None;
         }
         let room = self.raft.free_space();
-        let is_helpful = may_free && bytes <= SHORT_BYTES;
+        let is_helpful = may_free && bytes <= SMALL_COMMAND_BYTES;
         if room == FreeSpace::None || room == FreeSpace::Reserve && !is_helpful {
             ctx.reached("replica: a command is rejected because most disks are full");
             if room == FreeSpace::None && self.raft.commit_index() < self.raft.status().last.index {
@@ -53,14 +53,18 @@ impl<S: Service> Group<S> {
                 // space. A new leader would not have those entries.
                 self.on_disk_full(ctx);
             }
-            return Some(OTHER_DISKS);
+            return Some(MAJORITY_DISKS_FULL);
         }
         let is_scarce = room == FreeSpace::Reserve || self.raft.is_full();
         match urgency {
             Priority::Urgent => return None,
             Priority::Deferrable if is_scarce => {
                 self.probe_space(ctx);
-                return Some(if self.raft.is_full() { OWN_DISK } else { OTHER_DISKS });
+                return Some(if self.raft.is_full() {
+                    LEADER_DISK_FULL
+                } else {
+                    MAJORITY_DISKS_FULL
+                });
             }
             Priority::Deferrable | Priority::Normal => {}
         }
@@ -70,10 +74,10 @@ impl<S: Service> Group<S> {
             return None;
         }
         if !self.raft.is_full() {
-            return Some(OTHER_DISKS);
+            return Some(MAJORITY_DISKS_FULL);
         }
         self.on_disk_full(ctx);
-        Some(OWN_DISK)
+        Some(LEADER_DISK_FULL)
     }
 
     /// Occasionally writes a tick, since only a write shows that there is space again.
@@ -106,7 +110,9 @@ impl<S: Service> Group<S> {
         if self.writes.is_empty() || self.raft.free_space() != FreeSpace::None {
             return;
         }
-        let Some(last) = self.expire_writes(ctx, RECLAIM_INTERVAL, OTHER_DISKS) else { return };
+        let Some(last) = self.expire_writes(ctx, RECLAIM_INTERVAL, MAJORITY_DISKS_FULL) else {
+            return;
+        };
         // Requeue the reads behind these commands, so that they stop waiting for them.
         let behind =
             self.reads.iter().filter(|(_, it)| Index::ZERO < it.min_index && it.min_index <= last);

@@ -13,7 +13,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use squall_node::{Ctx, Duration, Refusal, Sender, hash_text};
 use squall_raft::{EntryId, EntryKind, Index};
 
-use super::forwarding::{NO_ANSWER, PendingRequest, retryable_refusal};
+use super::forwarding::{NO_RESPONSE, PendingRequest, retryable_refusal};
 use super::writes::Proposal;
 use super::{APPLY_BYTES, Group, ReplicaTimer, Replicated};
 
@@ -24,9 +24,9 @@ use crate::state::{ApplyContext, Evaluation, Progress, State};
 /// Maximum number of unapplied entries. With more, evaluations are refused.
 const BACKLOG_MAX: u64 = 200_000;
 /// Once evaluations have taken this long, further ones wait until other inputs have been handled.
-const SLICE: Duration = Duration::from_millis(10);
+const TIME_SLICE: Duration = Duration::from_millis(10);
 /// The pause between two slices, and between two checks of a background evaluation.
-const PAUSE: Duration = Duration::from_micros(100);
+const SLICE_PAUSE: Duration = Duration::from_micros(100);
 /// Maximum number of requests that wait for their turn. Further ones are refused.
 const QUEUED_MAX: usize = 100_000;
 /// Maximum number of queued requests that are served in one slice.
@@ -63,8 +63,8 @@ struct RunningEvaluation<S: Service> {
     time_ms: u64,
 }
 
-fn client_hash<S: Service>(asked: &PendingRequest<S>) -> u64 {
-    hash_text(&asked.forward.id.owner.client)
+fn client_hash<S: Service>(pending: &PendingRequest<S>) -> u64 {
+    hash_text(&pending.forward.id.owner.client)
 }
 
 impl<S: Service> Evaluator<S> {
@@ -90,15 +90,15 @@ impl<S: Service> Evaluator<S> {
     }
 
     /// Returns whether a request would overtake an earlier one from the same client.
-    pub(super) fn has_earlier_request(&self, asked: &PendingRequest<S>) -> bool {
+    pub(super) fn has_earlier_request(&self, pending: &PendingRequest<S>) -> bool {
         !self.clients.is_empty()
             && !self.is_draining
-            && self.clients.contains_key(&client_hash(asked))
+            && self.clients.contains_key(&client_hash(pending))
     }
 
     /// Returns whether the leader must queue a command.
     pub(super) fn must_wait(&self, command: &Command<S>) -> bool {
-        let is_busy = self.busy_time >= SLICE || !self.queue.is_empty() && !self.is_draining;
+        let is_busy = self.busy_time >= TIME_SLICE || !self.queue.is_empty() && !self.is_draining;
         self.running.is_some() || is_busy && S::State::needs_evaluation(command)
     }
 
@@ -107,13 +107,13 @@ impl<S: Service> Evaluator<S> {
         running.chain(&self.queue).map(|request| request.request.from)
     }
 
-    fn track_request(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, asked: &PendingRequest<S>) {
-        *self.clients.entry(client_hash(asked)).or_default() += 1;
+    fn track_request(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, pending: &PendingRequest<S>) {
+        *self.clients.entry(client_hash(pending)).or_default() += 1;
         self.set_timer(ctx);
     }
 
-    fn untrack_request(&mut self, asked: &PendingRequest<S>) {
-        let client = client_hash(asked);
+    fn untrack_request(&mut self, pending: &PendingRequest<S>) {
+        let client = client_hash(pending);
         if let Some(count @ 2..) = self.clients.remove(&client) {
             self.clients.insert(client, count - 1);
         }
@@ -121,7 +121,7 @@ impl<S: Service> Evaluator<S> {
 
     fn set_timer(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         if !core::mem::replace(&mut self.is_timer_set, true) {
-            ctx.arm(PAUSE, ReplicaTimer::Piece);
+            ctx.arm(SLICE_PAUSE, ReplicaTimer::Piece);
         }
     }
 }
@@ -152,7 +152,7 @@ impl<S: Service> Group<S> {
         self.poll_evaluation(ctx);
         self.evaluator.is_draining = true;
         for _ in 0..SLICE_REQUESTS_MAX {
-            if self.evaluator.is_running() || self.evaluator.busy_time >= SLICE {
+            if self.evaluator.is_running() || self.evaluator.busy_time >= TIME_SLICE {
                 break;
             }
             let Some(QueuedRequest { request, timeout }) = self.evaluator.queue.pop_front() else {
@@ -160,7 +160,7 @@ impl<S: Service> Group<S> {
             };
             self.evaluator.untrack_request(&request);
             if ctx.now().since(request.received_at) >= wait_max {
-                self.respond(ctx, request.from, Err(retryable_refusal(NO_ANSWER)));
+                self.respond(ctx, request.from, Err(retryable_refusal(NO_RESPONSE)));
             } else {
                 self.handle_request(ctx, request, timeout);
             }
@@ -202,7 +202,7 @@ impl<S: Service> Group<S> {
     pub(super) fn evaluate(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: PendingRequest<S>,
+        pending: PendingRequest<S>,
         mut command: Command<S>,
         timeout: Option<Duration>,
     ) {
@@ -213,17 +213,18 @@ impl<S: Service> Group<S> {
                 self.evaluator.busy_time = Duration(self.evaluator.busy_time.0 + evaluation.took.0);
                 self.propose(
                     ctx,
-                    asked,
+                    pending,
                     Proposal { command: Some(command), time_ms, evaluation },
                     timeout,
                 );
             }
             Ok(Progress::Running(poll)) => {
-                self.evaluator.track_request(ctx, &asked);
-                let (request, after) = (QueuedRequest { request: asked, timeout }, self.log_end());
+                self.evaluator.track_request(ctx, &pending);
+                let (request, after) =
+                    (QueuedRequest { request: pending, timeout }, self.log_end());
                 self.evaluator.running = Some(RunningEvaluation { request, poll, after, time_ms });
             }
-            Err(refusal) => self.respond(ctx, asked.from, Err(refusal)),
+            Err(refusal) => self.respond(ctx, pending.from, Err(refusal)),
         }
     }
 

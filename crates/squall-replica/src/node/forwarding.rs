@@ -18,7 +18,7 @@ use crate::service::Service;
 use crate::sessions::indefinite_error;
 
 pub(super) const NO_LEADER: &str = "there is no leader: try again";
-pub(super) const NO_ANSWER: &str = "the leader did not respond: try again";
+pub(super) const NO_RESPONSE: &str = "the leader did not respond: try again";
 
 /// A client request and its arrival time. Forwarding never resets that time, so every request
 /// eventually times out.
@@ -91,7 +91,7 @@ impl<S: Service> Group<S> {
             self.ready_reads.insert((index, number));
         } else if let Some(reading) = self.take_pending_read(number) {
             let outcome = match outcome {
-                Err(CallError::Timeout) => Err(CallError::Refused(retryable_refusal(NO_ANSWER))),
+                Err(CallError::Timeout) => Err(CallError::Refused(retryable_refusal(NO_RESPONSE))),
                 outcome => outcome,
             };
             self.relay_response(ctx, (reading.from, true), outcome);
@@ -177,15 +177,15 @@ impl<S: Service> Group<S> {
     /// prevent a second effect. Otherwise they end with an unknown outcome.
     pub(super) fn on_leader_lost(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         self.forward_target = None;
-        for (number, asked) in core::mem::take(&mut self.forwarded) {
+        for (number, pending) in core::mem::take(&mut self.forwarded) {
             let PendingRequest { from, forward: ForwardedRequest { id, is_async, .. }, .. } =
-                &asked;
+                &pending;
             // Blocking requests have their own retries, and asynchronous ones are answered early.
             let has_session = id.number.is_some() && !is_async && !self.blocking.contains(*from);
             if self.queues_during_transfer && has_session {
                 self.requeue_reads_after(id);
                 self.resent.insert(*from);
-                self.awaiting_leader.insert(number, asked);
+                self.awaiting_leader.insert(number, pending);
             } else {
                 self.respond(ctx, *from, Err(indefinite_error("contact with the leader was lost")));
             }

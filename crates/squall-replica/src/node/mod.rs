@@ -245,7 +245,7 @@ impl<S: Service> Replicated<S> {
     }
 
     /// Leaves the delivery of announcements to the host; see [`Replicated::take_announcements`].
-    pub(crate) fn collecting_announcements(self) -> Self {
+    pub(crate) fn with_collected_announcements(self) -> Self {
         Self { announcements: Some(Vec::new()), ..self }
     }
 
@@ -268,7 +268,7 @@ impl<S: Service> Replicated<S> {
         if let Some(every) = self.options.shuffle {
             group.shuffle_membership(ctx, every);
         }
-        group.raft.recover_without(&ctx.cluster().retired);
+        group.raft.exclude_from_recovery(&ctx.cluster().retired);
         let (is_replaying, first) = (group.applied < group.replay_end, group.applied.next());
         group.make_progress(ctx, &self.options);
         if is_replaying {
@@ -441,7 +441,7 @@ impl<S: Service> Node for Replicated<S> {
             control.response = Some(group.handle_admin_request(ctx, &control.request));
             self.end_step(ctx);
         } else if let Some(inspection) = request.downcast_mut::<Inspection>() {
-            group.inspect(ctx.now(), inspection);
+            group.update_inspection(ctx.now(), inspection);
         }
     }
 

@@ -29,8 +29,8 @@ impl<S: Service> Replicated<S> {
 
 impl<S: Service> Group<S> {
     /// Returns whether an earlier request from the same client is waiting for a leader.
-    pub(super) fn must_queue(&self, asked: &PendingRequest<S>) -> bool {
-        let id = &asked.forward.id;
+    pub(super) fn must_queue(&self, pending: &PendingRequest<S>) -> bool {
+        let id = &pending.forward.id;
         let is_earlier =
             |other: &RequestId| other.number < id.number && other.owner.client == id.owner.client;
         self.awaiting_leader.values().rev().any(|queued| is_earlier(&queued.forward.id))

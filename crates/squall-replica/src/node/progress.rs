@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use squall_node::{Ctx, Duration, Instant};
 
-use super::forwarding::{NO_ANSWER, retryable_refusal};
+use super::forwarding::{NO_RESPONSE, retryable_refusal};
 use super::reads::PendingRead;
 use super::{Group, Options, Replicated};
 use crate::service::Service;
@@ -87,7 +87,7 @@ impl<S: Service> Group<S> {
         let is_old = |(_, it): &(&u64, &PendingRead<S>)| is_over(it.received_at);
         while let Some((&number, _)) = self.reads.first_key_value().filter(is_old) {
             if let Some(PendingRead { from, .. }) = self.take_pending_read(number) {
-                self.respond(ctx, from, Err(retryable_refusal(NO_ANSWER)));
+                self.respond(ctx, from, Err(retryable_refusal(NO_RESPONSE)));
             }
         }
     }

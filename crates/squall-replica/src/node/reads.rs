@@ -16,9 +16,9 @@ use crate::state::State;
 
 /// Maximum size of the answers produced for one client in one step. Its further reads are refused,
 /// so that a short pipeline of large reads cannot exhaust the member's memory.
-const ANSWERS_BYTES_MAX: usize = 128 << 20;
-const TOO_MUCH: &str = "too many large replies are pending: try again";
-const OVERTAKEN: &str = "a later write on this connection was applied first: try again";
+const RESPONSE_BYTES_MAX: usize = 128 << 20;
+const TOO_MANY_REPLIES: &str = "too many large replies are pending: try again";
+const OVERTAKEN_BY_WRITE: &str = "a later write on this connection was applied first: try again";
 
 /// A read in progress.
 pub(super) struct PendingRead<S: Service> {
@@ -41,13 +41,13 @@ impl<S: Service> Group<S> {
     pub(super) fn begin_read(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: PendingRequest<S>,
+        pending: PendingRequest<S>,
         query: Option<<S::State as State>::Query>,
         timeout: Option<Duration>,
     ) {
-        let PendingRequest { from, forward, received_at, .. } = asked;
+        let PendingRequest { from, forward, received_at, .. } = pending;
         let client_hash = hash_text(&forward.id.owner.client);
-        if self.batch.has_command_of(client_hash) {
+        if self.batch.has_command_from(client_hash) {
             self.propose_batch(ctx);
         }
         let min_index = self.last_write_by_client.get(&client_hash).copied().unwrap_or(Index::ZERO);
@@ -56,7 +56,7 @@ impl<S: Service> Group<S> {
         if let (Some(index), Some(query), false) =
             (self.raft.single_node_read_index(), &query, is_forwarded)
             && index.max(min_index).max(self.tick_for_read(ctx)) <= self.applied
-            && self.state.last_of_hash(client_hash) <= request_id
+            && self.state.last_request_id_by_hash(client_hash) <= request_id
         {
             let answer = self.state.state.query_now(query);
             return self.reply(ctx, from, answer);
@@ -191,13 +191,13 @@ impl<S: Service> Group<S> {
             } = reading;
             if let Some(query) = query {
                 let size = sizes.entry(client_hash).or_default();
-                let answer = if *size > ANSWERS_BYTES_MAX {
-                    Err(retryable_refusal(TOO_MUCH))
+                let answer = if *size > RESPONSE_BYTES_MAX {
+                    Err(retryable_refusal(TOO_MANY_REPLIES))
                 } else if id
                     .number
                     .is_some_and(|read| self.state.last_request_id(&id.owner.client) > read)
                 {
-                    Err(retryable_refusal(OVERTAKEN))
+                    Err(retryable_refusal(OVERTAKEN_BY_WRITE))
                 } else {
                     S::State::query(view.get_or_insert_with(|| self.state.state.view()), &query)
                 };

@@ -2,7 +2,7 @@
 
 use squall_node::{Ctx, Duration, FEATURE_LEVEL, Refusal, Sender};
 
-use super::forwarding::{NO_ANSWER, PendingRequest, retryable_refusal};
+use super::forwarding::{NO_RESPONSE, PendingRequest, retryable_refusal};
 use super::{Group, Options, Replicated, clients};
 use crate::message::{Message, RebalanceAction};
 use crate::record::{ForwardedRequest, RequestId, RequestMode};
@@ -51,7 +51,7 @@ impl<S: Service> Group<S> {
             Message::Time { term, time_ms } => self.clock.record_leader_time(term, time_ms),
             // Clients have disconnected from another member.
             Message::Departure(departure) => self.propose_departure(ctx, departure),
-            Message::Wish(wish) if from.actor == ctx.me() => self.try_rebalance(ctx, &wish),
+            Message::Wish(action) if from.actor == ctx.me() => self.try_rebalance(ctx, &action),
             Message::Wish(_) => {}
         }
     }
@@ -71,22 +71,23 @@ impl<S: Service> Group<S> {
         ForwardedRequest { id, origin, is_async: false, request }
     }
 
-    /// Serves a request as leader, or forwards it with the timeout `patience`. If `patience` is
+    /// Serves a request as leader, or forwards it with the given `timeout`. If `timeout` is
     /// `None`, the request comes from another member and is not forwarded again.
     pub(super) fn handle_request(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        mut asked: PendingRequest<S>,
+        mut pending: PendingRequest<S>,
         timeout: Option<Duration>,
     ) {
-        let (from, since) = (asked.from, asked.received_at);
+        let (from, since) = (pending.from, pending.received_at);
         if ctx.cluster().level < FEATURE_LEVEL
-            && let Err(refusal) = S::adapt_to_level(&mut asked.forward.request, ctx.cluster().level)
+            && let Err(refusal) =
+                S::adapt_to_level(&mut pending.forward.request, ctx.cluster().level)
         {
             return self.respond(ctx, from, Err(refusal));
         }
         if timeout.is_some_and(|timeout| ctx.now().since(since) >= timeout) {
-            return self.respond(ctx, from, Err(retryable_refusal(NO_ANSWER)));
+            return self.respond(ctx, from, Err(retryable_refusal(NO_RESPONSE)));
         }
         if !self.propose_resume(ctx) {
             return self.respond(
@@ -95,34 +96,39 @@ impl<S: Service> Group<S> {
                 Err(retryable_refusal("the restore is not complete: try again")),
             );
         }
-        if self.evaluator.has_earlier_request(&asked) {
-            return self.defer(ctx, asked, timeout);
+        if self.evaluator.has_earlier_request(&pending) {
+            return self.defer(ctx, pending, timeout);
         }
-        if timeout.is_some() && self.must_queue(&asked) {
-            return self.wait_for_leader(asked);
+        if timeout.is_some() && self.must_queue(&pending) {
+            return self.wait_for_leader(pending);
         }
-        let turn = asked.forward.origin.map_or(RequestMode::Once, |seat| seat.mode);
-        if turn == RequestMode::Once && S::as_command(&asked.forward.request).is_some() {
-            return self.handle_write(ctx, asked, None, timeout);
+        let turn = pending.forward.origin.map_or(RequestMode::Once, |origin| origin.mode);
+        if turn == RequestMode::Once && S::as_command(&pending.forward.request).is_some() {
+            return self.handle_write(ctx, pending, None, timeout);
         }
         let is_new = turn == RequestMode::Once && timeout.is_some() && from.msg_id.is_some();
-        let command = match S::ask(&asked.forward.request) {
+        let command = match S::ask(&pending.forward.request) {
             Ok(StateOperation::Wait { topics, wait_ms, .. }) if is_new => {
-                return self.register_blocking_request(ctx, asked, (topics, wait_ms), None);
+                return self.register_blocking_request(ctx, pending, (topics, wait_ms), None);
             }
             Ok(StateOperation::Follow { topics, wait_ms, query }) if is_new => {
-                return self.register_blocking_request(ctx, asked, (topics, wait_ms), Some(query));
+                return self.register_blocking_request(
+                    ctx,
+                    pending,
+                    (topics, wait_ms),
+                    Some(query),
+                );
             }
-            _ if turn == RequestMode::Look => {
-                return self.begin_read(ctx, asked, None, timeout);
+            _ if turn == RequestMode::ReadIndex => {
+                return self.begin_read(ctx, pending, None, timeout);
             }
             Ok(StateOperation::Read(query) | StateOperation::Follow { query, .. }) => {
-                return self.begin_read(ctx, asked, Some(query), timeout);
+                return self.begin_read(ctx, pending, Some(query), timeout);
             }
             Ok(StateOperation::Change(command) | StateOperation::Wait { command, .. }) => command,
             Err(refusal) => return self.respond(ctx, from, Err(refusal)),
         };
-        self.handle_write(ctx, asked, Some(command), timeout);
+        self.handle_write(ctx, pending, Some(command), timeout);
     }
 
     /// Attempts a rebalancing action. If it fails, it is requested again later.
@@ -138,9 +144,9 @@ impl<S: Service> Group<S> {
         }
     }
 
-    pub(super) fn wait_for_leader(&mut self, asked: PendingRequest<S>) {
+    pub(super) fn wait_for_leader(&mut self, pending: PendingRequest<S>) {
         self.last_request_id += 1;
-        self.awaiting_leader.insert(self.last_request_id, asked);
+        self.awaiting_leader.insert(self.last_request_id, pending);
     }
 
     /// Sends the state's response. It reflects committed data, so it need not wait for the local

@@ -1,5 +1,5 @@
 //! The first entry of a restored group, which carries its leader's wall clock; see
-//! [`State::resume`].
+//! [`State::resume`](crate::State::resume).
 //!
 //! A member whose last command is the end of a backup proposes that entry as soon as it leads. Any
 //! other leader already has it, so it precedes all requests. A second copy does no harm.
@@ -12,7 +12,7 @@ use crate::record::{Event, restore_marker_entry};
 use crate::service::Service;
 
 /// The feature level at which members can read the entry.
-const LEVEL: u32 = 2;
+const RESUME_LEVEL: u32 = 2;
 
 /// A restore that no later command has followed yet.
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +43,7 @@ impl<S: Service> Group<S> {
     pub(super) fn propose_resume(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> bool {
         let Some(restore) = self.restored else { return true };
         let is_proposed = restore.proposed.is_some_and(|it| it.term == self.raft.status().term);
-        if is_proposed || !self.raft.is_leader() || ctx.cluster().level < LEVEL {
+        if is_proposed || !self.raft.is_leader() || ctx.cluster().level < RESUME_LEVEL {
             return true;
         }
         let proposed = self.propose_event(ctx, &Event::Resumed(ctx.wall() / 1_000)).ok();

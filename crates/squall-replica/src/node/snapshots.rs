@@ -15,7 +15,7 @@ use crate::sessions::Sessions;
 use crate::state::{SnapshotSource, State};
 
 /// Pause for other work between two pieces of a restore.
-const BETWEEN_PIECES: Duration = Duration::from_micros(100);
+const CHUNK_PAUSE: Duration = Duration::from_micros(100);
 /// For every multiple of this size in the last snapshot, the next one waits for another
 /// `snapshot_entries` entries. This keeps the amortized cost per write from growing with the state.
 const BYTES_PER_INTERVAL: u64 = 8 << 20;
@@ -101,7 +101,7 @@ impl<S: Service> Group<S> {
             // Stagger the members' snapshots, since they may share a disk.
             let members = ctx.members();
             let place = members.iter().position(|&node| node == ctx.me()).unwrap_or(0) as u64;
-            let later = |most: u64| most + most / 2 * place / members.len().max(1) as u64;
+            let later = |limit: u64| limit + limit / 2 * place / members.len().max(1) as u64;
             let most_bytes = options.snapshot_bytes.max(self.snapshots.last_snapshot_bytes);
             let intervals = 1 + self.snapshots.last_snapshot_bytes / BYTES_PER_INTERVAL;
             (since + self.snapshots.batched) / intervals >= later(options.snapshot_entries)
@@ -190,7 +190,7 @@ impl<S: Service> Group<S> {
     pub(super) fn begin_restore(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
         let (mut parts, without) = (PartCursor::default(), self.state.disabled_rule);
         let read = |from: &mut SnapshotSource<'_>| Sessions::restore(from, S::initial(), without);
-        match parts.read(&self.raft, ctx, read) {
+        match parts.read_with(&self.raft, ctx, read) {
             Ok(sessions) => {
                 let last = self.raft.snapshot().last.index;
                 self.snapshots.writing = None;
@@ -218,7 +218,7 @@ impl<S: Service> Group<S> {
             let read = |from: &mut SnapshotSource<'_>| {
                 S::State::restore_from(&mut sessions.state, *cursor, from)
             };
-            match parts.read(&self.raft, ctx, read) {
+            match parts.read_with(&self.raft, ctx, read) {
                 Ok(Some(next)) => *cursor = next,
                 Ok(None) => {
                     self.snapshots.last_snapshot_bytes = reading.parts.bytes;
@@ -230,7 +230,7 @@ impl<S: Service> Group<S> {
             }
         }
         self.snapshots.restoring = Some(reading);
-        ctx.arm(BETWEEN_PIECES, ReplicaTimer::Piece);
+        ctx.arm(CHUNK_PAUSE, ReplicaTimer::Piece);
     }
 
     fn fail_restore(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, why: String) {
@@ -252,7 +252,7 @@ struct PartCursor {
 
 impl PartCursor {
     /// Calls `read` on the remaining bytes. An error is fatal to the member.
-    fn read<S: Service, T>(
+    fn read_with<S: Service, T>(
         &mut self,
         raft: &Raft,
         ctx: &mut Ctx<'_, Replicated<S>>,

@@ -45,25 +45,25 @@ impl<S: Service> Group<S> {
     pub(super) fn handle_write(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: PendingRequest<S>,
+        pending: PendingRequest<S>,
         mut translated: Option<Command<S>>,
         timeout: Option<Duration>,
     ) {
         if S::State::KNOWS_OWNERS && timeout.is_some() {
-            self.clients.record_write(asked.from.actor);
+            self.clients.record_write(pending.from.actor);
         }
         if !self.raft.is_leader() {
-            return self.redirect_write(ctx, asked, &RejectReason::NotLeader(None), timeout);
+            return self.redirect_write(ctx, pending, &RejectReason::NotLeader(None), timeout);
         }
-        let request = &asked.forward.request;
+        let request = &pending.forward.request;
         if self.evaluator.must_wait(extract_command::<S>(request, translated.as_ref())) {
-            return self.defer(ctx, asked, timeout);
+            return self.defer(ctx, pending, timeout);
         }
         translated.iter_mut().for_each(|command| self.state.state.prepare(command));
         if !self.raft.is_transferring_leadership()
             && let Some(command) = translated.take_if(|command| S::State::needs_evaluation(command))
         {
-            return self.evaluate(ctx, asked, command, timeout);
+            return self.evaluate(ctx, pending, command, timeout);
         }
         let mut evaluation =
             Evaluation { may_free_space: S::may_free_space(request), ..Evaluation::default() };
@@ -72,7 +72,7 @@ impl<S: Service> Group<S> {
                 self.state.state.growth(extract_command::<S>(request, translated.as_ref()));
         }
         let time_ms = self.time_ms(ctx.now());
-        self.propose(ctx, asked, Proposal { command: translated, time_ms, evaluation }, timeout);
+        self.propose(ctx, pending, Proposal { command: translated, time_ms, evaluation }, timeout);
     }
 
     /// Adds a command to the batch if the disk and memory limits allow it. One that cannot share an
@@ -80,14 +80,14 @@ impl<S: Service> Group<S> {
     pub(super) fn propose(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: PendingRequest<S>,
+        pending: PendingRequest<S>,
         proposal: Proposal<S>,
         timeout: Option<Duration>,
     ) {
-        let command = extract_command::<S>(&asked.forward.request, proposal.command.as_ref());
+        let command = extract_command::<S>(&pending.forward.request, proposal.command.as_ref());
         let (level, needed) = (ctx.cluster().level, S::State::feature_level(command));
         if needed > level {
-            return self.respond(ctx, asked.from, Err(needs_upgrade()));
+            return self.respond(ctx, pending.from, Err(needs_upgrade()));
         }
         let is_shared = level >= BATCH_LEVEL
             && S::State::can_share_entry(command)
@@ -97,20 +97,21 @@ impl<S: Service> Group<S> {
             self.propose_batch(ctx);
         }
         let is_guarded = S::State::is_unknown_to_older_members(command);
-        let size = self.batch.encode(&asked.forward, command, proposal.time_ms, is_guarded);
-        if let Err(text) = self.admit(ctx, &asked.forward, size, proposal.evaluation) {
-            return self.respond(ctx, asked.from, Err(retryable_refusal(text)));
+        let size =
+            self.batch.encode_command(&pending.forward, command, proposal.time_ms, is_guarded);
+        if let Err(text) = self.reserve_memory(ctx, &pending.forward, size, proposal.evaluation) {
+            return self.respond(ctx, pending.from, Err(retryable_refusal(text)));
         }
         self.batch.needs_header |= needed >= BATCH_LEVEL;
-        self.batch.accept(asked, timeout);
-        if !is_shared || self.batch.bytes() >= BATCH_BYTES_MAX {
+        self.batch.accept_request(pending, timeout);
+        if !is_shared || self.batch.size_bytes() >= BATCH_BYTES_MAX {
             self.propose_batch(ctx);
         }
     }
 
     /// Reserves memory for the record of `size` bytes that was just encoded, or removes it from the
     /// batch and returns the reason.
-    fn admit(
+    fn reserve_memory(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         forward: &ForwardedRequest<S::Message>,
@@ -134,7 +135,7 @@ impl<S: Service> Group<S> {
             }
         }
         refusal.map_or(Ok(()), |text| {
-            self.batch.reject(size);
+            self.batch.remove_last_record(size);
             Err(text)
         })
     }
@@ -172,14 +173,14 @@ impl<S: Service> Group<S> {
             RejectReason::Transferring => "the leader is transferring leadership: try again",
             RejectReason::Full => {
                 self.on_disk_full(ctx);
-                disk_space::OWN_DISK
+                disk_space::LEADER_DISK_FULL
             }
             _ => "too many requests are pending: try again later",
         };
         self.respond(ctx, from, Err(retryable_refusal(refusal)));
     }
 
-    /// Reports an unknown outcome for commands older than `patience`, so later reads no longer wait
+    /// Reports an unknown outcome for commands older than `timeout`, so later reads no longer wait
     /// for them. Returns the index of the last one.
     pub(super) fn expire_writes(
         &mut self,

@@ -8,7 +8,7 @@ use core::hint::black_box;
 use super::{Leaf, LeafPosition, Table};
 
 /// The usual distances between the position that a hash predicts and the actual one.
-const GUESS_ERRORS: [isize; 7] = [-6, -4, -2, 0, 2, 4, 6];
+const PROBE_OFFSETS: [isize; 7] = [-6, -4, -2, 0, 2, 4, 6];
 
 /// A key that is ordered by its hash first. The hash predicts the key's position, so a search
 /// touches a few cache lines instead of a dozen.
@@ -33,7 +33,7 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
 
     /// Like [`Table::find`], but returns the entry for modification. `change` must not alter the
     /// order of its key. Returns `None` if there is no such entry or `change` declines.
-    pub fn update<T>(
+    pub fn find_mut<T>(
         &mut self,
         number: u64,
         order: impl Fn(&K) -> Ordering,
@@ -61,7 +61,7 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
         let guesses: Vec<usize> = leaves.iter().map(guess).collect();
         for ((.., leaf), guess) in leaves.iter().zip(&guesses) {
             for place in
-                GUESS_ERRORS.map(|error| guess.saturating_add_signed(error).min(leaf.len() - 1))
+                PROBE_OFFSETS.map(|error| guess.saturating_add_signed(error).min(leaf.len() - 1))
             {
                 black_box(leaf[place].0.number());
             }

@@ -3,14 +3,14 @@
 use core::borrow::Borrow;
 use core::ops::Range;
 
-use super::spine::GROUP;
-use super::{Leaf, Spine, Table, search_leaf};
+use super::spine::CHUNK_LEN;
+use super::{ChunkedVec, Leaf, Table, search_leaf};
 
 /// Consecutive entries of a [`Table`]. [`Iterator::count`], [`Iterator::nth`] and
 /// [`DoubleEndedIterator::nth_back`] step over whole leaves and groups of leaves.
 #[derive(Debug)]
 pub struct Span<'t, K, V> {
-    leaves: &'t Spine<(K, Leaf<K, V>)>,
+    leaves: &'t ChunkedVec<(K, Leaf<K, V>)>,
     /// The entries before and after those of the whole leaves in `middle`.
     front: &'t [(K, V)],
     middle: Range<usize>,
@@ -46,10 +46,10 @@ impl<K, V> Span<'_, K, V> {
         while self.middle.start < self.middle.end && dropped < count {
             let Range { start, end } = self.middle;
             let (edge, at) = if from_back { (end, end - 1) } else { (start, start) };
-            let is_whole_group = edge % GROUP == 0 && end - start >= GROUP;
+            let is_whole_group = edge % CHUNK_LEN == 0 && end - start >= CHUNK_LEN;
             let group = is_whole_group.then(|| self.leaves.chunk_size(at, |(_, leaf)| leaf.len()));
             let (leaves, entries) = match group {
-                Some(entries) if entries <= count - dropped => (GROUP, entries),
+                Some(entries) if entries <= count - dropped => (CHUNK_LEN, entries),
                 _ => (1, self.leaves[at].1.len()),
             };
             if entries > count - dropped {

@@ -6,12 +6,12 @@ use core::ops::{Index, IndexMut};
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// The number of items in every group but the last.
-pub(super) const GROUP: usize = 64;
+pub(super) const CHUNK_LEN: usize = 64;
 
 /// A copy-on-write vector in two levels. The first change after a clone copies the list of groups
 /// and one group, so that a transaction or a script does not pay for the size of the whole table.
 #[derive(Debug)]
-pub(super) struct Spine<T>(Arc<Vec<Arc<Chunk<T>>>>);
+pub(super) struct ChunkedVec<T>(Arc<Vec<Arc<Chunk<T>>>>);
 
 #[derive(Debug)]
 struct Chunk<T> {
@@ -32,27 +32,27 @@ fn items_mut<T: Clone>(group: &mut Arc<Chunk<T>>) -> &mut Vec<T> {
     &mut group.items
 }
 
-impl<T> Spine<T> {
+impl<T> ChunkedVec<T> {
     pub(super) fn len(&self) -> usize {
-        self.0.last().map_or(0, |last| (self.0.len() - 1) * GROUP + last.items.len())
+        self.0.last().map_or(0, |last| (self.0.len() - 1) * CHUNK_LEN + last.items.len())
     }
 
     pub(super) fn get(&self, at: usize) -> Option<&T> {
-        self.0.get(at / GROUP)?.items.get(at % GROUP)
+        self.0.get(at / CHUNK_LEN)?.items.get(at % CHUNK_LEN)
     }
 
     pub(super) fn iter_from(&self, at: usize) -> impl Iterator<Item = &T> {
-        self.0[at / GROUP..].iter().flat_map(|group| &group.items).skip(at % GROUP)
+        self.0[at / CHUNK_LEN..].iter().flat_map(|group| &group.items).skip(at % CHUNK_LEN)
     }
 
     pub(super) fn partition_point(&self, is_before: impl Fn(&T) -> bool) -> usize {
         let group = self.0.partition_point(|group| is_before(&group.items[0])).saturating_sub(1);
-        group * GROUP + self.0.get(group).map_or(0, |it| it.items.partition_point(is_before))
+        group * CHUNK_LEN + self.0.get(group).map_or(0, |it| it.items.partition_point(is_before))
     }
 
     /// Returns the total size of the group that contains `at`. `size_of` must always be the same.
     pub(super) fn chunk_size(&self, at: usize, size_of: impl Fn(&T) -> usize) -> usize {
-        let Chunk { items, size } = &*self.0[at / GROUP];
+        let Chunk { items, size } = &*self.0[at / CHUNK_LEN];
         if size.load(Relaxed) == 0 {
             size.store(items.iter().map(size_of).sum(), Relaxed);
         }
@@ -60,13 +60,13 @@ impl<T> Spine<T> {
     }
 }
 
-impl<T: Clone> Spine<T> {
+impl<T: Clone> ChunkedVec<T> {
     pub(super) fn insert(&mut self, at: usize, item: T) {
         let groups = Arc::make_mut(&mut self.0);
-        let (mut place, mut carried) = (at % GROUP, item);
-        for group in &mut groups[at / GROUP..] {
+        let (mut place, mut carried) = (at % CHUNK_LEN, item);
+        for group in &mut groups[at / CHUNK_LEN..] {
             let group = items_mut(group);
-            let overflow = if group.len() == GROUP { group.pop() } else { None };
+            let overflow = if group.len() == CHUNK_LEN { group.pop() } else { None };
             group.insert(place, carried);
             let Some(overflow) = overflow else { return };
             (place, carried) = (0, overflow);
@@ -76,8 +76,8 @@ impl<T: Clone> Spine<T> {
 
     pub(super) fn remove(&mut self, at: usize) -> T {
         let groups = Arc::make_mut(&mut self.0);
-        let item = items_mut(&mut groups[at / GROUP]).remove(at % GROUP);
-        for next in at / GROUP + 1..groups.len() {
+        let item = items_mut(&mut groups[at / CHUNK_LEN]).remove(at % CHUNK_LEN);
+        for next in at / CHUNK_LEN + 1..groups.len() {
             let moved = items_mut(&mut groups[next]).remove(0);
             items_mut(&mut groups[next - 1]).push(moved);
         }
@@ -86,27 +86,27 @@ impl<T: Clone> Spine<T> {
     }
 }
 
-impl<T> Index<usize> for Spine<T> {
+impl<T> Index<usize> for ChunkedVec<T> {
     type Output = T;
 
     fn index(&self, at: usize) -> &T {
-        &self.0[at / GROUP].items[at % GROUP]
+        &self.0[at / CHUNK_LEN].items[at % CHUNK_LEN]
     }
 }
 
-impl<T: Clone> IndexMut<usize> for Spine<T> {
+impl<T: Clone> IndexMut<usize> for ChunkedVec<T> {
     fn index_mut(&mut self, at: usize) -> &mut T {
-        &mut items_mut(&mut Arc::make_mut(&mut self.0)[at / GROUP])[at % GROUP]
+        &mut items_mut(&mut Arc::make_mut(&mut self.0)[at / CHUNK_LEN])[at % CHUNK_LEN]
     }
 }
 
-impl<T> Clone for Spine<T> {
+impl<T> Clone for ChunkedVec<T> {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
 }
 
-impl<T> Default for Spine<T> {
+impl<T> Default for ChunkedVec<T> {
     fn default() -> Self {
         Self(Arc::default())
     }

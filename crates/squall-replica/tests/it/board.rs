@@ -10,9 +10,9 @@ use squall_replica::{
 };
 
 /// The topic for jobs that were added or released.
-const JOBS: u64 = 1;
+const JOBS_TOPIC: u64 = 1;
 /// The topic for completed jobs.
-const DONE: u64 = 2;
+const DONE_TOPIC: u64 = 2;
 
 /// A message that consists of a name and a list of numbers:
 ///
@@ -59,8 +59,8 @@ pub(crate) struct JobBoard {
 /// A read-only query.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BoardQuery {
-    News(usize),
-    Used,
+    CompletedJobs(usize),
+    UsedTickets,
 }
 
 impl JobBoard {
@@ -68,7 +68,7 @@ impl JobBoard {
         for job in jobs {
             self.leased.remove(&job);
             if self.ready.insert(job) {
-                self.touched.push(JOBS);
+                self.touched.push(JOBS_TOPIC);
             }
         }
     }
@@ -90,13 +90,13 @@ impl Service for JobBoard {
         let wait_ms = request.1.first().copied().unwrap_or(0);
         Ok(match request.0.as_ref() {
             "take" => {
-                StateOperation::Wait { topics: vec![JOBS], wait_ms, command: request.clone() }
+                StateOperation::Wait { topics: vec![JOBS_TOPIC], wait_ms, command: request.clone() }
             }
             "news" => {
-                let query = BoardQuery::News(usize::try_from(request.1[1]).unwrap());
-                StateOperation::Follow { topics: vec![DONE], wait_ms, query }
+                let query = BoardQuery::CompletedJobs(usize::try_from(request.1[1]).unwrap());
+                StateOperation::Follow { topics: vec![DONE_TOPIC], wait_ms, query }
             }
-            "used" => StateOperation::Read(BoardQuery::Used),
+            "used" => StateOperation::Read(BoardQuery::UsedTickets),
             _ => StateOperation::Change(request.clone()),
         })
     }
@@ -157,7 +157,7 @@ impl State for JobBoard {
                 }
                 self.leased.remove(&job);
                 self.done.push(job);
-                self.touched.push(DONE);
+                self.touched.push(DONE_TOPIC);
                 Ok(command.clone())
             }
         }
@@ -191,7 +191,7 @@ impl State for JobBoard {
     }
 
     fn query(view: &Self, question: &BoardQuery) -> Result<BoardMessage, Refusal> {
-        let BoardQuery::News(from) = *question else {
+        let BoardQuery::CompletedJobs(from) = *question else {
             return Ok(BoardMessage("used".into(), view.tickets.iter().copied().collect()));
         };
         let news = view.done.get(from..).filter(|news| !news.is_empty()).ok_or_else(not_yet)?;

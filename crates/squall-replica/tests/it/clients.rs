@@ -11,9 +11,9 @@ use squall_world::{Host, HostInput, LifecycleChange, Notice, Output, Outputs, Ph
 use crate::board::BoardMessage;
 
 /// The default timeout, after which a client disconnects and tries another node.
-const PATIENCE: Duration = Duration::from_secs(60);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The error code that a client gets when its node is killed or its request times out.
-pub(crate) const CUT: u64 = 1_000;
+pub(crate) const DISCONNECTED: u64 = 1_000;
 
 /// A request and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ impl SimClient {
             sent_ms: 0,
             is_pending: false,
             request_id: 0,
-            timeout: PATIENCE,
+            timeout: DEFAULT_TIMEOUT,
         }
     }
 
@@ -96,11 +96,11 @@ pub(crate) struct ClientHost {
     history: Arc<Mutex<Vec<CompletedRequest>>>,
 }
 
-const HEAL: Token = Token(u64::MAX);
-const END: Token = Token(u64::MAX - 1);
+const HEAL_TIMER: Token = Token(u64::MAX);
+const END_TIMER: Token = Token(u64::MAX - 1);
 /// The limit on the number of clients. A timer token encodes both a request number and a client
 /// index.
-const PEOPLE_MAX: u64 = 1_000;
+const CLIENTS_MAX: u64 = 1_000;
 
 impl ClientHost {
     pub(crate) fn new(
@@ -126,7 +126,7 @@ impl ClientHost {
     }
 
     fn token(&self, who: usize) -> Token {
-        Token(self.clients[who].request_id * PEOPLE_MAX + who as u64)
+        Token(self.clients[who].request_id * CLIENTS_MAX + who as u64)
     }
 
     fn schedule_next_request(
@@ -150,7 +150,7 @@ impl ClientHost {
         let Some(word) = person.request.clone() else { return };
         (person.sent_ms, person.is_pending) = (at.now.0 / 1_000_000, true);
         if self.down.contains(&person.node) {
-            return self.handle_response(at, who, Err(CUT), out);
+            return self.handle_response(at, who, Err(DISCONNECTED), out);
         }
         let (is_last, timeout) = (word.0 == "bye", person.timeout);
         out.list.push(Self::request_output(at, from, person, &word));
@@ -214,16 +214,16 @@ impl Host for ClientHost {
                     out.list.push(Output::Open { actor, name });
                 }
                 out.list.push(Output::Phase(Phase::Main));
-                self.arm_timer(out, 0, HEAL, self.fault_phase);
-                self.arm_timer(out, 0, END, self.fault_phase + self.recovery_phase);
+                self.arm_timer(out, 0, HEAL_TIMER, self.fault_phase);
+                self.arm_timer(out, 0, END_TIMER, self.fault_phase + self.recovery_phase);
                 (0..self.clients.len()).for_each(|who| self.schedule_next_request(who, None, out));
             }
-            HostInput::Timer { token: HEAL, .. } => out.list.push(Output::Phase(Phase::Heal)),
-            HostInput::Timer { token: END, .. } => {
+            HostInput::Timer { token: HEAL_TIMER, .. } => out.list.push(Output::Phase(Phase::Heal)),
+            HostInput::Timer { token: END_TIMER, .. } => {
                 out.list.extend([Output::Phase(Phase::Final), Output::Done]);
             }
             HostInput::Timer { token, .. } => {
-                let who = usize::try_from(token.0 % PEOPLE_MAX).unwrap();
+                let who = usize::try_from(token.0 % CLIENTS_MAX).unwrap();
                 match (token == self.token(who), self.clients[who].is_pending) {
                     (true, false) => self.send_request(at, who, out),
                     (true, true) => {
@@ -234,7 +234,7 @@ impl Host for ClientHost {
                             &self.clients[who],
                             &bye,
                         ));
-                        self.handle_response(at, who, Err(CUT), out);
+                        self.handle_response(at, who, Err(DISCONNECTED), out);
                     }
                     _ => out.stale = true,
                 }
@@ -257,7 +257,7 @@ impl Host for ClientHost {
             HostInput::Notice { node, notice: Notice::Killed | Notice::Exited } => {
                 self.down.insert(node.index());
                 let (now_ms, node) = (at.now.0 / 1_000_000, node.index());
-                let (request, response) = (board_message("", &[]), Err(CUT));
+                let (request, response) = (board_message("", &[]), Err(DISCONNECTED));
                 let (sent_ms, completed_ms) = (now_ms, now_ms);
                 let dead = CompletedRequest {
                     client: None,
@@ -271,7 +271,7 @@ impl Host for ClientHost {
                 for who in 0..self.clients.len() {
                     let person = &self.clients[who];
                     if person.is_pending && person.node == node {
-                        self.handle_response(at, who, Err(CUT), out);
+                        self.handle_response(at, who, Err(DISCONNECTED), out);
                     }
                 }
             }

@@ -5,14 +5,14 @@ use squall_node::{Random, code, draw_key};
 use squall_world::faults::FAULTS;
 
 use crate::board::BoardMessage;
-use crate::clients::{CUT, CompletedRequest, SimClient, board_message};
+use crate::clients::{CompletedRequest, DISCONNECTED, SimClient, board_message};
 use crate::scenario::Scenario;
 
 const SEEDS: u64 = 100;
 const JOBS: u64 = 12;
 const LEASE_MS: u64 = 900;
-const MAIN_MS: u64 = 6_000;
-const KINDS: [&str; 9] = [
+const MAIN_PHASE_MS: u64 = 6_000;
+const FAULT_KINDS: [&str; 9] = [
     "partition",
     "partition-one-way",
     "kill",
@@ -29,8 +29,8 @@ fn random_faults(seed: u64, nodes: &[String]) -> Vec<Value> {
     let mut random = Random::new(draw_key(seed, 1, 2, 3));
     let mut at_ms = 800;
     let mut events = Vec::new();
-    while at_ms < MAIN_MS - 1_500 {
-        let name = random.pick(&KINDS).copied().unwrap();
+    while at_ms < MAIN_PHASE_MS - 1_500 {
+        let name = random.pick(&FAULT_KINDS).copied().unwrap();
         let fault = FAULTS.iter().find(|fault| fault.name == name).unwrap();
         let mut event = (fault.draw)(&mut random, nodes);
         let for_ms = random.range(100..1_200);
@@ -67,7 +67,7 @@ fn worker_client(who: usize, seed: u64) -> SimClient {
         };
         match (request.0.as_ref(), response) {
             ("take", Ok(BoardMessage(_, jobs)))
-                if *completed_ms > MAIN_MS || random.below(3) > 0 =>
+                if *completed_ms > MAIN_PHASE_MS || random.below(3) > 0 =>
             {
                 Some((random.range(1..100), board_message("done", &jobs[..])))
             }
@@ -90,7 +90,7 @@ fn reader_client(node: usize) -> SimClient {
 }
 
 fn run(seed: u64) -> (Vec<CompletedRequest>, u64) {
-    let (fault_phase_ms, recovery_phase_ms, never_duplicates) = (MAIN_MS, 6_000, false);
+    let (fault_phase_ms, recovery_phase_ms, never_duplicates) = (MAIN_PHASE_MS, 6_000, false);
     let mut stage = Scenario {
         seed,
         nodes: 3,
@@ -103,7 +103,7 @@ fn run(seed: u64) -> (Vec<CompletedRequest>, u64) {
     let workers = (0..4).map(|who| worker_client(who, seed));
     // One worker has a short timeout.
     let workers = workers.zip([60_000, 250, 60_000, 60_000]).map(|(it, ms)| it.with_timeout(ms));
-    let last = SimClient::with_script(0, &[(MAIN_MS + recovery_phase_ms - 100, "used", &[])]);
+    let last = SimClient::with_script(0, &[(MAIN_PHASE_MS + recovery_phase_ms - 100, "used", &[])]);
     let people =
         workers.chain([producer_client(1), reader_client(0), reader_client(2), last]).collect();
     let (told, report) = stage.run(people);
@@ -141,7 +141,9 @@ fn check_leases(seed: u64, told: &[CompletedRequest]) {
         let Some(earlier) = taken[..at].iter().rfind(same) else { continue };
         let ends = |it: &CompletedRequest| match it.client {
             None => it.node == earlier.node,
-            who => who == earlier.client && (it.response == Err(CUT) || it.request.0 == "bye"),
+            who => {
+                who == earlier.client && (it.response == Err(DISCONNECTED) || it.request.0 == "bye")
+            }
         };
         if told.iter().any(|it| ends(it) && it.completed_ms >= earlier.completed_ms) {
             continue;

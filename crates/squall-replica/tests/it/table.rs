@@ -73,7 +73,7 @@ fn lookup_by_hash_works_for_any_hash_distribution() {
                 0 => assert_eq!(table.remove(&key).map(|it| it.1), map.remove(&key)),
                 1 => {
                     let order = |other: &Key| other.1.cmp(&name);
-                    let old = table.update(key.0, order, |_, value| Some(replace(value, n)));
+                    let old = table.find_mut(key.0, order, |_, value| Some(replace(value, n)));
                     assert_eq!(old, map.get_mut(&key).map(|value| replace(value, n)));
                 }
                 _ => assert_eq!(table.insert_hashed(key, n).map(|it| it.1), map.insert(key, n)),

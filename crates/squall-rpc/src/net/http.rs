@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Maximum number of idle connections of one transport. Further ones are closed.
-const IDLE_MAX: usize = 64;
+const IDLE_CONNECTIONS_MAX: usize = 64;
 
 type Body = Full<Bytes>;
 
@@ -167,7 +167,7 @@ impl Http {
         };
         let response = timeout_at(deadline, exchange).await.map_err(timeout_error)??;
         let mut idle = lock(&self.idle);
-        if idle.len() < IDLE_MAX {
+        if idle.len() < IDLE_CONNECTIONS_MAX {
             idle.push(sender);
         }
         Ok(response)

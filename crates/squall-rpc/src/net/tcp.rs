@@ -26,7 +26,7 @@ use crate::{
 const IN_FLIGHT_MAX: usize = 1_024;
 const LENGTH_BYTES: usize = 4;
 /// Frames are combined into one write up to this size.
-const WRITE_BYTES: usize = 64 << 10;
+const WRITE_BATCH_BYTES: usize = 64 << 10;
 
 /// Encodes a message with its length. Returns `None` if it is too large.
 fn encode_frame(encoding: Encoding, message: &Value) -> Option<Vec<u8>> {
@@ -59,7 +59,7 @@ async fn write_frames(
     mut frames: mpsc::Receiver<Vec<u8>>,
 ) -> io::Result<()> {
     while let Some(mut bytes) = frames.recv().await {
-        while bytes.len() < WRITE_BYTES
+        while bytes.len() < WRITE_BATCH_BYTES
             && let Ok(next) = frames.try_recv()
         {
             bytes.extend(next);
@@ -113,7 +113,7 @@ pub struct Tcp {
 
 /// After this long without any response, the peer may be gone without a trace. New requests then
 /// use a new connection, while the old one remains open for its callers.
-const SILENCE_MAX: std::time::Duration = std::time::Duration::from_millis(1_500);
+const LIVENESS_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(1_500);
 
 /// The callers that wait for a response, by request id, or `None` once the connection has ended.
 type PendingCalls = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
@@ -152,7 +152,7 @@ impl Connection {
     }
 
     fn is_usable(&self) -> bool {
-        let is_silent = lock(&self.silent_since).is_some_and(|at| at.elapsed() >= SILENCE_MAX);
+        let is_silent = lock(&self.silent_since).is_some_and(|at| at.elapsed() >= LIVENESS_TIMEOUT);
         !self.requests.is_closed() && lock(&self.waiting).is_some() && !is_silent
     }
 }

@@ -24,7 +24,7 @@ fn error_response(code: i64, message: &str, id: Value) -> Value {
 }
 
 /// Returns each request's text and its response, which is null if there is none.
-fn cases() -> Vec<(String, Value)> {
+fn request_response_pairs() -> Vec<(String, Value)> {
     let invalid = error_response(-32600, "Invalid Request", Value::Null);
     let unparsed = error_response(-32700, "Parse error", Value::Null);
     let missing = |id: &str| error_response(-32601, "Method not found", json!(id));
@@ -95,7 +95,7 @@ fn without_data(mut response: Value) -> Value {
 #[ignore = "needs curl"]
 async fn every_example_gets_the_specified_response() {
     let (address, _) = serve().await;
-    for (request, expected) in cases() {
+    for (request, expected) in request_response_pairs() {
         let mut curl = Command::new("curl");
         curl.args(["--silent", "--fail", "--noproxy", "*", &address, "--data", &request]);
         let output = tokio::task::spawn_blocking(move || curl.output()).await.unwrap();

@@ -13,7 +13,7 @@ use super::FaultEffects;
 
 pub(crate) const CLOCK_SKEW: &str = "clock-skew";
 /// libfaketime reads the clock while a program starts, even if the program itself never does.
-const START_UP: Duration = Duration::from_millis(300);
+const STARTUP_TIME: Duration = Duration::from_millis(300);
 
 /// The clocks of the nodes that the plan skews.
 pub(crate) struct Clocks(BTreeMap<usize, SkewedClock>);
@@ -82,7 +82,7 @@ impl Clocks {
 impl SkewedClock {
     /// Credits the active faults if a server has read the clock.
     fn record_effects(&self, effects: &FaultEffects) {
-        if self.clock.was_read() && self.started.elapsed() > START_UP {
+        if self.clock.was_read() && self.started.elapsed() > STARTUP_TIME {
             self.skews.keys().for_each(|id| effects.record(*id, true));
         }
     }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_world::EventPlan;
-use squall_world::real::COMMAND;
+use squall_world::real::COMMAND_FAULT;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::sessions::Connector;
 
 /// The pause between two searches for the leader.
-const PAUSE: Duration = Duration::from_millis(100);
+const SEARCH_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a node may take to respond, at least. One that is paused never does.
 const TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// A slow `leader` command may take this many times as long as it did before the first fault.
@@ -51,7 +51,7 @@ impl LeaderTracker {
             state.missed.push(event.id);
             let words =
                 json!({ "kind": "one", "nodes": [target?], "name": "" }).as_object()?.clone();
-            return Some(EventPlan { what: COMMAND.to_owned(), words, ..event.clone() });
+            return Some(EventPlan { what: COMMAND_FAULT.to_owned(), words, ..event.clone() });
         };
         for key in ["nodes", "groups", "blocked"] {
             words.get_mut(key).into_iter().for_each(|names| swap_names(names, [&target, &leader]));
@@ -84,7 +84,7 @@ impl LeaderTracker {
 
     /// Asks every node whether it leads. A new claimant is more likely to be right than an old one.
     async fn find_leader(&self, connector: &Connector, limit: Duration) -> usize {
-        let ask = |node| {
+        let query = |node| {
             let connector = connector.clone();
             (
                 node,
@@ -94,7 +94,7 @@ impl LeaderTracker {
             )
         };
         let mut found = Vec::new();
-        for (node, answer) in connector.targets().into_iter().map(ask).collect::<Vec<_>>() {
+        for (node, answer) in connector.targets().into_iter().map(query).collect::<Vec<_>>() {
             if matches!(answer.await, Ok(Ok(true))) {
                 found.push(connector.config.plan.nodes[node].clone());
             }
@@ -111,10 +111,10 @@ impl LeaderTracker {
         let events = plan.events.iter().filter(|event| plan.targets_leader(event));
         let limit = TIMEOUT_MIN.max(self.state().baseline_search_time * TIMEOUT_FACTOR);
         for due in events.filter_map(|it| Some(begun + Duration::from_micros(it.at_us?))) {
-            sleep_until(due.checked_sub(limit + 2 * PAUSE).unwrap_or(begun)).await;
+            sleep_until(due.checked_sub(limit + 2 * SEARCH_INTERVAL).unwrap_or(begun)).await;
             while Instant::now() < due {
                 self.find_leader(&connector, limit).await;
-                sleep(PAUSE).await;
+                sleep(SEARCH_INTERVAL).await;
             }
         }
     }

@@ -12,7 +12,7 @@ use squall_machines::{Change, Damage, LaunchSpec};
 use squall_node::draw_key;
 use squall_world::EventPlan;
 use squall_world::faults::{self, Fault};
-use squall_world::real::{BIT_FLIP, COMMAND, TRUNCATE};
+use squall_world::real::{BIT_FLIP_FAULT, COMMAND_FAULT, TRUNCATE_FAULT};
 use tokio::time::timeout;
 
 pub(crate) use self::clocks::{CLOCK_SKEW, Clocks};
@@ -79,9 +79,9 @@ impl Nemesis {
         let nodes: Vec<_> = names.filter_map(|it| all.iter().position(|name| it == name)).collect();
         for node in nodes {
             match (event.what.as_str(), begins) {
-                (BIT_FLIP, false) => self.damage_disk(node, event.id, Damage::BitFlip),
-                (TRUNCATE, false) => self.damage_disk(node, event.id, Damage::Truncation),
-                (COMMAND, _) => self.run_command(node, &event, begins),
+                (BIT_FLIP_FAULT, false) => self.damage_disk(node, event.id, Damage::BitFlip),
+                (TRUNCATE_FAULT, false) => self.damage_disk(node, event.id, Damage::Truncation),
+                (COMMAND_FAULT, _) => self.run_command(node, &event, begins),
                 (CLOCK_SKEW, true) => self.clocks.begin_skew(node, &event, &self.effects),
                 (CLOCK_SKEW, false) => self.clocks.end_skew(node, event.id, &self.effects),
                 _ => {}
@@ -90,7 +90,7 @@ impl Nemesis {
         // Kills and pauses are marked when they take effect.
         if !["kill", "pause"].contains(&event.what.as_str()) {
             let (phase, words) = (if begins { "begins" } else { "ends" }, describe_fault(&event));
-            self.logs.mark_all(&format!("{} {phase}: {words}", event.what));
+            self.logs.append_marker_to_all(&format!("{} {phase}: {words}", event.what));
         }
         if begins {
             self.latest_fault = Some(event);
@@ -119,10 +119,10 @@ impl Nemesis {
         self.connector.queues.push(node, async move {
             // The marker precedes the output that the change causes, and follows any that it ends.
             let causes_output = matches!(change, Change::Start { .. } | Change::Resume);
-            causes_output.then(|| logs.mark(node, text));
+            causes_output.then(|| logs.append_marker(node, text));
             machines.apply_change(node, change).await;
             machines.wait_for_changes(node).await;
-            (!causes_output).then(|| logs.mark(node, text));
+            (!causes_output).then(|| logs.append_marker(node, text));
         });
     }
 
@@ -139,7 +139,7 @@ impl Nemesis {
         let effects = self.effects.clone();
         self.connector.queues.push(node, async move {
             effects.record(id, machines.cut_power(node, tear).await);
-            logs.mark(node, "killed by a power loss");
+            logs.append_marker(node, "killed by a power loss");
         });
     }
 
@@ -152,7 +152,7 @@ impl Nemesis {
             effects.record(id, description.is_some());
             if let Some(text) = description {
                 damaged.borrow_mut().insert(node);
-                logs.mark(node, &text);
+                logs.append_marker(node, &text);
                 logs.trace_line(node, &format!("squall {text}"));
             }
         });
@@ -199,7 +199,7 @@ impl Nemesis {
                 effects.0.borrow_mut().insert(id, failure.is_none());
             }
             if let Some(failure) = failure {
-                logs.mark(node, &format!("the command {name} {failure}"));
+                logs.append_marker(node, &format!("the command {name} {failure}"));
                 logs.trace_line(node, &format!("the command {name} {failure}"));
             }
         });

@@ -9,7 +9,7 @@ use squall_terminal::suggestions::unknown_name_message;
 use super::{Overrides, Script};
 
 /// The name of the client that the `http` table describes.
-const HTTP: &str = "http";
+const HTTP_CLIENT: &str = "http";
 /// The workload for a mapping or an adapter, unless another is named.
 const DEFAULT_WORKLOAD: &str = "lin-kv";
 
@@ -27,7 +27,7 @@ impl fmt::Debug for ClientChoice {
 }
 
 /// Returns the client, the workload's name, and the default port of the client's server.
-pub(super) fn read(
+pub(super) fn parse_client(
     settings: &Entry,
     overrides: Overrides<'_>,
 ) -> Result<(ClientChoice, String, Option<u16>), Error> {
@@ -37,14 +37,14 @@ pub(super) fn read(
     let in_file = match entry {
         Some(table) if table.is_table() => table.get("use").map(Entry::text).transpose()?,
         Some(name) => Some(name.text()?),
-        None => settings.get(HTTP).map(|_| HTTP.to_owned()),
+        None => settings.get(HTTP_CLIENT).map(|_| HTTP_CLIENT.to_owned()),
     };
     // The file's options do not apply to a different client.
     let entry =
         entry.filter(|_| overrides.client.is_none() || overrides.client == in_file.as_deref());
     let (entry, name) = (entry.unwrap_or(&none), overrides.client.map(str::to_owned).or(in_file));
     let options = if entry.is_table() { entry } else { &none };
-    let known: Vec<_> = CLIENTS.iter().map(|client| client.name).chain([HTTP]).collect();
+    let known: Vec<_> = CLIENTS.iter().map(|client| client.name).chain([HTTP_CLIENT]).collect();
     let Some(name) = name else {
         options.check_known_keys(&["use", "run"])?;
         let command = options.get("run").ok_or_else(|| {
@@ -57,18 +57,18 @@ pub(super) fn read(
         let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
         return Ok((ClientChoice::Adapter(Script::from_entry(command)?), workload, None));
     };
-    if name == HTTP {
+    if name == HTTP_CLIENT {
         options.check_known_keys(&["use"])?;
         let missing =
             || entry.error("the http client needs a table named http, which maps requests");
         let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
-        let mapping = configure_mapping(settings.get(HTTP).ok_or_else(missing)?, &workload)?;
+        let mapping = configure_mapping(settings.get(HTTP_CLIENT).ok_or_else(missing)?, &workload)?;
         return Ok((ClientChoice::BuiltIn(mapping), workload, None));
     }
     let client = CLIENTS.iter().find(|client| client.name == name);
     let client =
         client.ok_or_else(|| entry.error(unknown_name_message("client", &name, &known)))?;
-    if let Some(unused) = settings.get(HTTP).filter(|_| overrides.client.is_none()) {
+    if let Some(unused) = settings.get(HTTP_CLIENT).filter(|_| overrides.client.is_none()) {
         return Err(unused.error(format!("this mapping is unused, because the client is {name}")));
     }
     options.check_known_keys(&[&["use"], client.options].concat())?;

@@ -17,7 +17,9 @@ pub(crate) struct FaultCommand {
     pub(crate) removes: bool,
 }
 
-pub(super) fn read(settings: &Entry) -> Result<BTreeMap<String, FaultCommand>, Error> {
+pub(super) fn parse_fault_commands(
+    settings: &Entry,
+) -> Result<BTreeMap<String, FaultCommand>, Error> {
     let all = settings.get("commands").map(Entry::table).transpose()?.unwrap_or_default();
     let command = |entry: &Entry| {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);

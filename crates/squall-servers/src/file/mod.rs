@@ -21,7 +21,7 @@ use crate::placeholders;
 /// Maximum size of a cluster file. A larger one is rejected.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 /// The keys that both formats have. A Compose file has them under `x-squall`.
-const KEYS: &[&str] =
+const COMMON_KEYS: &[&str] =
     &["workload", "client", "http", "setup", "faults", "leader", "status", "commands"];
 
 /// The flags that take precedence over the file.
@@ -153,18 +153,18 @@ impl ClusterFile {
             Some(_) => (root.get("x-squall").cloned().unwrap_or_default(), &["port", "ignore"]),
             None => (root.clone(), &["nodes"]),
         };
-        settings.check_known_keys(&[KEYS, own, Self::FLAGS].concat())?;
-        let (client, workload, port) = client::read(&settings, overrides)?;
+        settings.check_known_keys(&[COMMON_KEYS, own, Self::FLAGS].concat())?;
+        let (client, workload, port) = client::parse_client(&settings, overrides)?;
         let (nodes, guess_warning) = match &mut compose {
-            Some(compose) => services::read(compose, &root, &settings, port)?,
-            None => (nodes::read(&settings)?, None),
+            Some(compose) => services::parse_services(compose, &root, &settings, port)?,
+            None => (nodes::parse_nodes(&settings)?, None),
         };
         let file = Self {
             path: path.to_owned(),
             setup: Script::list_from_entry(settings.get("setup"))?,
             leader: settings.get("leader").map(Script::from_entry).transpose()?,
             status: settings.get("status").map(Entry::text).transpose()?,
-            commands: commands::read(&settings)?,
+            commands: commands::parse_fault_commands(&settings)?,
             settings,
             workload,
             client,
@@ -172,7 +172,7 @@ impl ClusterFile {
             compose,
             guess_warning,
         };
-        placeholders::check(&file)?;
+        placeholders::check_placeholders(&file)?;
         Ok(file)
     }
 
@@ -191,7 +191,7 @@ impl ClusterFile {
 
     /// Returns the name of each fault that the file defines, whether it restarts its node, and
     /// whether it removes it.
-    pub fn commands(&self) -> impl Iterator<Item = (&str, bool, bool)> {
+    pub fn fault_commands(&self) -> impl Iterator<Item = (&str, bool, bool)> {
         self.commands.iter().map(|(name, it)| (name.as_str(), it.restarts, it.removes))
     }
 
@@ -199,7 +199,7 @@ impl ClusterFile {
     #[must_use]
     pub fn can_find_leader(&self) -> bool {
         self.leader.is_some()
-            || matches!(&self.client, ClientChoice::BuiltIn(it) if it.finds_leader())
+            || matches!(&self.client, ClientChoice::BuiltIn(it) if it.can_find_leader())
     }
 
     /// Returns whether any command refers to its node's data directory.
@@ -210,7 +210,7 @@ impl ClusterFile {
 
     /// Returns a warning if squall had to guess which services are the servers.
     #[must_use]
-    pub fn guess_warning(&self) -> Option<&str> {
+    pub fn guessed_servers_warning(&self) -> Option<&str> {
         self.guess_warning.as_deref()
     }
 

@@ -6,14 +6,14 @@ use squall_world::real::check_server_name;
 
 use super::{Node, Script};
 
-pub(super) fn read(settings: &Entry) -> Result<Vec<Node>, Error> {
+pub(super) fn parse_nodes(settings: &Entry) -> Result<Vec<Node>, Error> {
     let groups = settings.require("nodes", "[nodes.n] with count, port and run")?;
     let mut nodes: Vec<Node> = Vec::new();
     for group in groups.table()? {
         if !group.is_table() {
             return Err(group.error(format!("{} belongs in a table such as [nodes.n]", group.key)));
         }
-        let template = read_node(group)?;
+        let template = parse_node(group)?;
         let count = group.get("count").map(|count| count.number(1, NODES_MAX)).transpose()?;
         for index in 1..=count.unwrap_or(1) {
             let name = count.map_or_else(|| group.key.clone(), |_| format!("{}{index}", group.key));
@@ -34,7 +34,7 @@ pub(super) fn read(settings: &Entry) -> Result<Vec<Node>, Error> {
     Ok(nodes)
 }
 
-fn read_node(group: &Entry) -> Result<Node, Error> {
+fn parse_node(group: &Entry) -> Result<Node, Error> {
     group.check_known_keys(&["count", "port", "peer_port", "run", "first", "env"])?;
     let port = |key| group.get(key).map(|port| port.number(1, u16::MAX)).transpose();
     let entry = group.require("run", "\"./server --port {port}\"")?;

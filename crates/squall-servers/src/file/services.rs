@@ -12,7 +12,7 @@ use super::Node;
 /// Returns a node for each service, and puts the services in the same order. `usual_port` is the
 /// default port of the client's server. Also returns a warning if it is unclear which services are
 /// the servers.
-pub(super) fn read(
+pub(super) fn parse_services(
     compose: &mut ComposeFile,
     root: &Entry,
     settings: &Entry,

@@ -14,7 +14,7 @@ use squall_stdio::{HarnessClock, Options, ProcessIo, serve_with_io};
 /// One step of a script: either input bytes, or a number of milliseconds that pass.
 pub(crate) enum ScriptStep {
     Bytes(String),
-    Pass(u64),
+    Wait(u64),
 }
 
 /// A scripted `ProcessIo`, whose input ends when the script does.
@@ -42,7 +42,7 @@ impl ProcessIo for ScriptedIo {
         self.waits.push(until.map(|it| it.0 / 1_000_000));
         match self.turns.pop_front() {
             Some(ScriptStep::Bytes(text)) => into.extend_from_slice(text.as_bytes()),
-            Some(ScriptStep::Pass(ms)) => self.now.set(self.now.get() + ms),
+            Some(ScriptStep::Wait(ms)) => self.now.set(self.now.get() + ms),
             None => return Ok(false),
         }
         Ok(true)

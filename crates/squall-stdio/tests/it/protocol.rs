@@ -173,10 +173,10 @@ fn timers_fire_on_time_and_in_order() {
             ScriptStep::Bytes(format!("{INIT}\n")),
             ring(30),
             ring(10),
-            ScriptStep::Pass(10),
-            ScriptStep::Pass(5),
+            ScriptStep::Wait(10),
+            ScriptStep::Wait(5),
             ring(10),
-            ScriptStep::Pass(50),
+            ScriptStep::Wait(50),
         ],
     );
     let rang = |n: u64| {

@@ -1,17 +1,17 @@
 //! Decides from a peer's hello whether the two directories belong to one cluster and are current.
 
-use super::{DirectoryIdentity, LIVES_MAX};
+use super::{DirectoryIdentity, INCARNATIONS_MAX};
 use crate::frame::Hello;
 
 /// The decision on a peer that has sent a hello.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Admission {
     /// The peer is accepted.
-    Heard,
+    Admitted,
     /// The decision is deferred, because one side does not belong to a group yet.
-    Waits,
+    Deferred,
     /// This member has the wrong data and must stop. The text explains how to fix it.
-    Mistaken(String),
+    Misconfigured(String),
     /// The peer is rejected for the given reason.
     Refused(String),
 }
@@ -48,7 +48,7 @@ impl DirectoryIdentity {
         let join = listed.map_or_else(String::new, |it| format!("--join {} ", it.address));
         let recover = format!("{join}--recover {our_name}");
         Some(match (self.group, self.backup_id) {
-            (0, 0) => Admission::Mistaken(format!(
+            (0, 0) => Admission::Misconfigured(format!(
                 "{our_name} has lost its data: {their_name} has a different directory on record \
                  for it. Check --data first. If the data is gone, start it with an empty \
                  directory and {recover}, which restores its data from the other members. (If \
@@ -57,7 +57,7 @@ impl DirectoryIdentity {
             (0, _) if hello.notice.has_majority == Some(false) => Admission::Refused(format!(
                 "{their_name} belongs to a cluster that was replaced by a restored backup"
             )),
-            (0, _) => Admission::Mistaken(format!(
+            (0, _) => Admission::Misconfigured(format!(
                 "{our_name} holds a restored backup, but {their_name} expects it to be a member \
                  of a running cluster. To replace a lost disk, start {our_name} with an empty \
                  directory and {recover}. To replace the whole cluster, stop its members first"
@@ -68,7 +68,7 @@ impl DirectoryIdentity {
                 if !self.has_member_list
                     && self.directory_ids.get(from).is_none_or(|disk| *disk == 0) =>
             {
-                Admission::Mistaken(format!(
+                Admission::Misconfigured(format!(
                     "{our_name} has lost its data, and has founded a second cluster: \
                      {their_name} has a different directory on record for it. Move this \
                      directory aside, and start {our_name} with an empty one and {recover}"
@@ -103,7 +103,7 @@ impl DirectoryIdentity {
             (ours, theirs) if theirs != ours => Admission::Refused(format!(
                 "{their_name} and {our_name} have data from different groups; check their --data"
             )),
-            _ if hello.replaced.contains(&self.id) => Admission::Mistaken(format!(
+            _ if hello.replaced.contains(&self.id) => Admission::Misconfigured(format!(
                 "{our_name} has outdated data: it has since recovered into another directory. \
                  Start it with that directory, or with an empty one and --recover {our_name}"
             )),
@@ -114,7 +114,7 @@ impl DirectoryIdentity {
                     self.incarnation,
                 ) || hello.notice.recipient_checkpoint > Some(self.checkpoint)) =>
             {
-                Admission::Mistaken(format!(
+                Admission::Misconfigured(format!(
                     "{our_name} has an old copy of its data: {their_name} has seen a newer \
                      version, so acknowledged writes could be lost. Start it with its latest \
                      data, or with an empty directory and --recover {our_name}"
@@ -132,15 +132,15 @@ impl DirectoryIdentity {
             {
                 Admission::Refused(format!("{their_name} has an old copy of its data"))
             }
-            _ if is_known => Admission::Heard,
+            _ if is_known => Admission::Admitted,
             // The peer knows the group ID, so another member has already admitted it.
             _ if self.directory_ids[from] == 0 => {
                 self.directory_ids[from] = hello.directory_id;
-                Admission::Heard
+                Admission::Admitted
             }
             _ if hello.is_replacement && !self.replaced.contains(&hello.directory_id) => {
                 self.replace_peer_directory(from, hello.directory_id);
-                Admission::Heard
+                Admission::Admitted
             }
             _ => Admission::Refused(format!(
                 "{their_name} has outdated data: it has since recovered into another directory"
@@ -167,7 +167,7 @@ impl DirectoryIdentity {
                 let why = self.recovery_error();
                 // Clear the flag, so that the next start does not try to recover again.
                 self.is_replacement &= why.is_none();
-                why.map_or(Admission::Waits, Admission::Mistaken)
+                why.map_or(Admission::Deferred, Admission::Misconfigured)
             }
             (0, theirs) if their_disk_of_us == self.id || self.is_replacement => {
                 (self.group, self.directory_ids) = (theirs, hello.directory_ids.clone());
@@ -175,26 +175,26 @@ impl DirectoryIdentity {
                 self.replaced.clone_from(&hello.replaced);
                 self.backup_id = self.backup_id.max(hello.notice.origin);
                 self.replace_peer_directory(me, self.id);
-                Admission::Heard
+                Admission::Admitted
             }
             // Wait for the first member to admit this one.
-            (0, _) if their_disk_of_us == 0 => Admission::Waits,
-            (0, _) => Admission::Mistaken(format!(
+            (0, _) if their_disk_of_us == 0 => Admission::Deferred,
+            (0, _) => Admission::Misconfigured(format!(
                 "{our_name} has lost its data: {their_name} has a different directory on record \
                  for it. Check --data first. If the data is gone, start it with --recover \
                  {our_name}, which restores its data from the other members. (If this is meant \
                  to be a new group, {their_name} still has data from an old one.)"
             )),
-            (_, 0) if is_known => Admission::Waits,
+            (_, 0) if is_known => Admission::Deferred,
             (_, 0) if hello.notice.origin != 0 => Admission::Refused(format!(
                 "{their_name} holds a restored backup, which cannot join an existing cluster"
             )),
-            (_, 0) if hello.is_replacement => Admission::Waits,
+            (_, 0) if hello.is_replacement => Admission::Deferred,
             (_, 0) if self.directory_ids[from] == 0 => {
                 if me == 0 && !self.has_member_list {
                     self.directory_ids[from] = hello.directory_id;
                 }
-                Admission::Waits
+                Admission::Deferred
             }
             _ => Admission::Refused(format!(
                 "{their_name} has lost its data, but was started without --recover"
@@ -203,15 +203,16 @@ impl DirectoryIdentity {
     }
 }
 
-/// Returns whether the incarnation `heard` is missing from a directory's recent `lives`, which
-/// reveals a stale copy. Incarnations long before the current `incarnation` cannot be checked.
+/// Returns whether the incarnation `observed` is missing from a directory's recent `incarnations`,
+/// which reveals a stale copy. Incarnations long before the current `incarnation` cannot be
+/// checked.
 fn is_incarnation_missing(
-    heard: Option<&(u64, u32)>,
+    observed: Option<&(u64, u32)>,
     incarnations: &[u64],
     incarnation: u32,
 ) -> bool {
-    let Some(&(life, then)) = heard.filter(|(life, _)| *life != 0) else { return false };
+    let Some(&(id, then)) = observed.filter(|(id, _)| *id != 0) else { return false };
     // Leave a margin: an incarnation that crashed before it was counted still occupies a slot.
-    let is_recent = (incarnation.saturating_sub(then) as usize) < LIVES_MAX / 2;
-    !incarnations.is_empty() && is_recent && !incarnations.contains(&life)
+    let is_recent = (incarnation.saturating_sub(then) as usize) < INCARNATIONS_MAX / 2;
+    !incarnations.is_empty() && is_recent && !incarnations.contains(&id)
 }

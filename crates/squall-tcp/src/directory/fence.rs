@@ -7,11 +7,11 @@ use std::path::Path;
 
 use crate::options::ServeError;
 
-const FILE: &str = "FENCED";
+const FENCE_FILE: &str = "FENCED";
 
 /// Marks a directory, and stores the reason.
-pub(crate) fn fence(data: &Path, reason: &str) -> io::Result<()> {
-    let mut file = File::create(data.join(FILE))?;
+pub(crate) fn fence_directory(data: &Path, reason: &str) -> io::Result<()> {
+    let mut file = File::create(data.join(FENCE_FILE))?;
     writeln!(file, "{reason}")?;
     file.sync_all()?;
     File::open(data)?.sync_all()
@@ -19,7 +19,7 @@ pub(crate) fn fence(data: &Path, reason: &str) -> io::Result<()> {
 
 /// Fails with the stored reason if a directory is marked.
 pub(crate) fn check_fence(data: &Path) -> Result<(), ServeError> {
-    let path = data.join(FILE);
+    let path = data.join(FENCE_FILE);
     let Ok(reason) = fs::read(&path) else { return Ok(()) };
     Err(ServeError::Foreign(format!(
         "{}. To use this directory anyway, stop those other members for good and delete {}",

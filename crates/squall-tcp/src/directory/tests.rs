@@ -2,7 +2,7 @@ mod operator_errors;
 
 use super::*;
 
-/// Returns member `me` of a three-member cluster, with a new directory whose ID is `number`.
+/// Returns member `me` of a three-member cluster, with a new directory whose ID is `id`.
 fn new_directory(me: usize, id: u64) -> DirectoryIdentity {
     let mut directory_ids = vec![0; 3];
     directory_ids[me] = id;
@@ -35,7 +35,7 @@ fn new_directory(me: usize, id: u64) -> DirectoryIdentity {
 fn send_hello(from: &DirectoryIdentity, to: &mut DirectoryIdentity) -> Admission {
     let hello = from.build_hello(7, to.me);
     let standing = to.check_former_peer(&hello, true).unwrap_or_else(|| to.admit(&hello));
-    if standing == Admission::Heard {
+    if standing == Admission::Admitted {
         to.record_peer_incarnation(&hello);
     }
     standing
@@ -50,25 +50,31 @@ fn next_incarnation(directory: &DirectoryIdentity, incarnation: u64) -> Director
 }
 
 #[track_caller]
-fn assert_refused(standing: &Admission, says: &str) {
-    assert!(matches!(standing, Admission::Refused(why) if why.contains(says)), "{standing:?}");
+fn assert_refused(standing: &Admission, expected: &str) {
+    assert!(matches!(standing, Admission::Refused(why) if why.contains(expected)), "{standing:?}");
 }
 
 #[track_caller]
-fn assert_wrong_directory(standing: &Admission, says: &str) {
-    assert!(matches!(standing, Admission::Mistaken(why) if why.contains(says)), "{standing:?}");
+fn assert_wrong_directory(standing: &Admission, expected: &str) {
+    assert!(
+        matches!(standing, Admission::Misconfigured(why) if why.contains(expected)),
+        "{standing:?}"
+    );
 }
 
 fn bootstrapped_group() -> [DirectoryIdentity; 3] {
     let [mut a, mut b, mut c] = [(0, 1), (1, 2), (2, 3)].map(|(me, disk)| new_directory(me, disk));
-    assert_eq!(send_hello(&b, &mut c), Admission::Waits);
-    assert_eq!(send_hello(&b, &mut a), Admission::Waits);
+    assert_eq!(send_hello(&b, &mut c), Admission::Deferred);
+    assert_eq!(send_hello(&b, &mut a), Admission::Deferred);
     assert_eq!(a.describe_missing_founders().unwrap().split(':').next(), Some("waiting for c"));
-    assert_eq!((send_hello(&c, &mut a), a.describe_missing_founders()), (Admission::Waits, None));
-    assert_eq!(send_hello(&a, &mut b), Admission::Heard);
+    assert_eq!(
+        (send_hello(&c, &mut a), a.describe_missing_founders()),
+        (Admission::Deferred, None)
+    );
+    assert_eq!(send_hello(&a, &mut b), Admission::Admitted);
     // Any member can pass the group ID to one that does not have it yet.
-    assert_eq!(send_hello(&c, &mut b), Admission::Waits);
-    assert_eq!(send_hello(&b, &mut c), Admission::Heard);
+    assert_eq!(send_hello(&c, &mut b), Admission::Deferred);
+    assert_eq!(send_hello(&b, &mut c), Admission::Admitted);
     assert!(a.group != 0 && a.group == b.group && b.group == c.group);
     assert_eq!(
         (&a.directory_ids, &b.directory_ids, &c.directory_ids),
@@ -88,20 +94,20 @@ fn a_member_without_its_files_is_told_and_comes_back_by_recovery() {
     );
     assert_eq!(anew.group, 0);
     anew.is_replacement = true;
-    assert_eq!(send_hello(&anew, &mut a), Admission::Waits);
-    assert_eq!(send_hello(&a, &mut anew), Admission::Heard);
-    assert_eq!(send_hello(&anew, &mut a), Admission::Heard);
+    assert_eq!(send_hello(&anew, &mut a), Admission::Deferred);
+    assert_eq!(send_hello(&a, &mut anew), Admission::Admitted);
+    assert_eq!(send_hello(&anew, &mut a), Admission::Admitted);
     // A member that has not learned of the recovery yet does no harm.
-    assert_eq!(send_hello(&c, &mut anew), Admission::Heard);
-    assert_eq!(send_hello(&anew, &mut c), Admission::Heard);
+    assert_eq!(send_hello(&c, &mut anew), Admission::Admitted);
+    assert_eq!(send_hello(&anew, &mut c), Admission::Admitted);
     // The replaced directory is rejected.
     assert_refused(&send_hello(&b, &mut c), "b has outdated data");
     assert_wrong_directory(&send_hello(&a, &mut b), "b has outdated data");
     // A recovered directory is also rejected after a later recovery has replaced it.
     let mut again = new_directory(1, 21);
     again.is_replacement = true;
-    assert_eq!(send_hello(&a, &mut again), Admission::Heard);
-    assert_eq!(send_hello(&again, &mut a), Admission::Heard);
+    assert_eq!(send_hello(&a, &mut again), Admission::Admitted);
+    assert_eq!(send_hello(&again, &mut a), Admission::Admitted);
     assert_refused(&send_hello(&anew, &mut a), "b has outdated data");
 }
 
@@ -111,7 +117,7 @@ fn an_old_copy_of_its_files_is_found_out_by_whoever_has_heard_a_later_life() {
     let mut later = next_incarnation(&a, 1);
     assert_eq!(
         (send_hello(&later, &mut b), send_hello(&b, &mut later)),
-        (Admission::Heard, Admission::Heard)
+        (Admission::Admitted, Admission::Admitted)
     );
     for copy in [next_incarnation(&a, 2), next_incarnation(&next_incarnation(&a, 2), 3)] {
         assert_refused(&send_hello(&copy, &mut b), "a has an old copy");
@@ -121,33 +127,33 @@ fn an_old_copy_of_its_files_is_found_out_by_whoever_has_heard_a_later_life() {
         );
         // A member that missed the later incarnation cannot detect the copy, even after a restart.
         let mut c = next_incarnation(&c, 4);
-        assert_eq!(send_hello(&copy, &mut c), Admission::Heard);
-        assert_eq!(send_hello(&c, &mut copy.clone()), Admission::Heard);
+        assert_eq!(send_hello(&copy, &mut c), Admission::Admitted);
+        assert_eq!(send_hello(&c, &mut copy.clone()), Admission::Admitted);
     }
     // The current directory is always accepted, regardless of restarts.
     let mut next = next_incarnation(&later, 5);
     assert_eq!(
         (send_hello(&next, &mut b), send_hello(&next, &mut c)),
-        (Admission::Heard, Admission::Heard)
+        (Admission::Admitted, Admission::Admitted)
     );
     assert_eq!(
         (send_hello(&b, &mut next), send_hello(&c, &mut next)),
-        (Admission::Heard, Admission::Heard)
+        (Admission::Admitted, Admission::Admitted)
     );
     a = (6..200).fold(next, |it, incarnation| {
         let mut it = next_incarnation(&it, incarnation);
-        let surplus = it.incarnation_ids.len().saturating_sub(LIVES_MAX);
+        let surplus = it.incarnation_ids.len().saturating_sub(INCARNATIONS_MAX);
         it.incarnation_ids.drain(..surplus);
         it
     });
     assert_eq!(
         (send_hello(&a, &mut b), send_hello(&b, &mut a)),
-        (Admission::Heard, Admission::Heard)
+        (Admission::Admitted, Admission::Admitted)
     );
     // Older releases send no incarnation IDs.
     let hello =
         Hello { incarnation_ids: Vec::new(), peer_incarnations: Vec::new(), ..a.build_hello(7, 1) };
-    assert_eq!(b.admit(&hello), Admission::Heard);
+    assert_eq!(b.admit(&hello), Admission::Admitted);
 }
 
 #[test]
@@ -155,17 +161,17 @@ fn a_member_that_comes_later_gets_its_place_from_the_first_one() {
     let mut all = [(0, 1), (1, 2), (2, 3)]
         .map(|(me, disk)| DirectoryIdentity { founders: 2, ..new_directory(me, disk) });
     let [a, b, c] = &mut all;
-    assert_eq!((send_hello(b, a), send_hello(a, b)), (Admission::Waits, Admission::Heard));
+    assert_eq!((send_hello(b, a), send_hello(a, b)), (Admission::Deferred, Admission::Admitted));
     assert!(a.group != 0 && a.group == b.group, "two founders are enough");
     // Only the first member admits new ones, so two directories cannot get the same name.
     assert_eq!(
         (send_hello(c, b), send_hello(b, c), c.group),
-        (Admission::Waits, Admission::Waits, 0)
+        (Admission::Deferred, Admission::Deferred, 0)
     );
-    assert_eq!((send_hello(c, a), send_hello(a, c)), (Admission::Waits, Admission::Heard));
+    assert_eq!((send_hello(c, a), send_hello(a, c)), (Admission::Deferred, Admission::Admitted));
     assert_eq!(
         (c.group, send_hello(c, a), send_hello(c, b)),
-        (a.group, Admission::Heard, Admission::Heard)
+        (a.group, Admission::Admitted, Admission::Admitted)
     );
     let mut other = DirectoryIdentity { founders: 2, ..new_directory(2, 30) };
     assert_refused(&send_hello(&other, a), "c has lost its data");
@@ -176,7 +182,7 @@ fn a_member_that_comes_later_gets_its_place_from_the_first_one() {
     // Members started with a shorter member list are accepted too.
     let (mut short, long) = (b.clone(), b.build_hello(7, 0));
     short.directory_ids.pop();
-    assert_eq!((send_hello(&short, a), a.admit(&long)), (Admission::Heard, Admission::Heard));
+    assert_eq!((send_hello(&short, a), a.admit(&long)), (Admission::Admitted, Admission::Admitted));
 }
 
 #[test]
@@ -197,17 +203,20 @@ fn a_new_group_has_nothing_to_recover() {
     b.is_replacement = true;
     assert_eq!(
         (send_hello(&c, &mut a), send_hello(&b, &mut a)),
-        (Admission::Waits, Admission::Waits)
+        (Admission::Deferred, Admission::Deferred)
     );
     assert_eq!(a.describe_missing_founders().unwrap().split(':').next(), Some("waiting for b"));
     // The third member may still belong to a group.
-    assert_eq!(send_hello(&a, &mut b), Admission::Waits);
+    assert_eq!(send_hello(&a, &mut b), Admission::Deferred);
     assert_wrong_directory(&send_hello(&c, &mut b), "b has nothing to recover");
     let mut b = new_directory(1, 20);
-    assert_eq!((send_hello(&b, &mut a), a.describe_missing_founders()), (Admission::Waits, None));
+    assert_eq!(
+        (send_hello(&b, &mut a), a.describe_missing_founders()),
+        (Admission::Deferred, None)
+    );
     assert_eq!(
         (send_hello(&a, &mut b), send_hello(&a, &mut c)),
-        (Admission::Heard, Admission::Heard)
+        (Admission::Admitted, Admission::Admitted)
     );
 }
 
@@ -230,7 +239,7 @@ fn founders_must_be_restored_from_the_same_backup() {
     );
     assert_eq!(
         send_hello(&restored, &mut DirectoryIdentity { backup_id: 7, ..new_directory(1, 2) }),
-        Admission::Waits
+        Admission::Deferred
     );
 }
 
@@ -275,11 +284,11 @@ fn a_copy_of_a_running_member_is_recognized_by_its_checkpoint() {
         DirectoryIdentity { checkpoint: 3, ..a.clone() },
         DirectoryIdentity { checkpoint: 8, ..a },
     );
-    assert_eq!(send_hello(&current, &mut b), Admission::Heard);
+    assert_eq!(send_hello(&current, &mut b), Admission::Admitted);
     b.record_checkpoint(0, 8);
     assert_refused(&send_hello(&next_incarnation(&copy, 1), &mut b), "a has an old copy");
     assert_wrong_directory(&send_hello(&b, &mut next_incarnation(&copy, 1)), "a has an old copy");
-    assert_eq!(send_hello(&b, &mut next_incarnation(&current, 1)), Admission::Heard);
+    assert_eq!(send_hello(&b, &mut next_incarnation(&current, 1)), Admission::Admitted);
 }
 
 #[test]
@@ -292,5 +301,5 @@ fn a_member_recovers_only_into_the_cluster_that_it_joined() {
     };
     assert_refused(&send_hello(&a, &mut b), "another cluster");
     b.expected_group = a.group;
-    assert_eq!(send_hello(&a, &mut b), Admission::Heard);
+    assert_eq!(send_hello(&a, &mut b), Admission::Admitted);
 }

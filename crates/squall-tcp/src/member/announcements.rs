@@ -22,7 +22,7 @@ impl Runtime<'_> {
             let ConnectionRole::Client(client) = &mut connection.role else { continue };
             let mut bytes = Vec::new();
             announce(client.actor, &mut bytes);
-            if !bytes.is_empty() && client.stage == Stage::Talks {
+            if !bytes.is_empty() && client.stage == Stage::Open {
                 client.is_subscriber = true;
                 client.queue_response(&bytes, &mut connection.connection);
                 self.inbound.needs_flush.insert(*token);

@@ -7,7 +7,7 @@ use futures_channel::oneshot;
 use squall_node::{ActorId, DriverInput, Outgoing, PeerHint, Sender};
 
 use super::protocol::EncodedRequest;
-use super::{CLIENTS_TURN, Runtime};
+use super::{CLIENT_TIME_SLICE, Runtime};
 use crate::requests::{Call, Mailbox};
 
 /// Maximum number of calls in one step. It is low because any call may be slow.
@@ -55,14 +55,14 @@ impl Drop for Callers {
 impl Runtime<'_> {
     /// Delivers requests from other threads for up to one time slice, skipping canceled ones.
     pub(super) fn deliver_calls(&mut self) {
-        let (calls, looks) = self.callers.mailbox.drain();
+        let (calls, queries) = self.callers.mailbox.drain();
         self.callers.waiting.extend(calls);
-        for answer in looks {
+        for answer in queries {
             // The caller may have stopped waiting.
             answer.send(self.status()).ok();
         }
         let begun = self.now();
-        while !self.callers.waiting.is_empty() && self.now().since(begun) < CLIENTS_TURN {
+        while !self.callers.waiting.is_empty() && self.now().since(begun) < CLIENT_TIME_SLICE {
             // A trace has an event for each request.
             let count = if self.recorder.is_some() { 1 } else { CALLS_BATCH_MAX };
             let calls: Vec<_> =
@@ -70,7 +70,7 @@ impl Runtime<'_> {
             let calls: Vec<_> =
                 calls.into_iter().filter_map(|call| self.register_call(call)).collect();
             let arrivals: Vec<_> =
-                calls.iter().map(|(from, request)| request.arrival(*from)).collect();
+                calls.iter().map(|(from, request)| request.as_incoming(*from)).collect();
             match arrivals[..] {
                 [] => {}
                 [arrival] => self.step(DriverInput::Message(arrival)),
@@ -99,8 +99,8 @@ impl Runtime<'_> {
             self.callers.mailbox.release_capacity(body.len());
             return None;
         }
-        let (actor, asked) = self.allocate_client_id();
-        let (id, size) = (asked + 1, body.len());
+        let (actor, last_id) = self.allocate_client_id();
+        let (id, size) = (last_id + 1, body.len());
         self.callers.outstanding.insert(actor, OutstandingCall { id, size, response_tx });
         Some((Sender { actor, msg_id: Some(id) }, EncodedRequest { name: name.into(), form, body }))
     }

@@ -5,7 +5,7 @@ use std::any::Any;
 use mio::Token;
 use squall_node::{Disk, DiskError, EventNo, FEATURE_LEVEL, Moment};
 
-use super::{LINKS, Runtime};
+use super::{FIRST_LINK, Runtime};
 use crate::channel::Channel;
 use crate::connection::Connection;
 use crate::frame::{ClusterNotice, Hello};
@@ -16,7 +16,7 @@ use crate::options::Peer;
 use crate::os::wall_ns;
 
 /// The cell with the last value of [`FeatureLevels::common`].
-const LEVEL: &str = "level";
+const LEVEL_CELL: &str = "level";
 
 /// The members' feature levels.
 #[derive(Debug)]
@@ -32,20 +32,21 @@ pub(super) struct FeatureLevels {
 impl FeatureLevels {
     /// A directory without a group has no log entries, and learns the level before it gets any.
     pub(super) fn load(disk: &mut dyn Disk, is_new: bool) -> Result<Self, DiskError> {
-        let stored = disk.get(LEVEL)?.and_then(|cell| cell.try_into().ok()).map(u32::from_le_bytes);
+        let stored =
+            disk.get(LEVEL_CELL)?.and_then(|cell| cell.try_into().ok()).map(u32::from_le_bytes);
         let common = stored.unwrap_or(if is_new { FEATURE_LEVEL } else { 0 }).min(FEATURE_LEVEL);
         if stored.is_none() && is_new {
-            disk.put(LEVEL, &common.to_le_bytes())?;
+            disk.put(LEVEL_CELL, &common.to_le_bytes())?;
         }
         Ok(Self { reported: Vec::new(), assumed: common, common })
     }
 
     pub(super) fn level_for(&self, member: usize) -> u32 {
-        self.reported(member).unwrap_or(self.assumed)
+        self.reported_level(member).unwrap_or(self.assumed)
     }
 
     /// Returns the level in a member's latest hello.
-    pub(super) fn reported(&self, member: usize) -> Option<u32> {
+    pub(super) fn reported_level(&self, member: usize) -> Option<u32> {
         self.reported.get(member).copied().flatten()
     }
 }
@@ -77,7 +78,7 @@ impl Runtime<'_> {
             let address = self.options.members[at].address.clone();
             let is_linked = at != me && !self.peers.list.is_removed(at);
             let mut link =
-                is_linked.then(|| Link::new(address, Token(LINKS + at), self.build_hello(at)));
+                is_linked.then(|| Link::new(address, Token(FIRST_LINK + at), self.build_hello(at)));
             link.iter_mut().for_each(|link| link.start_outage_timer(self.now()));
             if let (Some(link), Some(security)) = (&mut link, &self.handles.security) {
                 link.enable_tls(security.clone());
@@ -91,7 +92,7 @@ impl Runtime<'_> {
         let common = others.map(|at| self.peers.levels.level_for(at)).fold(FEATURE_LEVEL, u32::min);
         if std::mem::replace(&mut self.peers.levels.common, common) != common {
             // If this is lost, the next hellos correct it.
-            self.disk.store.put(LEVEL, &common.to_le_bytes()).ok();
+            self.disk.store.put(LEVEL_CELL, &common.to_le_bytes()).ok();
             self.disk.unrecorded_write_at = Some(self.now());
         }
         let names: Vec<_> = self.options.members.iter().map(|peer| peer.name.as_str()).collect();

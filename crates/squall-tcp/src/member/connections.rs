@@ -8,7 +8,7 @@ use mio::{Interest, Token};
 use squall_node::{ActorId, DriverInput, Duration, Outgoing, PeerHint, Sender};
 
 use super::protocol::{EncodedRequest, ParsedRequest};
-use super::{CLIENTS, MEMBERS, Runtime};
+use super::{CLIENT_LISTENER, MEMBER_LISTENER, Runtime};
 use crate::client::{Client, Stage};
 use crate::connection::{Connection, ReadStatus};
 use crate::protocol::{DecodeStep, RequestReadiness};
@@ -20,11 +20,11 @@ const PEER_CONNECTIONS_MAX: usize = 64;
 /// the limit, large requests wait for others to complete.
 const OPEN_BYTES_MAX: usize = 32 << 20;
 /// Size above which a request counts as large and is subject to [`OPEN_BYTES_MAX`].
-const LONG_BYTES: usize = 4 << 10;
+const LARGE_REQUEST_BYTES: usize = 4 << 10;
 /// Maximum number of steps for one client before the next client is served.
 const STEPS_MAX: usize = 256;
 /// Maximum time for those steps.
-const SLICE_MAX: Duration = Duration::from_millis(20);
+const TIME_SLICE_MAX: Duration = Duration::from_millis(20);
 
 /// An incoming connection.
 pub(super) struct InboundConnection {
@@ -34,9 +34,9 @@ pub(super) struct InboundConnection {
 
 pub(super) enum ConnectionRole {
     /// The peer has not sent its hello yet.
-    Stranger,
+    Unidentified,
     /// The peer is not in this group yet. Its messages are ignored until it reconnects.
-    Waits,
+    Pending,
     Member(ActorId),
     /// An operator's tool, whose connection is about to be handed off.
     Operator,
@@ -57,34 +57,34 @@ impl Runtime<'_> {
                 // No new event will report the pending connection, so retry in the next turn.
                 Err(_) => {
                     return self.inbound.ready_listeners.push(if is_client {
-                        CLIENTS
+                        CLIENT_LISTENER
                     } else {
-                        MEMBERS
+                        MEMBER_LISTENER
                     });
                 }
             };
             let clients = self.inbound.by_actor.len();
-            let (count, most) = match is_client {
+            let (count, limit) = match is_client {
                 true => (clients, self.inbound.max_clients),
                 false => (self.inbound.connections.len() - clients, PEER_CONNECTIONS_MAX),
             };
-            if count >= most && is_client {
+            if count >= limit && is_client {
                 stream.write_all(&self.protocol.connection_limit_error()).ok();
                 self.log(format!(
-                    "rejected a client from {}: the limit of {most} clients has been reached",
+                    "rejected a client from {}: the limit of {limit} clients has been reached",
                     from.ip()
                 ));
                 continue;
             }
-            if count >= most {
+            if count >= limit {
                 // Real members send a hello immediately, so evict the oldest silent connection.
                 let is_silent =
-                    |guest: &InboundConnection| matches!(guest.role, ConnectionRole::Stranger);
-                let silent = self.inbound.connections.iter().find(|(_, guest)| is_silent(guest));
+                    |conn: &InboundConnection| matches!(conn.role, ConnectionRole::Unidentified);
+                let silent = self.inbound.connections.iter().find(|(_, conn)| is_silent(conn));
                 let Some((&silent, _)) = silent else { continue };
                 self.inbound.connections.remove(&silent);
                 self.log(format!(
-                    "the member port has reached its limit of {most} connections; closed an idle \
+                    "the member port has reached its limit of {limit} connections; closed an idle \
                      one"
                 ));
             }
@@ -98,7 +98,7 @@ impl Runtime<'_> {
             let Ok(tls) = security.map(TlsConfig::server_session).transpose() else { continue };
             let connection = Connection::with_tls(stream, tls);
             let role =
-                if is_client { self.register_client(token) } else { ConnectionRole::Stranger };
+                if is_client { self.register_client(token) } else { ConnectionRole::Unidentified };
             self.inbound
                 .connections
                 .insert(token, Box::new(InboundConnection { connection, role }));
@@ -108,10 +108,10 @@ impl Runtime<'_> {
     /// Allocates a client name, which identifies its session and is unique across members and
     /// incarnations. Also returns the number of requests already made under that name.
     pub(super) fn allocate_client_id(&mut self) -> (ActorId, u64) {
-        if let Some((peer, asked)) = self.inbound.free_client_ids.pop() {
+        if let Some((peer, last_id)) = self.inbound.free_client_ids.pop() {
             // The node may still consider the previous, single-request client connected.
             self.step(DriverInput::PeerGone { peer, hint: PeerHint::Left });
-            return (peer, asked);
+            return (peer, last_id);
         }
         let me = &self.options.members[self.options.me].name;
         // No name is free, so the number of names in use is the next unused number.
@@ -120,10 +120,10 @@ impl Runtime<'_> {
     }
 
     fn register_client(&mut self, token: Token) -> ConnectionRole {
-        let (actor, asked) = self.allocate_client_id();
+        let (actor, last_id) = self.allocate_client_id();
         self.inbound.by_actor.insert(actor, token);
         self.protocol.reset(actor);
-        ConnectionRole::Client(Client::new(actor, asked))
+        ConnectionRole::Client(Client::new(actor, last_id))
     }
 
     /// Reads and handles input from an incoming connection.
@@ -172,13 +172,13 @@ impl Runtime<'_> {
                 self.inbound.readable_clients.insert(token);
             }
             match client.stage {
-                Stage::HasEnded
+                Stage::HalfClosed
                     if !has_more && client.all_responses_sent(&connection.connection) =>
                 {
                     return self.release_connection(*connection);
                 }
-                Stage::Leaves if client.all_responses_sent(&connection.connection) => {
-                    client.stage = Stage::Drains;
+                Stage::Closing if client.all_responses_sent(&connection.connection) => {
+                    client.stage = Stage::Draining;
                     if connection.connection.stream.shutdown(Shutdown::Write).is_err() {
                         return self.release_connection(*connection);
                     }
@@ -239,17 +239,17 @@ impl Runtime<'_> {
         client: &mut Client,
     ) -> Result<(), String> {
         client.is_paused = false;
-        if matches!(client.stage, Stage::Leaves | Stage::Drains) {
+        if matches!(client.stage, Stage::Closing | Stage::Draining) {
             return self.discard_input(token, connection, client);
         }
         // Parse all buffered input before reading more; the rest stays in the socket.
-        let mut has_more = client.stage == Stage::Talks;
+        let mut has_more = client.stage == Stage::Open;
         let mut begun = None;
         for step in 0..STEPS_MAX {
             // Slow requests, such as scripts, must not delay the heartbeats.
             if step > 0 && self.inbound.batched == 0 {
                 let now = self.now();
-                if now.since(*begun.get_or_insert(now)) > SLICE_MAX {
+                if now.since(*begun.get_or_insert(now)) > TIME_SLICE_MAX {
                     break;
                 }
             }
@@ -271,14 +271,14 @@ impl Runtime<'_> {
             match self.protocol.decode(client.actor, connection.unread()) {
                 DecodeStep::More if has_more => has_more = self.read_client(client, connection)?,
                 DecodeStep::More => {
-                    let has_ended = client.stage == Stage::HasEnded;
+                    let has_ended = client.stage == Stage::HalfClosed;
                     if has_ended && !self.protocol.on_half_close(client.actor) {
                         self.notify_disconnected(client);
                     }
                     return Ok(());
                 }
                 DecodeStep::Ask { used, .. }
-                    if used > LONG_BYTES && self.is_request_budget_exhausted() =>
+                    if used > LARGE_REQUEST_BYTES && self.is_request_budget_exhausted() =>
                 {
                     return self.pause_client(token, client);
                 }
@@ -300,7 +300,7 @@ impl Runtime<'_> {
                 DecodeStep::Close { bytes } => {
                     client.queue_response(&bytes, connection);
                     client.write_ready_responses(connection);
-                    client.stage = Stage::Leaves;
+                    client.stage = Stage::Closing;
                     connection.consume(connection.unread().len());
                     return Ok(());
                 }
@@ -318,7 +318,7 @@ impl Runtime<'_> {
         connection: &mut Connection,
         client: &mut Client,
     ) -> Result<(), String> {
-        if client.stage == Stage::Drains && self.read_client(client, connection)? {
+        if client.stage == Stage::Draining && self.read_client(client, connection)? {
             self.inbound.readable_clients.insert(token);
         }
         connection.consume(connection.unread().len());
@@ -334,8 +334,8 @@ impl Runtime<'_> {
         match connection.fill_input(&mut self.inbound.buffer) {
             Ok(ReadStatus::More) => Ok(true),
             Ok(ReadStatus::Drained) => Ok(client.is_half_closed),
-            Ok(ReadStatus::Closed) if client.stage == Stage::Talks => {
-                client.stage = Stage::HasEnded;
+            Ok(ReadStatus::Closed) if client.stage == Stage::Open => {
+                client.stage = Stage::HalfClosed;
                 Ok(false)
             }
             Ok(ReadStatus::Closed) | Err(_) => Err(String::new()),
@@ -359,7 +359,9 @@ impl Runtime<'_> {
 
     /// Delivers a request to the node.
     fn deliver_request(&mut self, from: ActorId, id: u64, request: &EncodedRequest) {
-        self.step(DriverInput::Message(request.arrival(Sender { actor: from, msg_id: Some(id) })));
+        self.step(DriverInput::Message(
+            request.as_incoming(Sender { actor: from, msg_id: Some(id) }),
+        ));
     }
 
     /// Delivers the follow-up requests that the door returned instead of responses.
@@ -380,13 +382,13 @@ impl Runtime<'_> {
             return;
         };
         let before = client.request_bytes();
-        let door = &mut *self.protocol;
+        let protocol = &mut *self.protocol;
         let mut followup = None;
         client.set_response(position, &mut connection.connection, |out| {
             let start = out.len();
-            followup = door.encode_response(id, message, out);
+            followup = protocol.encode_response(id, message, out);
             let is_dropped =
-                followup.is_some() || door.readiness(message.to) == RequestReadiness::Nothing;
+                followup.is_some() || protocol.readiness(message.to) == RequestReadiness::Nothing;
             if is_dropped {
                 out.truncate(start);
             }
@@ -394,14 +396,14 @@ impl Runtime<'_> {
         });
         if let Some(next) = followup {
             let id = client.replace_with_follow_up(position);
-            door.on_request_numbered(client.actor, id);
+            protocol.on_request_numbered(client.actor, id);
             if client.is_half_closed {
                 // The follow-up request must not block either.
                 self.inbound.readable_clients.insert(token);
             }
             return self.inbound.follow_ups.push((client.actor, id, next));
         }
-        if door.readiness(client.actor) == RequestReadiness::Nothing {
+        if protocol.readiness(client.actor) == RequestReadiness::Nothing {
             client.abort_requests();
         }
         self.inbound.outstanding_bytes -= before - client.request_bytes();

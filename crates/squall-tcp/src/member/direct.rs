@@ -24,13 +24,13 @@ pub(super) trait AnyDriver {
 }
 
 /// A driver and its end of the slot.
-pub(super) struct Direct<'a, N: Node> {
+pub(super) struct DirectDriver<'a, N: Node> {
     pub(super) driver: Driver<N>,
     pub(super) slot: &'a Cell<Option<N::Message>>,
     pub(super) batch: Vec<(Sender, N::Message)>,
 }
 
-impl<N: Node> AnyDriver for Direct<'_, N> {
+impl<N: Node> AnyDriver for DirectDriver<'_, N> {
     fn get(&self) -> &dyn DynDriver {
         &self.driver
     }

@@ -4,10 +4,10 @@ use squall_disk::SyncJob;
 use squall_node::{Disk, DiskError, DriverInput, Duration, Instant, Position};
 
 use super::Runtime;
-use crate::directory::CHECKPOINT;
+use crate::directory::CHECKPOINT_CELL;
 
 /// Maximum interval between records of the durable position under continuous writes.
-const REMEMBER_EVERY: Duration = Duration::from_millis(500);
+const RECORD_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Runtime<'_> {
     /// Records the durable position, so that corruption can be distinguished from a power loss.
@@ -26,7 +26,7 @@ impl Runtime<'_> {
         if upto > Position(0) {
             self.advance_checkpoint(now);
         }
-        if now.since(self.disk.last_recorded_at) > REMEMBER_EVERY {
+        if now.since(self.disk.last_recorded_at) > RECORD_INTERVAL {
             // The sync detects a failing disk.
             self.record_durable_position().ok();
         }
@@ -45,8 +45,8 @@ impl Runtime<'_> {
     fn advance_checkpoint(&mut self, now: Instant) {
         let next = self.directory.checkpoint + 1;
         if self.options.members.len() > 1
-            && now.since(self.disk.last_checkpoint_at) > REMEMBER_EVERY
-            && self.disk.store.put(CHECKPOINT, &next.to_le_bytes()).is_ok()
+            && now.since(self.disk.last_checkpoint_at) > RECORD_INTERVAL
+            && self.disk.store.put(CHECKPOINT_CELL, &next.to_le_bytes()).is_ok()
         {
             (self.disk.last_checkpoint_at, self.disk.unsynced_checkpoint) = (now, Some(next));
         }

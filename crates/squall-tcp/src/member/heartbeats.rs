@@ -15,11 +15,11 @@ use crate::os::wall_ns;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// A member that has been silent for this long is unreachable.
-const SILENCE_MAX: Duration = Duration::from_secs(3);
+const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 /// A disk whose sync takes longer than this has stalled.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(5);
 /// The feature level from which members send and accept heartbeats.
-const LEVEL: u32 = 2;
+const FEATURE_LEVEL: u32 = 2;
 
 #[derive(Debug, Default)]
 pub(super) struct Heartbeats {
@@ -39,7 +39,7 @@ impl Heartbeats {
     }
 
     fn is_recent(&self, member: usize, now: Instant) -> bool {
-        self.received.get(&member).is_some_and(|(at, _)| now.since(*at) < SILENCE_MAX)
+        self.received.get(&member).is_some_and(|(at, _)| now.since(*at) < PEER_TIMEOUT)
     }
 }
 
@@ -54,7 +54,7 @@ impl Runtime<'_> {
         let body =
             serde_json::to_vec(&self.build_heartbeat(now)).expect("JSON values always serialize");
         for (at, link) in self.peers.links.iter_mut().enumerate() {
-            let is_understood = self.peers.levels.reported(at) >= Some(LEVEL);
+            let is_understood = self.peers.levels.reported_level(at) >= Some(FEATURE_LEVEL);
             if let Some(link) = link.as_mut().filter(|it| is_understood && it.has_capacity(now)) {
                 link.send_control_message(frame::HEARTBEAT, &body, self.time.clock.tick(wall_ns()));
             }
@@ -84,7 +84,7 @@ impl Runtime<'_> {
     /// them the connection must do.
     pub(super) fn is_responsive(&self, member: usize, now: Instant) -> bool {
         let is_linked = self.peers.links[member].as_ref().is_some_and(|link| link.is_up(now));
-        let is_older = self.peers.levels.level_for(member) < LEVEL;
+        let is_older = self.peers.levels.level_for(member) < FEATURE_LEVEL;
         member == self.options.me
             || is_linked && (is_older || self.peers.heartbeats.is_recent(member, now))
     }
@@ -94,8 +94,8 @@ impl Runtime<'_> {
         let members = self.peers.list.members.iter().zip(&self.directory.directory_ids).enumerate();
         let joined =
             members.filter(|(_, (it, disk))| it.standing == MembershipState::Active && **disk != 0);
-        let is_heard = |at| at == self.options.me || self.peers.heartbeats.is_recent(at, now);
-        2 * joined.clone().filter(|(at, _)| is_heard(*at)).count() > joined.count()
+        let is_alive = |at| at == self.options.me || self.peers.heartbeats.is_recent(at, now);
+        2 * joined.clone().filter(|(at, _)| is_alive(*at)).count() > joined.count()
     }
 
     pub(super) fn cluster_health(&mut self) -> ClusterHealth {

@@ -47,18 +47,18 @@ use crate::resolver::Resolver;
 use crate::syncer::Syncer;
 
 const WAKER: Token = Token(0);
-const MEMBERS: Token = Token(1);
-const CLIENTS: Token = Token(2);
+const MEMBER_LISTENER: Token = Token(1);
+const CLIENT_LISTENER: Token = Token(2);
 /// The first token for links to other members. Tokens for incoming connections follow them.
-const LINKS: usize = 3;
+const FIRST_LINK: usize = 3;
 
 /// Delay before logging which members a new group is still waiting for.
-const FOUNDING: Duration = Duration::from_secs(3);
+const FOUNDING_LOG_DELAY: Duration = Duration::from_secs(3);
 /// Idle time after which the durable position is recorded on disk.
-const IDLE: Duration = Duration::from_millis(200);
+const IDLE_DELAY: Duration = Duration::from_millis(200);
 /// The time slice for clients in each turn, after which members and timers are served again.
 /// Otherwise a busy leader would be mistaken for a dead one.
-const CLIENTS_TURN: Duration = Duration::from_millis(5);
+const CLIENT_TIME_SLICE: Duration = Duration::from_millis(5);
 
 /// The event loop of a member, compiled once for all nodes and protocols.
 struct Runtime<'a> {
@@ -222,7 +222,7 @@ impl Runtime<'_> {
                 self.step(DriverInput::Timer(token));
             }
             self.reconnect_peers(now);
-            if now.since(Instant(0)) > FOUNDING
+            if now.since(Instant(0)) > FOUNDING_LOG_DELAY
                 && let Some(text) = self.directory.describe_missing_founders()
             {
                 self.log(text);
@@ -232,7 +232,7 @@ impl Runtime<'_> {
             self.send_heartbeats(now);
             self.end_turn()?;
             if self.disk.syncing.is_none()
-                && self.disk.unrecorded_write_at.is_some_and(|at| now.since(at) > IDLE)
+                && self.disk.unrecorded_write_at.is_some_and(|at| now.since(at) > IDLE_DELAY)
             {
                 self.record_durable_position()?;
                 self.disk.store.device_mut().request_checkpoint();
@@ -274,14 +274,14 @@ impl Runtime<'_> {
             match request {
                 // The caller may have stopped waiting.
                 Request::Status(answer) => drop(answer.send(self.status())),
-                Request::Follow => self.handles.is_status_polled = true,
+                Request::SuppressStatusLogs => self.handles.is_status_polled = true,
                 Request::LimitMemory(bytes) => self.driver.get_mut().limit_memory(bytes),
-                Request::Operators(accepted) => self.handles.operators = Some(accepted),
+                Request::AcceptOperators(accepted) => self.handles.operators = Some(accepted),
                 Request::Overview(answer) => drop(answer.send(self.overview())),
-                Request::RollCall(answer) => drop(answer.send(self.cluster_health())),
+                Request::Health(answer) => drop(answer.send(self.cluster_health())),
                 Request::Publish(value) => self.peers.heartbeats.published = value,
                 Request::LimitBacklog(bytes) => self.inbound.backlog_limit = bytes,
-                Request::Adopt(list, answer) => match self.adopt_member_list(&list) {
+                Request::AdoptMembers(list, answer) => match self.adopt_member_list(&list) {
                     Ok(()) => drop(answer.send(())),
                     Err(why) => self.log(why),
                 },
@@ -289,7 +289,7 @@ impl Runtime<'_> {
                     self.handle_control_request(&mut *request);
                     answer.send(request).ok();
                 }
-                Request::Secure(security) => {
+                Request::EnableTls(security) => {
                     self.peers
                         .links
                         .iter_mut()
@@ -297,12 +297,12 @@ impl Runtime<'_> {
                         .for_each(|link| link.enable_tls(security.clone()));
                     self.handles.security = Some(security);
                 }
-                Request::Deafen(to) => {
+                Request::DropMessagesFrom(to) => {
                     let all = self.options.members.iter().enumerate();
-                    let meant = all.filter(|(_, peer)| to.contains(&peer.name));
+                    let targets = all.filter(|(_, peer)| to.contains(&peer.name));
                     let actor =
                         |at| ActorId(u32::try_from(at).expect("the member count fits in u32"));
-                    self.handles.blocked_peers = meant.map(|(at, _)| actor(at)).collect();
+                    self.handles.blocked_peers = targets.map(|(at, _)| actor(at)).collect();
                 }
             }
         }
@@ -319,7 +319,7 @@ impl Runtime<'_> {
     /// Serves clients with unread input in round-robin order, for up to one time slice.
     fn serve_round_robin(&mut self) {
         let begun = self.now();
-        while self.now().since(begun) < CLIENTS_TURN {
+        while self.now().since(begun) < CLIENT_TIME_SLICE {
             let next = self
                 .inbound
                 .readable_clients
@@ -353,7 +353,7 @@ impl Runtime<'_> {
             return Some(StdDuration::ZERO);
         }
         let tries = self.peers.links.iter().flatten().filter_map(Link::next_attempt_at);
-        let probation = self.directory.is_in_grace_period.then_some(peers::PROBATION_END);
+        let probation = self.directory.is_in_grace_period.then_some(peers::GRACE_PERIOD_END);
         let timers = self.time.timers.next_due().into_iter().chain(probation);
         let due = tries.chain(timers).chain([self.peers.heartbeats.due]).min()?;
         Some(StdDuration::from_nanos(due.since(self.now()).0))
@@ -363,14 +363,15 @@ impl Runtime<'_> {
     fn handle_event(&mut self, token: Token) {
         match token {
             WAKER => {}
-            MEMBERS => self.accept(false),
-            CLIENTS => self.accept(true),
-            Token(at) if at < LINKS + self.peers.links.len() => {
+            MEMBER_LISTENER => self.accept(false),
+            CLIENT_LISTENER => self.accept(true),
+            Token(at) if at < FIRST_LINK + self.peers.links.len() => {
                 let now = self.now();
-                let hint =
-                    self.peers.links[at - LINKS].as_mut().and_then(|link| link.handle_event(now));
+                let hint = self.peers.links[at - FIRST_LINK]
+                    .as_mut()
+                    .and_then(|link| link.handle_event(now));
                 if let Some(hint) = hint {
-                    self.notify_peer_gone(at - LINKS, hint);
+                    self.notify_peer_gone(at - FIRST_LINK, hint);
                 }
             }
             token => self.handle_input(token),
@@ -500,11 +501,11 @@ impl Runtime<'_> {
         let stamp = self.time.clock.tick(wall_ns());
         let link = self.peers.links.get_mut(message.to.index()).and_then(Option::as_mut);
         let mut is_reached = true;
-        let said = link.map(|link| {
+        let queued = link.map(|link| {
             is_reached = link.is_up(now);
             link.queue_message(now, message, stamp)
         });
-        if said == Some(true) {
+        if queued == Some(true) {
             self.handles.sent_counts[message.to.index()] += 1;
         }
         is_reached &= !self.peers.list.is_removed(message.to.index());
@@ -513,12 +514,12 @@ impl Runtime<'_> {
         }
         if let Some(recorder) = &mut self.recorder {
             let to = self.driver.get().name(message.to).unwrap_or_default();
-            let fate = (said == Some(false)).then_some("cut");
+            let fate = (queued == Some(false)).then_some("cut");
             recorder.record_send(Timestamps { now, stamp }, to, message, fate);
         }
         if message.to.index() == self.options.me {
             self.announce(message);
-        } else if said.is_none() {
+        } else if queued.is_none() {
             self.respond(message);
         }
     }

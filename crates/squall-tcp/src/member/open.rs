@@ -19,10 +19,13 @@ use squall_node::{
 
 use super::callers::Callers;
 use super::cluster::FeatureLevels;
-use super::direct::{AnyDriver, Direct};
+use super::direct::{AnyDriver, DirectDriver};
 use super::protocol::{AnyProtocol, Sessions};
 use super::reports::ReportedState;
-use super::{CLIENTS, Connections, DiskState, LINKS, MEMBERS, Peers, Runtime, TimeState, WAKER};
+use super::{
+    CLIENT_LISTENER, Connections, DiskState, FIRST_LINK, MEMBER_LISTENER, Peers, Runtime,
+    TimeState, WAKER,
+};
 use crate::connection::READ_BYTES;
 use crate::directory::{DirectoryIdentity, lock_directory};
 use crate::handle::{Handle, HandleReceiver};
@@ -71,10 +74,10 @@ impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
     pub fn open(
         options: Options,
         node: impl FnOnce(bool) -> N,
-        door: D,
+        protocol: D,
     ) -> Result<Self, ServeError> {
         let founders = options.members.len();
-        Self::open_system(options, None, founders, node, door)
+        Self::open_system(options, None, founders, node, protocol)
     }
 
     /// Like [`Member::open`], but rejects a data directory that does not belong to `system`.
@@ -85,10 +88,10 @@ impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
         system: &str,
         options: Options,
         node: impl FnOnce(bool) -> N,
-        door: D,
+        protocol: D,
     ) -> Result<Self, ServeError> {
         let founders = options.members.len();
-        Self::open_system(options, Some(system), founders, node, door)
+        Self::open_system(options, Some(system), founders, node, protocol)
     }
 
     /// Like [`Member::open_as`], but only the first `founders` members are needed to found the
@@ -102,9 +105,9 @@ impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
         options: Options,
         founders: usize,
         node: impl FnOnce(bool) -> N,
-        door: D,
+        protocol: D,
     ) -> Result<Self, ServeError> {
-        Self::open_system(options, Some(system), founders, node, door)
+        Self::open_system(options, Some(system), founders, node, protocol)
     }
 
     fn open_system(
@@ -149,11 +152,11 @@ impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
     pub fn run(self, stop: &AtomicBool) -> Result<(), ServeError> {
         let slot = &Cell::new(None);
         // A trace needs every request in its encoded form.
-        let mut door =
+        let mut sessions =
             Sessions::new(self.protocol, self.resources.recorder.is_none().then_some(slot));
         self.resources.run(
-            &mut Direct { driver: self.driver, slot, batch: Vec::new() },
-            &mut door,
+            &mut DirectDriver { driver: self.driver, slot, batch: Vec::new() },
+            &mut sessions,
             stop,
         )
     }
@@ -197,9 +200,9 @@ impl Resources {
         let recorder = options.trace.as_deref().map(recorder).transpose()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);
         let mailbox = Arc::new(Mailbox::new(Arc::clone(&waker)));
-        let clients = || listen(&poll, &options.clients.to_string(), CLIENTS);
+        let clients = || listen(&poll, &options.clients.to_string(), CLIENT_LISTENER);
         Ok(Self {
-            member_listener: listen(&poll, &options.members[options.me].address, MEMBERS)?,
+            member_listener: listen(&poll, &options.members[options.me].address, MEMBER_LISTENER)?,
             client_listener: has_door.then(clients).transpose()?,
             handles: HandleReceiver::new(Arc::clone(&waker), Arc::clone(&mailbox), names.len()),
             callers: Callers::new(mailbox),
@@ -300,14 +303,14 @@ impl Connections {
         Self {
             connections: BTreeMap::new(),
             max_clients: raise_client_limit(),
-            next_token: LINKS + members,
+            next_token: FIRST_LINK + members,
             by_actor: BTreeMap::new(),
             follow_ups: Vec::new(),
             free_client_ids: Vec::new(),
             ready_listeners: Vec::new(),
             readable_peers: BTreeSet::new(),
             readable_clients: BTreeSet::new(),
-            last_served: CLIENTS,
+            last_served: CLIENT_LISTENER,
             batched: 0,
             outstanding_bytes: 0,
             paused: BTreeSet::new(),
@@ -345,13 +348,13 @@ fn begin_incarnation(
     directory.incarnation = store.next_incarnation()?;
     if let Some(number) = options.fail_sync {
         // Do not count the syncs performed during startup.
-        store.device_mut().fail_sync(number + STARTING_SYNCS);
+        store.device_mut().fail_sync(number + STARTUP_SYNCS);
     }
     Ok((store, directory, levels))
 }
 
 /// Number of syncs before the node's first one; see [`Store::next_incarnation`].
-const STARTING_SYNCS: u64 = 1;
+const STARTUP_SYNCS: u64 = 1;
 
 impl<N: Node, D: Protocol> fmt::Debug for Member<N, D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

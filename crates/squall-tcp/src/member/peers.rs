@@ -7,16 +7,16 @@ use squall_node::{ActorId, DiskError, DriverInput, IncomingMessage, Instant};
 
 use super::Runtime;
 use super::connections::{ConnectionRole, InboundConnection};
-use crate::channel::GREETING;
+use crate::channel::HANDSHAKE;
 use crate::connection::{Connection, ReadStatus};
-use crate::directory::{Admission, fence};
+use crate::directory::{Admission, fence_directory};
 use crate::frame::{self, ClusterNotice, Hello, MessageFrame};
 use crate::links::RECONNECT_DELAY_MAX;
 
 /// A peer that sends this many bytes without a complete hello is disconnected.
 const HELLO_BYTES_MAX: usize = 64 << 10;
 /// The time by which every running former peer has tried to connect.
-pub(super) const PROBATION_END: Instant = Instant(RECONNECT_DELAY_MAX.0 * 2);
+pub(super) const GRACE_PERIOD_END: Instant = Instant(RECONNECT_DELAY_MAX.0 * 2);
 
 impl Runtime<'_> {
     /// Handles input from another member. An error gives the reason for closing the connection, and
@@ -32,7 +32,7 @@ impl Runtime<'_> {
         loop {
             let Some((bytes, used)) = frame::parse_frame(connection.connection.unread())? else {
                 let is_long = connection.connection.unread().len() > HELLO_BYTES_MAX;
-                if matches!(connection.role, ConnectionRole::Stranger) && is_long {
+                if matches!(connection.role, ConnectionRole::Unidentified) && is_long {
                     return Err("the peer is not a cluster member".to_owned());
                 }
                 // Read a long message in one go; only processing the complete frame is expensive.
@@ -49,24 +49,24 @@ impl Runtime<'_> {
                     continue;
                 }
                 ConnectionRole::Member(from) => from,
-                ConnectionRole::Stranger if bytes == GREETING => {
+                ConnectionRole::Unidentified if bytes == HANDSHAKE => {
                     connection.role = ConnectionRole::Operator;
                     return Ok(());
                 }
-                ConnectionRole::Stranger => {
+                ConnectionRole::Unidentified => {
                     connection.role =
                         self.handle_hello(&Hello::decode(bytes)?, &mut connection.connection)?;
                     connection.connection.consume(used);
                     continue;
                 }
-                ConnectionRole::Waits | ConnectionRole::Operator | ConnectionRole::Client(_) => {
+                ConnectionRole::Pending | ConnectionRole::Operator | ConnectionRole::Client(_) => {
                     connection.connection.consume(used);
                     continue;
                 }
             };
-            let said = frame::decode_message(bytes)?;
+            let message = frame::decode_message(bytes)?;
             self.peers.heartbeats.record_message(from.index(), now);
-            self.handle_peer_message(from, &said)?;
+            self.handle_peer_message(from, &message)?;
             connection.connection.consume(used);
         }
         match filled {
@@ -90,7 +90,7 @@ impl Runtime<'_> {
         let MessageFrame { stamp, msg_id, in_reply_to, form, ref name, body } = *message;
         match &**name {
             frame::HEARTBEAT => self.receive_heartbeat(from.index(), body),
-            frame::SHARED => self.protocol.receive_shared(from.index(), body),
+            frame::SHARED_DATA => self.protocol.receive_shared(from.index(), body),
             frame::NOTICE => {
                 let notice = ClusterNotice::decode(body).map_err(|error| error.to_string())?;
                 notice.list.iter().try_for_each(|list| self.adopt_member_list(list))?;
@@ -133,7 +133,7 @@ impl Runtime<'_> {
         let from = hello.from as usize;
         let has_same_founders = hello.cluster == self.peers.cluster;
         match self.directory.check_former_peer(hello, has_same_founders) {
-            Some(Admission::Mistaken(why)) => return Err(self.stop_serving(why)),
+            Some(Admission::Misconfigured(why)) => return Err(self.stop_serving(why)),
             Some(Admission::Refused(why)) => return Err(why),
             _ => {}
         }
@@ -177,12 +177,12 @@ impl Runtime<'_> {
         }
         match standing {
             Admission::Refused(why) => return Err(why),
-            Admission::Mistaken(why) => return Err(self.stop_serving(why)),
-            Admission::Waits => {
+            Admission::Misconfigured(why) => return Err(self.stop_serving(why)),
+            Admission::Deferred => {
                 self.record_feature_levels(from, &hello.notice, true);
-                return Ok(ConnectionRole::Waits);
+                return Ok(ConnectionRole::Pending);
             }
-            Admission::Heard => {}
+            Admission::Admitted => {}
         }
         if before.directory_ids[from] == hello.directory_id
             && hello.incarnation < self.peers.incarnations[from]
@@ -207,7 +207,7 @@ impl Runtime<'_> {
     /// Ends the member because it has the wrong directory. Returns an empty reason for the peer.
     fn stop_serving(&mut self, why: String) -> String {
         if self.directory.group != 0
-            && let Err(error) = fence(&self.options.data, &why)
+            && let Err(error) = fence_directory(&self.options.data, &why)
         {
             self.log(format!("cannot mark the directory as outdated: {error}"));
         }
@@ -218,7 +218,7 @@ impl Runtime<'_> {
     /// Founds the group, and starts the node, once no former peer has objected in time.
     pub(super) fn end_grace_period(&mut self, now: Instant) -> Result<(), DiskError> {
         if self.directory.is_in_grace_period
-            && now >= PROBATION_END
+            && now >= GRACE_PERIOD_END
             && self.operator_error.is_none()
         {
             self.directory.end_grace_period();

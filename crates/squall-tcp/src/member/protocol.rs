@@ -19,7 +19,7 @@ pub(super) struct EncodedRequest {
 }
 
 impl EncodedRequest {
-    pub(super) fn arrival(&self, from: Sender) -> IncomingMessage<'_> {
+    pub(super) fn as_incoming(&self, from: Sender) -> IncomingMessage<'_> {
         let (Self { name, form, body }, Sender { actor: from, msg_id }) = (self, from);
         IncomingMessage { from, msg_id, in_reply_to: None, name, form: *form, body }
     }
@@ -28,7 +28,8 @@ impl EncodedRequest {
 /// A parsed client request.
 pub(super) enum ParsedRequest {
     Encoded(EncodedRequest),
-    /// The request is in the slot that the door shares with [`Direct`](super::direct::Direct).
+    /// The request is in the slot that the door shares with
+    /// [`Direct`](super::direct::DirectDriver).
     Direct {
         is_slow: bool,
     },

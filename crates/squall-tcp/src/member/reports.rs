@@ -8,9 +8,9 @@ use crate::links::Reachability;
 /// Interval between checks for changes to report.
 const REPORT_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Delay after startup before the node's state is reported, so that it can find the leader first.
-const SETTLED_AFTER: Duration = Duration::from_millis(1_500);
+const STARTUP_DELAY: Duration = Duration::from_millis(1_500);
 /// How long a previously full disk must have free space before this is reported.
-const SPACE_AFTER: Duration = Duration::from_secs(10);
+const FREE_SPACE_DELAY: Duration = Duration::from_secs(10);
 /// Minimum interval between identical log messages.
 const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of messages tracked for rate limiting; at the limit, the table is cleared.
@@ -41,7 +41,7 @@ impl DiskSpaceState {
         if is_full {
             return self.full_at.replace(now).is_none().then_some(true);
         }
-        let has_space = now.since(self.full_at?) >= SPACE_AFTER;
+        let has_space = now.since(self.full_at?) >= FREE_SPACE_DELAY;
         has_space.then(|| {
             self.full_at = None;
             false
@@ -70,10 +70,10 @@ impl Runtime<'_> {
             return;
         }
         self.reported.last_check = now;
-        let say = self.options.remark;
-        let is_told = self.directory.group != 0 && !self.handles.is_status_polled;
+        let log = self.options.remark;
+        let should_log = self.directory.group != 0 && !self.handles.is_status_polled;
         // Until the group is founded, only the missing members are reported.
-        if is_told {
+        if should_log {
             let members = self.options.members.iter().zip(&self.directory.directory_ids);
             for (link, (peer, &disk)) in self.peers.links.iter_mut().zip(members) {
                 // Do not report a member that has never connected.
@@ -81,30 +81,30 @@ impl Runtime<'_> {
                 match link.poll_reachability(now) {
                     None => {}
                     Some(Reachability::Lost(reason)) => {
-                        say(&format!(
+                        log(&format!(
                             "no connection to {} at {}: {reason}",
                             peer.name, peer.address
                         ));
                     }
-                    Some(Reachability::Back(after)) => {
+                    Some(Reachability::Restored(after)) => {
                         let seconds = after.as_millis().div_ceil(1_000);
-                        say(&format!("reconnected to {} after {seconds} s", peer.name));
+                        log(&format!("reconnected to {} after {seconds} s", peer.name));
                     }
                 }
             }
         }
-        if is_told
+        if should_log
             && let Some(summary) = self.protocol.summary(&self.driver.get().view())
             && summary != self.reported.summary
-            && now.since(Instant(0)) >= SETTLED_AFTER
+            && now.since(Instant(0)) >= STARTUP_DELAY
         {
-            say(&summary);
+            log(&summary);
             self.reported.summary = summary;
         }
         let is_full = squall_node::Disk::is_nearly_full(&mut self.disk.store);
         if let Some(is_full) = self.reported.space.update(now, is_full) {
             let data = self.options.data.display();
-            say(&match is_full {
+            log(&match is_full {
                 true => {
                     format!(
                         "the disk holding {data} is full; new data is rejected until space is \
@@ -140,12 +140,12 @@ mod tests {
     #[test]
     fn a_disk_that_is_full_again_and_again_is_reported_once() {
         let (mut space, second) = (DiskSpaceState::default(), Duration::from_secs(1));
-        let mut told = Vec::new();
+        let mut reports = Vec::new();
         for at in 0..40 {
             let is_full = (5..20).contains(&at) && at % 2 == 1;
             let change = space.update(Instant(0) + second.saturating_mul(at), is_full);
-            told.extend(change.map(|is_full| (at, is_full)));
+            reports.extend(change.map(|is_full| (at, is_full)));
         }
-        assert_eq!(told, [(5, true), (29, false)]);
+        assert_eq!(reports, [(5, true), (29, false)]);
     }
 }

@@ -39,7 +39,11 @@ impl Runtime<'_> {
                     self.protocol.encode_shared(&mut data);
                     data
                 });
-                link.send_control_message(frame::SHARED, data, self.time.clock.tick(wall_ns()));
+                link.send_control_message(
+                    frame::SHARED_DATA,
+                    data,
+                    self.time.clock.tick(wall_ns()),
+                );
                 peers.sharing.due = Some(now + PAUSE_PER_BYTE.saturating_mul(data.len() as u64));
             }
         }

@@ -64,12 +64,12 @@ impl Runtime<'_> {
                     matches!(connection.fill_input(&mut self.inbound.buffer), Ok(ReadStatus::More));
                 let added = connection.unread().len() - before;
                 buffered += added;
-                if client.stage == Stage::Talks && added > 0 && buffered > INPUT_BYTES_MAX {
+                if client.stage == Stage::Open && added > 0 && buffered > INPUT_BYTES_MAX {
                     client.queue_response(&self.protocol.output_overflow_error(), connection);
                     client.write_ready_responses(connection);
-                    client.stage = Stage::Leaves;
+                    client.stage = Stage::Closing;
                 }
-                if client.stage == Stage::Leaves {
+                if client.stage == Stage::Closing {
                     connection.consume(connection.unread().len());
                     // Read one chunk per turn, so that a client that never stops cannot block the
                     // member.

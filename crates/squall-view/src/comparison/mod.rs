@@ -46,18 +46,18 @@ pub struct ComparedRun {
 const WIDTH: u16 = 1_000;
 const MARGIN: f32 = 16.0;
 /// The y coordinates of the column headings and of the first row.
-const HEADS: f32 = 92.0;
-const TOP: f32 = 104.0;
-const LINE: u16 = 26;
+const HEADINGS_Y: f32 = 92.0;
+const ROWS_TOP: f32 = 104.0;
+const ROW_HEIGHT: u16 = 26;
 /// Total height of everything but the rows: the header, axis labels and command.
-const OTHERS: u16 = 154;
+const FIXED_HEIGHT: u16 = 154;
 /// Maximum number of runs; drawing more is an error.
 const RUNS_MAX: u16 = 1_000;
 /// Length at which a parameter value is truncated.
 const VALUE_CHARS_MAX: usize = 24;
 const GAP: f32 = 22.0;
-const SIZE: f32 = 12.0;
-const SMALL: f32 = 10.5;
+const FONT_SIZE: f32 = 12.0;
+const SMALL_FONT: f32 = 10.5;
 
 impl Comparison {
     /// Draws all runs in one chart.
@@ -65,14 +65,15 @@ impl Comparison {
         let count = u16::try_from(self.runs.len()).ok().filter(|count| *count <= RUNS_MAX);
         let count = count
             .ok_or_else(|| DrawError(format!("too many runs to compare ({})", self.runs.len())))?;
-        let (size, bottom) = ((WIDTH, OTHERS + LINE * count), TOP + f32::from(LINE * count));
+        let (size, bottom) =
+            ((WIDTH, FIXED_HEIGHT + ROW_HEIGHT * count), ROWS_TOP + f32::from(ROW_HEIGHT * count));
         let mut sheet = Canvas { size, title: self.title.clone(), shapes: Vec::new() };
         sheet.draw_text((MARGIN, 26.0), Anchor::Start, (16.0, TEXT), &self.title);
-        sheet.draw_text((MARGIN, 45.0), Anchor::Start, (SIZE, FAINT), &self.remark);
+        sheet.draw_text((MARGIN, 45.0), Anchor::Start, (FONT_SIZE, FAINT), &self.remark);
         let room = f32::from(WIDTH) - 2.0 * MARGIN;
-        let command = Font::new()?.truncate_to_width(&self.command, SMALL, room);
+        let command = Font::new()?.truncate_to_width(&self.command, SMALL_FONT, room);
         let last = f32::from(sheet.size.1) - 14.0;
-        sheet.draw_text((MARGIN, last), Anchor::Start, (SMALL, FAINT), command);
+        sheet.draw_text((MARGIN, last), Anchor::Start, (SMALL_FONT, FAINT), command);
         self.draw_separators(&mut sheet);
         let left = self.draw_text_columns(&mut sheet)?;
         let shares = self.panels.iter().map(Panel::relative_width).sum::<f32>().max(1.0);
@@ -97,9 +98,11 @@ impl Comparison {
         for (at, run) in self.runs.iter().enumerate() {
             let first = run.values.first();
             if at == 0 || (self.varied.len() > 1 && first != before) {
-                let y = TOP + f32::from(LINE) * at as f32;
-                let ends =
-                    [PathSegment::From(MARGIN, y), PathSegment::To(f32::from(WIDTH) - MARGIN, y)];
+                let y = ROWS_TOP + f32::from(ROW_HEIGHT) * at as f32;
+                let ends = [
+                    PathSegment::MoveTo(MARGIN, y),
+                    PathSegment::LineTo(f32::from(WIDTH) - MARGIN, y),
+                ];
                 sheet.draw_path(ends.into(), pen);
             }
             before = first;
@@ -111,11 +114,11 @@ impl Comparison {
         let font = Font::new()?;
         let mut x = MARGIN;
         let mut column = |name: &str, words: Vec<(String, Rgb)>| {
-            let all = words.iter().map(|(word, _)| word.as_str()).chain([name]);
-            let width = all.map(|word| font.width(word, SIZE)).fold(0.0, f32::max);
-            sheet.draw_text((x, HEADS), Anchor::Start, (SIZE, FAINT), name);
-            for (at, (word, ink)) in words.into_iter().enumerate() {
-                sheet.draw_text((x, row_center_y(at) + 4.0), Anchor::Start, (SIZE, ink), word);
+            let all = words.iter().map(|(text, _)| text.as_str()).chain([name]);
+            let width = all.map(|text| font.width(text, FONT_SIZE)).fold(0.0, f32::max);
+            sheet.draw_text((x, HEADINGS_Y), Anchor::Start, (FONT_SIZE, FAINT), name);
+            for (at, (text, ink)) in words.into_iter().enumerate() {
+                sheet.draw_text((x, row_center_y(at) + 4.0), Anchor::Start, (FONT_SIZE, ink), text);
             }
             x += width + GAP;
         };
@@ -135,7 +138,7 @@ fn parameter_label(run: &ComparedRun, at: usize) -> String {
 
 /// Returns the y coordinate of the center of a run's row.
 fn row_center_y(at: usize) -> f32 {
-    TOP + f32::from(LINE) * (at as f32 + 0.5)
+    ROWS_TOP + f32::from(ROW_HEIGHT) * (at as f32 + 0.5)
 }
 
 fn verdict_color(verdict: &str) -> Rgb {

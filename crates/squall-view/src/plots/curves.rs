@@ -1,7 +1,7 @@
 //! Plots of arbitrary time series, with the run's faults shaded.
 
-use super::frame::{self, Frame, LegendEntry, round_step};
-use super::{LogScale, SIZE};
+use super::frame::{self, LegendEntry, PlotArea, round_step};
+use super::{CANVAS_SIZE, LogScale};
 use crate::DrawError;
 use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
 use crate::color::{FAINT, Rgb, TEXT};
@@ -47,23 +47,23 @@ const fn curve_pen(color: Rgb, dash: Option<[f32; 2]>) -> Pen {
 
 impl Curves {
     pub(crate) fn draw(&self, run: &Run<'_>) -> Result<Canvas, DrawError> {
-        let most = |curve: &Curve| curve.points.iter().map(|(_, value)| *value).max();
-        let mut lines: Vec<_> = self.lines.iter().filter(|it| most(it) > Some(0)).collect();
+        let peak = |curve: &Curve| curve.points.iter().map(|(_, value)| *value).max();
+        let mut lines: Vec<_> = self.lines.iter().filter(|it| peak(it) > Some(0)).collect();
         // Keep the series with the highest peaks; ties keep their order.
-        lines.sort_by_key(|curve| std::cmp::Reverse(most(curve)));
+        lines.sort_by_key(|curve| std::cmp::Reverse(peak(curve)));
         let all = lines.len();
         lines.truncate(PENS.len());
         let title = format!("{}: {}", run.workload, self.title);
-        let mut sheet = Canvas { size: SIZE, title: title.clone(), shapes: Vec::new() };
+        let mut sheet = Canvas { size: CANVAS_SIZE, title: title.clone(), shapes: Vec::new() };
         sheet.draw_text((16.0, 24.0), Anchor::Start, (15.0, TEXT), title);
         let keys = lines.iter().zip(PENS).map(|(curve, pen)| LegendEntry {
-            steps: vec![PathSegment::From(-9.0, 0.0), PathSegment::To(9.0, 0.0)],
+            steps: vec![PathSegment::MoveTo(-9.0, 0.0), PathSegment::LineTo(9.0, 0.0)],
             pen,
             text: format!("{} {}", self.what, curve.name),
         });
         frame::draw_legend(&keys.collect::<Vec<_>>(), &mut sheet)?;
-        let frames = Frame::side_by_side(1, run);
-        let scale = self.y_scale(lines.first().and_then(|curve| most(curve)).unwrap_or(0));
+        let frames = PlotArea::layout_row(1, run);
+        let scale = self.y_scale(lines.first().and_then(|curve| peak(curve)).unwrap_or(0));
         for frame in &frames {
             frame.draw(run, &scale.ticks(), &mut sheet)?;
             for (curve, pen) in lines.iter().zip(PENS) {
@@ -74,25 +74,25 @@ impl Curves {
         if all == 0 || rest > 0 {
             let less = format!("and {} with lower values", format_count(rest, &self.what));
             let text = if all == 0 { "All values are 0." } else { &less };
-            let middle = (f32::from(SIZE.0) - 16.0, 24.0);
+            let middle = (f32::from(CANVAS_SIZE.0) - 16.0, 24.0);
             sheet.draw_text(middle, Anchor::End, (12.0, FAINT), text);
         }
         Ok(sheet)
     }
 
-    fn y_scale(&self, most: u64) -> YScale {
+    fn y_scale(&self, max: u64) -> YScale {
         if self.are_durations {
-            return YScale::Durations(LogScale::from_durations([1_000_000, most].into_iter(), 3));
+            return YScale::Durations(LogScale::from_durations([1_000_000, max].into_iter(), 3));
         }
-        let step = round_step(most.max(1), 4);
-        YScale::Numbers { step, top: most.max(1).div_ceil(step) * step }
+        let step = round_step(max.max(1), 4);
+        YScale::Numbers { step, top: max.max(1).div_ceil(step) * step }
     }
 
     fn curve_path(
         &self,
         curve: &Curve,
         run: &Run<'_>,
-        frame: &Frame,
+        frame: &PlotArea,
         scale: &YScale,
     ) -> Vec<PathSegment> {
         let mut steps: Vec<PathSegment> = Vec::new();
@@ -100,16 +100,16 @@ impl Curves {
         for &(at, value) in &curve.points {
             let (x, y) = (frame.x(at), frame.y(scale.fraction(value)));
             match before {
-                None => steps.push(PathSegment::From(x, y)),
+                None => steps.push(PathSegment::MoveTo(x, y)),
                 Some(before) if !self.are_durations => {
-                    steps.extend([PathSegment::To(x, before), PathSegment::To(x, y)]);
+                    steps.extend([PathSegment::LineTo(x, before), PathSegment::LineTo(x, y)]);
                 }
-                Some(_) => steps.push(PathSegment::To(x, y)),
+                Some(_) => steps.push(PathSegment::LineTo(x, y)),
             }
             before = Some(y);
         }
         if let Some(before) = before.filter(|_| !self.are_durations) {
-            steps.push(PathSegment::To(frame.x(run.end_ns), before));
+            steps.push(PathSegment::LineTo(frame.x(run.end_ns), before));
         }
         steps
     }

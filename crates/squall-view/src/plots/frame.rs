@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::SIZE;
+use super::CANVAS_SIZE;
 use crate::DrawError;
 use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
 use crate::color::{self, FAINT, GRID, TEXT};
@@ -10,17 +10,17 @@ use crate::font::Font;
 use crate::run::Run;
 use crate::text::format_seconds;
 
-const SMALL: f32 = 11.0;
+const SMALL_FONT: f32 = 11.0;
 /// The y coordinate where the panels start, below the title and legend.
-const TOP: f32 = 56.0;
+const PANELS_TOP: f32 = 56.0;
 /// Height of the label row for one kind of fault.
-const LANE: f32 = 13.0;
+const FAULT_ROW_HEIGHT: f32 = 13.0;
 /// Headroom for the upper half of the highest marks.
-const ABOVE: f32 = 8.0;
+const HEADROOM: f32 = 8.0;
 const GRID_PEN: Pen = Pen { color: GRID, width: 1.0, dash: None };
 
 /// The plotting area of one panel.
-pub(super) struct Frame {
+pub(super) struct PlotArea {
     left: f32,
     right: f32,
     top: f32,
@@ -38,17 +38,17 @@ pub(super) struct LegendEntry {
     pub(super) text: String,
 }
 
-impl Frame {
+impl PlotArea {
     /// Lays out `count` panels side by side.
-    pub(super) fn side_by_side(count: usize, run: &Run<'_>) -> Vec<Self> {
+    pub(super) fn layout_row(count: usize, run: &Run<'_>) -> Vec<Self> {
         let kinds: BTreeSet<_> = run.faults.iter().map(|fault| fault.kind.clone()).collect();
         let kinds: Vec<_> = kinds.into_iter().collect();
-        let width = (f32::from(SIZE.0) - 16.0) / count.max(1) as f32;
+        let width = (f32::from(CANVAS_SIZE.0) - 16.0) / count.max(1) as f32;
         let place = |at: usize| Self {
             left: 8.0 + width * at as f32 + 44.0,
             right: 8.0 + width * (at + 1) as f32 - 14.0,
-            top: TOP + 20.0 + LANE * kinds.len() as f32,
-            bottom: f32::from(SIZE.1) - 26.0,
+            top: PANELS_TOP + 20.0 + FAULT_ROW_HEIGHT * kinds.len() as f32,
+            bottom: f32::from(CANVAS_SIZE.1) - 26.0,
             end_ns: run.end_ns.max(1),
             fault_kinds: kinds.clone(),
         };
@@ -62,7 +62,7 @@ impl Frame {
 
     /// Returns the y coordinate for a fraction of the height, measured from the bottom.
     pub(super) fn y(&self, part: f32) -> f32 {
-        self.bottom - (self.bottom - self.top - ABOVE) * part
+        self.bottom - (self.bottom - self.top - HEADROOM) * part
     }
 
     /// Draws faults and axes.
@@ -76,43 +76,45 @@ impl Frame {
         for (part, label) in ticks {
             let y = self.y(*part);
             sheet.draw_path(
-                vec![PathSegment::From(self.left, y), PathSegment::To(self.right, y)],
+                vec![PathSegment::MoveTo(self.left, y), PathSegment::LineTo(self.right, y)],
                 GRID_PEN,
             );
-            sheet.draw_text((self.left - 6.0, y + 4.0), Anchor::End, (SMALL, FAINT), label);
+            sheet.draw_text((self.left - 6.0, y + 4.0), Anchor::End, (SMALL_FONT, FAINT), label);
         }
         let room = (self.right - self.left) / 60.0;
         let mut counts = (1..20_u64).rev();
         let count_max = counts.find(|count| *count as f32 <= room).unwrap_or(1);
         for (at, label) in time_ticks(self.end_ns, count_max) {
             let x = self.x(at);
-            let ends =
-                vec![PathSegment::From(x, self.bottom), PathSegment::To(x, self.bottom + 4.0)];
+            let ends = vec![
+                PathSegment::MoveTo(x, self.bottom),
+                PathSegment::LineTo(x, self.bottom + 4.0),
+            ];
             sheet.draw_path(ends, Pen { color: FAINT, ..GRID_PEN });
-            sheet.draw_text((x, self.bottom + 17.0), Anchor::Middle, (SMALL, FAINT), label);
+            sheet.draw_text((x, self.bottom + 17.0), Anchor::Middle, (SMALL_FONT, FAINT), label);
         }
         let axis = vec![
-            PathSegment::From(self.left, self.bottom),
-            PathSegment::To(self.right, self.bottom),
+            PathSegment::MoveTo(self.left, self.bottom),
+            PathSegment::LineTo(self.right, self.bottom),
         ];
         sheet.draw_path(axis, Pen { color: FAINT, ..GRID_PEN });
         Ok(())
     }
 
-    /// Draws the panel's name, followed by `remark` if it fits.
+    /// Draws the panel's name, followed by `note` if it fits.
     pub(super) fn draw_label(
         &self,
         name: &str,
-        remark: &str,
+        note: &str,
         sheet: &mut Canvas,
     ) -> Result<(), DrawError> {
-        let y = self.top - LANE * self.fault_kinds.len() as f32 - 7.0;
+        let y = self.top - FAULT_ROW_HEIGHT * self.fault_kinds.len() as f32 - 7.0;
         let font = Font::new()?;
         let name = font.truncate_to_width(name, 13.0, self.right - self.left);
         let end = self.left + font.width(&name, 13.0) + 8.0;
         sheet.draw_text((self.left, y), Anchor::Start, (13.0, TEXT), name);
-        if end + font.width(remark, SMALL) < self.right {
-            sheet.draw_text((end, y), Anchor::Start, (SMALL, FAINT), remark);
+        if end + font.width(note, SMALL_FONT) < self.right {
+            sheet.draw_text((end, y), Anchor::Start, (SMALL_FONT, FAINT), note);
         }
         Ok(())
     }
@@ -123,12 +125,12 @@ impl Frame {
         let font = Font::new()?;
         for (lane, kind) in self.fault_kinds.iter().enumerate() {
             let (ink, mut free) = (color::for_fault(kind), self.left);
-            let top = self.top - LANE * (self.fault_kinds.len() - lane) as f32;
+            let top = self.top - FAULT_ROW_HEIGHT * (self.fault_kinds.len() - lane) as f32;
             let of_kind = || run.faults.iter().filter(|fault| fault.kind == *kind);
             for fault in of_kind() {
                 let x = self.x(fault.begin.1);
                 let width = (self.x(fault.end.map_or(run.end_ns, |it| it.1)) - x).max(1.0);
-                sheet.fill_rect([x, top, width, LANE - 1.0], ink, 1.0);
+                sheet.fill_rect([x, top, width, FAULT_ROW_HEIGHT - 1.0], ink, 1.0);
                 sheet.fill_rect([x, self.top, width, self.bottom - self.top], ink, 0.4);
             }
             // A label may extend past its fault. If the next fault starts under it, they share it.
@@ -151,8 +153,8 @@ pub(super) fn draw_legend(keys: &[LegendEntry], sheet: &mut Canvas) -> Result<()
     let mut x = 28.0;
     for key in keys {
         let moved = key.steps.iter().map(|step| match *step {
-            PathSegment::From(dx, dy) => PathSegment::From(x + dx, 42.0 + dy),
-            PathSegment::To(dx, dy) => PathSegment::To(x + dx, 42.0 + dy),
+            PathSegment::MoveTo(dx, dy) => PathSegment::MoveTo(x + dx, 42.0 + dy),
+            PathSegment::LineTo(dx, dy) => PathSegment::LineTo(x + dx, 42.0 + dy),
         });
         sheet.draw_path(moved.collect(), key.pen);
         sheet.draw_text((x + 16.0, 46.0), Anchor::Start, (12.0, TEXT), &key.text);

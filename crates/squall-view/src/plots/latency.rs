@@ -2,7 +2,7 @@
 
 use squall_history::Kind;
 
-use super::frame::{Frame, LegendEntry};
+use super::frame::{LegendEntry, PlotArea};
 use super::scale::LogScale;
 use super::{
     OUTCOMES, Panel, Plot, group_into_panels, latency, polyline, window_count, window_index,
@@ -72,8 +72,10 @@ fn mark_pen(outcome: Kind) -> Pen {
 
 /// Returns the mark for an outcome: a dot, a triangle or a cross.
 fn mark_path(outcome: Kind, (x, y): (f32, f32)) -> Vec<PathSegment> {
-    let (from, to) =
-        (|dx, dy| PathSegment::From(x + dx, y + dy), |dx, dy| PathSegment::To(x + dx, y + dy));
+    let (from, to) = (
+        |dx, dy| PathSegment::MoveTo(x + dx, y + dy),
+        |dx, dy| PathSegment::LineTo(x + dx, y + dy),
+    );
     match outcome {
         Kind::Ok | Kind::Invoke => vec![from(0.0, 0.0)],
         Kind::Info => vec![from(-3.0, 2.5), to(3.0, 2.5), to(0.0, -3.0), to(-3.0, 2.5)],
@@ -85,7 +87,7 @@ fn mark_path(outcome: Kind, (x, y): (f32, f32)) -> Vec<PathSegment> {
 pub(crate) fn draw_quantiles(run: &Run<'_>) -> Result<Canvas, DrawError> {
     let scale = latency_scale(run);
     let key = |(_, name, pen): (usize, &str, Pen)| LegendEntry {
-        steps: vec![PathSegment::From(-9.0, 0.0), PathSegment::To(9.0, 0.0)],
+        steps: vec![PathSegment::MoveTo(-9.0, 0.0), PathSegment::LineTo(9.0, 0.0)],
         pen,
         text: name.to_owned(),
     };
@@ -111,7 +113,7 @@ pub(crate) fn draw_quantiles(run: &Run<'_>) -> Result<Canvas, DrawError> {
 
 fn plot_position(
     run: &Run<'_>,
-    frame: &Frame,
+    frame: &PlotArea,
     scale: &LogScale,
     (at, ns): (usize, u64),
 ) -> (f32, f32) {

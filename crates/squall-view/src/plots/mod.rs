@@ -16,7 +16,7 @@ pub(crate) use latency::{draw_quantiles, draw_scatter};
 pub(crate) use rate::draw_throughput;
 pub(crate) use scale::LogScale;
 
-use self::frame::{Frame, LegendEntry};
+use self::frame::{LegendEntry, PlotArea};
 use crate::DrawError;
 use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
 use crate::color::{self, FAINT, TEXT};
@@ -25,7 +25,7 @@ use crate::text::format_count;
 
 /// Maximum number of panels. Any further operation types share the last one.
 const PANELS_MAX: usize = 3;
-const SIZE: (u16, u16) = (900, 400);
+const CANVAS_SIZE: (u16, u16) = (900, 400);
 const OUTCOMES: [Kind; 3] = [Kind::Ok, Kind::Info, Kind::Fail];
 
 /// The operations shown in one panel, of one or several types.
@@ -48,20 +48,20 @@ impl Plot<'_> {
         self,
         run: &Run<'_>,
         panels: &[Panel<'_>],
-        fill: impl Fn(&Panel<'_>, &Frame, &mut Canvas),
+        fill: impl Fn(&Panel<'_>, &PlotArea, &mut Canvas),
     ) -> Result<Canvas, DrawError> {
         let title = format!("{}: {}", run.workload, self.title);
-        let mut sheet = Canvas { size: SIZE, title: title.clone(), shapes: Vec::new() };
+        let mut sheet = Canvas { size: CANVAS_SIZE, title: title.clone(), shapes: Vec::new() };
         sheet.draw_text((16.0, 24.0), Anchor::Start, (15.0, TEXT), title);
         frame::draw_legend(&self.legend, &mut sheet)?;
-        for (panel, frame) in panels.iter().zip(Frame::side_by_side(panels.len(), run)) {
+        for (panel, frame) in panels.iter().zip(PlotArea::layout_row(panels.len(), run)) {
             frame.draw(run, &self.ticks, &mut sheet)?;
             let count = format_count(panel.operations.len(), "operation");
             frame.draw_label(&panel.name, &count, &mut sheet)?;
             fill(panel, &frame, &mut sheet);
         }
         if panels.is_empty() {
-            let middle = (f32::from(SIZE.0) / 2.0, f32::from(SIZE.1) / 2.0);
+            let middle = (f32::from(CANVAS_SIZE.0) / 2.0, f32::from(CANVAS_SIZE.1) / 2.0);
             let text = "No requests were made.";
             sheet.draw_text(middle, Anchor::Middle, (13.0, FAINT), text);
         }
@@ -124,7 +124,7 @@ fn polyline<V: Copy>(
         let Some(value) = *value else { continue };
         let (x, y) = place(at, value);
         let goes_on = at > 0 && values[at - 1].is_some();
-        steps.push(if goes_on { PathSegment::To(x, y) } else { PathSegment::From(x, y) });
+        steps.push(if goes_on { PathSegment::LineTo(x, y) } else { PathSegment::MoveTo(x, y) });
     }
     steps
 }

@@ -17,12 +17,12 @@ pub(crate) fn draw_throughput(run: &Run<'_>) -> Result<Canvas, DrawError> {
     let panels = group_into_panels(run);
     let all =
         panels.iter().flat_map(|panel| OUTCOMES.map(|outcome| window_rates(run, panel, outcome)));
-    let most = all.flatten().max().unwrap_or(0).max(1_000);
-    let step = round_step(most, 4);
-    let top = most.div_ceil(step) * step;
+    let max = all.flatten().max().unwrap_or(0).max(1_000);
+    let step = round_step(max, 4);
+    let top = max.div_ceil(step) * step;
     let tick = |at: u64| (at as f32 / top as f32, format_thousandths(at));
     let key = |outcome: Kind| LegendEntry {
-        steps: vec![PathSegment::From(-9.0, 0.0), PathSegment::To(9.0, 0.0)],
+        steps: vec![PathSegment::MoveTo(-9.0, 0.0), PathSegment::LineTo(9.0, 0.0)],
         pen: outcome_pen(outcome),
         text: outcome.as_str().to_owned(),
     };

@@ -9,7 +9,7 @@ use crate::run::Run;
 /// With more clients than this, all share one column.
 const CLIENTS_MAX: usize = 3;
 const WIDTH_MIN: f32 = 1_200.0;
-const COLUMN_MIN: f32 = 40.0;
+const COLUMN_WIDTH_MIN: f32 = 40.0;
 /// Width reserved for timestamps, left of the columns.
 const GUTTER: f32 = 70.0;
 
@@ -45,7 +45,7 @@ impl Columns {
             names.push(actors[actor].0.clone());
         }
         let count = names.len().max(1) as f32;
-        let width = WIDTH_MIN.max(GUTTER + COLUMN_MIN * count);
+        let width = WIDTH_MIN.max(GUTTER + COLUMN_WIDTH_MIN * count);
         let x = |column: usize| GUTTER + (width - GUTTER) * (column as f32 + 0.5) / count;
         let headers = names.into_iter().enumerate().map(|(at, name)| (x(at), name)).collect();
         Self {
@@ -66,7 +66,7 @@ impl Columns {
     }
 
     /// Returns whether the actor shares its column with other clients.
-    pub(super) fn is_folded(&self, actor: usize) -> bool {
+    pub(super) fn shares_column(&self, actor: usize) -> bool {
         self.folded_client_count > 0 && self.is_client(actor)
     }
 }

@@ -16,20 +16,20 @@ use self::rows::Rows;
 use crate::color;
 use crate::run::{DeliveryOutcome, Fault, Message, PAGE_MESSAGES_MAX, Page, Run};
 use crate::svg::Px;
-use crate::text::{Escaped, format_duration, format_seconds, truncate};
+use crate::text::{EscapedText, format_duration, format_seconds, truncate};
 use crate::{DrawError, catch_draw_panic};
 
 const STYLE: &str = include_str!("style.css");
-const ROW: f32 = 20.0;
+const ROW_HEIGHT: f32 = 20.0;
 /// Height reserved for the title and caption.
-const HEAD: f32 = 70.0;
+const HEADER_HEIGHT: f32 = 70.0;
 /// Number of rows after which the column names are repeated.
-const NAMES_EVERY: usize = 50;
+const NAME_REPEAT_ROWS: usize = 50;
 const LABEL_CHARS: usize = 48;
 /// Maximum number of page links that fit on one line.
 const LINKS_MAX: u64 = 25;
 /// Approximate width of a character in a label.
-const LETTER: f32 = 5.8;
+const CHAR_WIDTH: f32 = 5.8;
 
 /// Returns the contents of `messages.svg`.
 pub(crate) fn draw(run: &Run<'_>) -> String {
@@ -80,15 +80,15 @@ impl<'r> Diagram<'r> {
     }
 
     fn y(&self, row: usize) -> f32 {
-        HEAD + ROW * (row + 2 + 2 * (row / NAMES_EVERY)) as f32
+        HEADER_HEIGHT + ROW_HEIGHT * (row + 2 + 2 * (row / NAME_REPEAT_ROWS)) as f32
     }
 
     fn write(&self, out: &mut String) -> fmt::Result {
         let width = Px(self.columns.width);
-        let height = Px(self.y(self.rows.count) + ROW);
+        let height = Px(self.y(self.rows.count) + ROW_HEIGHT);
         let page = self.page.map_or_else(String::new, |page| format!(", page {}", page.number));
         let title = format!("{}: message sequence{page}", self.run.workload);
-        let title = Escaped(&title);
+        let title = EscapedText(&title);
         let arrow = |id: &str, ink: &str| {
             format!(
                 "<marker id=\"{id}\" viewBox=\"0 0 10 10\" refX=\"9\" refY=\"5\" markerWidth=\"8\" \
@@ -162,16 +162,16 @@ impl<'r> Diagram<'r> {
     fn write_lifelines(&self, out: &mut String) -> fmt::Result {
         let bottom = Px(self.y(self.rows.count));
         for (x, _) in &self.columns.headers {
-            let (x, top) = (Px(*x), Px(HEAD));
+            let (x, top) = (Px(*x), Px(HEADER_HEIGHT));
             writeln!(
                 out,
                 "<line class=\"life\" x1=\"{x}\" x2=\"{x}\" y1=\"{top}\" y2=\"{bottom}\"/>"
             )?;
         }
-        for row in (0..=self.rows.count).step_by(NAMES_EVERY) {
-            let y = Px(self.y(row) - 1.5 * ROW);
+        for row in (0..=self.rows.count).step_by(NAME_REPEAT_ROWS) {
+            let y = Px(self.y(row) - 1.5 * ROW_HEIGHT);
             for (x, name) in &self.columns.headers {
-                let (x, name) = (Px(*x), Escaped(name));
+                let (x, name) = (Px(*x), EscapedText(name));
                 writeln!(out, "<text class=\"name said mid\" x=\"{x}\" y=\"{y}\">{name}</text>")?;
             }
         }
@@ -181,17 +181,17 @@ impl<'r> Diagram<'r> {
     /// Draws horizontal bands at the start and end of a fault.
     fn write_fault(&self, fault: &Fault, out: &mut String) -> fmt::Result {
         let ends = fault.end.map(|end| (end, "ends"));
-        for ((e, _), word) in [Some((fault.begin, "begins")), ends].into_iter().flatten() {
+        for ((e, _), verb) in [Some((fault.begin, "begins")), ends].into_iter().flatten() {
             let Some(row) = self.rows.row(e) else { continue };
             let y = self.y(row);
             let (top, text, ink) = (Px(y - 10.0), Px(y + 1.0), color::for_fault(&fault.kind));
-            let about = format!("{} {word}: {}", fault.kind, fault.targets);
+            let about = format!("{} {verb}: {}", fault.kind, fault.targets);
             writeln!(
                 out,
                 "<rect x=\"70\" y=\"{top}\" width=\"{}\" height=\"15\" fill=\"{ink}\"/>\
                  <text x=\"76\" y=\"{text}\">{}</text>",
                 Px(self.columns.width - 82.0),
-                Escaped(&truncate(&about, 150))
+                EscapedText(&truncate(&about, 150))
             )?;
         }
         Ok(())
@@ -223,7 +223,7 @@ impl<'r> Diagram<'r> {
             }
             DeliveryOutcome::Lost(at, _) => ((to, self.event_y(at.0, row)), true),
             DeliveryOutcome::Received(at) => ((to, self.event_y(at.0, row)), false),
-            DeliveryOutcome::Open => ((x + (to - x) * 0.4, y + 10.0), false),
+            DeliveryOutcome::InFlight => ((x + (to - x) * 0.4, y + 10.0), false),
         };
         let class = match () {
             () if message.name == "error" => "error",
@@ -236,7 +236,7 @@ impl<'r> Diagram<'r> {
         write!(
             out,
             "<g class=\"{class}{lost}\"><title>{}</title>",
-            Escaped(&self.tooltip(message))
+            EscapedText(&self.tooltip(message))
         )?;
         let (x1, y1, x2, y2) = (Px(x), Px(y), Px(end.0), Px(end.1));
         if message.from == message.to {
@@ -246,12 +246,16 @@ impl<'r> Diagram<'r> {
         }
         let label = truncate(&self.label(message), LABEL_CHARS).into_owned();
         // Place the label next to the sender, on the arrow's side if it fits.
-        let length = LETTER * label.chars().count() as f32;
+        let length = CHAR_WIDTH * label.chars().count() as f32;
         let fits_right = x + length + 12.0 < self.columns.width;
         let is_right = if to >= x { fits_right } else { x - length - 6.0 < 70.0 };
         let (class, at) = if is_right { ("said", x + 6.0) } else { ("said end", x - 6.0) };
         let (at, y) = (Px(at), Px(y - 4.0));
-        writeln!(out, "<text class=\"{class}\" x=\"{at}\" y=\"{y}\">{}</text></g>", Escaped(&label))
+        writeln!(
+            out,
+            "<text class=\"{class}\" x=\"{at}\" y=\"{y}\">{}</text></g>",
+            EscapedText(&label)
+        )
     }
 
     /// Returns the y coordinate of a trace event, or that of the gap if the event is omitted.
@@ -262,7 +266,8 @@ impl<'r> Diagram<'r> {
     /// Returns an arrow's label: the client if its column is shared, then the message name and
     /// body.
     fn label(&self, message: &Message) -> String {
-        let folded = [message.from, message.to].into_iter().find(|it| self.columns.is_folded(*it));
+        let folded =
+            [message.from, message.to].into_iter().find(|it| self.columns.shares_column(*it));
         let who = folded.map_or_else(String::new, |it| format!("{}: ", self.run.actors.list[it].0));
         if let Some(text) = &message.text {
             return who + text;
@@ -287,7 +292,7 @@ impl<'r> Diagram<'r> {
         let name = |place: usize| &self.run.actors.list[place].0;
         let took = |at: &(u64, u64)| format_duration(at.1.saturating_sub(message.sent.1));
         let fate = match &message.outcome {
-            DeliveryOutcome::Open => "still in flight at the end of the run".to_owned(),
+            DeliveryOutcome::InFlight => "still in flight at the end of the run".to_owned(),
             DeliveryOutcome::Received(at) => format!("received after {}, #{}", took(at), at.0),
             DeliveryOutcome::Lost(at, why) => format!("lost after {}, #{}: {why}", took(at), at.0),
         };

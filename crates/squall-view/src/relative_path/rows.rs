@@ -26,7 +26,7 @@ impl Rows {
         for message in run.first.iter().chain(&run.last) {
             let end = match &message.outcome {
                 DeliveryOutcome::Received(at) | DeliveryOutcome::Lost(at, _) => *at,
-                DeliveryOutcome::Open => message.sent,
+                DeliveryOutcome::InFlight => message.sent,
             };
             lines.extend([message.sent, end].into_iter().filter(|at| is_drawn(at.0)));
         }

@@ -12,7 +12,7 @@
 //! | `r` | `t, message` | a message arrives at a different time than `took` predicted |
 //! | `l` | `t, message, why` | a message is lost: `drop`, `cut`, `down`, `queue`, `end`, `nowhere` |
 //! | `t` | `t, from, to, count` | the number of messages on this link since its last such row; used for real members, whose messages are only counted |
-//! | `w` | `t, message, what` | a manual edit of a message in flight: `hold`, `deliver`, `repeat`, `add_lost_message` |
+//! | `w` | `t, message, what` | a manual edit of a message in flight: `hold`, `deliver`, `repeat`, `lose` |
 //! | `o` | `t, process, node, f, value, index` | a client request; `index` is its position in the history. Manual requests have a negative process |
 //! | `d` | `t, operation, result, value, error, index` | a request completes: `ok`, `fail` or `info`; `value` is `null` if it equals the request's |
 //! | `v` | `t, node, fields` | changes to a node's view; `null` removes a field |
@@ -165,13 +165,13 @@ impl Scene {
         let starts = self.row_offsets.get(row..).unwrap_or_default();
         let ends = starts.iter().skip(1).copied().chain([self.text.len()]);
         let rows = starts.iter().zip(ends).map(|(&start, end)| &self.text[start..end]);
-        let said = rows.filter(|row| row.starts_with("[\"h\","));
+        let matching = rows.filter(|row| row.starts_with("[\"h\","));
         let read = |row: &str| {
             let row: (String, u64, String, String) =
                 serde_json::from_str(row.strip_suffix(ROW_END)?).ok()?;
             Some((row.1, row.3))
         };
-        said.filter_map(read).collect()
+        matching.filter_map(read).collect()
     }
 
     /// Returns the number of leading rows that are identical in `other`.
@@ -257,7 +257,7 @@ impl Scene {
     }
 
     /// Adds an actor whose display name may differ from its name in the trace.
-    fn add_actor(&mut self, name: &str, shown: &str, role: Role) -> u32 {
+    fn add_actor(&mut self, name: &str, label: &str, role: Role) -> u32 {
         let number = self.actors_count;
         self.actors_count += 1;
         self.actors.insert(name.to_owned(), number);
@@ -267,7 +267,7 @@ impl Scene {
             Role::Client | Role::Fault => "client",
         };
         self.push_definition('a', |out| {
-            write_json_string(shown, out);
+            write_json_string(label, out);
             write!(out, ",\"{role}\"").expect("writing to a string cannot fail");
         });
         number

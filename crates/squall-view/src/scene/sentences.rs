@@ -18,7 +18,7 @@ const MALFORMED_REPLY: &str = "malformed-reply";
 /// Length at which the description of a transaction is truncated.
 const TRANSACTION_CHARS_MAX: usize = 120;
 /// Maximum number of chat messages quoted; only the newest are shown.
-const MESSAGES_SHOWN: usize = 5;
+const QUOTED_MESSAGES_MAX: usize = 5;
 
 /// The category of a sentence, which determines its icon on the page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -222,7 +222,7 @@ impl Scene {
             Some(process) if process >= 0 => (format!("Client {process}"), "was", "does"),
             _ => ("You".to_owned(), "were", "do"),
         };
-        let whom = client.to_lowercase();
+        let recipient = client.to_lowercase();
         let node = line.to.as_deref().unwrap_or("nobody");
         let f = line.f.as_deref().unwrap_or_default();
         let value = line.value.and_then(|value| Value::from_json(value.get()).ok());
@@ -240,11 +240,11 @@ impl Scene {
                     let why = format_error_reason(&error);
                     (
                         SentenceKind::Unknown,
-                        format!("The response from {node} to {whom} was invalid{why}."),
+                        format!("The response from {node} to {recipient} was invalid{why}."),
                     )
                 }
                 ("fail", NET_TIMEOUT) => {
-                    (SentenceKind::Refused, format!("{node} did not respond to {whom}."))
+                    (SentenceKind::Refused, format!("{node} did not respond to {recipient}."))
                 }
                 ("fail", _) => (
                     SentenceKind::Refused,
@@ -369,20 +369,20 @@ fn describe_chat_message(message: &Value) -> String {
 fn describe_room_messages(found: &Value) -> String {
     let room = found.get("room").map(format_truncated).unwrap_or_default();
     let messages = found.get("messages").and_then(Value::as_list).unwrap_or_default();
-    let newest = &messages[messages.len().saturating_sub(MESSAGES_SHOWN)..];
-    let shown = newest.iter().filter_map(|message| match message.as_list()? {
+    let newest = &messages[messages.len().saturating_sub(QUOTED_MESSAGES_MAX)..];
+    let quoted = newest.iter().filter_map(|message| match message.as_list()? {
         [_, user, text] => {
             Some(format!("\"{}\" by {}", format_truncated(text), format_truncated(user)))
         }
         _ => None,
     });
-    let shown = shown.collect::<Vec<_>>().join(", ");
+    let quoted = quoted.collect::<Vec<_>>().join(", ");
     match messages.len() {
         0 => format!("found nothing in {room}"),
-        count if count > MESSAGES_SHOWN => {
-            format!("read {count} messages, ending with {shown} in {room}")
+        count if count > QUOTED_MESSAGES_MAX => {
+            format!("read {count} messages, ending with {quoted} in {room}")
         }
-        _ => format!("read {shown} in {room}"),
+        _ => format!("read {quoted} in {room}"),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::color;
 use crate::plots::time_ticks;
 use crate::run::{Fault, Run};
 use crate::svg::Px;
-use crate::text::{Escaped, format_count, format_duration, format_seconds, truncate};
+use crate::text::{EscapedText, format_count, format_duration, format_seconds, truncate};
 
 const STYLE: &str = include_str!("style.css");
 /// The hash of the style sheet, which is the only resource that the content security policy allows.
@@ -21,14 +21,14 @@ const STYLE_HASH: &str = "sha256-7FO4yU/02P6u9i4Q9GY9vasSlCyQP/VDM2Wfj6zZPFA=";
 /// Maximum number of operations shown; more would take a browser seconds to render.
 const OPERATIONS_MAX: usize = 50_000;
 
-const COLUMN: f32 = 100.0;
+const COLUMN_WIDTH: f32 = 100.0;
 /// Width reserved for timestamps, left of the columns.
 const GUTTER: f32 = 64.0;
 /// Height of a line of text.
-const LINE: f32 = 14.0;
+const LINE_HEIGHT: f32 = 14.0;
 const HEIGHT_MIN: f32 = 500.0;
 /// Maximum average height per operation.
-const HEIGHT_EACH: f32 = 48.0;
+const HEIGHT_PER_OP_MAX: f32 = 48.0;
 const COLUMN_CHARS: usize = 15;
 
 /// Returns the contents of `timeline.html`.
@@ -55,12 +55,12 @@ impl<'r> Timeline<'r> {
 
     /// Returns the y coordinate for a time, leaving space for one line of text at the top.
     fn time_to_y(&self, at_ns: u64) -> f32 {
-        LINE + self.height * (at_ns as f32 / self.run.end_ns.max(1) as f32)
+        LINE_HEIGHT + self.height * (at_ns as f32 / self.run.end_ns.max(1) as f32)
     }
 
     fn write(&self, out: &mut String) -> fmt::Result {
         let title = format!("{}: timeline of operations", self.run.workload);
-        let title = Escaped(&title);
+        let title = EscapedText(&title);
         writeln!(
             out,
             "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\"/>\n\
@@ -70,8 +70,8 @@ impl<'r> Timeline<'r> {
         )?;
         self.write_summary(out)?;
         let faults = usize::from(!self.run.faults.is_empty());
-        let width = Px(GUTTER + COLUMN * (self.columns.names.len() + faults) as f32);
-        let height = Px(self.height + 4.0 * LINE);
+        let width = Px(GUTTER + COLUMN_WIDTH * (self.columns.names.len() + faults) as f32);
+        let height = Px(self.height + 4.0 * LINE_HEIGHT);
         writeln!(out, "<header><svg width=\"{width}\" height=\"22\">")?;
         if faults == 1 {
             writeln!(out, "<text x=\"{}\" y=\"15\">faults</text>", Px(GUTTER + 4.0))?;
@@ -81,7 +81,7 @@ impl<'r> Timeline<'r> {
             writeln!(
                 out,
                 "<text x=\"{x}\" y=\"15\">{}</text>",
-                Escaped(&truncate(name, COLUMN_CHARS))
+                EscapedText(&truncate(name, COLUMN_CHARS))
             )?;
         }
         writeln!(out, "</svg></header>\n<main><svg width=\"{width}\" height=\"{height}\">")?;
@@ -94,7 +94,7 @@ impl<'r> Timeline<'r> {
     }
 
     fn column_to_x(&self, column: usize) -> f32 {
-        GUTTER + COLUMN * (column + usize::from(!self.run.faults.is_empty())) as f32
+        GUTTER + COLUMN_WIDTH * (column + usize::from(!self.run.faults.is_empty())) as f32
     }
 
     fn write_summary(&self, out: &mut String) -> fmt::Result {
@@ -151,7 +151,7 @@ impl<'r> Timeline<'r> {
             free[lane] = end(fault);
             lanes.push(lane);
         }
-        let lane_width = COLUMN / free.len().max(1) as f32;
+        let lane_width = COLUMN_WIDTH / free.len().max(1) as f32;
         for (fault, lane) in self.run.faults.iter().zip(lanes) {
             let (top, bottom) = (self.time_to_y(fault.begin.1), self.time_to_y(end(fault)));
             let (y, height) = (Px(top), Px((bottom - top).max(2.0)));
@@ -166,11 +166,11 @@ impl<'r> Timeline<'r> {
                 "<rect x=\"{band}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" \
                  fill=\"{ink}\" fill-opacity=\"0.3\"/><g><title>{}</title>\
                  <rect x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{height}\" fill=\"{ink}\"/>",
-                Escaped(&about),
+                EscapedText(&about),
                 Px(lane_width - 3.0)
             )?;
             let name = truncate(&fault.kind, COLUMN_CHARS / free.len());
-            writeln!(out, "<text x=\"{text}\" y=\"{line}\">{}</text></g>", Escaped(&name))?;
+            writeln!(out, "<text x=\"{text}\" y=\"{line}\">{}</text></g>", EscapedText(&name))?;
         }
         Ok(())
     }
@@ -190,16 +190,16 @@ impl<'r> Timeline<'r> {
         write!(
             out,
             "<g><title>{}</title><rect class=\"{}\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\"/>",
-            Escaped(&self.tooltip(operation, end)),
+            EscapedText(&self.tooltip(operation, end)),
             outcome.as_str(),
             Px(x + 1.0),
             Px(top),
-            Px(COLUMN - 5.0),
+            Px(COLUMN_WIDTH - 5.0),
             Px(height)
         )?;
         // Put the label inside the box, or below it if the box is too short. Omit it if the next
         // operation follows too closely.
-        let line = if height < LINE { top + height + 9.5 } else { top + 11.0 };
+        let line = if height < LINE_HEIGHT { top + height + 9.5 } else { top + 11.0 };
         if self.time_to_y(begin.saturating_add(room_ns)) >= line + 2.5 {
             let sign = match outcome {
                 Kind::Ok | Kind::Invoke => "",
@@ -211,7 +211,7 @@ impl<'r> Timeline<'r> {
             write!(
                 out,
                 "<text x=\"{x}\" y=\"{y}\">{}</text>",
-                Escaped(&truncate(&text, COLUMN_CHARS))
+                EscapedText(&truncate(&text, COLUMN_CHARS))
             )?;
         }
         out.write_str("</g>\n")
@@ -221,11 +221,11 @@ impl<'r> Timeline<'r> {
     fn tooltip(&self, operation: &Operation<'_>, end: u64) -> String {
         let begin = operation.invocation.time;
         let node = operation.invocation.node.as_deref();
-        let asked = node.map_or_else(String::new, |node| format!(" to {node}"));
+        let to_node = node.map_or_else(String::new, |node| format!(" to {node}"));
         let process = process_name(&operation.invocation.process);
         let took = format_duration(end.saturating_sub(begin));
         let clock = if self.run.is_virtual { "virtual" } else { "real" };
-        let mut about = format!("{process}{asked}: {}\n", operation_label(operation));
+        let mut about = format!("{process}{to_node}: {}\n", operation_label(operation));
         about.push_str(&match operation.completion {
             Some(completion) => format!("{} after {took}", completion.kind.as_str()),
             None => format!("no response after {took}"),
@@ -273,6 +273,6 @@ fn required_height(run: &Run<'_>, operations: &[Operation<'_>], columns: &Column
     let mut rooms: Vec<u64> = columns.placements.iter().map(|(_, room_ns)| *room_ns).collect();
     rooms.sort_unstable();
     let usual = rooms.get(rooms.len() / 4).copied().unwrap_or(run.end_ns).max(1);
-    let height = LINE * (run.end_ns as f32 / usual as f32);
-    height.min(HEIGHT_EACH * operations.len() as f32).max(HEIGHT_MIN)
+    let height = LINE_HEIGHT * (run.end_ns as f32 / usual as f32);
+    height.min(HEIGHT_PER_OP_MAX * operations.len() as f32).max(HEIGHT_MIN)
 }

@@ -10,9 +10,9 @@ use squall_view::{
     OperationSpan, OrderConstraint, PICTURES, Panel, Run,
 };
 
-use crate::sample::{SMALL, SampleOperation, build_history, draw};
+use crate::sample::{SMALL_TRACE, SampleOperation, build_history, draw};
 
-const ASKED: [SampleOperation<'_>; 6] = [
+const OPERATIONS: [SampleOperation<'_>; 6] = [
     (0, "write", "[0,1]", [100, 112], Kind::Ok),
     (1, "read", "[0,1]", [150, 151], Kind::Ok),
     (1, "cas", "[0,[2,3]]", [400, 460], Kind::Fail),
@@ -25,7 +25,11 @@ const ASKED: [SampleOperation<'_>; 6] = [
 fn small_run_matches_golden_files() {
     let mut mint = Mint::new("tests/goldens");
     for picture in PICTURES {
-        write_golden(&mut mint, picture.file, &draw(picture.file, &build_history(&ASKED), SMALL));
+        write_golden(
+            &mut mint,
+            picture.file,
+            &draw(picture.file, &build_history(&OPERATIONS), SMALL_TRACE),
+        );
     }
 }
 
@@ -116,8 +120,8 @@ fn log_matches_golden_file() {
 
 #[test]
 fn curves_match_golden_file() {
-    let history = build_history(&ASKED);
-    let run = Run::read(&history, SMALL.as_bytes(), drop).unwrap();
+    let history = build_history(&OPERATIONS);
+    let run = Run::read(&history, SMALL_TRACE.as_bytes(), drop).unwrap();
     let curve = |name: u64| Curve {
         name: name.to_string(),
         points: vec![(100_000_000, name), (700_000_000, 0), (900_000_000, 2 * name)],

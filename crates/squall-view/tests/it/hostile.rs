@@ -14,11 +14,11 @@ const HOSTILE: &str = "\"'><script>alert(1)</script><img src=x onerror=alert(1)>
                        \u{0}\u{1b}[2J\u{202e}\u{2066}\u{ffff}é🌩";
 
 /// The hostile string as it must be displayed.
-const SEEN: &str = "\"'><script>alert(1)</script><img src=x onerror=alert(1)>]]>--&amp;\
+const DISPLAYED: &str = "\"'><script>alert(1)</script><img src=x onerror=alert(1)>]]>--&amp;\
                     \\u{0}\\u{1b}[2J\\u{202e}\\u{2066}\\u{ffff}é🌩";
 
 /// The elements that a diagram may contain.
-const HARMLESS: &[&str] = &[
+const ALLOWED_ELEMENTS: &[&str] = &[
     "svg", "title", "style", "defs", "marker", "polygon", "rect", "text", "line", "path", "g",
     "html", "head", "meta", "body", "h1", "p", "header", "main", "strong",
 ];
@@ -44,14 +44,14 @@ fn hostile_text_is_escaped_in_every_diagram() {
             .unwrap_or_else(|error| panic!("{}: {error}", picture.file));
         for element in document.descendants().filter(roxmltree::Node::is_element) {
             let name = element.tag_name().name();
-            assert!(HARMLESS.contains(&name), "{} has a {name}", picture.file);
+            assert!(ALLOWED_ELEMENTS.contains(&name), "{} has a {name}", picture.file);
             for attribute in element.attributes() {
                 let name = attribute.name();
                 assert!(!name.starts_with("on") && name != "href", "{}: {name}", picture.file);
             }
         }
         let mut texts = document.descendants().filter_map(|node| node.text());
-        assert!(texts.any(|text| text.contains(SEEN)), "{} hides it: {text}", picture.file);
+        assert!(texts.any(|text| text.contains(DISPLAYED)), "{} hides it: {text}", picture.file);
     }
 }
 

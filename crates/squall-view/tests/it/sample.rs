@@ -5,7 +5,7 @@ use squall_view::{PICTURES, Run};
 
 /// A trace with a request and its response, a message dropped by a cut link, and a message lost on
 /// sending.
-pub(crate) const SMALL: &str = include_str!("small.jsonl");
+pub(crate) const SMALL_TRACE: &str = include_str!("small.jsonl");
 
 /// An operation: its process, function, value, start and end times in ms, and outcome.
 pub(crate) type SampleOperation<'a> = (i64, &'a str, &'a str, [u64; 2], Kind);
@@ -27,9 +27,9 @@ pub(crate) fn build_history(asked: &[SampleOperation<'_>]) -> History {
     History::new(events)
 }
 
-/// Builds a trace by numbering `lines` and prepending the header of `SMALL`.
+/// Builds a trace by numbering `lines` and prepending the header of `SMALL_TRACE`.
 pub(crate) fn build_trace(lines: &[String]) -> String {
-    let header = SMALL.lines().next().unwrap();
+    let header = SMALL_TRACE.lines().next().unwrap();
     let mut trace = format!("{header}\n");
     for (e, line) in lines.iter().enumerate() {
         trace.push_str(&format!("{{\"e\":{e},{line}}}\n"));

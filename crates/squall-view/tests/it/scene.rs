@@ -26,7 +26,7 @@ fn describe_request(f: &str, asked: &Value, done: &str, answer: &Value) -> Strin
     describe_request_with_error(f, asked, (done, json!(error)), answer)
 }
 
-/// Like `said`, but with an explicit error.
+/// Like `describe_request`, but with an explicit error.
 fn describe_request_with_error(
     f: &str,
     asked: &Value,

@@ -1,7 +1,7 @@
 //! A run as a short sequence of events.
 
 use serde_json::json;
-use squall_view::Sequence;
+use squall_view::EventSequence;
 
 #[test]
 fn log_lines_that_only_quote_a_message_are_left_out() {
@@ -13,6 +13,6 @@ fn log_lines_that_only_quote_a_message_are_left_out() {
     ];
     let line = |text| json!({ "e": 1, "t": 0, "k": "line", "a": "n1", "text": text }).to_string();
     let trace = format!("{{}}\n{}", logged.map(line).join("\n"));
-    let steps = Sequence::from_trace(trace.as_bytes(), None, &[]).steps;
+    let steps = EventSequence::from_trace(trace.as_bytes(), None, &[]).steps;
     assert_eq!(steps.iter().map(|step| &step.text).collect::<Vec<_>>(), logged[2..]);
 }

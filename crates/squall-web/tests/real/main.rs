@@ -21,7 +21,7 @@ use squall_raft_kv::node::node;
 use squall_tcp::{Member, MemberHandle, Options, Peer};
 use squall_web::{AccessControl, Error, Json, Limits, ServerHandle, start_api};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 type Node = MemberHandle<Command>;
 
@@ -84,7 +84,7 @@ impl Service {
 
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.web.as_ref().unwrap().address()).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream
     }
 
@@ -117,7 +117,7 @@ impl Service {
     fn wait_for_status(&self, what: &str, body: &str, status: u16) {
         let begun = Instant::now();
         while self.request(what, "", body).0 != status {
-            assert!(begun.elapsed() < PATIENCE, "{what} does not get {status}");
+            assert!(begun.elapsed() < TIMEOUT, "{what} does not get {status}");
             thread::sleep(Duration::from_millis(5));
         }
     }

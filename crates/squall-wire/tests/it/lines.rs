@@ -60,7 +60,7 @@ fn names_and_types_may_have_escapes() {
 }
 
 /// Invalid lines, each with its expected error code, column, message and hint.
-const REFUSED: &[(&str, &str, usize, &str, &str)] = &[
+const INVALID_LINES: &[(&str, &str, usize, &str, &str)] = &[
     ("", "SQ01", 1, "the line is empty", "only for messages"),
     (" \t\r\n", "SQ01", 1, "the line is empty", "only for messages"),
     ("got init", "SQ01", 1, "is not JSON at column 1: expected value", "print everything else"),
@@ -146,7 +146,7 @@ const REFUSED: &[(&str, &str, usize, &str, &str)] = &[
 
 #[test]
 fn invalid_lines_are_reported_with_a_column_and_a_hint() {
-    for &(text, code, column, message, hint) in REFUSED {
+    for &(text, code, column, message, hint) in INVALID_LINES {
         let error = parse_line(text.as_bytes()).unwrap_err();
         assert_eq!((error.code(), error.column), (code, column), "{text}: {error}");
         assert!(error.to_string().contains(message), "{text}: {error}");

@@ -10,7 +10,7 @@ use super::{Call, CallHistory, CallPurpose, ClientTimer, Clients, DOMAIN_SLOT, P
 use crate::errors::{self, MALFORMED_REPLY, NET_TIMEOUT};
 use crate::nodes::deduplicates_requests;
 use crate::progress::{GENEROUS_RECOVERY_MS, is_hunt};
-use crate::requests::REQUEST;
+use crate::requests::REQUEST_FIELD;
 use squall_workload::Body;
 use squall_workload::{CRASH, Request, Turn, truncate_for_display};
 
@@ -49,7 +49,7 @@ impl Clients {
             lineage: lineage.child(0),
             held_from: None,
         };
-        if self.matching_replies.is_some() && matches!(call.purpose, CallPurpose::Work(_)) {
+        if self.matching_replies.is_some() && matches!(call.purpose, CallPurpose::Operation(_)) {
             self.send_to_all(client, &message, out);
         } else {
             out.list.push(Output::Send { from: client, message });
@@ -70,7 +70,7 @@ impl Clients {
         worker.last_msg_id += 1;
         let msg_id = worker.last_msg_id;
         let node = self.target_node(turn.worker);
-        let purpose = CallPurpose::Work(turn.worker);
+        let purpose = CallPurpose::Operation(turn.worker);
         let call = Call { node, msg_id, request, purpose, retries: 0, first_request: None };
         self.record_event(client, &call, (Stage::Invoke, None, None), out);
         if call.request.f == CRASH {
@@ -105,10 +105,10 @@ impl Clients {
         (stage, value, error): (Stage, Option<String>, Option<String>),
         out: &mut Outputs,
     ) {
-        let CallPurpose::Work(worker) = call.purpose else { return };
+        let CallPurpose::Operation(worker) = call.purpose else { return };
         let Worker { process, is_final, .. } = self.workers[worker];
-        let asked = call.first_request.as_ref().map_or(&call.request, |first| &first.0);
-        let f = self.machine.name_of(asked.f);
+        let request = call.first_request.as_ref().map_or(&call.request, |first| &first.0);
+        let f = self.machine.name_of(request.f);
         let node = self.plan.nodes.get(call.node.index()).filter(|_| stage != Stage::Invoke);
         let fields = node.and_then(|node| self.machine.fields(process, node));
         let fields = match node {
@@ -120,7 +120,7 @@ impl Clients {
             stage,
             process,
             f: f.into(),
-            value: value.unwrap_or_else(|| asked.value.clone()).into(),
+            value: value.unwrap_or_else(|| request.value.clone()).into(),
             error: error.map(Into::into),
             fields: fields.map(Into::into),
             is_final,
@@ -151,7 +151,8 @@ impl Clients {
             self.handle_unexpected_message(client, envelope, Some(waits), out);
             return;
         }
-        if matches!(call.purpose, CallPurpose::Work(_)) && !self.record_reply(client, envelope) {
+        if matches!(call.purpose, CallPurpose::Operation(_)) && !self.record_reply(client, envelope)
+        {
             return;
         }
         let Some(call) = self.calls.remove(&client) else { return };
@@ -159,11 +160,11 @@ impl Clients {
         past.answered_ids.insert(call.msg_id);
         past.last_response = Some((call.msg_id, envelope.body.clone()));
         match call.purpose {
-            CallPurpose::Init | CallPurpose::InitAgain => {
+            CallPurpose::Init | CallPurpose::Reinit => {
                 self.handle_init_response(at, client, &call, name, out);
             }
             CallPurpose::Setup => self.handle_setup_response(at, &call, name, out),
-            CallPurpose::Work(worker) => {
+            CallPurpose::Operation(worker) => {
                 let body = Body::parse(&envelope.body);
                 let answer = match &body {
                     Ok(body) => self.classify_response(&call, body, name),
@@ -222,7 +223,7 @@ impl Clients {
             self.report_setup_failure(node, ("SQ03", what, help), call, out);
             return;
         }
-        if call.purpose == CallPurpose::InitAgain {
+        if call.purpose == CallPurpose::Reinit {
             self.down_nodes.remove(&node);
             out.list.push(Output::Ready { node });
         } else if self.phase == Phase::Init {
@@ -334,14 +335,14 @@ impl Clients {
             // A node that was paused had no chance to respond, so restart its timeout. squall
             // itself responds for a real server, so that can be late only if this computer has
             // stalled.
-            CallPurpose::Init | CallPurpose::InitAgain
+            CallPurpose::Init | CallPurpose::Reinit
                 if self.paused_nodes.contains_key(&call.node) || self.plan.has_servers() =>
             {
                 self.paused_nodes.retain(|node, is_paused| *node != call.node || *is_paused);
                 let due = ClientTimer::Timeout(client, msg_id);
                 self.arm_timer(self.timeouts.init, due, Lineage::default(), out);
             }
-            CallPurpose::Init | CallPurpose::InitAgain => {
+            CallPurpose::Init | CallPurpose::Reinit => {
                 self.handle_init_timeout(client, call.node, out);
             }
             CallPurpose::Setup => {
@@ -350,10 +351,10 @@ impl Clients {
                     format!("reply with {{\"type\":\"{}_ok\",\"in_reply_to\":1}}", call.request.f);
                 self.report_setup_failure(call.node, ("SQ03", what, &help), &call, out);
             }
-            CallPurpose::Work(_) if call.retries < self.max_retries(call.request.f) => {
+            CallPurpose::Operation(_) if call.retries < self.max_retries(call.request.f) => {
                 self.retry_on_next_node(at, client, call, out);
             }
-            CallPurpose::Work(worker) => {
+            CallPurpose::Operation(worker) => {
                 self.calls.remove(&client);
                 let stage = self.failure_stage(&call, false);
                 self.record_failure(&call, NET_TIMEOUT);
@@ -382,10 +383,10 @@ impl Clients {
     /// Returns the outcome of an unsuccessful operation. An operation without side effects always
     /// counts as failed.
     fn failure_stage(&self, call: &Call, is_definite: bool) -> Stage {
-        let asked = call.first_request.as_ref().map_or(call.request.f, |first| first.0.f);
-        let function = self.workload.functions.iter().find(|f| f.name == asked);
+        let name = call.first_request.as_ref().map_or(call.request.f, |first| first.0.f);
+        let function = self.workload.functions.iter().find(|f| f.name == name);
         let is_idempotent =
-            function.map_or_else(|| self.machine.is_idempotent(asked), |f| f.is_idempotent);
+            function.map_or_else(|| self.machine.is_idempotent(name), |f| f.is_idempotent);
         if is_definite || is_idempotent { Stage::Fail } else { Stage::Info }
     }
 
@@ -454,7 +455,7 @@ impl Clients {
                     "the message answers request {id}, which does not exist{}",
                     describe_pending_request(waits)
                 ),
-                EXPECTED.to_owned(),
+                IN_REPLY_TO_HINT.to_owned(),
             ),
             None => (
                 "SQ04",
@@ -462,7 +463,7 @@ impl Clients {
                     "the message to a client has no integer in_reply_to{}",
                     describe_pending_request(waits)
                 ),
-                EXPECTED.to_owned(),
+                IN_REPLY_TO_HINT.to_owned(),
             ),
         };
         let finding = Finding {
@@ -485,7 +486,7 @@ impl Clients {
         what: String,
         out: &mut Outputs,
     ) {
-        let asked = call.request.body(call.msg_id);
+        let request = call.request.body(call.msg_id);
         let finding = Finding {
             code: "SQ04",
             node: self.node_name(call.node).to_owned(),
@@ -493,7 +494,7 @@ impl Clients {
             column: None,
             raw: format!(
                 "request {}\nreply   {}",
-                truncate_for_display(&asked),
+                truncate_for_display(&request),
                 truncated_body(envelope)
             ),
             what: format!("wrong answer to {}: {what}", call.request.f),
@@ -533,11 +534,11 @@ impl Clients {
 fn add_request_field(request: &str, fields: Option<String>) -> String {
     let rest = fields.as_deref().and_then(|fields| fields.strip_prefix('{')).unwrap_or("}");
     let comma = if rest == "}" { "" } else { "," };
-    format!("{{\"{REQUEST}\":{}{comma}{rest}", to_json_string(request))
+    format!("{{\"{REQUEST_FIELD}\":{}{comma}{rest}", to_json_string(request))
 }
 
 /// The hint omits the message id so that equal findings can be merged.
-const EXPECTED: &str = "set in_reply_to to the msg_id of the request";
+const IN_REPLY_TO_HINT: &str = "set in_reply_to to the msg_id of the request";
 
 fn describe_pending_request(waits: Option<(ActorId, u64)>) -> String {
     waits.map_or_else(String::new, |(_, id)| format!("; the open request is {id}"))

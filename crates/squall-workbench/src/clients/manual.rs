@@ -14,18 +14,18 @@ use super::{ASKS, ClientTimer, Clients, Phase, Worker};
 use crate::progress::is_hunt;
 use crate::workloads::{Request, Turn, descriptor};
 
-const DOMAIN_HAND: u64 = 0x6861_6e64_0000_0001;
+const DOMAIN_MANUAL: u64 = 0x6861_6e64_0000_0001;
 /// Slots and tokens from this value up are reserved for manual actions.
 const MANUAL_BASE: u64 = 1 << 48;
 
 /// In a hunt, manual clients are numbered above this if the workers also send requests.
 const FIRST_HUNT_PROCESS: i64 = 10_000;
 
-pub(crate) const LOADS: &str = "loads";
-pub(crate) const FINISH: &str = "finish_us";
+pub(crate) const LOADS_KNOB: &str = "loads";
+pub(crate) const FINISH_KNOB: &str = "finish_us";
 /// The function of a manual request that stands for the workload's own request in a slot, whose
 /// number is the only argument. An idle client of the node sends it.
-pub(crate) const NEXT: &str = "@slot";
+pub(crate) const SLOT_FUNCTION: &str = "@slot";
 
 /// A manual request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,18 +81,18 @@ impl ManualActions {
         }
         Ok(Self {
             asks: read_knob(plan, ASKS)?,
-            loads: read_knob(plan, LOADS)?.unwrap_or_default(),
-            finish_us: read_knob(plan, FINISH)?,
+            loads: read_knob(plan, LOADS_KNOB)?.unwrap_or_default(),
+            finish_us: read_knob(plan, FINISH_KNOB)?,
         })
     }
 
     /// Writes the manual actions to the knobs of a plan.
     pub fn write_to(&self, plan: &mut Plan) {
-        let Self { asks, loads, finish_us } = self;
+        let Self { asks: requests, loads, finish_us } = self;
         let all = [
-            (ASKS, asks.as_ref().map(|asks| serde_json::json!(asks))),
-            (LOADS, (!loads.is_empty()).then(|| serde_json::json!(loads))),
-            (FINISH, finish_us.map(Value::from)),
+            (ASKS, requests.as_ref().map(|requests| serde_json::json!(requests))),
+            (LOADS_KNOB, (!loads.is_empty()).then(|| serde_json::json!(loads))),
+            (FINISH_KNOB, finish_us.map(Value::from)),
         ];
         for (knob, value) in all {
             plan.knobs.remove(knob);
@@ -146,30 +146,36 @@ impl Clients {
         value: &Value,
         out: &mut Outputs,
     ) {
-        if let (FINISH, Some(finish_us)) = (knob, value.as_u64()) {
+        if let (FINISH_KNOB, Some(finish_us)) = (knob, value.as_u64()) {
             self.manual_actions.finish_us = Some(finish_us);
-            self.arm_manual_timer(at, (finish_us, 2, 0), ClientTimer::MainOver, out);
-        } else if let (ASKS, Ok(ask)) = (knob, ManualRequest::deserialize(value)) {
-            let (at_us, asks) = (ask.at_us, self.manual_actions.asks.get_or_insert_default());
-            asks.push(ask);
-            let nth = asks.len() - 1;
-            self.arm_manual_timer(at, (at_us, 0, nth), ClientTimer::Asked(nth), out);
+            self.arm_manual_timer(at, (finish_us, 2, 0), ClientTimer::MainPhaseEnd, out);
+        } else if let (ASKS, Ok(request)) = (knob, ManualRequest::deserialize(value)) {
+            let (at_us, requests) =
+                (request.at_us, self.manual_actions.asks.get_or_insert_default());
+            requests.push(request);
+            let nth = requests.len() - 1;
+            self.arm_manual_timer(at, (at_us, 0, nth), ClientTimer::ManualRequest(nth), out);
         }
     }
 
     /// Arms timers for the actions that are not scheduled yet.
     fn arm_unscheduled_actions(&mut self, at: Moment, by_hand: &ManualActions, out: &mut Outputs) {
         let known = &self.manual_actions;
-        let (asks, loads) = (known.asks.as_ref().map_or(0, Vec::len), known.loads.len());
+        let (requests, loads) = (known.asks.as_ref().map_or(0, Vec::len), known.loads.len());
         let is_known = known.finish_us.is_some();
-        for (nth, ask) in by_hand.asks.iter().flatten().enumerate().skip(asks) {
-            self.arm_manual_timer(at, (ask.at_us, 0, nth), ClientTimer::Asked(nth), out);
+        for (nth, request) in by_hand.asks.iter().flatten().enumerate().skip(requests) {
+            self.arm_manual_timer(
+                at,
+                (request.at_us, 0, nth),
+                ClientTimer::ManualRequest(nth),
+                out,
+            );
         }
         for (nth, load) in by_hand.loads.iter().enumerate().skip(loads) {
-            self.arm_manual_timer(at, (load.at_us, 1, nth), ClientTimer::Load(nth), out);
+            self.arm_manual_timer(at, (load.at_us, 1, nth), ClientTimer::LoadChange(nth), out);
         }
         if let Some(finish_us) = by_hand.finish_us.filter(|_| !is_known) {
-            self.arm_manual_timer(at, (finish_us, 2, 0), ClientTimer::MainOver, out);
+            self.arm_manual_timer(at, (finish_us, 2, 0), ClientTimer::MainPhaseEnd, out);
         }
     }
 
@@ -183,7 +189,7 @@ impl Clients {
         let token = MANUAL_BASE | kind << 40 | nth as u64;
         let moment = self.main_phase_start.0.saturating_add(at_us.saturating_mul(1_000));
         let after = Duration(moment.saturating_sub(at.now.0));
-        let lineage = Lineage(draw_key(self.plan.seed, DOMAIN_HAND, token, 0));
+        let lineage = Lineage(draw_key(self.plan.seed, DOMAIN_MANUAL, token, 0));
         self.timers.insert(token, due);
         out.list.push(Output::Wake {
             actor: self.first_client,
@@ -195,8 +201,10 @@ impl Clients {
 
     /// Sends a manual request, from an idle manual worker for that node or from a new one.
     pub(super) fn send_manual_request(&mut self, at: Moment, nth: usize, out: &mut Outputs) {
-        let ask = self.manual_actions.asks.as_ref().and_then(|asks| asks.get(nth)).cloned();
-        let Some(ManualRequest { node, f, args, .. }) = ask.filter(|_| self.phase == Phase::Main)
+        let manual =
+            self.manual_actions.asks.as_ref().and_then(|requests| requests.get(nth)).cloned();
+        let Some(ManualRequest { node, f, args, .. }) =
+            manual.filter(|_| self.phase == Phase::Main)
         else {
             out.stale = true;
             return;
@@ -226,7 +234,7 @@ impl Clients {
         let is_free =
             |it: &usize| self.target_node(*it) == self.nodes[place] && !self.workers[*it].is_busy;
         let free: Vec<usize> = (0..self.regular_workers).filter(is_free).collect();
-        let mut random = Random::new(draw_key(self.plan.seed, DOMAIN_HAND, slot, 1));
+        let mut random = Random::new(draw_key(self.plan.seed, DOMAIN_MANUAL, slot, 1));
         let Some(&worker) = random.pick(&free) else { return };
         let turn = self.worker_turn(worker, slot);
         if let Some(request) = self.machine.next(turn, &mut slot_random(self.plan.seed, slot)) {
@@ -272,7 +280,7 @@ pub fn check_manual_request(workload: &str, f: &str, args: &[String]) -> Result<
 
 fn parse_slot(f: &str, args: &[String]) -> Option<u64> {
     let [slot] = args else { return None };
-    slot.parse().ok().filter(|slot| f == NEXT && *slot < OpsPlan::SLOTS_MAX)
+    slot.parse().ok().filter(|slot| f == SLOT_FUNCTION && *slot < OpsPlan::SLOTS_MAX)
 }
 
 fn parse_request(workload: &str, f: &str, args: &[String]) -> Result<Request, String> {

@@ -25,12 +25,12 @@ use squall_world::{
 
 use squall_workload::{DOMAIN_SLOT, Machine, Request, Workload, slot_random};
 
-pub(crate) use self::manual::{FINISH, LOADS, NEXT};
+pub(crate) use self::manual::{FINISH_KNOB, LOADS_KNOB, SLOT_FUNCTION};
 pub use self::manual::{
     LoadChange, ManualActions, ManualRequest, check_manual_request, manual_functions,
 };
 pub(crate) use self::matching::MATCHING_REPLIES;
-pub(crate) use self::pipeline::{REORDERING, check_pipelining as check_pipeline};
+pub(crate) use self::pipeline::{REORDERING_FAULTS, check_pipelining as check_pipeline};
 pub(crate) use squall_workload::manual::ASKS;
 
 const DOMAIN_INIT: u64 = 0x696e_6974_0000_0001;
@@ -122,7 +122,7 @@ enum Phase {
     Setup,
     Main,
     /// The time limit has been reached, but some operations are still pending.
-    Ending,
+    Draining,
     Heal,
     Final,
     Done,
@@ -133,18 +133,18 @@ enum Phase {
 enum ClientTimer {
     Slot(u64),
     /// A manual request is due.
-    Asked(usize),
+    ManualRequest(usize),
     /// A manual load change is due.
-    Load(usize),
-    MainOver,
+    LoadChange(usize),
+    MainPhaseEnd,
     Recovered,
     /// A worker's next request in the final phase is due.
-    Further(usize),
+    NextFinalRequest(usize),
     /// A request has timed out.
     Timeout(ActorId, u64),
     /// The grace period of a node whose input was closed has expired. Holds the client that sent
     /// its `init`.
-    LastWords(ActorId),
+    FlushGrace(ActorId),
 }
 
 /// A pending request.
@@ -178,9 +178,9 @@ struct CallHistory {
 enum CallPurpose {
     Init,
     /// The `init` request to a restarted node.
-    InitAgain,
+    Reinit,
     Setup,
-    Work(usize),
+    Operation(usize),
 }
 
 #[derive(Clone, Debug)]
@@ -228,7 +228,7 @@ pub(crate) fn slot_gap(seed: u64, slot: u64, gap_max_ns: u64) -> Duration {
 }
 
 impl Clients {
-    /// Creates the clients of a plan. `first` is the lowest unused actor id.
+    /// Creates the clients of a plan. `first_client` is the lowest unused actor id.
     pub(crate) fn new(
         plan: &Arc<Plan>,
         workload: &'static Workload,
@@ -327,13 +327,13 @@ impl ClientTimer {
     fn name(self) -> String {
         match self {
             Self::Slot(slot) => ["slot ", itoa::Buffer::new().format(slot)].concat(),
-            Self::Asked(_) => "by hand".to_owned(),
-            Self::Load(_) => "load".to_owned(),
-            Self::MainOver => "time limit".to_owned(),
+            Self::ManualRequest(_) => "by hand".to_owned(),
+            Self::LoadChange(_) => "load".to_owned(),
+            Self::MainPhaseEnd => "time limit".to_owned(),
             Self::Recovered => "recovery over".to_owned(),
-            Self::Further(worker) => format!("worker {worker} goes on"),
+            Self::NextFinalRequest(worker) => format!("worker {worker} goes on"),
             Self::Timeout(..) => "client time-out".to_owned(),
-            Self::LastWords(_) => "last words".to_owned(),
+            Self::FlushGrace(_) => "last words".to_owned(),
         }
     }
 }
@@ -352,7 +352,7 @@ impl Host for Clients {
             HostInput::Notice { node, notice: Notice::Started } => {
                 self.exited_nodes.remove(&node);
                 self.paused_nodes.remove(&node);
-                self.send_init(at, node, CallPurpose::InitAgain, out);
+                self.send_init(at, node, CallPurpose::Reinit, out);
             }
             HostInput::Notice { node, notice: Notice::Paused } => {
                 self.paused_nodes.insert(node, true);

@@ -74,7 +74,7 @@ impl Clients {
         self.schedule_manual_actions(at, out);
         let root = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, u64::MAX, 0));
         let length = Duration::from_millis(self.plan.phases.main_ms);
-        self.arm_timer(length, ClientTimer::MainOver, root, out);
+        self.arm_timer(length, ClientTimer::MainPhaseEnd, root, out);
         self.arm_slot(at, self.plan.ops.from, out);
     }
 
@@ -105,18 +105,18 @@ impl Clients {
                 self.run_slot(at, slot, out);
             }
             ClientTimer::Slot(_) => out.stale = true,
-            ClientTimer::Asked(nth) => self.send_manual_request(at, nth, out),
-            ClientTimer::Load(nth) => self.apply_load_change(at, nth, out),
-            ClientTimer::MainOver if self.phase != Phase::Main => out.stale = true,
-            ClientTimer::MainOver => {
-                self.phase = Phase::Ending;
+            ClientTimer::ManualRequest(nth) => self.send_manual_request(at, nth, out),
+            ClientTimer::LoadChange(nth) => self.apply_load_change(at, nth, out),
+            ClientTimer::MainPhaseEnd if self.phase != Phase::Main => out.stale = true,
+            ClientTimer::MainPhaseEnd => {
+                self.phase = Phase::Draining;
                 self.waiting_slot = None;
                 self.maybe_heal(out);
             }
             ClientTimer::Recovered => self.start_final_phase(at, out),
-            ClientTimer::Further(worker) => self.send_next_final_request(at, worker, out),
+            ClientTimer::NextFinalRequest(worker) => self.send_next_final_request(at, worker, out),
             ClientTimer::Timeout(client, msg_id) => self.handle_timeout(at, client, msg_id, out),
-            ClientTimer::LastWords(client) => self.report_init_timeout(client, out),
+            ClientTimer::FlushGrace(client) => self.report_init_timeout(client, out),
         }
     }
 
@@ -171,7 +171,7 @@ impl Clients {
                     self.run_slot(at, slot, out);
                 }
             }
-            Phase::Ending => self.maybe_heal(out),
+            Phase::Draining => self.maybe_heal(out),
             Phase::Final if self.workers.iter().all(|worker| worker.has_finished) => {
                 self.finish(out);
             }
@@ -233,9 +233,9 @@ impl Clients {
             self.workers[worker].progressed_at = at.now;
         }
         let further = match self.decide_retry(at, worker) {
-            RetryDecision::After(pause, request) => Some((pause, request)),
+            RetryDecision::RetryAfter(pause, request) => Some((pause, request)),
             RetryDecision::GiveUp => None,
-            RetryDecision::No => {
+            RetryDecision::NoRetry => {
                 let idle = at.now.0 - self.workers[worker].progressed_at.0;
                 self.machine.further(turn).filter(|_| idle < FINAL_IDLE_TIMEOUT.0)
             }
@@ -244,7 +244,7 @@ impl Clients {
         if let Some((after, request)) = further {
             self.workers[worker].next_final_request = Some(request);
             let key = draw_key(self.plan.seed, DOMAIN_SLOT, slot, 2);
-            self.arm_timer(after, ClientTimer::Further(worker), Lineage(key), out);
+            self.arm_timer(after, ClientTimer::NextFinalRequest(worker), Lineage(key), out);
         }
     }
 
@@ -274,7 +274,7 @@ impl Clients {
     ) {
         self.timed_out_inits.insert(client);
         out.list.push(Output::CloseInput { node });
-        self.arm_timer(FLUSH_GRACE, ClientTimer::LastWords(client), Lineage::default(), out);
+        self.arm_timer(FLUSH_GRACE, ClientTimer::FlushGrace(client), Lineage::default(), out);
     }
 
     /// Marks a killed node as down and stops waiting for its setup response. Faults start in the
@@ -289,7 +289,7 @@ impl Clients {
     /// Returns the pending `init` or setup request to `node`, if any.
     fn pending_setup_call(&self, node: ActorId) -> Option<(ActorId, Call)> {
         let is_waited_for =
-            |call: &Call| call.node == node && !matches!(call.purpose, CallPurpose::Work(_));
+            |call: &Call| call.node == node && !matches!(call.purpose, CallPurpose::Operation(_));
         let found = self.calls.iter().find(|(_, call)| is_waited_for(call));
         found.map(|(client, call)| (*client, call.clone()))
     }

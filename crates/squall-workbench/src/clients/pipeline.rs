@@ -11,7 +11,7 @@ use squall_world::{Envelope, Outputs, Plan, Shape, Stage};
 use super::{Call, CallPurpose, Clients};
 
 /// Faults that reorder or repeat messages, which a TCP connection never does.
-pub(crate) const REORDERING: [&str; 3] = ["delay", "reorder", "dup"];
+pub(crate) const REORDERING_FAULTS: [&str; 3] = ["delay", "reorder", "dup"];
 
 /// A request that was sent behind the open one.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub(super) enum CallCompletion {
 
 /// Checks that a plan's network delivers in order, as pipelining requires.
 pub(crate) fn check_pipelining(plan: &Plan, workload: &Workload) -> Result<(), String> {
-    let reordering = plan.events.iter().find(|event| REORDERING.contains(&&*event.what));
+    let reordering = plan.events.iter().find(|event| REORDERING_FAULTS.contains(&&*event.what));
     // Real servers have real TCP connections.
     let reordering = reordering.filter(|_| !plan.has_servers());
     let conflict = if !workload.options.contains(&"pipeline") {
@@ -67,7 +67,7 @@ impl Clients {
         let row = &mut self.workers[turn.worker];
         let Some(client) = row.client else { return };
         row.last_msg_id += 1;
-        let (msg_id, purpose) = (row.last_msg_id, CallPurpose::Work(turn.worker));
+        let (msg_id, purpose) = (row.last_msg_id, CallPurpose::Operation(turn.worker));
         let call = Call { node, msg_id, request, purpose, retries: 0, first_request: None };
         let lineage = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, turn.slot, 0));
         self.send_request(at, client, &call, (lineage, self.timeouts.rpc), out);
@@ -80,7 +80,7 @@ impl Clients {
         client: ActorId,
         msg_id: Option<u64>,
     ) -> Option<&mut QueuedCall> {
-        let CallPurpose::Work(worker) = self.calls.get(&client)?.purpose else { return None };
+        let CallPurpose::Operation(worker) = self.calls.get(&client)?.purpose else { return None };
         let mut queued = self.workers[worker].queued.iter_mut();
         queued.find(|it| Some(it.call.msg_id) == msg_id && it.completion.is_none())
     }

@@ -9,8 +9,8 @@ use crate::progress::is_hunt;
 use crate::servers::is_read_only;
 
 /// How long a worker retries a final request before it gives up.
-const PATIENCE: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(250);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// A worker's retries in the final phase.
 #[derive(Clone, Debug, Default)]
@@ -26,8 +26,8 @@ pub(super) struct RetryState {
 
 /// The next step after a final request.
 pub(super) enum RetryDecision {
-    No,
-    After(Duration, Request),
+    NoRetry,
+    RetryAfter(Duration, Request),
     GiveUp,
 }
 
@@ -35,9 +35,9 @@ impl Clients {
     /// Records that a request failed with this error. Only a worker's first final request and those
     /// without side effects are safe to retry.
     pub(super) fn record_failure(&mut self, call: &Call, error: &str) {
-        let (CallPurpose::Work(worker), f) = (call.purpose, call.request.f) else { return };
+        let (CallPurpose::Operation(worker), f) = (call.purpose, call.request.f) else { return };
         let (has_servers, value) = (self.plan.has_servers(), &*call.request.value);
-        let may_refuse = has_servers && self.plan.may_refuse(self.node_name(call.node));
+        let may_refuse = has_servers && self.plan.may_refuse_requests(self.node_name(call.node));
         let row = &mut self.workers[worker];
         if !row.is_final || !has_servers && !is_hunt(&self.plan) {
             return;
@@ -70,15 +70,18 @@ impl Clients {
             if row.retries.failing_since.take().is_some() {
                 row.progressed_at = at.now;
             }
-            return RetryDecision::No;
+            return RetryDecision::NoRetry;
         };
         let since = *row.retries.failing_since.get_or_insert(at.now);
         // In virtual time, equal pauses would repeat the same conflict.
-        let stagger =
-            if is_hunt(&self.plan) { Random::new(at.lineage.0).below(PAUSE.0 * 4) } else { 0 };
-        let pause = Duration(PAUSE.0 + stagger);
-        if at.now.since(since) < PATIENCE {
-            RetryDecision::After(pause, request)
+        let stagger = if is_hunt(&self.plan) {
+            Random::new(at.lineage.0).below(RETRY_DELAY.0 * 4)
+        } else {
+            0
+        };
+        let pause = Duration(RETRY_DELAY.0 + stagger);
+        if at.now.since(since) < RETRY_TIMEOUT {
+            RetryDecision::RetryAfter(pause, request)
         } else {
             RetryDecision::GiveUp
         }

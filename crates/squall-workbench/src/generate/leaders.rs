@@ -27,13 +27,13 @@ const ELECTIONS_MIN: u64 = 6;
 const ISOLATED_PERCENT: [u64; 2] = [200, 300];
 /// Isolation times when the other nodes restart. Most leaders return before their successor's
 /// voters time out. One stays away longer, so that another node has time to replace it.
-const RETURNS_PERCENT: [u64; 2] = [130, 200];
-const STAYS_AWAY_PERCENT: [u64; 2] = [300, 500];
+const SHORT_ISOLATION_PERCENT: [u64; 2] = [130, 200];
+const LONG_ISOLATION_PERCENT: [u64; 2] = [300, 500];
 /// Downtime of a restart in µs, short enough that no message is missed.
 const RESTART_US: u64 = 1_000;
 /// Delay in µs between the responses to a leader's message and its isolation. Few client requests
 /// reach the leader in that time.
-const HEARD_US: [u64; 2] = [1_000, 10_000];
+const ISOLATION_DELAY_US: [u64; 2] = [1_000, 10_000];
 
 /// For half of all seeds, replaces the faults that `usual` has in the first half of the run with
 /// faults that target leaders.
@@ -51,20 +51,24 @@ pub(super) fn add_leader_faults(
         return usual;
     }
     let last = random.pick(&settings.nodes);
-    let mut storm = LeaderFaults { settings, leader_message, random, events: Vec::new() };
+    let mut faults = LeaderFaults { settings, leader_message, random, events: Vec::new() };
     for node in &settings.nodes {
         if may("kill") {
             let is_last = last == Some(node);
-            storm.isolate(node, 1, if is_last { STAYS_AWAY_PERCENT } else { RETURNS_PERCENT });
-            storm.restart_others(node);
+            faults.isolate(
+                node,
+                1,
+                if is_last { LONG_ISOLATION_PERCENT } else { SHORT_ISOLATION_PERCENT },
+            );
+            faults.restart_others(node);
         } else {
-            storm.isolate(node, 1, ISOLATED_PERCENT);
-            let nth = storm.deliveries_after_reelection();
-            storm.isolate(node, nth, ISOLATED_PERCENT);
+            faults.isolate(node, 1, ISOLATED_PERCENT);
+            let nth = faults.deliveries_after_reelection();
+            faults.isolate(node, nth, ISOLATED_PERCENT);
         }
     }
     let later = usual.into_iter().filter(|event| event.at_us.is_some_and(|at_us| at_us >= half_us));
-    let all = storm.events.into_iter().chain(later);
+    let all = faults.events.into_iter().chain(later);
     all.zip(1..).map(|(event, id)| EventPlan { id, ..event }).collect()
 }
 
@@ -80,7 +84,7 @@ impl LeaderFaults<'_> {
     fn isolate(&mut self, node: &str, nth: u64, [least, most]: [u64; 2]) {
         let percent = self.random.range(least..most + 1);
         let answers_us = self.settings.latency_ms.saturating_mul(2_000);
-        let after_us = answers_us + self.random.range(HEARD_US[0]..HEARD_US[1]);
+        let after_us = answers_us + self.random.range(ISOLATION_DELAY_US[0]..ISOLATION_DELAY_US[1]);
         let (received, from) = (Some(self.leader_message.word.clone()), Some(node.to_owned()));
         let words = json!({ "kind": "one", "groups": [[node], self.other_nodes(node)] });
         self.events.push(EventPlan {

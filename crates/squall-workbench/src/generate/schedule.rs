@@ -19,18 +19,18 @@ use super::{
 };
 use crate::settings::Settings;
 
-const DOMAIN_STORM: u64 = 0x7374_6f72_6d00_0001;
-const DOMAIN_TURNS: u64 = 0x7475_726e_7300_0001;
+const DOMAIN_BURSTS: u64 = 0x7374_6f72_6d00_0001;
+const DOMAIN_ROTATION: u64 = 0x7475_726e_7300_0001;
 
-/// A burst lasts at most 1/`BURST_PART` of the run and a calm period half as long, so every run has
-/// at least three bursts.
-const BURST_PART: u64 = 5;
+/// A burst lasts at most 1/`BURST_DIVISOR` of the run and a calm period half as long, so every run
+/// has at least three bursts.
+const BURST_DIVISOR: u64 = 5;
 /// Minimum and maximum length of a burst in ms, if the run is long enough.
 const BURST_MS: [u64; 2] = [250, 10_000];
 /// Minimum and maximum length of a calm period, in ms.
 const QUIET_PERIOD_MS: [u64; 2] = [125, 5_000];
 /// Minimum length of a burst in message latencies, since an election takes several messages.
-const BURST_MESSAGES: u64 = 10;
+const BURST_LATENCIES: u64 = 10;
 /// Maximum length of a cluster-wide power loss in µs. Half of this is spent waiting for its
 /// trigger.
 const BLACKOUT_US: u64 = 400_000;
@@ -98,19 +98,19 @@ struct ScheduledFault {
 /// Returns the faults of all bursts, sorted by start time.
 fn schedule_bursts(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
     let end_us = settings.time_limit_ms.saturating_mul(1_000);
-    let storm = LengthDistribution::new(settings, BURST_PART, BURST_MS, BURST_MESSAGES);
+    let bursts = LengthDistribution::new(settings, BURST_DIVISOR, BURST_MS, BURST_LATENCIES);
     let calm =
-        LengthDistribution::new(settings, 2 * BURST_PART, QUIET_PERIOD_MS, BURST_MESSAGES / 2);
+        LengthDistribution::new(settings, 2 * BURST_DIVISOR, QUIET_PERIOD_MS, BURST_LATENCIES / 2);
     let mut strikes: Vec<ScheduledFault> = Vec::new();
     let mut kinds = settings.faults.clone();
     let mut now_us = 0;
     for nth in 0.. {
-        let mut random = Random::new(draw_key(seed, DOMAIN_STORM, 0, nth as u64));
+        let mut random = Random::new(draw_key(seed, DOMAIN_BURSTS, 0, nth as u64));
         let at_us = now_us + calm.draw(&mut random);
         if kinds.is_empty() || at_us >= end_us {
             break;
         }
-        let for_us = storm.draw(&mut random).min(end_us - at_us);
+        let for_us = bursts.draw(&mut random).min(end_us - at_us);
         now_us = at_us + for_us;
         // Use every kind once before repeating any.
         let turn = nth % kinds.len();
@@ -168,7 +168,7 @@ struct NodeRotation<'s> {
 impl<'s> NodeRotation<'s> {
     fn new(settings: &'s Settings, seed: u64) -> Self {
         let mut queue = settings.nodes.clone();
-        Random::new(draw_key(seed, DOMAIN_TURNS, 0, 0)).shuffle(&mut queue);
+        Random::new(draw_key(seed, DOMAIN_ROTATION, 0, 0)).shuffle(&mut queue);
         Self { nodes: &settings.nodes, queue }
     }
 

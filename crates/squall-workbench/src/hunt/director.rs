@@ -16,10 +16,10 @@ use squall_world::{
 };
 
 use super::plans::{REACTIVE_MAIN_MS, fault_event};
-use super::script::{Action, MessageRef, Recorder, Step};
+use super::script::{Action, MessageRef, ScriptRecorder, Step};
 use super::verdict::has_final_phase;
 use super::{ShouldStop, run_until};
-use crate::clients::{ASKS, FINISH, ManualRequest};
+use crate::clients::{ASKS, FINISH_KNOB, ManualRequest};
 
 /// The silence after which the cluster counts as idle, in ns. It exceeds any latency or sync.
 pub(super) const QUIET_NS: u64 = 1_500_000;
@@ -65,7 +65,7 @@ pub(super) enum MessageState {
     Lost,
     Delivered,
     /// The message or a copy has been delivered late.
-    Released,
+    DeliveredLate,
 }
 
 /// The condition under which a wait for the next turn ends without one.
@@ -83,7 +83,7 @@ pub(super) struct FinishedRun {
     pub(super) steps: Vec<Step>,
 }
 
-pub(super) struct Director<'s> {
+pub(super) struct RunController<'s> {
     world: World,
     workload: &'static Workload,
     should_stop: ShouldStop<'s>,
@@ -103,20 +103,20 @@ pub(super) struct Director<'s> {
     partition: Option<usize>,
     /// The number of records of the World that [`Self::take_completions`] has seen.
     seen_records: usize,
-    recorder: Recorder,
+    recorder: ScriptRecorder,
     pub(super) messages: Vec<Message>,
     /// The number of inputs that nodes have handled.
     pub(super) inputs_count: u64,
 }
 
-impl<'s> Director<'s> {
+impl<'s> RunController<'s> {
     /// Boots a World and runs it until its main phase begins.
     pub(super) fn new(
         mut world: World,
         workload: &'static Workload,
         should_stop: ShouldStop<'s>,
     ) -> Self {
-        world.observe();
+        world.start_observing();
         world.boot();
         let mut director = Self {
             inputs: vec![(None, false); world.plan().nodes.len()],
@@ -132,7 +132,7 @@ impl<'s> Director<'s> {
             action_us: 0,
             partition: None,
             seen_records: 0,
-            recorder: Recorder::default(),
+            recorder: ScriptRecorder::default(),
             messages: Vec::new(),
             inputs_count: 0,
         };
@@ -141,7 +141,7 @@ impl<'s> Director<'s> {
         }
         director.main_ns = director.world.main_phase_start_ns().unwrap_or(0);
         director.pending_turns.clear();
-        director.recorder = Recorder::starting_at(director.clock_ns);
+        director.recorder = ScriptRecorder::starting_at(director.clock_ns);
         director
     }
 
@@ -181,7 +181,7 @@ impl<'s> Director<'s> {
                 WaitLimit::Idle(latest_ns) => idle_ns.min(latest_ns),
                 WaitLimit::Time(ns) => ns,
             };
-            if self.is_over() || self.world.next_ns().is_none_or(|next| next > deadline_ns) {
+            if self.is_over() || self.world.next_event_ns().is_none_or(|next| next > deadline_ns) {
                 self.clock_ns = self.clock_ns.max(deadline_ns);
                 self.recorder.record_deadline(self.clock_ns == idle_ns);
                 return None;
@@ -192,11 +192,11 @@ impl<'s> Director<'s> {
 
     /// Handles all events that are due at the time of the next one.
     fn run_instant(&mut self) {
-        let instant = self.world.next_ns();
+        let instant = self.world.next_event_ns();
         loop {
             self.world.handle_next_event();
             self.process_observations();
-            if self.world.end().is_some() || self.world.next_ns() != instant {
+            if self.world.end().is_some() || self.world.next_event_ns() != instant {
                 break;
             }
         }
@@ -212,7 +212,8 @@ impl<'s> Director<'s> {
                 Observation::Timer { actor } => self.record_input(actor, None, false),
                 Observation::Received { id, from, to, name } => {
                     let name = self.message_name(name);
-                    let is_request = self.node_index(from).is_none() && self.is_function(&name);
+                    let is_request =
+                        self.node_index(from).is_none() && self.is_workload_function(&name);
                     self.record_input(to, Some(name), is_request);
                     self.record_arrival(id, MessageState::Delivered);
                 }
@@ -290,7 +291,7 @@ impl<'s> Director<'s> {
         Some(actor.index()).filter(|index| *index < self.cluster_size())
     }
 
-    fn is_function(&self, name: &str) -> bool {
+    fn is_workload_function(&self, name: &str) -> bool {
         self.workload.functions.iter().any(|function| function.name == name)
     }
 
@@ -301,8 +302,8 @@ impl<'s> Director<'s> {
 
     /// Returns the operations that have completed since the last call.
     pub(super) fn take_completions(&mut self) -> impl Iterator<Item = &Op> {
-        let first = std::mem::replace(&mut self.seen_records, self.world.recorded().len());
-        self.world.recorded()[first..].iter().filter_map(|record| match &record.what {
+        let first = std::mem::replace(&mut self.seen_records, self.world.history_records().len());
+        self.world.history_records()[first..].iter().filter_map(|record| match &record.what {
             RecordKind::Op(op) if op.stage != Stage::Invoke => Some(op),
             _ => None,
         })
@@ -375,8 +376,8 @@ impl<'s> Director<'s> {
     pub(super) fn deliver_late(&mut self, index: usize) {
         let Message { from, to, name, link_sequence, state, .. } = self.messages[index].clone();
         let reference: MessageRef = self.recorder.message_ref(&self.messages, index);
-        let Some(at_us) = self.record_action(Action::Release(reference)) else { return };
-        self.messages[index].state = MessageState::Released;
+        let Some(at_us) = self.record_action(Action::DeliverLate(reference)) else { return };
+        self.messages[index].state = MessageState::DeliveredLate;
         let [from, to] = [from, to].map(|node| self.plan().nodes[node].clone());
         let which = MessageSelector { from, to, name: name.to_string(), k: link_sequence };
         self.world.add_late_delivery(LateDelivery::new(which, at_us, state != MessageState::Lost));
@@ -387,7 +388,7 @@ impl<'s> Director<'s> {
     pub(super) fn finish(mut self) -> FinishedRun {
         if let Some(at_us) = self.record_action(Action::Finish) {
             self.heal(at_us);
-            self.world.add_client_action(FINISH, at_us.into());
+            self.world.add_client_action(FINISH_KNOB, at_us.into());
         }
         let mut plan = Plan::clone(self.world.plan());
         plan.phases.main_ms = self.action_us / 1_000 + 1;

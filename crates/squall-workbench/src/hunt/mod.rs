@@ -28,7 +28,7 @@ use squall_node::{Random, draw_key};
 use squall_world::faults::Fault;
 use squall_world::{Bounds, OWN_TIME, Plan, ProcessPool, Report, World};
 
-use self::director::Director;
+use self::director::RunController;
 use self::script::Script;
 use crate::check::check_run_without_minimizing;
 use crate::generate::Clock;
@@ -36,18 +36,18 @@ use crate::results::RunVerdict;
 use crate::run::RunError;
 use crate::runner::Runner;
 use crate::settings::Settings;
-use crate::shim::{self, Mode};
+use crate::shim::{self, LaunchMode};
 use crate::sweep::distinct_exceptions;
 use crate::traffic::{TrafficSummary, observe_traffic};
 
 pub use self::plans::{FixedSettings, fault_counts};
 pub use self::search::Limits;
 pub use self::shrink::ShrunkFinding;
-pub use self::verdict::{DismissalReason, Outcomes};
+pub use self::verdict::{DismissalReason, FunctionOutcomes};
 pub use crate::runner::has_stored_data;
 
 /// One run in this many, starting with the first, has a light load and no faults.
-const BASELINE_EVERY: u64 = 100;
+const BASELINE_INTERVAL: u64 = 100;
 const DOMAIN_RUN: u64 = 0x6875_6e74_0000_0001;
 const DOMAIN_SWARM: u64 = 0x6875_6e74_0000_0002;
 /// Maximum number of events in one run with programs, which takes a few seconds. A longer run is
@@ -99,7 +99,7 @@ pub struct HuntRun {
     /// The nodes' `sometimes` assertions, with the number of times that each was true.
     pub goals: BTreeMap<String, u64>,
     /// The outcomes of the operations, by function.
-    pub functions: BTreeMap<String, Outcomes>,
+    pub functions: BTreeMap<String, FunctionOutcomes>,
     /// The exceptions that handlers raised, other than failed assertions.
     pub exceptions: Vec<String>,
     /// The confirmed violation, if any.
@@ -161,8 +161,8 @@ impl Hunt {
         let plan = Arc::new(plans::calibration_plan(self));
         let first = observe_traffic(&plan)?;
         let may_have_stalled = first.0.findings.iter().any(|(_, it)| it.may_be_caused_by_stall());
-        let (report, talk) = if may_have_stalled { observe_traffic(&plan)? } else { first };
-        (self.traffic, self.calibration_hash) = (talk, report.hash);
+        let (report, summary) = if may_have_stalled { observe_traffic(&plan)? } else { first };
+        (self.traffic, self.calibration_hash) = (summary, report.hash);
         if !self.settings.has_program() {
             return Ok(());
         }
@@ -173,7 +173,7 @@ impl Hunt {
         for uses_launchers in [true, false] {
             let runner = Runner::new(uses_launchers);
             let hash = runner.run(&plan, Bounds::WORKBENCH, World::run)?.hash;
-            self.stores_data |= runner.has_stored_data(Mode::from_plan(&plan));
+            self.stores_data |= runner.has_stored_data(LaunchMode::from_plan(&plan));
             if hash == report.hash {
                 self.uses_launchers = uses_launchers;
                 self.release_runner(runner);
@@ -269,7 +269,7 @@ impl Hunt {
     #[must_use]
     pub fn ordinary_plan(&self, number: u64) -> Plan {
         let (seed, mut random) = self.seed_and_random(number);
-        match number % BASELINE_EVERY {
+        match number % BASELINE_INTERVAL {
             0 => plans::baseline_plan(self, seed),
             _ => plans::ordinary_plan(self, seed, &mut random),
         }
@@ -286,21 +286,21 @@ impl Hunt {
     ///
     /// # Errors
     /// If the nodes cannot be run.
-    pub fn retry(&self, mut plan: Plan) -> Result<Option<HuntFinding>, RunError> {
+    pub fn rerun_plan(&self, mut plan: Plan) -> Result<Option<HuntFinding>, RunError> {
         let has_other_size = self.fixed.nodes && plan.nodes != self.settings.nodes;
         if has_other_size || !fault_counts(&plan).keys().all(|kind| self.allows_fault(kind)) {
             return Ok(None);
         }
         // The program may have gained or lost its need for a shim.
-        plan.knobs.remove(shim::KNOB);
-        let knob = self.settings.options.iter().filter(|(name, _)| *name == shim::KNOB);
+        plan.knobs.remove(shim::SHIM_KNOB);
+        let knob = self.settings.options.iter().filter(|(name, _)| *name == shim::SHIM_KNOB);
         plan.knobs.extend(knob.map(|(name, value)| ((*name).to_owned(), value.clone())));
         let plan = Arc::new(plan);
         self.with_runner(|runner| {
-            let judged =
+            let checked =
                 check_run_without_minimizing(&plan, runner.run(&plan, self.bounds(), World::run)?);
             let is_confirmed =
-                verdict::is_failure(judged.word) && self.confirm_violation(runner, &plan)?.is_ok();
+                verdict::is_failure(checked.word) && self.confirm_violation(runner, &plan)?.is_ok();
             Ok(is_confirmed.then_some(HuntFinding { plan, script: None }))
         })
     }
@@ -330,11 +330,11 @@ impl Hunt {
     ) -> Result<Option<HuntRun>, RunError> {
         let (seed, mut random) = self.seed_and_random(number);
         let is_reactive =
-            !number.is_multiple_of(BASELINE_EVERY) && plans::is_reactive(self, &mut random);
+            !number.is_multiple_of(BASELINE_INTERVAL) && plans::is_reactive(self, &mut random);
         let (plan, report, script) = if is_reactive {
             let base_plan = Arc::new(plans::reactive_plan(self, seed, &mut random));
             let ended = runner.run(&base_plan, self.bounds(), |world| {
-                let mut director = Director::new(world, self.settings.workload, should_stop);
+                let mut director = RunController::new(world, self.settings.workload, should_stop);
                 scheduler::schedule_run(&mut director, self, random.clone());
                 director.finish()
             })?;
@@ -370,9 +370,9 @@ impl Hunt {
 /// Runs a booted World to its end, or until `should_stop` returns `true`.
 fn run_until(mut world: World, should_stop: ShouldStop<'_>) -> Report {
     /// The number of events between two calls of `should_stop`, which may read the clock.
-    const BATCH: u32 = 64;
+    const STOP_CHECK_EVENTS: u32 = 64;
     while world.end().is_none() && !should_stop() {
-        for _ in 0..BATCH {
+        for _ in 0..STOP_CHECK_EVENTS {
             if world.end().is_none() {
                 world.handle_next_event();
             }

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use squall_node::Random;
-use squall_workloads::profiles::{Profile, profile};
+use squall_workloads::profiles::{Profile, find_profile};
 use squall_world::faults::{self, Fault};
-use squall_world::{EventPlan, HUNT, LateDelivery, NetworkPlan, Plan, Shape};
+use squall_world::{EventPlan, HUNT_KNOB, LateDelivery, NetworkPlan, Plan, Shape};
 
 use super::Hunt;
-use crate::clients::{ASKS, REORDERING};
+use crate::clients::{ASKS, REORDERING_FAULTS};
 use crate::generate::{Clock, plan_with_traffic};
 use crate::progress::{BASELINE_MS, BASELINE_RATE};
-use crate::run::HASH_SEED;
+use crate::run::HASH_SEED_KNOB;
 use crate::settings::{NodeChoice, Settings};
 use crate::shim;
 use crate::traffic::TrafficSummary;
@@ -35,7 +35,7 @@ const NETWORK_FAULTS: &[&str] = &[
 const BUILT_IN_FAULTS: &[&str] = &["clock-skew", "disk"];
 
 /// Even sizes expose majorities that are off by one.
-const SIZES: &[usize] = &[3, 3, 3, 4, 5, 5];
+const CLUSTER_SIZES: &[usize] = &[3, 3, 3, 4, 5, 5];
 const REACTIVE_SIZES: &[usize] = &[3, 3, 3, 5];
 /// Progress is required at these latencies. A slower network is a fault, which ends at healing.
 const LATENCIES_MS: &[u64] = &[0, 1, 2, 5, 10, 10];
@@ -82,7 +82,7 @@ pub(super) fn node_profile(settings: &Settings) -> &'static Profile {
         NodeChoice::Embedded(node) => Some(node.name),
         NodeChoice::Program(_) | NodeChoice::Own => None,
     };
-    profile(settings.workload.name, node)
+    find_profile(settings.workload.name, node)
 }
 
 fn has_option(settings: &Settings, name: &str) -> bool {
@@ -101,7 +101,9 @@ pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
         kinds = names.filter_map(|name| faults::find(name)).collect();
     }
     kinds.retain(|kind| profile.only_faults.is_none_or(|only| only.contains(&kind.name)));
-    kinds.retain(|kind| !has_option(settings, "pipeline") || !REORDERING.contains(&kind.name));
+    kinds.retain(|kind| {
+        !has_option(settings, "pipeline") || !REORDERING_FAULTS.contains(&kind.name)
+    });
     kinds
 }
 
@@ -148,12 +150,12 @@ fn settings_for_size(hunt: &Hunt, size: usize, clients_factor: u64) -> Settings 
     Settings { faults: Vec::new(), ..settings }
 }
 
-fn generate_plan(hunt: &Hunt, settings: &Settings, seed: u64, talk: &TrafficSummary) -> Plan {
-    let mut plan = plan_with_traffic(settings, seed, hunt.clock, talk);
-    plan.knobs.insert(HUNT.to_owned(), true.into());
+fn generate_plan(hunt: &Hunt, settings: &Settings, seed: u64, traffic: &TrafficSummary) -> Plan {
+    let mut plan = plan_with_traffic(settings, seed, hunt.clock, traffic);
+    plan.knobs.insert(HUNT_KNOB.to_owned(), true.into());
     if settings.has_program() {
         // A fork server cannot change Python's hash seed between runs.
-        plan.knobs.insert(HASH_SEED.to_owned(), (hunt.seed & u64::from(u32::MAX)).into());
+        plan.knobs.insert(HASH_SEED_KNOB.to_owned(), (hunt.seed & u64::from(u32::MAX)).into());
     }
     plan
 }
@@ -164,7 +166,7 @@ pub(super) fn calibration_plan(hunt: &Hunt) -> Plan {
         time_limit_ms: 3_000,
         recovery_ms: 0,
         asserts: Vec::new(),
-        ..settings_for_size(hunt, SIZES[0], 1)
+        ..settings_for_size(hunt, CLUSTER_SIZES[0], 1)
     };
     generate_plan(hunt, &settings, 0, &TrafficSummary::default())
 }
@@ -189,7 +191,7 @@ pub(super) fn reactive_plan(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan
 
 /// Returns a plan with a light load and no faults, in which every request must be answered.
 pub(super) fn baseline_plan(hunt: &Hunt, seed: u64) -> Plan {
-    let mut settings = settings_for_size(hunt, SIZES[0], 1);
+    let mut settings = settings_for_size(hunt, CLUSTER_SIZES[0], 1);
     if !hunt.fixed.rate {
         settings.rate_millionths = BASELINE_RATE * 1_000_000;
     }
@@ -200,16 +202,16 @@ pub(super) fn baseline_plan(hunt: &Hunt, seed: u64) -> Plan {
 }
 
 pub(super) fn stress_plan(hunt: &Hunt) -> Plan {
-    let mut settings = settings_for_size(hunt, SIZES[0], STRESS_CLIENTS_FACTOR);
+    let mut settings = settings_for_size(hunt, CLUSTER_SIZES[0], STRESS_CLIENTS_FACTOR);
     let rates = node_profile(&settings).rates;
     if !hunt.fixed.rate {
         settings.rate_millionths = rates.iter().max().map_or(0, |it| *it.min(&STRESS_RATE_MAX));
         settings.rate_millionths *= 1_000_000;
     }
     (settings.time_limit_ms, settings.asserts) = (STRESS_MS, Vec::new());
-    settings.options.retain(|(name, _)| *name != shim::KNOB);
+    settings.options.retain(|(name, _)| *name != shim::SHIM_KNOB);
     let mut plan = plan_with_traffic(&settings, hunt.seed, Clock::Wall, &TrafficSummary::default());
-    plan.knobs.insert(HUNT.to_owned(), true.into());
+    plan.knobs.insert(HUNT_KNOB.to_owned(), true.into());
     // Handlers overlap only if their messages arrive together, as they do after a pause.
     for (id, node) in (1..).zip(&plan.nodes).filter(|_| hunt.allows_fault("pause")) {
         let period_us = STRESS_MS * 1_000 / (plan.nodes.len() as u64 + 1);
@@ -226,7 +228,8 @@ pub(super) fn stress_plan(hunt: &Hunt) -> Plan {
 
 /// Returns a plan whose requests and faults are scheduled in advance, as in `squall test`.
 pub(super) fn ordinary_plan(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
-    let mut settings = settings_for_size(hunt, pick(random, SIZES), pick(random, &[1, 1, 2, 4]));
+    let mut settings =
+        settings_for_size(hunt, pick(random, CLUSTER_SIZES), pick(random, &[1, 1, 2, 4]));
     let profile = node_profile(&settings);
     let calm_share = if profile.measures_throughput { 2 } else { 8 };
     let is_calm = hunt.faults.is_empty() || random.below(calm_share) == 0;

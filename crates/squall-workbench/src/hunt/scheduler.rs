@@ -13,9 +13,9 @@ use squall_workload::Machine;
 use squall_world::Stage;
 
 use super::Hunt;
-use super::director::{Director, MessageState, Turn, TurnClass, WaitLimit};
+use super::director::{MessageState, RunController, Turn, TurnClass, WaitLimit};
 use super::plans::pick;
-use crate::clients::NEXT;
+use crate::clients::SLOT_FUNCTION;
 use crate::workloads::descriptor;
 
 /// Maximum time to wait for the majority to send something, in ns.
@@ -32,7 +32,7 @@ const FIRST_KEY: u64 = 100;
 enum Reaction {
     Write,
     Read,
-    Release,
+    DeliverLate,
     Restart,
     Flip,
 }
@@ -83,7 +83,7 @@ impl SwarmConfig {
             reactions: [
                 (Reaction::Write, one(&[0, 0, 30])),
                 (Reaction::Read, one(&[0, 30])),
-                (Reaction::Release, one(&[0, 0, 0, 30])),
+                (Reaction::DeliverLate, one(&[0, 0, 0, 30])),
                 (Reaction::Restart, one(&[0, 0, 0, 0, 15])),
                 (Reaction::Flip, one(&[20, 40])),
             ],
@@ -105,7 +105,7 @@ impl SwarmConfig {
 }
 
 struct Scheduler<'d, 's> {
-    director: &'d mut Director<'s>,
+    director: &'d mut RunController<'s>,
     hunt: &'d Hunt,
     machine: Box<dyn Machine>,
     random: Random,
@@ -129,7 +129,7 @@ struct Scheduler<'d, 's> {
 }
 
 /// Chooses the requests and faults of one run.
-pub(super) fn schedule_run(director: &mut Director<'_>, hunt: &Hunt, mut random: Random) {
+pub(super) fn schedule_run(director: &mut RunController<'_>, hunt: &Hunt, mut random: Random) {
     let workload = hunt.settings.workload;
     let manual = descriptor(workload.name).map_or(&[][..], |it| it.manual.functions);
     let is_keyed = manual.contains(&("read", &["key"]))
@@ -167,22 +167,22 @@ impl Scheduler<'_, '_> {
             }
             if self.flips == flips {
                 self.is_served = false;
-                let node = if self.chance(self.swarm.request_to_focus) {
+                let node = if self.draw_chance(self.swarm.request_to_focus) {
                     self.focus
                 } else {
                     self.random_node()
                 };
-                if self.written.is_empty() || self.chance(self.swarm.writes) {
-                    self.write(node);
+                if self.written.is_empty() || self.draw_chance(self.swarm.writes) {
+                    self.send_write(node);
                 } else {
-                    self.read(node);
+                    self.send_read(node);
                 }
                 self.run_until_idle();
             }
-            if self.chance(self.swarm.flip_when_idle) {
+            if self.draw_chance(self.swarm.flip_when_idle) {
                 let node = pick(&mut self.random, &self.majority);
                 self.flip_majority(node);
-            } else if self.chance(self.swarm.heal_when_idle) {
+            } else if self.draw_chance(self.swarm.heal_when_idle) {
                 self.set_majority((0..self.director.cluster_size()).collect());
             }
             // Periodic exchanges, such as gossip, need time even while every request succeeds.
@@ -231,7 +231,7 @@ impl Scheduler<'_, '_> {
         usize::try_from(self.random.below(self.director.cluster_size() as u64)).unwrap_or(0)
     }
 
-    fn chance(&mut self, percent: u64) -> bool {
+    fn draw_chance(&mut self, percent: u64) -> bool {
         self.has_faults && self.random.below(100) < percent
     }
 
@@ -267,7 +267,7 @@ impl Scheduler<'_, '_> {
         }
         // A chain of reactions must not outlast the run.
         if self.has_faults && self.has_budget(1) {
-            if turn.acknowledges && self.chance(self.swarm.flip_on_acknowledgment) {
+            if turn.acknowledges && self.draw_chance(self.swarm.flip_on_acknowledgment) {
                 self.flip_majority(turn.node);
             } else if !turn.is_client_request || !self.is_keyed {
                 self.react(&turn);
@@ -300,15 +300,15 @@ impl Scheduler<'_, '_> {
         *count += 1;
         let rarity = (swarm.rarity_threshold * (self.director.inputs_count + 50) / *count).min(100);
         let reflexes = reflexes.clone();
-        if self.chance(self.swarm.replay_old_responses * rarity / 100) {
+        if self.draw_chance(self.swarm.replay_old_responses * rarity / 100) {
             self.deliver_late(turn.node, Some(&turn.class.output));
         }
         for reflex in reflexes {
             match reflex {
-                _ if !self.chance(60 * rarity / 100) => {}
-                Reaction::Write => self.write(turn.node),
-                Reaction::Read => self.read(turn.node),
-                Reaction::Release => self.deliver_late(turn.node, None),
+                _ if !self.draw_chance(60 * rarity / 100) => {}
+                Reaction::Write => self.send_write(turn.node),
+                Reaction::Read => self.send_read(turn.node),
+                Reaction::DeliverLate => self.deliver_late(turn.node, None),
                 Reaction::Restart => self.restart(turn.node),
                 Reaction::Flip => self.flip_majority(turn.node),
             }
@@ -317,8 +317,8 @@ impl Scheduler<'_, '_> {
 
     /// Cuts a node off. The new majority shares as few nodes as possible with the old one.
     fn flip_majority(&mut self, node: usize) {
-        if self.chance(self.swarm.write_before_isolation) {
-            (0..pick(&mut self.random, &[1, 1, 2, 3])).for_each(|_| self.write(node));
+        if self.draw_chance(self.swarm.write_before_isolation) {
+            (0..pick(&mut self.random, &[1, 1, 2, 3])).for_each(|_| self.send_write(node));
         }
         let mut others: Vec<usize> =
             (0..self.director.cluster_size()).filter(|it| *it != node).collect();
@@ -327,19 +327,19 @@ impl Scheduler<'_, '_> {
         others.truncate(self.half_cluster_size() + 1);
         let (newcomer, pivot) = (others[0], others[others.len() - 1]);
         self.set_majority(others);
-        self.focus = if self.chance(self.swarm.focus_on_newcomer) { newcomer } else { pivot };
+        self.focus = if self.draw_chance(self.swarm.focus_on_newcomer) { newcomer } else { pivot };
         (self.is_served, self.flips) = (false, self.flips + 1);
-        if self.chance(self.swarm.release_to_pivot) {
+        if self.draw_chance(self.swarm.release_to_pivot) {
             self.deliver_late(pivot, None);
         }
-        if self.chance(self.swarm.restart_pivot) {
+        if self.draw_chance(self.swarm.restart_pivot) {
             // Without a quorum to fall back on, a node's own last step matters as much.
             let is_own =
-                !self.hunt.allows_fault("partition") || (!self.is_keyed && self.chance(50));
+                !self.hunt.allows_fault("partition") || (!self.is_keyed && self.draw_chance(50));
             self.restart(if is_own { node } else { pivot });
         }
-        if self.chance(self.swarm.read_after_flip) {
-            self.read(self.focus);
+        if self.draw_chance(self.swarm.read_after_flip) {
+            self.send_read(self.focus);
         }
     }
 
@@ -370,7 +370,7 @@ impl Scheduler<'_, '_> {
             .filter(|(_, it)| match it.state {
                 MessageState::Lost => may_delay,
                 MessageState::Delivered => may_repeat && random.below(100) < copy,
-                MessageState::InFlight | MessageState::Released => false,
+                MessageState::InFlight | MessageState::DeliveredLate => false,
             });
         let mut chosen: Vec<usize> = chosen.map(|(index, _)| index).take(window).collect();
         self.random.shuffle(&mut chosen);
@@ -381,13 +381,13 @@ impl Scheduler<'_, '_> {
     }
 
     /// Writes a unique value, so that every read identifies its write.
-    fn write(&mut self, node: usize) {
+    fn send_write(&mut self, node: usize) {
         let value = self.requests + 1;
         let has_cas =
             self.director.plan().text_knob("functions").is_none_or(|it| it.contains("cas"))
                 && self.hunt.settings.workload.functions.iter().any(|it| it.name == "cas");
         match self.written.last().copied() {
-            Some((key, old)) if has_cas && self.chance(self.swarm.compare_and_set) => {
+            Some((key, old)) if has_cas && self.draw_chance(self.swarm.compare_and_set) => {
                 self.send_request(node, "cas", vec![key, old, value]);
             }
             _ => {
@@ -399,17 +399,18 @@ impl Scheduler<'_, '_> {
     }
 
     /// Reads a recently written key.
-    fn read(&mut self, node: usize) {
+    fn send_read(&mut self, node: usize) {
         let recent = self.written.len().saturating_sub(pick(&mut self.random, &[1, 1, 4]));
         match self.random.pick(&self.written[recent..]) {
             Some((key, _)) => self.send_request(node, "read", vec![*key]),
             None if self.is_keyed => {}
-            None => self.send_request(node, NEXT, Vec::new()),
+            None => self.send_request(node, SLOT_FUNCTION, Vec::new()),
         }
     }
 
     fn send_request(&mut self, node: usize, f: &'static str, args: Vec<u64>) {
-        let (f, args) = if self.is_keyed { (f, args) } else { (NEXT, vec![self.requests]) };
+        let (f, args) =
+            if self.is_keyed { (f, args) } else { (SLOT_FUNCTION, vec![self.requests]) };
         self.director.send_request(node, f, args);
         self.requests += 1;
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use squall_world::Plan;
 
-use super::director::{Director, Message, MessageState, Turn, TurnClass, WaitLimit};
+use super::director::{Message, MessageState, RunController, Turn, TurnClass, WaitLimit};
 
 /// How much longer than recorded a wait may take: a factor, and a margin in ns for one more
 /// timeout.
@@ -65,7 +65,7 @@ pub(super) enum Action {
         node: usize,
         loses_power: bool,
     },
-    Release(MessageRef),
+    DeliverLate(MessageRef),
     /// An action was removed, but its waits remain.
     Skip,
     Finish,
@@ -84,7 +84,7 @@ pub(super) struct MessageRef {
 
 /// Derives the waits of each step from the events since the previous one.
 #[derive(Debug, Default)]
-pub(super) struct Recorder {
+pub(super) struct ScriptRecorder {
     pub(super) steps: Vec<Step>,
     /// The number of messages that had been sent at each step.
     sent_counts: Vec<usize>,
@@ -107,7 +107,7 @@ struct ObservedTurn {
     follows_idle: bool,
 }
 
-impl Recorder {
+impl ScriptRecorder {
     pub(super) fn starting_at(last_step_ns: u64) -> Self {
         Self { last_step_ns, ..Self::default() }
     }
@@ -188,8 +188,8 @@ impl Recorder {
 }
 
 /// Performs the steps of a script.
-pub(super) struct Player<'d, 's> {
-    director: &'d mut Director<'s>,
+pub(super) struct ScriptPlayer<'d, 's> {
+    director: &'d mut RunController<'s>,
     /// The node that plays each node of the script.
     node_mapping: Vec<usize>,
     /// One side of the current partition.
@@ -200,8 +200,11 @@ pub(super) struct Player<'d, 's> {
     allowed_late_deliveries: [bool; 2],
 }
 
-impl<'d, 's> Player<'d, 's> {
-    pub(super) fn new(director: &'d mut Director<'s>, allowed_late_deliveries: [bool; 2]) -> Self {
+impl<'d, 's> ScriptPlayer<'d, 's> {
+    pub(super) fn new(
+        director: &'d mut RunController<'s>,
+        allowed_late_deliveries: [bool; 2],
+    ) -> Self {
         let node_mapping = (0..director.cluster_size()).collect();
         Self {
             director,
@@ -263,7 +266,7 @@ impl<'d, 's> Player<'d, 's> {
             Action::Restart { node, loses_power } => {
                 self.director.restart(self.node_mapping[*node], *loses_power);
             }
-            Action::Release(reference) => {
+            Action::DeliverLate(reference) => {
                 self.find_message(reference)
                     .into_iter()
                     .for_each(|index| self.director.deliver_late(index));

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use squall_history::Kind;
 use squall_world::{Plan, World};
 
-use super::director::{Director, FinishedRun};
+use super::director::{FinishedRun, RunController};
 use super::plans::node_profile;
-use super::script::{Action, Player, Script, Step, Wait};
+use super::script::{Action, Script, ScriptPlayer, Step, Wait};
 use super::{Hunt, HuntFinding};
 use crate::check::{CheckedRun, check_run_without_minimizing};
 use crate::minimize::{MinimizeOptions, Scope, ViolationKind, shrink_for_hunt};
@@ -25,9 +25,9 @@ const PROGRAM_BUDGET: (u32, u64) = (400, 70_000);
 /// Maximum number of runs, and of events in all of them, with built-in nodes.
 const BUILT_IN_BUDGET: (u32, u64) = (2_000, 2_000_000);
 /// The further budget for removing idle time at the end.
-const LAST_BUDGET: (u32, u64) = (20, 5_000);
+const FINAL_PASS_BUDGET: (u32, u64) = (20, 5_000);
 /// The number of actions up to which a script is easy to read, and not worth much more effort.
-const SHORT_SCRIPT: usize = 10;
+const SHORT_SCRIPT_ACTIONS: usize = 10;
 
 /// A shrunk finding.
 #[derive(Clone, Debug)]
@@ -64,16 +64,16 @@ impl Hunt {
         stop: &AtomicBool,
     ) -> Result<ShrunkFinding, RunError> {
         let original = &finding.plan;
-        let judged = check_run_without_minimizing(
+        let checked = check_run_without_minimizing(
             original,
             runner.run(original, self.bounds(), World::run)?,
         );
         let requests =
-            judged.history.events.iter().filter(|it| it.process.is_client() && !it.is_final);
+            checked.history.events.iter().filter(|it| it.process.is_client() && !it.is_final);
         let original_operations = requests.filter(|it| it.kind == Kind::Invoke).count() as u64;
         // Each run of a program that hangs takes seconds.
-        let has_hung = judged.findings.iter().any(|(finding, _)| finding.code == "SQ07");
-        let Some(breach) = ViolationKind::from_failed_run(original, &judged).filter(|_| !has_hung)
+        let has_hung = checked.findings.iter().any(|(finding, _)| finding.code == "SQ07");
+        let Some(breach) = ViolationKind::from_failed_run(original, &checked).filter(|_| !has_hung)
         else {
             return Ok(ShrunkFinding { plan: Plan::clone(original), runs: 1, original_operations });
         };
@@ -88,7 +88,7 @@ impl Hunt {
                 // An ordinary run starts out longer than a reactive one.
                 let effort =
                     MinimizeOptions { scope, runs_max: budget.0, events_max: 2 * budget.1 };
-                shrink_for_hunt((original, &judged), &breach, (runner, effort, time_limit), stop)
+                shrink_for_hunt((original, &checked), &breach, (runner, effort, time_limit), stop)
             }
         };
         // A smaller plan must not turn a real violation into a false alarm.
@@ -120,18 +120,18 @@ struct FailingRun {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum StepRole {
     /// A request in the counterexample.
-    Proof,
+    Counterexample,
     /// Any other request that succeeded.
     Succeeded,
     /// Any other request.
     Failed,
     Partition,
-    Release,
+    LateDelivery,
     Restart,
     Other,
 }
 
-struct Search<'a> {
+struct ShrinkSearch<'a> {
     shrinker: Shrinker<'a>,
     best: FailingRun,
     runs: u32,
@@ -140,9 +140,9 @@ struct Search<'a> {
 }
 
 impl<'a> Shrinker<'a> {
-    fn start_search(mut self, script: &Script) -> Option<Search<'a>> {
+    fn start_search(mut self, script: &Script) -> Option<ShrinkSearch<'a>> {
         let best = self.play(script)?;
-        Some(Search { shrinker: self, best, runs: 1, reseeds: false })
+        Some(ShrinkSearch { shrinker: self, best, runs: 1, reseeds: false })
     }
 
     fn should_stop(&self) -> bool {
@@ -165,9 +165,9 @@ impl<'a> Shrinker<'a> {
         let (hunt, stop) = (self.hunt, self.stop);
         let should_stop = || stop.load(Ordering::Relaxed);
         let ended = self.runner.run(&script.base_plan, hunt.bounds(), |world| {
-            let mut director = Director::new(world, hunt.settings.workload, &should_stop);
-            let met =
-                Player::new(&mut director, hunt.allowed_late_deliveries()).play(&script.steps);
+            let mut director = RunController::new(world, hunt.settings.workload, &should_stop);
+            let met = ScriptPlayer::new(&mut director, hunt.allowed_late_deliveries())
+                .play(&script.steps);
             (director.finish(), met)
         });
         let (FinishedRun { plan, report, steps }, met) = ended.ok()?;
@@ -180,12 +180,12 @@ impl<'a> Shrinker<'a> {
     }
 }
 
-impl Search<'_> {
+impl ShrinkSearch<'_> {
     fn run(mut self) -> (Arc<Plan>, u32) {
         self.trim_end();
         self.remove_by_role(|role| matches!(role, StepRole::Succeeded | StepRole::Failed));
         self.remove_by_role(|role| role == StepRole::Failed);
-        self.remove_by_role(|role| role == StepRole::Release);
+        self.remove_by_role(|role| role == StepRole::LateDelivery);
         self.remove_by_role(|role| role == StepRole::Restart);
         self.trim_start();
         self.shorten_waits();
@@ -203,7 +203,7 @@ impl Search<'_> {
         }
         self.reseeds = false;
         let (runs, events) = self.shrinker.budget;
-        self.shrinker.budget = (runs + LAST_BUDGET.0, events + LAST_BUDGET.1);
+        self.shrinker.budget = (runs + FINAL_PASS_BUDGET.0, events + FINAL_PASS_BUDGET.1);
         self.shorten_waits();
         (self.with_short_timeout().unwrap_or(self.best.plan), self.runs)
     }
@@ -223,7 +223,7 @@ impl Search<'_> {
     /// uses other seeds, because a removal also changes the nodes' random timeouts.
     fn passes_max(&self) -> u32 {
         let is_cheap = !self.shrinker.hunt.settings.has_program();
-        if is_cheap || self.action_count() > SHORT_SCRIPT { 3 } else { 1 }
+        if is_cheap || self.action_count() > SHORT_SCRIPT_ACTIONS { 3 } else { 1 }
     }
 
     fn steps(&self) -> &[Step] {
@@ -251,7 +251,8 @@ impl Search<'_> {
 
     /// Finds the shortest prefix with the violation. Its run is unchanged, so bisection is exact.
     fn trim_end(&mut self) {
-        let last_proof = self.step_roles().iter().rposition(|role| *role == StepRole::Proof);
+        let last_proof =
+            self.step_roles().iter().rposition(|role| *role == StepRole::Counterexample);
         let mut short = last_proof.map_or(0, |index| index + 1);
         while short < self.action_count() {
             let is_first_guess = last_proof.is_some_and(|index| index + 1 == short);
@@ -267,7 +268,8 @@ impl Search<'_> {
     /// Tries to begin at each partition in turn, starting with the last.
     fn trim_start(&mut self) {
         let roles = self.step_roles();
-        let before_proof = roles.iter().take_while(|role| **role != StepRole::Proof).enumerate();
+        let before_proof =
+            roles.iter().take_while(|role| **role != StepRole::Counterexample).enumerate();
         let starts =
             before_proof.filter(|(index, role)| **role == StepRole::Partition && *index > 0);
         let starts: Vec<usize> = starts.map(|(index, _)| index).collect();
@@ -281,10 +283,10 @@ impl Search<'_> {
 
     /// Returns the role of each step.
     fn step_roles(&self) -> Vec<StepRole> {
-        let judged = &self.best.checked;
-        let anomaly = self.shrinker.violation.anomalies(judged).next();
+        let checked = &self.best.checked;
+        let anomaly = self.shrinker.violation.anomalies(checked).next();
         let proof: Vec<u64> = anomaly.iter().flat_map(|it| &it.ops).map(|op| op.invoke).collect();
-        let operations = judged.history.operations();
+        let operations = checked.history.operations();
         let own = operations.list.iter().filter(|it| it.invocation.process.is_client());
         let own: Vec<_> = own.filter(|operation| !operation.is_final()).collect();
         let is_request = |step: &&Step| matches!(step.action, Action::Request { .. });
@@ -293,12 +295,12 @@ impl Search<'_> {
         let mut own = own.into_iter().filter(|_| is_aligned);
         let role = |step: &Step| match step.action {
             Action::Request { .. } => match own.next() {
-                Some(it) if proof.contains(&it.invocation.index) => StepRole::Proof,
+                Some(it) if proof.contains(&it.invocation.index) => StepRole::Counterexample,
                 Some(it) if it.outcome() != Kind::Ok => StepRole::Failed,
                 Some(_) | None => StepRole::Succeeded,
             },
             Action::Partition(_) => StepRole::Partition,
-            Action::Release(_) => StepRole::Release,
+            Action::DeliverLate(_) => StepRole::LateDelivery,
             Action::Restart { .. } => StepRole::Restart,
             Action::Skip | Action::Finish => StepRole::Other,
         };
@@ -328,13 +330,14 @@ impl Search<'_> {
         let roles = self.step_roles();
         let last_partition = roles[range.clone()].iter().rposition(|it| *it == StepRole::Partition);
         // The following steps are likely to depend on the last partition of a group.
-        let kept = last_partition.filter(|_| range.len() > 2).map(|it| range.start + it);
+        let retained = last_partition.filter(|_| range.len() > 2).map(|it| range.start + it);
         // A long counterexample may have a shorter variant, but a group must not take it all.
-        let is_spared =
-            range.len() > 1 || roles.iter().filter(|it| **it == StepRole::Proof).count() < 3;
-        let is_kept =
-            |index: &usize| Some(*index) == kept || (is_spared && roles[*index] == StepRole::Proof);
-        let removed = || range.clone().filter(|index| !is_kept(index));
+        let is_spared = range.len() > 1
+            || roles.iter().filter(|it| **it == StepRole::Counterexample).count() < 3;
+        let is_retained = |index: &usize| {
+            Some(*index) == retained || (is_spared && roles[*index] == StepRole::Counterexample)
+        };
+        let removed = || range.clone().filter(|index| !is_retained(index));
         let is_removed =
             self.try_change(|steps| removed().for_each(|index| steps[index].action = Action::Skip));
         if !is_removed && last_partition.is_some() && (self.reseeds || range.start == 0) {

@@ -36,7 +36,7 @@ pub enum DismissalReason {
 /// How the operations of one function have ended.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[non_exhaustive]
-pub struct Outcomes {
+pub struct FunctionOutcomes {
     /// The number that returned a result, which may be an error such as `precondition-failed`.
     pub served: u64,
     /// The number that did not.
@@ -45,7 +45,7 @@ pub struct Outcomes {
     pub error: Option<String>,
 }
 
-impl Outcomes {
+impl FunctionOutcomes {
     /// Adds the outcomes of later operations.
     pub fn merge(&mut self, later: Self) {
         self.served += later.served;
@@ -54,10 +54,10 @@ impl Outcomes {
     }
 }
 
-fn outcomes_by_function(plan: &Plan, judged: &CheckedRun) -> BTreeMap<String, Outcomes> {
+fn outcomes_by_function(plan: &Plan, checked: &CheckedRun) -> BTreeMap<String, FunctionOutcomes> {
     let machine = workloads::find(&plan.workload).map(|workload| (workload.machine)(plan));
-    let mut all: BTreeMap<String, Outcomes> = BTreeMap::new();
-    let events = judged.history.events.iter();
+    let mut all: BTreeMap<String, FunctionOutcomes> = BTreeMap::new();
+    let events = checked.history.events.iter();
     for event in
         events.filter(|it| it.process.is_client() && it.kind != Kind::Invoke && it.f != CRASH)
     {
@@ -79,20 +79,20 @@ fn outcomes_by_function(plan: &Plan, judged: &CheckedRun) -> BTreeMap<String, Ou
     all
 }
 
-pub(super) fn is_failure(word: RunVerdict) -> bool {
-    matches!(word, RunVerdict::Broken | RunVerdict::NodeError)
+pub(super) fn is_failure(verdict: RunVerdict) -> bool {
+    matches!(verdict, RunVerdict::Broken | RunVerdict::NodeError)
 }
 
 impl HuntRun {
     /// Summarizes a judged run, without a finding.
     #[must_use]
-    pub fn from_checked(number: u64, plan: &Arc<Plan>, judged: &CheckedRun) -> Self {
-        let events = judged.history.events.iter();
+    pub fn from_checked(number: u64, plan: &Arc<Plan>, checked: &CheckedRun) -> Self {
+        let events = checked.history.events.iter();
         let operations = events.filter(|it| it.kind == Kind::Invoke && it.process.is_client());
         // A run that stops after its last request has still tested the workload's guarantee.
-        let own = judged.promises.first().map(|(_, outcome)| outcome.verdict);
-        let is_cut = judged.word == RunVerdict::Unknown && judged.end == End::Interrupted;
-        let mut faults = judged.faults.clone();
+        let own = checked.promises.first().map(|(_, outcome)| outcome.verdict);
+        let is_cut = checked.word == RunVerdict::Unknown && checked.end == End::Interrupted;
+        let mut faults = checked.faults.clone();
         faults.remove("edit");
         for kind in super::plans::late_delivery_kinds(plan) {
             *faults.entry(kind.to_owned()).or_default() += 1;
@@ -103,15 +103,15 @@ impl HuntRun {
             word: match own.filter(|_| is_cut) {
                 Some(Verdict::Held) => RunVerdict::Held,
                 Some(Verdict::NotExercised) => RunVerdict::NotExercised,
-                _ => judged.word,
+                _ => checked.word,
             },
             is_reactive: false,
             nodes: plan.nodes.len(),
             operations: operations.count() as u64,
             faults,
-            functions: outcomes_by_function(plan, judged),
-            goals: judged.goals.clone(),
-            exceptions: distinct_exceptions(judged.findings.iter().map(|(finding, _)| finding)),
+            functions: outcomes_by_function(plan, checked),
+            goals: checked.goals.clone(),
+            exceptions: distinct_exceptions(checked.findings.iter().map(|(finding, _)| finding)),
             finding: None,
             doubt: None,
         }
@@ -127,10 +127,14 @@ impl Hunt {
         plan: &Arc<Plan>,
     ) -> Result<Result<RunVerdict, DismissalReason>, RunError> {
         for _ in 0..self.attempts_max() {
-            let word = check_run_without_minimizing(plan, crate::run::run(plan, None)?).word;
-            if is_failure(word) {
+            let verdict = check_run_without_minimizing(plan, crate::run::run(plan, None)?).word;
+            if is_failure(verdict) {
                 let is_lasting = self.fails_despite_recovery(runner, plan)?;
-                return Ok(if is_lasting { Ok(word) } else { Err(DismissalReason::SlowRecovery) });
+                return Ok(if is_lasting {
+                    Ok(verdict)
+                } else {
+                    Err(DismissalReason::SlowRecovery)
+                });
             }
         }
         Ok(Err(DismissalReason::NotReproduced))

@@ -15,9 +15,9 @@ use crate::runner::Runner;
 
 /// Maximum events of a candidate, as a multiple of the original's. A candidate that needs more, for
 /// example because of a message storm, is not simpler.
-const EVENTS_TIMES_MAX: u64 = 4;
+const EVENTS_FACTOR_MAX: u64 = 4;
 /// Minimum number of runs of the original size that must fit in the budget.
-const RUNS_LEAST: u64 = 8;
+const RUNS_MIN: u64 = 8;
 
 /// The state of a search: the smallest plan so far and the candidates already tried.
 pub(super) struct Minimizer<'a> {
@@ -50,7 +50,7 @@ impl<'a> Minimizer<'a> {
         stop: &'a AtomicBool,
     ) -> Result<Self, MinimizeError> {
         let time = time_limit.map(|limit| (now(), limit));
-        let events_max = options.events_max / RUNS_LEAST;
+        let events_max = options.events_max / RUNS_MIN;
         let (best_run, events) =
             run_and_check(runner, plan, events_max).map_err(MinimizeError::Run)?;
         if events > events_max {
@@ -67,7 +67,7 @@ impl<'a> Minimizer<'a> {
             best: Arc::clone(plan),
             best_run,
             results_by_digest: BTreeMap::from([(plan.digest(), true)]),
-            events_max: events.saturating_mul(EVENTS_TIMES_MAX),
+            events_max: events.saturating_mul(EVENTS_FACTOR_MAX),
             runs: 1,
             events,
             has_hit_limit: false,
@@ -109,12 +109,12 @@ impl<'a> Minimizer<'a> {
         let ended = run_and_check(self.runner, &plan, events_max);
         self.runs += 1;
         // A change can make the plan invalid.
-        let Ok((judged, events)) = ended else { return false };
+        let Ok((checked, events)) = ended else { return false };
         self.events += events;
-        let is_broken = events <= events_max && self.violation.occurs_in(&judged);
+        let is_broken = events <= events_max && self.violation.occurs_in(&checked);
         self.results_by_digest.insert(digest, is_broken);
         if is_broken {
-            (self.best, self.best_run) = (plan, judged);
+            (self.best, self.best_run) = (plan, checked);
         }
         is_broken
     }
@@ -122,13 +122,13 @@ impl<'a> Minimizer<'a> {
     fn should_stop(&self) -> bool {
         self.runs >= self.options.runs_max
             || self.events >= self.options.events_max
-            || self.time_limit.is_some_and(|(begun, most)| now().duration_since(begun) > most)
+            || self.time_limit.is_some_and(|(begun, limit)| now().duration_since(begun) > limit)
             || self.stop.load(Ordering::Relaxed)
     }
 
-    /// Ends the search and returns its result. `judged` is the run of `original`.
-    pub(super) fn finish(self, original: &Plan, judged: &CheckedRun) -> MinimizedPlan {
-        let operations = OperationCounts::from_histories(&judged.history, &self.best_run.history);
+    /// Ends the search and returns its result. `checked` is the run of `original`.
+    pub(super) fn finish(self, original: &Plan, checked: &CheckedRun) -> MinimizedPlan {
+        let operations = OperationCounts::from_histories(&checked.history, &self.best_run.history);
         let expect = Some(self.violation.expectation());
         let plan = Plan { expect, ..Arc::unwrap_or_clone(self.best) };
         MinimizedPlan::from_plans(original, plan, operations, (self.runs, !self.has_hit_limit))

@@ -97,7 +97,7 @@ pub struct MinimizeOptions {
 
 impl MinimizeOptions {
     /// How many times slower an event is when an external program handles it.
-    const TIMES_PROGRAM: u64 = 16;
+    const PROGRAM_SLOWDOWN: u64 = 16;
 
     /// Returns the time limit for a search with external programs, some of which start slowly.
     const fn time_limit_for_programs(self) -> Duration {
@@ -106,7 +106,7 @@ impl MinimizeOptions {
 
     /// Scales the event budget down so that a search with external programs takes about as long.
     const fn scaled_for_programs(self) -> Self {
-        Self { events_max: self.events_max / Self::TIMES_PROGRAM, ..self }
+        Self { events_max: self.events_max / Self::PROGRAM_SLOWDOWN, ..self }
     }
 
     /// A small budget for interactive reports. Most searches take less than a second.
@@ -155,14 +155,14 @@ impl fmt::Display for MinimizeError {
 
 impl std::error::Error for MinimizeError {}
 
-/// Minimizes a plan with built-in nodes while preserving the violation in `judged`. Prefers the
+/// Minimizes a plan with built-in nodes while preserving the violation in `checked`. Prefers the
 /// violation that the plan expects, or else the first one. Setting `stop` ends the search early.
 ///
 /// # Errors
 /// If the run violated no guarantee, or cannot be reproduced.
 pub fn minimize(
     plan: &Arc<Plan>,
-    judged: &CheckedRun,
+    checked: &CheckedRun,
     effort: MinimizeOptions,
     stop: &AtomicBool,
 ) -> Result<MinimizedPlan, MinimizeError> {
@@ -170,7 +170,7 @@ pub fn minimize(
         return Err(MinimizeError::Program);
     }
     let effort = if has_program(plan) { effort.scaled_for_programs() } else { effort };
-    let breach = ViolationKind::from_run(plan, judged).ok_or(MinimizeError::NotBroken)?;
+    let breach = ViolationKind::from_run(plan, checked).ok_or(MinimizeError::NotBroken)?;
     if stop.load(Ordering::Relaxed) {
         return Err(MinimizeError::Stopped);
     }
@@ -180,17 +180,17 @@ pub fn minimize(
     let begin =
         |runner| Minimizer::start((plan, runner), breach.clone(), (effort, time_limit), stop);
     let mut trials = match begin(&runners[0]) {
-        Ok(trials) if trials.best_run().hash == judged.hash => trials,
+        Ok(trials) if trials.best_run().hash == checked.hash => trials,
         Ok(_) | Err(MinimizeError::NotRepeated) => begin(&runners[1])?,
         Err(error) => return Err(error),
     };
-    passes::run_passes(&mut trials, effort.scope, judged);
-    Ok(trials.finish(plan, judged))
+    passes::run_passes(&mut trials, effort.scope, checked);
+    Ok(trials.finish(plan, checked))
 }
 
 /// Minimizes the plan of a hunt. Returns the smallest plan and the number of runs.
 pub(crate) fn shrink_for_hunt(
-    (plan, judged): (&Arc<Plan>, &CheckedRun),
+    (plan, checked): (&Arc<Plan>, &CheckedRun),
     breach: &ViolationKind,
     (runner, effort, time_limit): (&Runner, MinimizeOptions, Option<Duration>),
     stop: &AtomicBool,
@@ -200,8 +200,8 @@ pub(crate) fn shrink_for_hunt(
     else {
         return (Arc::clone(plan), 1);
     };
-    passes::run_passes(&mut trials, effort.scope, judged);
-    let MinimizedPlan { plan, runs, .. } = trials.finish(plan, judged);
+    passes::run_passes(&mut trials, effort.scope, checked);
+    let MinimizedPlan { plan, runs, .. } = trials.finish(plan, checked);
     (Arc::new(plan), runs)
 }
 

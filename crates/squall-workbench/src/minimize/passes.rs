@@ -5,19 +5,19 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use squall_check::OpRef;
 use squall_history::{Event, Kind};
-use squall_world::{LATE_DELIVERIES, OpsPlan, Plan};
+use squall_world::{LATE_DELIVERIES_KNOB, OpsPlan, Plan};
 
 use super::Scope;
 use super::minimizer::Minimizer;
 use crate::check::CheckedRun;
-use crate::clients::{ASKS, LOADS};
+use crate::clients::{ASKS, LOADS_KNOB};
 use crate::progress::is_hunt;
 use crate::workloads;
 
-pub(super) fn run_passes(trials: &mut Minimizer<'_>, scope: Scope, judged: &CheckedRun) {
+pub(super) fn run_passes(trials: &mut Minimizer<'_>, scope: Scope, checked: &CheckedRun) {
     match scope {
         Scope::Faults => minimize_faults(trials),
-        Scope::Everything => run_all_passes(trials, judged),
+        Scope::Everything => run_all_passes(trials, checked),
     }
 }
 
@@ -30,8 +30,8 @@ fn minimize_faults(trials: &mut Minimizer<'_>) {
 }
 
 /// Runs all passes, starting with those that make later runs shorter.
-fn run_all_passes(trials: &mut Minimizer<'_>, judged: &CheckedRun) {
-    try_counterexample_only(trials, judged);
+fn run_all_passes(trials: &mut Minimizer<'_>, checked: &CheckedRun) {
+    try_counterexample_only(trials, checked);
     minimize_final_phase(trials);
     minimize_events(trials);
     shorten_main_phase(trials);
@@ -99,17 +99,17 @@ fn minimize_edits(trials: &mut Minimizer<'_>) {
     minimize_list(all, |rest| trials.try_change(|plan| plan.edits = rest.to_vec()));
 }
 
-/// Tries a plan with only the operations that prove the anomaly. `judged` is the run of the current
-/// plan.
-fn try_counterexample_only(trials: &mut Minimizer<'_>, judged: &CheckedRun) {
-    let events = judged.history.events.iter();
+/// Tries a plan with only the operations that prove the anomaly. `checked` is the run of the
+/// current plan.
+fn try_counterexample_only(trials: &mut Minimizer<'_>, checked: &CheckedRun) {
+    let events = checked.history.events.iter();
     let is_slot =
         |event: &&Event| event.kind == Kind::Invoke && event.process.is_client() && !event.is_final;
     // Slots are used in order, so the n-th operation roughly corresponds to the n-th slot.
     let invoked: Vec<u64> = events.filter(is_slot).map(|event| event.index).collect();
     let slots = used_slots(trials.best_plan());
     let slot = |op: &OpRef| slots.get(invoked.binary_search(&op.invoke).ok()?).copied();
-    let Some(anomaly) = trials.violation().anomalies(judged).next() else { return };
+    let Some(anomaly) = trials.violation().anomalies(checked).next() else { return };
     let ops = anomaly.core.as_ref().map_or(&anomaly.ops, |core| &core.ops);
     let proof: BTreeSet<u64> = ops.iter().filter_map(slot).collect();
     let proof: Vec<u64> = proof.into_iter().collect();
@@ -121,13 +121,13 @@ fn try_counterexample_only(trials: &mut Minimizer<'_>, judged: &CheckedRun) {
 /// Removes the final requests and shortens the recovery time, unless they are needed to expose the
 /// violation.
 fn minimize_final_phase(trials: &mut Minimizer<'_>) {
-    let is_asked = |plan: &Plan| plan.knobs.get("progress") == Some(&Value::Bool(true));
-    if is_asked(trials.best_plan()) {
+    let checks_progress = |plan: &Plan| plan.knobs.get("progress") == Some(&Value::Bool(true));
+    if checks_progress(trials.best_plan()) {
         trials.try_change(|plan| drop(plan.knobs.remove("progress")));
     }
     let has_final = workloads::find(&trials.best_plan().workload).is_some_and(|it| it.has_final);
     // In a hunt, a shorter recovery could replace the violation with a false alarm.
-    if (has_final || is_asked(trials.best_plan())) && !is_hunt(trials.best_plan()) {
+    if (has_final || checks_progress(trials.best_plan())) && !is_hunt(trials.best_plan()) {
         let longest = trials.best_plan().phases.recovery_ms;
         let mut shorter = [1_000, 2_000, 5_000].into_iter().filter(|ms| *ms < longest);
         shorter.find(|ms| trials.try_change(|plan| plan.phases.recovery_ms = *ms));
@@ -184,7 +184,7 @@ fn minimize_operations(trials: &mut Minimizer<'_>) {
 
 /// Minimizes manual requests, load changes and late deliveries.
 fn minimize_manual_actions(trials: &mut Minimizer<'_>) {
-    for knob in [ASKS, LOADS, LATE_DELIVERIES] {
+    for knob in [ASKS, LOADS_KNOB, LATE_DELIVERIES_KNOB] {
         if let Some(Value::Array(all)) = trials.best_plan().knobs.get(knob).cloned() {
             minimize_list(all, |rest| {
                 trials.try_change(|plan| drop(plan.knobs.insert(knob.to_owned(), rest.into())))
@@ -205,16 +205,16 @@ fn restrict_to_slots(ops: &mut OpsPlan, slots: &[u64]) {
 /// Reduces the targets and severity of each fault, which makes the run easier to follow.
 fn minimize_fault_targets(trials: &mut Minimizer<'_>) {
     for at in 0..trials.best_plan().events.len() {
-        let word = |trials: &Minimizer<'_>, name: &str| {
+        let param = |trials: &Minimizer<'_>, name: &str| {
             trials.best_plan().events[at].words.get(name).cloned()
         };
-        if let Some(Value::Array(nodes)) = word(trials, "nodes") {
+        if let Some(Value::Array(nodes)) = param(trials, "nodes") {
             minimize_list(nodes, |rest| {
                 !rest.is_empty()
                     && trials.try_change(|plan| set_event_param(plan, at, "nodes", rest.into()))
             });
         }
-        if word(trials, "power") == Some(Value::Bool(true)) {
+        if param(trials, "power") == Some(Value::Bool(true)) {
             trials.try_change(|plan| set_event_param(plan, at, "power", false.into()));
         }
     }
@@ -234,12 +234,12 @@ fn round_times(trials: &mut Minimizer<'_>) {
 }
 
 /// Rounding steps, from coarsest to finest.
-const ROUND: [u64; 6] = [1_000_000, 100_000, 10_000, 1_000, 100, 10];
+const ROUNDING_STEPS: [u64; 6] = [1_000_000, 100_000, 10_000, 1_000, 100, 10];
 
 fn round_number(trials: &mut Minimizer<'_>, number: impl Fn(&mut Plan) -> Option<&mut u64>) {
     let mut plan = trials.best_plan().clone();
     let Some(exact) = number(&mut plan).map(|number| *number) else { return };
-    for step in ROUND.into_iter().filter(|step| *step <= exact) {
+    for step in ROUNDING_STEPS.into_iter().filter(|step| *step <= exact) {
         if exact.is_multiple_of(step) {
             return;
         }

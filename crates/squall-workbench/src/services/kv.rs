@@ -10,7 +10,7 @@ use crate::nodes::kv::Message;
 
 /// A parsed value and its original text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Datum {
+pub(super) struct ParsedValue {
     value: Value,
     text: String,
 }
@@ -25,14 +25,14 @@ pub(super) struct Request {
 #[derive(Clone, Debug)]
 enum KvOperation {
     Read,
-    Write(Datum),
-    Cas { from: Datum, to: Datum, creates: bool },
+    Write(ParsedValue),
+    Cas { from: ParsedValue, to: ParsedValue, creates: bool },
 }
 
 /// The response to a request, and the key's new value if it changes.
-pub(super) type Effect = (Result<Message, Refusal>, Option<Datum>);
+pub(super) type KvOutcome = (Result<Message, Refusal>, Option<ParsedValue>);
 
-impl Datum {
+impl ParsedValue {
     fn parse(text: String, what: &str) -> Result<Self, Refusal> {
         match Value::from_json(&text) {
             Ok(value) => Ok(Self { value, text }),
@@ -47,25 +47,25 @@ impl Request {
         let (key, what) = match message {
             Message::Read { key } => (key, Ok(KvOperation::Read)),
             Message::Write { key, value } => {
-                (key, Datum::parse(value, "the value").map(KvOperation::Write))
+                (key, ParsedValue::parse(value, "the value").map(KvOperation::Write))
             }
             Message::Cas { key, from, to, create: creates } => {
-                let data = Datum::parse(from, "from").and_then(|from| {
-                    Ok(KvOperation::Cas { from, to: Datum::parse(to, "to")?, creates })
+                let data = ParsedValue::parse(from, "from").and_then(|from| {
+                    Ok(KvOperation::Cas { from, to: ParsedValue::parse(to, "to")?, creates })
                 });
                 (key, data)
             }
             Message::ReadOk { .. } | Message::WriteOk | Message::CasOk => return None,
         };
         Some(
-            Datum::parse(key, "the key")
+            ParsedValue::parse(key, "the key")
                 .and_then(|key| Ok(Self { key: key.value, operation: what? })),
         )
     }
 
     /// Evaluates the request against the key's current value.
-    pub(super) fn evaluate(&self, current: Option<&Datum>) -> Effect {
-        let changes = |to: &Datum| (current != Some(to)).then(|| to.clone());
+    pub(super) fn evaluate(&self, current: Option<&ParsedValue>) -> KvOutcome {
+        let changes = |to: &ParsedValue| (current != Some(to)).then(|| to.clone());
         let missing = || refusal(code::KEY_DOES_NOT_EXIST, "key does not exist".to_owned());
         match (&self.operation, current) {
             (KvOperation::Read, Some(datum)) => {

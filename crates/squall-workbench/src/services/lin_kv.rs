@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use squall_history::Value;
 use squall_node::{Ctx, Input, Never, Node, View};
 
-use super::kv::{Datum, Request};
+use super::kv::{ParsedValue, Request};
 use super::send_response;
 use crate::nodes::kv::Message;
 
 /// An unreplicated map, which is trivially linearizable.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LinKv {
-    map: BTreeMap<Value, Datum>,
+    map: BTreeMap<Value, ParsedValue>,
 }
 
 impl Node for LinKv {

@@ -9,17 +9,17 @@ use std::collections::BTreeMap;
 use squall_history::Value;
 use squall_node::{Ctx, Duration, Input, Never, Node, View};
 
-use super::kv::{Datum, Request};
+use super::kv::{ParsedValue, Request};
 use super::send_response;
 use crate::nodes::kv::Message;
 
 /// The default number of replicas.
-pub(super) const REPLICAS: u64 = 5;
+pub(super) const DEFAULT_REPLICAS: u64 = 5;
 /// The gossip interval while the replicas differ.
-const GOSSIP: Duration = Duration::from_millis(50);
+const GOSSIP_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A value with its timestamp and the index of the replica that wrote it, which breaks ties.
-type Version = ((u64, usize), Datum);
+type Version = ((u64, usize), ParsedValue);
 
 /// The state of all replicas.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub(super) struct LwwKv {
 
 /// The gossip timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Gossip;
+pub(super) struct GossipTimer;
 
 impl LwwKv {
     pub(super) fn new(replicas: usize) -> Self {
@@ -41,7 +41,7 @@ impl LwwKv {
         let differ = self.replicas.iter().any(|replica| *replica != self.replicas[0]);
         if differ && !self.is_gossiping {
             self.is_gossiping = true;
-            ctx.arm(GOSSIP, Gossip);
+            ctx.arm(GOSSIP_INTERVAL, GossipTimer);
         }
     }
 
@@ -50,13 +50,13 @@ impl LwwKv {
         let mut random = ctx.random();
         for from in 0..self.replicas.len() {
             let to = random.below(self.replicas.len() as u64);
-            let told = self.replicas[from].clone();
-            let heard =
+            let source = self.replicas[from].clone();
+            let target =
                 &mut self.replicas[usize::try_from(to).expect("a replica index fits in usize")];
-            for (key, version) in told {
-                let is_late = heard.get(&key).is_some_and(|known| known.0 >= version.0);
+            for (key, version) in source {
+                let is_late = target.get(&key).is_some_and(|known| known.0 >= version.0);
                 if !is_late {
-                    heard.insert(key, version);
+                    target.insert(key, version);
                 }
             }
         }
@@ -65,12 +65,12 @@ impl LwwKv {
 
 impl Node for LwwKv {
     type Message = Message;
-    type Timer = Gossip;
+    type Timer = GossipTimer;
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            Input::Timer(Gossip) => {
+            Input::Timer(GossipTimer) => {
                 self.is_gossiping = false;
                 self.gossip(ctx);
             }

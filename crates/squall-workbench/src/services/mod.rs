@@ -76,34 +76,34 @@ pub struct Service {
     pub is_local: bool,
 }
 
-fn default_host<N>(seat: NodeSetup, _: &Plan) -> Box<dyn Host>
+fn default_host<N>(setup: NodeSetup, _: &Plan) -> Box<dyn Host>
 where
     N: Node + Clone + Default + Send + Sync + 'static,
     N::Message: Clone,
 {
-    in_process_host(seat, N::default)
+    in_process_host(setup, N::default)
 }
 
-fn timer_host(seat: NodeSetup, plan: &Plan) -> Box<dyn Host> {
+fn timer_host(setup: NodeSetup, plan: &Plan) -> Box<dyn Host> {
     let is_virtual = plan.clock == ClockKind::Virtual;
-    in_process_host(seat, move || timer::Timer::new(is_virtual))
+    in_process_host(setup, move || timer::TimerService::new(is_virtual))
 }
 
-fn lww_kv_host(seat: NodeSetup, plan: &Plan) -> Box<dyn Host> {
-    let replicas = plan.number_knob("lww_replicas").unwrap_or(lww_kv::REPLICAS);
+fn lww_kv_host(setup: NodeSetup, plan: &Plan) -> Box<dyn Host> {
+    let replicas = plan.number_knob("lww_replicas").unwrap_or(lww_kv::DEFAULT_REPLICAS);
     let replicas = usize::try_from(replicas).unwrap_or(usize::MAX);
-    in_process_host(seat, move || lww_kv::LwwKv::new(replicas))
+    in_process_host(setup, move || lww_kv::LwwKv::new(replicas))
 }
 
 fn in_process_host<N>(
-    seat: NodeSetup,
+    setup: NodeSetup,
     make: impl Fn() -> N + Send + Sync + 'static,
 ) -> Box<dyn Host>
 where
     N: Node + Clone + Send + Sync + 'static,
     N::Message: Clone,
 {
-    seat.into_host(Launcher::cloneable(make))
+    setup.into_host(Launcher::cloneable(make))
 }
 
 /// Sends a key-value service's response or error to a client.

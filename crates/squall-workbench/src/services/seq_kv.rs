@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use squall_history::Value;
 use squall_node::{ActorId, Ctx, Input, Never, Node, View};
 
-use super::kv::{Datum, Request};
+use super::kv::{ParsedValue, Request};
 use super::send_response;
 use crate::nodes::kv::Message;
 
 /// Maximum number of updates by which a client can lag.
-const BEHIND_MAX: u64 = 32;
+const LAG_MAX: u64 = 32;
 
 /// A multi-version map.
 ///
@@ -23,7 +23,7 @@ const BEHIND_MAX: u64 = 32;
 ///   that are no longer visible are removed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeqKv {
-    versions: BTreeMap<Value, Vec<(u64, Datum)>>,
+    versions: BTreeMap<Value, Vec<(u64, ParsedValue)>>,
     latest_version: u64,
     /// The latest state that each client has seen.
     client_versions: BTreeMap<ActorId, u64>,
@@ -31,15 +31,15 @@ pub(super) struct SeqKv {
 
 impl SeqKv {
     /// Returns the value of `key` after `state` updates.
-    fn get_at_version(&self, key: &Value, state: u64) -> Option<&Datum> {
+    fn get_at_version(&self, key: &Value, state: u64) -> Option<&ParsedValue> {
         let versions = self.versions.get(key)?;
         let upto = versions.partition_point(|(change, _)| *change <= state);
         upto.checked_sub(1).map(|last| &versions[last].1)
     }
 
-    fn put(&mut self, key: Value, datum: Datum) {
+    fn put(&mut self, key: Value, datum: ParsedValue) {
         self.latest_version += 1;
-        let oldest = self.latest_version.saturating_sub(BEHIND_MAX);
+        let oldest = self.latest_version.saturating_sub(LAG_MAX);
         let versions = self.versions.entry(key).or_default();
         let unseen = versions.partition_point(|(change, _)| *change <= oldest).saturating_sub(1);
         versions.drain(..unseen);
@@ -57,7 +57,7 @@ impl Node for SeqKv {
         let Some(request) = Request::from_message(body) else { return };
         let answer = request.and_then(|request| {
             let last = self.client_versions.get(&client.actor).copied().unwrap_or(0);
-            let oldest = last.max(self.latest_version.saturating_sub(BEHIND_MAX));
+            let oldest = last.max(self.latest_version.saturating_sub(LAG_MAX));
             let mut state = ctx.random().range(oldest..self.latest_version + 1);
             let (mut answer, mut changed) =
                 request.evaluate(self.get_at_version(&request.key, state));

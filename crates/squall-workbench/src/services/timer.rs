@@ -17,13 +17,13 @@ use squall_node::{
 use squall_workload::decode;
 
 /// Every JSON library represents integers below this value exactly.
-const SAFE_END: u64 = 1 << 53;
+const SAFE_INTEGER_LIMIT: u64 = 1 << 53;
 /// Maximum number of random bytes per request.
 const RANDOM_BYTES_MAX: usize = 1_024;
 
 /// The pending sleeps, and the seed of each node's current incarnation.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Timer {
+pub(super) struct TimerService {
     /// Whether time is virtual.
     is_virtual: bool,
     sleeping: BTreeSet<Sender>,
@@ -33,8 +33,8 @@ pub(super) struct Timer {
 /// A request or response.
 #[derive(Clone, Debug)]
 pub(super) enum Message {
-    Asked(Request),
-    Told(Response),
+    Request(Request),
+    Response(Response),
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -91,9 +91,9 @@ pub(super) enum Response {
     },
 }
 
-const NAMES: [&str; 6] = ["hello", "sleep", "cancel", "now", "random", "seed"];
+const REQUEST_NAMES: [&str; 6] = ["hello", "sleep", "cancel", "now", "random", "seed"];
 
-impl Node for Timer {
+impl Node for TimerService {
     type Message = Message;
     /// The `sleep` request to answer when the timer fires.
     type Timer = Sender;
@@ -101,14 +101,14 @@ impl Node for Timer {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            Input::Message { from, body: Message::Asked(request) } => {
+            Input::Message { from, body: Message::Request(request) } => {
                 if let Some(answer) = self.handle_request(ctx, from, request) {
-                    ctx.reply(from, &Message::Told(answer));
+                    ctx.reply(from, &Message::Response(answer));
                 }
             }
             // A sleep has elapsed, and was not canceled by a request or a kill.
             Input::Timer(sleeper) if self.sleeping.remove(&sleeper) => {
-                ctx.reply(sleeper, &Message::Told(Response::SleepOk { now: now_ms(ctx) }));
+                ctx.reply(sleeper, &Message::Response(Response::SleepOk { now: now_ms(ctx) }));
             }
             // A node has stopped, so discard its seed and timers.
             Input::PeerGone { peer, hint: _ } => {
@@ -120,7 +120,7 @@ impl Node for Timer {
     }
 }
 
-impl Timer {
+impl TimerService {
     pub(super) fn new(is_virtual: bool) -> Self {
         Self { is_virtual, ..Self::default() }
     }
@@ -151,7 +151,7 @@ impl Timer {
             }
             Request::Now => Response::NowOk { ms: now_ms(ctx), wall_ms: ctx.wall() / 1_000_000 },
             Request::Random { bytes: None } => {
-                Response::Number { value: ctx.random().below(SAFE_END) }
+                Response::Number { value: ctx.random().below(SAFE_INTEGER_LIMIT) }
             }
             Request::Random { bytes: Some(count) } => {
                 let mut random = ctx.random();
@@ -167,7 +167,7 @@ impl Timer {
 }
 
 /// Returns the time since the start of the run, in ms.
-fn now_ms(ctx: &Ctx<'_, Timer>) -> u64 {
+fn now_ms(ctx: &Ctx<'_, TimerService>) -> u64 {
     ctx.now().since(Instant::ZERO).as_millis()
 }
 
@@ -175,7 +175,7 @@ impl Request {
     fn validate(self) -> Result<Self, &'static str> {
         match self {
             Self::Hello { v } if v != 1 => Err("v must be 1"),
-            Self::Sleep { ms } if ms > SAFE_END => Err("ms must be at most 2^53"),
+            Self::Sleep { ms } if ms > SAFE_INTEGER_LIMIT => Err("ms must be at most 2^53"),
             Self::Random { bytes: Some(count) } if count > RANDOM_BYTES_MAX => {
                 Err("bytes must be at most 1024")
             }
@@ -187,26 +187,26 @@ impl Request {
 impl Wire for Message {
     fn name(&self) -> Cow<'static, str> {
         Cow::Borrowed(match self {
-            Self::Asked(_) => "asked",
-            Self::Told(Response::HelloOk { .. }) => "hello_ok",
-            Self::Told(Response::SleepOk { .. }) => "sleep_ok",
-            Self::Told(Response::CancelOk { .. }) => "cancel_ok",
-            Self::Told(Response::NowOk { .. }) => "now_ok",
-            Self::Told(Response::Number { .. } | Response::Bytes { .. }) => "random_ok",
-            Self::Told(Response::SeedOk { .. }) => "seed_ok",
+            Self::Request(_) => "asked",
+            Self::Response(Response::HelloOk { .. }) => "hello_ok",
+            Self::Response(Response::SleepOk { .. }) => "sleep_ok",
+            Self::Response(Response::CancelOk { .. }) => "cancel_ok",
+            Self::Response(Response::NowOk { .. }) => "now_ok",
+            Self::Response(Response::Number { .. } | Response::Bytes { .. }) => "random_ok",
+            Self::Response(Response::SeedOk { .. }) => "seed_ok",
         })
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        let Self::Told(answer) = self else { return };
+        let Self::Response(answer) = self else { return };
         serde_json::to_writer(out, answer).expect("every response serializes to JSON");
     }
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
-        if !NAMES.contains(&name) {
+        if !REQUEST_NAMES.contains(&name) {
             return Err(WireError::UnknownName);
         }
         let request = decode::<Request>(body)?.validate();
-        request.map(Self::Asked).map_err(|why| WireError::Malformed(why.to_owned()))
+        request.map(Self::Request).map_err(|why| WireError::Malformed(why.to_owned()))
     }
 }

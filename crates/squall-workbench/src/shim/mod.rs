@@ -20,7 +20,7 @@ use std::{error, fmt};
 use squall_world::{ClockKind, NetworkPlan, Plan, ProcessSpec, SHIM_VARIABLE};
 
 /// The knob that runs a plan's programs with a shim, if they can have one.
-pub const KNOB: &str = "shim";
+pub const SHIM_KNOB: &str = "shim";
 /// The knob that builds Go source with the race detector, for a run in real time.
 pub const RACE_KNOB: &str = "race_detector";
 
@@ -31,7 +31,7 @@ const LATENCY_US_MIN: u64 = 1_000;
 /// How a program is built and started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
-pub enum Mode {
+pub enum LaunchMode {
     /// As it is.
     Plain,
     /// In virtual time, with a shim.
@@ -56,11 +56,11 @@ pub enum ProgramError {
     Interrupted,
 }
 
-impl Mode {
+impl LaunchMode {
     pub(crate) fn from_plan(plan: &Plan) -> Self {
         let is_set = |knob| plan.knobs.get(knob) == Some(&true.into());
         match plan.clock {
-            ClockKind::Virtual if is_set(KNOB) => Self::Shim,
+            ClockKind::Virtual if is_set(SHIM_KNOB) => Self::Shim,
             ClockKind::Wall if is_set(RACE_KNOB) => Self::RaceDetector,
             ClockKind::Virtual | ClockKind::Wall => Self::Plain,
         }
@@ -73,15 +73,15 @@ impl Mode {
 ///
 /// # Errors
 /// If the program cannot be built, or its toolchain does not support `mode`.
-pub fn prepare(mut spec: ProcessSpec, mode: Mode) -> Result<ProcessSpec, ProgramError> {
+pub fn prepare(mut spec: ProcessSpec, mode: LaunchMode) -> Result<ProcessSpec, ProgramError> {
     if go::is_source(&spec.program) {
         spec.program = go::get_or_build_binary(&spec.program, mode)?;
-    } else if mode == Mode::Shim && scripts::is_script(&spec.program) {
+    } else if mode == LaunchMode::Shim && scripts::is_script(&spec.program) {
         scripts::add_shims(&mut spec)?;
     } else {
         return Ok(spec);
     }
-    if mode == Mode::Shim {
+    if mode == LaunchMode::Shim {
         // A node library must act as it does under Maelstrom, and use the runtime's own timers.
         spec.env.retain(|(name, _)| *name != crate::timer_service_env_var().0);
         spec.env.push((SHIM_VARIABLE.into(), "".into()));
@@ -93,7 +93,7 @@ pub fn prepare(mut spec: ProcessSpec, mode: Mode) -> Result<ProcessSpec, Program
 ///
 /// # Errors
 /// If the program cannot be built in `mode`.
-pub fn executable(program: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
+pub fn executable(program: &Path, mode: LaunchMode) -> Result<PathBuf, ProgramError> {
     if go::is_source(program) {
         go::get_or_build_binary(program, mode)
     } else {
@@ -132,7 +132,7 @@ pub fn invalidate_builds(source: &Path) {
 
 /// Returns the plan that the World runs.
 pub(crate) fn with_latency(plan: &Arc<Plan>) -> Arc<Plan> {
-    if Mode::from_plan(plan) != Mode::Shim || plan.network.latency_us > 0 {
+    if LaunchMode::from_plan(plan) != LaunchMode::Shim || plan.network.latency_us > 0 {
         return Arc::clone(plan);
     }
     let network = NetworkPlan { latency_us: LATENCY_US_MIN, ..plan.network };

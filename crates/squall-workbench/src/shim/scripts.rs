@@ -67,10 +67,10 @@ fn is_nodejs(program: &Path) -> bool {
 
 /// Makes Python and Node.js load their shims, whichever the program turns out to use.
 pub(super) fn add_shims(spec: &mut ProcessSpec) -> io::Result<()> {
-    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
-    let dir = match FOLDER.get() {
+    static SHIM_DIR: OnceLock<PathBuf> = OnceLock::new();
+    let dir = match SHIM_DIR.get() {
         Some(dir) => dir.clone(),
-        None => cache::unpack("shims", FILES).map(|it| FOLDER.get_or_init(|| it).clone())?,
+        None => cache::unpack("shims", FILES).map(|it| SHIM_DIR.get_or_init(|| it).clone())?,
     };
     let preload = format!("--require {}", serde_json::json!(dir.join("node/index.cjs")));
     spec.env.extend([

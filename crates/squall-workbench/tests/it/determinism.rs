@@ -153,7 +153,7 @@ fn handler_and_async_styles_send_the_same_messages() {
 }
 
 /// Async nodes, which can be replayed but not forked.
-const ASYNC: [&str; 7] = [
+const ASYNC_NODES: [&str; 7] = [
     "abd-async",
     "files",
     "kafka-naive",
@@ -165,7 +165,7 @@ const ASYNC: [&str; 7] = [
 
 #[test]
 fn whole_workbench_can_be_forked() {
-    for node in NODES.iter().filter(|node| !ASYNC.contains(&node.name)) {
+    for node in NODES.iter().filter(|node| !ASYNC_NODES.contains(&node.name)) {
         let settings = with_faults(&["partition", "kill"], settings(node.name));
         let plan = generate_plan(&settings, 3);
         let mut world = build(&plan).unwrap();

@@ -21,34 +21,34 @@ fn save_run_without_rules(name: &str, node: &str, rule: &[&str]) -> (SavedRunDir
     let settings = Settings { args, ..settings(node) };
     let plan = generate_plan(&with_faults(&["partition"], settings), 2);
     let kept = Store::new(fresh_dir(name)).create_run(&plan.workload, "one").unwrap();
-    let judged = check_run(&plan, run(&plan, Some(kept.create_trace().unwrap())).unwrap());
-    kept.finish(&judged).unwrap();
-    (kept, judged)
+    let checked = check_run(&plan, run(&plan, Some(kept.create_trace().unwrap())).unwrap());
+    kept.finish(&checked).unwrap();
+    (kept, checked)
 }
 
 #[test]
 fn failed_diagram_does_not_affect_the_others() {
-    let (kept, judged) = save_run("pictures-missing", "broadcast");
+    let (kept, checked) = save_run("pictures-missing", "broadcast");
     fs::create_dir(kept.path.join("rate.svg")).unwrap();
-    let missing = kept.write_diagrams(&judged).unwrap_err().to_string();
+    let missing = kept.write_diagrams(&checked).unwrap_err().to_string();
     assert!(missing.starts_with("cannot draw rate.svg: "), "{missing}");
     assert!(kept.path.join("messages.svg").is_file());
     // Without a trace nothing can be drawn, which is reported in a single error.
     fs::remove_file(kept.path.join("trace.jsonl")).unwrap();
-    let missing = kept.write_diagrams(&judged).unwrap_err().to_string();
+    let missing = kept.write_diagrams(&checked).unwrap_err().to_string();
     assert!(missing.starts_with("cannot draw timeline.html, latency-raw.svg, "), "{missing}");
 }
 
 #[test]
 fn each_key_of_a_register_has_its_own_history_and_timeline() {
-    let (kept, judged) = save_run("pictures-keys", "lin-kv");
-    kept.write_diagrams(&judged).unwrap();
+    let (kept, checked) = save_run("pictures-keys", "lin-kv");
+    kept.write_diagrams(&checked).unwrap();
     let dir = kept.path.join("independent/0");
     let part = edn::read(&fs::read(dir.join("history.edn")).unwrap()).unwrap().history;
     let of_key = |event: &&squall_history::Event| {
         event.process.is_client() && event.value.as_pair().unwrap().0.as_int() == Some(0)
     };
-    let count = judged.history.events.iter().filter(of_key).count();
+    let count = checked.history.events.iter().filter(of_key).count();
     assert!(count > 20, "{count} events are too few to tell");
     assert_eq!(part.events.iter().filter(|event| event.process.is_client()).count(), count);
     // The file holds the history of a single register, without keys.
@@ -59,8 +59,8 @@ fn each_key_of_a_register_has_its_own_history_and_timeline() {
 
 #[test]
 fn register_anomalies_are_drawn() {
-    let (kept, judged) = save_run_without_rules("pictures-linear", "lin-kv", &["compare"]);
-    kept.write_diagrams(&judged).unwrap();
+    let (kept, checked) = save_run_without_rules("pictures-linear", "lin-kv", &["compare"]);
+    kept.write_diagrams(&checked).unwrap();
     let keys = fs::read_dir(kept.path.join("independent")).unwrap();
     let files = keys.map(|key| key.unwrap().path().join("linear.svg"));
     let texts: Vec<_> = files.filter_map(|file| fs::read_to_string(file).ok()).collect();
@@ -72,8 +72,8 @@ fn register_anomalies_are_drawn() {
 
 #[test]
 fn logs_are_drawn_as_their_consumers_saw_them() {
-    let (kept, judged) = save_run_without_rules("pictures-logs", "kafka", &["owner"]);
-    kept.write_diagrams(&judged).unwrap();
+    let (kept, checked) = save_run_without_rules("pictures-logs", "kafka", &["owner"]);
+    kept.write_diagrams(&checked).unwrap();
     let lags = ["thread", "key", "thread-key"].map(|by| format!("realtime-lag-{by}.png"));
     for file in lags.iter().map(String::as_str).chain(["unseen.png"]) {
         assert!(fs::read(kept.path.join(file)).unwrap().starts_with(b"\x89PNG"), "{file}");
@@ -86,7 +86,7 @@ fn logs_are_drawn_as_their_consumers_saw_them() {
 }
 
 /// The second transaction observes the first, but the third, which starts later, does not.
-const STALE: &str = r#"{"type":"invoke","process":0,"f":"txn","value":[["append","x",1]]}
+const STALE_READ: &str = r#"{"type":"invoke","process":0,"f":"txn","value":[["append","x",1]]}
 {"type":"ok","process":0,"f":"txn","value":[["append","x",1]]}
 {"type":"invoke","process":1,"f":"txn","value":[["r","x",null]]}
 {"type":"ok","process":1,"f":"txn","value":[["r","x",[1]]]}
@@ -95,10 +95,10 @@ const STALE: &str = r#"{"type":"invoke","process":0,"f":"txn","value":[["append"
 
 #[test]
 fn cycle_is_explained_in_elle_format() {
-    let (kept, mut judged) = save_run("pictures-elle", "echo");
-    let history = jsonl::read(STALE.as_bytes()).unwrap().history;
-    judged.promises[0].1 = isolation::list_append(&history, &Options::strict_serializable());
-    kept.write_diagrams(&judged).unwrap();
+    let (kept, mut checked) = save_run("pictures-elle", "echo");
+    let history = jsonl::read(STALE_READ.as_bytes()).unwrap().history;
+    checked.promises[0].1 = isolation::list_append(&history, &Options::strict_serializable());
+    kept.write_diagrams(&checked).unwrap();
     let file = kept.path.join("elle/G-single-item-realtime.txt");
     let expected = r#"Let:
   T1 = {:index 1, :time 0, :type :ok, :process 0, :f :txn, :value [["append" "x" 1]]}
@@ -114,7 +114,7 @@ Then:
 }
 
 /// Two transactions that read the same list in different orders.
-const TORN: &str = r#"
+const INCOMPATIBLE_ORDER: &str = r#"
 {"type":"invoke","process":0,"f":"txn","value":[["append","x",1],["append","x",2]]}
 {"type":"ok","process":0,"f":"txn","value":[["append","x",1],["append","x",2]]}
 {"type":"invoke","process":1,"f":"txn","value":[["r","x",null]]}
@@ -124,18 +124,18 @@ const TORN: &str = r#"
 
 #[test]
 fn incompatible_orders_are_drawn() {
-    let (kept, mut judged) = save_run("pictures-orders", "echo");
-    let history = jsonl::read(TORN.trim().as_bytes()).unwrap().history;
-    judged.promises[0].1 = isolation::list_append(&history, &Options::strict_serializable());
-    kept.write_diagrams(&judged).unwrap();
+    let (kept, mut checked) = save_run("pictures-orders", "echo");
+    let history = jsonl::read(INCOMPATIBLE_ORDER.trim().as_bytes()).unwrap().history;
+    checked.promises[0].1 = isolation::list_append(&history, &Options::strict_serializable());
+    kept.write_diagrams(&checked).unwrap();
     let picture = fs::read_to_string(kept.path.join("elle/incompatible-order/x.svg")).unwrap();
     assert!(picture.contains("elements read, by position") && picture.contains("process 2"));
 }
 
 #[test]
 fn raft_messages_are_drawn_with_name_and_term() {
-    let (kept, judged) = save_run("pictures-raft", "raft");
-    kept.write_diagrams(&judged).unwrap();
+    let (kept, checked) = save_run("pictures-raft", "raft");
+    kept.write_diagrams(&checked).unwrap();
     let [trace, picture] = ["trace.jsonl", "messages.svg"]
         .map(|file| fs::read_to_string(kept.path.join(file)).unwrap());
     assert!(trace.contains(r#""text":"append, term 1, 1 entry"#), "a text beside the bytes");
@@ -148,7 +148,7 @@ fn raft_messages_are_drawn_with_name_and_term() {
         _ => format!("{line}\n"),
     });
     fs::write(kept.path.join("trace.jsonl"), texts.collect::<String>()).unwrap();
-    kept.write_diagrams(&judged).unwrap();
+    kept.write_diagrams(&checked).unwrap();
     let picture = fs::read_to_string(kept.path.join("messages.svg")).unwrap();
     assert!(picture.contains("append, ") && picture.contains(" bytes"), "its size is shown");
     assert!(!picture.contains("b64") && !picture.contains("term 1, 1 entry"));

@@ -31,9 +31,9 @@ fn partitioning_a_single_node_cluster_excuses_no_failures() {
 
 #[test]
 fn run_is_not_exercised_if_no_fault_took_effect() {
-    let judged = run_and_check(&generate_plan(&single_node_settings("echo"), 1));
-    assert_eq!(judged.word.as_str(), "not exercised");
-    let (_, outcome) = judged.promises.last().unwrap();
+    let checked = run_and_check(&generate_plan(&single_node_settings("echo"), 1));
+    assert_eq!(checked.word.as_str(), "not exercised");
+    let (_, outcome) = checked.promises.last().unwrap();
     let reason = outcome.reason.as_ref().unwrap();
     assert_eq!(reason.text, "no fault took effect: partition");
     assert!(reason.how_to_decide.contains("--node-count"), "{}", reason.how_to_decide);
@@ -54,10 +54,10 @@ fn requests_fail_instead_of_hanging_when_disks_stall() {
     let mut plan = (*generate_plan(&settings, 1)).clone();
     let stall = json!({ "kind": "stall", "nodes": ["n0", "n1", "n2"] });
     plan.events = vec![fault_event(1, (2, 60), "disk", stall)];
-    let judged = run_and_check(&plan.into());
-    let given_up = judged.goals.get("replica: a leader gives up on a command");
-    assert!(given_up.is_some_and(|&count| count > 0), "{:?}", judged.goals);
-    let ends = judged.history.events.iter().filter(|event| event.error.is_some());
+    let checked = run_and_check(&plan.into());
+    let given_up = checked.goals.get("replica: a leader gives up on a command");
+    assert!(given_up.is_some_and(|&count| count > 0), "{:?}", checked.goals);
+    let ends = checked.history.events.iter().filter(|event| event.error.is_some());
     let told: Vec<String> = ends.map(|event| event.error.as_ref().unwrap().to_edn()).collect();
     assert!(told.iter().any(|why| why.contains("too few members")), "{told:#?}");
 }
@@ -74,10 +74,10 @@ fn only_faults_that_take_effect_are_counted() {
         fault_event(3, (5, 1), "kill", kill(&[])),
         fault_event(4, (7, 1), "kill", kill(&["n1"])),
     ];
-    let judged = run_and_check(&plan.into());
-    assert_eq!(judged.word.as_str(), "held");
+    let checked = run_and_check(&plan.into());
+    assert_eq!(checked.word.as_str(), "held");
     let counts = [("partition".to_owned(), 1), ("kill".to_owned(), 1)];
-    assert_eq!(judged.faults, BTreeMap::from(counts));
+    assert_eq!(checked.faults, BTreeMap::from(counts));
 }
 
 #[test]
@@ -104,11 +104,11 @@ fn effects_of_an_edit_are_not_blamed_on_the_node() {
         serde_json::from_value(json!({ "drop": which })).unwrap()
     };
     plan.edits = (0..10).map(edit).collect();
-    let judged = run_and_check(&plan.into());
-    let lost = judged.faults["edit"];
-    assert!(lost >= 1 && judged.unmet.len() as u64 == 10 - lost, "{:?}", judged.unmet);
-    let timeouts = judged.history.events.iter().filter(|event| event.error.is_some()).count();
+    let checked = run_and_check(&plan.into());
+    let lost = checked.faults["edit"];
+    assert!(lost >= 1 && checked.unmet.len() as u64 == 10 - lost, "{:?}", checked.unmet);
+    let timeouts = checked.history.events.iter().filter(|event| event.error.is_some()).count();
     assert_eq!(timeouts as u64, lost);
-    assert!(judged.findings.is_empty(), "{:?}", judged.findings);
-    assert_eq!(judged.word.as_str(), "held");
+    assert!(checked.findings.is_empty(), "{:?}", checked.findings);
+    assert_eq!(checked.word.as_str(), "held");
 }

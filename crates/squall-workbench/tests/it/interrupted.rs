@@ -24,15 +24,15 @@ fn in_flight_operations_do_not_count_against_a_node() {
             world.doorbell().stop();
             let report = world.run_to_completion();
             assert_eq!(report.end, End::Interrupted);
-            let judged = check_run(&plan, report);
-            let broken = judged.promises.iter().find(|(_, it)| it.verdict == Verdict::Broken);
+            let checked = check_run(&plan, report);
+            let broken = checked.promises.iter().find(|(_, it)| it.verdict == Verdict::Broken);
             assert!(broken.is_none(), "{} after {stop_ms} ms: {broken:#?}", node.name);
-            assert_eq!(judged.word, RunVerdict::Unknown, "{} after {stop_ms} ms", node.name);
+            assert_eq!(checked.word, RunVerdict::Unknown, "{} after {stop_ms} ms", node.name);
             // A checker that sees only the history must not report a violation either, provided the
             // node has the default consistency model.
-            let checker = checkers::guess(&judged.history).filter(|_| node.model.is_none());
+            let checker = checkers::guess(&checked.history).filter(|_| node.model.is_none());
             let Some(checker) = checker else { continue };
-            let alone = (checker.check)(&judged.history, &CheckSettings::standard());
+            let alone = (checker.check)(&checked.history, &CheckSettings::standard());
             let verdict = alone.verdict;
             assert_ne!(verdict, Verdict::Broken, "{} after {stop_ms} ms: {alone:#?}", node.name);
         }

@@ -20,12 +20,12 @@ fn groups_move_to_a_new_key_at_the_process_limit() {
         settings.concurrency = 2 * nodes * groups;
         settings.time_limit_ms = 30_000;
         settings.rate_millionths = 60_000_000;
-        let judged = run_and_check(&generate_plan(&settings, 7));
+        let checked = run_and_check(&generate_plan(&settings, 7));
         let mut processes: BTreeMap<i64, BTreeSet<u64>> = BTreeMap::new();
         let mut keys_of_group: BTreeMap<u64, Vec<i64>> = BTreeMap::new();
         let mut functions: BTreeMap<(u64, &str), u64> = BTreeMap::new();
         let invoked = |event: &&Event| event.process.is_client() && event.kind == Kind::Invoke;
-        for event in judged.history.events.iter().filter(invoked) {
+        for event in checked.history.events.iter().filter(invoked) {
             let worker = process_number(event) % settings.concurrency;
             let group = worker / (2 * nodes);
             let key = event.value.as_list().unwrap()[0].as_int().unwrap();
@@ -58,8 +58,8 @@ fn groups_move_to_a_new_key_at_the_process_limit() {
 fn every_value_is_broadcast_once() {
     for seed in 0..20 {
         let settings = with_faults(&["partition", "kill"], settings("broadcast"));
-        let judged = run_and_check(&generate_plan(&settings, seed));
-        let told = judged
+        let checked = run_and_check(&generate_plan(&settings, seed));
+        let told = checked
             .history
             .events
             .iter()
@@ -73,8 +73,8 @@ fn every_value_is_broadcast_once() {
 #[test]
 fn register_without_cas_receives_no_cas_requests() {
     let count = |node: &str, f: &str| {
-        let judged = run_and_check(&generate_plan(&settings(node), 3));
-        judged.history.events.iter().filter(|event| event.f == f).count()
+        let checked = run_and_check(&generate_plan(&settings(node), 3));
+        checked.history.events.iter().filter(|event| event.f == f).count()
     };
     assert_eq!(count("abd", "cas"), 0);
     assert!(count("abd", "write") > 50 && count("abd", "read") > 50);

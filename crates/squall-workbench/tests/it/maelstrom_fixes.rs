@@ -86,10 +86,10 @@ fn seq_kv_is_monotonic_however_far_a_client_lags() {
 fn replicas_that_never_converge_are_reported() {
     // With a latency longer than the run, no message ever arrives.
     let note = |latency_ms: u64| {
-        let judged =
+        let checked =
             run_and_check(&generate_plan(&Settings { latency_ms, ..settings("local-txn") }, 1));
-        assert_eq!(judged.word, RunVerdict::Held);
-        judged.results.get("workload").unwrap().to_json()
+        assert_eq!(checked.word, RunVerdict::Held);
+        checked.results.get("workload").unwrap().to_json()
     };
     assert!(!note(0).contains("never converged"));
     assert!(note(1_000_000).contains("never converged"));

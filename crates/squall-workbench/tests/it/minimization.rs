@@ -24,15 +24,15 @@ fn run_with_stale_reads() -> (Arc<Plan>, CheckedRun) {
     let settings = without_rule("ask", with_faults(&["partition", "kill"], settings("lin-kv")));
     let plans = (0..20).map(|seed| generate_plan(&settings, seed));
     let mut runs = plans.map(|plan| (plan.clone(), run_and_check(&plan)));
-    runs.find(|(_, judged)| judged.word == RunVerdict::Broken).expect("a seed that is broken")
+    runs.find(|(_, checked)| checked.word == RunVerdict::Broken).expect("a seed that is broken")
 }
 
-fn minimize_plan(plan: &Arc<Plan>, judged: &CheckedRun, effort: MinimizeOptions) -> MinimizedPlan {
-    minimize(plan, judged, effort, &AtomicBool::new(false)).expect("a broken run")
+fn minimize_plan(plan: &Arc<Plan>, checked: &CheckedRun, effort: MinimizeOptions) -> MinimizedPlan {
+    minimize(plan, checked, effort, &AtomicBool::new(false)).expect("a broken run")
 }
 
-fn violated_guarantee(judged: &CheckedRun) -> Option<&str> {
-    let mut broken = judged.promises.iter().filter(|(_, it)| !it.anomalies.is_empty());
+fn violated_guarantee(checked: &CheckedRun) -> Option<&str> {
+    let mut broken = checked.promises.iter().filter(|(_, it)| !it.anomalies.is_empty());
     broken.next().map(|(name, _)| *name)
 }
 
@@ -85,9 +85,9 @@ fn most_bugs_need_at_most_two_faults_and_six_operations() {
         }
         let plans = (0..5).map(|seed| generate_plan(&mistake.tests[0], seed));
         let mut runs = plans.map(|plan| (plan.clone(), run_and_check(&plan)));
-        let broken = runs.find(|(_, judged)| judged.word == RunVerdict::Broken);
-        let (plan, judged) = broken.unwrap_or_else(|| panic!("{} is not missed", mistake.rule));
-        let found = minimize_plan(&plan, &judged, MinimizeOptions::BRIEF);
+        let broken = runs.find(|(_, checked)| checked.word == RunVerdict::Broken);
+        let (plan, checked) = broken.unwrap_or_else(|| panic!("{} is not missed", mistake.rule));
+        let found = minimize_plan(&plan, &checked, MinimizeOptions::BRIEF);
         println!("{} without {}: {:?}", mistake.node, mistake.rule, found.operations);
         needed.push((found.remaining_faults().count(), found.operations.needed));
     }
@@ -98,8 +98,8 @@ fn most_bugs_need_at_most_two_faults_and_six_operations() {
 
 #[test]
 fn minimization_is_deterministic() {
-    let (plan, judged) = run_with_stale_reads();
-    let [one, other] = [(); 2].map(|()| minimize_plan(&plan, &judged, MinimizeOptions::BRIEF));
+    let (plan, checked) = run_with_stale_reads();
+    let [one, other] = [(); 2].map(|()| minimize_plan(&plan, &checked, MinimizeOptions::BRIEF));
     assert_eq!(one, other);
 }
 
@@ -171,8 +171,8 @@ fn a_lost_message_may_be_all_that_is_needed() {
 
 #[test]
 fn failure_to_minimize_is_explained() {
-    let error = |plan: &Arc<Plan>, judged: &CheckedRun, effort: MinimizeOptions| {
-        minimize(plan, judged, effort, &AtomicBool::new(false)).expect_err("no smaller plan")
+    let error = |plan: &Arc<Plan>, checked: &CheckedRun, effort: MinimizeOptions| {
+        minimize(plan, checked, effort, &AtomicBool::new(false)).expect_err("no smaller plan")
     };
     let held = generate_plan(&settings("echo"), 1);
     assert_eq!(

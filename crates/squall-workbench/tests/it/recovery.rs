@@ -16,11 +16,11 @@ fn correct_nodes_are_not_blamed_when_the_run_is_too_short() {
     for node in ["broadcast", "g-set", "g-counter", "pn-counter", "raft", "raft-txn", "local-txn"] {
         let mut idle = 0;
         for (seed, recovery_ms) in (0..15).flat_map(|seed| [(seed, 0), (seed, 1_000)]) {
-            let judged =
+            let checked =
                 run_and_check(&generate_plan(&short_recovery_settings(node, recovery_ms), seed));
-            let told = (judged.word, judged.explain_verdict());
-            assert!(judged.word <= RunVerdict::NotExercised, "{node}, seed {seed}: {told:?}");
-            idle += u32::from(judged.word == RunVerdict::NotExercised);
+            let told = (checked.word, checked.explain_verdict());
+            assert!(checked.word <= RunVerdict::NotExercised, "{node}, seed {seed}: {told:?}");
+            idle += u32::from(checked.word == RunVerdict::NotExercised);
         }
         println!("{node}: {idle} of 30 runs were too short");
     }
@@ -31,8 +31,8 @@ fn faulty_node_is_detected_given_enough_recovery_time() {
     let without = |recovery_ms| {
         let args = vec!["--without".to_owned(), "push-again".to_owned()];
         let settings = Settings { args, ..short_recovery_settings("broadcast", recovery_ms) };
-        let judged = (0..15).map(|seed| run_and_check(&generate_plan(&settings, seed)));
-        let said = judged.flat_map(|judged| judged.promises).find(|(_, outcome)| {
+        let checked = (0..15).map(|seed| run_and_check(&generate_plan(&settings, seed)));
+        let said = checked.flat_map(|checked| checked.promises).find(|(_, outcome)| {
             outcome.reason.as_ref().is_some_and(|reason| reason.text.contains("in transit"))
                 || !outcome.anomalies.is_empty()
         });

@@ -136,11 +136,11 @@ fn run_log_node(functions: &'static [&'static str], answers_max: u64) -> Scripte
     })
 }
 
-const LOG: [&str; 4] = ["send", "poll", "commit_offsets", "list_committed_offsets"];
+const LOG_FUNCTIONS: [&str; 4] = ["send", "poll", "commit_offsets", "list_committed_offsets"];
 
 #[test]
 fn unanswered_log_request_type_is_reported() {
-    assert_eq!(run_log_node(&LOG, u64::MAX).checked.word, RunVerdict::Held);
+    assert_eq!(run_log_node(&LOG_FUNCTIONS, u64::MAX).checked.word, RunVerdict::Held);
     for (functions, missing) in [
         (&["send", "poll", "commit_offsets"], "list_committed_offsets"),
         (&["send", "poll", "list_committed_offsets"], "commit_offsets"),
@@ -167,7 +167,7 @@ fn unresponsive_log_is_reported_and_the_run_ends() {
     // The main phase, the recovery period, a ten-second grace period and the request timeouts.
     let ends_by_ns = (15_000 + 100 + 10_000 + 4 * 1_000) * 1_000_000;
     for (answers, told) in [(1, "send got no reply"), (400, "the node stopped responding at")] {
-        let lied = run_log_node(&LOG, answers);
+        let lied = run_log_node(&LOG_FUNCTIONS, answers);
         assert!(lied.checked.last.0 <= ends_by_ns, "{} ns", lied.checked.last.0);
         assert!(
             lied.finding_messages().iter().any(|what| what.starts_with(told)),

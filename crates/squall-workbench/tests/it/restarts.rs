@@ -25,7 +25,7 @@ struct SlowStartingNode {
     ignores_requests: bool,
 }
 
-const STARTS_IN: Duration = Duration::from_millis(300);
+const STARTUP_DELAY: Duration = Duration::from_millis(300);
 
 impl SlowStartingNode {
     fn reply(&self, at: Moment, to: ActorId, id: u64, name: &str, rest: &str) -> Output {
@@ -56,7 +56,7 @@ impl Host for SlowStartingNode {
                 out.list.push(Output::Arm {
                     actor: self.me,
                     token: Token(u64::from(self.incarnation)),
-                    after: STARTS_IN,
+                    after: STARTUP_DELAY,
                     lineage: Lineage(1),
                     name: None,
                 });
@@ -135,9 +135,9 @@ fn plan_with_kills(node: &str, kills: Vec<EventPlan>) -> Arc<Plan> {
 }
 
 /// Returns the verdict and the findings about the nodes.
-fn verdict_and_findings(judged: &CheckedRun) -> (&'static str, Vec<String>) {
-    let findings = judged.findings.iter().map(|(finding, _)| finding.to_string());
-    (judged.word.as_str(), findings.collect())
+fn verdict_and_findings(checked: &CheckedRun) -> (&'static str, Vec<String>) {
+    let findings = checked.findings.iter().map(|(finding, _)| finding.to_string());
+    (checked.word.as_str(), findings.collect())
 }
 
 #[test]
@@ -182,10 +182,10 @@ fn failed_restart_does_not_hide_a_violation() {
         is_constant: true,
         ..SlowStartingNode::default()
     };
-    let judged = run_and_check(&plan, &constant);
-    assert_eq!(judged.promises[0].1.verdict.as_str(), "broken", "an id was given twice");
-    assert_eq!(judged.word.as_str(), "broken");
-    assert_eq!(judged.findings[0].0.code, "SQ03", "and what is wrong with the node is told");
+    let checked = run_and_check(&plan, &constant);
+    assert_eq!(checked.promises[0].1.verdict.as_str(), "broken", "an id was given twice");
+    assert_eq!(checked.word.as_str(), "broken");
+    assert_eq!(checked.findings[0].0.code, "SQ03", "and what is wrong with the node is told");
     let right = SlowStartingNode { hanging_incarnations, ..SlowStartingNode::default() };
     assert_eq!(run_and_check(&plan, &right).word.as_str(), "node error");
     // An assertion also counts as a guarantee.

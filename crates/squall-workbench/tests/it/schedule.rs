@@ -11,12 +11,12 @@ use squall_world::{EventPlan, Plan, node_id};
 use crate::fixture::{generate_plan, run_and_check, settings, with_faults, with_nodes};
 
 /// A plan made by the released generator 1.
-const GENERATOR_1: &str = include_str!("generator_1.json");
+const GENERATOR_1_PLAN: &str = include_str!("generator_1.json");
 
 #[test]
 fn generator_1_plan_still_replays() {
-    let plan = Arc::new(Plan::parse(GENERATOR_1).unwrap());
-    assert_eq!(plan.to_json(), GENERATOR_1);
+    let plan = Arc::new(Plan::parse(GENERATOR_1_PLAN).unwrap());
+    assert_eq!(plan.to_json(), GENERATOR_1_PLAN);
     let run = run_and_check(&plan);
     assert_eq!(
         (run.word, run.hash),
@@ -26,7 +26,7 @@ fn generator_1_plan_still_replays() {
 
 #[test]
 fn explicit_interval_yields_the_same_plan_as_generator_1() {
-    let kept = Plan::parse(GENERATOR_1).unwrap();
+    let kept = Plan::parse(GENERATOR_1_PLAN).unwrap();
     let settings = with_nodes(3, with_faults(&["partition", "kill"], settings("txn-list-append")));
     let plan = generate_plan(&Settings { latency_ms: 5, ..settings }, 1);
     assert_eq!(Plan { generator: 1, ..(*plan).clone() }, kept);

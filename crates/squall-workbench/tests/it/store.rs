@@ -27,9 +27,9 @@ fn save_run(kept: &SavedRunDir, seed: u64) {
     let plan = generate_plan(&with_faults(&["partition", "kill"], settings("broadcast")), seed);
     kept.write_plan(&plan).unwrap();
     let report = run(&plan, Some(kept.create_trace().unwrap())).unwrap();
-    let judged = check_run(&plan, report);
-    kept.finish(&judged).unwrap();
-    kept.write_diagrams(&judged).unwrap();
+    let checked = check_run(&plan, report);
+    kept.finish(&checked).unwrap();
+    kept.write_diagrams(&checked).unwrap();
 }
 
 #[test]

@@ -97,8 +97,8 @@ fn slow_links_cause_no_violations() {
     ] {
         let settings = Settings { latency_ms, time_limit_ms: 60_000, ..settings(node) };
         for dist in [Shape::Constant, Shape::Exponential] {
-            let judged = run_and_check(&generate_plan(&Settings { dist, ..settings.clone() }, 1));
-            let word = judged.word.as_str();
+            let checked = run_and_check(&generate_plan(&Settings { dist, ..settings.clone() }, 1));
+            let word = checked.word.as_str();
             assert_eq!(word, "held", "{node} at {latency_ms} ms, {}", dist.name());
         }
     }

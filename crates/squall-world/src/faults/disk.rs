@@ -23,28 +23,28 @@ pub(super) const DISK: Fault = Fault {
     ..DISK_DEFAULTS
 };
 
-pub(super) const LATENT: Fault = Fault {
+pub(super) const DISK_LATENT: Fault = Fault {
     name: "disk-latent",
     help: "makes a disk sector unreadable on a minority of nodes",
     load: |words, of| parse_disk_fault(words, of, DiskFault::Unreadable),
     ..DISK_DEFAULTS
 };
 
-pub(super) const ROT: Fault = Fault {
+pub(super) const DISK_ROT: Fault = Fault {
     name: "disk-rot",
     help: "flips a bit on the disks of a minority of nodes",
     load: |words, of| parse_disk_fault(words, of, DiskFault::Rotten),
     ..DISK_DEFAULTS
 };
 
-pub(super) const MISDIRECT: Fault = Fault {
+pub(super) const DISK_MISDIRECT: Fault = Fault {
     name: "disk-misdirect",
     help: "sends a write to the wrong sector on a minority of nodes",
     load: |words, of| parse_disk_fault(words, of, DiskFault::Misdirected),
     ..DISK_DEFAULTS
 };
 
-pub(super) const META: Fault = Fault {
+pub(super) const DISK_META: Fault = Fault {
     name: "disk-meta",
     help: "erases the first sector of a file on a minority of nodes",
     load: |words, of| parse_disk_fault(words, of, DiskFault::Headless),
@@ -78,7 +78,7 @@ const DISK_DEFAULTS: Fault = Fault {
 };
 
 /// Maximum free space left on a disk that is made full.
-const LEFT_BYTES_MAX: u64 = 20_000;
+const FREE_BYTES_MAX: u64 = 20_000;
 
 fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     let (_, targets) = draw_node_subset(random, nodes);
@@ -87,7 +87,7 @@ fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     let mut words = json!({ "kind": kind, "nodes": targets });
     match kind {
         "slow" => words["by_us"] = json!([5_000, 205_000]),
-        "full" => words["bytes"] = json!(random.below(LEFT_BYTES_MAX)),
+        "full" => words["bytes"] = json!(random.below(FREE_BYTES_MAX)),
         _ => {}
     }
     words
@@ -126,8 +126,8 @@ fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, Strin
 fn parse_disk_fault(
     words: &Value,
     of: ActorLookup<'_>,
-    harm: DiskFault,
+    fault: DiskFault,
 ) -> Result<FaultAction, String> {
     let nodes = resolve_actors(&words["nodes"], of)?;
-    Ok(FaultAction::Disk { nodes, trouble: DiskFailureMode::Harm(harm) })
+    Ok(FaultAction::Disk { nodes, trouble: DiskFailureMode::Harm(fault) })
 }

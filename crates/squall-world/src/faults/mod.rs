@@ -39,10 +39,10 @@ pub const FAULTS: &[Fault] = &[
     network::REORDER,
     clock::CLOCK_SKEW,
     disk::DISK,
-    disk::LATENT,
-    disk::ROT,
-    disk::MISDIRECT,
-    disk::META,
+    disk::DISK_LATENT,
+    disk::DISK_ROT,
+    disk::DISK_MISDIRECT,
+    disk::DISK_META,
     torn_write::TORN_WRITE,
 ];
 
@@ -122,8 +122,8 @@ impl DiskFailureMode {
     /// lying syncs, and slow operations or short reads are not a reason. A full disk can be one,
     /// because a node that cannot persist its next promise cannot make progress.
     pub(crate) const fn justifies_halt(self) -> bool {
-        let Self::Harm(harm) = self else { return false };
-        !matches!(harm, DiskFault::LyingSyncs | DiskFault::ShortReads)
+        let Self::Harm(fault) = self else { return false };
+        !matches!(fault, DiskFault::LyingSyncs | DiskFault::ShortReads)
     }
 }
 
@@ -151,7 +151,7 @@ pub enum NetworkFaultEffect {
     Delay,
 }
 
-const DOMAIN_DISTURB: u64 = 0x6469_7374_7572_0001;
+const DOMAIN_NETWORK_FAULT: u64 = 0x6469_7374_7572_0001;
 
 impl NetworkFault {
     /// Returns the extra delay of the message with this lineage, or of its copy. Returns `None` if
@@ -165,7 +165,7 @@ impl NetworkFault {
         if src == dest || !self.nodes.contains(&src) && !self.nodes.contains(&dest) {
             return None;
         }
-        let key = draw_key(seed, DOMAIN_DISTURB, fault, lineage.0);
+        let key = draw_key(seed, DOMAIN_NETWORK_FAULT, fault, lineage.0);
         let [min, max] = self.by_ns;
         let late = min + scale(random_word(key, 1, 0), max - min + 1);
         (scale(random_word(key, 0, 0), 1_000_000) < self.ppm).then_some(late)

@@ -18,9 +18,9 @@ pub(super) const DROP: Fault = Fault {
     help: "drops some messages between nodes",
     ops: ("start-drop", "stop-drop"),
     words: &["kind", "nodes", "ppm"],
-    draw: |random, nodes| draw_affected(random, nodes, None),
+    draw: |random, nodes| draw_scope(random, nodes, None),
     load: |words, of| parse_action(words, of, NetworkFaultEffect::Loss),
-    ..DISTURBANCE
+    ..NETWORK_DEFAULTS
 };
 
 pub(super) const DUP: Fault = Fault {
@@ -30,10 +30,10 @@ pub(super) const DUP: Fault = Fault {
     draw: |random, nodes| {
         // Most copies arrive soon, but some arrive long after the original has been forgotten.
         let late = if random.below(8) == 0 { [1_000 * MS, 60_000 * MS] } else { [MS, 300 * MS] };
-        draw_affected(random, nodes, Some(late))
+        draw_scope(random, nodes, Some(late))
     },
     load: |words, of| parse_action(words, of, NetworkFaultEffect::Copy),
-    ..DISTURBANCE
+    ..NETWORK_DEFAULTS
 };
 
 pub(super) const DELAY: Fault = Fault {
@@ -43,27 +43,27 @@ pub(super) const DELAY: Fault = Fault {
     draw: |random, nodes| {
         let mean = random.pick(&[5, 20, 100, 400]).copied().unwrap_or(5) * MS;
         let by = if random.below(2) == 0 { [mean, mean] } else { [0, 2 * mean] };
-        let mut words = draw_affected(random, nodes, Some(by));
+        let mut words = draw_scope(random, nodes, Some(by));
         words["ppm"] = json!(ALL_PPM);
         words
     },
     load: |words, of| parse_action(words, of, NetworkFaultEffect::Delay),
-    ..DISTURBANCE
+    ..NETWORK_DEFAULTS
 };
 
 pub(super) const REORDER: Fault = Fault {
     name: "reorder",
     help: "delays some messages between nodes so that later ones overtake them",
     ops: ("start-reorder", "stop-reorder"),
-    draw: |random, nodes| draw_affected(random, nodes, Some([20 * MS, 220 * MS])),
+    draw: |random, nodes| draw_scope(random, nodes, Some([20 * MS, 220 * MS])),
     load: |words, of| parse_action(words, of, NetworkFaultEffect::Delay),
-    ..DISTURBANCE
+    ..NETWORK_DEFAULTS
 };
 
 const ALL_PPM: u64 = 1_000_000;
 
 /// The defaults shared by all four faults.
-const DISTURBANCE: Fault = Fault {
+const NETWORK_DEFAULTS: Fault = Fault {
     name: "",
     help: "",
     ops: ("", ""),
@@ -77,7 +77,7 @@ const DISTURBANCE: Fault = Fault {
 
 /// Draws the affected nodes (all of them, half of the time) and the affected fraction of messages
 /// (5% to 45%).
-fn draw_affected(random: &mut Random, nodes: &[String], by_us: Option<[u64; 2]>) -> Value {
+fn draw_scope(random: &mut Random, nodes: &[String], by_us: Option<[u64; 2]>) -> Value {
     let ppm = random.pick(&[50_000, 100_000, 200_000, 300_000, 450_000]).copied();
     let (kind, targets) = if random.below(2) == 0 {
         ("all", nodes.to_vec())

@@ -166,7 +166,7 @@ impl<D: DynDriver> DriverHost<D> {
         }
     }
 
-    fn finding(&self, code: &'static str, raw: &str, what: String, help: &str) -> Finding {
+    fn build_finding(&self, code: &'static str, raw: &str, what: String, help: &str) -> Finding {
         Finding {
             code,
             node: self.roster.name(self.me).unwrap_or("?").to_owned(),
@@ -187,7 +187,7 @@ impl<D: DynDriver> DriverHost<D> {
         let what = format!("the node panicked: {text}");
         let help =
             "a panic stops the node like a crash; the trace shows the input that it was handling";
-        let finding = Some(self.finding("SQ06", &text, what.clone(), help));
+        let finding = Some(self.build_finding("SQ06", &text, what.clone(), help));
         out.list.push(Output::Line(Line { actor: self.actor, text: what, finding }));
         out.list.push(Output::Exit { actor: self.actor, status: "panicked".to_owned() });
     }
@@ -300,8 +300,8 @@ impl<D: DynDriver + 'static> Host for DriverHost<D> {
         true
     }
 
-    fn harm(&mut self, harm: DiskFault, key: u64) -> bool {
-        self.disk.inject_fault(harm, key)
+    fn harm(&mut self, fault: DiskFault, key: u64) -> bool {
+        self.disk.inject_fault(fault, key)
     }
 
     fn ignore_checksums(&mut self) {

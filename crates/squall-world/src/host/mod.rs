@@ -68,8 +68,8 @@ pub trait Host {
 
     /// Injects a disk failure that lasts until [`Host::heal`]. `key` seeds its random draws.
     /// Returns `true` if the failure affected anything.
-    fn harm(&mut self, harm: DiskFault, key: u64) -> bool {
-        let _: (DiskFault, u64) = (harm, key);
+    fn harm(&mut self, fault: DiskFault, key: u64) -> bool {
+        let _: (DiskFault, u64) = (fault, key);
         false
     }
 

@@ -38,9 +38,9 @@ impl Plan {
         }
         let slots = self.ops.to.saturating_sub(self.ops.from);
         if slots > OpsPlan::SLOTS_MAX {
-            let most = OpsPlan::SLOTS_MAX;
+            let max = OpsPlan::SLOTS_MAX;
             return Err(PlanError(format!(
-                "the plan has {slots} slots in ops; the limit is {most}"
+                "the plan has {slots} slots in ops; the limit is {max}"
             )));
         }
         self.check_times()?;
@@ -125,16 +125,16 @@ impl EventPlan {
 const NAME_BYTES_MAX: usize = 100;
 
 /// Names that are reserved for current or future services.
-const SERVICES: [&str; 5] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso", "timer"];
+const RESERVED_NAMES: [&str; 5] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso", "timer"];
 
 /// Checks that `name` can refer to an actor in the run: a node, a client or a service.
-pub(crate) fn check_actor(name: &str, nodes: &[String]) -> Result<(), String> {
+pub(crate) fn check_actor_name(name: &str, nodes: &[String]) -> Result<(), String> {
     let number = name.strip_prefix('c').filter(|digits| !digits.is_empty());
     let is_client = number.is_some_and(|digits| digits.bytes().all(|b| b.is_ascii_digit()));
-    if is_client || SERVICES.contains(&name) || nodes.iter().any(|node| node == name) {
+    if is_client || RESERVED_NAMES.contains(&name) || nodes.iter().any(|node| node == name) {
         return Ok(());
     }
-    let (nodes, services) = (nodes.join(", "), SERVICES.join(", "));
+    let (nodes, services) = (nodes.join(", "), RESERVED_NAMES.join(", "));
     Err(format!(
         "unknown actor {name:?}: the nodes are {nodes}; the clients are c0, c1 and so on; the \
          services are {services}"
@@ -159,7 +159,7 @@ pub fn check_node_name(name: &str) -> Result<(), String> {
             "a node cannot be called {name:?}: names must not begin with a dot or a dash"
         ));
     }
-    if name.starts_with('c') || SERVICES.contains(&name) || name == "nemesis" {
+    if name.starts_with('c') || RESERVED_NAMES.contains(&name) || name == "nemesis" {
         return Err(format!(
             "a node cannot be called {name}: the name is reserved for a client, a service or \
              squall itself"

@@ -20,7 +20,7 @@ use crate::latency::Shape;
 use crate::trigger::Trigger;
 
 pub use self::check::check_node_name;
-pub(crate) use self::check::{TIME_MAX_US, check_actor};
+pub(crate) use self::check::{TIME_MAX_US, check_actor_name};
 
 /// The version of the functions that generate a plan from a seed.
 ///
@@ -35,7 +35,7 @@ pub(crate) use self::check::{TIME_MAX_US, check_actor};
 pub const GENERATOR: u32 = 3;
 
 /// The knob that marks the plans of `squall hunt`.
-pub const HUNT: &str = "hunt";
+pub const HUNT_KNOB: &str = "hunt";
 
 /// The complete description of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -329,10 +329,10 @@ impl EventPlan {
         let fault = faults::find(&self.what).ok_or_else(|| {
             PlanError(format!("event {id} of the plan: unknown fault {}", self.what))
         })?;
-        if let Some(word) = self.words.keys().find(|word| !fault.words.contains(&word.as_str())) {
+        if let Some(key) = self.words.keys().find(|key| !fault.words.contains(&key.as_str())) {
             let known = fault.words.join(", ");
             return Err(PlanError(format!(
-                "event {id} of the plan: {} has no key {word:?}; its keys are {known}",
+                "event {id} of the plan: {} has no key {key:?}; its keys are {known}",
                 self.what
             )));
         }

@@ -54,7 +54,7 @@ impl World {
         }
         if let Some(clients) = self.clients {
             self.out.clear();
-            let at = self.moment(self.journal.next_line_number(), Lineage::default());
+            let at = self.current_moment(self.journal.next_line_number(), Lineage::default());
             self.hosts[clients].amend(at, plan, &mut self.out);
             self.execute_outputs(UNSOLICITED);
         }
@@ -89,7 +89,8 @@ impl World {
     /// Returns a report of the run so far, as if it had been interrupted now.
     #[must_use]
     pub fn partial_report(&self) -> Report {
-        let exits = self.exits.iter().map(|(id, how)| (self.name(*id).to_owned(), how.clone()));
+        let exits =
+            self.exits.iter().map(|(id, how)| (self.actor_name(*id).to_owned(), how.clone()));
         Report {
             end: self.end.clone().unwrap_or(End::Interrupted),
             hash: self.hash.value(),

@@ -1,4 +1,4 @@
-//! Assertions inside nodes: `always`, `sometimes` and `check_built_in_claim`.
+//! Assertions inside nodes: `always`, `sometimes` and `agree`.
 //!
 //! Built-in nodes report them as effects. Programs address them to the `timer` service, but they
 //! are handled here and never posted, so adding an assertion does not change a run's hash.
@@ -14,15 +14,15 @@ use super::World;
 use super::outputs::traced_cause;
 use crate::host::{Finding, PrintedMessage};
 
-/// Maximum number of keys that programs can `check_built_in_claim` on. Further keys are not
+/// Maximum number of keys that programs can `agree` on. Further keys are not
 /// compared.
 const KEYS_MAX: usize = 1 << 20;
 /// Maximum number of `sometimes` names. Further names are ignored.
-const GOALS_MAX: usize = 1_000;
+const SOMETIMES_NAMES_MAX: usize = 1_000;
 /// Maximum number of characters of a name, key or value in a finding.
-const SHOWN_MAX: usize = 120;
-const HELP_ONE: &str = "check the trace for what the node did just before this";
-const HELP_BOTH: &str = "check the trace for what both nodes did just before this";
+const DISPLAY_CHARS_MAX: usize = 120;
+const ONE_NODE_HELP: &str = "check the trace for what the node did just before this";
+const TWO_NODES_HELP: &str = "check the trace for what both nodes did just before this";
 
 /// The first value that a program reported for each name and key, by their hash.
 pub(super) type Claims = BTreeMap<u128, Claim>;
@@ -45,12 +45,12 @@ enum Assertion {
 
 impl World {
     /// Checks a program's message if it is an assertion, and returns whether it was one.
-    pub(super) fn check_printed_assertion(&mut self, spoken: &PrintedMessage) -> bool {
-        if spoken.dest != "timer" || !["always", "sometimes", "agree"].contains(&&*spoken.name) {
+    pub(super) fn check_printed_assertion(&mut self, printed: &PrintedMessage) -> bool {
+        if printed.dest != "timer" || !["always", "sometimes", "agree"].contains(&&*printed.name) {
             return false;
         }
-        let (node, cause) = (spoken.by, super::UNSOLICITED);
-        match serde_json::from_slice(&spoken.body) {
+        let (node, cause) = (printed.by, super::UNSOLICITED);
+        match serde_json::from_slice(&printed.body) {
             Ok(Assertion::Always { holds: true, .. }) => {}
             Ok(Assertion::Always { name, .. }) => {
                 self.record_assertion(node, (Check::Violated, &truncate_value(&name)), cause);
@@ -58,7 +58,7 @@ impl World {
             Ok(Assertion::Sometimes { name, holds }) => {
                 let (name, check) =
                     (truncate_value(&name), if holds { Check::Met } else { Check::Named });
-                if self.marks.len() < GOALS_MAX || self.marks.contains_key(&name) {
+                if self.marks.len() < SOMETIMES_NAMES_MAX || self.marks.contains_key(&name) {
                     self.record_assertion(node, (check, &name), cause);
                 }
             }
@@ -66,8 +66,8 @@ impl World {
                 self.check_program_claim(node, &name, &key, &value);
             }
             Err(error) => {
-                let what = format!("the assertion {} is malformed: {error}", spoken.name);
-                self.report_undeliverable(spoken, what, "see the assertions in docs/timer.md");
+                let what = format!("the assertion {} is malformed: {error}", printed.name);
+                self.report_undeliverable(printed, what, "see the assertions in docs/timer.md");
             }
         }
         true
@@ -92,10 +92,10 @@ impl World {
             let (name, key, value) =
                 (truncate_value(name), truncate_value(&key), truncate_value(&value));
             let (one, other, known) =
-                (self.name(first.node), self.name(node), &first.display_value);
+                (self.actor_name(first.node), self.actor_name(node), &first.display_value);
             let what =
                 format!("{name} differs for {key}: {one} reported {known}, and {other} {value}");
-            self.report_failed_assertion(node, (&name, what, HELP_BOTH), super::UNSOLICITED);
+            self.report_failed_assertion(node, (&name, what, TWO_NODES_HELP), super::UNSOLICITED);
         }
     }
 
@@ -107,7 +107,7 @@ impl World {
     ) {
         if check == Check::Violated {
             let what = format!("the node's own assertion failed: always {name}");
-            self.report_failed_assertion(actor, (name, what, HELP_ONE), cause);
+            self.report_failed_assertion(actor, (name, what, ONE_NODE_HELP), cause);
         } else {
             let times = u64::from(check != Check::Named);
             *self.marks.entry(name.to_owned()).or_insert(0) += times;
@@ -129,9 +129,9 @@ impl World {
         if known == value {
             return;
         }
-        let first = self.name(first);
+        let first = self.actor_name(first);
         let what = format!("{name} differs for {key}: {first} reported a different value");
-        self.report_failed_assertion(id, (name, what, HELP_BOTH), cause);
+        self.report_failed_assertion(id, (name, what, TWO_NODES_HELP), cause);
     }
 
     /// Records a finding for a violated assertion of a node.
@@ -143,7 +143,7 @@ impl World {
     ) {
         let finding = Finding {
             code: "always",
-            node: self.name(id).to_owned(),
+            node: self.actor_name(id).to_owned(),
             line_no: None,
             column: None,
             raw: name.to_owned(),
@@ -155,7 +155,7 @@ impl World {
 }
 
 fn truncate_value(text: &str) -> String {
-    match text.char_indices().nth(SHOWN_MAX) {
+    match text.char_indices().nth(DISPLAY_CHARS_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }

@@ -16,11 +16,11 @@ const WHOLE_RUN: usize = usize::MAX;
 
 impl World {
     /// Applies a failure to the disks of all nodes for the whole run.
-    pub fn inject_disk_fault_on_all(&mut self, harm: DiskFault) {
+    pub fn inject_disk_fault_on_all(&mut self, fault: DiskFault) {
         for at in 0..self.actors.len() {
             if self.actors[at].role == Role::Node {
                 let id = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
-                self.start_disk_failure(id, (WHOLE_RUN, DiskFailureMode::Harm(harm)), UNSOLICITED);
+                self.start_disk_failure(id, (WHOLE_RUN, DiskFailureMode::Harm(fault)), UNSOLICITED);
             }
         }
     }
@@ -33,7 +33,7 @@ impl World {
     /// Returns `true` if the actor has a simulated disk. Only those can be made to fail or lose
     /// data.
     pub(super) fn has_disk(&self, id: ActorId) -> bool {
-        self.host_of(id).is_some_and(|host| self.hosts[host].has_disk())
+        self.host_index(id).is_some_and(|host| self.hosts[host].has_disk())
     }
 
     /// Starts a disk failure on a node.
@@ -54,9 +54,11 @@ impl World {
     }
 
     fn inject_disk_fault(&mut self, id: ActorId, (fault, trouble): (usize, DiskFailureMode)) {
-        let (DiskFailureMode::Harm(harm), Some(host)) = (trouble, self.host_of(id)) else { return };
+        let (DiskFailureMode::Harm(disk_fault), Some(host)) = (trouble, self.host_index(id)) else {
+            return;
+        };
         let key = draw_key(self.plan.seed, DOMAIN_DISK_FAULT, fault as u64, u64::from(id.0));
-        let strikes = self.hosts[host].harm(harm, key);
+        let strikes = self.hosts[host].harm(disk_fault, key);
         self.hash.update(key ^ u64::from(strikes));
         self.actors[id.index()].may_halt |= trouble.justifies_halt();
     }
@@ -71,7 +73,7 @@ impl World {
             return;
         }
         let left = actor.disk_faults.clone();
-        if let Some(host) = self.host_of(id) {
+        if let Some(host) = self.host_index(id) {
             self.hosts[host].heal();
         }
         left.into_iter().for_each(|disk_fault| self.inject_disk_fault(id, disk_fault));
@@ -119,7 +121,7 @@ impl World {
         }
         actor.waits_for_disk = true;
         self.record_exit(id, (State::Down, &reason), cause);
-        self.queue.push(self.now, Event::Replace { actor: id, cause });
+        self.queue.push(self.now, Event::RestartHalted { actor: id, cause });
     }
 
     /// Restarts a node that halted because of its disk, unless something else keeps it down.
@@ -131,6 +133,6 @@ impl World {
             return;
         }
         actor.incarnation += 1;
-        self.start(id, Some(cause));
+        self.start_incarnation(id, Some(cause));
     }
 }

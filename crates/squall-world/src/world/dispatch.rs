@@ -14,14 +14,14 @@ impl World {
     /// Handles an event. If this frees a busy actor, returns that actor so that the caller can
     /// drain its inbox.
     #[inline(always)]
-    pub(super) fn handle(&mut self, slot: Slot, due: u64) -> Option<ActorId> {
+    pub(super) fn handle_event(&mut self, slot: Slot, due: u64) -> Option<ActorId> {
         let before = self.events;
         // The actor that is too busy to handle the event, and the actor that has just become free.
         let (mut busy, mut free) = (None, None);
         match *self.queue.event(&slot) {
             Event::Deliver { .. } => busy = self.deliver(&slot, due),
             Event::Timer { actor, incarnation, token, armed, lineage, .. } => {
-                if self.is_live(actor, incarnation) {
+                if self.is_incarnation_live(actor, incarnation) {
                     if self.actors[actor.index()].is_busy {
                         busy = Some(actor);
                     } else {
@@ -30,7 +30,7 @@ impl World {
                 }
             }
             Event::Synced { actor, incarnation, upto, cause, lineage, told } => {
-                if self.is_live(actor, incarnation) {
+                if self.is_incarnation_live(actor, incarnation) {
                     if self.is_disk_stalled(actor) {
                         self.defer_until_stall_ends(actor, slot);
                         return None;
@@ -43,8 +43,8 @@ impl World {
                     }
                 }
             }
-            Event::Read { actor, incarnation, cause, .. } => {
-                if self.is_live(actor, incarnation) {
+            Event::ReadsCompleted { actor, incarnation, cause, .. } => {
+                if self.is_incarnation_live(actor, incarnation) {
                     if self.is_disk_stalled(actor) {
                         self.defer_until_stall_ends(actor, slot);
                         return None;
@@ -62,15 +62,15 @@ impl World {
                 }
             }
             Event::Resume { actor, incarnation, cause } => {
-                if self.is_live(actor, incarnation) && self.resume(actor, cause) {
+                if self.is_incarnation_live(actor, incarnation) && self.resume(actor, cause) {
                     free = Some(actor);
                 }
             }
-            Event::Replace { actor, cause } => self.restart_halted_node(actor, cause),
+            Event::RestartHalted { actor, cause } => self.restart_halted_node(actor, cause),
             Event::FaultBegin { fault, cause } => self.begin_fault(fault, cause),
-            Event::Touch(_) => self.apply_timed_edit(&slot),
-            Event::Late(index) => self.deliver_late(index),
-            Event::FaultWaits(fault) => self.arm_fault_trigger(fault),
+            Event::ApplyEdit(_) => self.apply_timed_edit(&slot),
+            Event::LateDelivery(index) => self.deliver_late(index),
+            Event::ArmTrigger(fault) => self.arm_fault_trigger(fault),
             Event::FaultEnd(fault) => self.end_active_fault(fault),
         }
         match busy {
@@ -87,7 +87,7 @@ impl World {
     /// Returns `true` if events scheduled for this incarnation are still valid. Client timers
     /// always pass, because their host checks them itself.
     #[inline(always)]
-    pub(super) fn is_live(&self, actor: ActorId, incarnation: u32) -> bool {
+    pub(super) fn is_incarnation_live(&self, actor: ActorId, incarnation: u32) -> bool {
         let actor = &self.actors[actor.index()];
         if actor.role == Role::Client {
             return true;
@@ -101,7 +101,7 @@ impl World {
         (armed, lineage): (u64, Lineage),
         slot: &Slot,
     ) {
-        let Some(host) = self.host_of(id) else { return };
+        let Some(host) = self.host_index(id) else { return };
         let e = self.journal.next_line_number();
         if self.call_host(host, HostInput::Timer { actor: id, token }, e, lineage) {
             return;
@@ -146,13 +146,13 @@ impl World {
         lineage: Lineage,
     ) -> bool {
         self.out.clear();
-        let at = self.moment(e, lineage);
+        let at = self.current_moment(e, lineage);
         self.hosts[host].step(at, input, &mut self.out);
         self.out.stale
     }
 
     /// Flushes the hosts once all events due at the current time have been passed to them.
-    pub(super) fn flush(&mut self) {
+    pub(super) fn flush_hosts(&mut self) {
         for host in self.unflushed.drain(..) {
             self.hosts[host].flush();
         }
@@ -160,20 +160,20 @@ impl World {
 
     pub(super) fn collect_output(&mut self, host: usize) {
         self.out.clear();
-        let at = self.moment(self.journal.next_line_number(), Lineage::default());
+        let at = self.current_moment(self.journal.next_line_number(), Lineage::default());
         self.hosts[host].collect(at, &mut self.out);
         self.execute_outputs(UNSOLICITED);
         self.begin_triggered_faults();
         // Unsolicited process output does not count as an event, but can still fill the queue.
-        self.check_bounds();
+        self.check_limits();
     }
 
-    pub(super) fn moment(&self, e: u64, lineage: Lineage) -> Moment {
+    pub(super) fn current_moment(&self, e: u64, lineage: Lineage) -> Moment {
         let wall = self.clock.wall_ns(self.now);
         Moment { now: Instant(self.now), wall, event: EventNo(e), lineage }
     }
 
-    pub(super) fn host_of(&self, actor: ActorId) -> Option<usize> {
+    pub(super) fn host_index(&self, actor: ActorId) -> Option<usize> {
         self.actors.get(actor.index())?.host
     }
 
@@ -182,7 +182,7 @@ impl World {
     pub(super) fn hash_event(&mut self, kind: u64, id: ActorId, payload: u64) {
         let actor = &mut self.actors[id.index()];
         let who = kind << 56 | u64::from(actor.incarnation) << 32 | u64::from(id.0);
-        self.hash.update_three([self.now, who, payload]);
+        self.hash.update_three_words([self.now, who, payload]);
         self.instant_events += 1;
         self.events += 1;
         // Per-actor counts are needed only once an instant has suspiciously many events.
@@ -191,10 +191,10 @@ impl World {
                 if actor.instant_events.0 == self.now { actor.instant_events.1 } else { 0 };
             actor.instant_events = (self.now, instant + 1);
         }
-        self.check_bounds();
+        self.check_limits();
     }
 
-    pub(super) fn name(&self, id: ActorId) -> &str {
+    pub(super) fn actor_name(&self, id: ActorId) -> &str {
         self.actors.get(id.index()).map_or("?", |actor| &actor.name)
     }
 
@@ -206,7 +206,13 @@ impl World {
     }
 
     /// Sends a notice to the clients and to the local services.
-    pub(super) fn notify(&mut self, node: ActorId, notice: Notice, e: u64, lineage: Lineage) {
+    pub(super) fn broadcast_notice(
+        &mut self,
+        node: ActorId,
+        notice: Notice,
+        e: u64,
+        lineage: Lineage,
+    ) {
         let is_local = |actor: &&Actor| actor.route == Route::Local;
         let local = self.actors.iter().filter(is_local).filter_map(|it| it.host);
         let local: Vec<usize> = local.collect();

@@ -29,7 +29,10 @@ impl World {
     pub fn boot(&mut self) {
         for id in 0..self.actors.len() {
             if self.actors[id].host.is_some() && self.actors[id].role != Role::Client {
-                self.start(ActorId(u32::try_from(id).expect("fewer than 2^32 actors")), None);
+                self.start_incarnation(
+                    ActorId(u32::try_from(id).expect("fewer than 2^32 actors")),
+                    None,
+                );
             }
         }
         if let Some(host) = self.clients {
@@ -50,7 +53,7 @@ impl World {
             self.wait_for_event()
         };
         if let Some((due, slot)) = next
-            && let Some(free) = self.handle(slot, due)
+            && let Some(free) = self.handle_event(slot, due)
         {
             self.process_inbox(free);
         }
@@ -77,7 +80,7 @@ impl World {
     pub(super) fn wait_for_event(&mut self) -> Option<(u64, Slot)> {
         let due = self.queue.next_time();
         if !self.unflushed.is_empty() && due.is_none_or(|due| due > self.now) {
-            self.flush();
+            self.flush_hosts();
         }
         match self.clock.wait(self.now, due) {
             WakeReason::Due(now) => {
@@ -90,7 +93,7 @@ impl World {
             }
             WakeReason::Caller(now) => self.now = self.now.max(now),
             WakeReason::Stop => self.end = Some(End::Interrupted),
-            WakeReason::Nothing => self.end = Some(End::Quiet),
+            WakeReason::Idle => self.end = Some(End::Quiet),
         }
         None
     }
@@ -135,19 +138,19 @@ impl World {
     }
 
     #[inline(always)]
-    pub(super) fn check_bounds(&mut self) {
+    pub(super) fn check_limits(&mut self) {
         let is_beyond = self.events > self.bounds.events_max
             || self.queue.len() > self.bounds.queue_max
             || self.network.body_bytes > self.bounds.body_bytes_max
             || self.instant_events > self.bounds.instant_events_max;
         if is_beyond {
-            self.end_at_exceeded_bound();
+            self.end_at_exceeded_limit();
         }
     }
 
     /// Ends the run at the first limit that was exceeded.
     #[cold]
-    pub(super) fn end_at_exceeded_bound(&mut self) {
+    pub(super) fn end_at_exceeded_limit(&mut self) {
         if self.end.is_some() {
             return;
         }
@@ -193,8 +196,9 @@ impl World {
         self.drop_in_flight_messages();
         self.compare_replicas();
         self.shut_down_hosts();
-        self.report_refused();
-        let exits = self.exits.iter().map(|(id, how)| (self.name(*id).to_owned(), how.clone()));
+        self.report_refused_requests();
+        let exits =
+            self.exits.iter().map(|(id, how)| (self.actor_name(*id).to_owned(), how.clone()));
         Report {
             unmet: self.describe_unmatched(),
             exits: exits.collect(),

@@ -3,7 +3,7 @@
 use squall_history::trace::{Kind, Line, Role};
 use squall_node::{ActorId, Outgoing};
 
-use super::network::{Route, SendMetadata, Transit};
+use super::network::{DeliveryState, Route, SendMetadata};
 use super::{Event, HistoryRecord, RecordKind, World};
 use crate::{Envelope, LateDelivery};
 
@@ -75,15 +75,15 @@ impl World {
         to: ActorId,
     ) -> bool {
         late.k == departure.k
-            && late.from == self.name(departure.src)
-            && late.to == self.name(to)
+            && late.from == self.actor_name(departure.src)
+            && late.to == self.actor_name(to)
             && late.name == self.network.symbols.text(departure.name)
     }
 
     /// Schedules one late delivery of the plan.
-    pub(super) fn schedule_late(&mut self, index: usize) {
+    pub(super) fn schedule_late_delivery(&mut self, index: usize) {
         let due = self.main_ns + self.late_deliveries.planned[index].at_us * 1_000;
-        self.queue.push_planned(due, Event::Late(index));
+        self.queue.push_planned(due, Event::LateDelivery(index));
     }
 
     /// Delivers a message late, unless it has not been sent.
@@ -122,7 +122,7 @@ impl World {
             body: message.body,
         };
         // The message has left its link, so no partition applies.
-        let (route, transit, link) = (Route::Servers, Transit::Here, departure.link);
+        let (route, transit, link) = (Route::Servers, DeliveryState::Arrived, departure.link);
         let delivery =
             Event::Deliver { envelope, sent: send_line, route, transit, link, line_no: 0 };
         self.queue.push(self.now, delivery);

@@ -14,7 +14,7 @@ use crate::plan::StartCondition;
 
 impl World {
     /// Starts an incarnation of a node or service.
-    pub(super) fn start(&mut self, id: ActorId, cause: Option<u64>) {
+    pub(super) fn start_incarnation(&mut self, id: ActorId, cause: Option<u64>) {
         let incarnation = self.actors[id.index()].incarnation;
         let key = draw_key(self.plan.seed, DOMAIN_START, u64::from(id.0), u64::from(incarnation));
         let e = self.journal.next_line_number();
@@ -37,7 +37,7 @@ impl World {
         // The node may have halted immediately.
         if cause.is_some() && self.actors[id.index()].state == State::Up {
             self.record_lifecycle_change(id, LifecycleTransition::Started);
-            self.notify(id, Notice::Started, e, Lineage(key));
+            self.broadcast_notice(id, Notice::Started, e, Lineage(key));
             if self.is_disk_stalled(id) {
                 self.notify_blocked_status(id, e);
             }
@@ -45,7 +45,7 @@ impl World {
     }
 
     /// Kills a node instantly.
-    fn kill(&mut self, id: ActorId, power: bool, cause: u64) {
+    fn kill_node(&mut self, id: ActorId, power: bool, cause: u64) {
         let e = self.journal.next_line_number();
         let actor = &mut self.actors[id.index()];
         let mut line = Line::new(e, self.now, Kind::Life, &actor.name);
@@ -56,7 +56,7 @@ impl World {
         self.journal.write_line(&line);
         let lineage = self.clear_incarnation(id, power, e);
         self.record_lifecycle_change(id, LifecycleTransition::Ended);
-        self.notify(id, Notice::Killed, e, lineage);
+        self.broadcast_notice(id, Notice::Killed, e, lineage);
     }
 
     /// Discards all state of a node's current incarnation except its disk.
@@ -90,9 +90,9 @@ impl World {
         e: u64,
         lineage: Lineage,
     ) {
-        let Some(host) = self.host_of(id) else { return };
+        let Some(host) = self.host_index(id) else { return };
         self.out.clear();
-        let at = self.moment(e, lineage);
+        let at = self.current_moment(e, lineage);
         self.hosts[host].life(at, id, change, &mut self.out);
         self.execute_outputs(e);
     }
@@ -103,7 +103,7 @@ impl World {
             let id = ActorId(u32::try_from(id).expect("fewer than 2^32 actors"));
             let actor = &self.actors[id.index()];
             if let Some(host) = actor.host.filter(|_| actor.role != Role::Client) {
-                let at = self.moment(self.journal.next_line_number(), Lineage::default());
+                let at = self.current_moment(self.journal.next_line_number(), Lineage::default());
                 self.out.clear();
                 self.hosts[host].life(at, id, LifecycleChange::End, &mut self.out);
                 self.execute_outputs(super::UNSOLICITED);
@@ -117,7 +117,8 @@ impl World {
         for fault in 0..self.faults.len() {
             self.schedule_fault(fault);
         }
-        (0..self.late_deliveries.planned.len()).for_each(|index| self.schedule_late(index));
+        (0..self.late_deliveries.planned.len())
+            .for_each(|index| self.schedule_late_delivery(index));
         self.queue.reserve_sequences();
     }
 
@@ -132,7 +133,7 @@ impl World {
             }
             StartCondition::After { from_ns: Some(from_ns), .. } => {
                 let begin = self.main_ns.saturating_add(from_ns);
-                self.queue.push_planned(begin, Event::FaultWaits(fault));
+                self.queue.push_planned(begin, Event::ArmTrigger(fault));
             }
             StartCondition::After { trigger, from_ns: None, after_ns } => {
                 self.triggers.arm(fault, trigger, after_ns);
@@ -207,7 +208,7 @@ impl World {
                     // unsynced writes too.
                     let state = self.actors[node.index()].state;
                     if state == State::Up || (state == State::Down && power) {
-                        self.kill(node, power, e);
+                        self.kill_node(node, power, e);
                     }
                 }
             }
@@ -255,7 +256,7 @@ impl World {
                     let actor = &mut self.actors[node.index()];
                     if is_last && actor.state == State::Down {
                         actor.incarnation += 1;
-                        self.start(node, Some(e));
+                        self.start_incarnation(node, Some(e));
                     }
                 }
             }
@@ -277,7 +278,7 @@ impl World {
 
     fn skew_clocks(&mut self, nodes: &[ActorId], skew: Skew) {
         for &node in nodes {
-            if let Some(host) = self.host_of(node) {
+            if let Some(host) = self.host_index(node) {
                 self.hosts[host].skew(Instant(self.now), skew);
             }
         }
@@ -296,7 +297,7 @@ impl World {
                 FaultAction::Disk { nodes, .. } => nodes.iter().any(|node| self.has_disk(*node)),
                 FaultAction::Skew { nodes, .. } => {
                     let has_clock = |host: usize| self.hosts[host].has_clock();
-                    nodes.iter().any(|node| self.host_of(*node).is_some_and(has_clock))
+                    nodes.iter().any(|node| self.host_index(*node).is_some_and(has_clock))
                 }
                 FaultAction::Cut(_) | FaultAction::Disturb(_) => true,
             }

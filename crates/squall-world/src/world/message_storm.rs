@@ -14,13 +14,13 @@ use squall_history::format_thousands;
 use squall_history::trace::Role;
 
 /// Number of messages with the same name on one directed link between two checks.
-const LOOK_EVERY: u64 = 4_096;
+const MESSAGES_PER_CHECK: u64 = 4_096;
 /// Base allowance of messages with the same name.
-const ALLOWED: u64 = 50_000;
+const BASE_ALLOWANCE: u64 = 50_000;
 /// Additional messages with the same name allowed per link for each client message.
-const PER_REQUEST: u64 = 8;
+const ALLOWANCE_PER_REQUEST: u64 = 8;
 /// Additional messages with the same name allowed per link per second.
-const PER_SECOND: u64 = 250;
+const ALLOWANCE_PER_SECOND: u64 = 250;
 /// Maximum number of links that count toward the per-second allowance.
 const REGULAR_LINKS_MAX: u64 = 20;
 const SECOND_NS: u64 = 1_000_000_000;
@@ -30,7 +30,7 @@ impl World {
     /// count of messages with this name.
     #[inline(always)]
     pub(super) fn monitor_message_storm(&mut self, src: ActorId, name: Symbol, carried: u64) {
-        if self.stops_on_message_storm && carried % LOOK_EVERY == LOOK_EVERY - 1 {
+        if self.stops_on_message_storm && carried % MESSAGES_PER_CHECK == MESSAGES_PER_CHECK - 1 {
             self.check_message_storm(src, name);
         }
     }
@@ -42,15 +42,16 @@ impl World {
         });
         let (links, messages) = (counts.len() as u64, counts.iter().sum::<u64>());
         let requests = self.network.counts.clients.recv;
-        let regular = links.min(REGULAR_LINKS_MAX) * PER_SECOND * (self.now / SECOND_NS + 1);
-        let allowed = ALLOWED + links * PER_REQUEST * requests + regular;
+        let regular =
+            links.min(REGULAR_LINKS_MAX) * ALLOWANCE_PER_SECOND * (self.now / SECOND_NS + 1);
+        let allowed = BASE_ALLOWANCE + links * ALLOWANCE_PER_REQUEST * requests + regular;
         if messages <= allowed || self.end.is_some() {
             return;
         }
         let text = self.network.symbols.text(name).to_owned();
         let finding = Finding {
             code: "SQ13",
-            node: self.name(src).to_owned(),
+            node: self.actor_name(src).to_owned(),
             line_no: None,
             column: None,
             raw: String::new(),

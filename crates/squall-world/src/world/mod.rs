@@ -36,16 +36,16 @@ use squall_history::trace::{Header, Role};
 use squall_node::{ActorId, Effect, Lineage, Position, Roster, Token};
 
 use self::late::LateDeliveries;
-use self::network::{LinkIndex, Network, Route, Transit};
+use self::network::{DeliveryState, LinkIndex, Network, Route};
 use self::timed_edits::{HeldMessage, MatchedEdit};
 use self::triggers::Triggers;
 use crate::clock::{Clock, LoopWaker};
 use crate::faults::{DiskFailureMode, FaultAction};
 use crate::host::{Finding, Host, Outputs, Phase};
-use crate::journal::{ActorFragments, Journal, RollingHash};
+use crate::journal::{ActorFragments, RollingHash, TraceWriter};
 use crate::latency::Latency;
-use crate::plan::{ClockKind, EventPlan, HUNT, Plan, PlanError};
-use crate::queue::{Queue, SLOTS_MAX, Slot};
+use crate::plan::{ClockKind, EventPlan, HUNT_KNOB, Plan, PlanError};
+use crate::queue::{EventQueue, SLOTS_MAX, Slot};
 use crate::real::RealNetwork;
 use crate::{Envelope, LateDelivery, Twins};
 
@@ -123,7 +123,7 @@ enum Event {
         sent: u64,
         /// The kind of route that the message takes.
         route: Route,
-        transit: Transit,
+        transit: DeliveryState,
         link: LinkIndex,
         /// The line number in the sender's stdout, or 0 if the sender is not a process.
         line_no: u32,
@@ -147,14 +147,14 @@ enum Event {
         told: Option<u64>,
     },
     /// A step's disk reads have completed, so its deferred effects are executed.
-    Read {
+    ReadsCompleted {
         actor: ActorId,
         incarnation: u32,
         effects: Vec<Effect>,
         cause: u64,
     },
     /// A node that halted because of its disk may restart.
-    Replace {
+    RestartHalted {
         actor: ActorId,
         cause: u64,
     },
@@ -169,11 +169,11 @@ enum Event {
         cause: Option<u64>,
     },
     /// An edit of the plan applies to an in-flight message.
-    Touch(Box<MatchedEdit>),
+    ApplyEdit(Box<MatchedEdit>),
     /// A late delivery of the plan is due.
-    Late(usize),
+    LateDelivery(usize),
     /// A fault's trigger is armed.
-    FaultWaits(usize),
+    ArmTrigger(usize),
     FaultEnd(usize),
 }
 
@@ -251,7 +251,7 @@ pub struct World {
     plan: Arc<Plan>,
     clock: Clock,
     now: u64,
-    queue: Queue<Event>,
+    queue: EventQueue<Event>,
     actors: Vec<Actor>,
     names: BTreeMap<Arc<str>, ActorId>,
     hosts: Vec<Box<dyn Host>>,
@@ -266,7 +266,7 @@ pub struct World {
     triggers: Triggers,
     /// For each edit of the plan, whether it has matched a message.
     edits_matched: Vec<bool>,
-    journal: Journal,
+    journal: TraceWriter,
     hash: RollingHash,
     chain: Chain,
     bounds: Bounds,
@@ -336,12 +336,12 @@ impl World {
         Ok(Self {
             late_deliveries: LateDeliveries::new(LateDelivery::from_plan(&plan)?),
             observations: None,
-            printed_now: (plan.knobs.get(HUNT) == Some(&true.into())).then(Default::default),
+            printed_now: (plan.knobs.get(HUNT_KNOB) == Some(&true.into())).then(Default::default),
             claims: assertions::Claims::new(),
             edits_matched: vec![false; plan.edits.len()],
             clock: Clock::new(plan.clock),
             now: 0,
-            queue: Queue::new(),
+            queue: EventQueue::new(),
             network: Network::new(plan.seed, latency),
             twins: Twins::from_plan(&plan),
             real_network: None,
@@ -353,7 +353,7 @@ impl World {
             unflushed: Vec::new(),
             faults,
             triggers: Triggers::default(),
-            journal: Journal::default(),
+            journal: TraceWriter::default(),
             hash: RollingHash::default(),
             chain: Chain::Off,
             bounds,
@@ -411,7 +411,7 @@ impl World {
 
     /// Writes the trace of the run to `sink`.
     pub fn record(&mut self, sink: Box<dyn Write>, header: &Header) {
-        self.journal = Journal::new(sink, header);
+        self.journal = TraceWriter::new(sink, header);
         self.out.effects.observing = true;
     }
 

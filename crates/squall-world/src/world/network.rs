@@ -21,10 +21,10 @@ use crate::trigger::{Trigger, TriggerEvent};
 /// partitions. It is absent if no partition began.
 pub const CUT_MESSAGES: &str = "messages cut by partitions";
 /// The reason given in the trace for a message that a partition dropped.
-const CUT: &str = "cut";
+const PARTITION_REASON: &str = "cut";
 
 /// Maximum number of delivery delays that are recorded.
-const LATE_MAX: usize = 1 << 20;
+const DELAY_SAMPLES_MAX: usize = 1 << 20;
 
 /// Message counts for a group of actors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -99,13 +99,13 @@ pub(super) enum Route {
 
 /// The state of a message that has been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Transit {
+pub(super) enum DeliveryState {
     /// The message is in flight.
-    Flying,
+    InFlight,
     /// The message has arrived and is waiting for its busy recipient.
-    Here,
+    Arrived,
     /// The message will be dropped when it is due for delivery.
-    Doomed,
+    PendingDrop,
 }
 
 /// The metadata that the network assigns to a message when it is sent.
@@ -218,7 +218,7 @@ impl Network {
     #[inline(always)]
     pub(super) fn record_lateness(&mut self, excess_ns: u64) {
         self.records_lateness |= excess_ns > 0;
-        if self.records_lateness && self.late_ns.len() < LATE_MAX {
+        if self.records_lateness && self.late_ns.len() < DELAY_SAMPLES_MAX {
             self.late_ns.push(excess_ns);
         }
     }
@@ -235,18 +235,18 @@ impl Network {
     fn run_delivery_hook(
         &mut self,
         link: LinkIndex,
-        transit: Transit,
+        transit: DeliveryState,
         is_own: bool,
     ) -> Option<&'static str> {
-        if transit == Transit::Here {
+        if transit == DeliveryState::Arrived {
             return None;
         }
         let link = self.link_at(link);
         link.in_flight = link.in_flight.saturating_sub(1);
-        if transit == Transit::Doomed {
+        if transit == DeliveryState::PendingDrop {
             return Some("drop");
         }
-        (link.cuts > 0 && !is_own).then_some(CUT)
+        (link.cuts > 0 && !is_own).then_some(PARTITION_REASON)
     }
 
     /// Removes the per-message fault of this plan event.
@@ -335,7 +335,7 @@ impl World {
             self.monitor_message_storm(src, name, k);
         }
         let (name_hash, body_hash) = (self.network.symbols.hash(name), xxh3_64(&message.body));
-        self.hash.update_three([ends, name_hash, body_hash]);
+        self.hash.update_three_words([ends, name_hash, body_hash]);
         let mut delay = self.network.base_latency(route, message.lineage);
         let (is_struck, mut is_dropped) = (self.has_send_hook(), false);
         if is_struck {
@@ -382,7 +382,7 @@ impl World {
                 },
                 sent,
                 route,
-                transit: Transit::Flying,
+                transit: DeliveryState::InFlight,
                 link: place,
                 line_no,
             });
@@ -447,7 +447,7 @@ impl World {
                 body: message.body.clone(),
             };
             let line_no = self.network.posted_line;
-            let transit = Transit::Flying;
+            let transit = DeliveryState::InFlight;
             let event = Event::Deliver { envelope, sent, route, transit, link, line_no };
             self.queue.push(due, event);
         }
@@ -500,7 +500,7 @@ impl World {
         }
         let copies = self.network.duplicate_delays.len() as u64;
         if is_lost || longer > delay || copies > 0 {
-            self.hash.update_three([longer, u64::from(is_lost) << 32 | copies, departure.id]);
+            self.hash.update_three_words([longer, u64::from(is_lost) << 32 | copies, departure.id]);
         }
         (longer, is_lost)
     }
@@ -509,7 +509,7 @@ impl World {
     #[cold]
     fn apply_edits(&mut self, departure: SendMetadata, to: ActorId, mut delay: u64) -> (u64, bool) {
         let name = self.network.symbols.text(departure.name);
-        let (from, to) = (self.name(departure.src), self.name(to));
+        let (from, to) = (self.actor_name(departure.src), self.actor_name(to));
         let leaving = OutgoingMessage { from, to, name, link_sequence: departure.k };
         let mut is_dropped = false;
         let (now, mut met) = (self.now, Vec::new());
@@ -530,7 +530,7 @@ impl World {
             met.push((at, now.saturating_add(longer)));
         }
         if !met.is_empty() {
-            self.hash.update_three([delay, u64::from(is_dropped), departure.id]);
+            self.hash.update_three_words([delay, u64::from(is_dropped), departure.id]);
         }
         for (at, until_ns) in met {
             self.edits_matched[at] = true;
@@ -579,7 +579,7 @@ impl World {
         let lost = lost.or_else(|| is_down.then_some("down"));
         if lost.is_none() && receiver.is_busy {
             if let Event::Deliver { transit, .. } = self.queue.event_mut(slot) {
-                *transit = Transit::Here;
+                *transit = DeliveryState::Arrived;
             }
             return Some(dest);
         }
@@ -594,7 +594,7 @@ impl World {
         self.network.update_counts(route, |counts| counts.recv += 1);
         let e = self.journal.next_line_number();
         self.out.clear();
-        let at = self.moment(e, envelope.lineage);
+        let at = self.current_moment(e, envelope.lineage);
         let text = self.network.symbols.text(name);
         // Nodes cannot tell twins apart.
         let identity = self.twins.identity(src);
@@ -653,7 +653,7 @@ impl World {
         sent: u64,
         why: &'static str,
     ) {
-        if why == CUT
+        if why == PARTITION_REASON
             && let Some(count) = self.marks.get_mut(CUT_MESSAGES)
         {
             *count += 1;

@@ -23,7 +23,7 @@ impl World {
     pub(super) fn execute_outputs(&mut self, e: u64) {
         let from = self.out.from;
         if self.out.effects.reads.calls > 0 {
-            self.charge_reads(from, e);
+            self.apply_read_latency(from, e);
         }
         let mut effects = std::mem::take(&mut self.out.effects.list);
         for effect in &mut effects {
@@ -81,16 +81,16 @@ impl World {
             }
             Effect::Late { from, in_reply_to } => {
                 let mut fields = View::default();
-                fields.set("from", self.name(*from));
+                fields.set("from", self.actor_name(*from));
                 fields.set("in_reply_to", *in_reply_to);
                 self.record_note(actor, e, "late", &fields);
             }
             Effect::Undecodable { from, name, error } => {
-                let from = self.name(*from);
+                let from = self.actor_name(*from);
                 let what = format!("{from} sent {name:?}, which cannot be decoded: {error}");
                 let finding = Finding {
                     code: "SQ04",
-                    node: self.name(actor).to_owned(),
+                    node: self.actor_name(actor).to_owned(),
                     line_no: None,
                     column: None,
                     raw: std::mem::take(name),
@@ -109,7 +109,7 @@ impl World {
                 let cause = message.cause.0;
                 self.send_message(from, &mut message, Some(cause));
             }
-            Output::Spoken(spoken) => self.handle_printed_message(spoken),
+            Output::Spoken(printed) => self.handle_printed_message(printed),
             Output::Arm { actor, token, after, lineage, name } => {
                 self.arm_timer(actor, (token, lineage), after, e, name);
             }
@@ -149,7 +149,7 @@ impl World {
 
     /// Closes a node's input, unless the node has unread input.
     fn close_input(&mut self, node: ActorId, e: u64) {
-        let host = self.host_of(node);
+        let host = self.host_index(node);
         if host.is_some_and(|host| self.hosts[host].has_unread_input()) {
             return self.notify_clients(node, Notice::NotReading, e);
         }
@@ -194,8 +194,11 @@ impl World {
                 .match_event(TriggerEvent::SyncStart { node }, self.journal.next_line_number());
         }
         self.trace_disk_event(actor, e, "sync", |line| line.position = Some(upto.0));
-        let (due, told) = (self.now.saturating_add(latency), None);
-        self.queue.push(due, Event::Synced { actor, incarnation, upto, cause: e, lineage, told });
+        let (due, trace_line) = (self.now.saturating_add(latency), None);
+        self.queue.push(
+            due,
+            Event::Synced { actor, incarnation, upto, cause: e, lineage, told: trace_line },
+        );
     }
 
     fn record_write(&mut self, actor: ActorId, e: u64, file: &str, (bytes, at): (u64, Position)) {
@@ -260,18 +263,18 @@ impl World {
         self.journal.write_line(&line);
     }
 
-    fn record_host_line(&mut self, said: host::Line, cause: u64) {
-        if let Some(mut finding) = said.finding {
+    fn record_host_line(&mut self, output: host::Line, cause: u64) {
+        if let Some(mut finding) = output.finding {
             // The actor that checks a message does not know its stdout line number, so add it here.
-            let heard = u64::from(self.network.delivered_line);
-            finding.line_no = finding.line_no.or(Some(heard).filter(|&line| line > 0));
-            self.record_finding(said.actor, finding, traced_cause(cause));
+            let delivered = u64::from(self.network.delivered_line);
+            finding.line_no = finding.line_no.or(Some(delivered).filter(|&line| line > 0));
+            self.record_finding(output.actor, finding, traced_cause(cause));
             return;
         }
         let e = self.journal.next_line_number();
-        let mut line = Line::new(e, self.now, Kind::Line, &self.actors[said.actor.index()].name);
+        let mut line = Line::new(e, self.now, Kind::Line, &self.actors[output.actor.index()].name);
         line.c = traced_cause(cause);
-        line.text = Some(said.text.as_str().into());
+        line.text = Some(output.text.as_str().into());
         self.journal.write_line(&line);
     }
 
@@ -295,7 +298,7 @@ impl World {
         self.journal.write_line(&line);
         self.record_lifecycle_change(id, LifecycleTransition::Ended);
         let notice = if state == State::Down { Notice::Killed } else { Notice::Exited };
-        self.notify(id, notice, e, Lineage::default());
+        self.broadcast_notice(id, notice, e, Lineage::default());
     }
 
     fn record_op(&mut self, op: Op, cause: u64) {

@@ -56,7 +56,7 @@ impl World {
     pub(super) fn notify_blocked_status(&mut self, id: ActorId, cause: u64) {
         let is_held = !self.actors[id.index()].paused_by.is_empty() || self.is_disk_stalled(id);
         let notice = if is_held { Notice::Paused } else { Notice::Resumed };
-        self.notify(id, notice, cause, Lineage::default());
+        self.broadcast_notice(id, notice, cause, Lineage::default());
     }
 
     fn trace_lifecycle(&mut self, id: ActorId, what: &'static str, cause: u64) {

@@ -14,7 +14,7 @@ use crate::host::{Finding, Notice, PrintedMessage};
 
 const DOMAIN_PRINTED: u64 = 0x7370_6f6b_656e_0001;
 /// Maximum number of actors suggested when a message has an unknown recipient.
-const NEAREST_MAX: usize = 5;
+const SUGGESTIONS_MAX: usize = 5;
 
 /// An instant, and the number of messages that programs have sent on each link at that time.
 ///
@@ -32,35 +32,35 @@ enum AddressError {
     /// A reply from a node to itself, although it never sent itself a request.
     ToItself,
     /// A message whose `src` is another actor that never sent it to this node.
-    Foreign,
+    WrongSender,
 }
 
 impl World {
     /// Validates and posts a message that a process has printed.
-    pub(super) fn handle_printed_message(&mut self, spoken: PrintedMessage) {
-        if self.check_printed_assertion(&spoken) {
+    pub(super) fn handle_printed_message(&mut self, printed: PrintedMessage) {
+        if self.check_printed_assertion(&printed) {
             return;
         }
-        let Some(&from) = self.names.get(spoken.src.as_str()) else {
-            let what = format!("the message is from {:?}, which does not exist", spoken.src);
+        let Some(&from) = self.names.get(printed.src.as_str()) else {
+            let what = format!("the message is from {:?}, which does not exist", printed.src);
             let help = "set src to the node_id from init, or keep the original src when \
                  forwarding a message unchanged";
-            return self.report_undeliverable(&spoken, what, help);
+            return self.report_undeliverable(&printed, what, help);
         };
-        let from = if self.twins.identity(spoken.by) == from { spoken.by } else { from };
-        let to = self.names.get(spoken.dest.as_str()).copied();
-        if let Some(why) = self.check_addresses(&spoken, from, to) {
-            self.report_misaddressed(&spoken, why);
-            if why != AddressError::Foreign {
+        let from = if self.twins.identity(printed.by) == from { printed.by } else { from };
+        let to = self.names.get(printed.dest.as_str()).copied();
+        if let Some(why) = self.check_addresses(&printed, from, to) {
+            self.report_misaddressed(&printed, why);
+            if why != AddressError::WrongSender {
                 self.network.counts.undeliverable += 1;
                 return;
             }
         }
         let Some(to) = to else {
-            let what = format!("the message is for {:?}, which does not exist", spoken.dest);
-            let near = self.similar_actor_names(&spoken.dest);
+            let what = format!("the message is for {:?}, which does not exist", printed.dest);
+            let near = self.similar_actor_names(&printed.dest);
             let help = format!("known actors: {near}; a reply goes to the src of its request");
-            return self.report_undeliverable(&spoken, what, &help);
+            return self.report_undeliverable(&printed, what, &help);
         };
         let receiver = &self.actors[to.index()];
         if receiver.state == State::Gone {
@@ -69,17 +69,17 @@ impl World {
             return;
         }
         let is_served = matches!(receiver.role, Role::Client | Role::Service);
-        if is_served && spoken.form == Form::Json && spoken.body.first() != Some(&b'{') {
-            let what = format!("the body of the message to {} is not a JSON object", spoken.dest);
+        if is_served && printed.form == Form::Json && printed.body.first() != Some(&b'{') {
+            let what = format!("the body of the message to {} is not a JSON object", printed.dest);
             let help = "a body is {\"type\":…,\"in_reply_to\":…} plus the workload's fields";
-            return self.report_undeliverable(&spoken, what, help);
+            return self.report_undeliverable(&printed, what, help);
         }
-        self.track_request(&spoken, from, to);
-        self.deliver_printed(spoken, from, to);
+        self.track_request(&printed, from, to);
+        self.deliver_printed(printed, from, to);
     }
 
-    fn deliver_printed(&mut self, spoken: PrintedMessage, from: ActorId, to: ActorId) {
-        let PrintedMessage { by, name, msg_id, in_reply_to, form, body, line_no, .. } = spoken;
+    fn deliver_printed(&mut self, printed: PrintedMessage, from: ActorId, to: ActorId) {
+        let PrintedMessage { by, name, msg_id, in_reply_to, form, body, line_no, .. } = printed;
         let lineage = self.printed_lineage(by, to);
         let mut message = Outgoing {
             to,
@@ -120,12 +120,12 @@ impl World {
     /// Returns the reason that a message's `src` or `dest` is invalid, if any.
     fn check_addresses(
         &mut self,
-        spoken: &PrintedMessage,
+        printed: &PrintedMessage,
         from: ActorId,
         to: Option<ActorId>,
     ) -> Option<AddressError> {
-        let by = spoken.by;
-        let is_answer = spoken.in_reply_to.is_some();
+        let by = printed.by;
+        let is_answer = printed.in_reply_to.is_some();
         if from == by {
             let is_to_itself = is_answer && to == Some(by) && !self.network.has_sent(by, by);
             return is_to_itself.then_some(AddressError::ToItself);
@@ -134,15 +134,15 @@ impl World {
             return Some(AddressError::NotSwapped);
         }
         let mut copies = [Some(from), self.twins.twin(from)].into_iter().flatten();
-        let is_forwarded = copies.any(|src| self.network.has_sent_named(src, by, &spoken.name));
-        (!is_forwarded).then_some(AddressError::Foreign)
+        let is_forwarded = copies.any(|src| self.network.has_sent_named(src, by, &printed.name));
+        (!is_forwarded).then_some(AddressError::WrongSender)
     }
 
     /// Reports a misaddressed message. During setup the lost message is the reply to `init`, so the
     /// node cannot take part in the run.
-    fn report_misaddressed(&mut self, spoken: &PrintedMessage, why: AddressError) {
-        let PrintedMessage { by, src, dest, .. } = spoken;
-        let me = self.name(*by);
+    fn report_misaddressed(&mut self, printed: &PrintedMessage, why: AddressError) {
+        let PrintedMessage { by, src, dest, .. } = printed;
+        let me = self.actor_name(*by);
         let (what, help) = match why {
             AddressError::NotSwapped => (
                 format!("{me} replied with src {src} and dest {dest}: they were not swapped"),
@@ -152,14 +152,14 @@ impl World {
                 format!("{me} replied to itself: the dest of its reply is {dest}"),
                 "the dest of a reply is the src of its request",
             ),
-            AddressError::Foreign => (
+            AddressError::WrongSender => (
                 format!("{me} sent a message as {src}"),
                 "a node must send messages under its own id: set src to the node_id from init",
             ),
         };
         let is_setup = self.phase.is_none();
         let code = if is_setup { "SQ03" } else { "SQ04" };
-        self.record_finding(*by, message_finding(code, me, spoken, (what, help)), None);
+        self.record_finding(*by, message_finding(code, me, printed, (what, help)), None);
         if is_setup {
             self.notify_clients(*by, Notice::Misaddressed, UNSOLICITED);
         }
@@ -167,13 +167,13 @@ impl World {
 
     pub(super) fn report_undeliverable(
         &mut self,
-        spoken: &PrintedMessage,
+        printed: &PrintedMessage,
         what: String,
         help: &str,
     ) {
         self.network.counts.undeliverable += 1;
-        let finding = message_finding("SQ04", self.name(spoken.by), spoken, (what, help));
-        self.record_finding(spoken.by, finding, None);
+        let finding = message_finding("SQ04", self.actor_name(printed.by), printed, (what, help));
+        self.record_finding(printed.by, finding, None);
     }
 
     /// Lists the actors whose names are closest to `name`.
@@ -186,7 +186,7 @@ impl World {
             .collect();
         let wanted = name.to_lowercase();
         known.sort_by_key(|known| (!wanted.contains(known), known.len().abs_diff(wanted.len())));
-        known.truncate(NEAREST_MAX);
+        known.truncate(SUGGESTIONS_MAX);
         known.join(", ")
     }
 }
@@ -194,24 +194,24 @@ impl World {
 fn message_finding(
     code: &'static str,
     node: &str,
-    spoken: &PrintedMessage,
+    printed: &PrintedMessage,
     (what, help): (String, &str),
 ) -> Finding {
     Finding {
         code,
         node: node.to_owned(),
-        line_no: Some(spoken.line_no),
+        line_no: Some(printed.line_no),
         column: None,
-        raw: reconstruct_line(spoken),
+        raw: reconstruct_line(printed),
         what,
         help: help.to_owned(),
     }
 }
 
 /// Reconstructs the line that a message was probably printed as, truncating its body.
-fn reconstruct_line(spoken: &PrintedMessage) -> String {
+fn reconstruct_line(printed: &PrintedMessage) -> String {
     const SHOWN_BYTES_MAX: usize = 200;
-    let PrintedMessage { src, dest, body, .. } = spoken;
+    let PrintedMessage { src, dest, body, .. } = printed;
     let body = String::from_utf8_lossy(&body[..body.len().min(SHOWN_BYTES_MAX)]);
     format!("{{\"src\":{src:?},\"dest\":{dest:?},\"body\":{body}}}")
 }

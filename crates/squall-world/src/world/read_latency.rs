@@ -13,7 +13,7 @@ impl World {
     /// Charges a step for its disk reads. Its writes, findings and notes take effect now; its
     /// messages and its sync are deferred until the reads complete.
     #[cold]
-    pub(super) fn charge_reads(&mut self, id: ActorId, cause: u64) {
+    pub(super) fn apply_read_latency(&mut self, id: ActorId, cause: u64) {
         let reads = std::mem::take(&mut self.out.effects.reads);
         let [min, max] = self.plan.disk.read_us.map(|us| us.saturating_mul(1_000));
         if max == 0 {
@@ -39,13 +39,13 @@ impl World {
         let actor = &mut self.actors[id.index()];
         (actor.is_reading, actor.is_busy) = (true, true);
         let incarnation = actor.incarnation;
-        self.queue.push(free, Event::Read { actor: id, incarnation, effects, cause });
+        self.queue.push(free, Event::ReadsCompleted { actor: id, incarnation, effects, cause });
     }
 
     /// Executes the deferred effects of a step whose reads have completed.
     #[cold]
     pub(super) fn complete_reads(&mut self, id: ActorId, slot: &Slot, cause: u64) {
-        let Event::Read { effects, .. } = self.queue.event_mut(slot) else { return };
+        let Event::ReadsCompleted { effects, .. } = self.queue.event_mut(slot) else { return };
         let effects = std::mem::take(effects);
         self.out.clear();
         (self.out.from, self.out.effects.list) = (id, effects);
@@ -61,7 +61,7 @@ impl World {
             let Some(slot) = self.actors[id.index()].inbox.pop_front() else { return };
             // No other inbox needs draining: the only queued event that clears `is_busy` is a read
             // that completed during a pause, and it belongs to this node.
-            self.handle(slot, self.now);
+            self.handle_event(slot, self.now);
         }
     }
 
@@ -81,7 +81,7 @@ impl World {
     /// node is notified later.
     #[cold]
     pub(super) fn complete_sync_while_busy(&mut self, id: ActorId, upto: Position, slot: &Slot) {
-        let Some(host) = self.host_of(id) else { return };
+        let Some(host) = self.host_index(id) else { return };
         if matches!(self.queue.event(slot), Event::Synced { told: Some(_), .. }) {
             return;
         }
@@ -106,15 +106,15 @@ impl World {
         &mut self,
         (id, upto): (ActorId, Position),
         (cause, lineage): (u64, Lineage),
-        told: Option<u64>,
+        trace_line: Option<u64>,
     ) {
-        let Some(host) = self.host_of(id) else { return };
-        let e = told.unwrap_or_else(|| self.journal.next_line_number());
+        let Some(host) = self.host_index(id) else { return };
+        let e = trace_line.unwrap_or_else(|| self.journal.next_line_number());
         let input = crate::host::HostInput::Synced { actor: id, upto };
         if self.call_host(host, input, e, lineage) {
             return;
         }
-        if told.is_none() {
+        if trace_line.is_none() {
             self.trace_synced(id, upto, (e, cause));
         }
         self.hash_event(2, id, upto.0);

@@ -59,13 +59,13 @@ impl World {
         let mut groups: Vec<_> = digests.iter().collect();
         groups.sort_by_key(|(_, nodes)| (usize::MAX - nodes.len(), nodes[0]));
         let names = |nodes: &[ActorId]| {
-            let names: Vec<_> = nodes.iter().map(|&id| self.name(id)).collect();
+            let names: Vec<_> = nodes.iter().map(|&id| self.actor_name(id)).collect();
             names.join(", ")
         };
         let row =
             |(digest, nodes): &(&u64, &Vec<ActorId>)| format!("{digest:016x}  {}", names(nodes));
         let Some((_, odd)) = groups.last() else { return };
-        let node = self.name(odd[0]).to_owned();
+        let node = self.actor_name(odd[0]).to_owned();
         let finding = Finding {
             code: "replicated",
             line_no: None,

@@ -16,16 +16,16 @@ use crate::host::{Finding, PrintedMessage};
 
 /// Maximum number of tracked requests that await a reply. Beyond it, those of the lowest-numbered
 /// nodes are evicted.
-const OPEN_MAX: usize = 50_000;
+const OPEN_REQUESTS_MAX: usize = 50_000;
 /// Maximum number of request types that are counted.
 const TYPES_MAX: usize = 1_000;
 /// Maximum number of bytes kept from a request, and of characters kept from an error text.
-const SHOWN_MAX: usize = 200;
+const EXCERPT_MAX: usize = 200;
 /// Maximum number of retries of a request type that has never been answered. More cannot be
 /// explained by random message loss.
-const AGAIN_MAX: u64 = 20;
+const RETRIES_MAX: u64 = 20;
 /// Maximum number of nodes listed by name. The rest are only counted.
-const NAMED_MAX: usize = 3;
+const LISTED_NODES_MAX: usize = 3;
 
 /// The requests between nodes, and statistics on their replies.
 #[derive(Clone, Debug, Default)]
@@ -77,20 +77,20 @@ impl Error {
 }
 
 impl RequestTracker {
-    fn track(&mut self, spoken: &PrintedMessage, from: ActorId, to: ActorId) {
-        if let Some(id) = spoken.in_reply_to {
+    fn track(&mut self, printed: &PrintedMessage, from: ActorId, to: ActorId) {
+        if let Some(id) = printed.in_reply_to {
             if let Some(request) = self.open.remove(&(to, from, id)) {
-                self.record_reply(request, spoken, from, to);
+                self.record_reply(request, printed, from, to);
             }
-        } else if let Some(id) = spoken.msg_id {
-            let body_prefix = spoken.body[..spoken.body.len().min(SHOWN_MAX)].to_vec();
-            let request = Request { name: spoken.name.clone(), body_prefix };
+        } else if let Some(id) = printed.msg_id {
+            let body_prefix = printed.body[..printed.body.len().min(EXCERPT_MAX)].to_vec();
+            let request = Request { name: printed.name.clone(), body_prefix };
             if let Some(before) = self.open.insert((from, to, id), request)
-                && before.name == spoken.name
+                && before.name == printed.name
             {
                 self.record_retry(before, to);
             }
-            if self.open.len() > OPEN_MAX {
+            if self.open.len() > OPEN_REQUESTS_MAX {
                 self.open.pop_first();
             }
         }
@@ -114,15 +114,15 @@ impl RequestTracker {
     fn record_reply(
         &mut self,
         request: Request,
-        spoken: &PrintedMessage,
+        printed: &PrintedMessage,
         from: ActorId,
         to: ActorId,
     ) {
         if !self.can_track(&request.name) {
             return;
         }
-        let is_error = spoken.name == "error";
-        let error = is_error.then(|| serde_json::from_slice(&spoken.body).unwrap_or_default());
+        let is_error = printed.name == "error";
+        let error = is_error.then(|| serde_json::from_slice(&printed.body).unwrap_or_default());
         let answers = self.types.entry(request.name).or_default();
         match error.filter(Error::indicates_bug) {
             None => drop(answers.served_by.insert(from)),
@@ -138,24 +138,24 @@ impl RequestTracker {
 
 impl World {
     /// Tracks a message that a process sent, if it goes from one node to another.
-    pub(super) fn track_request(&mut self, spoken: &PrintedMessage, from: ActorId, to: ActorId) {
+    pub(super) fn track_request(&mut self, printed: &PrintedMessage, from: ActorId, to: ActorId) {
         let is_node = |id: ActorId| self.actors[id.index()].role == Role::Node;
         let is_honest = !self.twins.is_byzantine(from) && !self.twins.is_byzantine(to);
         if from != to && is_node(from) && is_node(to) && is_honest {
-            self.requests.track(spoken, from, to);
+            self.requests.track(printed, from, to);
         }
     }
 
     /// Reports a finding at the end of the run for each request type that nodes refused or never
     /// answered.
-    pub(super) fn report_refused(&mut self) {
+    pub(super) fn report_refused_requests(&mut self) {
         for (name, answers) in std::mem::take(&mut self.requests.types) {
             self.report_unanswered(&name, &answers);
             let Some((error, request)) = &answers.first_refusal else { continue };
             let Some(&node) = answers.refused_by.first() else { continue };
             let finding = Finding {
                 code: "SQ14",
-                node: self.name(node).to_owned(),
+                node: self.actor_name(node).to_owned(),
                 line_no: None,
                 column: None,
                 raw: format!("request {}", String::from_utf8_lossy(request)),
@@ -169,13 +169,15 @@ impl World {
     fn report_unanswered(&mut self, name: &str, answers: &ReplyStats) {
         let ReplyStats { served_by, refused_by, retry_count, first_retried, unresponsive, .. } =
             answers;
-        let Some(&node) = unresponsive.first().filter(|_| *retry_count > AGAIN_MAX) else { return };
+        let Some(&node) = unresponsive.first().filter(|_| *retry_count > RETRIES_MAX) else {
+            return;
+        };
         if !served_by.is_empty() || !refused_by.is_empty() {
             return;
         }
         let finding = Finding {
             code: "SQ16",
-            node: self.name(node).to_owned(),
+            node: self.actor_name(node).to_owned(),
             line_no: None,
             column: None,
             raw: format!("request {}", String::from_utf8_lossy(first_retried)),
@@ -204,7 +206,7 @@ impl World {
         };
         let text = match (&*error.text, error.code) {
             ("", code) => format!("error {code}"),
-            (text, _) => shorten(text.to_owned(), SHOWN_MAX),
+            (text, _) => shorten(text.to_owned(), EXCERPT_MAX),
         };
         format!("{by} refused {what} from {to}: {text}")
     }
@@ -212,10 +214,10 @@ impl World {
     /// Formats a list of nodes, as in `n0, n1 and n2` or `n0, n1, n2 and 22 others`.
     fn format_nodes(&self, nodes: &BTreeSet<ActorId>) -> String {
         let mut names: Vec<String> =
-            nodes.iter().take(NAMED_MAX).map(|id| self.name(*id).to_owned()).collect();
+            nodes.iter().take(LISTED_NODES_MAX).map(|id| self.actor_name(*id).to_owned()).collect();
         match nodes.len() - names.len() {
             0 => {}
-            1 => names.extend(nodes.last().map(|id| self.name(*id).to_owned())),
+            1 => names.extend(nodes.last().map(|id| self.actor_name(*id).to_owned())),
             others => names.push(format!("{others} others")),
         }
         match names.split_last() {

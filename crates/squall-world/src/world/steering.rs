@@ -11,7 +11,7 @@ use squall_node::{ActorId, Lineage};
 use super::outputs::UNSOLICITED;
 use super::{HistoryRecord, PlannedFault, Report, World};
 use crate::plan::{EventPlan, Plan, PlanError, node_id};
-use crate::{LATE_DELIVERIES, LateDelivery, Symbol};
+use crate::{LATE_DELIVERIES_KNOB, LateDelivery, Symbol};
 
 /// An event that a scheduler can react to. `id` identifies a message and all its copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub enum Observation {
 
 impl World {
     /// Starts collecting observations, and retaining messages for late delivery.
-    pub fn observe(&mut self) {
+    pub fn start_observing(&mut self) {
         self.observations = Some(Vec::new());
     }
 
@@ -54,13 +54,13 @@ impl World {
 
     /// Returns the operations, faults and lifecycle changes so far.
     #[must_use]
-    pub fn recorded(&self) -> &[HistoryRecord] {
+    pub fn history_records(&self) -> &[HistoryRecord] {
         &self.history
     }
 
     /// Returns the time of the next event in ns since the start, if there is one.
     #[must_use]
-    pub fn next_ns(&self) -> Option<u64> {
+    pub fn next_event_ns(&self) -> Option<u64> {
         self.queue.next_time()
     }
 
@@ -92,9 +92,9 @@ impl World {
     /// Adds a late delivery during the main phase. Unless it is a copy, the original must have been
     /// lost.
     pub fn add_late_delivery(&mut self, late: LateDelivery) {
-        self.append_to_knob(LATE_DELIVERIES, serde_json::json!(late));
+        self.append_to_knob(LATE_DELIVERIES_KNOB, serde_json::json!(late));
         self.late_deliveries.planned.push(late);
-        self.schedule_late(self.late_deliveries.planned.len() - 1);
+        self.schedule_late_delivery(self.late_deliveries.planned.len() - 1);
     }
 
     /// Adds an action of the clients during the main phase. If `knob` holds a list, `value` is
@@ -102,7 +102,7 @@ impl World {
     pub fn add_client_action(&mut self, knob: &str, value: Value) {
         if let Some(clients) = self.clients {
             self.out.clear();
-            let at = self.moment(self.journal.next_line_number(), Lineage::default());
+            let at = self.current_moment(self.journal.next_line_number(), Lineage::default());
             self.hosts[clients].add_action(at, knob, &value, &mut self.out);
             self.execute_outputs(UNSOLICITED);
         }

@@ -6,7 +6,7 @@
 use squall_history::trace::{Kind, Line};
 use squall_node::{ActorId, Outgoing};
 
-use super::network::{Route, SendMetadata, Transit};
+use super::network::{DeliveryState, Route, SendMetadata};
 use super::{Event, HistoryRecord, RecordKind, World};
 use crate::Envelope;
 use crate::edit::{Edit, OutgoingMessage};
@@ -44,7 +44,7 @@ pub(super) struct EditOutcome {
     /// The time at which the message arrives or is dropped, or `None` if it is held until the
     /// cluster heals.
     due: Option<u64>,
-    transit: Transit,
+    transit: DeliveryState,
 }
 
 impl World {
@@ -58,7 +58,7 @@ impl World {
     ) -> Option<EditOutcome> {
         self.phase?;
         let name = self.network.symbols.text(departure.name);
-        let (from, dest) = (self.name(departure.src), self.name(to));
+        let (from, dest) = (self.actor_name(departure.src), self.actor_name(to));
         let leaving = OutgoingMessage { from, to: dest, name, link_sequence: departure.k };
         let at_ns = |edit: &Edit| {
             let at_us = edit.at_us().filter(|_| edit.applies_to(leaving))?;
@@ -73,11 +73,11 @@ impl World {
             send_line,
             unedited_due: due,
             due: Some(due),
-            transit: Transit::Flying,
+            transit: DeliveryState::InFlight,
         };
         for (at_ns, edit, what) in edits {
             let is_over = course.due.is_some_and(|due| due < at_ns);
-            if at_ns < self.now || is_over || course.transit == Transit::Doomed {
+            if at_ns < self.now || is_over || course.transit == DeliveryState::PendingDrop {
                 continue;
             }
             // This edit ends any earlier hold.
@@ -95,7 +95,9 @@ impl World {
                     course.due = None;
                 }
                 Edit::Deliver(_) => course.due = Some(at_ns),
-                Edit::Lose(_) => (course.due, course.transit) = (Some(at_ns), Transit::Doomed),
+                Edit::Lose(_) => {
+                    (course.due, course.transit) = (Some(at_ns), DeliveryState::PendingDrop);
+                }
                 Edit::Repeat(_) | Edit::Drop(_) | Edit::Delay(_) => {}
             }
             course.edits.push((at_ns, touch));
@@ -118,7 +120,7 @@ impl World {
                 let took = unedited_due.saturating_sub(self.now);
                 touch.resend = Some((message.clone(), route, took));
             }
-            self.queue.push(at_ns, Event::Touch(Box::new(touch)));
+            self.queue.push(at_ns, Event::ApplyEdit(Box::new(touch)));
         }
         let envelope = Envelope {
             id: departure.id,
@@ -143,7 +145,7 @@ impl World {
     /// Applies a timed edit that is now due.
     #[cold]
     pub(super) fn apply_timed_edit(&mut self, slot: &Slot) {
-        let Event::Touch(touch) = self.queue.event_mut(slot) else { return };
+        let Event::ApplyEdit(touch) = self.queue.event_mut(slot) else { return };
         let again = touch.resend.take();
         let MatchedEdit { edit, departure, to, send_line, until_ns, .. } = **touch;
         let (what, kind) = match &self.plan.edits[edit] {
@@ -156,7 +158,8 @@ impl World {
         self.history
             .push(HistoryRecord { time_ns: self.now, what: RecordKind::Edited { until_ns } });
         let name = self.network.symbols.text(departure.name).to_owned();
-        let (from, dest) = (self.name(departure.src).to_owned(), self.name(to).to_owned());
+        let (from, dest) =
+            (self.actor_name(departure.src).to_owned(), self.actor_name(to).to_owned());
         let mut line = Line::new(self.journal.next_line_number(), self.now, Kind::Note, "nemesis");
         line.what_is_done = Some(what.into());
         line.of = Some(send_line);

@@ -19,7 +19,7 @@ use squall_world::{
 };
 
 /// The generator version used for the golden files. Later versions change none of a run's draws.
-const FIRST: u32 = 1;
+const GENERATOR_VERSION: u32 = 1;
 
 /// A message that consists of a name and a number.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -385,7 +385,7 @@ impl Scenario {
             event["id"] = json!(at + 1);
         }
         json!({
-            "format": "squall-plan", "v": 1, "generator": FIRST, "workload": "keepers",
+            "format": "squall-plan", "v": 1, "generator": GENERATOR_VERSION, "workload": "keepers",
             "seed": format!("0x{:x}", self.seed), "clock": "virtual", "nodes": names,
             "network": { "latency_us": self.latency_us, "dist": self.dist },
             "disk": { "sync_us": self.sync_us, "read_us": self.read_us },

@@ -1,4 +1,4 @@
-//! Tests of the World in virtual time, with small clusters of [`stage::Keeper`]s and a scripted
+//! Tests of the World in virtual time, with small clusters of [`fixture::TestNode`]s and a scripted
 //! client.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]

@@ -17,7 +17,7 @@ fn immediate_exit_is_reported_with_the_tail_of_stderr() {
     assert_eq!(finding.code, "SQ06");
     assert!(finding.raw.starts_with("oops 3\n") && finding.raw.ends_with("oops 12"));
     assert!(finding.what.contains("exit status 3"), "{}", finding.what);
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }
 
 #[test]

@@ -41,7 +41,7 @@ impl TestDir {
     }
 }
 
-/// Returns a node written in `shell_node_script` that serves client `c0`. It runs the given
+/// Returns a node written in `sh` that serves client `c0`. It runs the given
 /// commands at startup, on `init`, and on any other message.
 pub(crate) fn shell_node_script(at_start: &str, at_init: &str, at_echo: &str) -> String {
     format!(
@@ -195,10 +195,10 @@ impl Outcome {
         assert!(self.findings().is_empty(), "{:#?}", self.findings());
         assert_eq!(self.report.exits, []);
         assert!(!self.responses.is_empty());
-        self.assert_nothing_left();
+        self.assert_no_leftovers();
     }
 
-    pub(crate) fn assert_nothing_left(&self) {
+    pub(crate) fn assert_no_leftovers(&self) {
         assert_eq!(marked_pids(&self.run_marker), Vec::<u32>::new());
     }
 }

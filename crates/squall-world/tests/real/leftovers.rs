@@ -12,16 +12,17 @@ use crate::fixture::{ECHO, INIT, Scenario, marked_pids, shell_node_script, wait_
 use crate::roles::helper_command;
 
 /// Starts several children in the node's process group, and one in a new session.
-const CHILDREN: &str = "setsid sh -c 'sleep 60 &'; for n in 1 2 3 4 5; do sleep 60 & done";
+const SPAWN_CHILDREN: &str = "setsid sh -c 'sleep 60 &'; for n in 1 2 3 4 5; do sleep 60 & done";
 
 /// Starts a child outside the process group with an empty environment. Its pid is written to the
 /// log and to the node's data directory.
-const BARE: &str = r#"setsid sh -c 'env -i sleep 60 & echo $! | tee "$SQUALL_DATA/bare" >&2'"#;
+const SPAWN_BARE_CHILD: &str =
+    r#"setsid sh -c 'env -i sleep 60 & echo $! | tee "$SQUALL_DATA/bare" >&2'"#;
 
 /// Waits for the node's second marker, a resource limit. If the parent also spawns other processes,
 /// as tests do, that marker is set only after the node has started, and a child that escapes
 /// earlier is not found.
-const MARKED: &str =
+const WAIT_FOR_MARKER: &str =
     "while grep -q '^Max realtime timeout *unlimited' /proc/$$/limits; do sleep 0.01; done";
 
 #[test]
@@ -34,15 +35,19 @@ fn children_are_killed_with_their_node() {
 
 #[test]
 fn a_child_that_left_the_group_is_found() {
-    let outcome = Scenario::from_script(&shell_node_script(CHILDREN, INIT, ECHO)).run();
+    let outcome = Scenario::from_script(&shell_node_script(SPAWN_CHILDREN, INIT, ECHO)).run();
     outcome.assert_held();
     assert_eq!(outcome.escaped_processes, 1);
 }
 
 #[test]
 fn a_child_that_left_the_group_with_a_cleared_environment_is_found() {
-    let outcome =
-        Scenario::from_script(&shell_node_script(&format!("{MARKED}; {BARE}"), INIT, ECHO)).run();
+    let outcome = Scenario::from_script(&shell_node_script(
+        &format!("{WAIT_FOR_MARKER}; {SPAWN_BARE_CHILD}"),
+        INIT,
+        ECHO,
+    ))
+    .run();
     outcome.assert_held();
     assert!(has_exited(&outcome.logs[0]), "{}", outcome.logs[0]);
     assert_eq!(outcome.escaped_processes, 1);
@@ -51,9 +56,13 @@ fn a_child_that_left_the_group_with_a_cleared_environment_is_found() {
 #[test]
 fn unrelated_children_are_not_killed() {
     let mut of_a_test = Command::new("sleep").arg("60").env_clear().spawn().unwrap();
-    Scenario::from_script(&shell_node_script(&format!("{MARKED}; {BARE}"), INIT, ECHO))
-        .run()
-        .assert_held();
+    Scenario::from_script(&shell_node_script(
+        &format!("{WAIT_FOR_MARKER}; {SPAWN_BARE_CHILD}"),
+        INIT,
+        ECHO,
+    ))
+    .run()
+    .assert_held();
     let incarnations = of_a_test.try_wait().unwrap().is_none();
     of_a_test.kill().unwrap();
     of_a_test.wait().unwrap();
@@ -63,10 +72,10 @@ fn unrelated_children_are_not_killed() {
 #[test]
 fn children_of_an_exited_node_are_killed() {
     let outcome =
-        Scenario::from_script(&shell_node_script("", INIT, &format!("{CHILDREN}; exit 1")));
+        Scenario::from_script(&shell_node_script("", INIT, &format!("{SPAWN_CHILDREN}; exit 1")));
     let outcome = Scenario { time_limit: std::time::Duration::from_millis(1_500), ..outcome }.run();
     assert_eq!(outcome.single_finding().code, "SQ06");
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }
 
 /// Starts a run whose node prints its marker, and then waits, panics or aborts, depending on
@@ -74,7 +83,7 @@ fn children_of_an_exited_node_are_killed() {
 pub(crate) fn run_as_squall(role: &str) {
     let tell = format!("echo \"$SQUALL_RUN\" > \"$MARK\"; {INIT}");
     let stage = Scenario::from_script(&shell_node_script(
-        &format!("{BARE}; {CHILDREN}"),
+        &format!("{SPAWN_BARE_CHILD}; {SPAWN_CHILDREN}"),
         &tell,
         &format!("sleep 0.2; {ECHO}"),
     ));
@@ -138,7 +147,7 @@ impl SquallProcess {
     }
 
     /// Waits for squall to exit, and asserts that all its processes exit within the deadline.
-    fn assert_nothing_left(&mut self) {
+    fn assert_no_leftovers(&mut self) {
         self.child.wait().unwrap();
         wait_for("the guard", || marked_pids(&self.marker).is_empty());
         wait_for("the guard", || has_exited(&self.detached_pid));
@@ -158,7 +167,7 @@ fn nothing_is_left_when_squall_is_killed() {
     let mut squall = SquallProcess::start("wait");
     wait_for("all children", || marked_pids(&squall.marker).len() >= 7);
     squall.child.kill().unwrap();
-    squall.assert_nothing_left();
+    squall.assert_no_leftovers();
 }
 
 #[test]
@@ -167,7 +176,7 @@ fn nothing_is_left_after_ctrl_c() {
     // A terminal signals the whole foreground process group, which includes neither the nodes nor
     // the guard.
     kill_process_group(Pid::from_child(&squall.child), Signal::INT).unwrap();
-    squall.assert_nothing_left();
+    squall.assert_no_leftovers();
 }
 
 #[test]
@@ -181,7 +190,7 @@ fn nothing_is_left_when_squall_panics() {
 
 #[test]
 fn nothing_is_left_when_squall_aborts() {
-    SquallProcess::start("abort").assert_nothing_left();
+    SquallProcess::start("abort").assert_no_leftovers();
 }
 
 #[test]

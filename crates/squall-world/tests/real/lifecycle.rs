@@ -108,7 +108,7 @@ fn a_paused_node_is_silent_until_it_is_resumed() {
     let outcome = Scenario { requests: ask(&["pause", "echo"]), time_limit, ..stage }.run();
     assert!(outcome.responses.is_empty(), "{:?}", outcome.responses);
     assert!(outcome.findings().is_empty());
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
     let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
     Scenario { requests: ask(&["pause", "echo", "resume"]), ..stage }.run().assert_held();
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::fixture::{INIT, Scenario, shell_node_script};
 use crate::roles::helper_command;
-use crate::trace_format::HOSTILE;
+use crate::trace_format::HOSTILE_NODE;
 
 #[test]
 fn memory_use_is_bounded_with_hostile_nodes() {
@@ -23,7 +23,7 @@ pub(crate) fn run_hostile_nodes() {
     let extra_requests = r#"yes '{"src":"n0","dest":"n0","body":{"type":"x"}}'"#;
     let nodes: [&str; 4] = [
         &shell_node_script("", INIT, "sleep 60"),
-        &HOSTILE.replace("n0", "n1"),
+        &HOSTILE_NODE.replace("n0", "n1"),
         &shell_node_script("", INIT, endless),
         &shell_node_script("", INIT, &format!("{stderr} & {extra_requests}")),
     ];
@@ -38,5 +38,5 @@ pub(crate) fn run_hostile_nodes() {
     }
     .run();
     println!("\npeak {}", outcome.peak_mib);
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }

@@ -30,7 +30,7 @@ fn closed_stdout_is_a_finding_and_the_node_keeps_running() {
     assert!(finding.what.contains("closed its stdout"), "{}", finding.what);
     assert!(outcome.report.exits.is_empty());
     assert!(outcome.logs[0].contains("still here"));
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn a_closed_stdin_is_a_finding() {
         "{}",
         outcome.single_finding().what
     );
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }
 
 #[test]
@@ -68,14 +68,14 @@ fn node_that_never_reads_is_reported_and_blocks_no_others() {
         r#"printf '{"src":"n0","dest":"c0","body":{"type":"init_ok"}}\n'"#
     );
     let big = format!(r#"{{"type":"echo","msg_id":2,"pad":"{}"}}"#, "x".repeat(1 << 20));
-    let stage = Scenario::from_scripts(&[&deaf, PYTHON]);
+    let stage = Scenario::from_scripts(&[&deaf, PYTHON_NODE]);
     let outcome = Scenario { extra_requests: vec![big; 90], expected_responses: 1, ..stage }.run();
     let finding = outcome.single_finding();
     assert_eq!((finding.code, &*finding.node), ("SQ07", "n0"));
     assert!(finding.what.contains("is not reading its stdin"), "{}", finding.what);
     assert_eq!(outcome.responses.len(), 1);
     assert!(outcome.responses.iter().all(|(from, _)| from == "n1"));
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }
 
 #[test]
@@ -104,12 +104,12 @@ fn message_flood_does_not_starve_other_nodes() {
     let outcome = Scenario { expected_responses: 1, ..stage }.run();
     assert!(!outcome.responses.is_empty(), "nobody was heard");
     assert!(outcome.report.end_ns < 3_000_000_000, "{} ns", outcome.report.end_ns);
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }
 
 /// A node that reads quickly, but delays its response until the other node has been sent all its
 /// lines.
-const PYTHON: &str = r#"#!/usr/bin/env python3
+const PYTHON_NODE: &str = r#"#!/usr/bin/env python3
 import sys, time
 for line in sys.stdin:
     kind, to = ("init_ok", 1) if '"type":"init"' in line else ("echo_ok", 2)

@@ -165,12 +165,12 @@ fn message_without_a_trailing_newline_is_delivered() {
 
 #[test]
 fn hostile_lines_are_handled_like_any_other() {
-    let outcome = Scenario::from_script(HOSTILE).run();
+    let outcome = Scenario::from_script(HOSTILE_NODE).run();
     let codes: Vec<_> = outcome.findings().iter().map(|f| (f.code, f.line_no.unwrap())).collect();
     assert_eq!(codes, [("SQ01", 2), ("SQ01", 3), ("SQ04", 4), ("SQ04", 5)]);
     assert!(outcome.findings()[0].what.contains("more than 16 MiB"));
     assert!(outcome.responses[0].1.contains("1180591620717411303424"), "{:?}", outcome.responses);
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }
 
 #[test]
@@ -209,11 +209,11 @@ fn unterminated_lines_do_not_starve_other_nodes() {
     assert!(findings.iter().all(|finding| finding.node != "n6"), "{findings:#?}");
     let told = |finding: &&&Finding| finding.what.contains("unfinished lines from other nodes");
     assert!(findings.iter().filter(told).count() > 0, "not all of these lines fit: {findings:#?}");
-    outcome.assert_nothing_left();
+    outcome.assert_no_leftovers();
 }
 
 /// A node that prints oversized, non-UTF-8 and deeply nested lines.
-pub(crate) const HOSTILE: &str = r#"#!/usr/bin/env python3
+pub(crate) const HOSTILE_NODE: &str = r#"#!/usr/bin/env python3
 import sys
 out = sys.stdout.buffer
 def say(body): out.write(b'{"src":"n0","dest":"c0","body":' + body + b'}\n'); out.flush()

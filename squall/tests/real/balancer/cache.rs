@@ -9,7 +9,7 @@ use super::blocking_origin;
 use super::origin::{Origin, get, ok_response, read_head, receive, send, start_balancer};
 use crate::members::wait_until;
 
-const FRESH: &str = "Cache-Control: max-age=1000\r\n";
+const MAX_AGE_HEADER: &str = "Cache-Control: max-age=1000\r\n";
 
 #[test]
 fn clients_on_a_cold_key_cause_one_fetch() {
@@ -18,7 +18,7 @@ fn clients_on_a_cold_key_cause_one_fetch() {
     let clients: Vec<_> = (0..200).map(|_| send(&balancer, "GET /cold", "")).collect();
     barrier.wait();
     assert!(clients.into_iter().all(|client| receive(client) == (200, "value".into())));
-    assert_eq!(origin.heads().len(), 1);
+    assert_eq!(origin.request_heads().len(), 1);
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn a_purge_or_a_write_removes_a_response_even_while_it_is_fetched() {
     let (origin, barrier) = blocking_origin("value");
     let balancer = start_balancer(&[&origin], "--cache");
     let early = send(&balancer, "GET /a?b", "");
-    wait_until("the fetch has begun", || origin.heads().len() == 1);
+    wait_until("the fetch has begun", || origin.request_heads().len() == 1);
     assert_eq!(balancer.request("/purge", Some(json!({ "prefix": "/" })))["purged"], 0);
     barrier.wait();
     receive(early);
@@ -46,10 +46,11 @@ fn personal_responses_are_not_shared() {
     let origin = Origin::new(|head| match head.split(' ').nth(1).unwrap() {
         "/cookie" => ok_response("Cache-Control: public, max-age=1000\r\nSet-Cookie: a=b\r\n", ""),
         "/private" => ok_response("Cache-Control: Private, max-age=1000\r\n", ""),
-        "/varying" => {
-            ok_response(&format!("{FRESH}Vary: X-User\r\n"), &head.contains("ada").to_string())
-        }
-        _ => ok_response(FRESH, ""),
+        "/varying" => ok_response(
+            &format!("{MAX_AGE_HEADER}Vary: X-User\r\n"),
+            &head.contains("ada").to_string(),
+        ),
+        _ => ok_response(MAX_AGE_HEADER, ""),
     });
     let balancer = start_balancer(&[&origin], "--cache");
     for _ in 0..2 {
@@ -59,27 +60,27 @@ fn personal_responses_are_not_shared() {
         assert_eq!(receive(send(&balancer, "GET /varying", "X-User: ada\r\n")).1, "true");
         assert_eq!(get(&balancer, "/varying"), "false");
     }
-    assert_eq!(origin.heads().len(), 3 * 2 + 2);
+    assert_eq!(origin.request_heads().len(), 3 * 2 + 2);
 }
 
 #[test]
 fn a_stale_response_is_revalidated() {
     let origin = Origin::new(|head| match head.contains("if-none-match: \"1\"") {
-        true => format!("HTTP/1.1 304 Not Modified\r\nConnection: close\r\n{FRESH}\r\n"),
+        true => format!("HTTP/1.1 304 Not Modified\r\nConnection: close\r\n{MAX_AGE_HEADER}\r\n"),
         false => ok_response("Cache-Control: max-age=0\r\nETag: \"1\"\r\n", "value"),
     });
     let balancer = start_balancer(&[&origin], "--cache");
     assert_eq!([(); 3].map(|()| get(&balancer, "/")), ["value"; 3]);
     assert_eq!(receive(send(&balancer, "GET /", "If-None-Match: W/\"1\"\r\n")).0, 304);
-    assert_eq!(origin.heads().len(), 2);
+    assert_eq!(origin.request_heads().len(), 2);
 }
 
 #[test]
 fn memory_is_bounded_and_large_bodies_pass_through() {
     let size = |head: &str| if head.contains("large") { 3_000_000 } else { 100_000 };
     let origin = Origin::new(move |head| match head.contains("unframed") {
-        true => format!("HTTP/1.1 200 OK\r\n{FRESH}\r\n{}", "x".repeat(size(head))),
-        false => ok_response(FRESH, &"x".repeat(size(head))),
+        true => format!("HTTP/1.1 200 OK\r\n{MAX_AGE_HEADER}\r\n{}", "x".repeat(size(head))),
+        false => ok_response(MAX_AGE_HEADER, &"x".repeat(size(head))),
     });
     let balancer = start_balancer(&[&origin], "--cache 1MiB");
     let paths = (0..30).map(|at| format!("/{at}"));
@@ -136,8 +137,8 @@ fn clients_read_one_body_while_it_arrives_even_if_it_outgrows_the_cache() {
     for size in [10_000, 3_000_000] {
         let barrier = Arc::new(Barrier::new(2));
         let own = Arc::clone(&barrier);
-        let origin = Origin::raw(move |_, mut stream| {
-            write!(stream, "HTTP/1.1 200 OK\r\n{FRESH}\r\nbeginning").unwrap();
+        let origin = Origin::start_raw(move |_, mut stream| {
+            write!(stream, "HTTP/1.1 200 OK\r\n{MAX_AGE_HEADER}\r\nbeginning").unwrap();
             own.wait();
             stream.write_all("x".repeat(size).as_bytes()).unwrap();
         });
@@ -150,7 +151,7 @@ fn clients_read_one_body_while_it_arrives_even_if_it_outgrows_the_cache() {
         });
         barrier.wait();
         assert_eq!(clients.map(|it| it.join().unwrap().matches('x').count()), [size; 3]);
-        assert_eq!(origin.heads().len(), 1);
+        assert_eq!(origin.request_heads().len(), 1);
         let keys = || balancer.request("/status", None)["cache"]["keys"].take();
         wait_until("only the small body is stored", || keys() == u8::from(size < 100_000));
     }
@@ -158,17 +159,19 @@ fn clients_read_one_body_while_it_arrives_even_if_it_outgrows_the_cache() {
 
 #[test]
 fn a_truncated_body_is_not_stored() {
-    let origin = Origin::new(|_| ok_response(FRESH, &"x".repeat(100_000))[..90_000].to_owned());
+    let origin =
+        Origin::new(|_| ok_response(MAX_AGE_HEADER, &"x".repeat(100_000))[..90_000].to_owned());
     let balancer = start_balancer(&[&origin], "--cache");
     for requests in 1..=2 {
         assert!(get(&balancer, "/").len() < 100_000);
-        assert_eq!(origin.heads().len(), requests);
+        assert_eq!(origin.request_heads().len(), requests);
     }
 }
 
 #[test]
 fn one_client_cannot_choose_the_host_in_anothers_page() {
-    let origin = Origin::new(|head| ok_response(FRESH, &head.contains("other").to_string()));
+    let origin =
+        Origin::new(|head| ok_response(MAX_AGE_HEADER, &head.contains("other").to_string()));
     let balancer = start_balancer(&[&origin], "--cache");
     let headers = ["X-Forwarded-Host: other", "X_Forwarded_Host: other", "Forwarded: host=other"];
     for (at, header) in headers.iter().enumerate() {
@@ -180,5 +183,5 @@ fn one_client_cannot_choose_the_host_in_anothers_page() {
         "GET /0",
         "Forwarded: for=a\r\nX-Forwarded-For: a\r\nUser-Agent: a\r\n",
     ));
-    assert_eq!(origin.heads().len(), 2 * headers.len());
+    assert_eq!(origin.request_heads().len(), 2 * headers.len());
 }

@@ -9,7 +9,7 @@ use crate::members::wait_until;
 #[test]
 fn failing_back_ends_are_ejected_but_never_the_last() {
     let failing = [(); 2].map(|()| Origin::new(|_| ok_response("", "!").replace("200", "500")));
-    let good = Origin::named(".");
+    let good = Origin::start_named(".");
     let mixed = start_balancer(&[&failing[0], &good, &failing[1]], "--policy round-robin");
     wait_until("both are ejected", || (0..3).all(|_| get(&mixed, "/") == "."));
 
@@ -21,7 +21,7 @@ fn failing_back_ends_are_ejected_but_never_the_last() {
 
 #[test]
 fn a_stalled_body_times_out_but_an_event_stream_does_not() {
-    let origin = Origin::raw(|head, mut stream| {
+    let origin = Origin::start_raw(|head, mut stream| {
         let kind = if head.contains("events") { "text/event-stream" } else { "text/plain" };
         write!(stream, "HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\n\r\nbeginning").unwrap();
         stream.read_to_end(&mut Vec::new()).ok();
@@ -49,7 +49,7 @@ fn a_half_closed_client_gets_its_response() {
 
 #[test]
 fn the_back_end_decides_whether_an_upload_starts() {
-    let origin = Origin::raw(|head, mut stream| {
+    let origin = Origin::start_raw(|head, mut stream| {
         let mut body = [b'-'; 4];
         if head.contains("welcome") {
             stream.write_all(b"HTTP/1.1 100 Continue\r\n\r\n").unwrap();
@@ -63,5 +63,5 @@ fn the_back_end_decides_whether_an_upload_starts() {
     assert!(read_head(&mut BufReader::new(&client)).contains("100 continue"));
     client.write_all(b"data").unwrap();
     assert_eq!(receive(client), (200, "data".into()));
-    assert!(origin.heads()[0].contains("expect: 100-continue"));
+    assert!(origin.request_heads()[0].contains("expect: 100-continue"));
 }

@@ -34,7 +34,7 @@ fn blocking_origin(name: &'static str) -> (Origin, Arc<Barrier>) {
 
 #[test]
 fn policies_take_turns_or_follow_the_key() {
-    let origins = ["a", "b", "c"].map(Origin::named);
+    let origins = ["a", "b", "c"].map(Origin::start_named);
     let turns = start_balancer(&origins.each_ref(), "--policy round-robin");
     assert_eq!(collect_responses(&turns, |_| "/".into()), "bca".repeat(4));
     let hashes = [(); 2].map(|()| start_balancer(&origins.each_ref(), "--policy hash"));
@@ -46,10 +46,10 @@ fn policies_take_turns_or_follow_the_key() {
 
 #[test]
 fn a_busy_back_end_is_avoided_and_finishes_its_request_at_shutdown() {
-    let ((slow, barrier), fast) = (blocking_origin("slow"), Origin::named("."));
+    let ((slow, barrier), fast) = (blocking_origin("slow"), Origin::start_named("."));
     let mut balancer = start_balancer(&[&fast, &slow], "");
     let waiting = send(&balancer, "GET /", "");
-    wait_until("the request has arrived", || slow.heads().len() == 1);
+    wait_until("the request has arrived", || slow.request_heads().len() == 1);
     assert_eq!(collect_responses(&balancer, |_| "/".into()), ".".repeat(12));
     balancer.terminate();
     wait_until("the port is closed", || {
@@ -61,8 +61,10 @@ fn a_busy_back_end_is_avoided_and_finishes_its_request_at_shutdown() {
 
 #[test]
 fn only_idempotent_requests_are_repeated_after_a_broken_response() {
-    let (crashing, good) =
-        (Origin::new(|_| ok_response("", "complete").replace("plete", "")), Origin::named("."));
+    let (crashing, good) = (
+        Origin::new(|_| ok_response("", "complete").replace("plete", "")),
+        Origin::start_named("."),
+    );
     let balancer = start_balancer(&[&crashing, &good], "--policy round-robin");
     assert_eq!([(); 3].map(|()| get(&balancer, "/")), ["."; 3]);
     let posts = [(); 2].map(|()| receive(send(&balancer, "POST /", "")));
@@ -70,7 +72,8 @@ fn only_idempotent_requests_are_repeated_after_a_broken_response() {
         posts.iter().any(|(status, body)| *status == 502 && body.contains("unknown")),
         "{posts:?}"
     );
-    let count = |origin: &Origin| origin.heads().iter().filter(|it| it.starts_with("post")).count();
+    let count =
+        |origin: &Origin| origin.request_heads().iter().filter(|it| it.starts_with("post")).count();
     assert_eq!([count(&crashing), count(&good)], [1, 1]);
 }
 
@@ -82,7 +85,7 @@ fn any_request_is_repeated_if_it_was_not_sent_and_none_after_a_timeout() {
     let balancer = start_balancer(&[&stuck], &to);
     assert_eq!(receive(send(&balancer, "POST /", "")).0, 504);
     barrier.wait();
-    assert_eq!(stuck.heads().len(), 1);
+    assert_eq!(stuck.request_heads().len(), 1);
     assert_eq!(balancer.request("/status", None)["backends"][1]["state"], "down");
 }
 
@@ -93,7 +96,7 @@ fn unhealthy_and_draining_back_ends_get_no_requests() {
     let a = Origin::new(move |_| {
         ok_response("", "a").replace("200", if flag.load(SeqCst) { "200" } else { "500" })
     });
-    let balancer = start_balancer(&[&a, &Origin::named("b")], "--health /healthz");
+    let balancer = start_balancer(&[&a, &Origin::start_named("b")], "--health /healthz");
     let state = || balancer.request("/status", None)["backends"][0]["state"].take();
     wait_until("a is down", || {
         state() == "down" && collect_responses(&balancer, |_| "/".into()) == "b".repeat(12)
@@ -108,7 +111,7 @@ fn unhealthy_and_draining_back_ends_get_no_requests() {
 
 #[test]
 fn back_ends_follow_a_gossip_group() {
-    let origins = ["a", "b"].map(Origin::named);
+    let origins = ["a", "b"].map(Origin::start_named);
     let flags = origins.each_ref().map(|it| format!("--service-port {}", it.address.port()));
     let a = crate::gossip::start_agent("a", None, &flags[0]);
     let balancer =
@@ -121,7 +124,7 @@ fn back_ends_follow_a_gossip_group() {
 
 #[test]
 fn malformed_requests_get_an_error_and_reach_no_back_end() {
-    let origin = Origin::named("fine");
+    let origin = Origin::start_named("fine");
     let balancer = start_balancer(&[&origin], "");
     let huge = format!("X: {}\r\n", "x".repeat(1 << 20));
     for (headers, status) in [
@@ -136,18 +139,18 @@ fn malformed_requests_get_an_error_and_reach_no_back_end() {
         assert_eq!(receive(send(&balancer, "POST /", headers)).0, status, "{headers:.80}");
     }
     assert_eq!(receive(connect_and_write(&balancer, "\u{16}\u{3}\u{1}\r\n\r\n")).0, 400);
-    assert_eq!(origin.heads(), [""; 0]);
+    assert_eq!(origin.request_heads(), [""; 0]);
     assert_eq!(get(&balancer, "/"), "fine");
 }
 
 #[test]
 fn hop_by_hop_headers_and_contradictory_lengths_are_not_passed_on() {
-    let origin = Origin::named("");
+    let origin = Origin::start_named("");
     let balancer = start_balancer(&[&origin], "");
     let headers = "Connection: x-hop, host\r\nX-Hop: 1\r\nUpgrade: h2c\r\nX-Forwarded-For: a\r\n\
                    Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n";
     receive(send(&balancer, "POST http://other/path?query", headers));
-    let head = origin.heads().remove(0);
+    let head = origin.request_heads().remove(0);
     let mut lines: Vec<_> = head.trim().lines().collect();
     lines.sort_unstable();
     assert_eq!(

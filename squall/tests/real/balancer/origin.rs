@@ -24,11 +24,11 @@ pub(super) fn read_head(input: &mut impl BufRead) -> String {
 impl Origin {
     /// Answers each request with the result of `respond`, and then closes the connection.
     pub(super) fn new(respond: impl Fn(&str) -> String + Send + Sync + 'static) -> Self {
-        Self::raw(move |head, mut stream| drop(stream.write_all(respond(head).as_bytes())))
+        Self::start_raw(move |head, mut stream| drop(stream.write_all(respond(head).as_bytes())))
     }
 
     /// Lets `respond` write each response itself, and then closes the connection.
-    pub(super) fn raw(respond: impl Fn(&str, &TcpStream) + Send + Sync + 'static) -> Self {
+    pub(super) fn start_raw(respond: impl Fn(&str, &TcpStream) + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let origin = Self { address: listener.local_addr().unwrap(), heads: Arc::default() };
         let shared = Arc::new((respond, Arc::clone(&origin.heads)));
@@ -47,11 +47,11 @@ impl Origin {
         origin
     }
 
-    pub(super) fn named(name: &'static str) -> Self {
+    pub(super) fn start_named(name: &'static str) -> Self {
         Self::new(move |_| ok_response("", name))
     }
 
-    pub(super) fn heads(&self) -> Vec<String> {
+    pub(super) fn request_heads(&self) -> Vec<String> {
         self.heads.lock().unwrap().clone()
     }
 }

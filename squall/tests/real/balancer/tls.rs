@@ -11,13 +11,13 @@ use crate::service::Service;
 use crate::shell::Shell;
 
 /// A balancer with a certificate for 127.0.0.1.
-struct Site {
+struct TlsBalancer {
     balancer: Service,
     address: String,
     shell: Shell,
 }
 
-impl Site {
+impl TlsBalancer {
     fn start(origin: &Origin) -> Self {
         let shell = Shell::new();
         create_certificates(&shell.path("tls"));
@@ -40,7 +40,7 @@ impl Site {
     }
 
     /// Sends a request with these headers. The client closes the session when its input ends.
-    fn open(&self, headers: &str) -> (ChildGuard, BufReader<ChildStdout>) {
+    fn open_request(&self, headers: &str) -> (ChildGuard, BufReader<ChildStdout>) {
         let mut openssl = Command::new("openssl");
         openssl.args(["s_client", "-quiet", "-no_ign_eof", "-connect", &self.address]);
         openssl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -56,10 +56,10 @@ impl Site {
 #[ignore = "needs curl and openssl"]
 fn back_ends_and_the_cache_see_https_whatever_the_client_claims() {
     let origin = Origin::new(|_| ok_response("Cache-Control: max-age=1000\r\n", "page"));
-    let site = Site::start(&origin);
+    let site = TlsBalancer::start(&origin);
     assert!(site.curl("X-Forwarded-Proto: http").ends_with("page"));
     assert!(site.curl("Accept: */*").contains("squall; hit"));
-    let heads = origin.heads();
+    let heads = origin.request_heads();
     assert_eq!(heads.len(), 1);
     assert!(heads[0].contains("x-forwarded-proto: https\r\n"), "{heads:?}");
     assert!(heads[0].contains("x-forwarded-for: 127.0.0.1\r\n"), "{heads:?}");
@@ -68,26 +68,26 @@ fn back_ends_and_the_cache_see_https_whatever_the_client_claims() {
 #[test]
 #[ignore = "needs curl and openssl"]
 fn silent_and_plaintext_clients_delay_no_other_client() {
-    let origin = Origin::named("page");
-    let site = Site::start(&origin);
+    let origin = Origin::start_named("page");
+    let site = TlsBalancer::start(&origin);
     let [_silent, mut plain] = [(); 2].map(|()| TcpStream::connect(&site.address).unwrap());
     plain.write_all(b"GET / HTTP/1.1\r\nHost: site\r\n\r\n").unwrap();
     plain.read_to_end(&mut Vec::new()).ok();
     assert!(site.curl("Accept: */*").ends_with("page"));
-    assert_eq!(origin.heads().len(), 1);
+    assert_eq!(origin.request_heads().len(), 1);
 }
 
 #[test]
 #[ignore = "needs openssl"]
 fn a_websocket_passes_through_tls() {
     let upgrade = "Connection: upgrade\r\nUpgrade: websocket\r\n";
-    let origin = Origin::raw(move |_, stream| {
+    let origin = Origin::start_raw(move |_, stream| {
         let (mut input, mut output) = (stream, stream);
         write!(output, "HTTP/1.1 101 Switching Protocols\r\n{upgrade}\r\n").unwrap();
         io::copy(&mut input, &mut output).ok();
     });
-    let site = Site::start(&origin);
-    let (mut client, mut output) = site.open(upgrade);
+    let site = TlsBalancer::start(&origin);
+    let (mut client, mut output) = site.open_request(upgrade);
     assert!(read_head(&mut output).starts_with("http/1.1 101"));
     client.0.stdin.as_mut().unwrap().write_all(b"hello\n").unwrap();
     assert_eq!(output.lines().next().unwrap().unwrap(), "hello");
@@ -96,14 +96,14 @@ fn a_websocket_passes_through_tls() {
 #[test]
 #[ignore = "needs openssl"]
 fn a_silent_event_stream_ends_when_its_client_closes_the_session() {
-    let origin = Origin::raw(|_, mut stream| {
+    let origin = Origin::start_raw(|_, mut stream| {
         let response = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\ndata: 1\n\n";
         stream.write_all(response.as_bytes()).unwrap();
         stream.read_to_end(&mut Vec::new()).ok();
     });
-    let site = Site::start(&origin);
+    let site = TlsBalancer::start(&origin);
     let in_flight = || site.balancer.request("/status", None)["backends"][0]["in_flight"].take();
-    let (mut client, mut output) = site.open("");
+    let (mut client, mut output) = site.open_request("");
     assert!(read_head(&mut output).starts_with("http/1.1 200"));
     assert_eq!(in_flight(), 1);
     drop(client.0.stdin.take());

@@ -8,7 +8,7 @@ use crate::members::Cluster;
 
 /// Request templates for the queue. `ID` and `TOKEN` refer to the most recently dequeued task. A
 /// dequeue that could block is preceded by a request that adds a ready task.
-const QUEUE: &[&str] = &[
+const QUEUE_REQUESTS: &[&str] = &[
     r#"POST /task {"type":<"a">,"payload":<1>,"priority":<"low">,"maxRetries":<2>}"#,
     r#"POST /task {"type":"a","payload":1,"idempotencyKey":<"k">,"executeAt":<0>}"#,
     r#"POST /dequeue {"workerId":<"w">,"types":<["a"]>,"leaseMs":<9000>}"#,
@@ -29,19 +29,19 @@ const QUEUE: &[&str] = &[
     "GET /status",
     "GET /metrics",
 ];
-const CHAT: &[&str] = &[
+const CHAT_REQUESTS: &[&str] = &[
     r#"POST /rooms/lobby/messages {"sender":<"ada">,"content":<"hi">,"clientMsgId":<"1">}"#,
     "GET /rooms/<lobby>/messages?since=<0>&limit=<9>",
     "GET /rooms/lobby/messages?before=<9>&limit=<9>",
     "GET /rooms",
 ];
-const KEYS: &[&str] = &[
+const KEY_REQUESTS: &[&str] = &[
     "PUT /key/<a>?ttl=<9> <1>",
     "GET /key/<a>?consistency=<leader>",
     "DELETE /key/<a>",
     "GET /status",
 ];
-const POLL: &[&str] = &["POST /vote/<tea>", "GET /votes"];
+const POLL_REQUESTS: &[&str] = &["POST /vote/<tea>", "GET /votes"];
 
 fn assert_survives(system: &'static str, templates: &[&str], probe: &str) {
     let mut cluster = Cluster::for_system(system, 1);
@@ -74,20 +74,20 @@ fn assert_survives(system: &'static str, templates: &[&str], probe: &str) {
 
 #[test]
 fn the_queue_survives() {
-    assert_survives("queue", QUEUE, "/stats");
+    assert_survives("queue", QUEUE_REQUESTS, "/stats");
 }
 
 #[test]
 fn the_chat_survives() {
-    assert_survives("chat", CHAT, "/rooms");
+    assert_survives("chat", CHAT_REQUESTS, "/rooms");
 }
 
 #[test]
 fn raft_kv_survives() {
-    assert_survives("raft-kv", KEYS, "/key/a");
+    assert_survives("raft-kv", KEY_REQUESTS, "/key/a");
 }
 
 #[test]
 fn the_poll_survives() {
-    assert_survives("poll", POLL, "/votes");
+    assert_survives("poll", POLL_REQUESTS, "/votes");
 }

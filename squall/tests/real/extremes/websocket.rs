@@ -18,7 +18,7 @@ const FRAMES: &[&str] = &[
     r#"{"type":"leave","room":<"r">}"#,
     r#"{"type":<"ping">,"data":<{}>}"#,
 ];
-const LAST: [&str; 2] = [
+const FINAL_FRAMES: [&str; 2] = [
     r#"{"type":"join","room":"last"}"#,
     r#"{"type":"message","data":{"room":"last","content":"bye","clientMsgId":"farewell"}}"#,
 ];
@@ -34,7 +34,7 @@ fn the_chat_survives() {
         // Skip oversized frames, which would just close the connection.
         let frames = FRAMES.iter().map(|frame| draw.fill_template(frame, ExtremeArgs::json));
         let frames: Vec<_> = frames.filter(|frame| frame.len() < 65_536).collect();
-        let frames: Vec<_> = frames.iter().map(String::as_str).chain(LAST).collect();
+        let frames: Vec<_> = frames.iter().map(String::as_str).chain(FINAL_FRAMES).collect();
         let heard = exchange_frames(address, &frames, "farewell");
         assert_alive(&mut cluster, &frames.join("\n"));
         assert!(heard.contains("farewell"), "{:.2000}\n{heard:.2000}", frames.join("\n"));

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use super::{BRIEF, example_shell, run_cluster_test};
+use super::{SHORT_RUN_FLAGS, example_shell, run_cluster_test};
 use crate::process::{for_each_parallel, latest_results};
 use crate::shell::Shell;
 
@@ -65,7 +65,7 @@ fn an_adapter_that_fails_is_reported_with_its_output() {
     for (command, message) in cases {
         fs::write(shell.path("cluster.toml"), original.replace("python3 adapter.py", command))
             .unwrap();
-        let ended = run_cluster_test(&shell, &format!("cluster.toml {BRIEF}"));
+        let ended = run_cluster_test(&shell, &format!("cluster.toml {SHORT_RUN_FLAGS}"));
         assert!(
             ended.assert_code(69).stderr.contains(&format!("cluster.toml:3: {message}")),
             "{ended:?}"

@@ -5,12 +5,12 @@ use std::fs;
 use serde_json::json;
 
 use super::{
-    BRIEF, RUN, count_data_directories, example_shell, run_cluster_test, write_cluster_file,
-    write_fault_schedule,
+    RUN_LINE, SHORT_RUN_FLAGS, count_data_directories, example_shell, run_cluster_test,
+    write_cluster_file, write_fault_schedule,
 };
 use crate::process::{RunningCommand, latest_results, wait_for};
 
-const ALL: &str = r#"
+const ALL_FAULTS: &str = r#"
 { do = "partition", nodes = ["n2"], at = "0.2s", for = "0.6s" },
 { do = "partition-one-way", nodes = ["n1"], at = "1.5s", for = "0.6s" },
 { do = "delay", by = "50ms", at = "3s", for = "1s" },
@@ -23,7 +23,7 @@ const ALL: &str = r#"
 #[ignore = "needs namespaces and FUSE"]
 fn namespaces_and_proxies_inject_every_fault_and_agree_on_the_verdicts() {
     let shell = example_shell();
-    write_fault_schedule(&shell, ALL, &[]);
+    write_fault_schedule(&shell, ALL_FAULTS, &[]);
     for (network, named) in [("namespaces", "in namespaces"), ("proxies", "behind proxies")] {
         run_cluster_test(&shell, &format!("test.toml --time-limit 7 --network {network}"))
             .assert_code(0)
@@ -37,7 +37,7 @@ fn namespaces_and_proxies_inject_every_fault_and_agree_on_the_verdicts() {
 }
 
 /// A node that appends to three files for as long as it runs, and first prints their sizes.
-const WRITER: &str = r#"
+const WRITER_NODE: &str = r#"
 [nodes.writer]
 run = """
 cd {dir}; touch buffered fsync osync
@@ -56,7 +56,7 @@ fn a_power_loss_discards_only_unsynced_writes_and_a_kill_discards_none() {
     let shell = example_shell();
     let faults = r#"{ do = "power", nodes = ["writer"], at = "2s", for = "0.1s" },
         { do = "kill", nodes = ["writer"], at = "4s", for = "0.1s" }"#;
-    write_fault_schedule(&shell, faults, &[("[http.read]", WRITER)]);
+    write_fault_schedule(&shell, faults, &[("[http.read]", WRITER_NODE)]);
     run_cluster_test(&shell, "test.toml --time-limit 5")
         .assert_code(0)
         .assert_stdout_contains("kill 1, power 1");
@@ -87,7 +87,7 @@ fn nothing_outlives_squall_when_it_is_killed() {
         write_fault_schedule(
             &shell,
             r#"{ do = "pause", nodes = ["n1"], at = "0s", for = "60s" }"#,
-            &[(RUN, daemon)],
+            &[(RUN_LINE, daemon)],
         );
         let line = format!("test --cluster test.toml --time-limit 60 --network {network}");
         let running = RunningCommand::start(&shell, &line);
@@ -105,9 +105,9 @@ fn nothing_outlives_squall_when_it_is_killed() {
 fn a_node_has_no_route_out_and_is_not_root() {
     let shell = example_shell();
     let report =
-        format!("first = \"(id -u; hostname; cat /proc/net/route) > {{name}}.txt\"\n{RUN}");
-    write_cluster_file(&shell, &[(RUN, &report)]);
-    run_cluster_test(&shell, &format!("test.toml {BRIEF}"));
+        format!("first = \"(id -u; hostname; cat /proc/net/route) > {{name}}.txt\"\n{RUN_LINE}");
+    write_cluster_file(&shell, &[(RUN_LINE, &report)]);
+    run_cluster_test(&shell, &format!("test.toml {SHORT_RUN_FLAGS}"));
     let text = shell.read("n2.txt");
     let lines: Vec<Vec<_>> =
         text.lines().map(|line| line.split_whitespace().take(2).collect()).collect();
@@ -127,7 +127,7 @@ printf '<script>alert(1)</script>\\033[2J corrupt log\\n'; exit 3
     write_fault_schedule(
         &shell,
         r#"{ do = "kill", nodes = ["n3"], at = "0.5s", for = "0.1s" }"#,
-        &[(RUN, once)],
+        &[(RUN_LINE, once)],
     );
     let ended = run_cluster_test(&shell, "test.toml --time-limit 3 --recovery 0");
     ended

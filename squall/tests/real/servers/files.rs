@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{RUN, example_shell, run_cluster_test, write_cluster_file};
+use super::{RUN_LINE, example_shell, run_cluster_test, write_cluster_file};
 
 /// A part of `strong.toml`, its replacement, the exit code, and the expected message. The message
 /// must name the line of the replacement.
@@ -23,8 +23,8 @@ const MISTAKES: &[(&str, &str, i32, &str)] = &[
     ("\"/value\"", "\"value\"", 65, "is not a JSON pointer"),
     ("\"precondition-failed\"", "\"conflict!\"", 65, "unknown error"),
     ("[http.cas]", "[http.swap]", 65, "unknown key \"swap\""),
-    (RUN, "run = \"no-such-server\"", 69, "no-such-server: not found"),
-    (RUN, "run = \"true\"", 69, "must stay in the foreground"),
+    (RUN_LINE, "run = \"no-such-server\"", 69, "no-such-server: not found"),
+    (RUN_LINE, "run = \"true\"", 69, "must stay in the foreground"),
     ("count = 3", "first = \"echo no space; exit 2\"\ncount = 3", 69, "log ends with:\n  no space"),
     ("time_limit = \"6s\"", "setup = \"exit 4\"", 69, "setup failed with exit status 4"),
 ];
@@ -49,7 +49,7 @@ fn a_mistake_is_reported_with_its_line() {
 #[ignore = "needs namespaces and FUSE"]
 fn a_port_that_never_opens_is_reported_with_the_end_of_the_log() {
     let shell = example_shell();
-    write_cluster_file(&shell, &[(RUN, "run = \"seq 100; echo still loading; sleep 600\"")]);
+    write_cluster_file(&shell, &[(RUN_LINE, "run = \"seq 100; echo still loading; sleep 600\"")]);
     let ended = run_cluster_test(&shell, "test.toml --init-timeout 3");
     let err = &ended.assert_code(69).stderr;
     assert!(err.contains("test.toml:9: n1 did not open port 8000 within 3 s"), "{err}");
@@ -60,7 +60,7 @@ fn a_port_that_never_opens_is_reported_with_the_end_of_the_log() {
 #[ignore = "needs namespaces and FUSE"]
 fn a_byte_order_mark_and_crlf_are_accepted_and_utf16_is_named() {
     let shell = example_shell();
-    write_cluster_file(&shell, &[(RUN, "run = '''\npython3 \\\n  server.py\n'''")]);
+    write_cluster_file(&shell, &[(RUN_LINE, "run = '''\npython3 \\\n  server.py\n'''")]);
     let text = format!("\u{feff}{}", shell.read("test.toml").replace('\n', "\r\n"));
     fs::write(shell.path("test.toml"), &text).unwrap();
     run_cluster_test(&shell, "test.toml --nemesis none --time-limit 3").assert_code(0);

@@ -18,9 +18,9 @@ use crate::process::RunningCommand;
 use crate::shell::{CommandOutput, Shell};
 
 /// The `run` line of the `http` example.
-const RUN: &str = "run = \"python3 server.py\"";
+const RUN_LINE: &str = "run = \"python3 server.py\"";
 /// The flags for a run without faults that is as short as possible.
-const BRIEF: &str = "--nemesis none --time-limit 1 --recovery 0";
+const SHORT_RUN_FLAGS: &str = "--nemesis none --time-limit 1 --recovery 0";
 
 /// Returns a shell in a copy of the `http` example.
 fn example_shell() -> Shell {

@@ -3,7 +3,7 @@
 use super::{run_cluster_test, set_server_shell};
 use crate::process::for_each_parallel;
 
-const TWICE: &str = r#"faults = [
+const TWO_POWER_LOSSES: &str = r#"faults = [
     { do = "power", at = "1s", for = "0.1s" }, { do = "power", at = "3s", for = "0.1s" },
 ]"#;
 
@@ -20,15 +20,18 @@ fn only_what_a_real_file_system_would_keep_survives() {
         ("sync", 0),
     ];
     for_each_parallel(&cases, |(storage, code)| {
-        run_cluster_test(&set_server_shell(1, &format!("{storage} plain"), TWICE), "test.toml")
-            .assert_code(*code);
+        run_cluster_test(
+            &set_server_shell(1, &format!("{storage} plain"), TWO_POWER_LOSSES),
+            "test.toml",
+        )
+        .assert_code(*code);
     });
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_power_loss_on_an_unused_disk_does_not_count() {
-    run_cluster_test(&set_server_shell(1, "outside plain", TWICE), "test.toml")
+    run_cluster_test(&set_server_shell(1, "outside plain", TWO_POWER_LOSSES), "test.toml")
         .assert_code(2)
         .assert_stdout_contains("power tested nothing: the servers wrote nothing to {dir}");
 }
@@ -36,7 +39,8 @@ fn a_power_loss_on_an_unused_disk_does_not_count() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_torn_write_leaves_a_partial_record_even_if_every_write_is_synced() {
-    let shell = set_server_shell(1, "append plain", &TWICE.replace("power", "torn-write"));
+    let shell =
+        set_server_shell(1, "append plain", &TWO_POWER_LOSSES.replace("power", "torn-write"));
     run_cluster_test(&shell, "test.toml --init-timeout 10")
         .assert_code(76)
         .assert_stdout_contains("the partial record");

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use super::{
-    BRIEF, RUN, example_shell, operations, run_cluster_test, write_cluster_file,
+    RUN_LINE, SHORT_RUN_FLAGS, example_shell, operations, run_cluster_test, write_cluster_file,
     write_fault_schedule,
 };
 use crate::process::latest_results;
@@ -62,7 +62,7 @@ fn only_what_the_client_passes_on_is_promised() {
 fn a_node_that_never_comes_back_is_not_held() {
     let shell = example_shell();
     let once = r#"run = "mkdir {dir}/started || exec sleep 600; python3 server.py""#;
-    write_fault_schedule(&shell, KILL, &[(RUN, once)]);
+    write_fault_schedule(&shell, KILL, &[(RUN_LINE, once)]);
     run_cluster_test(&shell, "test.toml --time-limit 3 --recovery 0")
         .assert_code(2)
         .assert_stdout_contains("no final request succeeded on n3");
@@ -73,7 +73,7 @@ fn a_node_that_never_comes_back_is_not_held() {
 fn final_requests_go_to_every_node_and_are_retried() {
     let shell = example_shell();
     let slow = r#"run = "mkdir {dir}/started || sleep 6; python3 server.py""#;
-    write_fault_schedule(&shell, KILL, &[(RUN, slow)]);
+    write_fault_schedule(&shell, KILL, &[(RUN_LINE, slow)]);
     run_cluster_test(&shell, "test.toml --time-limit 3 --recovery 0").assert_code(0);
     let last: Vec<_> = operations(&shell).into_iter().filter(|op| op["final?"] == true).collect();
     let nodes = |outcome: &str| {
@@ -91,7 +91,11 @@ fn data_that_is_lost_in_a_long_outage_is_read_back() {
     // Timeouts during the pause make the clients move on to new keys.
     let faults =
         r#"{ do = "pause", at = "2s", for = "3s" }, { do = "kill", at = "5s", for = "9s" }"#;
-    write_fault_schedule(&shell, faults, &[(RUN, r#"run = "rm -f {dir}/*; python3 server.py""#)]);
+    write_fault_schedule(
+        &shell,
+        faults,
+        &[(RUN_LINE, r#"run = "rm -f {dir}/*; python3 server.py""#)],
+    );
     run_cluster_test(&shell, "test.toml --time-limit 6 --rpc-timeout 0.2")
         .assert_code(1)
         .assert_stdout_contains("read nil");
@@ -102,7 +106,7 @@ fn data_that_is_lost_in_a_long_outage_is_read_back() {
 fn a_store_that_answers_404_after_losing_its_data_is_broken() {
     let shell = example_shell();
     let forgetful = r#"run = "rm -f {dir}/*; python3 server.py""#;
-    let changes = [(RUN, forgetful), ("count = 3", "count = 1"), ("lin-kv", "store")];
+    let changes = [(RUN_LINE, forgetful), ("count = 3", "count = 1"), ("lin-kv", "store")];
     write_fault_schedule(&shell, r#"{ do = "kill", at = "1s", for = "9s" }"#, &changes);
     let text = shell.read("test.toml");
     fs::write(shell.path("test.toml"), text.split("[http.cas]").next().unwrap()).unwrap();
@@ -135,7 +139,11 @@ fn short_partitions_get_a_warning_about_longer_timeouts() {
     let shell = example_shell();
     let ended = run_cluster_test(&shell, "strong.toml --nemesis partition --time-limit 5");
     ended.assert_code(0).assert_stdout_contains("the longest partition or pause took 0.");
-    assert!(!run_cluster_test(&shell, &format!("strong.toml {BRIEF}")).stdout.contains("longest"));
+    assert!(
+        !run_cluster_test(&shell, &format!("strong.toml {SHORT_RUN_FLAGS}"))
+            .stdout
+            .contains("longest")
+    );
 }
 
 #[test]
@@ -157,7 +165,7 @@ echo {port} > {name}.port; until [ -s n1.port ]; do sleep 0.1; done
 MEMBERS=n1=127.0.0.1:$(cat n1.port) python3 server.py
 """
 "#;
-    write_cluster_file(&shell, &[(RUN, direct)]);
+    write_cluster_file(&shell, &[(RUN_LINE, direct)]);
     run_cluster_test(
         &shell,
         "test.toml --nemesis none --time-limit 3 --recovery 0 --network proxies",

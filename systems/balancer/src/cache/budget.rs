@@ -11,24 +11,24 @@ use hyper::body::Bytes;
 pub(super) const CHUNK_OVERHEAD: usize = 128;
 
 #[derive(Clone, Debug)]
-pub(super) struct Budget {
+pub(super) struct MemoryBudget {
     used: Arc<AtomicU64>,
     limit: u64,
 }
 
 /// Memory that counts toward the budget until this is dropped.
 #[derive(Debug)]
-pub(super) struct Charge {
+pub(super) struct MemoryCharge {
     used: Arc<AtomicU64>,
     bytes: u64,
 }
 
 struct Chunk {
     bytes: Box<[u8]>,
-    _charge: Charge,
+    _charge: MemoryCharge,
 }
 
-impl Budget {
+impl MemoryBudget {
     pub(super) fn new(limit: u64) -> Self {
         Self { used: Arc::default(), limit }
     }
@@ -37,9 +37,9 @@ impl Budget {
         self.used.load(Relaxed) < self.limit
     }
 
-    pub(super) fn charge(&self, bytes: usize) -> Charge {
+    pub(super) fn charge(&self, bytes: usize) -> MemoryCharge {
         self.used.fetch_add(bytes as u64, Relaxed);
-        Charge { used: Arc::clone(&self.used), bytes: bytes as u64 }
+        MemoryCharge { used: Arc::clone(&self.used), bytes: bytes as u64 }
     }
 
     /// Copies bytes from a connection, since the original keeps its whole buffer alive. The copy
@@ -50,7 +50,7 @@ impl Budget {
     }
 }
 
-impl Drop for Charge {
+impl Drop for MemoryCharge {
     fn drop(&mut self) {
         self.used.fetch_sub(self.bytes, Relaxed);
     }

@@ -15,7 +15,7 @@ use squall_cluster::lock;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::budget::{Budget, CHUNK_OVERHEAD};
+use super::budget::{CHUNK_OVERHEAD, MemoryBudget};
 use crate::body::{Body, BoxError, NextFrame};
 
 /// How long a client that reads nothing may hold back the others in a window.
@@ -75,7 +75,7 @@ impl SharedBody {
         Self { state, readers_changed: Notify::new() }
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         lock(&self.state).bytes
     }
 
@@ -101,7 +101,7 @@ impl SharedBody {
     pub(super) async fn fill(
         &self,
         mut source: Body,
-        (budget, bytes_max): (&Budget, usize),
+        (budget, bytes_max): (&MemoryBudget, usize),
         on_overflow: impl Fn(),
     ) -> bool {
         let (mut received, length) = (0, source.size_hint().exact());
@@ -164,7 +164,7 @@ impl SharedBody {
     }
 
     /// Waits until the window may grow. It reads ahead only for a reader that has caught up.
-    async fn wait_for_capacity(&self, budget: &Budget, bytes_max: usize) {
+    async fn wait_for_capacity(&self, budget: &MemoryBudget, bytes_max: usize) {
         loop {
             let (slowest, is_awaited) = {
                 let mut state = lock(&self.state);

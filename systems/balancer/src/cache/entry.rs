@@ -12,7 +12,7 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
 
-use super::budget::{Budget, CHUNK_OVERHEAD, Charge};
+use super::budget::{CHUNK_OVERHEAD, MemoryBudget, MemoryCharge};
 use super::content::SharedBody;
 use super::rules::{self, parse_date};
 use crate::body::Body;
@@ -30,7 +30,7 @@ pub(super) struct Entry {
     /// The headers of the request that fetched it.
     request_headers: HeaderMap,
     pub(super) body: StoredBody,
-    _charge: Charge,
+    _charge: MemoryCharge,
 }
 
 #[derive(Clone, Debug)]
@@ -74,7 +74,7 @@ fn normalize_cache_control(headers: &HeaderMap) -> HeaderMap {
 
 impl Entry {
     /// Creates an entry with an empty body.
-    pub(super) fn new(arrival: &OriginResponse<'_>, budget: &Budget) -> Self {
+    pub(super) fn new(arrival: &OriginResponse<'_>, budget: &MemoryBudget) -> Self {
         let &OriginResponse { request: head, status, headers, delay } = arrival;
         let (mut request, mut response) = (Request::new(()), Response::new(()));
         *request.uri_mut() = head.uri.to_string().parse().unwrap_or_default();
@@ -105,7 +105,7 @@ impl Entry {
     pub(super) fn with_refreshed_headers(
         &self,
         arrival: &OriginResponse<'_>,
-        budget: &Budget,
+        budget: &MemoryBudget,
     ) -> Self {
         let (mut headers, mut news) = (self.headers.clone(), arrival.headers.clone());
         headers.remove(AGE);
@@ -155,7 +155,7 @@ impl Entry {
 
     /// Returns the response to a request, which is a 304 if the client's copy is current. Returns
     /// `None` if the body did not arrive whole.
-    pub(super) fn response(&self, request: &Parts) -> Option<Response<Body>> {
+    pub(super) fn build_response(&self, request: &Parts) -> Option<Response<Body>> {
         let mut response = Response::new(Body::default());
         *response.headers_mut() = self.headers.clone();
         response.headers_mut().insert(AGE, self.policy.age(SystemTime::now()).as_secs().into());
@@ -185,10 +185,10 @@ impl Entry {
     }
 
     /// Returns the approximate memory that the entry needs so far.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         let body = match &self.body {
             StoredBody::Small(bytes) => bytes.len() + CHUNK_OVERHEAD,
-            StoredBody::Streamed(content) => content.bytes(),
+            StoredBody::Streamed(content) => content.size_bytes(),
         };
         head_bytes(&self.headers, &self.request_headers) + body
     }

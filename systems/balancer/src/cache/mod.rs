@@ -28,7 +28,7 @@ use squall_cluster::lock;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use self::budget::Budget;
+use self::budget::MemoryBudget;
 use self::content::SharedBody;
 use self::entry::{Entry, OriginResponse, StoredBody, has_validators};
 use self::store::{Key, Store};
@@ -40,7 +40,7 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 /// How many uncacheable keys are remembered.
 const UNCACHEABLE_MAX: usize = 50_000;
 /// How long a request with credentials waits for another one, whose response is probably personal.
-const PERSONAL_WAIT_MAX: Duration = Duration::from_secs(1);
+const PRIVATE_WAIT_MAX: Duration = Duration::from_secs(1);
 const CACHE_STATUS: HeaderName = HeaderName::from_static("cache-status");
 
 /// A hash of a key and of whether the request has credentials. Only requests that agree in both
@@ -50,7 +50,7 @@ type FetchKey = u64;
 #[derive(Debug)]
 pub(crate) struct Cache {
     store: Store,
-    budget: Budget,
+    budget: MemoryBudget,
     /// The fetches in progress. Each channel gets a value when the head of its response has
     /// arrived.
     fetches: Mutex<HashMap<FetchKey, watch::Receiver<()>>>,
@@ -92,7 +92,7 @@ impl Cache {
         let (fetches, hasher, hits, misses) = Default::default();
         Self {
             store: Store::new(bytes),
-            budget: Budget::new(bytes.saturating_add(8 * body_bytes_max as u64)),
+            budget: MemoryBudget::new(bytes.saturating_add(8 * body_bytes_max as u64)),
             fetches,
             uncacheable: quick_cache::sync::Cache::new(UNCACHEABLE_MAX),
             hasher,
@@ -121,7 +121,7 @@ impl Cache {
         let stale = loop {
             let entry = self.store.find(&key, head);
             let fresh = entry.as_ref().filter(|entry| entry.is_fresh_for(head));
-            if let Some(response) = fresh.and_then(|entry| entry.response(head)) {
+            if let Some(response) = fresh.and_then(|entry| entry.build_response(head)) {
                 self.hits.fetch_add(1, Relaxed);
                 return with_cache_status(response, "squall; hit");
             }
@@ -131,7 +131,7 @@ impl Cache {
                 break entry;
             }
             let is_personal = rules::has_credentials(&head.headers);
-            let patience = if is_personal { PERSONAL_WAIT_MAX } else { proxy.timeout };
+            let patience = if is_personal { PRIVATE_WAIT_MAX } else { proxy.timeout };
             let may_fill = !rules::has_directive(&head.headers, &["no-store"])
                 && (entry.is_some() || !has_validators(&head.headers));
             match self.begin_fetch(flight) {
@@ -170,16 +170,16 @@ impl Cache {
         key: Key,
         stale: Option<Arc<Entry>>,
     ) -> Response<Body> {
-        let (asked, version, sent) =
+        let (req_head, version, sent) =
             (request.head.clone(), self.store.version(&key), Instant::now());
-        let keeps_validators = has_validators(&asked.headers) && rules::may_be_signed(&asked);
+        let keeps_validators = has_validators(&req_head.headers) && rules::may_be_signed(&req_head);
         let stale = stale.filter(|entry| entry.is_complete() && !keeps_validators);
         if let Some(stale) = &stale {
             stale.set_validators(&mut request.head.headers);
         }
         let (head, body) = proxy.forward(&mut request).await.into_parts();
         let (status, headers) = (head.status, &head.headers);
-        let arrival = OriginResponse { request: &asked, status, headers, delay: sent.elapsed() };
+        let arrival = OriginResponse { request: &req_head, status, headers, delay: sent.elapsed() };
         let refreshed = stale.filter(|_| status == StatusCode::NOT_MODIFIED);
         let mut entry = match &refreshed {
             Some(stale) => stale.with_refreshed_headers(&arrival, &self.budget),
@@ -188,10 +188,11 @@ impl Cache {
         let length = body.size_hint().exact();
         let is_storable = entry.is_cacheable()
             && length.is_none_or(|length| length <= self.body_bytes_max as u64);
-        let flight = self.fetch_key(&key, &asked);
+        let flight = self.fetch_key(&key, &req_head);
         if is_storable && entry.is_fresh() {
             self.uncacheable.remove(&flight);
-        } else if !status.is_server_error() && !rules::has_directive(&asked.headers, &["no-store"])
+        } else if !status.is_server_error()
+            && !rules::has_directive(&req_head.headers, &["no-store"])
         {
             self.uncacheable.insert(flight, ());
         }
@@ -200,7 +201,7 @@ impl Cache {
             if !is_storable || !self.budget.has_room() {
                 // Any complete response but an error supersedes the stored one (RFC 9111 §4.3.3).
                 if !status.is_server_error() && status != StatusCode::NOT_MODIFIED {
-                    self.store.replace(&key, version, &asked, None);
+                    self.store.replace(&key, version, &req_head, None);
                 }
                 return with_cache_status(Response::from_parts(head, body), "squall; fwd=miss");
             } else if body.rest.is_none() {
@@ -211,8 +212,8 @@ impl Cache {
                 source = Some((content, body));
             }
         }
-        let (response, entry) = (entry.response(&asked), Arc::new(entry));
-        self.store.replace(&key, version, &asked, is_storable.then(|| Arc::clone(&entry)));
+        let (response, entry) = (entry.build_response(&req_head), Arc::new(entry));
+        self.store.replace(&key, version, &req_head, is_storable.then(|| Arc::clone(&entry)));
         if let Some((content, body)) = source {
             tokio::spawn(Arc::clone(self).fill((key, flight), entry, content, body));
         }
@@ -239,8 +240,9 @@ impl Cache {
             self.uncacheable.insert(flight, ());
             self.store.finish_entry(&key, &entry, false);
         };
-        let is_whole = content.fill(source, (&self.budget, self.body_bytes_max), on_overflow).await;
-        self.store.finish_entry(&key, &entry, is_whole);
+        let is_complete =
+            content.fill(source, (&self.budget, self.body_bytes_max), on_overflow).await;
+        self.store.finish_entry(&key, &entry, is_complete);
     }
 
     /// Removes the responses that a successful unsafe request may have changed (RFC 9111 §4.4).

@@ -42,7 +42,7 @@ const ROUTING_PREFIXES: [&str; 6] =
     ["forwarded", "x-forwarded-", "x-host", "x-http-method", "x-original-", "x-rewrite-"];
 
 /// Response headers with directives for a shared cache.
-const DIRECTIVES: [HeaderName; 3] = [
+const DIRECTIVE_HEADERS: [HeaderName; 3] = [
     CACHE_CONTROL,
     HeaderName::from_static("cdn-cache-control"),
     HeaderName::from_static("surrogate-control"),
@@ -105,12 +105,15 @@ pub(super) fn allows_credentials(response: &HeaderMap, request: &HeaderMap) -> b
 /// Returns whether a response states its own lifetime, and nothing in it forbids sharing. A cookie
 /// is meant for one client, whatever `Cache-Control` says.
 pub(super) fn is_shareable(response: &HeaderMap) -> bool {
-    let mut lines = DIRECTIVES.into_iter().chain([VARY]).flat_map(|name| response.get_all(name));
+    let mut lines =
+        DIRECTIVE_HEADERS.into_iter().chain([VARY]).flat_map(|name| response.get_all(name));
     (response.contains_key(EXPIRES) || has_directive(response, &["max-age", "s-maxage"]))
         && lines.all(|line| line.to_str().is_ok())
         // A comma within quotes could make part of a string look like a directive.
         && list_elements(response, &CACHE_CONTROL).all(|it| it.matches('"').count() % 2 == 0)
-        && !DIRECTIVES.iter().any(|it| has_directive_in(response, it, &["private", "no-store"]))
+        && !DIRECTIVE_HEADERS
+            .iter()
+            .any(|it| has_directive_in(response, it, &["private", "no-store"]))
         && !response.contains_key(SET_COOKIE)
         && list_elements(response, &VARY).all(|it| it.is_empty() || is_header_name(it))
         && !is_event_stream(response)

@@ -83,24 +83,24 @@ impl Store {
     }
 
     /// Accounts for an entry's body once it has stopped arriving, or removes it if it is not whole.
-    pub(super) fn finish_entry(&self, key: &Key, entry: &Arc<Entry>, is_whole: bool) {
+    pub(super) fn finish_entry(&self, key: &Key, entry: &Arc<Entry>, is_complete: bool) {
         let _purges = lock(&self.purges);
-        self.update_variants(key, None, |old| is_whole || !Arc::ptr_eq(old, entry));
+        self.update_variants(key, None, |old| is_complete || !Arc::ptr_eq(old, entry));
     }
 
     fn update_variants(
         &self,
         key: &Key,
         new: Option<Arc<Entry>>,
-        keeps: impl Fn(&Arc<Entry>) -> bool,
+        retain: impl Fn(&Arc<Entry>) -> bool,
     ) {
         let old = self.keys.peek(key).unwrap_or_default();
-        let kept = old.entries.iter().filter(|old| keeps(old)).cloned();
-        let entries: Arc<[_]> = new.into_iter().chain(kept).take(VARIANTS_MAX).collect();
+        let retained = old.entries.iter().filter(|old| retain(old)).cloned();
+        let entries: Arc<[_]> = new.into_iter().chain(retained).take(VARIANTS_MAX).collect();
         if entries.is_empty() {
             self.keys.remove(key);
         } else {
-            let bytes = entries.iter().map(|entry| entry.bytes()).sum();
+            let bytes = entries.iter().map(|entry| entry.size_bytes()).sum();
             self.keys.insert(key.clone(), Variants { entries, bytes });
         }
     }

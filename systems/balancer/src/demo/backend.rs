@@ -18,7 +18,7 @@ use tokio::time::sleep;
 
 pub(super) const DELAY_PATH: &str = "/delay";
 pub(super) const DELAY_MS_MAX: u64 = 60_000;
-const USUAL_DELAY_MS: u64 = 20;
+const DEFAULT_DELAY_MS: u64 = 20;
 
 struct Backend {
     name: String,
@@ -39,7 +39,7 @@ impl Backend {
 type Shared = State<Arc<Backend>>;
 
 pub(crate) fn run(name: &str, listener: TcpListener, child: &ChildArgs) -> Result<u8, Failure> {
-    let (delay_ms, (served, is_cut)) = (AtomicU64::new(USUAL_DELAY_MS), Default::default());
+    let (delay_ms, (served, is_cut)) = (AtomicU64::new(DEFAULT_DELAY_MS), Default::default());
     let backend = Arc::new(Backend { name: name.to_owned(), delay_ms, served, is_cut });
     let serve = async |State(backend): Shared, uri: Uri| {
         backend.wait_until_reachable().await;
@@ -59,21 +59,21 @@ pub(crate) fn run(name: &str, listener: TcpListener, child: &ChildArgs) -> Resul
         .with_state(Arc::clone(&backend));
     let _server =
         squall_web::start_api(listener, router, crate::admin::LIMITS, AccessControl::default())?;
-    child.attach(Box::new(Child(backend)));
+    child.attach(Box::new(BackendChild(backend)));
     stop::wait();
     Ok(0)
 }
 
-struct Child(Arc<Backend>);
+struct BackendChild(Arc<Backend>);
 
-impl Supervised for Child {
+impl Supervised for BackendChild {
     fn status(&self) -> Option<String> {
         let node = json!({ "delay": format!("{} ms", self.0.delay_ms.load(Relaxed)) });
-        let sent = json!({ super::BALANCER: self.0.served.load(Relaxed) });
+        let sent = json!({ super::BALANCER_NAME: self.0.served.load(Relaxed) });
         Some(json!({ "node": node, "sent": sent }).to_string())
     }
 
     fn deafen(&self, names: Vec<String>) {
-        self.0.is_cut.store(names.iter().any(|name| name == super::BALANCER), Relaxed);
+        self.0.is_cut.store(names.iter().any(|name| name == super::BALANCER_NAME), Relaxed);
     }
 }

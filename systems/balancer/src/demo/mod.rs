@@ -19,12 +19,12 @@ use crate::BalancerArgs;
 use crate::proxy::Proxy;
 
 /// The balancer's name on the page. It is the first member.
-const BALANCER: &str = "lb";
+const BALANCER_NAME: &str = "lb";
 const BACKENDS: [&str; 3] = ["b1", "b2", "b3"];
-const PATIENCE: Duration = Duration::from_millis(200);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The URL of the balancer's admin API.
-static ADMIN: OnceLock<String> = OnceLock::new();
+static ADMIN_URL: OnceLock<String> = OnceLock::new();
 
 const PROFILE: Profile = Profile {
     name: "balancer",
@@ -39,9 +39,10 @@ const PROFILE: Profile = Profile {
 
 /// Returns the balancer's list of back ends, each with its own delay if it responds.
 fn fetch_backends(members: &mut Client) -> Option<Value> {
-    let get =
-        |url: &String, path| Client::new(vec![url.clone()]).request(path, None, PATIENCE).ok();
-    let mut backends = get(ADMIN.get()?, "/status")?.body["backends"].take();
+    let get = |url: &String, path| {
+        Client::new(vec![url.clone()]).request(path, None, REQUEST_TIMEOUT).ok()
+    };
+    let mut backends = get(ADMIN_URL.get()?, "/status")?.body["backends"].take();
     for (backend, url) in backends.as_array_mut()?.iter_mut().zip(&members.members()[1..]) {
         backend["delay_ms"] = get(url, backend::DELAY_PATH).map_or(Value::Null, |reply| reply.body);
     }
@@ -63,11 +64,11 @@ pub(crate) fn run(args: &BalancerArgs, listen: SocketAddr) -> Result<u8, Failure
         format!("--policy={policy}"),
         "--health=/healthz".to_owned(),
     ];
-    flags.extend(args.hash_on()?.map(|key| format!("--hash-on={}", key.name())));
+    flags.extend(args.hash_key()?.map(|key| format!("--hash-on={}", key.name())));
     flags.extend(args.cache.map(|bytes| format!("--cache={bytes}")));
-    let admin = ADMIN.get_or_init(|| format!("http://{}", admin.address));
+    let admin = ADMIN_URL.get_or_init(|| format!("http://{}", admin.address));
     let mut listing = format!("balancer: {policy}, with three demo back ends\n\n");
-    writeln!(listing, "  {BALANCER}  http://{}    status: {admin}/status", own.address).ok();
+    writeln!(listing, "  {BALANCER_NAME}  http://{}    status: {admin}/status", own.address).ok();
     let mut launches = Vec::new();
     for (name, ReservedPort { address, .. }) in BACKENDS.iter().zip(&ports) {
         flags.push(format!("--to={name}={address}"));
@@ -75,14 +76,14 @@ pub(crate) fn run(args: &BalancerArgs, listen: SocketAddr) -> Result<u8, Failure
         launches.push(Launch::new(PROFILE.name, name, *address, &own)?);
         writeln!(listing, "  {name}  http://{address}").ok();
     }
-    launches.insert(0, Launch::new(PROFILE.name, BALANCER, own.address, &flags)?);
+    launches.insert(0, Launch::new(PROFILE.name, BALANCER_NAME, own.address, &flags)?);
     supervise(PROFILE, launches, args.page, &listing)
 }
 
 /// The balancer under the control of its parent process.
-pub(crate) struct Child(pub(crate) Arc<Proxy>);
+pub(crate) struct BalancerChild(pub(crate) Arc<Proxy>);
 
-impl Supervised for Child {
+impl Supervised for BalancerChild {
     fn status(&self) -> Option<String> {
         let backends = self.0.pool.backends();
         let up = backends.iter().filter(|backend| backend.is_healthy()).count();

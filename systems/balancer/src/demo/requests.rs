@@ -18,7 +18,7 @@ pub(super) const CLIENTS: ClientProfile = ClientProfile {
         let tally = Arc::new(Tally::new(cluster, pacer, "every response belongs to its request"));
         tally.start_clients(|| {
             let tally = Arc::clone(&tally);
-            move |user: &mut _, slot| Load::get(&tally, user, slot)
+            move |user: &mut _, slot| Load::send_get(&tally, user, slot)
         });
         Arc::new(Load(tally))
     }),
@@ -37,12 +37,12 @@ pub(super) const CLIENTS: ClientProfile = ClientProfile {
 };
 
 /// The number of paths that the load requests.
-const PATHS: u64 = 100;
+const PATH_COUNT: u64 = 100;
 
 #[derive(Debug)]
 enum DemoRequest {
     Get(String),
-    Slow(u64),
+    SetDelay(u64),
 }
 
 fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
@@ -51,7 +51,7 @@ fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
             Ok(Box::new(DemoRequest::Get(format!("/{}", key.trim_start_matches('/')))))
         }
         (_, [ms]) => match ms.trim_end_matches("ms").parse() {
-            Ok(ms @ ..=DELAY_MS_MAX) => Ok(Box::new(DemoRequest::Slow(ms))),
+            Ok(ms @ ..=DELAY_MS_MAX) => Ok(Box::new(DemoRequest::SetDelay(ms))),
             _ => Err(format!("expected up to {DELAY_MS_MAX} milliseconds, as in: slow 1000 at b1")),
         },
         _ => Err("try: get x at lb, or slow 1000 at b1".to_owned()),
@@ -69,7 +69,7 @@ impl Request for DemoRequest {
                 let response = found.and_then(|body| body.parse().ok());
                 ("get", response.unwrap_or_else(|| json!(path)))
             }
-            Self::Slow(ms) => ("slow", json!(ms)),
+            Self::SetDelay(ms) => ("slow", json!(ms)),
         }
     }
 }
@@ -78,7 +78,7 @@ impl WebRequest for DemoRequest {
     fn ask_by(&self, client: &mut Client, timeout: Duration) -> RequestOutcome {
         let reply = match self {
             Self::Get(path) => client.request(path, None, timeout),
-            Self::Slow(ms) => client.request(DELAY_PATH, Some(&json!(ms)), timeout),
+            Self::SetDelay(ms) => client.request(DELAY_PATH, Some(&json!(ms)), timeout),
         };
         RequestOutcome::from_reply(reply, false, |body| Some(body.to_string()))
     }
@@ -88,8 +88,12 @@ impl WebRequest for DemoRequest {
 struct Load(Arc<Tally>);
 
 impl Load {
-    fn get(tally: &Tally, user: &mut squall_cluster::load::User, slot: squall_cluster::load::Slot) {
-        let path = format!("/{}", slot.number % PATHS);
+    fn send_get(
+        tally: &Tally,
+        user: &mut squall_cluster::load::User,
+        slot: squall_cluster::load::Slot,
+    ) {
+        let path = format!("/{}", slot.number % PATH_COUNT);
         if let RequestOutcome::Done(Some(body)) =
             user.send_write(&DemoRequest::Get(path.clone()), 0, slot)
             && body.parse::<Value>().is_ok_and(|body| body["path"] != path)

@@ -12,7 +12,7 @@ use self::gossip::Group;
 use crate::BalancerArgs;
 use crate::proxy::Proxy;
 
-const INTERVAL: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Fills the pool, and starts a thread that updates it.
 pub(crate) fn start(proxy: Arc<Proxy>, args: &BalancerArgs) {
@@ -27,7 +27,7 @@ pub(crate) fn start(proxy: Arc<Proxy>, args: &BalancerArgs) {
     update();
     thread::spawn(move || {
         loop {
-            thread::sleep(INTERVAL);
+            thread::sleep(REFRESH_INTERVAL);
             update();
         }
     });

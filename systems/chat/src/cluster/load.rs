@@ -21,7 +21,7 @@ use squall_cluster::load::{Tally, User};
 use squall_cluster::lock;
 
 /// The guarantee that the load checks.
-const PROMISE: &str =
+const GUARANTEE: &str =
     "every acknowledged message is stored exactly once and is the same on every member";
 /// Maximum number of acknowledged messages not yet read from any member. At this limit, posting
 /// pauses, because a room retains only its newest messages and evicted ones cannot be checked.
@@ -40,7 +40,7 @@ struct Shared {
 /// Starts the clients of a chat server.
 pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
     let names = lock(&cluster).names.clone();
-    let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
+    let tally = Arc::new(Tally::new(cluster, pacer, GUARANTEE));
     let (checker, run_id) = (Mutex::default(), now_ms());
     let shared = Arc::new(Shared { tally: Arc::clone(&tally), names, checker, run_id });
     tally.start_clients(|| {
@@ -64,9 +64,9 @@ impl Clients for Shared {
             Instant::now() < deadline
         };
         while self.tally.is_busy() && wait() {}
-        let is_whole = self.tally.clients().iter_mut().enumerate().all(|(at, client)| {
+        let is_complete = self.tally.clients().iter_mut().enumerate().all(|(at, client)| {
             let mut cursor = 0;
-            while !self.read(at, client, &mut cursor) {
+            while !self.read_from_member(at, client, &mut cursor) {
                 if !wait() {
                     return false;
                 }
@@ -74,7 +74,7 @@ impl Clients for Shared {
             true
         });
         self.tally.publish_verdict(0);
-        is_whole
+        is_complete
     }
 }
 
@@ -86,7 +86,7 @@ impl Shared {
         }
         let number = unsaid.take().unwrap_or(slot.number);
         let id = format!("{}-{number}", self.run_id);
-        let request = RoomRequest::Say {
+        let request = RoomRequest::Post {
             room: LOAD_ROOM.to_owned(),
             sender: LOAD_ROOM,
             text: format!("message {number}"),
@@ -98,15 +98,15 @@ impl Shared {
         };
         if let Some(place) = found.and_then(|place| place.parse().ok()) {
             let key = checker::message_key(LOAD_ROOM, &id);
-            self.run_check(|judge| judge.acknowledge(place, &key).into_iter().collect());
+            self.run_check(|it| it.acknowledge(place, &key).into_iter().collect());
         }
     }
 
     /// Runs a check and counts its violations while still holding the lock, since each is reported
     /// only once.
     fn run_check(&self, find: impl FnOnce(&mut RoomChecker) -> Vec<String>) {
-        let mut judge = lock(&self.checker);
-        let faults = find(&mut judge);
+        let mut checker = lock(&self.checker);
+        let faults = find(&mut checker);
         self.tally.report_losses(&faults);
     }
 
@@ -117,19 +117,19 @@ impl Shared {
             let is_read =
                 || !self.tally.is_busy() && lock(&self.checker).newest_acknowledged() <= cursor;
             self.tally.pacer.wait_for_change(JUDGED_EVERY, is_read);
-            self.read(at, &mut client, &mut cursor);
+            self.read_from_member(at, &mut client, &mut cursor);
         }
     }
 
     /// Reads from a member, starting at `cursor`, up to the newest acknowledged message. Returns
     /// whether the member responded.
-    fn read(&self, at: usize, client: &mut Client, cursor: &mut u64) -> bool {
+    fn read_from_member(&self, at: usize, client: &mut Client, cursor: &mut u64) -> bool {
         let newest = lock(&self.checker).newest_acknowledged();
         loop {
             let path = format!("/rooms/{LOAD_ROOM}/messages?since={cursor}");
             let reply = client.request(&path, None, TIMEOUT).ok().filter(|it| it.status == 200);
             let Some(page) = reply.and_then(|it| Page::from_json(&it.body)) else { return false };
-            self.run_check(|judge| judge.check_page(&self.names[at], *cursor, newest, &page));
+            self.run_check(|checker| checker.check_page(&self.names[at], *cursor, newest, &page));
             let before = std::mem::replace(cursor, page.end_sequence());
             if *cursor >= newest.min(page.last) || *cursor <= before {
                 return true;

@@ -14,13 +14,13 @@ pub(super) const LOAD_ROOM: &str = "squall-load";
 /// The sender name for typed messages. No user can claim it.
 const SENDER: &str = "Anonymous";
 /// The number of messages that `history` shows.
-const SHOWN: usize = 5;
+const HISTORY_LIMIT: usize = 5;
 
 /// A request to a chat server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RoomRequest {
     /// Posts a message. `id` deduplicates retries, unless it is empty.
-    Say {
+    Post {
         room: String,
         sender: &'static str,
         text: String,
@@ -35,7 +35,7 @@ impl RoomRequest {
     /// Parses `say` or `history` and its arguments.
     pub(super) fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
         match (f, args) {
-            ("say", [room, text @ ..]) if !text.is_empty() => Ok(Box::new(Self::Say {
+            ("say", [room, text @ ..]) if !text.is_empty() => Ok(Box::new(Self::Post {
                 room: room.clone(),
                 sender: SENDER,
                 text: text.join(" "),
@@ -60,20 +60,20 @@ impl WebRequest for RoomRequest {
     /// Sends the request. The result is the new message's sequence number, or the history as JSON.
     fn ask_by(&self, client: &mut Client, timeout: Duration) -> RequestOutcome {
         match self {
-            Self::Say { room, sender, text, id } => {
+            Self::Post { room, sender, text, id } => {
                 let message = json!({ "sender": sender, "content": text, "clientMsgId": id });
                 let reply = client.request(&messages_path(room), Some(&message), timeout);
                 RequestOutcome::from_reply(reply, true, |body| Some(body["sequence"].to_string()))
             }
             Self::History { room } => {
                 let reply = client.request(
-                    &format!("{}?limit={SHOWN}", messages_path(room)),
+                    &format!("{}?limit={HISTORY_LIMIT}", messages_path(room)),
                     None,
                     timeout,
                 );
-                let shown = |it: &Value| json!([it["sequence"], it["user"], it["content"]]);
+                let to_row = |it: &Value| json!([it["sequence"], it["user"], it["content"]]);
                 RequestOutcome::from_reply(reply, false, |body| {
-                    let messages = body["messages"].as_array()?.iter().map(shown);
+                    let messages = body["messages"].as_array()?.iter().map(to_row);
                     Some(messages.collect::<Value>().to_string())
                 })
             }
@@ -89,7 +89,7 @@ impl Request for RoomRequest {
     fn event(&self, found: Option<&str>) -> (&'static str, Value) {
         let found = found.and_then(|found| serde_json::from_str(found).ok()).unwrap_or(Value::Null);
         match self {
-            Self::Say { room, text, .. } => {
+            Self::Post { room, text, .. } => {
                 ("say", json!({ "room": room, "text": text, "sequence": found }))
             }
             Self::History { room } => ("history", json!({ "room": room, "messages": found })),

@@ -20,7 +20,7 @@ use super::frames;
 use super::hub::now_ms;
 
 /// A time in the year 5138. A later expiry is in milliseconds, and would never be reached.
-const EXP_MAX: f64 = 1e11;
+const EXPIRY_MAX: f64 = 1e11;
 
 /// The user that a token names.
 #[derive(Clone, Debug, Deserialize)]
@@ -94,7 +94,7 @@ impl Authenticator {
         for key in &self.keys {
             let decoded = jsonwebtoken::decode::<User>(token, key, &self.validation);
             match decoded.map_err(|it| it.into_kind()) {
-                Ok(token) if token.claims.exp > EXP_MAX => {
+                Ok(token) if token.claims.exp > EXPIRY_MAX => {
                     return Err("exp must be in seconds, not milliseconds".to_owned());
                 }
                 Ok(token) if !token.claims.has_expired() => {

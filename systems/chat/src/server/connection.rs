@@ -17,16 +17,16 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use self::deferred::DeferredRequests;
 use super::access::User;
-use super::frames::{self, Dialect, GUEST, PRIVATE, PresenceList, Request};
-use super::hub::{Feed, Hub, PEOPLE_FEW, now_ms};
+use super::frames::{self, Dialect, GUEST_PREFIX, PRIVATE_PREFIX, PresenceList, Request};
+use super::hub::{ChatHub, Feed, SMALL_ROOM_USERS, now_ms};
 use crate::service::ServiceMessage;
 use crate::{ChatResponse, Command, NewMessage, Query};
 
 /// Number of recent messages fetched when a client joins a room.
-const NEWEST: u64 = 50;
-const HISTORY: u64 = 100;
+const JOIN_MESSAGES: u64 = 50;
+const HISTORY_PAGE: u64 = 100;
 /// Number of messages written in one batch before other tasks get a turn.
-const BATCH: usize = 256;
+const BATCH_MESSAGES: usize = 256;
 /// Maximum number of unacknowledged messages per client. At this limit, reading from the client
 /// pauses.
 const UNACKNOWLEDGED_MAX: usize = 256;
@@ -38,7 +38,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a new client can stay silent before it is prompted for its name.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a typing indicator lasts unless the client renews it.
-const TYPING_MAX: Duration = Duration::from_secs(10);
+const TYPING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay before retrying a failed request to the member.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
@@ -68,7 +68,7 @@ struct PostResult {
 }
 
 struct Client {
-    hub: Arc<Hub>,
+    hub: Arc<ChatHub>,
     socket: WebSocket,
     user: Arc<str>,
     /// The user that the client's token names, if it has one.
@@ -101,7 +101,7 @@ fn close_reason(error: axum::Error) -> Option<(u16, &'static str)> {
 /// The client is constructed outside the task, which would otherwise reserve space for the socket
 /// twice.
 pub(super) fn run(
-    hub: Arc<Hub>,
+    hub: Arc<ChatHub>,
     socket: WebSocket,
     id: String,
     user: Option<User>,
@@ -112,7 +112,7 @@ pub(super) fn run(
         socket,
         user: user
             .as_ref()
-            .map_or_else(|| format!("{GUEST}{}", &id[..8]), |it| it.name.clone())
+            .map_or_else(|| format!("{GUEST_PREFIX}{}", &id[..8]), |it| it.name.clone())
             .into(),
         signed_in: user.map(Box::new),
         deferred: DeferredRequests::default(),
@@ -151,8 +151,8 @@ pub(super) fn run(
                 }
             };
         }
-        while let Some(seat) = client.subscriptions.pop() {
-            Box::pin(client.leave(&seat)).await;
+        while let Some(sub) = client.subscriptions.pop() {
+            Box::pin(client.leave(&sub)).await;
         }
     }
 }
@@ -196,7 +196,7 @@ impl Client {
             (false, true) => {}
             (false, false) => return Err(Disconnected),
         }
-        if self.dialect == Dialect::Third {
+        if self.dialect == Dialect::Full {
             self.send_json(&json!({ "type": "heartbeat" })).await?;
         }
         self.send(Message::Ping(Default::default())).await
@@ -235,7 +235,7 @@ impl Client {
                 continue;
             }
             // If the name was refused, do not post the message under a different name.
-            let speaks = matches!(request, Request::Say { .. });
+            let speaks = matches!(request, Request::Post { .. });
             if speaks && name.take().is_some_and(|name| *self.user != *name) {
                 return Ok(());
             }
@@ -259,20 +259,20 @@ impl Client {
             Request::Join { room } => self.join(&room).await,
             Request::Leave { room } => {
                 if let Some(at) = self.subscription_index(&room) {
-                    let seat = self.subscriptions.swap_remove(at);
-                    self.leave(&seat).await;
+                    let sub = self.subscriptions.swap_remove(at);
+                    self.leave(&sub).await;
                 }
                 Ok(())
             }
-            Request::Say { room, content, id } => self.post_message(room, content, id).await,
+            Request::Post { room, content, id } => self.post_message(room, content, id).await,
             Request::History { room, since } => self.send_history(&room, since).await,
             Request::Resume { room, last } => self.resume(&room, last).await,
-            Request::People { room } => self.send_user_list(&room).await,
-            Request::Type { room, begins } => {
+            Request::ListUsers { room } => self.send_user_list(&room).await,
+            Request::Typing { room, begins } => {
                 self.set_typing(room, begins).await;
                 Ok(())
             }
-            Request::Clear { room } => self.clear(room).await,
+            Request::Clear { room } => self.clear_room(room).await,
             Request::Ping => {
                 let query = Query::Servers { known: Vec::new() };
                 match self.hub.call(ServiceMessage::Query(query)).await {
@@ -280,7 +280,7 @@ impl Client {
                     Err(refusal) => self.refuse(&refusal.text, "unavailable").await,
                 }
             }
-            Request::Nothing => Ok(()),
+            Request::Ignore => Ok(()),
         }
     }
 
@@ -293,14 +293,14 @@ impl Client {
         // Complete any deferred name claim first: a retry under another name would be stored twice.
         self.retry_deferred().await?;
         if self.deferred.is_empty()
-            && !room.starts_with(PRIVATE)
+            && !room.starts_with(PRIVATE_PREFIX)
             && self.subscription_index(&room).is_none()
         {
             match self.dialect {
-                Dialect::First => self.auto_join_lobby().await?,
+                Dialect::SingleRoom => self.auto_join_lobby().await?,
                 // This dialect allows publishing without subscribing.
-                Dialect::Second => {}
-                Dialect::Third => {
+                Dialect::PubSub => {}
+                Dialect::Full => {
                     let text = "Not subscribed to room";
                     return self.refuse_message(text, "not_joined", &id).await;
                 }
@@ -315,7 +315,7 @@ impl Client {
     }
 
     async fn send_history(&mut self, room: &str, since: Option<u64>) -> ConnectionResult {
-        match self.hub.read_page(room, since, HISTORY).await {
+        match self.hub.read_page(room, since, HISTORY_PAGE).await {
             Ok(part) => {
                 let messages = frames::truncate_to_frame(&part.messages, since.is_none());
                 self.send_json(&frames::history_frame(room, messages, self.dialect)).await
@@ -328,7 +328,7 @@ impl Client {
         let Some(at) = self.subscription_index(room) else {
             return self.refuse("Not subscribed to room", "not_joined").await;
         };
-        if self.dialect != Dialect::Third {
+        if self.dialect != Dialect::Full {
             return self.send_presence(at).await;
         }
         match self.hub.read_presence(room).await {
@@ -340,7 +340,7 @@ impl Client {
     /// Notifies the room that this client started or stopped typing.
     async fn set_typing(&mut self, room: String, begins: bool) {
         // Typing indicators would be unreadable in a large room.
-        let is_few = |at: &usize| self.subscriptions[*at].feed.presence().count <= PEOPLE_FEW;
+        let is_few = |at: &usize| self.subscriptions[*at].feed.presence().count <= SMALL_ROOM_USERS;
         let Some(at) = self.subscription_index(&room).filter(is_few) else { return };
         if let Some(before) = self.subscriptions[at].typing.take() {
             before.abort();
@@ -352,14 +352,14 @@ impl Client {
         if begins {
             let hub = Arc::clone(&self.hub);
             let end = tokio::spawn(async move {
-                sleep(TYPING_MAX).await;
+                sleep(TYPING_TIMEOUT).await;
                 hub.execute(Command::Type { room, user, begins: false }).await.ok();
             });
             self.subscriptions[at].typing = Some(end.abort_handle());
         }
     }
 
-    async fn clear(&mut self, room: String) -> ConnectionResult {
+    async fn clear_room(&mut self, room: String) -> ConnectionResult {
         if self.signed_in.as_ref().is_some_and(|user| !user.admin) {
             return self.refuse("Only an administrator may delete messages", "forbidden").await;
         }
@@ -382,17 +382,18 @@ impl Client {
     }
 
     fn subscription_index(&self, room: &str) -> Option<usize> {
-        self.subscriptions.iter().position(|seat| *seat.feed.room == *room)
+        self.subscriptions.iter().position(|sub| *sub.feed.room == *room)
     }
 
     /// Submits a message to the group. A client's messages are submitted in order.
     fn publish(&mut self, room: String, content: String, id: String) {
         self.pending_posts += 1;
         let user = self.user.to_string();
-        let say = NewMessage { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
+        let post =
+            NewMessage { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
         let (hub, post_results) = (Arc::clone(&self.hub), self.post_results.clone());
         tokio::spawn(async move {
-            let outcome = hub.execute(Command::Say(say)).await;
+            let outcome = hub.execute(Command::Say(post)).await;
             // The client may have disconnected.
             post_results.send(Box::new(PostResult { room, id, outcome })).ok();
         });

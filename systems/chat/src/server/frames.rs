@@ -8,19 +8,19 @@ use axum::extract::ws::Utf8Bytes;
 use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization;
 
-pub(super) use crate::names::{GUEST, PRIVATE};
+pub(super) use crate::names::{GUEST_PREFIX, PRIVATE_PREFIX};
 use crate::{Message, PEOPLE_MAX, RoomPage};
 
 /// A client's protocol dialect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Dialect {
     /// One room; a message has `username` and `content`.
-    First,
+    SingleRoom,
     /// `subscribe` and `publish`.
-    Second,
+    PubSub,
     /// The full protocol, in which each message's payload is in `data`.
     #[default]
-    Third,
+    Full,
 }
 
 /// The room that single-room clients use.
@@ -36,7 +36,7 @@ const ID_BYTES_MAX: usize = 128;
 /// Maximum total size of the messages in one frame, in bytes. Many clients accept at most 1 MiB.
 const HISTORY_BYTES_MAX: usize = 512 << 10;
 /// Upper bound on the size of an encoded message, excluding its content and id.
-const FIELDS_BYTES: usize = 500;
+const MESSAGE_OVERHEAD_BYTES: usize = 500;
 
 /// A client request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,12 +54,12 @@ pub(super) enum Request {
     Leave {
         room: String,
     },
-    Say {
+    Post {
         room: String,
         content: String,
         id: String,
     },
-    Type {
+    Typing {
         room: String,
         begins: bool,
     },
@@ -74,7 +74,7 @@ pub(super) enum Request {
         last: u64,
     },
     /// Requests the users present in a room.
-    People {
+    ListUsers {
         room: String,
     },
     /// Clears a room's history.
@@ -84,14 +84,17 @@ pub(super) enum Request {
     /// Checks that this member can reach the group.
     Ping,
     /// A message that needs no response.
-    Nothing,
+    Ignore,
 }
 
 /// Parses a client message into requests.
 ///
 /// # Errors
 /// Returns a description of the problem if the message is invalid.
-pub(super) fn parse_requests(text: &str, way: &mut Dialect) -> Result<Vec<Request>, &'static str> {
+pub(super) fn parse_requests(
+    text: &str,
+    dialect: &mut Dialect,
+) -> Result<Vec<Request>, &'static str> {
     let value: Value = serde_json::from_str(text).map_err(|_| "Invalid message format")?;
     let data = value.get("data").filter(|data| data.is_object()).unwrap_or(&value);
     let text = |name: &str| data[name].as_str().unwrap_or_default().to_owned();
@@ -101,13 +104,13 @@ pub(super) fn parse_requests(text: &str, way: &mut Dialect) -> Result<Vec<Reques
     };
     let kind = value["type"].as_str().unwrap_or_default();
     if ["subscribe", "unsubscribe", "publish", "get_history"].contains(&kind) {
-        *way = Dialect::Second;
-    } else if value.get("username").is_some() || *way == Dialect::First {
+        *dialect = Dialect::PubSub;
+    } else if value.get("username").is_some() || *dialect == Dialect::SingleRoom {
         // A client that names a room supports multiple rooms.
-        *way = if text("room").is_empty() { Dialect::First } else { Dialect::Third };
+        *dialect = if text("room").is_empty() { Dialect::SingleRoom } else { Dialect::Full };
     }
-    let room = || match (*way, text("room")) {
-        (Dialect::First, _) => Ok(LOBBY.to_owned()),
+    let room = || match (*dialect, text("room")) {
+        (Dialect::SingleRoom, _) => Ok(LOBBY.to_owned()),
         (_, room) => check_room(&room).map(|()| room),
     };
     let last = number("last_seq")?;
@@ -115,7 +118,7 @@ pub(super) fn parse_requests(text: &str, way: &mut Dialect) -> Result<Vec<Reques
         let (user, token) = (normalize_nfc(&text(name)), text("token"));
         (!user.is_empty()).then_some(Request::Hello { user, token, last })
     };
-    let say = |room: String| {
+    let post = |room: String| {
         let content = text("content");
         check_content(&content)?;
         if !(data["clientMsgId"].is_string() || data["clientMsgId"].is_null()) {
@@ -123,7 +126,7 @@ pub(super) fn parse_requests(text: &str, way: &mut Dialect) -> Result<Vec<Reques
         }
         let id = text("clientMsgId");
         check_id(&id)?;
-        Ok(Request::Say { room, content, id })
+        Ok(Request::Post { room, content, id })
     };
     Ok(match kind {
         "hello" => vec![hello("user").ok_or("Missing required field: user")?],
@@ -132,11 +135,11 @@ pub(super) fn parse_requests(text: &str, way: &mut Dialect) -> Result<Vec<Reques
             hello.into_iter().chain([Request::Join { room: room()? }]).collect()
         }
         "leave" | "unsubscribe" => vec![Request::Leave { room: room()? }],
-        "message" => vec![say(room()?)?],
-        "publish" => hello("sender").into_iter().chain([say(room()?)?]).collect(),
+        "message" => vec![post(room()?)?],
+        "publish" => hello("sender").into_iter().chain([post(room()?)?]).collect(),
         "private" => {
             let to = normalize_nfc(&text("to"));
-            vec![say(format!("{PRIVATE}{}", validate_recipient(&to)?))?]
+            vec![post(format!("{PRIVATE_PREFIX}{}", validate_recipient(&to)?))?]
         }
         "history" | "get_history" => {
             vec![Request::History { room: room()?, since: number("since")? }]
@@ -146,15 +149,15 @@ pub(super) fn parse_requests(text: &str, way: &mut Dialect) -> Result<Vec<Reques
             vec![Request::Resume { room: room()?, last }]
         }
         "clear_history" => vec![Request::Clear { room: room()? }],
-        "presence" => vec![Request::People { room: room()? }],
+        "presence" => vec![Request::ListUsers { room: room()? }],
         "typing" => {
-            vec![Request::Type {
+            vec![Request::Typing {
                 room: room()?,
                 begins: data["isTyping"].as_bool().unwrap_or(true),
             }]
         }
         "ping" => vec![Request::Ping],
-        "ack" | "heartbeat" | "pong" => vec![Request::Nothing],
+        "ack" | "heartbeat" | "pong" => vec![Request::Ignore],
         _ => return Err("Invalid message format"),
     })
 }
@@ -173,16 +176,16 @@ pub(super) fn extract_id(text: &str) -> String {
 
 /// Validates a room name.
 pub(super) fn check_room(name: &str) -> Result<(), &'static str> {
-    let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"._-".contains(&b);
+    let is_valid = |b: u8| b.is_ascii_alphanumeric() || b"._-".contains(&b);
     let is_short = (1..=ROOM_BYTES_MAX).contains(&name.len());
-    let is_room = is_short && !name.starts_with('.') && name.bytes().all(is_fit);
+    let is_room = is_short && !name.starts_with('.') && name.bytes().all(is_valid);
     if is_room { Ok(()) } else { Err("Invalid room name") }
 }
 
 /// Validates the content of a message.
 pub(super) fn check_content(content: &str) -> Result<(), &'static str> {
-    let is_fit = !content.is_empty() && content.chars().count() <= CONTENT_CHARS_MAX;
-    if is_fit { Ok(()) } else { Err("A message must have 1 to 4,000 characters") }
+    let is_valid = !content.is_empty() && content.chars().count() <= CONTENT_CHARS_MAX;
+    if is_valid { Ok(()) } else { Err("A message must have 1 to 4,000 characters") }
 }
 
 /// Validates a message id.
@@ -194,8 +197,8 @@ pub(super) fn check_id(id: &str) -> Result<(), &'static str> {
 pub(super) fn validate_name(name: &str, is_owned: bool) -> Result<&str, &'static str> {
     let name = name.trim();
     let is_blank = |c: char| c.is_control() || c.is_whitespace() || is_invisible(c);
-    let is_fit = |c: char| c == ' ' || !is_blank(c) && c != PRIVATE;
-    if validate_recipient(name).is_err() || name.contains("  ") || !name.chars().all(is_fit) {
+    let is_valid = |c: char| c == ' ' || !is_blank(c) && c != PRIVATE_PREFIX;
+    if validate_recipient(name).is_err() || name.contains("  ") || !name.chars().all(is_valid) {
         return Err(
             "A name must have 1 to 32 visible characters, with no @ and no repeated spaces",
         );
@@ -209,8 +212,8 @@ pub(super) fn validate_name(name: &str, is_owned: bool) -> Result<&str, &'static
 /// naming rules.
 fn validate_recipient(name: &str) -> Result<&str, &'static str> {
     let name = name.trim();
-    let is_fit = (1..=NAME_CHARS_MAX).contains(&name.chars().count());
-    if is_fit { Ok(name) } else { Err("The recipient's name must have 1 to 32 characters") }
+    let is_valid = (1..=NAME_CHARS_MAX).contains(&name.chars().count());
+    if is_valid { Ok(name) } else { Err("The recipient's name must have 1 to 32 characters") }
 }
 
 /// Returns whether a character is invisible or only affects layout, so that it could make two names
@@ -236,13 +239,13 @@ impl Frame {
         Self { room: Arc::clone(room), message, texts: Default::default() }
     }
 
-    pub(super) fn text(&self, way: Dialect) -> Utf8Bytes {
-        let write = || message_to_json(&self.room, &self.message, way).to_string().into();
-        self.texts[way as usize].get_or_init(write).clone()
+    pub(super) fn text(&self, dialect: Dialect) -> Utf8Bytes {
+        let write = || message_to_json(&self.room, &self.message, dialect).to_string().into();
+        self.texts[dialect as usize].get_or_init(write).clone()
     }
 }
 
-fn message_to_json(room: &str, message: &Message, way: Dialect) -> Value {
+fn message_to_json(room: &str, message: &Message, dialect: Dialect) -> Value {
     let Message { sequence, user, content, id, at_ms } = message;
     let whole = || {
         let mut whole = json!({
@@ -254,23 +257,23 @@ fn message_to_json(room: &str, message: &Message, way: Dialect) -> Value {
         }
         whole
     };
-    match way {
-        Dialect::First if room.starts_with(PRIVATE) => json!({
-            "type": "private", "from": user, "to": room.trim_start_matches(PRIVATE),
+    match dialect {
+        Dialect::SingleRoom if room.starts_with(PRIVATE_PREFIX) => json!({
+            "type": "private", "from": user, "to": room.trim_start_matches(PRIVATE_PREFIX),
             "content": content, "timestamp": at_ms,
         }),
-        Dialect::First => json!({
+        Dialect::SingleRoom => json!({
             "type": "message", "username": user, "content": content, "timestamp": at_ms,
         }),
-        Dialect::Second => {
-            let mut said = whole();
-            (said["type"], said["sender"]) = ("message".into(), (**user).into());
-            said
+        Dialect::PubSub => {
+            let mut object = whole();
+            (object["type"], object["sender"]) = ("message".into(), (**user).into());
+            object
         }
-        Dialect::Third if room.starts_with(PRIVATE) => json!({ "type": "private", "data": {
+        Dialect::Full if room.starts_with(PRIVATE_PREFIX) => json!({ "type": "private", "data": {
             "from": user, "content": content, "sequence": sequence, "timestamp": at_ms,
         }}),
-        Dialect::Third => {
+        Dialect::Full => {
             let mut data = whole();
             data["user"] = (**user).into();
             if !id.is_empty() {
@@ -294,7 +297,7 @@ pub(super) fn truncate_to_frame(messages: &[Arc<Message>], are_last: bool) -> &[
     };
     let mut left = HISTORY_BYTES_MAX;
     let mut fits = |message: &&Arc<Message>| {
-        let bytes = FIELDS_BYTES + written(&message.content) + written(&message.id);
+        let bytes = MESSAGE_OVERHEAD_BYTES + written(&message.content) + written(&message.id);
         left.checked_sub(bytes).is_some_and(|rest| {
             left = rest;
             true
@@ -309,14 +312,14 @@ pub(super) fn truncate_to_frame(messages: &[Arc<Message>], are_last: bool) -> &[
 }
 
 /// Builds the response to a history request.
-pub(super) fn history_frame(room: &str, messages: &[Arc<Message>], way: Dialect) -> Value {
+pub(super) fn history_frame(room: &str, messages: &[Arc<Message>], dialect: Dialect) -> Value {
     let messages = messages.iter().map(|it| {
-        let said = message_to_json(room, it, way);
-        if way == Dialect::Third { said["data"].clone() } else { said }
+        let object = message_to_json(room, it, dialect);
+        if dialect == Dialect::Full { object["data"].clone() } else { object }
     });
     let messages: Vec<_> = messages.collect();
-    match way {
-        Dialect::Third => {
+    match dialect {
+        Dialect::Full => {
             json!({ "type": "history", "data": { "room": room, "messages": messages } })
         }
         _ => json!({ "type": "history", "room": room, "messages": messages }),
@@ -324,19 +327,19 @@ pub(super) fn history_frame(room: &str, messages: &[Arc<Message>], way: Dialect)
 }
 
 /// Maximum number of users in a room for which unsolicited presence updates list every name.
-const UNASKED_MAX: usize = 50;
+const FULL_PRESENCE_MAX: usize = 50;
 /// Number of names listed for a larger room. It is small because a connection retains a buffer as
 /// large as its longest message.
-const CROWD_NAMES: usize = 10;
+const LARGE_ROOM_NAMES: usize = 10;
 
 /// Builds a presence frame. `seen_ms` holds the last-seen time of each name, as in [`RoomPage`].
 fn presence_frame(room: &str, names: &[Arc<str>], seen_ms: &[u64], count: u64) -> Utf8Bytes {
     let user = |(user, seen_ms): (&Arc<str>, &u64)| {
-        let mut shown = json!({ "user": user, "status": "online" });
+        let mut entry = json!({ "user": user, "status": "online" });
         if *seen_ms > 0 {
-            shown["lastSeen"] = (*seen_ms).into();
+            entry["lastSeen"] = (*seen_ms).into();
         }
-        shown
+        entry
     };
     let users: Vec<_> = names.iter().zip(seen_ms).map(user).collect();
     let data = json!({ "room": room, "users": users, "count": count });
@@ -388,8 +391,9 @@ pub(super) struct PresenceList {
 impl PresenceList {
     pub(super) fn from_page(room: &str, part: RoomPage) -> Self {
         let RoomPage { people: names, people_count: count, typing, changes: version, .. } = part;
-        let shown = if count > UNASKED_MAX as u64 { CROWD_NAMES } else { UNASKED_MAX };
-        let text = presence_frame(room, &names[..names.len().min(shown)], &part.seen_ms, count);
+        let limit =
+            if count > FULL_PRESENCE_MAX as u64 { LARGE_ROOM_NAMES } else { FULL_PRESENCE_MAX };
+        let text = presence_frame(room, &names[..names.len().min(limit)], &part.seen_ms, count);
         Self { names: names.into(), count, typing: typing.into(), version, text }
     }
 
@@ -399,9 +403,9 @@ impl PresenceList {
         room: &str,
         before: &Self,
         now_ms: u64,
-        way: Dialect,
+        dialect: Dialect,
     ) -> Vec<Utf8Bytes> {
-        if way == Dialect::Third {
+        if dialect == Dialect::Full {
             let is_same =
                 before.version > 0 && (&self.names, self.count) == (&before.names, before.count);
             let presence = if is_same { None } else { Some(self.text.clone()) };
@@ -411,7 +415,7 @@ impl PresenceList {
             });
             // A client that has just joined needs only the list. In a large room, comparing the
             // names takes longer than sending them.
-            let is_few = self.count.max(before.count) <= UNASKED_MAX as u64;
+            let is_few = self.count.max(before.count) <= FULL_PRESENCE_MAX as u64;
             let moves =
                 (is_few && before.version > 0).then(|| diff_names(&before.names, &self.names));
             let notices = moves.into_iter().flatten();
@@ -423,8 +427,8 @@ impl PresenceList {
             // The list is incomplete, and no one reads join and leave notices in a room this large.
             return Vec::new();
         }
-        let say = |(user, is_there): (&Arc<str>, bool)| {
-            if way == Dialect::Second {
+        let to_frame = |(user, is_there): (&Arc<str>, bool)| {
+            if dialect == Dialect::PubSub {
                 let action = if is_there { "join" } else { "leave" };
                 return json!({
                     "type": "presence", "room": room, "userId": user, "action": action,
@@ -435,7 +439,7 @@ impl PresenceList {
             system_notice(&format!("{user} has {what} the chat"), now_ms)
         };
         let news = diff_names(&before.names, &self.names);
-        news.map(|news| say(news).to_string().into()).collect()
+        news.map(|news| to_frame(news).to_string().into()).collect()
     }
 }
 
@@ -448,17 +452,17 @@ pub(super) fn system_notice(text: &str, now_ms: u64) -> Value {
 /// prompt; `data` is included for the other dialects.
 pub(super) fn name_prompt(now_ms: u64) -> Value {
     let text = r#"Who are you? Say {"type":"join","username":"…"}"#;
-    let mut asked = system_notice(text, now_ms);
-    asked["data"] = json!({
+    let mut prompt = system_notice(text, now_ms);
+    prompt["data"] = json!({
         "room": LOBBY, "user": "system", "content": text, "sequence": 0, "timestamp": now_ms,
     });
-    asked
+    prompt
 }
 
 /// Builds an error frame. `id` identifies the offending message, if it has an id. The top-level
-/// `error_frame` field is for clients whose dialect is not yet known.
-pub(super) fn error_frame(text: &str, code: &str, id: &str, way: Dialect) -> Value {
-    if way != Dialect::Third {
+/// `error` field is for clients whose dialect is not yet known.
+pub(super) fn error_frame(text: &str, code: &str, id: &str, dialect: Dialect) -> Value {
+    if dialect != Dialect::Full {
         return json!({ "error": text });
     }
     let mut data = json!({ "message": text, "code": code });
@@ -487,18 +491,21 @@ mod tests {
 
     #[test]
     fn a_room_that_is_named_is_meant() {
-        let room = |text: &str, way: &mut Dialect| match parse_requests(text, way).unwrap().pop() {
-            Some(Request::Say { room, .. }) => room,
+        let room = |text: &str, dialect: &mut Dialect| match parse_requests(text, dialect)
+            .unwrap()
+            .pop()
+        {
+            Some(Request::Post { room, .. }) => room,
             other => panic!("expected a message, got {other:?}"),
         };
         let simple = r#"{"type":"message","username":"ada","content":"hi"}"#;
         let named = r#"{"type":"message","username":"ada","room":"dev","content":"hi"}"#;
         let whole = r#"{"type":"message","username":"ada","data":{"room":"dev","content":"hi"}}"#;
-        let mut way = Dialect::default();
-        assert_eq!((&*room(simple, &mut way), way), (LOBBY, Dialect::First));
-        assert_eq!((&*room(named, &mut way), way), ("dev", Dialect::Third));
-        assert_eq!((&*room(simple, &mut way), way), (LOBBY, Dialect::First));
-        assert_eq!((&*room(whole, &mut way), way), ("dev", Dialect::Third));
+        let mut dialect = Dialect::default();
+        assert_eq!((&*room(simple, &mut dialect), dialect), (LOBBY, Dialect::SingleRoom));
+        assert_eq!((&*room(named, &mut dialect), dialect), ("dev", Dialect::Full));
+        assert_eq!((&*room(simple, &mut dialect), dialect), (LOBBY, Dialect::SingleRoom));
+        assert_eq!((&*room(whole, &mut dialect), dialect), ("dev", Dialect::Full));
     }
 
     #[test]
@@ -511,7 +518,7 @@ mod tests {
         let (first, last) =
             (truncate_to_frame(&messages, false), truncate_to_frame(&messages, true));
         assert_eq!((first[0].sequence, last[last.len() - 1].sequence), (1, 50));
-        let written = history_frame("r", last, Dialect::Third).to_string().len();
+        let written = history_frame("r", last, Dialect::Full).to_string().len();
         assert!((HISTORY_BYTES_MAX / 10 * 9..HISTORY_BYTES_MAX).contains(&written), "{written}");
         assert_eq!(truncate_to_frame(&messages[..3], true).len(), 3);
     }

@@ -11,8 +11,8 @@ use squall_node::{Refusal, code};
 use squall_tcp::MemberHandle;
 use tokio::sync::Notify;
 
-use super::frames::{Frame, PRIVATE, PresenceList};
-use crate::deletion::DELETIONS;
+use super::frames::{Frame, PRIVATE_PREFIX, PresenceList};
+use crate::deletion::DELETIONS_ROOM;
 use crate::service::ServiceMessage;
 use crate::{ChatResponse, Command, LISTED_MAX, Message, Query, RoomPage};
 
@@ -24,20 +24,20 @@ const TAIL_BYTES_MAX: usize = 1 << 20;
 /// Number of deletions that a feed remembers. A client that lags further misses the older notices.
 const DELETED_MAX: usize = 1_000;
 /// Long-poll timeout.
-const WAIT_MAX: Duration = Duration::from_secs(20);
+const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of users in a room for which presence changes are sent immediately. In a larger
-/// room of `n` users, they are batched every `n / PEOPLE_A_SECOND` seconds.
-pub(super) const PEOPLE_FEW: u64 = 50;
-const PEOPLE_A_SECOND: u64 = 500;
+/// room of `n` users, they are batched every `n / PRESENCE_USERS_PER_SEC` seconds.
+pub(super) const SMALL_ROOM_USERS: u64 = 50;
+const PRESENCE_USERS_PER_SEC: u64 = 500;
 /// Maximum time that members started together need to discover each other.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before retrying a failed request to the member.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Maximum number of attempts to report a join or leave to the group.
-const MOVES_MAX: u32 = 5;
-const MOVES_REST: Duration = Duration::from_millis(200);
+const PRESENCE_ATTEMPTS_MAX: u32 = 5;
+const PRESENCE_RETRY_DELAY: Duration = Duration::from_millis(200);
 
-pub(super) struct Hub {
+pub(super) struct ChatHub {
     /// The name of this member.
     pub(super) name: String,
     node: MemberHandle<ServiceMessage>,
@@ -58,16 +58,16 @@ pub(super) struct Hub {
 /// The stream of updates for one room.
 pub(super) struct Feed {
     pub(super) room: Arc<str>,
-    tail: Mutex<Tail>,
+    tail: Mutex<RoomCache>,
 }
 
 #[derive(Default)]
-struct Tail {
+struct RoomCache {
     /// Cached messages, with consecutive sequence numbers.
     frames: VecDeque<Arc<Frame>>,
     /// Total size of the cached messages' content, in bytes.
     bytes: usize,
-    /// The presence list published to clients. `told` is the time it was published.
+    /// The presence list published to clients. `published_at` is the time it was published.
     presence: Arc<PresenceList>,
     published_at: Option<Instant>,
     /// The current presence list, if it has not been published yet.
@@ -86,14 +86,14 @@ pub(super) enum PendingMessages {
     /// The next messages to send.
     Frames(Vec<Arc<Frame>>),
     /// The next messages are not cached and must be read from the member.
-    Older,
+    Uncached,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Hub {
+impl ChatHub {
     pub(super) fn new(
         name: String,
         node: MemberHandle<ServiceMessage>,
@@ -116,7 +116,10 @@ impl Hub {
         loop {
             let query = Query::Servers { known: self.servers() };
             match self
-                .call(ServiceMessage::Follow { query, wait_ms: WAIT_MAX.as_secs() * 1_000 })
+                .call(ServiceMessage::Follow {
+                    query,
+                    wait_ms: LONG_POLL_TIMEOUT.as_secs() * 1_000,
+                })
                 .await
             {
                 Ok(ChatResponse::Servers(servers)) => {
@@ -134,9 +137,12 @@ impl Hub {
         let (mut after, mut changes) = (None, 0);
         loop {
             let query =
-                Query::Since { room: DELETIONS.to_owned(), after, changes, most: LISTED_MAX };
+                Query::Since { room: DELETIONS_ROOM.to_owned(), after, changes, most: LISTED_MAX };
             let part = match self
-                .call(ServiceMessage::Follow { query, wait_ms: WAIT_MAX.as_secs() * 1_000 })
+                .call(ServiceMessage::Follow {
+                    query,
+                    wait_ms: LONG_POLL_TIMEOUT.as_secs() * 1_000,
+                })
                 .await
             {
                 Ok(ChatResponse::Part(part)) => part,
@@ -192,11 +198,16 @@ impl Hub {
         &self,
         room: &str,
         after: Option<u64>,
-        most: u64,
+        limit: u64,
     ) -> Result<RoomPage, Refusal> {
         // With `u64::MAX`, the query returns a result even if nothing has changed.
-        self.query_page(Query::Since { room: room.to_owned(), after, changes: u64::MAX, most })
-            .await
+        self.query_page(Query::Since {
+            room: room.to_owned(),
+            after,
+            changes: u64::MAX,
+            most: limit,
+        })
+        .await
     }
 
     /// Returns the users in a room, without any messages.
@@ -212,8 +223,8 @@ impl Hub {
         }
     }
 
-    pub(super) async fn call(&self, word: ServiceMessage) -> Result<ChatResponse, Refusal> {
-        match self.node.request(word).await? {
+    pub(super) async fn call(&self, message: ServiceMessage) -> Result<ChatResponse, Refusal> {
+        match self.node.request(message).await? {
             ServiceMessage::Answer(answer) => Ok(answer),
             other => Err(unexpected_response(&other)),
         }
@@ -255,10 +266,10 @@ impl Hub {
     /// Reports a user's presence in a room to the group, retrying until the group has the current
     /// state.
     pub(super) async fn report_presence(&self, room: &str, user: &str) {
-        if room.starts_with(PRIVATE) {
+        if room.starts_with(PRIVATE_PREFIX) {
             return;
         }
-        for _ in 0..MOVES_MAX {
+        for _ in 0..PRESENCE_ATTEMPTS_MAX {
             let enters = self.is_present(room, user);
             let (server, at_ms) = (self.name.clone(), now_ms());
             let (room, user) = (room.to_owned(), user.to_owned());
@@ -267,7 +278,7 @@ impl Hub {
             match self.execute(change).await {
                 Ok(_) if self.is_present(&room, &user) == enters => return,
                 Ok(_) => {}
-                Err(_) => tokio::time::sleep(MOVES_REST).await,
+                Err(_) => tokio::time::sleep(PRESENCE_RETRY_DELAY).await,
             }
         }
         lock(&self.unreported_presence).insert((room.into(), user.into()));
@@ -326,8 +337,8 @@ fn unexpected_response(answer: &impl std::fmt::Debug) -> Refusal {
 }
 
 /// Polls a room for updates until it has no subscribers.
-async fn poll_room(hub: Arc<Hub>, feed: Arc<Feed>) {
-    let (mut after, mut known, mut wait) = (None, 0, WAIT_MAX);
+async fn poll_room(hub: Arc<ChatHub>, feed: Arc<Feed>) {
+    let (mut after, mut known, mut wait) = (None, 0, LONG_POLL_TIMEOUT);
     while !hub.remove_unused_feed(&feed) {
         let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         let query =
@@ -380,12 +391,12 @@ impl Feed {
     fn notify_subscribers(&self, has_messages: bool) -> Duration {
         let mut tail = lock(&self.tail);
         let count = tail.pending_presence.as_ref().map_or(0, |people| people.count);
-        let pause = match count > PEOPLE_FEW {
-            true => Duration::from_millis(count * 1_000 / PEOPLE_A_SECOND),
+        let pause = match count > SMALL_ROOM_USERS {
+            true => Duration::from_millis(count * 1_000 / PRESENCE_USERS_PER_SEC),
             false => Duration::ZERO,
         };
         let left =
-            tail.published_at.map_or(Duration::ZERO, |told| pause.saturating_sub(told.elapsed()));
+            tail.published_at.map_or(Duration::ZERO, |at| pause.saturating_sub(at.elapsed()));
         let newest = if left.is_zero() { tail.pending_presence.take() } else { None };
         let has_people = newest.is_some();
         if let Some(people) = newest {
@@ -394,7 +405,11 @@ impl Feed {
         if has_messages || has_people {
             tail.subscribers.iter().for_each(|(who, _)| who.notify_one());
         }
-        if tail.pending_presence.is_some() { left.min(WAIT_MAX) } else { WAIT_MAX }
+        if tail.pending_presence.is_some() {
+            left.min(LONG_POLL_TIMEOUT)
+        } else {
+            LONG_POLL_TIMEOUT
+        }
     }
 
     /// Erases a cached message, and wakes the subscribers.
@@ -420,17 +435,17 @@ impl Feed {
         tail.deleted.iter().skip(tail.deleted.len().saturating_sub(new)).copied().collect()
     }
 
-    /// Returns up to `most` messages after `cursor`.
-    pub(super) fn messages_after(&self, cursor: u64, most: usize) -> PendingMessages {
+    /// Returns up to `limit` messages after `cursor`.
+    pub(super) fn messages_after(&self, cursor: u64, limit: usize) -> PendingMessages {
         let tail = lock(&self.tail);
         let last = tail.frames.back().map_or(0, |frame| frame.message.sequence);
         if last <= cursor {
             return PendingMessages::None;
         }
         let first = tail.frames[0].message.sequence;
-        let Some(at) = (cursor + 1).checked_sub(first) else { return PendingMessages::Older };
+        let Some(at) = (cursor + 1).checked_sub(first) else { return PendingMessages::Uncached };
         let at = usize::try_from(at).unwrap_or(usize::MAX);
-        PendingMessages::Frames(tail.frames.iter().skip(at).take(most).cloned().collect())
+        PendingMessages::Frames(tail.frames.iter().skip(at).take(limit).cloned().collect())
     }
 
     /// Returns the presence list published to clients.
@@ -443,7 +458,7 @@ impl Feed {
 mod tests {
     use super::*;
 
-    fn part(numbers: std::ops::RangeInclusive<u64>) -> RoomPage {
+    fn room_page(numbers: std::ops::RangeInclusive<u64>) -> RoomPage {
         let message = |sequence| {
             let (user, content) = ("ada".into(), String::new());
             Arc::new(Message { sequence, user, content, id: String::new(), at_ms: 0 })
@@ -459,12 +474,12 @@ mod tests {
             PendingMessages::Frames(frames) => {
                 Some(frames.iter().map(|it| it.message.sequence).collect())
             }
-            PendingMessages::Older => None,
+            PendingMessages::Uncached => None,
         };
-        feed.apply_page(part(1..=3));
-        feed.apply_page(part(4..=5));
+        feed.apply_page(room_page(1..=3));
+        feed.apply_page(room_page(4..=5));
         assert_eq!(numbers(2), Some(vec![3, 4, 5]));
-        feed.apply_page(part(100..=102));
+        feed.apply_page(room_page(100..=102));
         assert_eq!(numbers(5), None);
         assert_eq!(numbers(100), Some(vec![101, 102]));
         assert_eq!(numbers(102), Some(vec![]));

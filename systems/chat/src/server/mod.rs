@@ -25,15 +25,15 @@ use squall_tcp::{Handle, Member, MemberList, MembershipState, NoProtocol, Option
 use squall_web::AccessControl;
 
 use self::access::Authenticator;
-use self::hub::Hub;
+use self::hub::ChatHub;
 use crate::service::ChatService;
 use crate::state::GROUP_SIZE_SHIFT;
 use crate::{ChatResponse, Command, EDITION};
 
 /// The system name recorded in the member's data files.
-const NAME: &str = "chat";
+const SYSTEM_NAME: &str = "chat";
 /// Interval between a member's heartbeats.
-const ANNOUNCED_EVERY: Duration = Duration::from_secs(4);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(4);
 /// Delay before retrying a failed heartbeat.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
@@ -102,8 +102,8 @@ pub(crate) fn run(
     let count = MemberList::load(&options.data)?.map_or(options.members.len(), active);
     let name = options.members[options.me].name.clone();
     let node = |recovers| Replicated::<ChatService>::new(squall_replica::Options::local(recovers));
-    let member = Member::open_as(NAME, options, node, NoProtocol::default())?;
-    let hub = Arc::new(Hub::new(name, member.requests(), count));
+    let member = Member::open_as(SYSTEM_NAME, options, node, NoProtocol::default())?;
+    let hub = Arc::new(ChatHub::new(name, member.requests(), count));
     let known = Arc::clone(&hub);
     // A page fails over to another member when its own member dies.
     let own = entry.pages.take();
@@ -119,7 +119,7 @@ pub(crate) fn run(
 
 /// Periodically announces this member's address to the group, and tracks the other members'
 /// addresses.
-fn announce(hub: Arc<Hub>, address: String) {
+fn announce(hub: Arc<ChatHub>, address: String) {
     thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let Ok(runtime) = runtime else { return };
@@ -137,7 +137,7 @@ fn announce(hub: Arc<Hub>, address: String) {
                             hub.report_all_presence();
                         }
                         hub.report_missed_presence();
-                        tokio::time::timeout(ANNOUNCED_EVERY, hub.watch_servers()).await.ok();
+                        tokio::time::timeout(HEARTBEAT_INTERVAL, hub.watch_servers()).await.ok();
                     }
                     // The member has stopped.
                     Err(refusal) if refusal.code == code::CRASH => return,

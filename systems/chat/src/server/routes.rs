@@ -22,7 +22,7 @@ use squall_web::{Error, Json, Limits, Query};
 use super::access::{Authenticator, User, authenticate};
 use super::connection;
 use super::frames::{self, Dialect};
-use super::hub::{Hub, now_ms};
+use super::hub::{ChatHub, now_ms};
 use crate::deletion::DELETION_EDITION;
 use crate::service::ServiceMessage;
 use crate::{ChatResponse, Command, LISTED_MAX, NewMessage, Query as Question};
@@ -32,11 +32,11 @@ const FRAME_BYTES_MAX: usize = 64 << 10;
 /// Size of each connection's read buffer.
 const READ_BYTES: usize = 1 << 9;
 /// The base content security policy for all responses to browsers.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; \
-                      base-uri 'none'; form-action 'none'";
+const SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src \
+                      data:; base-uri 'none'; form-action 'none'";
 
 /// Returns the routes. A `gate` leaves the scripts and the style sheet public.
-pub(super) fn routes(hub: Arc<Hub>, gate: Option<Authenticator>, is_protected: bool) -> Router {
+pub(super) fn routes(hub: Arc<ChatHub>, gate: Option<Authenticator>, is_protected: bool) -> Router {
     let no_administrator = "Messages can be deleted only if the chat has --passwords";
     let deletion = match is_protected {
         true => delete(delete_message),
@@ -46,9 +46,9 @@ pub(super) fn routes(hub: Arc<Hub>, gate: Option<Authenticator>, is_protected: b
         get(move || async move { static_response(kind, text) })
     };
     let mut router = Router::new()
-        .route("/", get(home))
-        .route("/ws", get(home))
-        .route("/proof", get(token_frame))
+        .route("/", get(serve_home))
+        .route("/ws", get(serve_home))
+        .route("/proof", get(serve_token_frame))
         .route("/rooms", get(list_rooms))
         .route("/rooms/{room}/messages", get(list_messages).post(post_message))
         .route("/rooms/{room}/messages/{sequence}", deletion);
@@ -67,7 +67,7 @@ pub(super) fn routes(hub: Arc<Hub>, gate: Option<Authenticator>, is_protected: b
 }
 
 fn static_response(kind: &'static str, text: &'static str) -> Response {
-    response_with_policy(kind, text, format!("{POLICY}; frame-ancestors 'none'"))
+    response_with_policy(kind, text, format!("{SECURITY_POLICY}; frame-ancestors 'none'"))
 }
 
 fn response_with_policy(kind: &'static str, text: &'static str, policy: String) -> Response {
@@ -80,7 +80,7 @@ fn response_with_policy(kind: &'static str, text: &'static str, policy: String) 
 
 /// Returns the addresses of all members as content security policy sources. Each also matches its
 /// TLS variant.
-async fn member_csp_sources(hub: &Hub, scheme: &str) -> String {
+async fn member_csp_sources(hub: &ChatHub, scheme: &str) -> String {
     let known = hub.known_servers().await;
     let ports = known.iter().filter_map(|address| address.strip_prefix("127.0.0.1:"));
     let local = ports.map(|port| format!("localhost:{port}"));
@@ -90,8 +90,8 @@ async fn member_csp_sources(hub: &Hub, scheme: &str) -> String {
 
 /// Upgrades WebSocket requests, and serves the page for all other requests. The page may connect
 /// only to members of this group.
-async fn home(
-    State(hub): State<Arc<Hub>>,
+async fn serve_home(
+    State(hub): State<Arc<ChatHub>>,
     user: Option<Extension<User>>,
     headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
@@ -121,7 +121,8 @@ async fn home(
             let (sockets, frames) =
                 (member_csp_sources(&hub, "ws").await, member_csp_sources(&hub, "http").await);
             let policy = format!(
-                "{POLICY}; frame-ancestors 'none'; connect-src 'self'{sockets}; frame-src{frames}"
+                "{SECURITY_POLICY}; frame-ancestors 'none'; connect-src 'self'{sockets}; \
+                 frame-src{frames}"
             );
             response_with_policy("text/html", include_str!("../../page/index.html"), policy)
         }
@@ -130,18 +131,20 @@ async fn home(
 
 /// Serves the document that other members' pages load in a frame to obtain the tokens of names
 /// claimed here. Browsers let no other site embed it.
-async fn token_frame(State(hub): State<Arc<Hub>>) -> Response {
-    let policy =
-        format!("{POLICY}; frame-ancestors 'self'{}", member_csp_sources(&hub, "http").await);
+async fn serve_token_frame(State(hub): State<Arc<ChatHub>>) -> Response {
+    let policy = format!(
+        "{SECURITY_POLICY}; frame-ancestors 'self'{}",
+        member_csp_sources(&hub, "http").await
+    );
     let text = "<!DOCTYPE html><title>names</title><script type=module src=/proof.js></script>";
     response_with_policy("text/html", text, policy)
 }
 
-async fn list_rooms(State(hub): State<Arc<Hub>>) -> Result<Json<Value>, Error> {
+async fn list_rooms(State(hub): State<Arc<ChatHub>>) -> Result<Json<Value>, Error> {
     match hub.call(ServiceMessage::Query(Question::Rooms)).await? {
         ChatResponse::Rooms(rooms) => {
             let room = |(name, last): &(Arc<str>, u64)| json!({ "room": name, "sequence": last });
-            let open = rooms.iter().filter(|(name, _)| !name.starts_with(frames::PRIVATE));
+            let open = rooms.iter().filter(|(name, _)| !name.starts_with(frames::PRIVATE_PREFIX));
             Ok(Json(open.map(room).collect()))
         }
         _ => Err(Error::not_found()),
@@ -161,16 +164,16 @@ const fn default_limit() -> u64 {
 }
 
 async fn list_messages(
-    State(hub): State<Arc<Hub>>,
+    State(hub): State<Arc<ChatHub>>,
     Path(room): Path<String>,
     Query(wanted): Query<MessagesParams>,
 ) -> Result<Json<Value>, Error> {
-    if room.starts_with(frames::PRIVATE) {
+    if room.starts_with(frames::PRIVATE_PREFIX) {
         return Err(Error::not_found());
     }
     frames::check_room(&room).map_err(|why| Error::new(StatusCode::BAD_REQUEST, why))?;
     let part = hub.read_page(&room, wanted.since, wanted.limit).await?;
-    let mut data = frames::history_frame(&room, &part.messages, Dialect::Third)["data"].take();
+    let mut data = frames::history_frame(&room, &part.messages, Dialect::Full)["data"].take();
     // A client that has this message is up to date.
     data["last"] = part.last.into();
     Ok(Json(data))
@@ -187,7 +190,7 @@ struct PostMessageBody {
 
 /// Posts a message under the token's name, or else under a name that has no owner.
 async fn post_message(
-    State(hub): State<Arc<Hub>>,
+    State(hub): State<Arc<ChatHub>>,
     Path(room): Path<String>,
     user: Option<Extension<User>>,
     Json(written): Json<PostMessageBody>,
@@ -202,21 +205,21 @@ async fn post_message(
         Some(_) => return Err(Error::new(StatusCode::FORBIDDEN, "The token names another sender")),
         None => check_name_is_public(&hub, &sender).await.map(|()| sender)?,
     };
-    let say = NewMessage { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
-    let ChatResponse::Said { sequence } = hub.execute(Command::Say(say)).await? else {
+    let post = NewMessage { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
+    let ChatResponse::Said { sequence } = hub.execute(Command::Say(post)).await? else {
         let error = Error::new(StatusCode::INTERNAL_SERVER_ERROR, "unexpected response");
         return Err(error.with_field("outcome", "unknown"));
     };
-    let mut said = json!({ "room": room, "sequence": sequence });
+    let mut response = json!({ "room": room, "sequence": sequence });
     if !id.is_empty() {
-        said["clientMsgId"] = id.into();
+        response["clientMsgId"] = id.into();
     }
-    Ok(Json(said))
+    Ok(Json(response))
 }
 
 /// Deletes a message. A user needs the claim `admin`.
 async fn delete_message(
-    State(hub): State<Arc<Hub>>,
+    State(hub): State<Arc<ChatHub>>,
     Path((room, sequence)): Path<(String, String)>,
     user: Option<Extension<User>>,
 ) -> Result<Json<Value>, Error> {
@@ -239,10 +242,10 @@ async fn delete_message(
 }
 
 /// Checks with the group that anyone may use this name. On failure, no message has been posted.
-async fn check_name_is_public(hub: &Hub, name: &str) -> Result<(), Error> {
+async fn check_name_is_public(hub: &ChatHub, name: &str) -> Result<(), Error> {
     // Some existing names predate the current naming rules.
     let unfit = frames::validate_name(name, false).err();
-    let is_return = unfit.is_some() || name.starts_with(frames::GUEST);
+    let is_return = unfit.is_some() || name.starts_with(frames::GUEST_PREFIX);
     let claim = Command::Claim { user: name.to_owned(), secret: 0, is_return };
     let refused = |refusal: Refusal| match unfit {
         _ if !refusal.is_state_error() => {

@@ -5,8 +5,8 @@ use std::fmt::Write;
 use sha2::{Digest, Sha256};
 use squall_node::{Refusal, code, hash_text};
 
-use super::hub::Hub;
-use crate::names::{DIGEST, DIGEST_EDITION};
+use super::hub::ChatHub;
+use crate::names::{DIGEST_EDITION, DIGEST_SEPARATOR};
 use crate::{ChatResponse, Command};
 
 /// Returns a random string with `N` bytes of entropy.
@@ -24,12 +24,12 @@ fn to_hex(bytes: &[u8]) -> String {
 
 /// Claims a name. Without a token, the name is shared with everyone who has none.
 pub(super) async fn claim_name(
-    hub: &Hub,
+    hub: &ChatHub,
     (name, token): (&str, Option<&str>),
     is_return: bool,
     edition: u64,
 ) -> Result<ChatResponse, Refusal> {
-    if name.contains(DIGEST) {
+    if name.contains(DIGEST_SEPARATOR) {
         return Err(Refusal { code: code::PRECONDITION_FAILED, text: "invalid name".to_owned() });
     }
     let send = |user: &str, secret| {
@@ -40,7 +40,7 @@ pub(super) async fn claim_name(
     if edition < DIGEST_EDITION {
         return send(name, legacy).await;
     }
-    let user = format!("{name}{DIGEST}{}", to_hex(&Sha256::digest(token)));
+    let user = format!("{name}{DIGEST_SEPARATOR}{}", to_hex(&Sha256::digest(token)));
     // The weak hash reaches the log only if the name may have been claimed with one.
     match send(&user, 0).await {
         Err(refusal) if refusal.is_state_error() => send(&user, legacy).await,

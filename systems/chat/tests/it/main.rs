@@ -270,7 +270,7 @@ fn room_founder_can_clear_it() {
 
 /// A snapshot from before editions were introduced: two users, one of them a guest, and an empty
 /// room.
-const OLD: [&str; 4] = [
+const LEGACY_SNAPSHOT: [&str; 4] = [
     r#"{"names":[["Ada  Lovelace",7],["user_1",7]],"servers":{"n1":{"address":"first.example",
         "until_ms":15000},"n2":{"address":"second.example","until_ms":15000}},"said":1}"#,
     r#"{"name":"empty","oldest":0,"last":0,"messages":[],"people":{},"typing":[],"changes":4}"#,
@@ -282,7 +282,7 @@ const OLD: [&str; 4] = [
 #[test]
 fn all_members_switch_editions_at_the_same_entry() {
     let mut bytes = Vec::new();
-    OLD.iter().for_each(|piece| put_bytes(&mut bytes, piece.as_bytes()));
+    LEGACY_SNAPSHOT.iter().for_each(|piece| put_bytes(&mut bytes, piece.as_bytes()));
     let mut group = TestChat { chat: restore(bytes), index: 1, now_ms: 10 };
     group.apply(&claim_command("Ada  Lovelace", true)).unwrap();
     // A command from an older member lacks the newer fields.

@@ -24,7 +24,7 @@ const ATTEMPTS_MAX: usize = 30;
 
 /// A record of a backup. `Bytes` is followed by the bytes themselves.
 #[derive(Serialize, Deserialize)]
-enum Record {
+enum BackupRecord {
     Bucket(String, u64),
     /// Starts a file, and discards the previous one unless it was committed.
     Begin,
@@ -57,28 +57,28 @@ fn to_io_error(what: &str, error: &Error) -> io::Error {
 ///
 /// # Errors
 /// Fails if `out` does.
-pub fn rescue(
+pub fn export_offline(
     index: &Index,
     read: &dyn Fn(ShardName) -> Option<Bytes>,
     out: Sink<'_>,
 ) -> io::Result<Vec<String>> {
     for (bucket, time_ms) in index.buckets() {
-        out(&encode(&Record::Bucket(bucket.clone(), *time_ms)))?;
+        out(&encode(&BackupRecord::Bucket(bucket.clone(), *time_ms)))?;
     }
     for (path, document) in index.settings() {
-        out(&encode(&Record::Setting(path.to_owned(), document.to_owned())))?;
+        out(&encode(&BackupRecord::Setting(path.to_owned(), document.to_owned())))?;
     }
     let mut lost = Vec::new();
     'files: for (path, object) in index.objects() {
-        out(&encode(&Record::Begin))?;
+        out(&encode(&BackupRecord::Begin))?;
         for (extent, layout) in index.object_layouts(object) {
             let Some(bytes) = assemble_extent(extent, &layout, read) else {
                 lost.push(path.to_owned());
                 continue 'files;
             };
-            out(&[encode(&Record::Bytes), bytes].concat())?;
+            out(&[encode(&BackupRecord::Bytes), bytes].concat())?;
         }
-        out(&encode(&Record::Commit(path.to_owned(), object.clone())))?;
+        out(&encode(&BackupRecord::Commit(path.to_owned(), object.clone())))?;
     }
     Ok(lost)
 }
@@ -111,7 +111,7 @@ impl Store {
         let index = self.current_index().await.map_err(|error| to_io_error("the index", &error))?;
         let index = index.as_ref();
         for Entry { key: bucket, time_ms, .. } in self.list_page(index, Query::Buckets).await? {
-            out(&encode(&Record::Bucket(bucket.clone(), time_ms)))?;
+            out(&encode(&BackupRecord::Bucket(bucket.clone(), time_ms)))?;
             self.export_settings(index, &bucket, out).await?;
             let mut listing =
                 Listing { bucket: bucket.clone(), limit: PAGE_MAX, ..Listing::default() };
@@ -162,7 +162,7 @@ impl Store {
                     .map_err(|it| to_io_error("the index", &it))?,
             };
             if let Some(document) = document {
-                out(&encode(&Record::Setting(setting.path(bucket), document)))?;
+                out(&encode(&BackupRecord::Setting(setting.path(bucket), document)))?;
             }
         }
         Ok(())
@@ -200,12 +200,14 @@ impl Store {
                 other => return Ok(Err(other.err().unwrap_or_else(Error::unexpected))),
             };
         let layouts = snapshot.map_or(layouts, |index| index.object_layouts(&object));
-        out(&encode(&Record::Begin))?;
+        out(&encode(&BackupRecord::Begin))?;
         let mut download = self.download(&object, layouts, 0..object.size());
         loop {
             match download.next().await {
-                Ok(Some(bytes)) => out(&[&encode(&Record::Bytes)[..], &bytes].concat())?,
-                Ok(None) => return out(&encode(&Record::Commit(path.to_owned(), object))).map(Ok),
+                Ok(Some(bytes)) => out(&[&encode(&BackupRecord::Bytes)[..], &bytes].concat())?,
+                Ok(None) => {
+                    return out(&encode(&BackupRecord::Commit(path.to_owned(), object))).map(Ok);
+                }
                 Err(error) => return Ok(Err(error)),
             }
         }
@@ -256,19 +258,21 @@ impl Restore {
     ) -> io::Result<()> {
         let extent_bytes = self.config.extent_bytes;
         match decode(&mut record).map_err(|error| io::Error::other(error.to_string()))? {
-            Record::Bucket(name, time_ms) => self.apply(&Command::CreateBucket(name, time_ms))?,
-            Record::Setting(path, text) => self.apply(&settings::put_command(path, text))?,
-            Record::Begin => {
+            BackupRecord::Bucket(name, time_ms) => {
+                self.apply(&Command::CreateBucket(name, time_ms))?;
+            }
+            BackupRecord::Setting(path, text) => self.apply(&settings::put_command(path, text))?,
+            BackupRecord::Begin => {
                 (self.layouts, self.buffered) = (Vec::new(), Vec::new());
                 self.write.number += 1;
             }
-            Record::Bytes => {
+            BackupRecord::Bytes => {
                 self.buffered.extend_from_slice(record);
                 while self.buffered.len() >= extent_bytes as usize {
                     self.flush_extent(extent_bytes as usize, put)?;
                 }
             }
-            Record::Commit(path, object) => {
+            BackupRecord::Commit(path, object) => {
                 if !self.buffered.is_empty() {
                     self.flush_extent(self.buffered.len(), put)?;
                 }

@@ -19,7 +19,8 @@ pub enum ShardRequest {
     Has(ShardName),
     /// Removes the shard.
     Remove(ShardName),
-    /// Checks that the member responds. It may return its [`Store::report`](crate::Store::report).
+    /// Checks that the member responds. It may return its
+    /// [`Store::encode_report`](crate::Store::encode_report).
     Ping,
 }
 

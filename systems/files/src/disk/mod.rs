@@ -23,14 +23,14 @@ pub(crate) use self::owner::{Owner, check_index, has_index};
 use self::watchdog::Watchdog;
 
 /// The directory with the shards, within the member's.
-pub(crate) const DIRECTORY: &str = "shards";
+pub(crate) const SHARDS_DIR: &str = "shards";
 /// The file beside it that exists from the loss of the shards until they are rebuilt.
-const REBUILDING: &str = "REBUILDING";
+const REBUILD_MARKER: &str = "REBUILDING";
 /// After a failed write, the other members send no shards here for this long.
 const ERROR_PAUSE: Duration = Duration::from_secs(60);
-const GROUPS: u32 = 256;
+const SUBDIRS: u32 = 256;
 /// The directory for replacements that are being written.
-const STAGING: &str = "new";
+const STAGING_DIR: &str = "new";
 /// Shards leave this much space free, or a quarter of a small disk, so that the index can still
 /// record deletions.
 const RESERVE_BYTES: u64 = 256 << 20;
@@ -46,7 +46,7 @@ pub(crate) struct Disk {
     errors: AtomicU64,
     losses: AtomicU64,
     is_rebuilding: AtomicBool,
-    /// The results of the last [`Disk::inspect`].
+    /// The results of the last [`Disk::check_health`].
     is_detached: AtomicBool,
     free_reserves: AtomicU64,
     write_failed: Mutex<Option<Instant>>,
@@ -63,10 +63,10 @@ fn device_and_inode(directory: &Path) -> io::Result<(u64, u64)> {
     fs::metadata(directory).map(|it| (it.dev(), it.ino()))
 }
 
-/// Returns the path of a shard within [`DIRECTORY`].
+/// Returns the path of a shard within [`SHARDS_DIR`].
 pub(crate) fn relative_path(name: ShardName) -> PathBuf {
     let ExtentId(write, number) = name.extent;
-    let group = mix(mix(mix(write.epoch) ^ write.number) ^ u64::from(number)) % u64::from(GROUPS);
+    let group = mix(mix(mix(write.epoch) ^ write.number) ^ u64::from(number)) % u64::from(SUBDIRS);
     format!("{group:02x}/{name}").into()
 }
 
@@ -77,11 +77,11 @@ impl Disk {
         let disk = Self {
             data_dir: home.to_owned(),
             data_dir_id: device_and_inode(home)?,
-            root: home.join(DIRECTORY),
+            root: home.join(SHARDS_DIR),
             replacements: AtomicU64::new(0),
             errors: AtomicU64::new(0),
             losses: AtomicU64::new(0),
-            is_rebuilding: home.join(REBUILDING).exists().into(),
+            is_rebuilding: home.join(REBUILD_MARKER).exists().into(),
             is_detached: false.into(),
             free_reserves: u64::MAX.into(),
             write_failed: Mutex::default(),
@@ -92,15 +92,15 @@ impl Disk {
         if expects_shards && !disk.root.exists() {
             disk.begin_rebuild()?;
         }
-        fs::remove_dir_all(disk.root.join(STAGING)).ok();
+        fs::remove_dir_all(disk.root.join(STAGING_DIR)).ok();
         disk.create_directories()?;
-        disk.inspect();
+        disk.check_health();
         Ok(disk)
     }
 
     fn create_directories(&self) -> io::Result<()> {
-        fs::create_dir_all(self.root.join(STAGING))?;
-        (0..GROUPS).try_for_each(|group| fs::create_dir_all(self.directory(group.into())))?;
+        fs::create_dir_all(self.root.join(STAGING_DIR))?;
+        (0..SUBDIRS).try_for_each(|group| fs::create_dir_all(self.directory(group.into())))?;
         sync_directory(&self.root)?;
         sync_directory(&self.data_dir)
     }
@@ -109,7 +109,7 @@ impl Disk {
     pub(crate) fn begin_rebuild(&self) -> io::Result<()> {
         self.losses.fetch_add(1, Relaxed);
         self.is_rebuilding.store(true, Relaxed);
-        File::create(self.data_dir.join(REBUILDING))?;
+        File::create(self.data_dir.join(REBUILD_MARKER))?;
         sync_directory(&self.data_dir)
     }
 
@@ -122,14 +122,14 @@ impl Disk {
         if self.pending_rebuild() == Some(rebuild) {
             self.is_rebuilding.store(false, Relaxed);
             // If the file remains, the next start only checks the shards once more.
-            fs::remove_file(self.data_dir.join(REBUILDING)).ok();
+            fs::remove_file(self.data_dir.join(REBUILD_MARKER)).ok();
             (self.log)("all shards that can be rebuilt are stored");
         }
     }
 
     /// Checks that the member's directory is still mounted, and measures the free space. If only
     /// the shards are gone, they are rebuilt.
-    pub(crate) fn inspect(&self) {
+    pub(crate) fn check_health(&self) {
         let is_detached =
             self.reads.watch(|| device_and_inode(&self.data_dir)).ok() != Some(self.data_dir_id);
         if !self.is_detached.swap(is_detached, Relaxed) && is_detached {
@@ -139,7 +139,7 @@ impl Disk {
         if is_detached {
             return;
         }
-        if !self.root.join(STAGING).exists() {
+        if !self.root.join(STAGING_DIR).exists() {
             let repair = || self.begin_rebuild().and_then(|()| self.create_directories());
             self.writes.watch(repair).map_err(|error| self.classify_error(&error)).ok();
         }
@@ -220,7 +220,7 @@ impl Disk {
         match write_new_file(&path, bytes) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 let number = self.replacements.fetch_add(1, Relaxed);
-                let staged = self.root.join(STAGING).join(number.to_string());
+                let staged = self.root.join(STAGING_DIR).join(number.to_string());
                 write_new_file(&staged, bytes)?;
                 fs::rename(staged, &path)?;
             }
@@ -233,7 +233,7 @@ impl Disk {
     pub(crate) fn list(&self, group: u32) -> Option<Vec<ShardName>> {
         let files = fs::read_dir(self.directory(group.into())).into_iter().flatten().flatten();
         let names = files.filter_map(|file| ShardName::parse(file.file_name().to_str()?));
-        (group < GROUPS).then(|| names.collect())
+        (group < SUBDIRS).then(|| names.collect())
     }
 
     pub(crate) fn is_nearly_full(&self) -> bool {

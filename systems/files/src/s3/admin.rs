@@ -29,7 +29,7 @@ const SAMPLE_BYTES: usize = 300_000;
 const SHOWN_MAX: usize = 6;
 
 /// Returns the caller and the operation. With the default credentials, no signature is needed.
-pub(super) fn identify<'s>(
+pub(super) fn identify_request<'s>(
     server: &'s Server,
     call: &S3Request<'_>,
 ) -> Result<(Caller<'s>, Operation), Error> {
@@ -50,25 +50,25 @@ pub(super) fn identify<'s>(
     Ok((caller, operation))
 }
 
-pub(super) async fn report(server: &Server) -> Reply {
-    Ok(Json(status(server).await).into_response())
+pub(super) async fn handle_status(server: &Server) -> Reply {
+    Ok(Json(status_json(server).await).into_response())
 }
 
-pub(super) async fn scrub(server: &Server) -> Reply {
+pub(super) async fn handle_scrub(server: &Server) -> Reply {
     // The caller compares later counts of passes with this one.
-    let before = report(server).await;
+    let before = handle_status(server).await;
     server.store.scrub();
     before
 }
 
 /// Serves the routes of the cluster page.
-pub(super) async fn demo(server: &Server, call: &S3Request<'_>) -> Reply {
+pub(super) async fn handle_demo(server: &Server, call: &S3Request<'_>) -> Reply {
     let name = call.parameter("name").unwrap_or_default();
     let path = if name.contains('/') { name.to_owned() } else { format!("{DEMO_BUCKET}/{name}") };
     let result = match (call.head.method.as_str(), call.key.as_str()) {
         ("GET", "shards") => sample_shards(server).await?,
-        ("POST", "upload") if !name.is_empty() => upload(server, path).await?,
-        ("POST", "download") => download(server, path).await?,
+        ("POST", "upload") if !name.is_empty() => demo_upload(server, path).await?,
+        ("POST", "download") => demo_download(server, path).await?,
         ("POST", "flip") => corrupt_shard(server, path).await?,
         ("POST", "wipe") => wipe_shards(server).await,
         _ => return Err(Error::not_implemented("This operation")),
@@ -77,7 +77,7 @@ pub(super) async fn demo(server: &Server, call: &S3Request<'_>) -> Reply {
 }
 
 /// Returns this member's counters, and the redundancy of the whole cluster.
-async fn status(server: &Server) -> Value {
+async fn status_json(server: &Server) -> Value {
     let (mut status, cluster) = (json!(server.store.health()), server.store.redundancy().await);
     status["disks_may_fail"] = json!(cluster.disks_may_fail);
     status["degraded"] = json!(cluster.degraded);
@@ -125,7 +125,7 @@ async fn describe_shard(server: &Server, member: u8, name: ShardName) -> Value {
     json!({ "member": member, "role": role, "state": state })
 }
 
-async fn upload(server: &Server, path: String) -> Result<Value, Error> {
+async fn demo_upload(server: &Server, path: String) -> Result<Value, Error> {
     // If this fails for any reason but an existing bucket, so does the upload.
     server.store.execute(Command::CreateBucket(DEMO_BUCKET.to_owned(), now_ms())).await.ok();
     if get::find_object(server, path.clone()).await.is_ok() {
@@ -147,7 +147,7 @@ async fn upload(server: &Server, path: String) -> Result<Value, Error> {
     Ok(json!(format!("stored 300 kB of random bytes as {path}")))
 }
 
-async fn download(server: &Server, path: String) -> Result<Value, Error> {
+async fn demo_download(server: &Server, path: String) -> Result<Value, Error> {
     let (object, layouts) = get::find_object(server, path.clone()).await?;
     let (mut download, mut md5) =
         (server.store.download(&object, layouts, 0..object.size()), Md5::new());

@@ -24,7 +24,7 @@ pub(crate) const DEFAULT_CREDENTIALS: (&str, &str) = ("squall", "squall-secret")
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const SKEW_SECONDS_MAX: i64 = 15 * 60;
 const EXPIRES_SECONDS_MAX: i64 = 7 * 86_400;
-pub(super) const UNSIGNED: &str = "UNSIGNED-PAYLOAD";
+pub(super) const UNSIGNED_PAYLOAD: &str = "UNSIGNED-PAYLOAD";
 
 pub(super) const RESERVED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
@@ -61,7 +61,7 @@ pub(super) struct SignedPayload<'h> {
 
 impl SignedPayload<'_> {
     /// The signature, if there is one, does not cover the body.
-    pub(super) const NOTHING: Self = Self { payload: UNSIGNED, signer: None };
+    pub(super) const NONE: Self = Self { payload: UNSIGNED_PAYLOAD, signer: None };
 }
 
 pub(super) fn sha256(bytes: &[u8]) -> String {
@@ -108,7 +108,7 @@ impl Credentials {
             )));
         }
         let (name, secret) = DEFAULT_CREDENTIALS;
-        let mut keys = keys::parse(lines)?;
+        let mut keys = keys::parse_keys(lines)?;
         if lines.is_empty() {
             let key = AccessKey { secret: secret.to_owned(), grant: FULL_ACCESS.clone() };
             keys.insert(name.to_owned(), key);
@@ -167,13 +167,13 @@ impl Credentials {
             }
             let fields =
                 ["X-Amz-Credential", "X-Amz-SignedHeaders", "X-Amz-Signature"].map(parameter);
-            self.verify_v4(call, fields, time, UNSIGNED)?.0
+            self.verify_v4(call, fields, time, UNSIGNED_PAYLOAD)?.0
         } else if call.parameter("AWSAccessKeyId").is_some() {
             self.verify_v2(call)?
         } else {
             Caller::Anonymous
         };
-        Ok((caller, SignedPayload::NOTHING))
+        Ok((caller, SignedPayload::NONE))
     }
 
     /// Returns the signer of a form's policy.
@@ -193,7 +193,7 @@ impl Credentials {
         // Only the date's format matters, since the policy has its own expiration.
         age_seconds(time)?;
         let (caller, mut signer) =
-            self.signer(credential, time, |why| Error::invalid_argument(why))?;
+            self.derive_verifier(credential, time, |why| Error::invalid_argument(why))?;
         signer.check(field("policy")?, field("x-amz-signature")?)?;
         Ok(caller)
     }
@@ -208,14 +208,14 @@ impl Credentials {
         }
     }
 
-    fn key(&self, access_key: &str) -> Result<&AccessKey, Error> {
+    fn find_key(&self, access_key: &str) -> Result<&AccessKey, Error> {
         self.keys
             .get(access_key)
             .ok_or_else(|| Error::new(403, "InvalidAccessKeyId", "The access key is unknown"))
     }
 
     /// Derives the signing key of a credential. `malformed` creates the error for an invalid one.
-    fn signer(
+    fn derive_verifier(
         &self,
         credential: &str,
         time: &str,
@@ -228,7 +228,7 @@ impl Credentials {
         if time.get(..8) != Some(date) {
             return Err(malformed("The credential's date is not that of the request"));
         }
-        let AccessKey { secret, grant } = self.key(access_key)?;
+        let AccessKey { secret, grant } = self.find_key(access_key)?;
         let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
         let first = key(format!("AWS4{secret}").as_bytes());
         let key = scope
@@ -246,7 +246,7 @@ impl Credentials {
         time: &str,
         payload: &str,
     ) -> Result<(Caller<'_>, SignatureVerifier), Error> {
-        let (caller, mut signer) = self.signer(credential, time, malformed_auth_error)?;
+        let (caller, mut signer) = self.derive_verifier(credential, time, malformed_auth_error)?;
         let is_signed = |name: &str| names.split(';').any(|signed| signed == name);
         let headers = call.head.headers.keys().map(|name| name.as_str());
         let mut needed =
@@ -297,7 +297,7 @@ impl Credentials {
     }
 
     fn check_v2(&self, access_key: &str, text: &str, signature: &str) -> Result<Caller<'_>, Error> {
-        let AccessKey { secret, grant } = self.key(access_key)?;
+        let AccessKey { secret, grant } = self.find_key(access_key)?;
         let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret.as_bytes());
         check_equal(&BASE64.encode(hmac::sign(&key, text.as_bytes()).as_ref()), signature)?;
         Ok(Caller::Key(grant))

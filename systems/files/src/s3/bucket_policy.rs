@@ -23,7 +23,7 @@ enum Resource {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
-struct Document<'t> {
+struct PolicyDocument<'t> {
     version: Option<String>,
     #[serde(rename = "Id")]
     _id: Option<String>,
@@ -52,29 +52,33 @@ struct Principal<'t> {
     accounts: &'t RawValue,
 }
 
-fn malformed(why: impl Display) -> Error {
+fn malformed_policy_error(why: impl Display) -> Error {
     let text = format!("The policy is invalid, or does more than allow public reads: {why}");
     Error::new(400, "MalformedPolicy", text)
 }
 
 impl BucketPolicy {
     pub(super) fn parse(text: &str, bucket: &str) -> Result<Self, Error> {
-        let document: Document<'_> = json::object(text).map_err(malformed)?;
+        let document: PolicyDocument<'_> =
+            json::parse_object(text).map_err(malformed_policy_error)?;
         if document.version.is_some_and(|version| !VERSIONS.contains(&version.as_str())) {
-            return Err(malformed("Version must be 2012-10-17"));
+            return Err(malformed_policy_error("Version must be 2012-10-17"));
         }
         let mut resources = Vec::new();
-        for statement in json::one_or_more(document.statement).map_err(malformed)? {
-            let statement: Statement<'_> = json::object(statement.get()).map_err(malformed)?;
-            let actions = json::strings(statement.action).map_err(malformed)?;
+        for statement in
+            json::parse_one_or_many(document.statement).map_err(malformed_policy_error)?
+        {
+            let statement: Statement<'_> =
+                json::parse_object(statement.get()).map_err(malformed_policy_error)?;
+            let actions = json::parse_strings(statement.action).map_err(malformed_policy_error)?;
             if statement.effect != "Allow" {
-                return Err(malformed("Effect must be Allow"));
+                return Err(malformed_policy_error("Effect must be Allow"));
             } else if !is_everyone(statement.principal) {
-                return Err(malformed(r#"Principal must be "*" or {"AWS": "*"}"#));
+                return Err(malformed_policy_error(r#"Principal must be "*" or {"AWS": "*"}"#));
             } else if !actions.iter().all(|action| action.eq_ignore_ascii_case("s3:GetObject")) {
-                return Err(malformed("Action must be s3:GetObject"));
+                return Err(malformed_policy_error("Action must be s3:GetObject"));
             }
-            for name in json::strings(statement.resource).map_err(malformed)? {
+            for name in json::parse_strings(statement.resource).map_err(malformed_policy_error)? {
                 resources.push(Resource::parse(&name, bucket)?);
             }
         }
@@ -90,8 +94,10 @@ impl BucketPolicy {
 }
 
 fn is_everyone(principal: &RawValue) -> bool {
-    match json::object::<Principal<'_>>(principal.get()) {
-        Ok(Principal { accounts }) => json::strings(accounts).is_ok_and(|names| names == ["*"]),
+    match json::parse_object::<Principal<'_>>(principal.get()) {
+        Ok(Principal { accounts }) => {
+            json::parse_strings(accounts).is_ok_and(|names| names == ["*"])
+        }
         Err(_) => serde_json::from_str::<String>(principal.get()).is_ok_and(|name| name == "*"),
     }
 }
@@ -101,11 +107,13 @@ impl Resource {
         let start = format!("arn:aws:s3:::{bucket}/");
         let pattern = name.strip_prefix(&start).filter(|pattern| !pattern.is_empty());
         let pattern = pattern.ok_or_else(|| {
-            malformed(format_args!("Resource must be {start}*, {start}PREFIX* or {start}KEY"))
+            malformed_policy_error(format_args!(
+                "Resource must be {start}*, {start}PREFIX* or {start}KEY"
+            ))
         })?;
         let prefix = pattern.strip_suffix('*');
         if prefix.unwrap_or(pattern).contains(['*', '?']) || pattern.contains("${") {
-            return Err(malformed(
+            return Err(malformed_policy_error(
                 "Resource may end with *, but has no other wildcard or variable",
             ));
         }

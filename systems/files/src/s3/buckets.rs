@@ -25,7 +25,11 @@ pub(super) async fn check_exists(server: &Server, bucket: &str) -> Result<(), Er
 }
 
 /// Every bucket counts as being in any region, so `bucket-region` selects them all.
-pub(super) async fn list(server: &Server, call: &S3Request<'_>, caller: Caller<'_>) -> Reply {
+pub(super) async fn list_buckets(
+    server: &Server,
+    call: &S3Request<'_>,
+    caller: Caller<'_>,
+) -> Reply {
     let [prefix, after] = ["prefix", "continuation-token"].map(|name| call.parameter(name));
     let limit = call.numeric_parameter("max-buckets")?.unwrap_or(BUCKETS_MAX);
     if !(1..=BUCKETS_MAX).contains(&limit) {
@@ -52,7 +56,11 @@ pub(super) fn is_valid_name(name: &str) -> bool {
         && name.first().into_iter().chain(name.last()).all(is_plain)
 }
 
-pub(super) async fn create(server: &Server, call: &S3Request<'_>, payload: Payload<'_>) -> Reply {
+pub(super) async fn create_bucket(
+    server: &Server,
+    call: &S3Request<'_>,
+    payload: Payload<'_>,
+) -> Reply {
     if !is_valid_name(&call.bucket) {
         let rule = "A bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens, and \
                     starts and ends with a letter or a digit";
@@ -64,7 +72,7 @@ pub(super) async fn create(server: &Server, call: &S3Request<'_>, payload: Paylo
     Ok([("location", format!("/{}", call.bucket))].into_response())
 }
 
-pub(super) async fn delete(server: &Server, call: &S3Request<'_>) -> Reply {
+pub(super) async fn delete_bucket(server: &Server, call: &S3Request<'_>) -> Reply {
     server.store.execute(Command::DeleteBucket(call.bucket.clone())).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

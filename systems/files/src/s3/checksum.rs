@@ -4,9 +4,9 @@ use crc::{Crc, Table};
 use data_encoding::BASE64;
 use ring::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256};
 
-pub(super) const PREFIX: &str = "x-amz-checksum-";
+pub(super) const HEADER_PREFIX: &str = "x-amz-checksum-";
 
-static NVME: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&crc::CRC_64_NVME);
+static CRC64_NVME: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&crc::CRC_64_NVME);
 
 pub(super) enum Checksum {
     Crc32(crc32fast::Hasher),
@@ -18,10 +18,10 @@ pub(super) enum Checksum {
 impl Checksum {
     /// Returns the algorithm that a header names.
     pub(super) fn from_header(header: &str) -> Option<Self> {
-        Some(match header.strip_prefix(PREFIX)? {
+        Some(match header.strip_prefix(HEADER_PREFIX)? {
             "crc32" => Self::Crc32(crc32fast::Hasher::new()),
             "crc32c" => Self::Crc32c(0),
-            "crc64nvme" => Self::Crc64(NVME.digest()),
+            "crc64nvme" => Self::Crc64(CRC64_NVME.digest()),
             "sha1" => Self::Sha(Box::new(Context::new(&SHA1_FOR_LEGACY_USE_ONLY))),
             "sha256" => Self::Sha(Box::new(Context::new(&SHA256))),
             _ => return None,

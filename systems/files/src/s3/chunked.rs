@@ -16,11 +16,11 @@ enum DecoderState {
     Size,
     /// This many bytes of data remain.
     Data(usize),
-    Break,
+    LineBreak,
     Trailers,
 }
 
-pub(super) struct Decoder {
+pub(super) struct ChunkDecoder {
     /// `None` if the chunks are unsigned.
     signer: Option<SignatureVerifier>,
     state: DecoderState,
@@ -34,7 +34,7 @@ fn invalid_chunk_error() -> Error {
     Error::invalid_request("The body is not valid aws-chunked")
 }
 
-impl Decoder {
+impl ChunkDecoder {
     pub(super) fn new(signer: Option<SignatureVerifier>) -> Self {
         let (line, signature) = Default::default();
         Self { signer, state: DecoderState::Size, line, signature, hash: Context::new(&SHA256) }
@@ -53,7 +53,7 @@ impl Decoder {
                 self.state = if data.len() < left {
                     DecoderState::Data(left - data.len())
                 } else {
-                    DecoderState::Break
+                    DecoderState::LineBreak
                 };
                 continue;
             }
@@ -72,7 +72,7 @@ impl Decoder {
         let line =
             String::from_utf8(std::mem::take(&mut self.line)).map_err(|_| invalid_chunk_error())?;
         let line = line.strip_suffix("\r\n").ok_or_else(invalid_chunk_error)?;
-        if self.state == DecoderState::Break {
+        if self.state == DecoderState::LineBreak {
             self.state = DecoderState::Size;
             return if line.is_empty() { self.end_chunk() } else { Err(invalid_chunk_error()) };
         }

@@ -25,10 +25,10 @@ pub(super) const VARY: HeaderValue = HeaderValue::from_static(
 
 /// A bucket's rules. The first one that matches a request applies.
 #[derive(Debug, Default)]
-pub(super) struct Cors(Vec<Rule>);
+pub(super) struct Cors(Vec<CorsRule>);
 
 #[derive(Debug)]
-struct Rule {
+struct CorsRule {
     /// Patterns with at most one `*`.
     origins: Vec<String>,
     headers: Vec<String>,
@@ -38,10 +38,11 @@ struct Rule {
 }
 
 /// Responds to an `OPTIONS` request, which browsers send without credentials.
-pub(super) async fn preflight(server: &Server, head: &Parts) -> Reply {
-    let (Some(origin), Some(method)) =
-        (text(head, header::ORIGIN), text(head, header::ACCESS_CONTROL_REQUEST_METHOD))
-    else {
+pub(super) async fn handle_preflight(server: &Server, head: &Parts) -> Reply {
+    let (Some(origin), Some(method)) = (
+        header_text(head, header::ORIGIN),
+        header_text(head, header::ACCESS_CONTROL_REQUEST_METHOD),
+    ) else {
         let why = "A preflight needs Origin and Access-Control-Request-Method";
         return Err(Error::new(400, "BadRequest", why));
     };
@@ -63,15 +64,15 @@ pub(super) async fn preflight(server: &Server, head: &Parts) -> Reply {
 
 /// Returns the CORS headers for the response to a request other than a preflight.
 pub(super) async fn response_headers(server: &Server, head: &Parts) -> Option<HeaderMap> {
-    let origin = text(head, header::ORIGIN)?;
+    let origin = header_text(head, header::ORIGIN)?;
     Cors::load(server, head).await.headers(origin, head.method.as_str(), &[])
 }
 
-fn text(head: &Parts, name: HeaderName) -> Option<&str> {
+fn header_text(head: &Parts, name: HeaderName) -> Option<&str> {
     head.headers.get(name)?.to_str().ok()
 }
 
-fn matches(pattern: &str, text: &str) -> bool {
+fn matches_pattern(pattern: &str, text: &str) -> bool {
     match pattern.split_once('*') {
         Some((start, end)) => text.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
         None => pattern == text,
@@ -82,7 +83,7 @@ impl Cors {
     pub(super) fn parse(text: &str) -> Result<Self, Error> {
         let document = xml::parse(text, "CORSConfiguration")?;
         xml::check_children(document.root_element(), &[], &["CORSRule"])?;
-        let rules = xml::children(document.root_element(), "CORSRule").map(Rule::parse);
+        let rules = xml::children(document.root_element(), "CORSRule").map(CorsRule::parse);
         let rules: Vec<_> = rules.collect::<Result<_, _>>()?;
         if !(1..=RULES_MAX).contains(&rules.len()) {
             return Err(xml::malformed_xml_error(format_args!("expected 1 to {RULES_MAX} rules")));
@@ -120,17 +121,17 @@ impl Cors {
     }
 }
 
-impl Rule {
+impl CorsRule {
     fn parse(rule: Node<'_, '_>) -> Result<Self, Error> {
         let lists = ["AllowedOrigin", "AllowedHeader", "AllowedMethod", "ExposeHeader"];
         xml::check_children(rule, &["ID", "MaxAgeSeconds"], &lists)?;
-        if xml::value(rule, "ID")?.is_some_and(|id| id.len() > ID_BYTES_MAX) {
+        if xml::child_leaf_text(rule, "ID")?.is_some_and(|id| id.len() > ID_BYTES_MAX) {
             return Err(Error::invalid_argument(format!(
                 "An ID can have at most {ID_BYTES_MAX} bytes"
             )));
         }
         let list = |name, expected: &str, is_valid: fn(&str) -> bool| {
-            let values = xml::children(rule, name).map(|node| match xml::leaf(node)?.trim() {
+            let values = xml::children(rule, name).map(|node| match xml::leaf_text(node)?.trim() {
                 value if is_valid(value) => Ok(value.to_owned()),
                 value => Err(Error::invalid_request(format!("{name} {value:?} is not {expected}"))),
             });
@@ -154,7 +155,7 @@ impl Rule {
                 "a rule needs an AllowedOrigin and an AllowedMethod",
             ));
         }
-        let max_age = xml::value(rule, "MaxAgeSeconds")?.map(|text| text.trim().parse());
+        let max_age = xml::child_leaf_text(rule, "MaxAgeSeconds")?.map(|text| text.trim().parse());
         let max_age_seconds = max_age
             .transpose()
             .map_err(|_| xml::malformed_xml_error("MaxAgeSeconds must be a number of seconds"))?;
@@ -163,8 +164,8 @@ impl Rule {
     }
 
     fn allows(&self, origin: &str, method: &str, headers: &[&str]) -> bool {
-        self.origins.iter().any(|pattern| matches(pattern, origin))
+        self.origins.iter().any(|pattern| matches_pattern(pattern, origin))
             && self.methods.iter().any(|allowed| allowed == method)
-            && headers.iter().all(|name| self.headers.iter().any(|it| matches(it, name)))
+            && headers.iter().all(|name| self.headers.iter().any(|it| matches_pattern(it, name)))
     }
 }

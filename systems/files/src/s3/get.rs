@@ -100,7 +100,7 @@ pub(super) async fn get_object(server: &Server, call: &S3Request<'_>) -> Reply {
     for (name, value) in object
         .headers
         .iter()
-        .filter(|(name, _)| wants_checksum || !name.starts_with(checksum::PREFIX))
+        .filter(|(name, _)| wants_checksum || !name.starts_with(checksum::HEADER_PREFIX))
     {
         set(name, value);
     }

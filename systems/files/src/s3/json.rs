@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use serde_json::{Error, from_str};
 
 /// Parses an object. A derived `Deserialize` alone would also accept an array of the fields.
-pub(super) fn object<'t, T: Deserialize<'t>>(text: &'t str) -> Result<T, Error> {
+pub(super) fn parse_object<'t, T: Deserialize<'t>>(text: &'t str) -> Result<T, Error> {
     match text.trim_start().starts_with('{') {
         true => from_str(text),
         false => Err(Error::custom("expected a JSON object")),
@@ -14,7 +14,7 @@ pub(super) fn object<'t, T: Deserialize<'t>>(text: &'t str) -> Result<T, Error> 
 }
 
 /// Returns the items of a non-empty array, or a single value of another type.
-pub(super) fn one_or_more(value: &RawValue) -> Result<Vec<&RawValue>, Error> {
+pub(super) fn parse_one_or_many(value: &RawValue) -> Result<Vec<&RawValue>, Error> {
     if !value.get().starts_with('[') {
         return Ok(vec![value]);
     }
@@ -23,6 +23,6 @@ pub(super) fn one_or_more(value: &RawValue) -> Result<Vec<&RawValue>, Error> {
 }
 
 /// Parses a string, or a non-empty array of strings.
-pub(super) fn strings(value: &RawValue) -> Result<Vec<String>, Error> {
-    one_or_more(value)?.into_iter().map(|item| from_str(item.get())).collect()
+pub(super) fn parse_strings(value: &RawValue) -> Result<Vec<String>, Error> {
+    parse_one_or_many(value)?.into_iter().map(|item| from_str(item.get())).collect()
 }

@@ -9,9 +9,9 @@ use super::xml;
 const RULES_MAX: usize = 100;
 const ID_BYTES_MAX: usize = 255;
 const DAY_MS: u64 = 86_400_000;
-const ACTION: &str = "AbortIncompleteMultipartUpload";
+const ABORT_ACTION: &str = "AbortIncompleteMultipartUpload";
 /// The elements of rules and filters that S3 supports and squall does not.
-const UNSUPPORTED: [&str; 8] = [
+const UNSUPPORTED_ELEMENTS: [&str; 8] = [
     "And",
     "Expiration",
     "NoncurrentVersionExpiration",
@@ -23,10 +23,10 @@ const UNSUPPORTED: [&str; 8] = [
 ];
 
 #[derive(Debug)]
-pub(crate) struct Lifecycle(Vec<Rule>);
+pub(crate) struct Lifecycle(Vec<LifecycleRule>);
 
 #[derive(Debug)]
-struct Rule {
+struct LifecycleRule {
     is_enabled: bool,
     prefix: String,
     days: u32,
@@ -36,11 +36,11 @@ impl Lifecycle {
     pub(super) fn parse(text: &str) -> Result<Self, Error> {
         let document = xml::parse(text, "LifecycleConfiguration")?;
         let mut names = document.descendants().map(|node| node.tag_name().name());
-        if let Some(name) = names.find(|name| UNSUPPORTED.contains(name)) {
+        if let Some(name) = names.find(|name| UNSUPPORTED_ELEMENTS.contains(name)) {
             return Err(Error::not_implemented(&format!("{name} in a lifecycle rule")));
         }
         xml::check_children(document.root_element(), &[], &["Rule"])?;
-        let rules = xml::children(document.root_element(), "Rule").map(Rule::parse);
+        let rules = xml::children(document.root_element(), "Rule").map(LifecycleRule::parse);
         let rules: Vec<_> = rules.collect::<Result<_, _>>()?;
         if !(1..=RULES_MAX).contains(&rules.len()) {
             return Err(xml::malformed_xml_error(format_args!("expected 1 to {RULES_MAX} rules")));
@@ -49,7 +49,7 @@ impl Lifecycle {
     }
 
     /// Parses a document that was validated before it was stored.
-    pub(crate) fn stored(text: &str) -> Option<Self> {
+    pub(crate) fn parse_stored(text: &str) -> Option<Self> {
         Self::parse(text).ok()
     }
 
@@ -60,34 +60,36 @@ impl Lifecycle {
     }
 }
 
-impl Rule {
+impl LifecycleRule {
     fn parse(rule: Node<'_, '_>) -> Result<Self, Error> {
-        xml::check_children(rule, &["ID", "Status", "Prefix", "Filter", ACTION], &[])?;
-        if xml::value(rule, "ID")?.is_some_and(|id| id.len() > ID_BYTES_MAX) {
+        xml::check_children(rule, &["ID", "Status", "Prefix", "Filter", ABORT_ACTION], &[])?;
+        if xml::child_leaf_text(rule, "ID")?.is_some_and(|id| id.len() > ID_BYTES_MAX) {
             return Err(Error::invalid_argument(format!(
                 "An ID can have at most {ID_BYTES_MAX} bytes"
             )));
         }
-        let is_enabled = match xml::value(rule, "Status")? {
+        let is_enabled = match xml::child_leaf_text(rule, "Status")? {
             Some("Enabled") => true,
             Some("Disabled") => false,
             _ => return Err(xml::malformed_xml_error("Status must be Enabled or Disabled")),
         };
-        let prefix = match (xml::children(rule, "Filter").next(), xml::value(rule, "Prefix")?) {
-            (Some(_), Some(_)) => {
-                return Err(xml::malformed_xml_error("a rule has both Filter and Prefix"));
-            }
-            (Some(filter), None) => {
-                xml::check_children(filter, &["Prefix"], &[])?;
-                xml::value(filter, "Prefix")?
-            }
-            (None, prefix) => prefix,
-        };
-        let action = xml::children(rule, ACTION).next();
+        let prefix =
+            match (xml::children(rule, "Filter").next(), xml::child_leaf_text(rule, "Prefix")?) {
+                (Some(_), Some(_)) => {
+                    return Err(xml::malformed_xml_error("a rule has both Filter and Prefix"));
+                }
+                (Some(filter), None) => {
+                    xml::check_children(filter, &["Prefix"], &[])?;
+                    xml::child_leaf_text(filter, "Prefix")?
+                }
+                (None, prefix) => prefix,
+            };
+        let action = xml::children(rule, ABORT_ACTION).next();
         let action = action
-            .ok_or_else(|| xml::malformed_xml_error(format_args!("a rule needs {ACTION}")))?;
+            .ok_or_else(|| xml::malformed_xml_error(format_args!("a rule needs {ABORT_ACTION}")))?;
         xml::check_children(action, &["DaysAfterInitiation"], &[])?;
-        let days = xml::value(action, "DaysAfterInitiation")?.and_then(|it| it.trim().parse().ok());
+        let days = xml::child_leaf_text(action, "DaysAfterInitiation")?
+            .and_then(|it| it.trim().parse().ok());
         let days = days.filter(|days| *days > 0).ok_or_else(|| {
             Error::invalid_argument("DaysAfterInitiation must be a positive integer")
         })?;

@@ -113,7 +113,7 @@ pub(super) async fn list_objects(server: &Server, call: &S3Request<'_>) -> Reply
 }
 
 /// No bucket has versioning, so every file has one version, whose ID is `null`.
-pub(super) async fn versions(server: &Server, call: &S3Request<'_>) -> Reply {
+pub(super) async fn list_versions(server: &Server, call: &S3Request<'_>) -> Reply {
     let [after, version] =
         ["key-marker", "version-id-marker"].map(|name| call.parameter(name).unwrap_or_default());
     if !version.is_empty() && (version != "null" || after.is_empty()) {

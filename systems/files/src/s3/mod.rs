@@ -108,7 +108,7 @@ pub(crate) fn router(server: Server, health: Router) -> Router {
         }
         let (head, body) = request.into_parts();
         let (reply, cors_headers) = match head.method {
-            Method::OPTIONS => (cors::preflight(&server, &head).await, None),
+            Method::OPTIONS => (cors::handle_preflight(&server, &head).await, None),
             _ => join(serve(&server, &head, body), cors::response_headers(&server, &head)).await,
         };
         let mut response = reply.unwrap_or_else(|error| error.into_response_for(head.uri.path()));
@@ -122,16 +122,16 @@ pub(crate) fn router(server: Server, health: Router) -> Router {
 async fn serve(server: &Server, head: &Parts, body: Body) -> Reply {
     let call = &S3Request::parse(head)?;
     if call.bucket == admin::BUCKET {
-        let (caller, operation) = admin::identify(server, call)?;
-        let payload = Payload::new(call, SignedPayload::NOTHING, body)?;
+        let (caller, operation) = admin::identify_request(server, call)?;
+        let payload = Payload::new(call, SignedPayload::NONE, body)?;
         return execute(server, caller, operation, call, payload).await;
     } else if form::is_form(call) {
-        return form::upload(server, call, body).await;
+        return form::handle_upload(server, call, body).await;
     }
     let (caller, signed) = server.credentials.verify(call)?;
     let operation = match caller {
-        Caller::Anonymous => Operation::of_anonymous(call)?,
-        Caller::Key(_) => Operation::of(call)?,
+        Caller::Anonymous => Operation::from_anonymous(call)?,
+        Caller::Key(_) => Operation::from_signed(call)?,
     };
     execute(server, caller, operation, call, Payload::new(call, signed, body)?).await
 }
@@ -147,9 +147,9 @@ async fn execute(
     access::authorize(server, caller, operation, call).await?;
     // Boxing keeps the state of all the handlers out of this function's future.
     let reply: BoxFuture<'_, Reply> = match operation {
-        Operation::ListBuckets => buckets::list(server, call, caller).boxed(),
-        Operation::CreateBucket => buckets::create(server, call, payload).boxed(),
-        Operation::DeleteBucket => buckets::delete(server, call).boxed(),
+        Operation::ListBuckets => buckets::list_buckets(server, call, caller).boxed(),
+        Operation::CreateBucket => buckets::create_bucket(server, call, payload).boxed(),
+        Operation::DeleteBucket => buckets::delete_bucket(server, call).boxed(),
         Operation::DescribeBucket(resource) => {
             buckets::get_subresource(server, call, resource).boxed()
         }
@@ -157,23 +157,25 @@ async fn execute(
         Operation::PutSetting(setting) => setting.put(server, call, payload).boxed(),
         Operation::DeleteSetting(setting) => setting.delete(server, call).boxed(),
         Operation::ListObjects => listing::list_objects(server, call).boxed(),
-        Operation::ListObjectVersions => listing::versions(server, call).boxed(),
+        Operation::ListObjectVersions => listing::list_versions(server, call).boxed(),
         Operation::ListMultipartUploads => listing::list_uploads(server, call).boxed(),
-        Operation::DeleteObjects => put::delete_many(server, call, payload).boxed(),
+        Operation::DeleteObjects => put::delete_objects(server, call, payload).boxed(),
         Operation::GetObject => get::get_object(server, call).boxed(),
         Operation::GetObjectTagging => get::get_object_tagging(server, call).boxed(),
         Operation::PutObject => put::put_object(server, call, payload).boxed(),
-        Operation::CopyObject => put::copy(server, call).boxed(),
-        Operation::DeleteObject => put::delete(server, call).boxed(),
-        Operation::CreateMultipartUpload => multipart::begin(server, call).boxed(),
+        Operation::CopyObject => put::copy_object(server, call).boxed(),
+        Operation::DeleteObject => put::delete_object(server, call).boxed(),
+        Operation::CreateMultipartUpload => multipart::create_upload(server, call).boxed(),
         Operation::UploadPart => multipart::put_part(server, call, Some(payload)).boxed(),
         Operation::UploadPartCopy => multipart::put_part(server, call, None).boxed(),
         Operation::ListParts => multipart::list_parts(server, call).boxed(),
-        Operation::CompleteMultipartUpload => multipart::complete(server, call, payload).boxed(),
-        Operation::AbortMultipartUpload => multipart::abort(server, call).boxed(),
-        Operation::Status => admin::report(server).boxed(),
-        Operation::Scrub => admin::scrub(server).boxed(),
-        Operation::Demo => admin::demo(server, call).boxed(),
+        Operation::CompleteMultipartUpload => {
+            multipart::complete_upload(server, call, payload).boxed()
+        }
+        Operation::AbortMultipartUpload => multipart::abort_upload(server, call).boxed(),
+        Operation::Status => admin::handle_status(server).boxed(),
+        Operation::Scrub => admin::handle_scrub(server).boxed(),
+        Operation::Demo => admin::handle_demo(server, call).boxed(),
     };
     reply.await
 }

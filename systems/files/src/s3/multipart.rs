@@ -45,7 +45,7 @@ fn bucket_and_key_elements(call: &S3Request<'_>) -> [Xml; 2] {
     [element("Bucket", &call.bucket), element("Key", &call.key)]
 }
 
-pub(super) async fn begin(server: &Server, call: &S3Request<'_>) -> Reply {
+pub(super) async fn create_upload(server: &Server, call: &S3Request<'_>) -> Reply {
     let upload = MultipartUpload { begun_ms: now_ms(), headers: call.stored_headers()? };
     let Response::Number(id) =
         server.store.execute(Command::BeginUpload(call.path(), upload)).await?
@@ -69,9 +69,9 @@ pub(super) async fn put_part(
         (parse_upload_key(call)?, parse_part_number(call.parameter("partNumber"))?, now_ms());
     let (written, etag, response) = if let Some(payload) = payload {
         let (written, verified) = put::store_body(server, call, payload).await?;
-        (written, verified.etag.clone(), verified.response())
+        (written, verified.etag.clone(), verified.to_response())
     } else {
-        let source = put::copy_source(server, call).await?;
+        let source = put::find_copy_source(server, call).await?;
         let range = match call.amz_header("x-amz-copy-source-range") {
             None => 0..source.0.size(),
             Some(text) => {
@@ -144,7 +144,11 @@ fn parse_completed_parts(text: &str) -> Result<Vec<(u16, String)>, Error> {
     if parts.is_empty() { Err(xml::malformed_xml_error("there are no parts")) } else { Ok(parts) }
 }
 
-pub(super) async fn complete(server: &Server, call: &S3Request<'_>, payload: Payload<'_>) -> Reply {
+pub(super) async fn complete_upload(
+    server: &Server,
+    call: &S3Request<'_>,
+    payload: Payload<'_>,
+) -> Reply {
     let (upload, parts) = (
         parse_upload_key(call)?,
         parse_completed_parts(&payload.without_checksum().read_text().await?)?,
@@ -164,7 +168,7 @@ pub(super) async fn complete(server: &Server, call: &S3Request<'_>, payload: Pay
     Ok(fields.collect::<Xml>().into_response("CompleteMultipartUploadResult"))
 }
 
-pub(super) async fn abort(server: &Server, call: &S3Request<'_>) -> Reply {
+pub(super) async fn abort_upload(server: &Server, call: &S3Request<'_>) -> Reply {
     server.store.execute(Command::Abort(parse_upload_key(call)?)).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -2,7 +2,7 @@
 
 use super::error::Error;
 use super::request::S3Request;
-use super::settings::{self, Descriptor};
+use super::settings::{self, SettingDescriptor};
 
 /// The supported operations, mostly with S3's names.
 #[derive(Clone, Copy, Debug)]
@@ -12,9 +12,9 @@ pub(super) enum Operation {
     DeleteBucket,
     /// `HeadBucket`, `GetBucketLocation` or `GetBucketVersioning`, by its subresource.
     DescribeBucket(&'static str),
-    GetSetting(&'static Descriptor),
-    PutSetting(&'static Descriptor),
-    DeleteSetting(&'static Descriptor),
+    GetSetting(&'static SettingDescriptor),
+    PutSetting(&'static SettingDescriptor),
+    DeleteSetting(&'static SettingDescriptor),
     ListObjects,
     ListObjectVersions,
     ListMultipartUploads,
@@ -46,12 +46,12 @@ fn is_selector((name, value): &(String, String)) -> bool {
 
 impl Operation {
     /// Identifies a signed request. Fails if it asks for anything that is not implemented.
-    pub(super) fn of(call: &S3Request<'_>) -> Result<Self, Error> {
+    pub(super) fn from_signed(call: &S3Request<'_>) -> Result<Self, Error> {
         call.check_supported()?;
         let (method, resource) = (call.head.method.as_str(), call.subresource());
         let is_copy = call.amz_header("x-amz-copy-source").is_some();
         if call.key.is_empty() {
-            let operation = Self::on_bucket(method, &call.bucket, resource);
+            let operation = Self::from_bucket_request(method, &call.bucket, resource);
             return operation.ok_or_else(|| Error::not_implemented("This operation"));
         }
         Ok(match (method, resource) {
@@ -75,15 +75,19 @@ impl Operation {
 
     /// Identifies an unsigned request. A read ignores unknown parameters, because web pages add
     /// them to bypass caches.
-    pub(super) fn of_anonymous(call: &S3Request<'_>) -> Result<Self, Error> {
+    pub(super) fn from_anonymous(call: &S3Request<'_>) -> Result<Self, Error> {
         let is_read = matches!(call.head.method.as_str(), "GET" | "HEAD")
             && !call.key.is_empty()
             && call.subresource().is_empty()
             && !call.query.iter().any(is_selector);
-        if is_read { Ok(Self::GetObject) } else { Self::of(call).map_err(|_| Error::unsigned()) }
+        if is_read {
+            Ok(Self::GetObject)
+        } else {
+            Self::from_signed(call).map_err(|_| Error::unsigned())
+        }
     }
 
-    fn on_bucket(method: &str, bucket: &str, resource: &'static str) -> Option<Self> {
+    fn from_bucket_request(method: &str, bucket: &str, resource: &'static str) -> Option<Self> {
         if bucket.is_empty() {
             return (method == "GET" && resource.is_empty()).then_some(Self::ListBuckets);
         }

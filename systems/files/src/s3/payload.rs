@@ -11,21 +11,21 @@ use ring::digest::{Context, SHA256};
 use squall_shards::Bytes;
 use tokio::time::timeout;
 
-use super::auth::{SignedPayload, UNSIGNED};
+use super::auth::{SignedPayload, UNSIGNED_PAYLOAD};
 use super::checksum::{self, Checksum};
-use super::chunked::Decoder;
+use super::chunked::ChunkDecoder;
 use super::error::Error;
 use super::request::S3Request;
 use super::xml;
 
 /// How long a client may pause while it sends a body.
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const XML_BYTES_MAX: usize = 2 << 20;
 
 pub(super) struct Payload<'h> {
     /// `None` once it has ended.
     body: Option<Body>,
-    decoder: Option<Decoder>,
+    decoder: Option<ChunkDecoder>,
     /// The decoded bytes that have not been returned yet.
     buffer: Vec<u8>,
     /// The declared length of the decoded body, and the length so far.
@@ -46,7 +46,7 @@ pub(super) struct VerifiedBody {
     pub(super) checksum: Option<(String, String)>,
 }
 
-pub(super) fn bad_digest(name: &str) -> Error {
+pub(super) fn bad_digest_error(name: &str) -> Error {
     Error::new(400, "BadDigest", format!("The body does not match {name}"))
 }
 
@@ -58,7 +58,7 @@ pub(super) fn declared_checksum<'h>(
     call: &S3Request<'h>,
 ) -> Result<Option<DeclaredChecksum<'h>>, Error> {
     let is_checksum = |name: &&str| {
-        name.strip_prefix(checksum::PREFIX)
+        name.strip_prefix(checksum::HEADER_PREFIX)
             .is_some_and(|it| !["algorithm", "mode", "type"].contains(&it))
     };
     let mut names = call
@@ -86,10 +86,10 @@ impl<'h> Payload<'h> {
         body: Body,
     ) -> Result<Self, Error> {
         let (decoder, sha256) = match payload {
-            UNSIGNED => (None, None),
-            "STREAMING-UNSIGNED-PAYLOAD-TRAILER" => (Some(Decoder::new(None)), None),
+            UNSIGNED_PAYLOAD => (None, None),
+            "STREAMING-UNSIGNED-PAYLOAD-TRAILER" => (Some(ChunkDecoder::new(None)), None),
             "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" | "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" => {
-                (Some(Decoder::new(signer)), None)
+                (Some(ChunkDecoder::new(signer)), None)
             }
             hash if hash.len() == 64 => (None, Some((Context::new(&SHA256), hash))),
             _ => return Err(Error::not_implemented("This value of x-amz-content-sha256")),
@@ -133,7 +133,7 @@ impl<'h> Payload<'h> {
     }
 
     /// Returns the next `size` bytes, or fewer at the end, or `None` after that.
-    pub(super) async fn next(&mut self, size: usize) -> Result<Option<Bytes>, Error> {
+    pub(super) async fn next_chunk(&mut self, size: usize) -> Result<Option<Bytes>, Error> {
         let left =
             self.length.and_then(|length| usize::try_from(length.checked_sub(self.received)?).ok());
         self.buffer
@@ -141,7 +141,7 @@ impl<'h> Payload<'h> {
         while self.buffer.len() < size
             && let Some(body) = &mut self.body
         {
-            let frame = timeout(PAUSE_MAX, body.frame()).await.map_err(|_| Error::timeout())?;
+            let frame = timeout(IDLE_TIMEOUT, body.frame()).await.map_err(|_| Error::timeout())?;
             match (frame.transpose()?, &mut self.decoder) {
                 (None, _) => self.body = None,
                 (Some(frame), None) => {
@@ -164,7 +164,7 @@ impl<'h> Payload<'h> {
         Ok((!bytes.is_empty()).then(|| bytes.into()))
     }
 
-    /// Verifies the body, after [`Payload::next`] has returned all of it.
+    /// Verifies the body, after [`Payload::next_chunk`] has returned all of it.
     pub(super) fn finish(self) -> Result<VerifiedBody, Error> {
         let trailer = self
             .checksum
@@ -184,22 +184,22 @@ impl<'h> Payload<'h> {
                 "The body does not match x-amz-content-sha256",
             ));
         } else if self.md5.1.is_some_and(|declared| BASE64.encode(&md5) != declared) {
-            return Err(bad_digest("Content-MD5"));
+            return Err(bad_digest_error("Content-MD5"));
         }
         let checksum = self.checksum.map(|(name, checksum, declared)| match checksum.finish() {
             value if declared.or(trailer.as_deref()) == Some(&value) => Ok((name, value)),
-            _ => Err(bad_digest(&name)),
+            _ => Err(bad_digest_error(&name)),
         });
         Ok(VerifiedBody { etag: HEXLOWER.encode(&md5), checksum: checksum.transpose()? })
     }
 
     /// Returns a whole, verified body of XML.
     pub(super) async fn read_text(self) -> Result<String, Error> {
-        self.text_up_to(XML_BYTES_MAX).await
+        self.read_text_up_to(XML_BYTES_MAX).await
     }
 
     /// Returns a whole, verified body of text that has at most `bytes_max` bytes.
-    pub(super) async fn text_up_to(mut self, bytes_max: usize) -> Result<String, Error> {
+    pub(super) async fn read_text_up_to(mut self, bytes_max: usize) -> Result<String, Error> {
         let too_long = || {
             let text = format!("The body can have at most {} KiB", bytes_max >> 10);
             Error::new(400, "MaxMessageLengthExceeded", text)
@@ -207,7 +207,7 @@ impl<'h> Payload<'h> {
         if self.length.is_some_and(|length| length > bytes_max as u64) {
             return Err(too_long());
         }
-        let bytes = self.next(bytes_max + 1).await?.unwrap_or_default();
+        let bytes = self.next_chunk(bytes_max + 1).await?.unwrap_or_default();
         if bytes.len() > bytes_max {
             return Err(too_long());
         }

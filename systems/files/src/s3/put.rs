@@ -21,7 +21,7 @@ use super::{Reply, Server, buckets};
 /// Maximum size of a single upload, and of a part.
 const BLOB_BYTES_MAX: u64 = 5 << 30;
 /// A client that takes longer than this to send an extent gives up its turn meanwhile.
-const SLOW_EXTENT: Duration = Duration::from_secs(1);
+const SLOW_EXTENT_AFTER: Duration = Duration::from_secs(1);
 /// Maximum length of the id that SDKs keep the same in all attempts of one call.
 const TOKEN_BYTES_MAX: usize = 64;
 
@@ -50,8 +50,8 @@ pub(super) async fn store_body(
     let mut upload = server.store.upload().await?;
     loop {
         let next = {
-            let mut next = pin!(upload.drive(payload.next(config.extent_bytes as usize)));
-            match timeout(SLOW_EXTENT, &mut next).await {
+            let mut next = pin!(upload.drive(payload.next_chunk(config.extent_bytes as usize)));
+            match timeout(SLOW_EXTENT_AFTER, &mut next).await {
                 Ok(next) => next,
                 Err(_) => {
                     turn = None;
@@ -72,7 +72,7 @@ pub(super) async fn store_body(
 }
 
 impl VerifiedBody {
-    pub(super) fn response(&self) -> Response {
+    pub(super) fn to_response(&self) -> Response {
         let mut response = [("etag", format!("\"{}\"", self.etag))].into_response();
         let header = |(name, value): &(String, String)| {
             HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok())
@@ -112,11 +112,11 @@ pub(super) async fn put_object(
         Object { etag: verified.etag.clone(), headers, ..Object::default() },
     )
     .await?;
-    Ok(verified.response())
+    Ok(verified.to_response())
 }
 
 /// Returns the source of a copy, if it meets the request's conditions.
-pub(super) async fn copy_source(
+pub(super) async fn find_copy_source(
     server: &Server,
     call: &S3Request<'_>,
 ) -> Result<LocatedObject, Error> {
@@ -154,8 +154,8 @@ pub(super) async fn copy_range(
     Ok((upload.finish().await?, HEXLOWER.encode(&md5.finalize())))
 }
 
-pub(super) async fn copy(server: &Server, call: &S3Request<'_>) -> Reply {
-    let source = copy_source(server, call).await?;
+pub(super) async fn copy_object(server: &Server, call: &S3Request<'_>) -> Reply {
+    let source = find_copy_source(server, call).await?;
     let headers = match call.amz_header("x-amz-metadata-directive") {
         None | Some("COPY") => source.0.headers.clone(),
         Some("REPLACE") => call.stored_headers()?,
@@ -173,7 +173,7 @@ pub(super) async fn copy(server: &Server, call: &S3Request<'_>) -> Reply {
         .into_response("CopyObjectResult"))
 }
 
-pub(super) async fn delete(server: &Server, call: &S3Request<'_>) -> Reply {
+pub(super) async fn delete_object(server: &Server, call: &S3Request<'_>) -> Reply {
     server
         .store
         .execute(Command::Delete(call.bucket.clone(), vec![call.key.clone()], call.condition()?))
@@ -182,7 +182,7 @@ pub(super) async fn delete(server: &Server, call: &S3Request<'_>) -> Reply {
 }
 
 /// Returns the keys of a `Delete` document, and whether it asks for a quiet response.
-fn keys_to_delete(text: &str) -> Result<(Vec<String>, bool), Error> {
+fn parse_delete_keys(text: &str) -> Result<(Vec<String>, bool), Error> {
     let document = xml::parse(text, "Delete")?;
     let mut keys = Vec::new();
     for object in xml::children(document.root_element(), "Object") {
@@ -202,12 +202,12 @@ fn keys_to_delete(text: &str) -> Result<(Vec<String>, bool), Error> {
     Ok((keys, xml::child_text(document.root_element(), "Quiet") == Some("true")))
 }
 
-pub(super) async fn delete_many(
+pub(super) async fn delete_objects(
     server: &Server,
     call: &S3Request<'_>,
     payload: Payload<'_>,
 ) -> Reply {
-    let (keys, is_quiet) = keys_to_delete(&payload.read_text().await?)?;
+    let (keys, is_quiet) = parse_delete_keys(&payload.read_text().await?)?;
     let deleted: Xml = keys
         .iter()
         .filter(|_| !is_quiet)

@@ -14,7 +14,7 @@ pub(super) const KEY_BYTES_MAX: usize = 1_024;
 /// Maximum size of a file's `x-amz-meta-` names and values, and of all its stored headers.
 const METADATA_BYTES_MAX: usize = 2 << 10;
 const HEADERS_BYTES_MAX: usize = 8 << 10;
-const METADATA: &str = "x-amz-meta-";
+const METADATA_PREFIX: &str = "x-amz-meta-";
 
 /// The standard headers that are stored with a file.
 pub(super) const STORED_HEADERS: [&str; 6] = [
@@ -185,7 +185,7 @@ impl<'h> S3Request<'h> {
     pub(super) fn stored_headers(&self) -> Result<Vec<(String, String)>, Error> {
         let mut stored = Vec::new();
         for name in self.head.headers.keys().map(|name| name.as_str()) {
-            if STORED_HEADERS.contains(&name) || name.starts_with(METADATA) {
+            if STORED_HEADERS.contains(&name) || name.starts_with(METADATA_PREFIX) {
                 let values = self.head.headers.get_all(name).iter();
                 let values: Vec<_> =
                     values.map(|it| String::from_utf8_lossy(it.as_bytes())).collect();
@@ -198,11 +198,13 @@ impl<'h> S3Request<'h> {
             *encodings = others.join(",").trim().to_owned();
         }
         stored.retain(|(name, value)| name != "content-encoding" || !value.is_empty());
-        stored.extend(self.query.iter().filter(|(name, _)| name.starts_with(METADATA)).cloned());
+        stored.extend(
+            self.query.iter().filter(|(name, _)| name.starts_with(METADATA_PREFIX)).cloned(),
+        );
         let size = |(name, value): &(String, String)| {
-            name.trim_start_matches(METADATA).len() + value.len()
+            name.trim_start_matches(METADATA_PREFIX).len() + value.len()
         };
-        let metadata = stored.iter().filter(|(name, _)| name.starts_with(METADATA));
+        let metadata = stored.iter().filter(|(name, _)| name.starts_with(METADATA_PREFIX));
         if metadata.map(size).sum::<usize>() > METADATA_BYTES_MAX
             || stored.iter().map(size).sum::<usize>() > HEADERS_BYTES_MAX
         {

@@ -13,7 +13,7 @@ use super::lifecycle::Lifecycle;
 use super::payload::Payload;
 use super::request::S3Request;
 use super::{Reply, Server, buckets};
-use crate::supervisor::all_have_level;
+use crate::supervisor::all_support_feature_level;
 
 /// Maximum sizes of the documents. Larger ones are rejected.
 const RULES_BYTES_MAX: usize = 64 << 10;
@@ -21,7 +21,7 @@ const POLICY_BYTES_MAX: usize = 20 << 10;
 
 /// Describes one setting.
 #[derive(Debug)]
-pub(super) struct Descriptor {
+pub(super) struct SettingDescriptor {
     /// The query parameter that selects it.
     pub(super) subresource: &'static str,
     setting: Setting,
@@ -35,8 +35,8 @@ pub(super) struct Descriptor {
     validate: fn(&str, &str) -> Result<(), Error>,
 }
 
-pub(super) static ALL: [Descriptor; 3] = [
-    Descriptor {
+pub(super) static ALL: [SettingDescriptor; 3] = [
+    SettingDescriptor {
         subresource: "cors",
         setting: Setting::Cors,
         content_type: "application/xml",
@@ -45,7 +45,7 @@ pub(super) static ALL: [Descriptor; 3] = [
         stored: StatusCode::OK,
         validate: |text, _| Cors::parse(text).map(drop),
     },
-    Descriptor {
+    SettingDescriptor {
         subresource: "lifecycle",
         setting: Setting::Lifecycle,
         content_type: "application/xml",
@@ -54,7 +54,7 @@ pub(super) static ALL: [Descriptor; 3] = [
         stored: StatusCode::OK,
         validate: |text, _| Lifecycle::parse(text).map(drop),
     },
-    Descriptor {
+    SettingDescriptor {
         subresource: "policy",
         setting: Setting::Policy,
         content_type: "application/json",
@@ -65,7 +65,7 @@ pub(super) static ALL: [Descriptor; 3] = [
     },
 ];
 
-impl Descriptor {
+impl SettingDescriptor {
     pub(super) async fn get(&self, server: &Server, call: &S3Request<'_>) -> Reply {
         let Some(document) = server.store.setting(&call.bucket, self.setting).await? else {
             buckets::check_exists(server, &call.bucket).await?;
@@ -81,27 +81,27 @@ impl Descriptor {
         call: &S3Request<'_>,
         payload: Payload<'_>,
     ) -> Reply {
-        let document = payload.text_up_to(self.bytes_max).await?;
+        let document = payload.read_text_up_to(self.bytes_max).await?;
         (self.validate)(&document, &call.bucket)?;
-        check_level(server, &call.bucket).await?;
-        server.store.execute(self.setting.put(&call.bucket, document)).await?;
+        check_feature_level(server, &call.bucket).await?;
+        server.store.execute(self.setting.to_put_command(&call.bucket, document)).await?;
         Ok(self.stored.into_response())
     }
 
     pub(super) async fn delete(&self, server: &Server, call: &S3Request<'_>) -> Reply {
-        check_level(server, &call.bucket).await?;
-        server.store.execute(self.setting.delete(&call.bucket)).await?;
+        check_feature_level(server, &call.bucket).await?;
+        server.store.execute(self.setting.to_delete_command(&call.bucket)).await?;
         Ok(StatusCode::NO_CONTENT.into_response())
     }
 }
 
 /// Fails unless the bucket exists and every member can apply a change to its settings.
-async fn check_level(server: &Server, bucket: &str) -> Result<(), Error> {
+async fn check_feature_level(server: &Server, bucket: &str) -> Result<(), Error> {
     // The read comes first, since a new member knows the levels only after it reaches the leader.
     buckets::check_exists(server, bucket).await?;
     let handle = server.handle.clone();
     let overview = spawn_blocking(move || handle.overview()).await.ok().flatten();
-    if overview.is_some_and(|overview| all_have_level(&overview, SETTINGS_LEVEL)) {
+    if overview.is_some_and(|overview| all_support_feature_level(&overview, SETTINGS_LEVEL)) {
         return Ok(());
     }
     let why = format!("bucket settings need feature level {SETTINGS_LEVEL}; upgrade every member");

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
 /// Maximum size of a piece. An idle connection holds a few.
-const PIECE_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 /// A client that takes no piece for this long is idle if other downloads are waiting.
 const BUSY_IDLE_AFTER: Duration = Duration::from_millis(100);
 /// The number of such intervals after which it is idle in any case.
@@ -31,29 +31,29 @@ impl DownloadStream {
     }
 
     /// Returns the next piece. It is a copy, since a slice would keep its whole shard in memory.
-    async fn next(&mut self) -> Result<Option<Bytes>, Error> {
+    async fn next_chunk(&mut self) -> Result<Option<Bytes>, Error> {
         if self.permit.is_none() {
             self.permit = Arc::clone(&self.permits).acquire_owned().await.ok();
         }
-        let piece = self.download.next_at_most(PIECE_BYTES).await?;
+        let piece = self.download.next_at_most(CHUNK_BYTES).await?;
         Ok(piece.map(|piece| Bytes::copy_from_slice(&piece)))
     }
 
     /// Reads the first piece at once, so that a failure there gets an error response. A later
     /// failure closes the connection before the declared length.
     pub(super) async fn into_body(mut self) -> Result<Body, Error> {
-        let first = self.next().await?.unwrap_or_default();
+        let first = self.next_chunk().await?.unwrap_or_default();
         let (sender, mut pieces) = mpsc::channel(1);
         sender.try_send(Ok(first)).expect("a new channel has room");
-        tokio::spawn(self.pump(sender));
+        tokio::spawn(self.send_chunks(sender));
         Ok(Body::from_stream(stream::poll_fn(move |cx| pieces.poll_recv(cx))))
     }
 
     /// Sends pieces until the end, an error, or the client's disconnection.
-    async fn pump(mut self, pieces: mpsc::Sender<io::Result<Bytes>>) -> Option<()> {
+    async fn send_chunks(mut self, pieces: mpsc::Sender<io::Result<Bytes>>) -> Option<()> {
         loop {
             let room = self.wait_for_client(&pieces).await?;
-            match self.next().await {
+            match self.next_chunk().await {
                 Ok(piece) => room.send(Ok(piece?)),
                 Err(error) => {
                     room.send(Err(io::Error::other(format!("{error:?}"))));
@@ -74,7 +74,7 @@ impl DownloadStream {
                 Err(_) => {}
             }
         }
-        self.download.pause();
+        self.download.drop_read_ahead();
         self.permit = None;
         pieces.reserve().await.ok()
     }

@@ -8,7 +8,7 @@ use squall_shards::index::{Object, PAGE_MAX, Query, Rejection, Response};
 use super::Server;
 use super::checksum::{self, Checksum};
 use super::error::Error;
-use super::payload::{bad_digest, declared_checksum};
+use super::payload::{bad_digest_error, declared_checksum};
 use super::request::S3Request;
 
 /// Fails unless the chosen parts match the request's declarations. A checksum is verified by
@@ -47,11 +47,11 @@ pub(super) async fn verify_parts(
         }
         composite.update(&BASE64.decode(own.finish().as_bytes()).unwrap_or_default());
     }
-    let kind = call.amz_header(&format!("{}type", checksum::PREFIX));
+    let kind = call.amz_header(&format!("{}type", checksum::HEADER_PREFIX));
     let digest = value.strip_suffix(&format!("-{}", parts.len())).unwrap_or(value);
-    let is_right = kind != Some("COMPOSITE") && value == whole.finish()
+    let is_valid = kind != Some("COMPOSITE") && value == whole.finish()
         || kind != Some("FULL_OBJECT") && digest == composite.finish();
-    if is_right { Ok(()) } else { Err(bad_digest(&name)) }
+    if is_valid { Ok(()) } else { Err(bad_digest_error(&name)) }
 }
 
 async fn stored_parts(

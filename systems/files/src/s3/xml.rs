@@ -139,16 +139,19 @@ pub(super) fn check_children(
 }
 
 /// Returns the text of an element that must not contain others.
-pub(super) fn leaf<'a>(node: Node<'a, '_>) -> Result<&'a str, Error> {
+pub(super) fn leaf_text<'a>(node: Node<'a, '_>) -> Result<&'a str, Error> {
     match node.children().all(|child| child.is_text()) {
         true => Ok(node.text().unwrap_or_default()),
         false => Err(malformed_xml_error(format_args!("{} must be text", node.tag_name().name()))),
     }
 }
 
-/// Returns the [`leaf`] text of a child, if it exists.
-pub(super) fn value<'a>(node: Node<'a, '_>, name: &'a str) -> Result<Option<&'a str>, Error> {
-    children(node, name).next().map(leaf).transpose()
+/// Returns the [`leaf_text`] text of a child, if it exists.
+pub(super) fn child_leaf_text<'a>(
+    node: Node<'a, '_>,
+    name: &'a str,
+) -> Result<Option<&'a str>, Error> {
+    children(node, name).next().map(leaf_text).transpose()
 }
 
 pub(super) fn child_text<'a>(node: Node<'a, '_>, name: &'a str) -> Option<&'a str> {

@@ -30,13 +30,13 @@ impl GossipQueue {
 
     /// Fills up a packet's claims. Each is dropped once it has been sent `limit` times.
     pub(crate) fn fill_packet(&mut self, claims: &mut Vec<Claim>, limit: u32) {
-        let mut bytes: usize = claims.iter().map(Claim::bytes).sum();
+        let mut bytes: usize = claims.iter().map(Claim::encoded_len).sum();
         let mut again = Vec::new();
         while let Some((_, name)) = self.order.first()
             && let Some((claim, sent)) = self.claims.get_mut(name)
-            && bytes + claim.bytes() <= CLAIM_BYTES_MAX
+            && bytes + claim.encoded_len() <= CLAIM_BYTES_MAX
         {
-            bytes += claim.bytes();
+            bytes += claim.encoded_len();
             claims.push(claim.clone());
             *sent += 1;
             if *sent < limit {

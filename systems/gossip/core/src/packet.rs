@@ -88,7 +88,7 @@ impl Claim {
         (self.incarnation, self.state) > (other.incarnation, other.state)
     }
 
-    pub(crate) fn bytes(&self) -> usize {
+    pub(crate) fn encoded_len(&self) -> usize {
         let accuser = self.accuser.as_ref().map_or(0, |name| name.len());
         CLAIM_OVERHEAD + self.member.name.len() + self.member.address.len() + accuser
     }

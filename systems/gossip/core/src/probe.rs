@@ -20,7 +20,7 @@ pub(crate) struct Prober {
     next_probe: Instant,
     /// The probe of this interval, until it succeeds.
     current: Option<Probe>,
-    relays: BTreeMap<u32, Relay>,
+    relays: BTreeMap<u32, RelayedProbe>,
 }
 
 #[derive(Clone, Debug)]
@@ -36,7 +36,7 @@ struct Probe {
 
 /// A probe on behalf of another member.
 #[derive(Clone, Debug)]
-struct Relay {
+struct RelayedProbe {
     /// The requester, and the number of its probe.
     origin: (Identity, u32),
     deadline: Instant,
@@ -74,7 +74,7 @@ impl Prober {
         }
     }
 
-    const fn next_number(&mut self) -> u32 {
+    const fn next_sequence_number(&mut self) -> u32 {
         self.last_number = self.last_number.wrapping_add(1);
         self.last_number
     }
@@ -93,7 +93,7 @@ impl Swim {
             if let Some(failed) = self.prober.current.take() {
                 // Silent helpers suggest that the fault lies with this member.
                 self.prober.raise_health_multiplier(failed.helpers.len() as u64, &self.config);
-                self.accuse(failed.target, State::Suspect, now);
+                self.accuse_member(failed.target, State::Suspect, now);
             }
             self.begin_probe(now);
         }
@@ -102,9 +102,9 @@ impl Swim {
     fn begin_probe(&mut self, now: Instant) {
         let stretch = 1 + self.prober.health_multiplier;
         self.prober.next_probe = now + self.config.probe_interval.saturating_mul(stretch);
-        let target = self.table.next_target(&mut self.random).cloned();
+        let target = self.table.next_probe_target(&mut self.random).cloned();
         let Some(target) = target.filter(|_| self.own_claim.state != State::Left) else { return };
-        let number = self.prober.next_number();
+        let number = self.prober.next_sequence_number();
         self.send(&target.member, Body::Ping(number, Arc::clone(&target.member.name)));
         let timeout = Some(now + self.config.probe_timeout.saturating_mul(stretch));
         self.prober.current = Some(Probe { number, target, timeout, helpers: Vec::new() });
@@ -114,8 +114,11 @@ impl Swim {
         let Some(mut probe) = self.prober.current.take() else { return };
         let target = &probe.target.member;
         self.send(target, Body::Ping(probe.number, Arc::clone(&target.name)));
-        for helper in self.table.sample(self.config.indirect_probes, &target.name, &mut self.random)
-        {
+        for helper in self.table.sample_live_members(
+            self.config.indirect_probes,
+            &target.name,
+            &mut self.random,
+        ) {
             self.send(&helper.member, Body::PingFor(probe.number, target.clone()));
             probe.helpers.push(helper.member.name);
         }
@@ -126,16 +129,17 @@ impl Swim {
 
     pub(crate) fn begin_relay(&mut self, origin: (Identity, u32), target: &Identity, now: Instant) {
         if self.prober.relays.len() < RELAYS_MAX {
-            let number = self.prober.next_number();
+            let number = self.prober.next_sequence_number();
             // The nack must arrive before the requester's interval ends.
             let deadline = now + Duration(self.config.probe_timeout.0 / 5 * 4);
-            self.prober.relays.insert(number, Relay { origin, deadline });
+            self.prober.relays.insert(number, RelayedProbe { origin, deadline });
             self.send(target, Body::Ping(number, Arc::clone(&target.name)));
         }
     }
 
     fn end_relay(&mut self, number: u32, response: fn(u32) -> Body) {
-        if let Some(Relay { origin: (requester, number), .. }) = self.prober.relays.remove(&number)
+        if let Some(RelayedProbe { origin: (requester, number), .. }) =
+            self.prober.relays.remove(&number)
         {
             self.send(&requester, response(number));
         }

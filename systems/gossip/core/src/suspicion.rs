@@ -10,12 +10,12 @@ use crate::Config;
 /// The number of confirmations at which the timeout reaches its minimum.
 const CONFIRMATIONS: usize = 2;
 /// The fixed-point scale of logarithms.
-const ONE: u64 = 256;
+const LOG_SCALE: u64 = 256;
 
-/// Returns the binary logarithm times [`ONE`], interpolated linearly between powers of two.
+/// Returns the binary logarithm times [`LOG_SCALE`], interpolated linearly between powers of two.
 fn log2(n: usize) -> u64 {
     let (n, whole) = (n as u64, n.ilog2());
-    u64::from(whole) * ONE + (((n - (1 << whole)) * ONE) >> whole)
+    u64::from(whole) * LOG_SCALE + (((n - (1 << whole)) * LOG_SCALE) >> whole)
 }
 
 #[derive(Clone, Debug)]
@@ -31,9 +31,9 @@ pub(crate) struct Suspicion {
 
 impl Suspicion {
     pub(crate) fn new(config: &Config, members: usize, now: Instant) -> Self {
-        let digits = (log2(members) * ONE / log2(10)).max(ONE);
+        let digits = (log2(members) * LOG_SCALE / log2(10)).max(LOG_SCALE);
         let min_timeout = Duration(
-            config.probe_interval.saturating_mul(config.suspicion_factor).0 / ONE * digits,
+            config.probe_interval.saturating_mul(config.suspicion_factor).0 / LOG_SCALE * digits,
         );
         let max_timeout = min_timeout.saturating_mul(config.unconfirmed_factor.max(1));
         // Neither the suspect nor its first accuser can confirm.
@@ -50,9 +50,10 @@ impl Suspicion {
     }
 
     pub(crate) fn deadline(&self) -> Instant {
-        let share = (log2(self.accusers.len().max(1)) * ONE)
+        let share = (log2(self.accusers.len().max(1)) * LOG_SCALE)
             .checked_div(log2(self.expected_confirmations + 1));
-        let saved = (self.max_timeout.0 - self.min_timeout.0) / ONE * share.unwrap_or(ONE);
+        let saved =
+            (self.max_timeout.0 - self.min_timeout.0) / LOG_SCALE * share.unwrap_or(LOG_SCALE);
         self.since + Duration(self.max_timeout.0 - saved)
     }
 }

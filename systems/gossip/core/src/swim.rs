@@ -9,7 +9,7 @@ use squall_node::{Duration, Instant, Random};
 use crate::gossip::GossipQueue;
 use crate::probe::Prober;
 use crate::suspicion::Suspicion;
-use crate::sync::Syncer;
+use crate::sync::StateSync;
 use crate::table::MemberTable;
 use crate::{Body, Claim, Config, Identity, MEMBERS_MAX, Packet, State};
 
@@ -40,7 +40,7 @@ pub struct Swim {
     pub(crate) random: Random,
     pub(crate) table: MemberTable,
     pub(crate) prober: Prober,
-    pub(crate) syncer: Syncer,
+    pub(crate) syncer: StateSync,
     suspicions: BTreeMap<Arc<str>, Suspicion>,
     gossip: GossipQueue,
     next_gossip: Instant,
@@ -58,7 +58,7 @@ impl Swim {
         // Members that start together must not act in step.
         let mut soon = |interval: Duration| now + Duration(random.below(interval.0.max(1)));
         let (probe_at, sync_at) = (soon(config.probe_interval), soon(config.sync_interval));
-        let (prober, syncer) = (Prober::new(probe_at, &mut random), Syncer::new(sync_at));
+        let (prober, syncer) = (Prober::new(probe_at, &mut random), StateSync::new(sync_at));
         let (suspicions, gossip, output) = Default::default();
         Self {
             config,
@@ -112,11 +112,13 @@ impl Swim {
         let expired: Vec<_> =
             expired.filter_map(|(name, _)| self.table.get(name).cloned()).collect();
         for claim in expired {
-            self.accuse(claim, State::Dead, now);
+            self.accuse_member(claim, State::Dead, now);
         }
         if now >= self.next_gossip && !self.gossip.is_empty() {
             self.next_gossip = now + self.config.gossip_interval;
-            for peer in self.table.sample(self.config.gossip_fanout, "", &mut self.random) {
+            for peer in
+                self.table.sample_live_members(self.config.gossip_fanout, "", &mut self.random)
+            {
                 if !self.gossip.is_empty() {
                     self.send(&peer.member, Body::Gossip);
                 }
@@ -152,7 +154,7 @@ impl Swim {
         }
     }
 
-    pub(crate) fn accuse(&mut self, claim: Claim, state: State, now: Instant) {
+    pub(crate) fn accuse_member(&mut self, claim: Claim, state: State, now: Instant) {
         let accuser = Some(Arc::clone(&self.own_claim.member.name));
         self.apply_claim(Claim { state, accuser, ..claim }, true, now);
     }

@@ -12,17 +12,17 @@ use crate::{Body, Claim, Identity, State, Swim};
 const ATTEMPTS_MAX: u32 = 3;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Syncer {
+pub(crate) struct StateSync {
     /// The addresses given to `join`.
     seeds: Vec<Arc<str>>,
     /// Whether a transfer has been completed.
     has_joined: bool,
     next_sync: Instant,
-    transfer: Option<Transfer>,
+    transfer: Option<StateTransfer>,
 }
 
 #[derive(Clone, Debug)]
-struct Transfer {
+struct StateTransfer {
     address: Arc<str>,
     /// The name after which the next page starts.
     after: Arc<str>,
@@ -30,7 +30,7 @@ struct Transfer {
     retry_at: Instant,
 }
 
-impl Syncer {
+impl StateSync {
     pub(crate) const fn new(first: Instant) -> Self {
         Self { seeds: Vec::new(), has_joined: false, next_sync: first, transfer: None }
     }
@@ -76,10 +76,14 @@ impl Swim {
         let seed = self.random.pick(&self.syncer.seeds).cloned();
         // The whole group asks each seed about once per interval.
         let asks_seed = is_joining || self.random.below(self.table.live_count() as u64) == 0;
-        let peer = self.table.sample(1, "", &mut self.random).pop().map(|it| it.member.address);
+        let peer = self
+            .table
+            .sample_live_members(1, "", &mut self.random)
+            .pop()
+            .map(|it| it.member.address);
         if let Some(address) = seed.filter(|_| asks_seed).or(peer) {
             self.request_page(
-                Transfer { address, after: "".into(), attempts: 0, retry_at: now },
+                StateTransfer { address, after: "".into(), attempts: 0, retry_at: now },
                 now,
             );
         }
@@ -97,11 +101,11 @@ impl Swim {
         }
     }
 
-    fn request_page(&mut self, transfer: Transfer, now: Instant) {
+    fn request_page(&mut self, transfer: StateTransfer, now: Instant) {
         let request = Body::Pull(Arc::clone(&transfer.after), self.table.digest());
         self.send_claims(&transfer.address, request, Vec::new());
         let (attempts, retry_at) = (transfer.attempts + 1, now + self.config.probe_timeout);
-        self.syncer.transfer = Some(Transfer { attempts, retry_at, ..transfer });
+        self.syncer.transfer = Some(StateTransfer { attempts, retry_at, ..transfer });
     }
 
     pub(crate) fn send_page(&mut self, to: &Identity, after: Arc<str>, digest: u64) {
@@ -111,8 +115,9 @@ impl Swim {
             .take_while(|_| digest != self.table.digest())
             .peekable();
         let (mut claims, mut bytes) = (Vec::new(), 0);
-        while let Some(claim) = rest.next_if(|claim| bytes + claim.bytes() <= CLAIM_BYTES_MAX) {
-            bytes += claim.bytes();
+        while let Some(claim) = rest.next_if(|claim| bytes + claim.encoded_len() <= CLAIM_BYTES_MAX)
+        {
+            bytes += claim.encoded_len();
             claims.push(claim.clone());
         }
         let last = claims.last().map(|claim: &Claim| Arc::clone(&claim.member.name));
@@ -135,7 +140,10 @@ impl Swim {
         match next {
             Some(after) => {
                 let address = Arc::clone(&from.address);
-                self.request_page(Transfer { address, after, attempts: 0, retry_at: now }, now);
+                self.request_page(
+                    StateTransfer { address, after, attempts: 0, retry_at: now },
+                    now,
+                );
             }
             None => self.syncer.has_joined = true,
         }

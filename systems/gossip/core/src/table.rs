@@ -86,7 +86,7 @@ impl MemberTable {
     }
 
     /// Returns the next member to probe. Each round visits all of them, in a new order.
-    pub(crate) fn next_target(&mut self, random: &mut Random) -> Option<&Claim> {
+    pub(crate) fn next_probe_target(&mut self, random: &mut Random) -> Option<&Claim> {
         if self.next >= self.ring.len() {
             random.shuffle(&mut self.ring);
             self.next = 0;
@@ -97,7 +97,12 @@ impl MemberTable {
     }
 
     /// Returns up to `count` different live members at random, other than this one and `except`.
-    pub(crate) fn sample(&self, count: usize, except: &str, random: &mut Random) -> Vec<Claim> {
+    pub(crate) fn sample_live_members(
+        &self,
+        count: usize,
+        except: &str,
+        random: &mut Random,
+    ) -> Vec<Claim> {
         // The ring is in random order, so consecutive members are a random sample.
         let (before, after) = self.ring.split_at(random_below(random, self.ring.len().max(1)));
         let names = after.iter().chain(before).filter(|name| ***name != *except);

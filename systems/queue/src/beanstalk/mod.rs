@@ -21,9 +21,9 @@ use squall_replica::{Message, summary};
 use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
 
 use self::request::{LINE_MAX, ParseError, Request, parse_request};
-use self::server::Shared;
+use self::server::SharedServer;
 pub use self::session::Session;
-use self::session::{ExpectedResponse, Skipping};
+use self::session::{ExpectedResponse, PendingSkip};
 use crate::service::ServiceMessage;
 use crate::{Command, Put, Retry};
 
@@ -49,7 +49,7 @@ impl Default for Limits {
 pub struct Beanstalk {
     limits: Limits,
     started: Instant,
-    shared: Shared,
+    shared: SharedServer,
 }
 
 impl Beanstalk {
@@ -57,7 +57,7 @@ impl Beanstalk {
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "the port reports its uptime")]
     pub fn new(limits: Limits) -> Self {
-        Self { limits, started: Instant::now(), shared: Shared::new() }
+        Self { limits, started: Instant::now(), shared: SharedServer::new() }
     }
 }
 
@@ -73,28 +73,28 @@ impl Protocol for Beanstalk {
 
     fn decode(&self, client: &mut Session, bytes: &[u8]) -> DecodeStep<Message<ServiceMessage>> {
         client.register(&self.shared);
-        if let Some(step) = skip_refused(client, bytes) {
+        if let Some(step) = skip_refused_request(client, bytes) {
             return step;
         }
         let Some(end) = bytes.windows(2).take(LINE_MAX - 1).position(|it| it == b"\r\n") else {
             if bytes.len() < LINE_MAX {
                 return DecodeStep::More;
             }
-            client.skipping = Skipping::Line;
+            client.skipping = PendingSkip::Line;
             return DecodeStep::Say { used: LINE_MAX - 1, bytes: Vec::new() };
         };
         let (line, rest) = (&bytes[..end], &bytes[end + 2..]);
         // This looks like HTTP, which may be a cross-protocol request from a web page.
-        if [&b"POST "[..], b"GET ", b"Host:"].iter().any(|word| line.starts_with(word)) {
+        if [&b"POST "[..], b"GET ", b"Host:"].iter().any(|prefix| line.starts_with(prefix)) {
             return DecodeStep::Close { bytes: Vec::new() };
         }
         match parse_request(line) {
-            Err(ParseError::Unknown) => reply_step(end + 2, "UNKNOWN_COMMAND"),
-            Err(ParseError::Format) => reply_step(end + 2, BAD_FORMAT),
+            Err(ParseError::UnknownCommand) => reply_step(end + 2, "UNKNOWN_COMMAND"),
+            Err(ParseError::BadFormat) => reply_step(end + 2, BAD_FORMAT),
             Ok(request) => {
                 if let Request::Put { size, ends, .. } = request {
                     if size > self.limits.job_bytes {
-                        client.skipping = Skipping::Body(u64::from(size) + 2);
+                        client.skipping = PendingSkip::Body(u64::from(size) + 2);
                         return DecodeStep::Say { used: end + 2, bytes: Vec::new() };
                     }
                     if !ends {
@@ -105,7 +105,7 @@ impl Protocol for Beanstalk {
                     }
                 }
                 self.shared.lock().count_request(&request);
-                self.serve(client, end + 2, request, rest)
+                self.handle_request(client, end + 2, request, rest)
             }
         }
     }
@@ -166,40 +166,41 @@ impl Protocol for Beanstalk {
 }
 
 /// Skips the remaining bytes of a request that was refused before it was fully read.
-fn skip_refused<M>(client: &mut Session, bytes: &[u8]) -> Option<DecodeStep<M>> {
+fn skip_refused_request<M>(client: &mut Session, bytes: &[u8]) -> Option<DecodeStep<M>> {
     let nothing = |used| match used {
         0 => DecodeStep::More,
         _ => DecodeStep::Say { used, bytes: Vec::new() },
     };
     Some(match client.skipping {
-        Skipping::Nothing => return None,
-        Skipping::Line => match bytes.windows(2).position(|it| it == b"\r\n") {
+        PendingSkip::Nothing => return None,
+        PendingSkip::Line => match bytes.windows(2).position(|it| it == b"\r\n") {
             Some(end) => {
-                client.skipping = Skipping::Nothing;
+                client.skipping = PendingSkip::Nothing;
                 reply_step(end + 2, BAD_FORMAT)
             }
             None => nothing(bytes.len() - usize::from(bytes.ends_with(b"\r"))),
         },
-        Skipping::Body(left) => {
+        PendingSkip::Body(left) => {
             let used = bytes.len().min(usize::try_from(left).unwrap_or(usize::MAX));
             let left = left - used as u64;
-            client.skipping = if left == 0 { Skipping::Nothing } else { Skipping::Body(left) };
+            client.skipping =
+                if left == 0 { PendingSkip::Nothing } else { PendingSkip::Body(left) };
             if left == 0 { reply_step(used, "JOB_TOO_BIG") } else { nothing(used) }
         }
     })
 }
 
 impl Beanstalk {
-    /// Handles a request locally or forwards it to the node. For `build_put`, `rest` starts with
+    /// Handles a request locally or forwards it to the node. For `put`, `rest` starts with
     /// the job body.
-    fn serve(
+    fn handle_request(
         &self,
         client: &mut Session,
         used: usize,
         request: Request<'_>,
         rest: &[u8],
     ) -> DecodeStep<Message<ServiceMessage>> {
-        let (used, expected, word) = match request {
+        let (used, expected, message) = match request {
             Request::Put { size, .. } => {
                 let size = size as usize;
                 let used = used + size + 2;
@@ -216,12 +217,12 @@ impl Beanstalk {
                 (used, ExpectedResponse::Done("PAUSED"), ServiceMessage::Command(command))
             }
             _ => match client.translate_request(request) {
-                Ok((expected, word)) => (used, expected, word),
+                Ok((expected, message)) => (used, expected, message),
                 Err(bytes) => return DecodeStep::Say { used, bytes },
             },
         };
-        client.expect(expected);
-        DecodeStep::Ask { used, request: Message::Client(word) }
+        client.set_expected_response(expected);
+        DecodeStep::Ask { used, request: Message::Client(message) }
     }
 
     fn build_put(&self, client: &mut Session, request: Request<'_>, body: &[u8]) -> ServiceMessage {

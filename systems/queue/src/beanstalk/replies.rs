@@ -7,7 +7,7 @@ use nix::sys::resource::{UsageWho, getrusage};
 use squall_node::{Refusal, code};
 
 use super::Beanstalk;
-use super::server::{COUNTED, TubeClients};
+use super::server::{COUNTED_REQUESTS, TubeClients};
 use super::session::ExpectedResponse;
 use crate::fingerprint;
 use crate::service::ServiceMessage;
@@ -37,42 +37,44 @@ pub(super) fn write_response(
             write_line(out, format_args!("KICKED {count}"));
         }
         // The beanstalk protocol has no completed jobs.
-        (ExpectedResponse::Found | ExpectedResponse::OfJob, QueueResponse::Job(job))
+        (ExpectedResponse::Found | ExpectedResponse::JobStats, QueueResponse::Job(job))
             if job.status == Status::Completed =>
         {
             write_line(out, "NOT_FOUND");
         }
         (ExpectedResponse::Found, QueueResponse::Job(job)) => write_job(out, "FOUND", &job),
-        (ExpectedResponse::OfJob, QueueResponse::Job(job)) => {
-            write_document(out, &format_job_stats(&job));
+        (ExpectedResponse::JobStats, QueueResponse::Job(job)) => {
+            write_yaml_document(out, &format_job_stats(&job));
         }
-        (ExpectedResponse::OfTube(name), QueueResponse::Tube(tube)) => {
+        (ExpectedResponse::TubeStats(name), QueueResponse::Tube(tube)) => {
             let users = port.shared.lock().tubes.get(&name).copied();
             match users {
                 None if tube.jobs() == 0 => write_line(out, "NOT_FOUND"),
-                users => write_document(out, &format_tube_stats(&tube, users.unwrap_or_default())),
+                users => {
+                    write_yaml_document(out, &format_tube_stats(&tube, users.unwrap_or_default()));
+                }
             }
         }
-        (ExpectedResponse::Figures, QueueResponse::Tube(total)) => {
-            return Some((ExpectedResponse::Count(total, Vec::new()), tubes_after_query("")));
+        (ExpectedResponse::ServerStats, QueueResponse::Tube(total)) => {
+            return Some((ExpectedResponse::TubeCount(total, Vec::new()), next_tubes_query("")));
         }
-        (ExpectedResponse::Count(total, mut names), QueueResponse::Tubes(tubes)) => {
+        (ExpectedResponse::TubeCount(total, mut names), QueueResponse::Tubes(tubes)) => {
             if let Some(next) = collect_tube_names(&mut names, &tubes) {
-                return Some((ExpectedResponse::Count(total, names), next));
+                return Some((ExpectedResponse::TubeCount(total, names), next));
             }
-            write_document(
+            write_yaml_document(
                 out,
                 &format_server_stats(&total, existing_tubes(names, port).len(), port),
             );
         }
-        (ExpectedResponse::Tubes(mut names), QueueResponse::Tubes(tubes)) => {
+        (ExpectedResponse::TubeList(mut names), QueueResponse::Tubes(tubes)) => {
             if let Some(next) = collect_tube_names(&mut names, &tubes) {
-                return Some((ExpectedResponse::Tubes(names), next));
+                return Some((ExpectedResponse::TubeList(names), next));
             }
             out.extend(encode_list(&existing_tubes(names, port).into_iter().collect::<Vec<_>>()));
         }
-        (ExpectedResponse::Ended(_, said) | ExpectedResponse::Done(said), _) => {
-            write_line(out, said);
+        (ExpectedResponse::LeaseEnded(_, status) | ExpectedResponse::Done(status), _) => {
+            write_line(out, status);
         }
         _ => write_line(out, "INTERNAL_ERROR"),
     }
@@ -86,11 +88,11 @@ pub(super) fn write_refusal(
     port: &Beanstalk,
     out: &mut Vec<u8>,
 ) {
-    if let ExpectedResponse::OfTube(name) = expected
+    if let ExpectedResponse::TubeStats(name) = expected
         && Reason::from_refusal(refusal) == Some(Reason::NotFound)
         && let Some(users) = port.shared.lock().tubes.get(name).copied()
     {
-        return write_document(
+        return write_yaml_document(
             out,
             &format_tube_stats(&Tube { name: name.clone(), ..Tube::default() }, users),
         );
@@ -110,7 +112,7 @@ fn error_code(refusal: &Refusal) -> &'static str {
 }
 
 /// Returns a query for the tubes whose names sort after `name`.
-pub(super) fn tubes_after_query(name: &str) -> ServiceMessage {
+pub(super) fn next_tubes_query(name: &str) -> ServiceMessage {
     ServiceMessage::Query(Query::Tubes { after: name.to_owned(), most: LISTED_MAX })
 }
 
@@ -119,7 +121,7 @@ pub(super) fn tubes_after_query(name: &str) -> ServiceMessage {
 fn collect_tube_names(names: &mut Vec<String>, tubes: &[Tube]) -> Option<ServiceMessage> {
     names.extend(tubes.iter().filter(|tube| tube.jobs() > 0).map(|tube| tube.name.clone()));
     let is_full = tubes.len() as u64 >= LISTED_MAX;
-    tubes.last().filter(|_| is_full).map(|last| tubes_after_query(&last.name))
+    tubes.last().filter(|_| is_full).map(|last| next_tubes_query(&last.name))
 }
 
 /// Returns the tubes that have jobs or are in use on this member.
@@ -131,14 +133,14 @@ fn write_line(out: &mut Vec<u8>, text: impl Display) {
     out.extend_from_slice(format!("{text}\r\n").as_bytes());
 }
 
-fn write_job(out: &mut Vec<u8>, said: &str, job: &Job) {
+fn write_job(out: &mut Vec<u8>, status: &str, job: &Job) {
     let body = if job.key.is_empty() { &job.body } else { fingerprint::strip(&job.body) };
-    write_line(out, format_args!("{said} {} {}", job.id, body.len()));
+    write_line(out, format_args!("{status} {} {}", job.id, body.len()));
     out.extend_from_slice(body);
     out.extend_from_slice(b"\r\n");
 }
 
-fn write_document(out: &mut Vec<u8>, text: &str) {
+fn write_yaml_document(out: &mut Vec<u8>, text: &str) {
     write_line(out, format_args!("OK {}\r\n{text}", text.len()));
 }
 
@@ -147,7 +149,7 @@ pub(super) fn encode_list(names: &[String]) -> Vec<u8> {
     let mut text = "---\n".to_owned();
     names.iter().for_each(|name| write_field(&mut text, "-", name));
     let mut out = Vec::new();
-    write_document(&mut out, &text);
+    write_yaml_document(&mut out, &text);
     out
 }
 
@@ -226,7 +228,7 @@ fn format_server_stats(total: &Tube, tubes: usize, port: &Beanstalk) -> String {
     let server = port.shared.lock();
     let mut text = "---\n".to_owned();
     write_job_counts(&mut text, total);
-    for name in COUNTED {
+    for name in COUNTED_REQUESTS {
         let count = server.counts.get(name).copied().unwrap_or_default();
         write_field(&mut text, &format!("cmd-{name}:"), count);
     }

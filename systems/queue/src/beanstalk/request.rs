@@ -57,14 +57,14 @@ pub(super) enum Request<'l> {
 /// The reason why a line is not a valid request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ParseError {
-    Unknown,
-    Format,
+    UnknownCommand,
+    BadFormat,
 }
 
 type ArgsParser = for<'l> fn(&'l [u8]) -> Option<Request<'l>>;
 
 /// The prefix of each request, with the parser for the rest of the line. The first match wins.
-const REQUESTS: &[(&[u8], ArgsParser)] = &[
+const REQUEST_PARSERS: &[(&[u8], ArgsParser)] = &[
     (b"put ", parse_put),
     (b"reserve-with-timeout ", parse_reserve_with_timeout),
     (b"reserve-job ", |rest| parse_last_u64(rest).map(Request::ReserveJob)),
@@ -96,11 +96,12 @@ const REQUESTS: &[(&[u8], ArgsParser)] = &[
 /// Parses a line without its terminator.
 pub(super) fn parse_request(line: &[u8]) -> Result<Request<'_>, ParseError> {
     if line.contains(&0) {
-        return Err(ParseError::Format);
+        return Err(ParseError::BadFormat);
     }
-    let known = REQUESTS.iter().find_map(|(word, read)| Some((line.strip_prefix(*word)?, read)));
-    let (rest, read) = known.ok_or(ParseError::Unknown)?;
-    read(rest).ok_or(ParseError::Format)
+    let known =
+        REQUEST_PARSERS.iter().find_map(|(prefix, read)| Some((line.strip_prefix(*prefix)?, read)));
+    let (rest, read) = known.ok_or(ParseError::UnknownCommand)?;
+    read(rest).ok_or(ParseError::BadFormat)
 }
 
 fn parse_put(mut rest: &[u8]) -> Option<Request<'_>> {
@@ -178,7 +179,7 @@ fn parse_last_u32(rest: &[u8]) -> Option<u32> {
 
 /// Parses a tube name.
 fn parse_tube_name(text: &[u8]) -> Option<&str> {
-    let is_fit = |byte: &u8| byte.is_ascii_alphanumeric() || b"-+/;.$_()".contains(byte);
-    let is_name = (1..=NAME_MAX).contains(&text.len()) && text.iter().all(is_fit);
+    let is_valid = |byte: &u8| byte.is_ascii_alphanumeric() || b"-+/;.$_()".contains(byte);
+    let is_name = (1..=NAME_MAX).contains(&text.len()) && text.iter().all(is_valid);
     std::str::from_utf8(text).ok().filter(|text| is_name && !text.starts_with('-'))
 }

@@ -8,7 +8,7 @@ use super::request::Request;
 use crate::Status;
 
 /// The requests that are counted, in the order in which `stats` lists them.
-pub(super) const COUNTED: [&str; 22] = [
+pub(super) const COUNTED_REQUESTS: [&str; 22] = [
     "put",
     "peek",
     "peek-ready",
@@ -38,7 +38,7 @@ const DEFAULT_TUBE: &str = "default";
 
 /// State shared by all connections of a member.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Shared(Arc<Mutex<Server>>);
+pub(super) struct SharedServer(Arc<Mutex<Server>>);
 
 #[derive(Debug, Default)]
 pub(super) struct Server {
@@ -59,7 +59,7 @@ pub(super) struct TubeClients {
     pub(super) waiting: u64,
 }
 
-impl Shared {
+impl SharedServer {
     pub(super) fn new() -> Self {
         let shared = Self::default();
         shared.lock().update_tube(DEFAULT_TUBE, |_| {});

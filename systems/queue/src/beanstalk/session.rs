@@ -6,7 +6,7 @@ use squall_node::{Refusal, code};
 use squall_tcp::RequestReadiness;
 
 use super::request::Request;
-use super::server::Shared;
+use super::server::SharedServer;
 use super::{Beanstalk, replies, seconds_to_ms};
 use crate::service::ServiceMessage;
 use crate::{Command, LeaseHolder, Query, QueueResponse, Reserve, Tube};
@@ -17,16 +17,16 @@ const DEFAULT_TUBE: &str = "default";
 /// the most recently reserved ones do.
 const WARNED_JOBS_MAX: usize = 500;
 /// Maximum time that a request can block before it is reissued.
-const LONG_MS: u64 = 3_600_000;
+const BLOCK_MS_MAX: u64 = 3_600_000;
 
 /// The state of one connection.
 #[derive(Debug, Default)]
 pub struct Session {
-    shared: Option<Shared>,
+    shared: Option<SharedServer>,
     used_tube: String,
     watched_tubes: Vec<String>,
     reserved_jobs: Vec<u64>,
-    pub(super) skipping: Skipping,
+    pub(super) skipping: PendingSkip,
     /// The response expected for the most recent request, until that request is assigned a number.
     next: Option<ExpectedResponse>,
     pending: VecDeque<(u64, ExpectedResponse)>,
@@ -40,7 +40,7 @@ pub struct Session {
 
 /// The remaining bytes of a refused request, which must be skipped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Skipping {
+pub(super) enum PendingSkip {
     #[default]
     Nothing,
     /// Everything up to the end of the line.
@@ -58,23 +58,23 @@ pub(super) enum ExpectedResponse {
         is_patient: bool,
     },
     /// On success, the client no longer holds this job.
-    Ended(u64, &'static str),
+    LeaseEnded(u64, &'static str),
     Done(&'static str),
     Kicked,
     Found,
-    OfJob,
+    JobStats,
     /// Statistics for the named tube.
-    OfTube(String),
+    TubeStats(String),
     /// Server statistics: first the totals over all tubes, then the tube names in order to count
     /// them.
-    Figures,
-    Count(Box<Tube>, Vec<String>),
-    Tubes(Vec<String>),
+    ServerStats,
+    TubeCount(Box<Tube>, Vec<String>),
+    TubeList(Vec<String>),
 }
 
 impl Session {
     /// Initializes the session when the connection first sends data.
-    pub(super) fn register(&mut self, shared: &Shared) {
+    pub(super) fn register(&mut self, shared: &SharedServer) {
         if self.shared.is_some() {
             return;
         }
@@ -112,7 +112,7 @@ impl Session {
     }
 
     /// Sets the response expected for the next request.
-    pub(super) fn expect(&mut self, expected: ExpectedResponse) {
+    pub(super) fn set_expected_response(&mut self, expected: ExpectedResponse) {
         self.next = Some(expected);
     }
 
@@ -138,12 +138,13 @@ impl Session {
         let by = LeaseHolder::Connection;
         let query = |query| (ExpectedResponse::Found, ServiceMessage::Query(query));
         // Go through the log so that ages and remaining times are current.
-        let look = |query| ServiceMessage::Command(Command::Look(query));
+        let read = |query| ServiceMessage::Command(Command::Look(query));
         Ok(match request {
             Request::Reserve { wait, .. } => {
                 self.mark_worker();
                 self.set_waiting(true);
-                let wait_ms = wait.map_or(LONG_MS, |wait| seconds_to_ms(wait).min(LONG_MS));
+                let wait_ms =
+                    wait.map_or(BLOCK_MS_MAX, |wait| seconds_to_ms(wait).min(BLOCK_MS_MAX));
                 (
                     ExpectedResponse::Reserved { is_patient: wait.is_none() },
                     self.reserve_request(wait_ms),
@@ -155,15 +156,15 @@ impl Session {
                 (ExpectedResponse::Reserved { is_patient: false }, ServiceMessage::Command(command))
             }
             Request::Delete(id) => (
-                ExpectedResponse::Ended(id, "DELETED"),
+                ExpectedResponse::LeaseEnded(id, "DELETED"),
                 ServiceMessage::Command(Command::Delete { id, by }),
             ),
             Request::Release { id, priority, delay } => {
                 let command = Command::Release { id, by, priority, delay_ms: seconds_to_ms(delay) };
-                (ExpectedResponse::Ended(id, "RELEASED"), ServiceMessage::Command(command))
+                (ExpectedResponse::LeaseEnded(id, "RELEASED"), ServiceMessage::Command(command))
             }
             Request::Bury { id, priority } => (
-                ExpectedResponse::Ended(id, "BURIED"),
+                ExpectedResponse::LeaseEnded(id, "BURIED"),
                 ServiceMessage::Command(Command::Bury { id, by, priority }),
             ),
             Request::Touch(id) => (
@@ -174,21 +175,21 @@ impl Session {
             Request::PeekFirst(status) => {
                 query(Query::First { tube: self.used_tube.clone(), status })
             }
-            Request::Kick(most) => {
-                let command = Command::Kick { tube: self.used_tube.clone(), most: most.into() };
+            Request::Kick(limit) => {
+                let command = Command::Kick { tube: self.used_tube.clone(), most: limit.into() };
                 (ExpectedResponse::Kicked, ServiceMessage::Command(command))
             }
             Request::KickJob(id) => {
                 (ExpectedResponse::Done("KICKED"), ServiceMessage::Command(Command::KickJob { id }))
             }
-            Request::StatsJob(id) => (ExpectedResponse::OfJob, look(Query::Job { id })),
+            Request::StatsJob(id) => (ExpectedResponse::JobStats, read(Query::Job { id })),
             Request::StatsTube(name) => {
                 let name = name.to_owned();
-                (ExpectedResponse::OfTube(name.clone()), look(Query::Tube { name }))
+                (ExpectedResponse::TubeStats(name.clone()), read(Query::Tube { name }))
             }
-            Request::Stats => (ExpectedResponse::Figures, ServiceMessage::Query(Query::Total)),
+            Request::Stats => (ExpectedResponse::ServerStats, ServiceMessage::Query(Query::Total)),
             Request::ListTubes => {
-                (ExpectedResponse::Tubes(Vec::new()), replies::tubes_after_query(""))
+                (ExpectedResponse::TubeList(Vec::new()), replies::next_tubes_query(""))
             }
             _ => return Err(self.handle_tube_request(request)),
         })
@@ -266,16 +267,16 @@ impl Session {
             (ExpectedResponse::Reserved { is_patient: true }, Err(refusal))
                 if refusal.code == code::NOT_YET && !self.is_half_closed =>
             {
-                self.expect(ExpectedResponse::Reserved { is_patient: true });
-                return Some(self.reserve_request(LONG_MS));
+                self.set_expected_response(ExpectedResponse::Reserved { is_patient: true });
+                return Some(self.reserve_request(BLOCK_MS_MAX));
             }
             (ExpectedResponse::Reserved { .. }, _) => {
                 self.set_waiting(false);
                 ExpectedResponse::Reserved { is_patient: false }
             }
-            (ExpectedResponse::Ended(id, said), Ok(_)) => {
+            (ExpectedResponse::LeaseEnded(id, status), Ok(_)) => {
                 self.reserved_jobs.retain(|held| *held != id);
-                ExpectedResponse::Ended(id, said)
+                ExpectedResponse::LeaseEnded(id, status)
             }
             (expected, _) => expected,
         };
@@ -286,9 +287,9 @@ impl Session {
         }
         match answer {
             Ok(answer) => {
-                let (expected, word) = replies::write_response(expected, answer, port, out)?;
-                self.expect(expected);
-                Some(word)
+                let (expected, message) = replies::write_response(expected, answer, port, out)?;
+                self.set_expected_response(expected);
+                Some(message)
             }
             Err(refusal) if refusal.is_definite() => {
                 replies::write_refusal(&expected, &refusal, port, out);

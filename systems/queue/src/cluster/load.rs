@@ -18,14 +18,14 @@ use squall_cluster::lock;
 use squall_cluster::{RequestOutcome, WebRequest};
 
 /// The type of the load's tasks.
-const KIND: &str = "squall-load";
+const TASK_TYPE: &str = "squall-load";
 /// The guarantee that the load checks.
-const PROMISE: &str = "every accepted task is completed";
+const GUARANTEE: &str = "every accepted task is completed";
 /// Maximum number of accepted tasks not yet known to be complete. At this limit, no more are added.
-const OPEN_MAX: usize = 10_000;
+const PENDING_TASKS_MAX: usize = 10_000;
 
 #[derive(Debug)]
-struct Shared {
+struct LoadState {
     tally: Arc<Tally>,
     /// Accepted tasks not yet known to be complete, least recently checked first.
     pending: Mutex<VecDeque<String>>,
@@ -33,8 +33,8 @@ struct Shared {
 
 /// Starts the clients of a queue.
 pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
-    let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
-    let shared = Arc::new(Shared { tally: Arc::clone(&tally), pending: Mutex::default() });
+    let tally = Arc::new(Tally::new(cluster, pacer, GUARANTEE));
+    let shared = Arc::new(LoadState { tally: Arc::clone(&tally), pending: Mutex::default() });
     tally.start_clients(|| {
         let shared = Arc::clone(&shared);
         move |user, slot| shared.run_operation(user, slot)
@@ -42,7 +42,7 @@ pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> 
     shared
 }
 
-impl Clients for Shared {
+impl Clients for LoadState {
     fn put(self: Arc<Self>, count: u64) {
         thread::spawn(move || Batch::new(&self.tally).run(count));
     }
@@ -57,7 +57,7 @@ impl Clients for Shared {
                 thread::sleep(RETRY_DELAY);
                 continue;
             };
-            let known = TaskRequest::Look { id: id.clone() }.ask_by(&mut client, TIMEOUT);
+            let known = TaskRequest::Inspect { id: id.clone() }.ask_by(&mut client, TIMEOUT);
             if !self.record_status(id, &known) {
                 thread::sleep(RETRY_DELAY);
             }
@@ -67,7 +67,7 @@ impl Clients for Shared {
     }
 }
 
-impl Shared {
+impl LoadState {
     fn next_pending(&self) -> Option<String> {
         lock(&self.pending).pop_front()
     }
@@ -92,10 +92,10 @@ impl Shared {
         let adds = slot.number.is_multiple_of(3);
         let open = if adds { None } else { self.next_pending() };
         if let Some(id) = open {
-            let known = user.send(&TaskRequest::Look { id: id.clone() }, at, slot);
+            let known = user.send(&TaskRequest::Inspect { id: id.clone() }, at, slot);
             self.record_status(id, &known);
-        } else if lock(&self.pending).len() < OPEN_MAX {
-            let (kind, payload) = (KIND.to_owned(), slot.number.into());
+        } else if lock(&self.pending).len() < PENDING_TASKS_MAX {
+            let (kind, payload) = (TASK_TYPE.to_owned(), slot.number.into());
             let task = TaskRequest::Enqueue { kind, payload, key: None };
             if let RequestOutcome::Done(id) = user.send_write(&task, at, slot) {
                 lock(&self.pending).extend(id);

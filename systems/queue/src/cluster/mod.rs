@@ -35,10 +35,15 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     },
     panel: Some(panel::PANEL),
     worker: Some(worker::run_worker),
-    ..Descriptor::new("queue", "a work queue over HTTP and the beanstalk protocol", DOORS, serve)
+    ..Descriptor::new(
+        "queue",
+        "a work queue over HTTP and the beanstalk protocol",
+        ENDPOINTS,
+        serve,
+    )
 };
 
-const DOORS: &[Endpoint] = &[
+const ENDPOINTS: &[Endpoint] = &[
     Endpoint::http(3_000),
     Endpoint {
         protocol: "beanstalk",

@@ -9,22 +9,22 @@ pub(super) const PANEL: Panel = Panel {
     name: "tasks",
     script: include_str!("../../panel/panel.js"),
     style: include_str!("../../panel/panel.css"),
-    fetch,
+    fetch: fetch_queue_state,
 };
 
 /// Timeout for a member's response.
 const TIMEOUT: Duration = Duration::from_millis(800);
 /// The route that lists the first 50 running tasks.
-const RUNNING: &str = "/running?limit=50";
+const RUNNING_TASKS_PATH: &str = "/running?limit=50";
 
 /// Fetches the queue's state. Returns `None` if the member cannot provide it; the next request then
 /// goes to the next member.
-fn fetch(client: &mut Client) -> Option<Value> {
+fn fetch_queue_state(client: &mut Client) -> Option<Value> {
     let mut known = |path| {
         let reply = client.request(path, None, TIMEOUT).ok()?;
         (reply.status == 200).then_some(reply.body)
     };
-    let (stats, running) = (known("/stats")?, known(RUNNING)?);
+    let (stats, running) = (known("/stats")?, known(RUNNING_TASKS_PATH)?);
     let task = |task: &Value| {
         let (id, lease) = (&task["id"], &task["lease"]);
         json!({ "id": id, "worker": lease["workerId"], "attempt": lease["attempt"] })

@@ -12,7 +12,7 @@ use squall_cluster::{Request, RequestOutcome, WebRequest};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum TaskRequest {
     Enqueue { kind: String, payload: Value, key: Option<String> },
-    Look { id: String },
+    Inspect { id: String },
 }
 
 impl TaskRequest {
@@ -29,7 +29,7 @@ impl TaskRequest {
             }
             (_, [id]) => {
                 let number = id.trim_start_matches("task-");
-                Ok(Box::new(Self::Look { id: format!("task-{number}") }))
+                Ok(Box::new(Self::Inspect { id: format!("task-{number}") }))
             }
             _ => Err("expected a task and a node, as in: look task-1 at n2".to_owned()),
         }
@@ -45,7 +45,7 @@ impl WebRequest for TaskRequest {
                 let reply = client.request("/task", Some(&task), timeout);
                 RequestOutcome::from_reply(reply, true, |body| text(&body["taskId"]))
             }
-            Self::Look { id } => {
+            Self::Inspect { id } => {
                 let reply = client.request(&format!("/task/{id}"), None, timeout);
                 RequestOutcome::from_reply(reply, false, |body| text(&body["status"]))
             }
@@ -61,7 +61,7 @@ impl Request for TaskRequest {
     fn event(&self, found: Option<&str>) -> (&'static str, Value) {
         match self {
             Self::Enqueue { kind, .. } => ("enqueue", json!([found, kind])),
-            Self::Look { id } => ("look", json!([id, found])),
+            Self::Inspect { id } => ("look", json!([id, found])),
         }
     }
 }

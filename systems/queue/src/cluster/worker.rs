@@ -10,13 +10,13 @@ use crate::client::{Client, Reply};
 /// The duration of a worker's lease on a task. Tasks take much less time.
 const LEASE: Duration = Duration::from_secs(5);
 /// How long a dequeue request waits for a task, and the timeout for that request.
-const WAIT: Duration = Duration::from_secs(20);
-const WAIT_TIMEOUT: Duration = Duration::from_secs(25);
+const DEQUEUE_WAIT: Duration = Duration::from_secs(20);
+const DEQUEUE_TIMEOUT: Duration = Duration::from_secs(25);
 /// The timeout for all other requests.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Upper bound on the working time that a payload requests with `takesMs`, so that the lease does
 /// not expire.
-const BUSY_MAX: Duration = Duration::from_secs(3);
+const WORK_TIME_MAX: Duration = Duration::from_secs(3);
 /// The delay before retrying with the next member.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -24,10 +24,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 pub(super) fn run_worker(name: &str, members: &[String]) -> ! {
     let mut client = Client::new(members.to_vec());
     let wanted = json!({
-        "workerId": name, "leaseMs": LEASE.as_millis(), "waitMs": WAIT.as_millis(),
+        "workerId": name, "leaseMs": LEASE.as_millis(), "waitMs": DEQUEUE_WAIT.as_millis(),
     });
     loop {
-        match client.request("/dequeue", Some(&wanted), WAIT_TIMEOUT) {
+        match client.request("/dequeue", Some(&wanted), DEQUEUE_TIMEOUT) {
             Ok(Reply { status: 200, body: task }) => process_task(&mut client, &task),
             Ok(Reply { status: 204, .. }) => {}
             // Retry with the next member.
@@ -39,7 +39,7 @@ pub(super) fn run_worker(name: &str, members: &[String]) -> ! {
 /// Runs a task and reports its result, retrying until a member responds. The report is idempotent.
 fn process_task(client: &mut Client, task: &Value) {
     let busy = Duration::from_millis(task["payload"]["takesMs"].as_u64().unwrap_or(0));
-    thread::sleep(busy.min(BUSY_MAX));
+    thread::sleep(busy.min(WORK_TIME_MAX));
     let (end, mut report) = simulate_task(task);
     report["lease"] = task["lease"]["token"].clone();
     let path = format!("/{end}/{}", task["id"].as_str().unwrap_or_default());

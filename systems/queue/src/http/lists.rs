@@ -81,7 +81,7 @@ fn build_page(
 
 /// Handles `DELETE /dlq/{id}`. Dead letters count toward the queue's size limit until they are
 /// deleted.
-pub(super) async fn delete(
+pub(super) async fn delete_dead_letter(
     State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
@@ -98,7 +98,7 @@ pub(super) async fn delete(
     Ok(Json(json!({ "taskId": id, "status": "deleted" })))
 }
 
-pub(super) async fn requeue(
+pub(super) async fn requeue_dead_letter(
     State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {

@@ -55,23 +55,23 @@ struct AppState {
 pub fn routes(node: MemberHandle<ServiceMessage>, settings: Settings) -> Router {
     Router::new()
         .route("/task", post(produce::add_task))
-        .route("/task/{id}", get(produce::get_task).delete(produce::cancel))
+        .route("/task/{id}", get(produce::get_task).delete(produce::cancel_task))
         .route("/dequeue", get(work::dequeue_by_query).head(work::refuse_head).post(work::dequeue))
-        .route("/heartbeat/{id}", post(work::heartbeat))
-        .route("/complete/{id}", post(work::complete))
-        .route("/fail/{id}", post(work::fail))
+        .route("/heartbeat/{id}", post(work::handle_heartbeat))
+        .route("/complete/{id}", post(work::complete_task))
+        .route("/fail/{id}", post(work::fail_task))
         .route("/pending", get(lists::list_pending))
         .route("/running", get(lists::list_running))
         .route("/dlq", get(lists::list_dead_letters))
-        .route("/dlq/{id}", delete(lists::delete))
-        .route("/dlq/{id}/requeue", post(lists::requeue))
-        .route("/stats", get(stats::stats))
-        .route("/status", get(stats::status))
-        .route("/metrics", get(stats::metrics))
+        .route("/dlq/{id}", delete(lists::delete_dead_letter))
+        .route("/dlq/{id}/requeue", post(lists::requeue_dead_letter))
+        .route("/stats", get(stats::get_stats))
+        .route("/status", get(stats::get_status))
+        .route("/metrics", get(stats::get_metrics))
         .with_state(AppState {
             node,
             settings,
-            pending_report_permits: Arc::new(Semaphore::new(reports::KEPT_BYTES_MAX)),
+            pending_report_permits: Arc::new(Semaphore::new(reports::BUFFERED_BYTES_MAX)),
         })
 }
 
@@ -89,8 +89,8 @@ impl AppState {
         self.call(ServiceMessage::Query(query)).await
     }
 
-    async fn call(&self, word: ServiceMessage) -> Result<QueueResponse, Refusal> {
-        match self.node.request(word).await? {
+    async fn call(&self, message: ServiceMessage) -> Result<QueueResponse, Refusal> {
+        match self.node.request(message).await? {
             ServiceMessage::Answer(answer) => Ok(answer),
             other => Err(unexpected_response(&other)),
         }
@@ -119,7 +119,7 @@ fn refusal_to_error(refusal: Refusal) -> Error {
 
 /// Parses the job number from a task id.
 fn parse_task_id(id: &str) -> Result<u64, Error> {
-    let number = id.strip_prefix(task::ID).and_then(|number| number.parse().ok());
+    let number = id.strip_prefix(task::ID_PREFIX).and_then(|number| number.parse().ok());
     number.ok_or_else(|| refusal_to_error(Reason::NotFound.into()))
 }
 

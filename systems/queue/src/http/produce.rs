@@ -17,13 +17,13 @@ use super::{
 use crate::{Command, LeaseHolder, Put, Query, QueueResponse, Reason, Retry, Status, fingerprint};
 
 /// Default number of attempts per task.
-const ATTEMPTS: u32 = 3;
+const DEFAULT_ATTEMPTS: u32 = 3;
 /// Maximum length of a task type or idempotency key, in bytes.
 const NAME_BYTES_MAX: usize = 200;
 
 /// Values of `executeAt` that were probably meant as seconds: read as milliseconds, they fall in
 /// 1970.
-const LIKE_SECONDS: std::ops::Range<u64> = 1_000_000_000..10_000_000_000;
+const LIKELY_SECONDS_RANGE: std::ops::Range<u64> = 1_000_000_000..10_000_000_000;
 
 /// The request body of `POST /task`.
 #[derive(Debug, Deserialize)]
@@ -48,26 +48,26 @@ pub(super) async fn add_task(
     Json(wanted): Json<NewTaskBody>,
 ) -> Result<(StatusCode, Json<Value>), Error> {
     let execute_at = wanted.execute_at.map(|WholeNumber(at)| at);
-    if execute_at.is_some_and(|at| LIKE_SECONDS.contains(&at)) {
+    if execute_at.is_some_and(|at| LIKELY_SECONDS_RANGE.contains(&at)) {
         warnings.add("executeAt is in milliseconds, so this value is a date in 1970".to_owned());
     }
     let put = wanted.into_put(&headers, &shop)?;
-    let answer = submit(&shop, put, execute_at).await.map_err(refusal_to_error)?;
+    let answer = enqueue_task(&shop, put, execute_at).await.map_err(refusal_to_error)?;
     let QueueResponse::Put { id, is_repeated } = answer else {
         return Err(unexpected_response(&answer).into());
     };
     // The task is enqueued, so report success even if the statistics are unavailable.
     let stats = shop.query(Query::Total).await.map_or(Value::Null, |answer| task_counts(&answer));
-    let mut said =
+    let mut response =
         json!({ "taskId": task::format_task_id(id), "message": "Task enqueued", "stats": stats });
     if is_repeated {
-        said["duplicate"] = true.into();
+        response["duplicate"] = true.into();
     }
-    Ok((StatusCode::ACCEPTED, Json(said)))
+    Ok((StatusCode::ACCEPTED, Json(response)))
 }
 
 /// Enqueues a task. With an idempotency key, only an identical task counts as a duplicate.
-async fn submit(
+async fn enqueue_task(
     shop: &AppState,
     put: Put,
     execute_at: Option<u64>,
@@ -105,7 +105,7 @@ impl NewTaskBody {
         let priority = self.priority.as_deref().unwrap_or("normal");
         let attempts_max = self
             .max_retries
-            .map_or(ATTEMPTS, |WholeNumber(n)| u32::try_from(n).unwrap_or(u32::MAX));
+            .map_or(DEFAULT_ATTEMPTS, |WholeNumber(n)| u32::try_from(n).unwrap_or(u32::MAX));
         if attempts_max == 0 {
             return Err(wrong(
                 "maxRetries must be 1 or more, because it includes the first attempt",
@@ -144,7 +144,7 @@ pub(super) async fn get_task(
 }
 
 /// `DELETE /task/{id}`: cancels a task that is waiting or scheduled, or deletes a dead letter.
-pub(super) async fn cancel(
+pub(super) async fn cancel_task(
     State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {

@@ -14,10 +14,10 @@ use super::{AppState, refusal_to_error};
 use crate::{Command, LeaseHolder, QueueResponse};
 
 /// Maximum memory for buffered reports. Beyond it, workers must retry their reports themselves.
-pub(super) const KEPT_BYTES_MAX: usize = 64 << 20;
+pub(super) const BUFFERED_BYTES_MAX: usize = 64 << 20;
 /// Memory overhead of one report, excluding its result.
-const REPORT_BYTES: usize = 4 << 10;
-const RETRY_EVERY: Duration = Duration::from_millis(250);
+const REPORT_OVERHEAD_BYTES: usize = 4 << 10;
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 impl AppState {
     /// Completes a task, either immediately or once there is disk space.
@@ -27,7 +27,7 @@ impl AppState {
         by: LeaseHolder,
         result: Arc<[u8]>,
     ) -> Result<QueueResponse, Error> {
-        let size = u32::try_from(result.len() + REPORT_BYTES).unwrap_or(u32::MAX);
+        let size = u32::try_from(result.len() + REPORT_OVERHEAD_BYTES).unwrap_or(u32::MAX);
         let command = Command::Complete { id, by, result };
         let refusal = match self.execute(command.clone()).await {
             Err(refusal) if is_disk_full(&refusal) => refusal,
@@ -42,9 +42,9 @@ impl AppState {
             let may_pass = |refusal: Refusal| {
                 [code::TIMEOUT, code::TEMPORARILY_UNAVAILABLE, code::ABORT].contains(&refusal.code)
             };
-            tokio::time::sleep(RETRY_EVERY).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
             while shop.execute(command.clone()).await.is_err_and(may_pass) {
-                tokio::time::sleep(RETRY_EVERY).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
             drop(permit);
         });

@@ -40,11 +40,11 @@ impl Settings {
     /// Returns a message naming the variable that is not a number or is too large.
     pub fn read(value: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
         let mut settings = Self::default();
-        let number = |name: &str, most: u64, usual: u64| match value(name) {
+        let number = |name: &str, max: u64, usual: u64| match value(name) {
             None => Ok(usual),
             Some(text) => match text.parse() {
-                Ok(number) if number <= most => Ok(number),
-                _ => Err(format!("{name}={text}: expected a number up to {most}")),
+                Ok(number) if number <= max => Ok(number),
+                _ => Err(format!("{name}={text}: expected a number up to {max}")),
             },
         };
         let short = |name: &str, usual: u32| {

@@ -25,13 +25,13 @@ pub(super) fn task_counts(answer: &QueueResponse) -> Value {
     })
 }
 
-pub(super) async fn stats(State(shop): State<AppState>) -> Result<Json<Value>, Error> {
+pub(super) async fn get_stats(State(shop): State<AppState>) -> Result<Json<Value>, Error> {
     let answer = shop.query(Query::Total).await.map_err(refusal_to_error)?;
     Ok(Json(task_counts(&answer)))
 }
 
 /// Returns this member's view of itself and the group.
-pub(super) async fn status(State(shop): State<AppState>) -> Result<impl IntoResponse, Error> {
+pub(super) async fn get_status(State(shop): State<AppState>) -> Result<impl IntoResponse, Error> {
     let status = shop.node.status().await.ok_or_else(|| {
         let text = "the member has stopped".to_owned();
         Refusal { code: code::TEMPORARILY_UNAVAILABLE, text }
@@ -42,7 +42,7 @@ pub(super) async fn status(State(shop): State<AppState>) -> Result<impl IntoResp
 }
 
 /// Returns metrics in the Prometheus text format.
-pub(super) async fn metrics(State(shop): State<AppState>) -> Result<String, Error> {
+pub(super) async fn get_metrics(State(shop): State<AppState>) -> Result<String, Error> {
     let answer = shop.query(Query::Total).await.map_err(refusal_to_error)?;
     let QueueResponse::Tube(tube) = answer else { return Err(unexpected_response(&answer).into()) };
     // The age needs the current time, and so a log entry. It is omitted while none can be written.

@@ -7,7 +7,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use crate::{Job, Status};
 
 /// Prefix of task ids.
-pub(super) const ID: &str = "task-";
+pub(super) const ID_PREFIX: &str = "task-";
 
 /// Named priorities and their numeric values in other protocols. Lower values are served first.
 const PRIORITIES: [(&str, u32); 3] = [("high", 512), ("normal", 1_024), ("low", 2_048)];
@@ -62,7 +62,7 @@ struct Lease {
 
 /// Returns the task id for a job number.
 pub(super) fn format_task_id(number: u64) -> String {
-    format!("{ID}{number}")
+    format!("{ID_PREFIX}{number}")
 }
 
 /// Converts bytes to JSON. Bodies from other protocols may be arbitrary and become strings, as does

@@ -105,7 +105,7 @@ pub(super) async fn dequeue(
 
 /// A worker's report: a completion, failure or heartbeat.
 #[derive(Debug, Deserialize)]
-pub(super) struct Report {
+pub(super) struct WorkerReport {
     /// The lease token, or the whole lease object as the worker received it.
     #[serde(default)]
     lease: Value,
@@ -119,7 +119,7 @@ pub(super) struct Report {
     error: Value,
 }
 
-impl Report {
+impl WorkerReport {
     fn lease_holder(&self, shop: &AppState) -> Result<LeaseHolder, Error> {
         let lease = if self.lease.is_null() { &self.token } else { &self.lease };
         let token = lease.get("token").unwrap_or(lease);
@@ -134,10 +134,10 @@ impl Report {
     }
 }
 
-pub(super) async fn heartbeat(
+pub(super) async fn handle_heartbeat(
     State(shop): State<AppState>,
     Path(id): Path<String>,
-    Json(report): Json<Report>,
+    Json(report): Json<WorkerReport>,
 ) -> Result<Json<Value>, Error> {
     let touch = Command::Touch { id: parse_task_id(&id)?, by: report.lease_holder(&shop)? };
     match shop.execute(touch).await.map_err(refusal_to_error)? {
@@ -148,10 +148,10 @@ pub(super) async fn heartbeat(
     }
 }
 
-pub(super) async fn complete(
+pub(super) async fn complete_task(
     State(shop): State<AppState>,
     Path(id): Path<String>,
-    Json(report): Json<Report>,
+    Json(report): Json<WorkerReport>,
 ) -> Result<Json<Value>, Error> {
     let (number, by) = (parse_task_id(&id)?, report.lease_holder(&shop)?);
     let result = report.result.as_ref().map_or("null", |result| result.get()).as_bytes().into();
@@ -159,10 +159,10 @@ pub(super) async fn complete(
     Ok(Json(json!({ "taskId": id, "status": task::status_name(Status::Completed) })))
 }
 
-pub(super) async fn fail(
+pub(super) async fn fail_task(
     State(shop): State<AppState>,
     Path(id): Path<String>,
-    Json(report): Json<Report>,
+    Json(report): Json<WorkerReport>,
 ) -> Result<Json<Value>, Error> {
     let (id, by) = (parse_task_id(&id)?, report.lease_holder(&shop)?);
     let error = match report.error {
@@ -184,11 +184,11 @@ pub(super) async fn fail(
     };
     match shop.execute(command).await.map_err(refusal_to_error)? {
         QueueResponse::Failed { status, failures, delay_ms } => {
-            let mut said = json!({ "status": task::status_name(status), "retries": failures });
+            let mut response = json!({ "status": task::status_name(status), "retries": failures });
             if status != Status::Buried {
-                said["nextAttemptAt"] = now_ms().saturating_add(delay_ms).into();
+                response["nextAttemptAt"] = now_ms().saturating_add(delay_ms).into();
             }
-            Ok(Json(said))
+            Ok(Json(response))
         }
         other => Err(unexpected_response(&other).into()),
     }

@@ -32,14 +32,14 @@ impl Queue {
                 self.release(at, who, (*id, *by), *priority, *delay_ms)
             }
             Command::Bury { id, by, priority } => self.bury(who, *id, *by, *priority),
-            Command::Touch { id, by } => self.touch(who, *id, *by),
+            Command::Touch { id, by } => self.renew_lease(who, *id, *by),
             Command::Kick { tube, most } => Ok(self.kick(tube, *most)),
             Command::KickJob { id } => self.kick_job(*id),
             Command::Pause { tube, pause_ms, is_used } => match self.tube_ids.get(&tube[..]) {
                 None if !is_used => Err(Reason::NotFound),
                 _ => {
                     let tube = self.get_or_create_tube(tube);
-                    self.pause(tube, *pause_ms);
+                    self.pause_tube(tube, *pause_ms);
                     Ok(QueueResponse::Done)
                 }
             },
@@ -74,7 +74,7 @@ impl Queue {
             state: self.state_after_delay(delay_ms),
             extras: (more != JobExtras::default()).then(|| Arc::new(more)),
         };
-        self.bytes += job.size();
+        self.bytes += job.size_bytes();
         self.jobs.insert(id, job);
         self.index_and_count(id);
         self.update_tube_stats(tube, |tube| tube.puts += 1);
@@ -95,7 +95,7 @@ impl Queue {
             return Err(Reason::Full);
         }
         if let Some((tube, _)) = pipe
-            && let Some(oldest) = self.first_ready(tube, &[])
+            && let Some(oldest) = self.first_ready_job(tube, &[])
         {
             self.remove(oldest);
         }
@@ -111,15 +111,15 @@ impl Queue {
     }
 
     /// Makes buried jobs ready, or delayed jobs if none are buried.
-    fn kick(&mut self, tube: &str, most: u64) -> QueueResponse {
-        let most = usize::try_from(most.min(KICKED_MAX)).unwrap_or(usize::MAX);
+    fn kick(&mut self, tube: &str, limit: u64) -> QueueResponse {
+        let limit = usize::try_from(limit.min(KICKED_MAX)).unwrap_or(usize::MAX);
         let Some(&tube) = self.tube_ids.get(tube) else { return QueueResponse::Kicked(0) };
         let buried = self.buried.iter_from(&(tube, 0)).take_while(|((of, _), _)| *of == tube);
-        let mut ids: Vec<u64> = buried.map(|(_, id)| *id).take(most).collect();
+        let mut ids: Vec<u64> = buried.map(|(_, id)| *id).take(limit).collect();
         if ids.is_empty() {
             let delayed = self.delayed.iter_from(&(tube, 0, 0)).map(|(it, ())| it);
             let delayed = delayed.take_while(|(of, ..)| *of == tube);
-            ids = delayed.map(|(.., id)| *id).take(most).collect();
+            ids = delayed.map(|(.., id)| *id).take(limit).collect();
         }
         ids.iter().for_each(|id| self.make_ready(*id));
         QueueResponse::Kicked(ids.len() as u64)

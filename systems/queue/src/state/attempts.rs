@@ -14,7 +14,7 @@ use crate::command::{LeaseHolder, QueueResponse, Retry, Status};
 pub const TICKED_MAX: usize = 1_000;
 
 /// Key of the random draws for backoff delays.
-const BACKOFF: u64 = 0x6261_636b_6f66_6600;
+const DOMAIN_BACKOFF: u64 = 0x6261_636b_6f66_6600;
 
 impl Queue {
     pub(super) fn delete(
@@ -56,7 +56,7 @@ impl Queue {
         let Some(job) = self.jobs.get_mut(&id) else { return Err(Reason::NotFound) };
         job.state = place;
         job.extras_mut().result = Arc::clone(result);
-        let (tube, size) = (job.tube, job.size());
+        let (tube, size) = (job.tube, job.size_bytes());
         self.bytes += result.len() as u64;
         self.completed_bytes += size;
         self.index_and_count(id);
@@ -108,7 +108,7 @@ impl Queue {
             job.extras_mut().counts.buries += 1;
         }
         let place = JobState::Buried(self.next_sequence());
-        self.transition(id, place);
+        self.set_job_state(id, place);
         Ok(QueueResponse::Done)
     }
 
@@ -124,7 +124,7 @@ impl Queue {
         while let Some((&(until, tube), ())) = self.pauses.first()
             && until <= self.now_ms
         {
-            self.resume(tube);
+            self.resume_tube(tube);
         }
         for _ in 0..TICKED_MAX {
             let Some((&(due, id), ())) = self.deadlines.first() else { return };
@@ -133,7 +133,7 @@ impl Queue {
             }
             self.deadlines.remove(&(due, id));
             match self.leases.get_mut(&id) {
-                None => self.transition(id, JobState::Ready),
+                None => self.set_job_state(id, JobState::Ready),
                 // Warn the connection, which can still renew the lease.
                 Some(lease) if lease.due_ms < lease.until_ms => {
                     lease.due_ms = lease.until_ms;
@@ -165,7 +165,7 @@ impl Queue {
     ) -> QueueResponse {
         let last = u32::from(!self.is_rule_enabled(Rule::Attempts));
         let Some(job) = self.jobs.get_mut(&id) else { return QueueResponse::Done };
-        let retry = job.retry();
+        let retry = job.retry_policy();
         let more = job.extras_mut();
         error.clone_into(&mut more.error);
         more.counts.failures += 1;
@@ -179,20 +179,20 @@ impl Queue {
             self.remove(id);
             return QueueResponse::Failed { status: Status::Buried, failures, delay_ms: 0 };
         }
-        let delay_ms = delay_ms.unwrap_or_else(|| backoff(at, id, retry, failures));
+        let delay_ms = delay_ms.unwrap_or_else(|| backoff_ms(at, id, retry, failures));
         let (place, status) = match self.state_after_delay(delay_ms) {
             _ if is_dead => (JobState::Buried(self.next_sequence()), Status::Buried),
             JobState::Ready => (JobState::Ready, Status::Ready),
             place => (place, Status::Delayed),
         };
-        self.transition(id, place);
+        self.set_job_state(id, place);
         QueueResponse::Failed { status, failures, delay_ms: if is_dead { 0 } else { delay_ms } }
     }
 }
 
 /// Returns the delay before the next attempt. Full jitter keeps jobs that failed together from
 /// being retried together. Every member draws the same value.
-fn backoff(at: ApplyContext, id: u64, retry: Retry, failures: u32) -> u64 {
-    let most = retry.backoff_max_ms(failures);
-    Random::new(draw_key(BACKOFF, at.index.0, id, 0)).below(most + 1)
+fn backoff_ms(at: ApplyContext, id: u64, retry: Retry, failures: u32) -> u64 {
+    let max = retry.backoff_max_ms(failures);
+    Random::new(draw_key(DOMAIN_BACKOFF, at.index.0, id, 0)).below(max + 1)
 }

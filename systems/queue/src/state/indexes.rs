@@ -12,7 +12,7 @@ pub const COMPLETED_BYTES_MAX: u64 = 64 << 20;
 
 impl Queue {
     /// Moves a job to another state. If that state is reserved, the lease must already exist.
-    pub(super) fn transition(&mut self, id: u64, to: JobState) {
+    pub(super) fn set_job_state(&mut self, id: u64, to: JobState) {
         self.remove_from_index(id);
         if let Some(job) = self.jobs.get_mut(&id) {
             job.state = to;
@@ -96,9 +96,9 @@ impl Queue {
     pub(super) fn remove(&mut self, id: u64) {
         self.remove_from_index(id);
         if let Some(job) = self.jobs.remove(&id) {
-            self.bytes -= job.size();
+            self.bytes -= job.size_bytes();
             if matches!(job.state, JobState::Completed(_)) {
-                self.completed_bytes -= job.size();
+                self.completed_bytes -= job.size_bytes();
             }
             self.update_idle_status(job.tube);
         }

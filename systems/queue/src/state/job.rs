@@ -104,7 +104,7 @@ impl StoredJob {
         Arc::make_mut(self.extras.get_or_insert_default())
     }
 
-    pub(super) fn retry(&self) -> Retry {
+    pub(super) fn retry_policy(&self) -> Retry {
         self.extras.as_ref().map(|more| more.retry).unwrap_or_default()
     }
 
@@ -117,7 +117,7 @@ impl StoredJob {
     }
 
     /// Returns the size of the job's body and result, in bytes.
-    pub(super) fn size(&self) -> u64 {
+    pub(super) fn size_bytes(&self) -> u64 {
         self.body.len() as u64 + self.extras.as_ref().map_or(0, |more| more.result.len() as u64)
     }
 }

@@ -21,7 +21,7 @@ impl Queue {
         let Some(keyed) = keyed.filter(|_| self.is_rule_enabled(Rule::Keys)) else {
             return Ok(None);
         };
-        if keyed.digest == digest(put) { Ok(Some(keyed.id)) } else { Err(Reason::Conflict) }
+        if keyed.digest == hash_job(put) { Ok(Some(keyed.id)) } else { Err(Reason::Conflict) }
     }
 
     /// Records the idempotency key of a new job, if it has one.
@@ -30,7 +30,7 @@ impl Queue {
             return;
         }
         let (key, sequence): (Arc<str>, u64) = (Arc::from(&put.key[..]), self.next_sequence());
-        let keyed = KeyedJob { id, digest: digest(put), sequence, put_ms: self.now_ms };
+        let keyed = KeyedJob { id, digest: hash_job(put), sequence, put_ms: self.now_ms };
         if let Some(before) = self.keys.insert(Arc::clone(&key), keyed) {
             self.key_ages.remove(&before.sequence);
         }
@@ -52,7 +52,7 @@ impl Queue {
 }
 
 /// Hashes a job to detect key reuse. A client that crafts a collision loses only its own job.
-fn digest(put: &Put) -> u64 {
+fn hash_job(put: &Put) -> u64 {
     let names = mix(hash_bytes(put.tube.as_bytes())) ^ hash_bytes(put.kind.as_bytes());
     mix(hash_bytes(&put.body) ^ mix(names))
 }

@@ -28,7 +28,7 @@ impl Queue {
         // Wake the next waiter, in case an earlier wakeup was spurious or its client has
         // disconnected.
         if let Some(job) = self.jobs.get(&id)
-            && self.first_ready(job.tube, &[]).is_some()
+            && self.first_ready_job(job.tube, &[]).is_some()
             && let Some(pipe) = self.tubes.get(&job.tube)
         {
             self.topics.push(tube_topic(&pipe.stats.name));
@@ -36,7 +36,7 @@ impl Queue {
         self.job(id).map_err(Refusal::from)
     }
 
-    /// Returns whether [`Command::Reserve`] would have to wait.
+    /// Returns whether [`Command::Reserve`](crate::Command::Reserve) would have to wait.
     pub(super) fn would_block(&self, who: &Owner, wanted: &Reserve) -> bool {
         self.pick_job(wanted).is_none() && !(wanted.worker.is_none() && self.is_deadline_soon(who))
     }
@@ -46,7 +46,7 @@ impl Queue {
         let tubes = wanted.tubes.iter().filter_map(|name| self.tube_ids.get(&name[..]));
         let is_open = |tube: &&u32| self.tubes.get(*tube).is_some_and(|it| it.paused_until_ms == 0);
         let firsts = tubes.clone().filter(is_open).filter_map(|tube| {
-            let id = self.first_ready(*tube, &wanted.kinds)?;
+            let id = self.first_ready_job(*tube, &wanted.kinds)?;
             Some((self.jobs.get(&id)?.priority, self.rank(id), id))
         });
         let best = firsts.min().map(|(.., id)| id);
@@ -58,7 +58,7 @@ impl Queue {
 
     /// Returns the next ready job in a tube that has one of `kinds`, or any kind if `kinds` is
     /// empty.
-    pub(super) fn first_ready(&self, tube: u32, kinds: &[String]) -> Option<u64> {
+    pub(super) fn first_ready_job(&self, tube: u32, kinds: &[String]) -> Option<u64> {
         let ready = self.ready.iter_from(&(tube, 0, 0)).map(|(it, ())| it);
         let mut ready = ready.take_while(|(of, ..)| *of == tube).map(|(.., rank)| self.rank(*rank));
         if kinds.is_empty() {
@@ -140,7 +140,7 @@ impl Queue {
     }
 
     /// Renews a lease.
-    pub(super) fn touch(
+    pub(super) fn renew_lease(
         &mut self,
         who: &Owner,
         id: u64,

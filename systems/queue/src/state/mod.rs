@@ -83,7 +83,7 @@ pub struct Queue {
 }
 
 /// Returns the topic to wait on for any job in a tube; see
-/// [`Ask::Wait`](squall_replica::StateOperation).
+/// [`StateOperation::Wait`](squall_replica::StateOperation).
 #[must_use]
 pub const fn tube_topic(tube: &str) -> u64 {
     hash_text(tube)
@@ -96,7 +96,7 @@ pub const fn kind_topic(tube: &str, kind: &str) -> u64 {
 }
 
 /// Returns the topic that signals changes to a job. The connection that holds the job also waits on
-/// it, in order to receive [`Answer::DeadlineSoon`].
+/// it, in order to receive [`QueueResponse::DeadlineSoon`].
 #[must_use]
 pub const fn job_topic(id: u64) -> u64 {
     mix(id)

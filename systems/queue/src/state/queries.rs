@@ -14,20 +14,20 @@ const PAGE_BYTES_MAX: usize = 4 << 20;
 
 /// Prefixes of the tube name that change the meaning of [`Query::Reserved`], since that enum cannot
 /// gain variants. No tube name contains a zero byte.
-const PENDING: &str = "\0pending ";
-const READY: &str = "\0ready";
+const PENDING_PREFIX: &str = "\0pending ";
+const READY_PREFIX: &str = "\0ready";
 
 impl Query {
     /// Lists a tube's ready and delayed jobs, oldest first, like [`Query::Reserved`].
     #[must_use]
-    pub fn pending(tube: &str, after: u64, most: u64) -> Self {
-        Self::Reserved { tube: format!("{PENDING}{tube}"), after, most }
+    pub fn pending(tube: &str, after: u64, limit: u64) -> Self {
+        Self::Reserved { tube: format!("{PENDING_PREFIX}{tube}"), after, most: limit }
     }
 
     /// Lists the oldest ready job of all tubes, if there is one.
     #[must_use]
     pub fn oldest_ready() -> Self {
-        Self::Reserved { tube: READY.to_owned(), after: 0, most: 1 }
+        Self::Reserved { tube: READY_PREFIX.to_owned(), after: 0, most: 1 }
     }
 
     /// Returns whether members at feature level 0 lack this query.
@@ -45,7 +45,7 @@ impl Queue {
                 self.job(self.first_job(*tube, *status).ok_or(Reason::NotFound)?)
             }
             Query::Buried { tube, after, most } => Ok(self.list_buried(tube, *after, *most)),
-            Query::Reserved { tube, .. } if tube == READY => {
+            Query::Reserved { tube, .. } if tube == READY_PREFIX => {
                 let mut jobs = self.jobs.iter().filter(|(_, job)| job.state == JobState::Ready);
                 let total = self.total_stats().ready;
                 let oldest = if total == 0 { None } else { jobs.next() };
@@ -53,7 +53,7 @@ impl Queue {
                     oldest.map(|(id, job)| self.describe_job(*id, job)).into_iter().collect();
                 Ok(QueueResponse::Jobs { total, jobs })
             }
-            Query::Reserved { tube, after, most } => Ok(match tube.strip_prefix(PENDING) {
+            Query::Reserved { tube, after, most } => Ok(match tube.strip_prefix(PENDING_PREFIX) {
                 Some(tube) => self.list_pending(tube, *after, *most),
                 None => self.list_reserved(tube, *after, *most),
             }),
@@ -115,7 +115,7 @@ impl Queue {
 
     fn first_job(&self, tube: u32, status: Status) -> Option<u64> {
         match status {
-            Status::Ready => self.first_ready(tube, &[]),
+            Status::Ready => self.first_ready_job(tube, &[]),
             Status::Delayed => {
                 let ((of, _, id), ()) = self.delayed.iter_from(&(tube, 0, 0)).next()?;
                 (*of == tube).then_some(*id)
@@ -128,24 +128,24 @@ impl Queue {
         }
     }
 
-    fn list_buried(&self, tube: &str, after: u64, most: u64) -> QueueResponse {
+    fn list_buried(&self, tube: &str, after: u64, limit: u64) -> QueueResponse {
         let Some(&tube) = self.tube_ids.get(tube) else {
             return QueueResponse::Jobs { total: 0, jobs: Vec::new() };
         };
         let buried = self.buried.iter_from(&(tube, after.saturating_add(1)));
-        let buried = buried.take_while(|((of, _), _)| *of == tube).take(clamp_limit(most));
+        let buried = buried.take_while(|((of, _), _)| *of == tube).take(clamp_limit(limit));
         let jobs = buried.filter_map(|(_, id)| Some(self.describe_job(*id, self.jobs.get(id)?)));
         let total = self.tubes.get(&tube).map_or(0, |pipe| pipe.stats.buried);
         QueueResponse::Jobs { total, jobs: jobs.collect() }
     }
 
-    fn list_reserved(&self, tube: &str, after: u64, most: u64) -> QueueResponse {
+    fn list_reserved(&self, tube: &str, after: u64, limit: u64) -> QueueResponse {
         let Some(of) = self.tube_ids.get(tube) else {
             return QueueResponse::Jobs { total: 0, jobs: Vec::new() };
         };
         let reserved = self.leases.iter_from(&after.saturating_add(1));
         let jobs = reserved.filter_map(|(&id, _)| Some((id, self.jobs.get(&id)?)));
-        let jobs = jobs.filter(|(_, job)| job.tube == *of).take(clamp_limit(most));
+        let jobs = jobs.filter(|(_, job)| job.tube == *of).take(clamp_limit(limit));
         let jobs = jobs.map(|(id, job)| self.describe_job(id, job)).collect();
         QueueResponse::Jobs {
             total: self.tubes.get(of).map_or(0, |pipe| pipe.stats.reserved),
@@ -153,7 +153,7 @@ impl Queue {
         }
     }
 
-    fn list_pending(&self, tube: &str, after: u64, most: u64) -> QueueResponse {
+    fn list_pending(&self, tube: &str, after: u64, limit: u64) -> QueueResponse {
         let of = self.tube_ids.get(tube);
         let figures = of.and_then(|of| self.tubes.get(of)).map(|pipe| &pipe.stats);
         let total = figures.map_or(0, |figures| figures.ready + figures.delayed);
@@ -162,7 +162,7 @@ impl Queue {
         let jobs = self.jobs.iter_from(&after.saturating_add(1));
         let jobs = jobs.filter(|(_, job)| Some(&job.tube) == of && is_pending(job));
         let mut bytes = 0;
-        let jobs = jobs.take(clamp_limit(most.min(total))).take_while(|(_, job)| {
+        let jobs = jobs.take(clamp_limit(limit.min(total))).take_while(|(_, job)| {
             let before = bytes;
             bytes += job.body.len();
             before < PAGE_BYTES_MAX
@@ -185,6 +185,6 @@ impl Queue {
     }
 }
 
-fn clamp_limit(most: u64) -> usize {
-    usize::try_from(most.min(LISTED_MAX)).unwrap_or(usize::MAX)
+fn clamp_limit(limit: u64) -> usize {
+    usize::try_from(limit.min(LISTED_MAX)).unwrap_or(usize::MAX)
 }

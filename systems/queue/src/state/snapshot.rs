@@ -20,10 +20,10 @@ const VERSION: u64 = 1;
 /// The version for a restored queue, in which the offset of its tokens precedes the header.
 const VERSION_WITH_OFFSET: u64 = 2;
 /// Number of rows written or read per batch.
-const ROWS: usize = 64;
+const BATCH_ROWS: usize = 64;
 
 /// Number of cursor bits below the section number.
-const SECTION: u32 = 60;
+const SECTION_SHIFT: u32 = 60;
 const TUBES: u64 = 1;
 const KEYS: u64 = 2;
 const LEASES: u64 = 3;
@@ -41,8 +41,8 @@ struct SnapshotHeader {
 
 record!(SnapshotHeader { last_sequence, last_id, last_tube, now_ms, evicted_stats, disabled_rule });
 
-const fn cursor(section: u64, row: u64) -> u64 {
-    section << SECTION | row
+const fn encode_cursor(section: u64, row: u64) -> u64 {
+    section << SECTION_SHIFT | row
 }
 
 impl Queue {
@@ -68,7 +68,7 @@ impl Queue {
             }
             encode_row(&mut out, &self.snapshot_header());
         }
-        let (section, row) = (TUBES.max(at >> SECTION), at & (cursor(1, 0) - 1));
+        let (section, row) = (TUBES.max(at >> SECTION_SHIFT), at & (encode_cursor(1, 0) - 1));
         if row == 0 {
             let count = match section {
                 TUBES => self.tubes.len(),
@@ -93,8 +93,8 @@ impl Queue {
         };
         sink(&out);
         match next {
-            Some(row) => Some(cursor(section, row)),
-            None => (section < JOBS).then(|| cursor(section + 1, 0)),
+            Some(row) => Some(encode_cursor(section, row)),
+            None => (section < JOBS).then(|| encode_cursor(section + 1, 0)),
         }
     }
 
@@ -117,10 +117,10 @@ impl Queue {
     ) -> Result<Option<u64>, WireError> {
         if at == 0 {
             *self = Self::read_header(from)?;
-            return Ok(Some(cursor(TUBES, from.u64()?)));
+            return Ok(Some(encode_cursor(TUBES, from.u64()?)));
         }
-        let (mut section, mut left) = (at >> SECTION, at & (cursor(1, 0) - 1));
-        for _ in 0..ROWS {
+        let (mut section, mut left) = (at >> SECTION_SHIFT, at & (encode_cursor(1, 0) - 1));
+        for _ in 0..BATCH_ROWS {
             while left == 0 {
                 if section == JOBS {
                     return Ok(None);
@@ -131,7 +131,7 @@ impl Queue {
             self.read_row(section, &from.bytes()?)?;
             left -= 1;
         }
-        Ok(Some(cursor(section, left)))
+        Ok(Some(encode_cursor(section, left)))
     }
 
     fn read_header(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
@@ -185,9 +185,9 @@ impl Queue {
             }
             _ => {
                 let (id, job) = (u64::decode_from(&mut from)?, StoredJob::decode_from(&mut from)?);
-                self.bytes += job.size();
+                self.bytes += job.size_bytes();
                 if matches!(job.state, JobState::Completed(_)) {
-                    self.completed_bytes += job.size();
+                    self.completed_bytes += job.size_bytes();
                 }
                 self.jobs.insert(id, job);
                 self.add_to_index(id);
@@ -203,7 +203,7 @@ fn encode_row(out: &mut Vec<u8>, value: &impl Codec) {
     put_bytes(out, &bytes);
 }
 
-/// Writes up to [`ROWS`] rows, and returns the number of the next row, if any.
+/// Writes up to [`BATCH_ROWS`] rows, and returns the number of the next row, if any.
 fn encode_rows<'m, K: Codec + 'm, V: Codec + 'm>(
     out: &mut Vec<u8>,
     rows: impl Iterator<Item = (&'m K, &'m V)>,
@@ -211,7 +211,7 @@ fn encode_rows<'m, K: Codec + 'm, V: Codec + 'm>(
 ) -> Option<u64> {
     let mut bytes = Vec::new();
     for (count, (key, value)) in rows.enumerate() {
-        if count == ROWS {
+        if count == BATCH_ROWS {
             return Some(number(key, value));
         }
         bytes.clear();

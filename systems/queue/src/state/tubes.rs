@@ -11,7 +11,7 @@ use crate::command::Tube;
 pub const IDLE_TUBES_MAX: usize = 1_000;
 
 /// Jobs with a priority value below this count as urgent.
-const URGENT: u32 = 1_024;
+const URGENT_THRESHOLD: u32 = 1_024;
 
 impl Queue {
     /// Returns the id of a tube, creating the tube if necessary.
@@ -36,7 +36,8 @@ impl Queue {
     /// Adds `by` (1 or -1) to the counters for the job's current state.
     pub(super) fn count_job(&mut self, id: u64, by: i64) {
         let Some(job) = self.jobs.get(&id) else { return };
-        let (place, is_urgent, is_dead) = (job.state, job.priority < URGENT, job.is_dead());
+        let (place, is_urgent, is_dead) =
+            (job.state, job.priority < URGENT_THRESHOLD, job.is_dead());
         let add = |figure: &mut u64| *figure = figure.wrapping_add_signed(by);
         self.update_tube_stats(job.tube, |tube| match place {
             JobState::Ready => {
@@ -90,8 +91,8 @@ impl Queue {
     }
 
     /// Stops handing out a tube's jobs for `pause_ms`.
-    pub(super) fn pause(&mut self, tube: u32, pause_ms: u64) {
-        self.resume(tube);
+    pub(super) fn pause_tube(&mut self, tube: u32, pause_ms: u64) {
+        self.resume_tube(tube);
         let until = self.now_ms.saturating_add(pause_ms.max(1));
         if let Some(pipe) = self.tubes.get_mut(&tube) {
             pipe.paused_until_ms = until;
@@ -103,7 +104,7 @@ impl Queue {
     }
 
     /// Resumes a tube if it is paused.
-    pub(super) fn resume(&mut self, tube: u32) {
+    pub(super) fn resume_tube(&mut self, tube: u32) {
         let Some(pipe) = self.tubes.get_mut(&tube) else { return };
         let until = core::mem::take(&mut pipe.paused_until_ms);
         pipe.stats.pause_ms = 0;

@@ -18,7 +18,7 @@ pub(crate) struct TestQueue {
 }
 
 /// Returns a request that puts a job with default settings in the tube `t`.
-pub(crate) fn put(body: &str) -> Put {
+pub(crate) fn put_request(body: &str) -> Put {
     Put {
         tube: "t".to_owned(),
         priority: 1_024,
@@ -42,12 +42,12 @@ pub(crate) fn owner(client: &str) -> Owner {
     Owner { client: client.to_owned(), first: 1 }
 }
 
-pub(crate) fn reason(refusal: &Refusal) -> Option<Reason> {
+pub(crate) fn refusal_reason(refusal: &Refusal) -> Option<Reason> {
     Reason::from_refusal(refusal)
 }
 
 impl TestQueue {
-    pub(crate) fn next_applied(&mut self) -> ApplyContext {
+    pub(crate) fn next_apply_context(&mut self) -> ApplyContext {
         self.index += 1;
         ApplyContext { index: Index(self.index), time_ms: self.now_ms }
     }
@@ -55,7 +55,7 @@ impl TestQueue {
     /// Applies a command from the connection `who`. Asserts that a refused command leaves the state
     /// unchanged.
     pub(crate) fn apply(&mut self, who: &str, command: Command) -> Result<QueueResponse, Refusal> {
-        let at = self.next_applied();
+        let at = self.next_apply_context();
         // The state includes the time of its last entry, so advance that before taking the digest.
         self.queue.apply(at, &Command::Look(Query::Total))?;
         let before = self.queue.digest();
@@ -104,7 +104,7 @@ impl TestQueue {
         let until = self.now_ms + ms;
         while let Some(deadline) = self.queue.deadline().filter(|it| *it <= until) {
             self.now_ms = self.now_ms.max(deadline);
-            let at = self.next_applied();
+            let at = self.next_apply_context();
             self.queue.tick(at);
         }
         self.now_ms = until;

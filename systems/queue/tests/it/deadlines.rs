@@ -5,13 +5,13 @@ use squall_queue::{
 };
 use squall_replica::State;
 
-use crate::client::{TestQueue, put, reserve_request};
+use crate::client::{TestQueue, put_request, reserve_request};
 
 #[test]
 fn a_delayed_job_is_not_handed_out_early() {
     let mut clock = TestQueue::default();
-    clock.put(Put { delay_ms: 100, ..put("later") });
-    clock.put(put("now"));
+    clock.put(Put { delay_ms: 100, ..put_request("later") });
+    clock.put(put_request("now"));
     assert_eq!(clock.reserve_next_body(), "now");
     clock.advance_time(99);
     assert_eq!(clock.reserve("w"), None);
@@ -22,7 +22,7 @@ fn a_delayed_job_is_not_handed_out_early() {
 #[test]
 fn touch_extends_the_lease() {
     let mut clock = TestQueue::default();
-    clock.put(put("a"));
+    clock.put(put_request("a"));
     let job = clock.reserve("w1").expect("it is ready");
     for _ in 0..5 {
         clock.advance_time(9_999);
@@ -37,7 +37,7 @@ fn touch_extends_the_lease() {
 #[test]
 fn connection_is_warned_before_its_lease_expires() {
     let mut clock = TestQueue::default();
-    let id = clock.put(put("a"));
+    let id = clock.put(put_request("a"));
     let wanted = || Reserve { worker: None, ..reserve_request("") };
     let reserve = || Command::Reserve(wanted());
     assert!(matches!(clock.apply("c", reserve()), Ok(QueueResponse::Job(_))));
@@ -61,6 +61,6 @@ fn reserve_is_too_early_while_no_job_is_ready() {
     let mut clock = TestQueue::default();
     let (who, reserve) = (crate::client::owner("w"), Command::Reserve(reserve_request("w")));
     assert!(clock.queue.is_too_early(&who, &reserve));
-    clock.put(put("a"));
+    clock.put(put_request("a"));
     assert!(!clock.queue.is_too_early(&who, &reserve));
 }

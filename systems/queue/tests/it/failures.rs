@@ -2,14 +2,14 @@
 
 use squall_queue::{Command, Put, QueueResponse, Retry, Status};
 
-use crate::client::{TestQueue, put};
+use crate::client::{TestQueue, put_request};
 
 const RETRY: Retry = Retry { attempts_max: 3, backoff_ms: 100, backoff_max_ms: 300 };
 
 #[test]
 fn job_becomes_a_dead_letter_after_its_last_attempt() {
     let mut clock = TestQueue::default();
-    let id = clock.put(Put { retry: RETRY, ..put("a") });
+    let id = clock.put(Put { retry: RETRY, ..put_request("a") });
     for (attempt, most_ms) in [(1, 200), (2, 300)] {
         let job = clock.reserve("w").expect("it is ready");
         let Ok(QueueResponse::Failed { failures, delay_ms, .. }) = clock.fail(&job) else {
@@ -33,7 +33,7 @@ fn job_becomes_a_dead_letter_after_its_last_attempt() {
 #[test]
 fn job_that_keeps_timing_out_becomes_a_dead_letter() {
     let mut clock = TestQueue::default();
-    let id = clock.put(Put { retry: RETRY, ..put("a") });
+    let id = clock.put(Put { retry: RETRY, ..put_request("a") });
     for _ in 0..3 {
         clock.reserve("w").expect("it is ready");
         clock.advance_time(10_000 + 300);
@@ -48,7 +48,7 @@ fn retry_delays_are_jittered() {
     let mut clock = TestQueue::default();
     let retry = Retry { backoff_ms: 10_000, backoff_max_ms: 60_000, ..RETRY };
     for _ in 0..10 {
-        clock.put(Put { retry, ..put("a") });
+        clock.put(Put { retry, ..put_request("a") });
     }
     let jobs: Vec<_> = (0..10).map(|_| clock.reserve("w").expect("it is ready")).collect();
     let mut delays: Vec<u64> = Vec::new();

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use squall_queue::{Command, LeaseHolder, Put, Query, QueueResponse, Reason, Reserve, Status};
 
-use crate::client::{TestQueue, owner, put, reason, reserve_request};
+use crate::client::{TestQueue, owner, put_request, refusal_reason, reserve_request};
 
 #[test]
 fn a_job_is_handed_to_one_worker_at_a_time() {
     let mut clock = TestQueue::default();
-    let id = clock.put(put("a"));
+    let id = clock.put(put_request("a"));
     let job = clock.reserve("w1").expect("it is ready");
     assert_eq!((job.id, &job.body[..], job.status), (id, &b"a"[..], Status::Reserved));
     assert_eq!(clock.reserve("w2"), None);
@@ -23,22 +23,22 @@ fn a_job_is_handed_to_one_worker_at_a_time() {
 #[test]
 fn worker_with_an_expired_lease_is_refused() {
     let mut clock = TestQueue::default();
-    clock.put(put("a"));
+    clock.put(put_request("a"));
     let late = clock.reserve("w1").expect("it is ready");
     clock.advance_time(10_000);
     let job = clock.reserve("w2").expect("the lease has run out");
     assert!(job.token > late.token);
     let refused = clock.complete(&late).expect_err("it is too late");
-    assert_eq!(reason(&refused), Some(Reason::Stale));
+    assert_eq!(refusal_reason(&refused), Some(Reason::Stale));
     assert_eq!(clock.complete(&job), Ok(QueueResponse::Done));
     let refused = clock.complete(&late).expect_err("it is still too late");
-    assert_eq!(reason(&refused), Some(Reason::Stale));
+    assert_eq!(refusal_reason(&refused), Some(Reason::Stale));
 }
 
 #[test]
 fn closing_a_connection_releases_its_jobs() {
     let mut clock = TestQueue::default();
-    let (a, b) = (clock.put(put("a")), clock.put(put("b")));
+    let (a, b) = (clock.put(put_request("a")), clock.put(put_request("b")));
     let wanted = Reserve { worker: None, ..reserve_request("") };
     let reserve = Command::Reserve(wanted);
     assert!(
@@ -49,7 +49,7 @@ fn closing_a_connection_releases_its_jobs() {
     );
     let delete = Command::Delete { id: a, by: LeaseHolder::Connection };
     let refused = clock.apply("c2", delete.clone()).expect_err("another one has it");
-    assert_eq!(reason(&refused), Some(Reason::NotFound));
+    assert_eq!(refusal_reason(&refused), Some(Reason::NotFound));
     let at = squall_replica::ApplyContext { index: squall_raft::Index(99), time_ms: 0 };
     squall_replica::State::left(&mut clock.queue, at, &owner("c1"));
     assert!(matches!(clock.apply("c2", reserve), Ok(QueueResponse::Job(job)) if job.id == a));
@@ -60,12 +60,12 @@ fn closing_a_connection_releases_its_jobs() {
 #[test]
 fn idempotency_key_deduplicates_puts() {
     let mut clock = TestQueue::default();
-    let keyed = |body: &str| Put { key: "k".to_owned(), ..put(body) };
+    let keyed = |body: &str| Put { key: "k".to_owned(), ..put_request(body) };
     let id = clock.put(keyed("a"));
     let again = clock.apply("p", Command::Put(Box::new(keyed("a"))));
     assert_eq!(again, Ok(QueueResponse::Put { id, is_repeated: true }));
     let other = clock.apply("p", Command::Put(Box::new(keyed("b"))));
-    assert_eq!(reason(&other.expect_err("another body")), Some(Reason::Conflict));
+    assert_eq!(refusal_reason(&other.expect_err("another body")), Some(Reason::Conflict));
     let job = clock.reserve("w").expect("it is ready");
     assert_eq!(clock.complete(&job), Ok(QueueResponse::Done));
     let again = clock.apply("p", Command::Put(Box::new(keyed("a"))));
@@ -81,11 +81,11 @@ fn idempotency_key_deduplicates_puts() {
 #[test]
 fn full_queue_refuses_new_jobs_and_keeps_existing_ones() {
     let mut clock = TestQueue::default();
-    let small = |body: &str| Put { waiting_max: 2, ..put(body) };
+    let small = |body: &str| Put { waiting_max: 2, ..put_request(body) };
     clock.put(small("a"));
     clock.put(Put { delay_ms: 5, ..small("b") });
     let refused = clock.apply("p", Command::Put(Box::new(small("c")))).expect_err("it is full");
-    assert_eq!(reason(&refused), Some(Reason::Full));
+    assert_eq!(refusal_reason(&refused), Some(Reason::Full));
     assert_eq!(clock.reserve_next_body(), "a");
     clock.put(small("c"));
     clock.advance_time(5);
@@ -93,15 +93,15 @@ fn full_queue_refuses_new_jobs_and_keeps_existing_ones() {
         (clock.reserve_next_body(), clock.reserve_next_body()),
         ("b".to_owned(), "c".to_owned())
     );
-    let large = Put { bytes_max: 3, ..put("d") };
+    let large = Put { bytes_max: 3, ..put_request("d") };
     let refused = clock.apply("p", Command::Put(Box::new(large))).expect_err("3 bytes are there");
-    assert_eq!(reason(&refused), Some(Reason::Full));
+    assert_eq!(refusal_reason(&refused), Some(Reason::Full));
 }
 
 #[test]
 fn job_can_be_buried_inspected_and_kicked() {
     let mut clock = TestQueue::default();
-    clock.put(put("a"));
+    clock.put(put_request("a"));
     let job = clock.reserve("w").expect("it is ready");
     let (id, by) = (job.id, LeaseHolder::Token(job.token));
     assert_eq!(clock.apply("w", Command::Bury { id, by, priority: 3 }), Ok(QueueResponse::Done));
@@ -123,7 +123,7 @@ fn job_can_be_buried_inspected_and_kicked() {
 #[test]
 fn worker_gets_only_the_requested_job_kinds() {
     let mut clock = TestQueue::default();
-    let of = |kind: &str| Put { kind: kind.to_owned(), ..put(kind) };
+    let of = |kind: &str| Put { kind: kind.to_owned(), ..put_request(kind) };
     clock.put(of("email"));
     clock.put(of("image"));
     clock.put(of("report"));
@@ -144,9 +144,9 @@ fn worker_gets_only_the_requested_job_kinds() {
 fn stats_count_jobs_by_status() {
     let mut clock = TestQueue::default();
     for body in ["a", "b", "c", "d"] {
-        clock.put(put(body));
+        clock.put(put_request(body));
     }
-    clock.put(Put { delay_ms: 7, priority: 1, ..put("e") });
+    clock.put(Put { delay_ms: 7, priority: 1, ..put_request("e") });
     let (a, b) = (clock.reserve("w").expect("ready"), clock.reserve("w").expect("ready"));
     assert_eq!(clock.complete(&a), Ok(QueueResponse::Done));
     let (id, by) = (b.id, LeaseHolder::Anyone);

@@ -7,7 +7,7 @@ use squall_node::{Bytes, Wire};
 use squall_queue::{Command, LeaseHolder, Put, Query, Queue, QueueResponse, Retry, Status};
 use squall_replica::{SnapshotSource, State};
 
-use crate::client::{TestQueue, put, reserve_request};
+use crate::client::{TestQueue, put_request, reserve_request};
 
 /// Returns a copy of `queue`, restored from a snapshot.
 fn snapshot_round_trip(queue: &Queue) -> Queue {
@@ -30,7 +30,7 @@ fn any_command() -> impl Strategy<Value = Command> {
         move |(tube, priority, delay_ms, key)| {
             let key = if key == 0 { String::new() } else { key.to_string() };
             let lease_ms = 5 + u64::from(priority) * 700;
-            let put = Put { tube, priority, delay_ms, lease_ms, key, retry, ..put("x") };
+            let put = Put { tube, priority, delay_ms, lease_ms, key, retry, ..put_request("x") };
             Command::Put(Box::new(put))
         },
     );
@@ -69,8 +69,8 @@ fn empty_queue_survives_a_snapshot() {
 fn tokens_after_a_restore_exceed_the_time_and_stay_exact_in_json() {
     for unix_us in [1_800_000_000_000_000, u64::MAX] {
         let mut clock = TestQueue::default();
-        clock.put(put("x"));
-        let at = clock.next_applied();
+        clock.put(put_request("x"));
+        let at = clock.next_apply_context();
         clock.queue.resume(at, unix_us);
         // A second restore, on a machine whose clock is behind.
         clock.queue.resume(at, 5);
@@ -145,7 +145,7 @@ fn view_is_unaffected_by_later_commands() {
             .queue
             .apply(
                 squall_replica::ApplyContext { index: squall_raft::Index(1), time_ms: 0 },
-                &Command::Put(Box::new(put("a"))),
+                &Command::Put(Box::new(put_request("a"))),
             )
             .expect("it is put");
     }

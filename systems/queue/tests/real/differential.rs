@@ -44,7 +44,7 @@ fn responses_match_beanstalkd() {
             let mut answers = [0, 1].map(|server| {
                 let text = jobs.substitute_ids(&request, server);
                 let mut answer = clients[at][server].call(text.as_bytes());
-                if request == NO_END {
+                if request == UNTERMINATED_BODY {
                     answer += &clients[at][server].read_reply();
                 }
                 answer
@@ -93,21 +93,23 @@ fn random_request(random: &mut Random, tubes: &[String], jobs: u64) -> String {
         28 => format!("stats-tube {tube}"),
         29 => "list-tubes-watched".to_owned(),
         30 => "list-tubes".to_owned(),
-        _ => WRONG[usize::try_from(random.below(WRONG.len() as u64)).expect("few")].to_owned(),
+        _ => MALFORMED_REQUESTS
+            [usize::try_from(random.below(MALFORMED_REQUESTS.len() as u64)).expect("few")]
+        .to_owned(),
     }
 }
 
 /// A job body without its terminator. The rest is parsed as a request, so there are two responses.
-const NO_END: &str = "put 1 0 10 2\r\nabcdlist-tube-used";
+const UNTERMINATED_BODY: &str = "put 1 0 10 2\r\nabcdlist-tube-used";
 
 /// Malformed and borderline requests.
-const WRONG: &[&str] = &[
+const MALFORMED_REQUESTS: &[&str] = &[
     "",
     "PUT 1 0 10 3",
     "put 1 0 10",
     "put -1 0 10 1",
     "put 4294967296 0 10 1",
-    NO_END,
+    UNTERMINATED_BODY,
     "put  1  0 10 1\r\na",
     "kick x",
     "kick 0 x",

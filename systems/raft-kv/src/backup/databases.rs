@@ -9,7 +9,10 @@ pub(super) const DATABASE_MAX: u8 = 15;
 const NEEDS_UPGRADE: &str = "available once all members run the current version";
 
 /// Selects a database, and returns its number of keys, or `None` if the store does not have it.
-pub(super) fn select(client: &mut Client, database: u8) -> Result<Option<i64>, AttemptError> {
+pub(super) fn select_database(
+    client: &mut Client,
+    database: u8,
+) -> Result<Option<i64>, AttemptError> {
     let is_absent = |text: &str| database > 0 && text.contains(NEEDS_UPGRADE);
     match client.call(&[b"SELECT", database.to_string().as_bytes()])? {
         RedisReply::Text(_) => {}

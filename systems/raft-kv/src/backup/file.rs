@@ -17,7 +17,7 @@ use super::stream::Validator;
 use crate::client::write_request;
 
 /// Prefix of the argument of the final `ECHO` command.
-const END: &str = "squall: the end of a backup, keys:";
+const END_PREFIX: &str = "squall: the end of a backup, keys:";
 /// Maximum number of elements in one command. `COMMAND_BYTES` limits its size, unless a single
 /// element is larger.
 const ELEMENTS_MAX: usize = 512;
@@ -81,7 +81,7 @@ pub(super) fn write_select(out: &mut impl Write, database: u8) -> io::Result<()>
 }
 
 pub(super) fn write_end(out: &mut impl Write, keys: u64) -> io::Result<()> {
-    write_request(out, &[b"ECHO", format!("{END} {keys}").as_bytes()])
+    write_request(out, &[b"ECHO", format!("{END_PREFIX} {keys}").as_bytes()])
 }
 
 /// Reads and validates a backup.
@@ -117,12 +117,12 @@ impl<'f> Reader<'f> {
     pub(super) fn next_key(&mut self) -> io::Result<Option<Vec<CommandSpec>>> {
         let mut first = self.read_command()?;
         if first[0] == b"SELECT" {
-            self.select(&first)?;
+            self.select_database(&first)?;
             first = self.read_command()?;
         }
         let words: Vec<&[u8]> = first.iter().map(Vec::as_slice).collect();
         let key = match words[..] {
-            [b"ECHO", end] if end.starts_with(END.as_bytes()) => {
+            [b"ECHO", end] if end.starts_with(END_PREFIX.as_bytes()) => {
                 return self.check_end_marker(end).map(|()| None);
             }
             [b"DEL", key] | [b"SET", key, _] => key.to_vec(),
@@ -134,7 +134,7 @@ impl<'f> Reader<'f> {
         while commands[0][0] == b"DEL" {
             let next = self.read_command()?;
             if commands.len() == 1 && next[0] == b"XADD" {
-                return self.stream(commands, next, &key).map(Some);
+                return self.read_stream(commands, next, &key).map(Some);
             }
             if !continues_collection(&next, &key, commands.get(1).map(|it| &it[0][..])) {
                 if commands.len() == 1 {
@@ -148,7 +148,7 @@ impl<'f> Reader<'f> {
         Ok(Some(commands))
     }
 
-    fn select(&mut self, command: &CommandSpec) -> io::Result<()> {
+    fn select_database(&mut self, command: &CommandSpec) -> io::Result<()> {
         let [_, number] = &command[..] else { return Err(self.unexpected_command_error(command)) };
         let end = if self.keys.len() == 0 { DATABASE_MAX + 1 } else { self.database };
         let database = crate::store::parse_i64(number).and_then(|it| u8::try_from(it).ok());
@@ -159,7 +159,7 @@ impl<'f> Reader<'f> {
     }
 
     /// Appends the commands of the stream at `key`, of which `next` is the first.
-    fn stream(
+    fn read_stream(
         &mut self,
         mut commands: Vec<CommandSpec>,
         mut next: CommandSpec,
@@ -178,7 +178,7 @@ impl<'f> Reader<'f> {
     }
 
     fn check_end_marker(&mut self, end: &[u8]) -> io::Result<()> {
-        let declared = String::from_utf8_lossy(&end[END.len()..]).trim().parse::<u64>();
+        let declared = String::from_utf8_lossy(&end[END_PREFIX.len()..]).trim().parse::<u64>();
         let (declared, found) =
             (declared.map_err(|_| self.corruption_error("bad key count"))?, self.keys.len());
         // Older versions may have written keys that they did not count.

@@ -2,13 +2,13 @@
 
 use std::io::{self, Read};
 
-use super::databases::select;
+use super::databases::select_database;
 use super::file::{CommandSpec, Reader};
 use super::target::{AttemptError, RetryTimer, Target};
 use crate::client::{Client, RedisReply};
 
 /// Maximum number of commands sent before their replies are read.
-const BATCH: usize = 256;
+const BATCH_COMMANDS: usize = 256;
 const BATCH_BYTES: usize = 1 << 20;
 
 impl Target {
@@ -30,7 +30,7 @@ impl Target {
             }
             bytes += key.iter().map(command_size).sum::<usize>();
             keys.push(key);
-            if keys.len() >= BATCH || bytes >= BATCH_BYTES {
+            if keys.len() >= BATCH_COMMANDS || bytes >= BATCH_BYTES {
                 self.write_keys(&mut client, database, std::mem::take(&mut keys))?;
                 bytes = 0;
             }
@@ -67,7 +67,7 @@ impl Target {
     fn connect_to_database(&mut self, database: u8) -> Result<Client, AttemptError> {
         let (mut client, shards) = self.connect_any()?;
         let is_cluster = shards.iter().any(|shard| shard.is_cluster);
-        if database > 0 && (is_cluster || select(&mut client, database)?.is_none()) {
+        if database > 0 && (is_cluster || select_database(&mut client, database)?.is_none()) {
             let text = format!(
                 "the backup has keys in database {database}, which this store lacks; a cluster, or \
                  a store with members of older versions, has only database 0"
@@ -91,7 +91,7 @@ fn try_write_keys(
     while commands.peek().is_some() {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         while let Some((key, command)) =
-            commands.next_if(|_| batch.len() < BATCH && bytes < BATCH_BYTES)
+            commands.next_if(|_| batch.len() < BATCH_COMMANDS && bytes < BATCH_BYTES)
         {
             if !has_failed[key] {
                 bytes += command_size(command);

@@ -3,23 +3,23 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
-use super::databases::{DATABASE_MAX, select};
+use super::databases::{DATABASE_MAX, select_database};
 use super::file::{self, KeySet};
 use super::stream;
-use super::target::{Address, AttemptError, RetryTimer, Shard, Target, shards};
+use super::target::{Address, AttemptError, RetryTimer, Shard, Target, query_shards};
 use crate::client::{Client, RedisReply};
 use crate::slots::slot;
 
 /// Maximum number of keys read in one pipeline.
-const BATCH: usize = 256;
+const BATCH_KEYS: usize = 256;
 /// Maximum number of attempts to read a key that keeps changing.
 const TRIES_MAX: usize = 100;
 /// Maximum number of times a paged collection is read to obtain two identical results.
 const LARGE_TRIES_MAX: usize = 10;
 /// Elements per reply of a large collection. It is halved while replies are too long.
-const PAGE: usize = 8_192;
+const PAGE_SIZE: usize = 8_192;
 /// Part of a member's error for a reply that exceeds its size limit.
-pub(super) const TOO_LONG: &str = "would be too long";
+pub(super) const TOO_LONG_ERROR: &str = "would be too long";
 
 /// How to read and restore one type of value.
 struct ValueType {
@@ -74,11 +74,11 @@ impl Target {
             database: DATABASE_MAX,
             selected: 0,
             done,
-            batch: BATCH,
+            batch: BATCH_KEYS,
             retries,
         };
         loop {
-            let step = self.shards().and_then(|shards| {
+            let step = self.discover_shards().and_then(|shards| {
                 let Some(next) = shards.iter().find(|it| !backup.done.contains(&it.first)) else {
                     return Ok(false);
                 };
@@ -102,16 +102,16 @@ impl Backup<'_> {
     /// reported itself as leader throughout, since other members learn of a new leader later.
     fn save_member(&mut self, target: &Target, member: &Address) -> Result<(), AttemptError> {
         let mut client = target.connect(member)?;
-        let mut led = shards(&mut client, member)?;
+        let mut led = query_shards(&mut client, member)?;
         led.retain(|shard| shard.leader == *member && !self.done.contains(&shard.first));
         if led.is_empty() {
-            return Err(leader_changed());
+            return Err(leader_changed_error());
         }
         if led.iter().any(|shard| shard.is_cluster) {
             self.database = 0;
         }
         while self.database > 0 {
-            match select(&mut client, self.database)? {
+            match select_database(&mut client, self.database)? {
                 // The keys that were written before a retry prove that the database exists.
                 None if self.selected == self.database => {
                     return Err(AttemptError::Transient(format!(
@@ -124,7 +124,7 @@ impl Backup<'_> {
             }
             self.database -= 1;
             if self.database == 0 {
-                select(&mut client, 0)?;
+                select_database(&mut client, 0)?;
             }
         }
         self.save_database(&mut client, member, &mut led)?;
@@ -143,10 +143,10 @@ impl Backup<'_> {
         loop {
             let (next, mut keys) =
                 parse_scan_page(client.call(&[b"SCAN", &cursor, b"COUNT", b"256"])?)?;
-            let now = shards(client, member)?;
+            let now = query_shards(client, member)?;
             led.retain(|shard| now.contains(shard));
             if led.is_empty() {
-                return Err(leader_changed());
+                return Err(leader_changed_error());
             }
             let has = |shard: &Shard, key: &[u8]| (shard.first..=shard.last).contains(&slot(key));
             keys.retain(|key| {
@@ -154,8 +154,8 @@ impl Backup<'_> {
             });
             for keys in keys.chunks(self.batch) {
                 let saved = self.save_keys(client, keys.to_vec());
-                self.batch =
-                    if saved.is_ok() { self.batch + 1 } else { self.batch / 2 }.clamp(1, BATCH);
+                self.batch = if saved.is_ok() { self.batch + 1 } else { self.batch / 2 }
+                    .clamp(1, BATCH_KEYS);
                 saved?;
             }
             if next == b"0" {
@@ -179,7 +179,7 @@ impl Backup<'_> {
             for (key, name) in keys.iter().zip(&types) {
                 if !matches!(name, RedisReply::Text(name) if name == "stream") {
                     others.push((key, parse_value_type(name)?));
-                } else if let Some(stream) = stream::read(client, key)? {
+                } else if let Some(stream) = stream::fetch_stream(client, key)? {
                     self.write(key, |mut out| stream.write(&mut out, key))?;
                 } else {
                     again.push(key.clone());
@@ -226,7 +226,9 @@ impl Backup<'_> {
             }
         };
         let mut elements = match value {
-            RedisReply::Error(text) if text.contains(TOO_LONG) => read_large(client, key, kind)?,
+            RedisReply::Error(text) if text.contains(TOO_LONG_ERROR) => {
+                read_large_collection(client, key, kind)?
+            }
             value => parse_elements(value)?,
         };
         if elements.is_empty() {
@@ -260,7 +262,7 @@ impl Backup<'_> {
 }
 
 /// Reads a collection in pages until two reads agree, so that the result is a consistent snapshot.
-fn read_large(
+fn read_large_collection(
     client: &mut Client,
     key: &[u8],
     kind: &ValueType,
@@ -281,7 +283,7 @@ fn read_pages(
     key: &[u8],
     kind: &ValueType,
 ) -> Result<Vec<Vec<u8>>, AttemptError> {
-    let (mut all, mut cursor, mut count) = (Vec::new(), b"0".to_vec(), PAGE);
+    let (mut all, mut cursor, mut count) = (Vec::new(), b"0".to_vec(), PAGE_SIZE);
     loop {
         let [first, last, size] =
             [all.len(), all.len() + count - 1, count].map(|it| it.to_string());
@@ -292,7 +294,7 @@ fn read_pages(
             None => client.call(&[b"LRANGE", key, first.as_bytes(), last.as_bytes()])?,
         };
         let (found, is_last) = match reply {
-            RedisReply::Error(text) if text.contains(TOO_LONG) && count > 1 => {
+            RedisReply::Error(text) if text.contains(TOO_LONG_ERROR) && count > 1 => {
                 count /= 2;
                 continue;
             }
@@ -344,7 +346,7 @@ fn parse_scan_page(answer: RedisReply) -> Result<(Vec<u8>, Vec<Vec<u8>>), Attemp
     }
 }
 
-fn leader_changed() -> AttemptError {
+fn leader_changed_error() -> AttemptError {
     AttemptError::Transient("the leader has changed".to_owned())
 }
 

@@ -13,16 +13,16 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use squall_replica::groups::SLOTS;
 
-use super::databases::{DATABASE_MAX, select};
+use super::databases::{DATABASE_MAX, select_database};
 use crate::client::{Client, RedisReply};
 
 /// Timeout of one request. It is longer than the member's own request timeout.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// An operation fails after this long without progress.
-const STALLED_MAX: Duration = Duration::from_secs(60);
-const RETRY_AFTER: Duration = Duration::from_millis(200);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Prefixes of the errors after which a retry may succeed.
-const TRANSIENT: [&str; 5] = ["CLUSTERDOWN", "UNKNOWN", "MOVED", "TRYAGAIN", "LOADING"];
+const TRANSIENT_ERRORS: [&str; 5] = ["CLUSTERDOWN", "UNKNOWN", "MOVED", "TRYAGAIN", "LOADING"];
 
 /// A host and port. Host names are resolved again for each connection.
 pub(super) type Address = (String, u16);
@@ -87,7 +87,7 @@ impl AttemptError {
     /// Classifies an unexpected reply.
     pub(super) fn from_reply(answer: &RedisReply) -> Self {
         match answer {
-            RedisReply::Error(text) if TRANSIENT.iter().any(|it| text.starts_with(it)) => {
+            RedisReply::Error(text) if TRANSIENT_ERRORS.iter().any(|it| text.starts_with(it)) => {
                 Self::Transient(text.clone())
             }
             RedisReply::Error(text) => Self::fatal(text),
@@ -104,7 +104,7 @@ impl AttemptError {
     }
 }
 
-/// Paces retries, and gives up after [`STALLED_MAX`] without progress.
+/// Paces retries, and gives up after [`STALL_TIMEOUT`] without progress.
 pub(super) struct RetryTimer {
     last_progress: Instant,
 }
@@ -122,12 +122,12 @@ impl RetryTimer {
     /// Waits before the next attempt, or returns the error that ends the operation.
     pub(super) fn wait_or_fail(&self, failed: AttemptError) -> io::Result<()> {
         match failed {
-            AttemptError::Transient(_) if self.last_progress.elapsed() < STALLED_MAX => {
-                thread::sleep(RETRY_AFTER);
+            AttemptError::Transient(_) if self.last_progress.elapsed() < STALL_TIMEOUT => {
+                thread::sleep(RETRY_DELAY);
                 Ok(())
             }
             AttemptError::Transient(why) => {
-                let seconds = STALLED_MAX.as_secs();
+                let seconds = STALL_TIMEOUT.as_secs();
                 Err(io::Error::other(format!("no progress for {seconds} s; last error: {why}")))
             }
             AttemptError::Fatal(error) => Err(error),
@@ -194,18 +194,18 @@ impl Target {
         self.connect_first()?;
         let retries = RetryTimer::new();
         loop {
-            match self.try_count() {
+            match self.try_count_keys() {
                 Ok(count) => return Ok(count),
                 Err(failed) => retries.wait_or_fail(failed)?,
             }
         }
     }
 
-    fn try_count(&mut self) -> Result<i64, AttemptError> {
-        let shards = self.shards()?;
+    fn try_count_keys(&mut self) -> Result<i64, AttemptError> {
+        let shards = self.discover_shards()?;
         if let [Shard { is_cluster: false, leader, .. }] = &shards[..] {
             let mut client = self.connect(leader)?;
-            let size = |database| Ok(select(&mut client, database)?.unwrap_or(0));
+            let size = |database| Ok(select_database(&mut client, database)?.unwrap_or(0));
             return (0..=DATABASE_MAX)
                 .map(size)
                 .sum::<Result<_, AttemptError>>()
@@ -251,7 +251,7 @@ impl Target {
     pub(super) fn connect_any(&mut self) -> Result<(Client, Vec<Shard>), AttemptError> {
         let member = self.members[0].clone();
         let found = self.connect(&member).and_then(|mut client| {
-            let shards = shards(&mut client, &member)?;
+            let shards = query_shards(&mut client, &member)?;
             Ok((client, shards))
         });
         for shard in found.iter().flat_map(|(_, shards)| shards) {
@@ -266,7 +266,7 @@ impl Target {
     }
 
     /// Returns all groups of the store, or fails if any group has no leader.
-    pub(super) fn shards(&mut self) -> Result<Vec<Shard>, AttemptError> {
+    pub(super) fn discover_shards(&mut self) -> Result<Vec<Shard>, AttemptError> {
         let (_, shards) = self.connect_any()?;
         let slots: u32 = shards.iter().map(|it| u32::from(it.last - it.first) + 1).sum();
         if slots == u32::from(SLOTS) {
@@ -285,7 +285,7 @@ fn resolve(member: &Address) -> io::Result<SocketAddr> {
 
 /// Returns the groups and their leaders, as seen by the member at `at`. A non-clustered server
 /// leads all slots.
-pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, AttemptError> {
+pub(super) fn query_shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, AttemptError> {
     let slots = match client.call(&[b"CLUSTER", b"SLOTS"])? {
         RedisReply::List(slots) => slots,
         RedisReply::Error(text) if text.contains("cluster support disabled") => {

@@ -29,10 +29,10 @@ const LIMITS: Limits = Limits { body_bytes: VALUE_BYTES_MAX };
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     clients: CLIENTS,
-    ..Descriptor::new("raft-kv", "a key-value store for Redis clients", DOORS, serve)
+    ..Descriptor::new("raft-kv", "a key-value store for Redis clients", ENDPOINTS, serve)
 };
 
-const DOORS: &[Endpoint] =
+const ENDPOINTS: &[Endpoint] =
     &[Endpoint::redis(7_001, "redis-cli -p "), Endpoint::http(3_101).optional()];
 
 /// The clients of a key-value store.

@@ -11,7 +11,7 @@ use squall_cluster::{Request, RequestOutcome};
 
 /// The prefix of the keys that the background load writes. The load deletes these keys when it
 /// starts, so the prefix is one that applications are unlikely to use.
-pub(super) const LOAD_KEYS: &str = "squall-load";
+pub(super) const LOAD_KEY_PREFIX: &str = "squall-load";
 
 /// A request for a single key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ impl KeyRequest {
             ("peek", _) => Err("expected a key and a node, as in: peek x at n1".to_owned()),
             ("get", _) => Err("expected a key and a node, as in: get x at n1".to_owned()),
             // Writing to these keys would make the load read values that it never wrote.
-            (_, [key, ..]) if key.starts_with(LOAD_KEYS) => {
+            (_, [key, ..]) if key.starts_with(LOAD_KEY_PREFIX) => {
                 Err(format!("{key} is reserved for the background load; choose another key"))
             }
             (_, [key, value @ ..]) if !value.is_empty() => {

@@ -10,16 +10,16 @@ pub(crate) struct KeyPositions {
     pub(crate) first: i64,
     pub(crate) last: i64,
     pub(crate) step: i64,
-    movable: Option<Movable>,
+    movable: Option<MovableKeys>,
 }
 
 /// Further keys, whose positions depend on the arguments.
 #[derive(Clone, Copy)]
-enum Movable {
+enum MovableKeys {
     /// The word at this position is the number of keys that follow it.
     Counted(usize),
     /// The function returns the keys' range among the arguments.
-    Found(fn(Args<'_>) -> Range<usize>),
+    Computed(fn(Args<'_>) -> Range<usize>),
 }
 
 impl KeyPositions {
@@ -28,7 +28,7 @@ impl KeyPositions {
     pub(crate) const TWO: Self = Self::range(1, 2, 1);
     pub(crate) const SECOND: Self = Self::range(2, 2, 1);
     pub(crate) const ALL: Self = Self::range(1, -1, 1);
-    pub(crate) const BUT_LAST: Self = Self::range(1, -2, 1);
+    pub(crate) const ALL_BUT_LAST: Self = Self::range(1, -2, 1);
     pub(crate) const PAIRS: Self = Self::range(1, -1, 2);
     pub(crate) const FROM_SECOND: Self = Self::range(2, -1, 1);
 
@@ -36,12 +36,12 @@ impl KeyPositions {
         Self { first, last, step, movable: None }
     }
 
-    pub(crate) const fn found_by(find: fn(Args<'_>) -> Range<usize>) -> Self {
-        Self { movable: Some(Movable::Found(find)), ..Self::NONE }
+    pub(crate) const fn from_fn(find: fn(Args<'_>) -> Range<usize>) -> Self {
+        Self { movable: Some(MovableKeys::Computed(find)), ..Self::NONE }
     }
 
-    pub(super) const fn and_counted(self, position: usize) -> Self {
-        Self { movable: Some(Movable::Counted(position)), ..self }
+    pub(super) const fn with_counted_keys(self, position: usize) -> Self {
+        Self { movable: Some(MovableKeys::Counted(position)), ..self }
     }
 
     pub(crate) const fn is_movable(self) -> bool {
@@ -66,12 +66,12 @@ pub fn command_keys(words: &[Vec<u8>]) -> Vec<&[u8]> {
         );
     }
     match spec.movable {
-        Some(Movable::Counted(position)) => {
+        Some(MovableKeys::Counted(position)) => {
             if let Some([count, rest @ ..]) = words.get(position..) {
                 keys.extend(rest.iter().take(String::from_utf8_lossy(count).parse().unwrap_or(0)));
             }
         }
-        Some(Movable::Found(find)) => keys.extend(&args[find(args)]),
+        Some(MovableKeys::Computed(find)) => keys.extend(&args[find(args)]),
         None => {}
     }
     keys.into_iter().map(Vec::as_slice).collect()

@@ -14,8 +14,8 @@ use squall_node::{Refusal, hash_bytes};
 pub(crate) use self::keys::KeyPositions;
 pub use self::keys::command_keys;
 pub(crate) use self::request::{
-    Context, Parsed, Request, SYNTAX, parse_integer, unix_ms, with_seed, with_seed_and_protocol,
-    with_time, wrong_arity,
+    Context, ParseResult, Request, SYNTAX_ERROR, arity_error, call_with_seed,
+    call_with_seed_and_protocol, call_with_time, parse_integer, unix_ms,
 };
 use crate::operations::Reply;
 use crate::store::{self, Database, Store};
@@ -23,14 +23,14 @@ use crate::store::{self, Database, Store};
 /// The arguments of a call, excluding its name.
 pub(crate) type Args<'a> = &'a [Vec<u8>];
 
-type ParseFn = fn(&Request<'_>) -> Parsed;
+type ParseFn = fn(&Request<'_>) -> ParseResult;
 type QueryFn = fn(&Database, &str, Args<'_>) -> Result<Reply, Refusal>;
 type UpdateFn<T> = fn(&mut T, &str, Args<'_>) -> Result<Reply, Refusal>;
-type BlockingFn = fn(&str, Args<'_>) -> Result<Option<Blocking>, Refusal>;
+type BlockingFn = fn(&str, Args<'_>) -> Result<Option<BlockCondition>, Refusal>;
 
 /// The condition that a blocking command waits for.
 #[derive(Clone, Debug)]
-pub(crate) struct Blocking {
+pub(crate) struct BlockCondition {
     pub(crate) topics: Vec<u64>,
     pub(crate) timeout_ms: u64,
 }
@@ -70,7 +70,7 @@ pub(crate) struct CommandSpec {
 
 impl CommandSpec {
     /// Declares a typed read of one key.
-    pub(crate) const fn read(name: &'static str, arity: i64, parse: ParseFn) -> Self {
+    pub(crate) const fn typed_read(name: &'static str, arity: i64, parse: ParseFn) -> Self {
         Self {
             name,
             arity,
@@ -87,15 +87,15 @@ impl CommandSpec {
     }
 
     /// Declares a typed write to one key.
-    pub(crate) const fn write(name: &'static str, arity: i64, parse: ParseFn) -> Self {
-        Self { is_write: true, ..Self::read(name, arity, parse) }
+    pub(crate) const fn typed_write(name: &'static str, arity: i64, parse: ParseFn) -> Self {
+        Self { is_write: true, ..Self::typed_read(name, arity, parse) }
     }
 
     /// Declares a call that reads one key.
     pub(crate) const fn query(name: &'static str, arity: i64, query: QueryFn) -> Self {
         Self {
             handler: Handler::Query(query),
-            ..Self::read(name, arity, |request| Ok(request.call([])))
+            ..Self::typed_read(name, arity, |request| Ok(request.to_call([])))
         }
     }
 
@@ -103,13 +103,13 @@ impl CommandSpec {
     pub(crate) const fn update(name: &'static str, arity: i64, update: UpdateFn<Database>) -> Self {
         Self {
             handler: Handler::Update(update),
-            ..Self::write(name, arity, |request| Ok(request.call([])))
+            ..Self::typed_write(name, arity, |request| Ok(request.to_call([])))
         }
     }
 
     /// Declares a call without keys that is applied to the whole store.
     pub(crate) const fn global(name: &'static str, arity: i64, update: UpdateFn<Store>) -> Self {
-        let command = Self::write(name, arity, |request| Ok(request.call([])));
+        let command = Self::typed_write(name, arity, |request| Ok(request.to_call([])));
         Self { handler: Handler::Global(update), keys: KeyPositions::NONE, ..command }
     }
 
@@ -123,7 +123,7 @@ impl CommandSpec {
 
     /// Adds the keys that follow their count, which is the word at `position`.
     pub(crate) const fn counted_keys(self, position: usize) -> Self {
-        self.keys(self.keys.and_counted(position))
+        self.keys(self.keys.with_counted_keys(position))
     }
 
     pub(crate) const fn readonly(self) -> Self {
@@ -134,19 +134,19 @@ impl CommandSpec {
         Self { frees_space: true, ..self }
     }
 
-    pub(crate) const fn is_copy_command(self) -> Self {
+    pub(crate) const fn copies_data(self) -> Self {
         Self { copies: true, ..self }
     }
 
-    pub(crate) const fn blocks(self, blocks: BlockingFn) -> Self {
+    pub(crate) const fn with_blocking(self, blocks: BlockingFn) -> Self {
         Self { blocks: Some(blocks), ..self }
     }
 
-    pub(crate) const fn level(self, level: u32) -> Self {
+    pub(crate) const fn with_level(self, level: u32) -> Self {
         Self { level, ..self }
     }
 
-    pub(crate) const fn tips(self, tips: &'static [&'static str]) -> Self {
+    pub(crate) const fn with_tips(self, tips: &'static [&'static str]) -> Self {
         Self { tips, ..self }
     }
 
@@ -155,22 +155,22 @@ impl CommandSpec {
     }
 
     /// Returns whether the command can have this many arguments.
-    pub(crate) fn accepts(&self, count: usize) -> bool {
+    pub(crate) fn accepts_arg_count(&self, count: usize) -> bool {
         let words = i64::try_from(count + 1).unwrap_or(i64::MAX);
         words == self.arity || self.arity < 0 && words >= -self.arity
     }
 
     /// Translates a client's arguments to a request for the node.
-    pub(crate) fn translate(&'static self, args: &[&[u8]], context: Context) -> Parsed {
-        if self.accepts(args.len()) {
+    pub(crate) fn translate(&'static self, args: &[&[u8]], context: Context) -> ParseResult {
+        if self.accepts_arg_count(args.len()) {
             (self.parse)(&Request { command: self, args, context })
         } else {
-            Err(wrong_arity(self.name))
+            Err(arity_error(self.name))
         }
     }
 }
 
-pub(crate) fn to_owned_args() -> impl Iterator<Item = &'static CommandSpec> {
+pub(crate) fn all_commands() -> impl Iterator<Item = &'static CommandSpec> {
     let tables = store::command_tables();
     #[cfg(feature = "doors")]
     let tables = tables.chain([crate::redis::SCRIPT_COMMANDS]);
@@ -181,7 +181,7 @@ pub(crate) fn to_owned_args() -> impl Iterator<Item = &'static CommandSpec> {
 pub(crate) fn find_command(name: &[u8]) -> Option<&'static CommandSpec> {
     static BY_HASH: LazyLock<Vec<(u64, &CommandSpec)>> = LazyLock::new(|| {
         let mut index: Vec<_> =
-            to_owned_args().map(|it| (hash_bytes(it.name.as_bytes()), it)).collect();
+            all_commands().map(|it| (hash_bytes(it.name.as_bytes()), it)).collect();
         index.sort_unstable_by_key(|(hash, _)| *hash);
         assert!(index.is_sorted_by(|a, b| a.0 < b.0), "each command has one entry");
         index

@@ -11,10 +11,10 @@ use crate::message::Command;
 use crate::operations::{Change, Query};
 use crate::store::parse_i64;
 
-pub(crate) const SYNTAX: &str = "ERR syntax error";
+pub(crate) const SYNTAX_ERROR: &str = "ERR syntax error";
 
 /// A request for the node, or the error to send to the client.
-pub(crate) type Parsed = Result<Command, String>;
+pub(crate) type ParseResult = Result<Command, String>;
 
 /// The properties of a connection that some requests depend on.
 #[derive(Clone, Copy, Debug, Default)]
@@ -32,20 +32,20 @@ pub(crate) struct Request<'r> {
 }
 
 impl Request<'_> {
-    pub(crate) fn bytes(&self, index: usize) -> Vec<u8> {
+    pub(crate) fn bytes_arg(&self, index: usize) -> Vec<u8> {
         self.args[index].to_vec()
     }
 
-    pub(crate) fn integer(&self, index: usize) -> Result<i64, String> {
+    pub(crate) fn integer_arg(&self, index: usize) -> Result<i64, String> {
         parse_integer(self.args[index])
     }
 
-    pub(crate) fn all(&self) -> Vec<Vec<u8>> {
+    pub(crate) fn owned_args(&self) -> Vec<Vec<u8>> {
         self.args.iter().map(|arg| arg.to_vec()).collect()
     }
 
     /// Returns the request as a call, with `appended` after the client's arguments.
-    pub(crate) fn call<const N: usize>(&self, appended: [String; N]) -> Command {
+    pub(crate) fn to_call<const N: usize>(&self, appended: [String; N]) -> Command {
         let args = self.args.iter().map(|arg| arg.to_vec()).chain(appended.map(String::into_bytes));
         let words = std::iter::once(self.command.name.into()).chain(args).collect();
         match self.command.handler {
@@ -55,16 +55,17 @@ impl Request<'_> {
     }
 }
 
-pub(crate) fn with_seed(request: &Request<'_>) -> Parsed {
-    Ok(request.call([random_seed()]))
+pub(crate) fn call_with_seed(request: &Request<'_>) -> ParseResult {
+    Ok(request.to_call([random_seed()]))
 }
 
-pub(crate) fn with_seed_and_protocol(request: &Request<'_>) -> Parsed {
-    Ok(request.call([random_seed(), if request.context.is_resp3 { "3" } else { "2" }.to_owned()]))
+pub(crate) fn call_with_seed_and_protocol(request: &Request<'_>) -> ParseResult {
+    Ok(request
+        .to_call([random_seed(), if request.context.is_resp3 { "3" } else { "2" }.to_owned()]))
 }
 
-pub(crate) fn with_time(request: &Request<'_>) -> Parsed {
-    Ok(request.call([unix_ms().to_string()]))
+pub(crate) fn call_with_time(request: &Request<'_>) -> ParseResult {
+    Ok(request.to_call([unix_ms().to_string()]))
 }
 
 fn random_seed() -> String {
@@ -81,6 +82,6 @@ pub(crate) fn parse_integer(text: &[u8]) -> Result<i64, String> {
     parse_i64(text).ok_or_else(|| "ERR value is not an integer or out of range".to_owned())
 }
 
-pub(crate) fn wrong_arity(name: &str) -> String {
+pub(crate) fn arity_error(name: &str) -> String {
     format!("ERR wrong number of arguments for '{name}' command")
 }

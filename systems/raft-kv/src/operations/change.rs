@@ -101,7 +101,7 @@ pub enum Change {
     },
     /// Starts a watch, which enables change tracking. Returns [`Command::Watched`].
     ///
-    /// [`Command::Watched`]: crate::message::Word::Watched
+    /// [`Command::Watched`]: crate::message::Command::Watched
     Watch,
     /// Extends a key's expiry if it has the expected value. A lock holder uses this to renew its
     /// lock.
@@ -167,7 +167,7 @@ pub enum ExpireCondition {
 }
 
 /// All conditions, indexed by their encoded value.
-const WHEN: [ExpireCondition; 6] = [
+const EXPIRE_CONDITIONS: [ExpireCondition; 6] = [
     ExpireCondition::Always,
     ExpireCondition::IsPersistent,
     ExpireCondition::IsVolatile,
@@ -309,7 +309,9 @@ impl Change {
             8 => Self::FlushAll,
             9 => {
                 let (key, expiry) = (read_bytes(from)?, Expiry::decode(from)?);
-                let when = *WHEN.get(usize::from(from.u8()?)).ok_or_else(unknown_message_error)?;
+                let when = *EXPIRE_CONDITIONS
+                    .get(usize::from(from.u8()?))
+                    .ok_or_else(unknown_message_error)?;
                 Self::Expire { key, expiry, when }
             }
             10 => Self::Ttl { key: read_bytes(from)?, in_ms: from.u8()? == 1 },

@@ -7,13 +7,13 @@ use super::{Change, Query, Transaction};
 use crate::message::Command;
 
 /// The number of databases, as in Redis's default configuration.
-pub(crate) const DATABASES: u8 = 16;
+pub(crate) const DATABASE_COUNT: u8 = 16;
 
 /// A client's `SELECT` in a transaction or a script. Like the next two, it has one argument: the
 /// number as a byte.
 pub(crate) const SELECT: &str = "select";
 /// Starts a client's transaction, and has no result of its own.
-pub(crate) const START_IN: &str = "sq.select";
+pub(crate) const START_IN_DATABASE: &str = "sq.select";
 /// Precedes a single request, which may block. The response is that of the request.
 pub(crate) const IN_DATABASE: &str = "sq.db";
 /// `FLUSHDB`. [`Change::FlushAll`] concerns all databases.
@@ -26,8 +26,8 @@ impl Command {
     }
 
     /// Returns the database that this request selects, if it is a call with this name.
-    pub(crate) fn selected_by(&self, name: &str) -> Option<u8> {
-        self.as_call(name)?.first()?.first().copied().filter(|number| *number < DATABASES)
+    pub(crate) fn selected_database(&self, name: &str) -> Option<u8> {
+        self.as_call(name)?.first()?.first().copied().filter(|number| *number < DATABASE_COUNT)
     }
 
     /// Returns the request that runs this one in the database `number`.
@@ -36,7 +36,7 @@ impl Command {
         match self {
             request if number == 0 => request,
             Self::Exec(mut transaction) => {
-                transaction.words.insert(0, Self::select(START_IN, number));
+                transaction.words.insert(0, Self::select(START_IN_DATABASE, number));
                 Self::Exec(transaction)
             }
             request => Self::Exec(Transaction {
@@ -50,7 +50,7 @@ impl Command {
     pub(crate) fn split_database(&self) -> (u8, &Self) {
         if let Self::Exec(Transaction { words, .. }) = self
             && let [first, request] = &words[..]
-            && let Some(number) = first.selected_by(IN_DATABASE)
+            && let Some(number) = first.selected_database(IN_DATABASE)
         {
             return (number, request);
         }

@@ -5,7 +5,7 @@ use squall_node::binary::Reader;
 use squall_node::{Refusal, WireError};
 
 use super::{Change, Query, Reply, Transaction};
-use crate::commands::{Blocking, split_call};
+use crate::commands::{BlockCondition, split_call};
 use crate::message::Command;
 
 /// A script for the leader to run: its flags, its source, the number of keys, the keys and the
@@ -19,15 +19,15 @@ pub(crate) const EFFECTS_LEVEL_3: &str = "sq.effects.3";
 pub(crate) const PUBLISH: &str = "publish";
 
 /// The cursor that marks a [`Reply::Page`] as an encoded reply. Real cursors have 53 bits.
-const ENCODED: u64 = u64::MAX;
+const ENCODED_CURSOR: u64 = u64::MAX;
 
 /// The cursors that mark the first element of a [`Reply::List`] whose other elements are keys, each
 /// followed by its value. In RESP2, a map is a flat array, and the pairs are arrays of their own.
-pub(crate) const MAP: u64 = u64::MAX - 1;
-pub(crate) const PAIRS: u64 = u64::MAX - 2;
+pub(crate) const MAP_CURSOR: u64 = u64::MAX - 1;
+pub(crate) const PAIRS_CURSOR: u64 = u64::MAX - 2;
 
 impl Reply {
-    /// Returns a map of the form [`MAP`] or [`PAIRS`].
+    /// Returns a map of the form [`MAP_CURSOR`] or [`PAIRS_CURSOR`].
     pub(crate) fn map<K: Into<Vec<u8>>>(
         form: u64,
         entries: impl IntoIterator<Item = (K, Self)>,
@@ -38,12 +38,16 @@ impl Reply {
 
     /// Returns a reply that is sent to the client as it is.
     pub(crate) fn from_encoded(bytes: Vec<u8>) -> Self {
-        Self::Page(ENCODED, vec![bytes])
+        Self::Page(ENCODED_CURSOR, vec![bytes])
     }
 
     #[cfg(feature = "doors")]
     pub(crate) fn as_encoded(&self) -> Option<&[u8]> {
-        if let Self::Page(ENCODED, parts) = self { parts.first().map(Vec::as_slice) } else { None }
+        if let Self::Page(ENCODED_CURSOR, parts) = self {
+            parts.first().map(Vec::as_slice)
+        } else {
+            None
+        }
     }
 }
 
@@ -74,15 +78,15 @@ impl Command {
     /// Returns whether this request, or a part of this transaction, is a `PUBLISH`.
     #[must_use]
     pub fn publishes(&self) -> bool {
-        self.any_command(&|word| word.as_call(PUBLISH).is_some())
+        self.any_command(&|command| command.as_call(PUBLISH).is_some())
     }
 
-    pub(crate) fn is_effects(&self) -> bool {
+    pub(crate) fn is_script_effects(&self) -> bool {
         self.as_call(EFFECTS).or_else(|| self.as_call(EFFECTS_LEVEL_3)).is_some()
     }
 
     /// Returns the name and arguments of a call, whether it is a read or a write.
-    pub(crate) fn call_words(&self) -> Option<&[Vec<u8>]> {
+    pub(crate) fn call_args(&self) -> Option<&[Vec<u8>]> {
         if let Self::Change(Change::Call(words)) | Self::Ask(Query::Call(words)) = self {
             Some(words)
         } else {
@@ -91,8 +95,8 @@ impl Command {
     }
 
     /// Returns the condition that this request waits for, if it blocks.
-    pub(crate) fn blocking(&self) -> Result<Option<Blocking>, Refusal> {
-        let Some((command, args)) = self.call_words().and_then(split_call) else { return Ok(None) };
+    pub(crate) fn blocking_condition(&self) -> Result<Option<BlockCondition>, Refusal> {
+        let Some((command, args)) = self.call_args().and_then(split_call) else { return Ok(None) };
         command.blocks.map_or(Ok(None), |blocks| blocks(command.name, args))
     }
 
@@ -110,12 +114,12 @@ impl Command {
         if let Self::Exec(transaction) = self {
             return transaction.words.iter().map(Self::feature_level).max().unwrap_or(0);
         }
-        self.call_words().and_then(split_call).map_or(0, |(command, _)| command.level)
+        self.call_args().and_then(split_call).map_or(0, |(command, _)| command.level)
     }
 
     #[cfg(feature = "doors")]
     pub(crate) fn from_effects(reply: Vec<u8>, words: Vec<Self>) -> Self {
-        let name = if words.iter().any(|word| word.feature_level() > 1) {
+        let name = if words.iter().any(|command| command.feature_level() > 1) {
             EFFECTS_LEVEL_3
         } else {
             EFFECTS

@@ -40,21 +40,25 @@ pub enum Reply {
 pub struct Score(u64);
 
 impl Score {
-    const SIGN: u64 = 1 << 63;
+    const SIGN_BIT: u64 = 1 << 63;
 
     /// Converts a float to a score, or returns `None` for NaN.
     #[must_use]
     pub fn from_f64(number: f64) -> Option<Self> {
         // Adding zero normalizes -0.0 to 0.0.
         let bits = (number + 0.0).to_bits();
-        let bits = if bits & Self::SIGN == 0 { bits | Self::SIGN } else { !bits };
+        let bits = if bits & Self::SIGN_BIT == 0 { bits | Self::SIGN_BIT } else { !bits };
         (!number.is_nan()).then_some(Self(bits))
     }
 
     /// Returns the score as a float.
     #[must_use]
     pub fn to_f64(self) -> f64 {
-        f64::from_bits(if self.0 & Self::SIGN == 0 { !self.0 } else { self.0 & !Self::SIGN })
+        f64::from_bits(if self.0 & Self::SIGN_BIT == 0 {
+            !self.0
+        } else {
+            self.0 & !Self::SIGN_BIT
+        })
     }
 
     /// Formats the score as Redis does: `3`, `0.5`, `1e+20`, `inf`.

@@ -20,10 +20,10 @@ pub struct Transaction {
 /// effect.
 pub type Results = Vec<Result<Command, Refusal>>;
 
-fn put_command(out: &mut Vec<u8>, word: &Command) {
-    put_bytes(out, word.name().as_bytes());
+fn put_command(out: &mut Vec<u8>, command: &Command) {
+    put_bytes(out, command.name().as_bytes());
     let mut body = Vec::new();
-    word.encode(&mut body);
+    command.encode(&mut body);
     put_bytes(out, &body);
 }
 
@@ -43,7 +43,7 @@ impl Transaction {
             put_u64(out, *since);
         }
         put_u64(out, self.words.len() as u64);
-        self.words.iter().for_each(|word| put_command(out, word));
+        self.words.iter().for_each(|command| put_command(out, command));
     }
 
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, WireError> {
@@ -65,7 +65,7 @@ pub(crate) fn put_results(out: &mut Vec<u8>, results: Option<&Results>) {
     for result in results {
         out.push(u8::from(result.is_ok()));
         match result {
-            Ok(word) => put_command(out, word),
+            Ok(command) => put_command(out, command),
             Err(refusal) => {
                 let mut body = Vec::new();
                 write_error_body(refusal, &mut body);

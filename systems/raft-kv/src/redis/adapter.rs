@@ -138,7 +138,7 @@ impl Protocol for Redis {
         out: &mut Vec<u8>,
     ) {
         match answer {
-            Ok(Message::Client(word)) => replies::write_response(out, &word, client.is_resp3),
+            Ok(Message::Client(command)) => replies::write_response(out, &command, client.is_resp3),
             Ok(_) => {
                 let text = "ERR unexpected response from the node";
                 write_reply(out, Reply::Error(text), client.is_resp3);
@@ -168,8 +168,8 @@ impl Protocol for Redis {
         response: &Outgoing,
         out: &mut Vec<u8>,
     ) -> bool {
-        let is_done =
-            !client.pipeline.has_followups() && replies::transcode(out, response, client.is_resp3);
+        let is_done = !client.pipeline.has_followups()
+            && replies::try_transcode_reply(out, response, client.is_resp3);
         if is_done {
             client.transaction.record_response(number, None);
             client.pipeline.record_response(number);
@@ -247,7 +247,7 @@ impl Protocol for Redis {
     }
 
     fn shared_version(&self) -> u64 {
-        subscribers::version()
+        subscribers::counts_version()
     }
 
     fn share(&self, out: &mut Vec<u8>) {
@@ -270,7 +270,7 @@ impl Protocol for Redis {
 
     fn show(&self, client: &Dialect, node: &View, out: &mut Vec<u8>) {
         let mut text =
-            format!("# Server\r\nredis_version:7.0.15\r\nredis_mode:{}\r\n", client.mode());
+            format!("# Server\r\nredis_version:7.0.15\r\nredis_mode:{}\r\n", client.server_mode());
         text.push_str(concat!("squall_version:", env!("CARGO_PKG_VERSION"), "\r\n"));
         // Every member accepts writes, so each reports itself as a primary.
         text.push_str("# Replication\r\nrole:master\r\nconnected_slaves:0\r\n");

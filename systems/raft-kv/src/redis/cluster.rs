@@ -3,14 +3,14 @@
 use squall_tcp::DecodeStep;
 use squall_wire::resp::Reply;
 
-use super::{AdminCommand, Dialect, NO_LEVELS};
+use super::{AdminCommand, Dialect, LEVELS_UNSUPPORTED};
 use crate::slots::slot;
 
 impl Dialect {
     /// Handles `SQ.LEVEL [level]`, which sets or reports the consistency level.
     pub(super) fn handle_level<M>(&mut self, used: usize, name: Option<&str>) -> DecodeStep<M> {
         let level = match name {
-            _ if !self.is_in_cluster => Err(NO_LEVELS.to_owned()),
+            _ if !self.is_in_cluster => Err(LEVELS_UNSUPPORTED.to_owned()),
             None => {
                 let name = self.level.map_or_else(|| "default".to_owned(), |it| it.to_string());
                 return self.reply_step(used, Reply::Bulk(name.as_bytes()));
@@ -59,7 +59,7 @@ impl Dialect {
         what: &str,
         is_alone: bool,
     ) -> DecodeStep<M> {
-        let looks = match what {
+        let query = match what {
             "info" => AdminCommand::Cluster,
             "slots" => AdminCommand::Slots,
             "shards" => AdminCommand::Shards,
@@ -73,7 +73,7 @@ impl Dialect {
             let text = format!("ERR wrong number of arguments for 'cluster|{what}' command");
             return self.reply_step(used, Reply::Error(&text));
         }
-        self.admin_command = looks;
+        self.admin_command = query;
         DecodeStep::Look { used }
     }
 }

@@ -1,11 +1,11 @@
 //! Translation of Redis commands into node requests.
 
-use crate::commands::{self, Context, Parsed};
+use crate::commands::{self, Context, ParseResult};
 use crate::message::Command;
 use crate::operations::{Change, EventClasses};
 
 /// Translates a command into a request, or returns `None` if the node does not handle it.
-pub(super) fn parse_command(name: &str, args: &[&[u8]], context: Context) -> Option<Parsed> {
+pub(super) fn parse_command(name: &str, args: &[&[u8]], context: Context) -> Option<ParseResult> {
     match commands::find_command(name.as_bytes()) {
         Some(command) if !command.is_internal() => Some(command.translate(args, context)),
         _ => parse_config(name, args),
@@ -14,8 +14,8 @@ pub(super) fn parse_command(name: &str, args: &[&[u8]], context: Context) -> Opt
 
 /// Translates `CONFIG GET` and `CONFIG SET` for the one setting that is part of the replicated
 /// state.
-fn parse_config(name: &str, args: &[&[u8]]) -> Option<Parsed> {
-    let is = |word: &[u8], meant: &str| word.eq_ignore_ascii_case(meant.as_bytes());
+fn parse_config(name: &str, args: &[&[u8]]) -> Option<ParseResult> {
+    let is = |arg: &[u8], expected: &str| arg.eq_ignore_ascii_case(expected.as_bytes());
     let ("config", [verb, setting, rest @ ..]) = (name, args) else { return None };
     let classes = match rest {
         _ if !is(setting, EventClasses::SETTING) => return None,

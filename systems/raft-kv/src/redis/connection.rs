@@ -4,9 +4,9 @@ use squall_tcp::DecodeStep;
 use squall_wire::resp::{Reply, write_reply};
 
 use super::{AdminCommand, Dialect, PasswordCheck, command_info, scripts, subscribers};
-use crate::commands::wrong_arity;
+use crate::commands::arity_error;
 
-const ONE_SETTING: &str = "ERR CONFIG SET supports only notify-keyspace-events";
+const UNSUPPORTED_SETTING: &str = "ERR CONFIG SET supports only notify-keyspace-events";
 
 impl Dialect {
     /// Handles `CONFIG GET` for the persistence settings that `redis-benchmark` queries. Other
@@ -33,8 +33,9 @@ impl Dialect {
         parts: &[&[u8]],
     ) -> DecodeStep<M> {
         let args = &parts[1..];
-        let word = |at: usize| args.get(at).map(|arg| String::from_utf8_lossy(arg).to_lowercase());
-        let first = word(0).unwrap_or_default();
+        let lower_arg =
+            |at: usize| args.get(at).map(|arg| String::from_utf8_lossy(arg).to_lowercase());
+        let first = lower_arg(0).unwrap_or_default();
         match (name, args) {
             ("ping", []) => self.reply_step(used, Reply::Simple("PONG")),
             ("ping" | "echo", [text]) => self.reply_step(used, Reply::Bulk(text)),
@@ -47,7 +48,7 @@ impl Dialect {
                 self.allows_stale_reads = name == "readonly";
                 self.reply_step(used, Reply::Simple("OK"))
             }
-            ("sq.level", [] | [_]) => self.handle_level(used, word(0).as_deref()),
+            ("sq.level", [] | [_]) => self.handle_level(used, lower_arg(0).as_deref()),
             ("asking", []) if self.is_in_cluster => self.reply_step(used, Reply::Simple("OK")),
             ("hello", _) => self.handle_hello((used, knows), args),
             ("auth", [_, ..]) => match check_credentials(args, knows) {
@@ -64,14 +65,14 @@ impl Dialect {
             }
             ("script", [_, rest @ ..]) => DecodeStep::Say {
                 used,
-                bytes: scripts::handle_script_command(&first, rest, self.is_resp3),
+                bytes: scripts::script_command_reply(&first, rest, self.is_resp3),
             },
             ("pubsub", [_, rest @ ..]) => {
-                DecodeStep::Say { used, bytes: subscribers::handle_pubsub(&first, rest) }
+                DecodeStep::Say { used, bytes: subscribers::pubsub_reply(&first, rest) }
             }
             ("time", []) => DecodeStep::Say { used, bytes: scripts::time_reply() },
             ("ping" | "echo" | "auth" | "reset" | "sq.level" | "script" | "time", _) => {
-                self.reply_step(used, Reply::Error(&wrong_arity(name)))
+                self.reply_step(used, Reply::Error(&arity_error(name)))
             }
             ("client", _) if ["setinfo", "setname"].contains(&&*first) => {
                 self.reply_step(used, Reply::Simple("OK"))
@@ -79,12 +80,14 @@ impl Dialect {
             ("client", _) if first == "getname" => self.reply_step(used, Reply::Null),
             ("command", _) => DecodeStep::Say {
                 used,
-                bytes: command_info::handle_command_info(args, self.is_resp3),
+                bytes: command_info::command_info_reply(args, self.is_resp3),
             },
             ("config", _) if first == "get" => {
-                self.handle_fixed_config(used, &word(1).unwrap_or_default())
+                self.handle_fixed_config(used, &lower_arg(1).unwrap_or_default())
             }
-            ("config", _) if first == "set" => self.reply_step(used, Reply::Error(ONE_SETTING)),
+            ("config", _) if first == "set" => {
+                self.reply_step(used, Reply::Error(UNSUPPORTED_SETTING))
+            }
             // This looks like HTTP, which may be a cross-protocol request from a web page.
             ("post" | "host:", _) => DecodeStep::Close { bytes: Vec::new() },
             ("quit", _) => {
@@ -144,22 +147,22 @@ impl Dialect {
         }
         (self.is_resp3, self.is_authenticated) = (is_resp3, is_known);
         let mut bytes = Vec::new();
-        let mut say = |reply: Reply<'_>| write_reply(&mut bytes, reply, self.is_resp3);
-        say(Reply::Map(7));
+        let mut write = |reply: Reply<'_>| write_reply(&mut bytes, reply, self.is_resp3);
+        write(Reply::Map(7));
         for (name, value) in [("server", "redis"), ("version", "7.0.15")] {
-            say(Reply::Bulk(name.as_bytes()));
-            say(Reply::Bulk(value.as_bytes()));
+            write(Reply::Bulk(name.as_bytes()));
+            write(Reply::Bulk(value.as_bytes()));
         }
         for (name, value) in [("proto", if self.is_resp3 { 3 } else { 2 }), ("id", 1)] {
-            say(Reply::Bulk(name.as_bytes()));
-            say(Reply::Integer(value));
+            write(Reply::Bulk(name.as_bytes()));
+            write(Reply::Integer(value));
         }
-        for (name, value) in [("mode", self.mode()), ("role", "master")] {
-            say(Reply::Bulk(name.as_bytes()));
-            say(Reply::Bulk(value.as_bytes()));
+        for (name, value) in [("mode", self.server_mode()), ("role", "master")] {
+            write(Reply::Bulk(name.as_bytes()));
+            write(Reply::Bulk(value.as_bytes()));
         }
-        say(Reply::Bulk(b"modules"));
-        say(Reply::Array(0));
+        write(Reply::Bulk(b"modules"));
+        write(Reply::Array(0));
         DecodeStep::Say { used, bytes }
     }
 }

@@ -77,10 +77,10 @@ pub enum AdminCommand {
 }
 
 /// The error that a single-group member returns when a client chooses a consistency level.
-pub(crate) const NO_LEVELS: &str = "consistency levels require `squall run store`";
+pub(crate) const LEVELS_UNSUPPORTED: &str = "consistency levels require `squall run store`";
 
 /// Commands allowed before authentication. The last two are the start of an HTTP request.
-const WITHOUT_PASSWORD: [&str; 6] = ["auth", "hello", "reset", "quit", "post", "host:"];
+const PRE_AUTH_COMMANDS: [&str; 6] = ["auth", "hello", "reset", "quit", "post", "host:"];
 
 impl Dialect {
     /// Marks the member as part of a cluster, whose door handles the commands in
@@ -122,7 +122,7 @@ impl Dialect {
     /// Makes the request that was just decoded run alone. Returns `false` if earlier requests are
     /// still open: the door must then leave the request to be decoded again.
     pub const fn run_exclusively(&mut self) -> bool {
-        self.pipeline.drain()
+        self.pipeline.start_draining()
     }
 
     /// Returns whether the previous request was a `PUBLISH`.
@@ -137,7 +137,7 @@ impl Dialect {
         self.transaction.pending_watch_keys()
     }
 
-    const fn mode(&self) -> &'static str {
+    const fn server_mode(&self) -> &'static str {
         if self.is_in_cluster { "cluster" } else { "standalone" }
     }
 
@@ -156,7 +156,7 @@ impl Dialect {
                 return DecodeStep::Close { bytes: last };
             }
         };
-        let (used, mut short) = (request.used, [&bytes[..0]; SHORT_PARTS_MAX]);
+        let (used, mut short) = (request.used, [&bytes[..0]; INLINE_ARGS_MAX]);
         let parts = request.parts.iter().map(|part| &bytes[part.clone()]);
         let step = if let Some(short) = short.get_mut(..parts.len()) {
             short.iter_mut().zip(parts).for_each(|(slot, part)| *slot = part);
@@ -178,9 +178,9 @@ impl Dialect {
         let Some((name, args)) = parts.split_first() else {
             return DecodeStep::Say { used, bytes: Vec::new() };
         };
-        let mut buffer = [0; NAME_BYTES];
+        let mut buffer = [0; INLINE_NAME_BYTES];
         let name = lowercase(name, &mut buffer);
-        if knows.is_some() && !self.is_authenticated && !WITHOUT_PASSWORD.contains(&&*name) {
+        if knows.is_some() && !self.is_authenticated && !PRE_AUTH_COMMANDS.contains(&&*name) {
             return self.reply_step(used, Reply::Error("NOAUTH Authentication required."));
         }
         let context = Context {
@@ -198,12 +198,12 @@ impl Dialect {
                 replies::write_results(&mut bytes, &[], &local, self.is_resp3);
                 return DecodeStep::Say { used, bytes };
             }
-            Some(TransactionStep::Ask(word, local)) => {
+            Some(TransactionStep::Request(command, local)) => {
                 self.pipeline
                     .prepare_request(true, (!local.is_empty()).then_some(Followup::Merge(local)));
                 return DecodeStep::Ask {
                     used,
-                    request: Message::Client(word.in_database(self.database)),
+                    request: Message::Client(command.in_database(self.database)),
                 };
             }
             None => {}
@@ -212,12 +212,15 @@ impl Dialect {
             return DecodeStep::Say { used, bytes };
         }
         match commands::parse_command(&name, args, context) {
-            Some(Ok(word)) => match word.selected_by(SELECT) {
+            Some(Ok(command)) => match command.selected_database(SELECT) {
                 Some(number) => {
                     self.database = number;
                     self.reply_step(used, Reply::Simple("OK"))
                 }
-                None => DecodeStep::Ask { used, request: Message::Client(self.prepare(word)) },
+                None => DecodeStep::Ask {
+                    used,
+                    request: Message::Client(self.prepare_command(command)),
+                },
             },
             Some(Err(text)) => self.reply_step(used, Reply::Error(&text)),
             None => self.handle_connection_command((used, knows), &name, parts),
@@ -225,9 +228,9 @@ impl Dialect {
     }
 
     /// Records how the response to a command is to be handled, and returns the request to send.
-    fn prepare(&mut self, mut command: Command) -> Command {
+    fn prepare_command(&mut self, mut command: Command) -> Command {
         let (is_read, mut followup) = (matches!(command, Command::Get(_) | Command::Ask(_)), None);
-        if matches!(command.blocking(), Ok(Some(_))) {
+        if matches!(command.blocking_condition(), Ok(Some(_))) {
             self.transaction.mark_blocking();
             followup = resolve_request(&mut command).then_some(Followup::Resolve);
         } else if self.allows_stale_reads && is_read {
@@ -246,12 +249,12 @@ impl Dialect {
 }
 
 /// Requests with up to this many parts are translated without an allocation.
-const SHORT_PARTS_MAX: usize = 8;
+const INLINE_ARGS_MAX: usize = 8;
 
 /// Command names up to this length are converted without an allocation.
-const NAME_BYTES: usize = 24;
+const INLINE_NAME_BYTES: usize = 24;
 
-fn lowercase<'b>(name: &[u8], buffer: &'b mut [u8; NAME_BYTES]) -> Cow<'b, str> {
+fn lowercase<'b>(name: &[u8], buffer: &'b mut [u8; INLINE_NAME_BYTES]) -> Cow<'b, str> {
     let Some(lower) = buffer.get_mut(..name.len()) else {
         return String::from_utf8_lossy(name).to_ascii_lowercase().into();
     };

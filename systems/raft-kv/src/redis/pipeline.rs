@@ -61,7 +61,7 @@ impl Pipeline {
     }
 
     /// Stops accepting requests until all are answered. Returns whether none is outstanding.
-    pub(super) const fn drain(&mut self) -> bool {
+    pub(super) const fn start_draining(&mut self) -> bool {
         self.is_draining = true;
         self.pending_count == 0
     }

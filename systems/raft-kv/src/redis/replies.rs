@@ -4,10 +4,10 @@ use squall_node::{Outgoing, Refusal, code};
 use squall_wire::resp::{Reply, write_reply};
 
 use crate::message::Command;
-use crate::operations::level1::{MAP, PAIRS};
+use crate::operations::level1::{MAP_CURSOR, PAIRS_CURSOR};
 use crate::operations::{Reply as Told, Score};
 
-/// Appends a reply. `is_third` selects RESP3.
+/// Appends a reply. `is_resp3` selects RESP3.
 pub(super) fn write_response(out: &mut Vec<u8>, answer: &Command, is_resp3: bool) {
     let count = |count: u64| Reply::Integer(i64::try_from(count).unwrap_or(i64::MAX));
     let value = |value: &Option<Vec<u8>>, out: &mut Vec<u8>| {
@@ -58,7 +58,7 @@ pub(super) fn write_results(
             continue;
         }
         match results.next() {
-            Some(Ok(word)) => write_response(out, word, is_resp3),
+            Some(Ok(command)) => write_response(out, command, is_resp3),
             Some(Err(refusal)) => {
                 write_reply(out, Reply::Error(&format_refusal(refusal)), is_resp3);
             }
@@ -126,10 +126,12 @@ fn write_collection_reply(out: &mut Vec<u8>, reply: &Told, is_resp3: bool) {
 /// Appends an array, or the map that it represents.
 fn write_list(out: &mut Vec<u8>, list: &[Told], is_resp3: bool) {
     let (header, elements, has_pairs) = match list {
-        [Told::Page(PAIRS, _), rest @ ..] if !is_resp3 => {
+        [Told::Page(PAIRS_CURSOR, _), rest @ ..] if !is_resp3 => {
             (Reply::Array(rest.len() / 2), rest, true)
         }
-        [Told::Page(MAP | PAIRS, _), rest @ ..] => (Reply::Map(rest.len() / 2), rest, false),
+        [Told::Page(MAP_CURSOR | PAIRS_CURSOR, _), rest @ ..] => {
+            (Reply::Map(rest.len() / 2), rest, false)
+        }
         all => (Reply::Array(all.len()), all, false),
     };
     write_reply(out, header, is_resp3);
@@ -143,7 +145,7 @@ fn write_list(out: &mut Vec<u8>, list: &[Told], is_resp3: bool) {
 
 /// Appends the reply to `GET` or `SET` straight from the node's encoding. Returns `false` for any
 /// other response.
-pub(super) fn transcode(out: &mut Vec<u8>, response: &Outgoing, is_resp3: bool) -> bool {
+pub(super) fn try_transcode_reply(out: &mut Vec<u8>, response: &Outgoing, is_resp3: bool) -> bool {
     let reply = match (&*response.name, &response.body[..]) {
         ("value", [2, _, _, _, _, value @ ..]) => Reply::Bulk(value),
         ("value", [0]) => Reply::Null,

@@ -6,17 +6,17 @@ use squall_node::Refusal;
 use squall_wire::resp::{Reply, write_reply};
 
 use super::{commands, replies};
-use crate::commands::{CommandSpec, Context, KeyPositions, Parsed, Request, wrong_arity};
+use crate::commands::{CommandSpec, Context, KeyPositions, ParseResult, Request, arity_error};
 use crate::message::Command;
 use crate::operations::Change;
 use crate::operations::level1::SCRIPT;
 use crate::script::{self, Job, SCRIPT_BYTES_MAX};
 
 pub(crate) const COMMANDS: &[CommandSpec] =
-    &[parse_eval("eval"), parse_eval("eval_ro"), parse_eval("evalsha"), parse_eval("evalsha_ro")];
+    &[eval_spec("eval"), eval_spec("eval_ro"), eval_spec("evalsha"), eval_spec("evalsha_ro")];
 
-const fn parse_eval(name: &'static str) -> CommandSpec {
-    CommandSpec::read(name, -3, parse_script).keys(KeyPositions::NONE).counted_keys(2)
+const fn eval_spec(name: &'static str) -> CommandSpec {
+    CommandSpec::typed_read(name, -3, parse_script).keys(KeyPositions::NONE).counted_keys(2)
 }
 
 /// A request to run a script.
@@ -55,10 +55,10 @@ fn check_size(source: &[u8]) -> Result<(), String> {
 }
 
 /// Translates `EVAL`, `EVALSHA` and their read-only variants.
-fn parse_script(request: &Request<'_>) -> Parsed {
-    let (name, script, all) = (request.command.name, request.args[0], request.all());
-    let count =
-        usize::try_from(request.integer(1)?).map_err(|_| "ERR Number of keys can't be negative")?;
+fn parse_script(request: &Request<'_>) -> ParseResult {
+    let (name, script, all) = (request.command.name, request.args[0], request.owned_args());
+    let count = usize::try_from(request.integer_arg(1)?)
+        .map_err(|_| "ERR Number of keys can't be negative")?;
     let too_many = "ERR Number of keys can't be greater than number of args";
     let (keys, args) = all[2..].split_at_checked(count).ok_or(too_many)?;
     let source = if name.starts_with("evalsha") {
@@ -73,34 +73,35 @@ fn parse_script(request: &Request<'_>) -> Parsed {
 }
 
 /// Returns the reply to a `SCRIPT` command.
-pub(super) fn handle_script_command(verb: &str, args: &[&[u8]], is_resp3: bool) -> Vec<u8> {
+pub(super) fn script_command_reply(verb: &str, args: &[&[u8]], is_resp3: bool) -> Vec<u8> {
     let mut out = Vec::new();
-    let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, is_resp3);
+    let mut write = |reply: Reply<'_>| write_reply(&mut out, reply, is_resp3);
     match (verb, args) {
         ("load", [source]) => {
             let job = Job { source, keys: &[], args: &[], is_resp3, is_compile_only: true };
             match check_size(source).map(|()| script::run(job, &mut |_| Vec::new()).0) {
                 Ok(Ok(reply)) if reply.starts_with(b"-") => return reply,
-                Ok(Ok(_)) => say(Reply::Bulk(script::load(source).as_bytes())),
+                Ok(Ok(_)) => write(Reply::Bulk(script::load(source).as_bytes())),
                 Ok(Err(limit)) => {
-                    say(Reply::Error(&format!("ERR the script exceeds a limit: {limit}")));
+                    write(Reply::Error(&format!("ERR the script exceeds a limit: {limit}")));
                 }
-                Err(text) => say(Reply::Error(&text)),
+                Err(text) => write(Reply::Error(&text)),
             }
         }
         ("exists", [_, ..]) => {
-            say(Reply::Array(args.len()));
-            args.iter().for_each(|hash| say(Reply::Integer(script::lookup(hash).is_some().into())));
+            write(Reply::Array(args.len()));
+            args.iter()
+                .for_each(|hash| write(Reply::Integer(script::lookup(hash).is_some().into())));
         }
         ("flush", [] | [_]) => {
             script::flush();
-            say(Reply::Simple("OK"));
+            write(Reply::Simple("OK"));
         }
-        ("kill", []) => say(Reply::Error("NOTBUSY No scripts in execution right now.")),
+        ("kill", []) => write(Reply::Error("NOTBUSY No scripts in execution right now.")),
         ("load" | "exists" | "flush" | "kill", _) => {
-            say(Reply::Error(&wrong_arity(&format!("script|{verb}"))));
+            write(Reply::Error(&arity_error(&format!("script|{verb}"))));
         }
-        _ => say(Reply::Error("ERR unknown subcommand for 'script'")),
+        _ => write(Reply::Error("ERR unknown subcommand for 'script'")),
     }
     out
 }
@@ -136,17 +137,19 @@ pub(crate) fn translate_for_script(
         return error("ERR This Redis command is not allowed from script");
     }
     match commands::parse_command(&name, args, context) {
-        Some(Ok(word)) if name.starts_with("xread") && matches!(word.blocking(), Ok(Some(_))) => {
+        Some(Ok(cmd))
+            if name.starts_with("xread") && matches!(cmd.blocking_condition(), Ok(Some(_))) =>
+        {
             error(&format!(
                 "ERR {} command is not allowed with BLOCK option from scripts",
                 String::from_utf8_lossy(&words[0])
             ))
         }
-        Some(Ok(word)) => Ok(word),
+        Some(Ok(cmd)) => Ok(cmd),
         Some(Err(text))
-            if text == wrong_arity(&name)
+            if text == arity_error(&name)
                 && !crate::commands::find_command(name.as_bytes())
-                    .is_some_and(|it| it.accepts(args.len())) =>
+                    .is_some_and(|it| it.accepts_arg_count(args.len())) =>
         {
             error("ERR Wrong number of args calling Redis command from script")
         }
@@ -160,7 +163,7 @@ pub(crate) fn translate_for_script(
         None if name == "time" => Err(time_reply()),
         None if name == "pubsub" && !args.is_empty() => {
             let verb = String::from_utf8_lossy(args[0]).to_ascii_lowercase();
-            Err(super::subscribers::handle_pubsub(&verb, &args[1..]))
+            Err(super::subscribers::pubsub_reply(&verb, &args[1..]))
         }
         None => match super::transaction::local_reply(&name, args) {
             Some(local) => Err(reply(local)),
@@ -172,7 +175,7 @@ pub(crate) fn translate_for_script(
 /// Appends the result of a command that a script has called.
 pub(crate) fn write_result(out: &mut Vec<u8>, result: &Result<Command, Refusal>) {
     match result {
-        Ok(word) => replies::write_response(out, word, false),
+        Ok(command) => replies::write_response(out, command, false),
         Err(refusal) => write_reply(out, Reply::Error(&replies::format_refusal(refusal)), false),
     }
 }
@@ -183,7 +186,7 @@ pub(crate) fn replace_lock_scripts(request: &mut Command) {
         return transaction.words.iter_mut().for_each(replace_lock_scripts);
     }
     let script = request.as_call(SCRIPT).and_then(Script::decode).filter(|it| !it.is_readonly);
-    if let Some(command) = script.and_then(|script| script::as_lock_command(script.job)) {
+    if let Some(command) = script.and_then(|script| script::to_lock_command(script.job)) {
         *request = command;
     }
 }

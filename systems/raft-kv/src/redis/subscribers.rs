@@ -13,15 +13,15 @@ use crate::store::matches;
 const SHARED_BYTES_MAX: usize = 4 << 20;
 
 /// The subscribers of each channel, and of each pattern.
-type Counts = [BTreeMap<Vec<u8>, i64>; 2];
+type SubscriberCounts = [BTreeMap<Vec<u8>, i64>; 2];
 
 /// Clones share the counts until they change.
 #[derive(Clone, Default)]
 pub(crate) struct Subscribers {
-    local: Arc<Counts>,
-    /// The number of changes to `own`.
+    local: Arc<SubscriberCounts>,
+    /// The number of changes to `local`.
     version: u64,
-    remote: BTreeMap<usize, Arc<Counts>>,
+    remote: BTreeMap<usize, Arc<SubscriberCounts>>,
     /// The number of distinct patterns, if it has been counted since they last changed.
     pattern_count: OnceCell<usize>,
 }
@@ -73,7 +73,7 @@ pub(super) fn adjust_subscriber_count(is_pattern: bool, name: &[u8], change: i64
     SUBSCRIBERS.try_with(update).ok();
 }
 
-pub(super) fn version() -> u64 {
+pub(super) fn counts_version() -> u64 {
     SUBSCRIBERS.with_borrow(|subscribers| subscribers.version)
 }
 
@@ -94,7 +94,7 @@ pub(super) fn encode_local_counts(out: &mut Vec<u8>) {
 
 /// Replaces the counts of another member.
 pub(super) fn update_remote_counts(member: usize, data: &[u8]) {
-    let (mut from, mut counts) = (Reader::new(data), Counts::default());
+    let (mut from, mut counts) = (Reader::new(data), SubscriberCounts::default());
     while let (Ok(kind), Ok(name), Ok(count)) = (from.u8(), from.bytes(), from.u64()) {
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         counts[usize::from(kind == 1)].insert(name.to_vec(), count.into());
@@ -115,28 +115,30 @@ pub(crate) fn receiver_count(channel: &[u8]) -> i64 {
 }
 
 /// Returns the reply to `PUBSUB`.
-pub(super) fn handle_pubsub(verb: &str, args: &[&[u8]]) -> Vec<u8> {
+pub(super) fn pubsub_reply(verb: &str, args: &[&[u8]]) -> Vec<u8> {
     let mut out = Vec::new();
-    let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, false);
+    let mut write = |reply: Reply<'_>| write_reply(&mut out, reply, false);
     SUBSCRIBERS.with_borrow(|subscribers| match (verb, args) {
         ("channels", [] | [_]) => {
             let mut found = subscribers.names(false);
             found.retain(|channel| args.iter().all(|pattern| matches(pattern, channel)));
-            say(Reply::Array(found.len()));
-            found.into_iter().for_each(|channel| say(Reply::Bulk(channel)));
+            write(Reply::Array(found.len()));
+            found.into_iter().for_each(|channel| write(Reply::Bulk(channel)));
         }
         ("numsub", _) => {
-            say(Reply::Array(2 * args.len()));
+            write(Reply::Array(2 * args.len()));
             for channel in args {
-                say(Reply::Bulk(channel));
-                say(Reply::Integer(subscribers.subscriber_count(channel)));
+                write(Reply::Bulk(channel));
+                write(Reply::Integer(subscribers.subscriber_count(channel)));
             }
         }
         ("numpat", []) => {
             let count = subscribers.pattern_count.get_or_init(|| subscribers.names(true).len());
-            say(Reply::Integer(i64::try_from(*count).unwrap_or(i64::MAX)));
+            write(Reply::Integer(i64::try_from(*count).unwrap_or(i64::MAX)));
         }
-        _ => say(Reply::Error("ERR unknown subcommand or wrong number of arguments for 'pubsub'")),
+        _ => {
+            write(Reply::Error("ERR unknown subcommand or wrong number of arguments for 'pubsub'"));
+        }
     });
     out
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use squall_wire::resp::{Reply, write_reply};
 
 use super::subscribers::adjust_subscriber_count;
-use crate::commands::wrong_arity;
+use crate::commands::arity_error;
 use crate::store::{PATTERN_BYTES_MAX, matches};
 
 /// Maximum number of channels per connection. The limit for patterns is lower, because every event
@@ -56,7 +56,7 @@ impl Subscriptions {
         let mut out = Vec::new();
         match (name, args) {
             ("subscribe" | "psubscribe", []) => {
-                write_reply(&mut out, Reply::Error(&wrong_arity(name)), is_resp3);
+                write_reply(&mut out, Reply::Error(&arity_error(name)), is_resp3);
             }
             ("subscribe" | "psubscribe" | "unsubscribe" | "punsubscribe", _) => {
                 self.update_subscriptions(name, args, is_resp3, &mut out);
@@ -98,12 +98,12 @@ impl Subscriptions {
         out: &mut Vec<u8>,
     ) {
         let (is_pattern, adds) = (name.starts_with('p'), !name.contains("un"));
-        let (set, others, most) = match is_pattern {
+        let (set, others, limit) = match is_pattern {
             true => (&mut self.patterns, self.channels.len(), PATTERNS_MAX),
             false => (&mut self.channels, self.patterns.len(), CHANNELS_MAX),
         };
         let is_long = is_pattern && args.iter().any(|pattern| pattern.len() > PATTERN_BYTES_MAX);
-        if adds && (set.len() + args.len() > most || is_long) {
+        if adds && (set.len() + args.len() > limit || is_long) {
             let text = format!(
                 "ERR a connection can subscribe to at most {CHANNELS_MAX} channels and \
                  {PATTERNS_MAX} patterns of up to {PATTERN_BYTES_MAX} bytes"

@@ -4,7 +4,7 @@ use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::commands;
 use super::pipeline::LocalReplies;
-use crate::commands::{Context, wrong_arity};
+use crate::commands::{Context, arity_error};
 use crate::message::Command;
 use crate::operations::databases::SELECT;
 use crate::operations::{Change, Query, Transaction};
@@ -47,7 +47,7 @@ pub(super) enum TransactionStep {
     /// A transaction that needs no node.
     Local(LocalReplies),
     /// A request for the node, with the local replies to merge into a transaction's results.
-    Ask(Command, LocalReplies),
+    Request(Command, LocalReplies),
 }
 
 impl Session {
@@ -64,7 +64,7 @@ impl Session {
             ("quit" | "reset", _) => None,
             ("multi" | "exec" | "discard" | "unwatch", [_, ..]) | ("watch", []) => {
                 self.mark_aborted();
-                Some(TransactionStep::Error(wrong_arity(name)))
+                Some(TransactionStep::Error(arity_error(name)))
             }
             ("multi", _) if self.queued.is_some() => error("ERR MULTI calls can not be nested"),
             ("multi", _) => {
@@ -74,7 +74,7 @@ impl Session {
             ("watch", _) if self.queued.is_some() => error("ERR WATCH inside MULTI is not allowed"),
             ("watch", _) => {
                 self.pending_watch = Some((args.iter().map(|key| key.to_vec()).collect(), None));
-                Some(TransactionStep::Ask(Command::Change(Change::Watch), Vec::new()))
+                Some(TransactionStep::Request(Command::Change(Change::Watch), Vec::new()))
             }
             ("exec" | "discard", _) if self.queued.is_none() => {
                 Some(TransactionStep::Error(format!("ERR {} without MULTI", name.to_uppercase())))
@@ -114,7 +114,10 @@ impl Session {
             self.mark_blocking();
             self.selects = database;
         }
-        TransactionStep::Ask(Command::Exec(Transaction { watched, words: commands }), local_replies)
+        TransactionStep::Request(
+            Command::Exec(Transaction { watched, words: commands }),
+            local_replies,
+        )
     }
 
     /// Queues a command. An unknown command or a wrong number of arguments aborts the whole
@@ -123,17 +126,17 @@ impl Session {
     fn queue(&mut self, name: &str, args: &[&[u8]], context: Context) -> TransactionStep {
         let database =
             self.queued.as_ref().and_then(|open| open.database).unwrap_or(context.database);
-        let word = match commands::parse_command(name, args, Context { database, ..context }) {
+        let command = match commands::parse_command(name, args, Context { database, ..context }) {
             Some(Ok(
                 Command::Ask(Query::Keys(_) | Query::Scan { .. })
                 | Command::Change(Change::Announce(_)),
             ))
             | None => Err(format!("ERR '{name}' is not supported in a transaction")),
-            Some(Err(text)) if !aborts(&text) => match text.strip_prefix("ERR ") {
+            Some(Err(text)) if !aborts_transaction(&text) => match text.strip_prefix("ERR ") {
                 Some(why) => Ok(Command::Refuse(why.to_owned())),
                 None => Err(text),
             },
-            Some(word) => word,
+            Some(command) => command,
         };
         let Some(open) = &mut self.queued else {
             unreachable!("commands are queued only inside a transaction")
@@ -143,10 +146,10 @@ impl Session {
         let position = open.commands.len() + open.local_replies.len();
         let is_long = open.bytes > REQUEST_BYTES_MAX || position == COMMANDS_MAX;
         let mut bytes = Vec::new();
-        let selected = word.as_ref().ok().and_then(|word| word.selected_by(SELECT));
+        let selected = command.as_ref().ok().and_then(|command| command.selected_database(SELECT));
         open.database = selected.filter(|it| *it != database).or(open.database);
         let redundant = (selected == Some(database)).then_some(Reply::Simple("OK"));
-        match (local_reply(name, args).or(redundant), &word) {
+        match (local_reply(name, args).or(redundant), &command) {
             (Some(reply), _) => write_reply(&mut bytes, reply, context.is_resp3),
             // As in Redis, this does not abort the transaction.
             (None, Err(text)) if text.starts_with("NOSCRIPT") => {
@@ -159,17 +162,17 @@ impl Session {
             open.local_replies.push((position, bytes));
             return TransactionStep::Reply(Reply::Simple("QUEUED"));
         }
-        match word {
-            Ok(word) if !is_long => {
+        match command {
+            Ok(command) if !is_long => {
                 if !open.is_aborted {
-                    open.commands.push(word);
+                    open.commands.push(command);
                 }
                 TransactionStep::Reply(Reply::Simple("QUEUED"))
             }
-            word => {
+            command => {
                 *open = QueuedCommands { is_aborted: true, ..QueuedCommands::default() };
                 TransactionStep::Error(
-                    word.err().unwrap_or_else(|| "ERR the transaction is too long".into()),
+                    command.err().unwrap_or_else(|| "ERR the transaction is too long".into()),
                 )
             }
         }
@@ -210,7 +213,7 @@ impl Session {
 }
 
 /// Returns whether an error concerns the command as a whole, and not one of its arguments.
-fn aborts(error: &str) -> bool {
+fn aborts_transaction(error: &str) -> bool {
     error.starts_with("ERR wrong number of arguments")
         || error.starts_with("ERR unknown subcommand")
 }

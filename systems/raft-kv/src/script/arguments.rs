@@ -10,45 +10,45 @@ pub(super) const BYTES_MAX: usize = 32 << 20;
 pub(super) const RESULTS_MAX: usize = 7_900;
 
 /// 2^63, the first number that does not fit in an `i64`.
-pub(super) const INTEGER_END: f64 = -(i64::MIN as f64);
+pub(super) const I64_LIMIT: f64 = -(i64::MIN as f64);
 
 /// Converts a number as C does on x86-64, where one that is out of range becomes `i64::MIN`.
 #[expect(clippy::cast_possible_truncation, reason = "the range is checked")]
-pub(super) fn truncate(number: f64) -> i64 {
-    if number < INTEGER_END { number as i64 } else { i64::MIN }
+pub(super) fn truncate_to_i64(number: f64) -> i64 {
+    if number < I64_LIMIT { number as i64 } else { i64::MIN }
 }
 
 /// One call of a library function. Positions of arguments start at 1.
-pub(super) struct Call<'l> {
+pub(super) struct LibraryCall<'l> {
     pub(super) lua: &'l Lua,
     pub(super) arguments: MultiValue,
 }
 
 /// Makes a Lua function from its implementation.
-pub(super) fn function<R: IntoLuaMulti + 'static>(
+pub(super) fn create_function<R: IntoLuaMulti + 'static>(
     lua: &Lua,
-    body: fn(&Call<'_>) -> Result<R>,
+    body: fn(&LibraryCall<'_>) -> Result<R>,
 ) -> Result<Function> {
-    lua.create_function(move |lua, arguments| body(&Call { lua, arguments }))
+    lua.create_function(move |lua, arguments| body(&LibraryCall { lua, arguments }))
 }
 
-impl Call<'_> {
+impl LibraryCall<'_> {
     /// Returns a string argument. A number is converted.
-    pub(super) fn string(&self, position: usize) -> Result<LuaString> {
+    pub(super) fn string_arg(&self, position: usize) -> Result<LuaString> {
         let text = self.lua.coerce_string(self.get(position).cloned().unwrap_or_default())?;
-        text.ok_or_else(|| self.wrong_type(position, "string"))
+        text.ok_or_else(|| self.type_error(position, "string"))
     }
 
     /// Returns a numeric argument. A string is converted.
-    pub(super) fn number(&self, position: usize) -> Result<f64> {
+    pub(super) fn number_arg(&self, position: usize) -> Result<f64> {
         let number = self.lua.coerce_number(self.get(position).cloned().unwrap_or_default())?;
-        number.ok_or_else(|| self.wrong_type(position, "number"))
+        number.ok_or_else(|| self.type_error(position, "number"))
     }
 
-    pub(super) fn integer_or(&self, position: usize, default: i64) -> Result<i64> {
+    pub(super) fn integer_arg_or(&self, position: usize, default: i64) -> Result<i64> {
         match self.get(position) {
             None | Some(Value::Nil) => Ok(default),
-            Some(_) => self.number(position).map(truncate),
+            Some(_) => self.number_arg(position).map(truncate_to_i64),
         }
     }
 
@@ -61,7 +61,7 @@ impl Call<'_> {
         Error::runtime(position + text)
     }
 
-    pub(super) fn bad_argument(&self, position: usize, why: &str) -> Error {
+    pub(super) fn argument_error(&self, position: usize, why: &str) -> Error {
         let name = self.lua.inspect_stack(0, |frame| frame.names().name.map(String::from));
         let name = name.flatten().unwrap_or_else(|| "?".to_owned());
         self.error(&format!("bad argument #{position} to '{name}' ({why})"))
@@ -71,12 +71,12 @@ impl Call<'_> {
         self.arguments.get(position - 1)
     }
 
-    fn wrong_type(&self, position: usize, expected: &str) -> Error {
+    fn type_error(&self, position: usize, expected: &str) -> Error {
         let found = match self.get(position) {
             None => "no value",
             Some(Value::LightUserData(_)) => "userdata",
             Some(value) => value.type_name(),
         };
-        self.bad_argument(position, &format!("{expected} expected, got {found}"))
+        self.argument_error(position, &format!("{expected} expected, got {found}"))
     }
 }

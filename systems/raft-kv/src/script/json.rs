@@ -8,7 +8,7 @@ use mlua::{Error, Function, Lua, LuaString, Result, Table, Value};
 const DEPTH_MAX: usize = 128;
 const BYTES_MAX: usize = 32 << 20;
 /// An array may have holes if it is at most this long, or at least half full.
-const SPARSE_MAX: i64 = 10;
+const SPARSE_LEN_MAX: i64 = 10;
 
 pub(super) fn create_library(lua: &Lua) -> Result<Table> {
     let format: Function = lua.globals().get::<Table>("string")?.get("format")?;
@@ -32,7 +32,7 @@ struct Encoder<'e> {
     out: Vec<u8>,
 }
 
-fn serialize_error(what: &str) -> Error {
+fn serialization_error(what: &str) -> Error {
     Error::runtime(format!("Cannot serialise {what}"))
 }
 
@@ -40,12 +40,12 @@ impl Encoder<'_> {
     fn encode_value(&mut self, value: &Value, depth: usize) -> Result<()> {
         match value {
             _ if depth > DEPTH_MAX || self.out.len() > BYTES_MAX => {
-                return Err(serialize_error("a value that is so deep or so large"));
+                return Err(serialization_error("a value that is so deep or so large"));
             }
             _ if value.is_nil() || value.is_null() => self.out.extend(b"null"),
             Value::Boolean(flag) => self.out.extend(flag.to_string().bytes()),
             Value::Number(number) if !number.is_finite() => {
-                return Err(serialize_error("number: must not be NaN or Inf"));
+                return Err(serialization_error("number: must not be NaN or Inf"));
             }
             Value::Integer(_) | Value::Number(_) => {
                 self.out.extend(&*self.format.call::<LuaString>(("%.14g", value))?.as_bytes());
@@ -53,7 +53,10 @@ impl Encoder<'_> {
             Value::String(text) => self.encode_string(&text.as_bytes()),
             Value::Table(table) => self.encode_table(table, depth + 1)?,
             other => {
-                return Err(serialize_error(&format!("{}: type not supported", other.type_name())));
+                return Err(serialization_error(&format!(
+                    "{}: type not supported",
+                    other.type_name()
+                )));
             }
         }
         Ok(())
@@ -83,8 +86,8 @@ impl Encoder<'_> {
         })?;
         let start = self.out.len();
         let brackets = match length {
-            Some(length) if length > SPARSE_MAX.max(2 * count) => {
-                return Err(serialize_error("table: excessively sparse array"));
+            Some(length) if length > SPARSE_LEN_MAX.max(2 * count) => {
+                return Err(serialization_error("table: excessively sparse array"));
             }
             Some(length @ 1..) => {
                 for at in 1..=length {
@@ -110,7 +113,7 @@ impl Encoder<'_> {
         let quote: &[u8] = match key {
             Value::String(_) => b"",
             Value::Integer(_) | Value::Number(_) => b"\"",
-            _ => return Err(serialize_error("table key must be a number or string")),
+            _ => return Err(serialization_error("table key must be a number or string")),
         };
         self.out.extend([b",", quote].concat());
         self.encode_value(key, depth)?;

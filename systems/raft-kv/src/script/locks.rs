@@ -9,12 +9,12 @@ use crate::store::parse_ttl_ms;
 /// Longer scripts are not recognized.
 const SCRIPT_BYTES_MAX: usize = 4 << 10;
 /// The key, the client's token and another token in a trial.
-const KEY: &[u8] = b"\x01key";
-const TOKEN: &[u8] = b"\x01token";
-const OTHER: &[u8] = b"\x01other";
+const TRIAL_KEY: &[u8] = b"\x01key";
+const TRIAL_TOKEN: &[u8] = b"\x01token";
+const OTHER_TOKEN: &[u8] = b"\x01other";
 /// `ARGV[2]` and the key's time to live in a trial, in milliseconds.
-const TIME: i64 = 1_230_007;
-const LEFT: i64 = 7_770_001;
+const TRIAL_ARG_MS: i64 = 1_230_007;
+const TRIAL_TTL_MS: i64 = 7_770_001;
 
 /// The action that a script performs on `KEYS[1]` if its value equals `ARGV[1]`. The script returns
 /// 1 if it acted and 0 otherwise, and has no other effect.
@@ -34,18 +34,18 @@ pub enum LockAction {
 /// What a script did in a trial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TrialEffect {
-    Nothing,
+    Unchanged,
     Deleted,
-    Expires(i64),
+    ExpirySet(i64),
 }
 
 /// Runs a script on a key with this value and `PTTL`. Returns `None` unless its reply shows whether
 /// it acted.
 fn run_trial(job: Job<'_>, stored: Option<&[u8]>, left: i64) -> Option<TrialEffect> {
-    let mut effect = Some(TrialEffect::Nothing);
+    let mut effect = Some(TrialEffect::Unchanged);
     let number = |number: i64| format!(":{number}\r\n").into_bytes();
     let (reply, _) = run(job, &mut |words| {
-        let is_first = effect == Some(TrialEffect::Nothing) && words.get(1) == job.keys.first();
+        let is_first = effect == Some(TrialEffect::Unchanged) && words.get(1) == job.keys.first();
         let time = words.get(2).and_then(|time| String::from_utf8_lossy(time).parse().ok());
         effect = match (&*words[0].to_ascii_lowercase(), stored, time) {
             _ if !is_first => None,
@@ -56,12 +56,12 @@ fn run_trial(job: Job<'_>, stored: Option<&[u8]>, left: i64) -> Option<TrialEffe
             (b"pttl", ..) => return number(left),
             (b"del" | b"unlink" | b"pexpire", None, _) => return number(0),
             (b"del" | b"unlink", ..) if words.len() == 2 => Some(TrialEffect::Deleted),
-            (b"pexpire", _, Some(time)) if words.len() == 3 => Some(TrialEffect::Expires(time)),
+            (b"pexpire", _, Some(time)) if words.len() == 3 => Some(TrialEffect::ExpirySet(time)),
             _ => None,
         };
         number(1)
     });
-    effect.filter(|effect| reply == Ok(number((*effect != TrialEffect::Nothing).into())))
+    effect.filter(|effect| reply == Ok(number((*effect != TrialEffect::Unchanged).into())))
 }
 
 /// Determines a script's action for one key and token. `other` is another client's token.
@@ -70,19 +70,23 @@ fn infer_action_for_key(
     [key, token, other]: [&[u8]; 3],
     third: Option<&[u8]>,
 ) -> Option<LockAction> {
-    let args = [token.to_vec(), TIME.to_string().into_bytes()];
+    let args = [token.to_vec(), TRIAL_ARG_MS.to_string().into_bytes()];
     let args: Vec<_> = args.into_iter().chain(third.map(<[u8]>::to_vec)).collect();
     let job =
         Job { source, keys: &[key.to_vec()], args: &args, is_resp3: false, is_compile_only: false };
-    for (stored, left) in [(None, -2), (Some(other), -1), (Some(other), LEFT)] {
-        run_trial(job, stored, left).filter(|effect| *effect == TrialEffect::Nothing)?;
+    for (stored, left) in [(None, -2), (Some(other), -1), (Some(other), TRIAL_TTL_MS)] {
+        run_trial(job, stored, left).filter(|effect| *effect == TrialEffect::Unchanged)?;
     }
     let extend = |adds, only_volatile| Some(LockAction::Extend { adds, only_volatile });
-    match (run_trial(job, Some(token), -1)?, run_trial(job, Some(token), LEFT)?) {
+    match (run_trial(job, Some(token), -1)?, run_trial(job, Some(token), TRIAL_TTL_MS)?) {
         (TrialEffect::Deleted, TrialEffect::Deleted) => Some(LockAction::Release),
-        (TrialEffect::Expires(TIME), TrialEffect::Expires(TIME)) => extend(false, false),
-        (TrialEffect::Nothing, TrialEffect::Expires(TIME)) => extend(false, true),
-        (TrialEffect::Nothing, TrialEffect::Expires(sum)) if sum == TIME + LEFT => {
+        (TrialEffect::ExpirySet(TRIAL_ARG_MS), TrialEffect::ExpirySet(TRIAL_ARG_MS)) => {
+            extend(false, false)
+        }
+        (TrialEffect::Unchanged, TrialEffect::ExpirySet(TRIAL_ARG_MS)) => extend(false, true),
+        (TrialEffect::Unchanged, TrialEffect::ExpirySet(sum))
+            if sum == TRIAL_ARG_MS + TRIAL_TTL_MS =>
+        {
             extend(true, true)
         }
         _ => None,
@@ -93,19 +97,23 @@ fn infer_action_for_key(
 /// recognized.
 #[must_use]
 pub fn infer_lock_action(script: &[u8], third: Option<&[u8]>) -> Option<LockAction> {
-    let found = infer_action_for_key(script, [KEY, TOKEN, OTHER], third)
+    let found = infer_action_for_key(script, [TRIAL_KEY, TRIAL_TOKEN, OTHER_TOKEN], third)
         .filter(|_| script.len() <= SCRIPT_BYTES_MAX)?;
     // The script might treat a key or a token specially if it equals one of its string literals.
     let mut literals = script.split(|byte| b"'\"".contains(byte)).skip(1).step_by(2);
     let is_general = literals.all(|it| {
-        let cases = [[it, TOKEN, OTHER], [KEY, it, OTHER], [KEY, TOKEN, it]];
+        let cases = [
+            [it, TRIAL_TOKEN, OTHER_TOKEN],
+            [TRIAL_KEY, it, OTHER_TOKEN],
+            [TRIAL_KEY, TRIAL_TOKEN, it],
+        ];
         cases.into_iter().all(|case| infer_action_for_key(script, case, third) == Some(found))
     });
     is_general.then_some(found)
 }
 
 /// Returns the command that is equivalent to a run of a lock script.
-pub(crate) fn as_lock_command(job: Job<'_>) -> Option<Command> {
+pub(crate) fn to_lock_command(job: Job<'_>) -> Option<Command> {
     let ([key], [token, rest @ ..]) = (job.keys, job.args) else { return None };
     let (key, expected) = (key.clone(), token.clone());
     match infer_lock_action(job.source, rest.get(1).map(Vec::as_slice))? {

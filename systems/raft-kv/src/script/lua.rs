@@ -79,7 +79,7 @@ fn error_message(error: &Value) -> String {
     }
 }
 
-/// Returns the library `create_bit_library`, which works on signed 32-bit integers.
+/// Returns the library `bit`, which works on signed 32-bit integers.
 #[expect(clippy::cast_possible_truncation, reason = "operands are taken modulo 2^32")]
 fn create_bit_library(lua: &Lua) -> Result<Table> {
     type BinaryOp = fn(i32, i32) -> i32;
@@ -130,8 +130,8 @@ fn create_host_functions(lua: &Lua, run: &Rc<RunState>) -> Result<Table> {
     host.raw_set("describe", lua.create_function(|_, error: Value| Ok(error_message(&error)))?)?;
     host.raw_set("sha1hex", lua.create_function(sha1hex)?)?;
     host.raw_set("cjson", json::create_library(lua)?)?;
-    host.raw_set("cmsgpack", msgpack::library(lua)?)?;
-    host.raw_set("struct", structs::library(lua)?)?;
+    host.raw_set("cmsgpack", msgpack::create_library(lua)?)?;
+    host.raw_set("struct", structs::create_library(lua)?)?;
     host.raw_set("bit", create_bit_library(lua)?)?;
     Ok(host)
 }

@@ -18,7 +18,7 @@ mod worker;
 pub(crate) use self::background::spawn_background;
 pub(crate) use self::cache::flush;
 pub use self::cache::{load, lookup};
-pub(crate) use self::locks::as_lock_command;
+pub(crate) use self::locks::to_lock_command;
 pub use self::locks::{LockAction, infer_lock_action};
 pub use self::worker::{isolate, worker_main};
 pub(crate) use self::worker::{run, try_run_inline};

@@ -37,7 +37,7 @@ pub(super) fn to_lua(lua: &Lua, bytes: &mut &[u8]) -> Result<Value> {
     })
 }
 
-/// Appends a script's result as a reply. `is_third` selects RESP3.
+/// Appends a script's result as a reply. `is_resp3` selects RESP3.
 #[expect(clippy::cast_possible_truncation, reason = "Redis drops the fraction too")]
 pub(super) fn write_lua_value(
     value: &Value,

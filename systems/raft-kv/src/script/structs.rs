@@ -5,55 +5,57 @@
 
 use mlua::{Error, Lua, LuaString, MultiValue, Result, Table, Value};
 
-use super::arguments::{BYTES_MAX, Call, INTEGER_END, RESULTS_MAX, function, truncate};
+use super::arguments::{
+    BYTES_MAX, I64_LIMIT, LibraryCall, RESULTS_MAX, create_function, truncate_to_i64,
+};
 
 /// Maximum size of an integer field, as in Redis. Only its low eight bytes are significant.
 const INTEGER_BYTES_MAX: usize = 32;
 /// The alignment that `!` selects without a number.
 const NATIVE_ALIGNMENT: usize = 8;
 
-pub(super) fn library(lua: &Lua) -> Result<Table> {
+pub(super) fn create_library(lua: &Lua) -> Result<Table> {
     lua.create_table_from([
-        ("pack", function(lua, pack)?),
-        ("unpack", function(lua, unpack)?),
-        ("size", function(lua, size)?),
+        ("pack", create_function(lua, pack)?),
+        ("unpack", create_function(lua, unpack)?),
+        ("size", create_function(lua, packed_size)?),
     ])
 }
 
-fn pack(call: &Call<'_>) -> Result<LuaString> {
-    let text = call.string(1)?.as_bytes();
+fn pack(call: &LibraryCall<'_>) -> Result<LuaString> {
+    let text = call.string_arg(1)?.as_bytes();
     let (mut format, mut out, mut position) = (Format::new(call, &text), Vec::new(), 1);
-    while let Some(Field { kind, size, padding }) = format.next(out.len())? {
+    while let Some(Field { kind, size, padding }) = format.next_field(out.len())? {
         out.resize(out.len() + padding, 0);
-        if !matches!(kind, Kind::Padding | Kind::Control | Kind::Unknown(_)) {
+        if !matches!(kind, FieldKind::Padding | FieldKind::Modifier | FieldKind::Unknown(_)) {
             position += 1;
         }
         // Redis reports the first missing argument as nil.
         let missing = |expected| {
             let why = format!("{expected} expected, got nil");
             if position > call.arguments.len() {
-                Err(call.bad_argument(position, &why))
+                Err(call.argument_error(position, &why))
             } else {
                 Ok(())
             }
         };
         match kind {
-            Kind::Number(number) => {
+            FieldKind::Number(number) => {
                 missing("number")?;
-                format.write(&mut out, number.to_bits(call.number(position)?), size);
+                format.write_bits(&mut out, number.to_bits(call.number_arg(position)?), size);
             }
-            Kind::Chars | Kind::Terminated => {
+            FieldKind::FixedString | FieldKind::ZeroTerminated => {
                 missing("string")?;
-                let bytes = call.string(position)?.as_bytes();
+                let bytes = call.string_arg(position)?.as_bytes();
                 let bytes = if size == 0 { Some(&bytes[..]) } else { bytes.get(..size) };
                 // Redis names the following argument.
-                let short = || call.bad_argument(position + 1, "string too short");
+                let short = || call.argument_error(position + 1, "string too short");
                 out.extend_from_slice(bytes.ok_or_else(short)?);
-                out.extend((kind == Kind::Terminated).then_some(0));
+                out.extend((kind == FieldKind::ZeroTerminated).then_some(0));
             }
-            Kind::Padding => out.push(0),
-            Kind::Control => {}
-            Kind::Unknown(option) => return Err(format.invalid(option)),
+            FieldKind::Padding => out.push(0),
+            FieldKind::Modifier => {}
+            FieldKind::Unknown(option) => return Err(format.invalid_option_error(option)),
         }
         if out.len() > BYTES_MAX {
             return Err(call.error("packed string is too large"));
@@ -63,23 +65,25 @@ fn pack(call: &Call<'_>) -> Result<LuaString> {
 }
 
 /// Returns the values, followed by the position of the first unread byte.
-fn unpack(call: &Call<'_>) -> Result<MultiValue> {
-    let (text, data) = (call.string(1)?.as_bytes(), call.string(2)?.as_bytes());
-    let start = call.integer_or(3, 1)?;
+fn unpack(call: &LibraryCall<'_>) -> Result<MultiValue> {
+    let (text, data) = (call.string_arg(1)?.as_bytes(), call.string_arg(2)?.as_bytes());
+    let start = call.integer_arg_or(3, 1)?;
     if start == 0 {
-        return Err(call.bad_argument(3, "offset must be 1 or greater"));
+        return Err(call.argument_error(3, "offset must be 1 or greater"));
     }
-    let short = || call.bad_argument(2, "data string too short");
+    let short = || call.argument_error(2, "data string too short");
     let mut at = usize::try_from(start).map_err(|_| short())? - 1;
     let (mut format, mut values) = (Format::new(call, &text), MultiValue::new());
-    while let Some(Field { kind, mut size, padding }) = format.next(at)? {
+    while let Some(Field { kind, mut size, padding }) = format.next_field(at)? {
         at += padding;
         let rest = data.get(at..).filter(|rest| rest.len() >= size).ok_or_else(short)?;
         match kind {
-            Kind::Number(number) => {
-                values.push_back(Value::Number(number.value(format.read(&rest[..size]), size)));
+            FieldKind::Number(number) => {
+                values.push_back(Value::Number(
+                    number.decode_bits(format.read_bits(&rest[..size]), size),
+                ));
             }
-            Kind::Chars => {
+            FieldKind::FixedString => {
                 if size == 0 {
                     let previous = call.lua.coerce_number(values.pop_back().unwrap_or_default())?;
                     let missing = || call.error("format 'c0' needs a previous size");
@@ -89,14 +93,14 @@ fn unpack(call: &Call<'_>) -> Result<MultiValue> {
                 let bytes = rest.get(..size).ok_or_else(short)?;
                 values.push_back(Value::String(call.lua.create_string(bytes)?));
             }
-            Kind::Terminated => {
+            FieldKind::ZeroTerminated => {
                 let end = rest.iter().position(|byte| *byte == 0);
                 let end = end.ok_or_else(|| call.error("unfinished string in data"))?;
                 values.push_back(Value::String(call.lua.create_string(&rest[..end])?));
                 size = end + 1;
             }
-            Kind::Padding | Kind::Control => {}
-            Kind::Unknown(option) => return Err(format.invalid(option)),
+            FieldKind::Padding | FieldKind::Modifier => {}
+            FieldKind::Unknown(option) => return Err(format.invalid_option_error(option)),
         }
         if values.len() > RESULTS_MAX {
             return Err(call.error("stack overflow (too many results)"));
@@ -107,17 +111,17 @@ fn unpack(call: &Call<'_>) -> Result<MultiValue> {
     Ok(values)
 }
 
-fn size(call: &Call<'_>) -> Result<usize> {
-    let text = call.string(1)?.as_bytes();
+fn packed_size(call: &LibraryCall<'_>) -> Result<usize> {
+    let text = call.string_arg(1)?.as_bytes();
     let (mut format, mut total) = (Format::new(call, &text), 0);
-    while let Some(Field { kind, size, padding }) = format.next(total)? {
-        let variable = |name| call.bad_argument(1, &format!("option '{name}' has no fixed size"));
+    while let Some(Field { kind, size, padding }) = format.next_field(total)? {
+        let variable = |name| call.argument_error(1, &format!("option '{name}' has no fixed size"));
         match kind {
-            Kind::Terminated => return Err(variable("s")),
-            Kind::Chars if size == 0 => return Err(variable("c0")),
+            FieldKind::ZeroTerminated => return Err(variable("s")),
+            FieldKind::FixedString if size == 0 => return Err(variable("c0")),
             // Redis ignores unknown letters and digits here.
-            Kind::Unknown(option) if !option.is_ascii_alphanumeric() => {
-                return Err(format.invalid(option));
+            FieldKind::Unknown(option) if !option.is_ascii_alphanumeric() => {
+                return Err(format.invalid_option_error(option));
             }
             _ => total += padding + size,
         }
@@ -127,22 +131,22 @@ fn size(call: &Call<'_>) -> Result<usize> {
 
 /// Converts a number to 64 bits, in two's complement if it is negative.
 fn to_unsigned(number: f64) -> u64 {
-    if number >= INTEGER_END {
-        truncate(number - INTEGER_END).cast_unsigned() ^ (1 << 63)
+    if number >= I64_LIMIT {
+        truncate_to_i64(number - I64_LIMIT).cast_unsigned() ^ (1 << 63)
     } else {
-        truncate(number).cast_unsigned()
+        truncate_to_i64(number).cast_unsigned()
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Number {
+enum NumberType {
     Signed,
     Unsigned,
     Float,
     Double,
 }
 
-impl Number {
+impl NumberType {
     #[expect(clippy::cast_possible_truncation, reason = "the format asks for single precision")]
     fn to_bits(self, number: f64) -> u64 {
         match self {
@@ -153,7 +157,7 @@ impl Number {
     }
 
     #[expect(clippy::cast_possible_truncation, reason = "a float field has four bytes")]
-    fn value(self, bits: u64, size: usize) -> f64 {
+    fn decode_bits(self, bits: u64, size: usize) -> f64 {
         match self {
             Self::Signed => {
                 // As in Redis, the position of the sign bit wraps around beyond eight bytes.
@@ -168,21 +172,21 @@ impl Number {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Number(Number),
+enum FieldKind {
+    Number(NumberType),
     /// A string of a fixed size. With size 0, it is the whole argument, or the previous value is
     /// its size.
-    Chars,
+    FixedString,
     /// A string that ends with a zero byte.
-    Terminated,
+    ZeroTerminated,
     Padding,
     /// An option that takes no space, such as a byte order.
-    Control,
+    Modifier,
     Unknown(u8),
 }
 
 struct Field {
-    kind: Kind,
+    kind: FieldKind,
     size: usize,
     /// The number of bytes before the field that align it.
     padding: usize,
@@ -190,56 +194,58 @@ struct Field {
 
 /// The unread part of a format string, and the options in force.
 struct Format<'f> {
-    call: &'f Call<'f>,
+    call: &'f LibraryCall<'f>,
     rest: &'f [u8],
     is_big_endian: bool,
     alignment: usize,
 }
 
 impl<'f> Format<'f> {
-    const fn new(call: &'f Call<'f>, text: &'f [u8]) -> Self {
+    const fn new(call: &'f LibraryCall<'f>, text: &'f [u8]) -> Self {
         Self { call, rest: text, is_big_endian: false, alignment: 1 }
     }
 
     /// Returns the next field, which follows `offset` bytes. A zero byte ends the format.
-    fn next(&mut self, offset: usize) -> Result<Option<Field>> {
+    fn next_field(&mut self, offset: usize) -> Result<Option<Field>> {
         let Some(&option @ 1..) = self.rest.split_off_first() else { return Ok(None) };
-        let sign = if option.is_ascii_lowercase() { Number::Signed } else { Number::Unsigned };
+        let sign =
+            if option.is_ascii_lowercase() { NumberType::Signed } else { NumberType::Unsigned };
         let (kind, size) = match option {
-            b'b' | b'B' => (Kind::Number(sign), 1),
-            b'h' | b'H' => (Kind::Number(sign), 2),
-            b'l' | b'L' | b'T' => (Kind::Number(sign), 8),
-            b'i' | b'I' => (Kind::Number(sign), self.integer_size()?),
-            b'f' => (Kind::Number(Number::Float), 4),
-            b'd' => (Kind::Number(Number::Double), 8),
-            b'c' => (Kind::Chars, self.count(1)?),
-            b's' => (Kind::Terminated, 0),
-            b'x' => (Kind::Padding, 1),
-            _ => (self.control(option)?, 0),
+            b'b' | b'B' => (FieldKind::Number(sign), 1),
+            b'h' | b'H' => (FieldKind::Number(sign), 2),
+            b'l' | b'L' | b'T' => (FieldKind::Number(sign), 8),
+            b'i' | b'I' => (FieldKind::Number(sign), self.parse_integer_size()?),
+            b'f' => (FieldKind::Number(NumberType::Float), 4),
+            b'd' => (FieldKind::Number(NumberType::Double), 8),
+            b'c' => (FieldKind::FixedString, self.parse_count(1)?),
+            b's' => (FieldKind::ZeroTerminated, 0),
+            b'x' => (FieldKind::Padding, 1),
+            _ => (self.apply_modifier(option)?, 0),
         };
-        let mask = if kind == Kind::Chars { 0 } else { size.clamp(1, self.alignment) - 1 };
+        let mask =
+            if kind == FieldKind::FixedString { 0 } else { size.clamp(1, self.alignment) - 1 };
         Ok(Some(Field { kind, size, padding: (mask + 1 - (offset & mask)) & mask }))
     }
 
-    fn control(&mut self, option: u8) -> Result<Kind> {
+    fn apply_modifier(&mut self, option: u8) -> Result<FieldKind> {
         match option {
             b' ' => {}
             b'<' | b'>' => self.is_big_endian = option == b'>',
             b'!' => {
-                let alignment = self.count(NATIVE_ALIGNMENT)?;
+                let alignment = self.parse_count(NATIVE_ALIGNMENT)?;
                 if !alignment.is_power_of_two() {
                     let text = format!("alignment {alignment} is not a power of 2");
                     return Err(self.call.error(&text));
                 }
                 self.alignment = alignment;
             }
-            _ => return Ok(Kind::Unknown(option)),
+            _ => return Ok(FieldKind::Unknown(option)),
         }
-        Ok(Kind::Control)
+        Ok(FieldKind::Modifier)
     }
 
-    fn integer_size(&mut self) -> Result<usize> {
-        let size = self.count(4)?;
+    fn parse_integer_size(&mut self) -> Result<usize> {
+        let size = self.parse_count(4)?;
         if size > INTEGER_BYTES_MAX {
             let text = format!("integral size {size} is larger than limit of {INTEGER_BYTES_MAX}");
             return Err(self.call.error(&text));
@@ -248,7 +254,7 @@ impl<'f> Format<'f> {
     }
 
     /// Reads the number after an option, which must fit in a C `int`.
-    fn count(&mut self, default: usize) -> Result<usize> {
+    fn parse_count(&mut self, default: usize) -> Result<usize> {
         let length = self.rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
         let Some(digits @ [_, ..]) = self.rest.split_off(..length) else { return Ok(default) };
         let count = String::from_utf8_lossy(digits).parse::<i32>().ok();
@@ -256,12 +262,12 @@ impl<'f> Format<'f> {
         count.ok_or_else(|| self.call.error("integral size overflow"))
     }
 
-    fn invalid(&self, option: u8) -> Error {
-        self.call.bad_argument(1, &format!("invalid format option '{}'", char::from(option)))
+    fn invalid_option_error(&self, option: u8) -> Error {
+        self.call.argument_error(1, &format!("invalid format option '{}'", char::from(option)))
     }
 
     /// Appends `bits` as a field of `size` bytes, padded with zeros if it is longer than eight.
-    fn write(&self, out: &mut Vec<u8>, bits: u64, size: usize) {
+    fn write_bits(&self, out: &mut Vec<u8>, bits: u64, size: usize) {
         let start = out.len();
         out.extend(bits.to_le_bytes());
         out.resize(start + size, 0);
@@ -271,7 +277,7 @@ impl<'f> Format<'f> {
     }
 
     /// Returns the low 64 bits of a field.
-    fn read(&self, field: &[u8]) -> u64 {
+    fn read_bits(&self, field: &[u8]) -> u64 {
         let append = |bits: u64, byte: &u8| (bits << 8) | u64::from(*byte);
         if self.is_big_endian {
             field.iter().fold(0, append)

@@ -25,7 +25,7 @@ const TIME_MAX: Duration = Duration::from_millis(200);
 /// start within it.
 const WALL_TIME_MAX: Duration = Duration::from_secs(3);
 /// How long a script may block the member's own thread. It is far below the election timeout.
-const BRIEF_WALL_TIME_MAX: Duration = Duration::from_millis(30);
+const INLINE_WALL_TIME_MAX: Duration = Duration::from_millis(30);
 /// The interval at which a silent worker's time is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -34,7 +34,7 @@ const CALL: &[u8] = b"call";
 const REPLY: &[u8] = b"reply";
 const EXCEEDED: &[u8] = b"exceeded";
 
-static ARGUMENT: OnceLock<&'static str> = OnceLock::new();
+static WORKER_ARG: OnceLock<&'static str> = OnceLock::new();
 
 thread_local! {
     static INTERPRETER: RefCell<Interpreter> = RefCell::new(Interpreter::new());
@@ -43,12 +43,12 @@ thread_local! {
 /// Makes scripts run in a child process: this program, which must call [`worker_main`] when it is
 /// started with `argument`. Without this, they run in the member's thread, with no time limit.
 pub fn isolate(argument: &'static str) {
-    ARGUMENT.get_or_init(|| argument);
+    WORKER_ARG.get_or_init(|| argument);
 }
 
 fn idle_workers() -> MutexGuard<'static, Vec<Worker>> {
-    static IDLE: Mutex<Vec<Worker>> = Mutex::new(Vec::new());
-    IDLE.lock().unwrap_or_else(PoisonError::into_inner)
+    static IDLE_WORKERS: Mutex<Vec<Worker>> = Mutex::new(Vec::new());
+    IDLE_WORKERS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn take_idle_worker() -> Option<Worker> {
@@ -58,7 +58,7 @@ fn take_idle_worker() -> Option<Worker> {
 
 /// Runs a script. Also returns how long that took.
 pub(crate) fn run(job: Job<'_>, commands: CommandExecutor<'_>) -> (Outcome, Duration) {
-    let Some(argument) = ARGUMENT.get() else {
+    let Some(argument) = WORKER_ARG.get() else {
         return (INTERPRETER.with_borrow_mut(|it| it.run(job, commands)), Duration::ZERO);
     };
     let worker = match take_idle_worker().map_or_else(|| Worker::start(argument), Ok) {
@@ -80,11 +80,11 @@ pub(crate) fn try_run_inline(
     job: Job<'_>,
     commands: CommandExecutor<'_>,
 ) -> Option<(Outcome, Duration)> {
-    if ARGUMENT.get().is_none() {
+    if WORKER_ARG.get().is_none() {
         return Some(run(job, commands));
     }
     let worker = take_idle_worker()?;
-    let mut clock = RunTimer::start(worker.child.id(), BRIEF_WALL_TIME_MAX);
+    let mut clock = RunTimer::start(worker.child.id(), INLINE_WALL_TIME_MAX);
     let outcome = worker.run_and_release(job, commands, &mut clock).ok()?;
     Some((outcome, clock.started_at.elapsed()))
 }

@@ -106,7 +106,7 @@ impl Database {
                 self.flush();
                 Ok(Command::Done(true))
             }
-            Change::Expire { key, expiry, when } => Ok(self.parse_expire(key, *expiry, *when)),
+            Change::Expire { key, expiry, when } => Ok(self.set_expiry(key, *expiry, *when)),
             Change::Extend { .. } => self.extend_expiry(change),
             Change::Ttl { key, in_ms } => Ok(Command::Number(self.time_to_live(key, *in_ms))),
             Change::Call(words) => self.execute_call(words).map(Command::Reply),

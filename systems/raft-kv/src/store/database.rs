@@ -10,7 +10,7 @@ use squall_replica::groups::Version;
 use squall_replica::{ApplyContext, Table};
 
 use super::ValueType;
-use super::collections::{self, Collections, wrong_type};
+use super::collections::{self, Collections, wrong_type_error};
 use super::deadlines::Deadlines;
 use super::events::Events;
 use super::pair::{self, LongValue, Pair, Row};
@@ -40,13 +40,13 @@ pub(crate) struct Database {
 }
 
 /// Returns the topic in the database `number` that corresponds to one in database 0.
-pub(crate) const fn topic_in(number: u8, topic: u64) -> u64 {
+pub(crate) const fn topic_in_database(number: u8, topic: u64) -> u64 {
     topic.wrapping_add(number as u64)
 }
 
 impl Database {
     /// Returns an empty database with the same clock and settings.
-    pub(super) fn sibling(&self, number: u8) -> Self {
+    pub(super) fn empty_like(&self, number: u8) -> Self {
         let mut new = Self { number, ..Self::default() };
         (new.deadlines.now_ms, new.watches.current_index) =
             (self.deadlines.now_ms, self.watches.current_index);
@@ -63,10 +63,10 @@ impl Database {
     pub(super) fn take_topics(&mut self, topics: &mut Vec<u64>) {
         for key in std::mem::take(&mut self.touched) {
             // A blocked client keeps waiting if its key has since been deleted or changed type.
-            self.woken.extend(self.kind(&key).map(|kind| collections::topic(&key, kind)));
+            self.woken.extend(self.value_type(&key).map(|kind| collections::topic(&key, kind)));
             self.wake_stream_groups(&key);
         }
-        topics.extend(self.woken.drain(..).map(|topic| topic_in(self.number, topic)));
+        topics.extend(self.woken.drain(..).map(|topic| topic_in_database(self.number, topic)));
     }
 
     /// Removes all keys.
@@ -105,7 +105,7 @@ impl Database {
     /// Returns the value of a string key, if it exists. Fails if the key holds another type.
     pub(super) fn string_value(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
         match self.value(key) {
-            Some(_) if self.collections.contains_key(key) => Err(wrong_type()),
+            Some(_) if self.collections.contains_key(key) => Err(wrong_type_error()),
             value => Ok(value),
         }
     }
@@ -117,7 +117,7 @@ impl Database {
         };
         if self
             .pairs
-            .update(hash_bytes(key), |pair| pair.key_and_value().0.cmp(key), overwrite)
+            .find_mut(hash_bytes(key), |pair| pair.key_and_value().0.cmp(key), overwrite)
             .is_none()
         {
             self.put_row(pair::new_row(key, value));
@@ -175,7 +175,7 @@ impl Database {
     }
 
     /// Records a change to a collection that blocked clients may be waiting for.
-    pub(super) fn touch(&mut self, key: &[u8], kind: ValueType) {
+    pub(super) fn mark_touched(&mut self, key: &[u8], kind: ValueType) {
         if matches!(kind, ValueType::List | ValueType::SortedSet | ValueType::Stream) {
             self.touched.push(key.into());
         }

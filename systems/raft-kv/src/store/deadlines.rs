@@ -7,7 +7,7 @@ use squall_replica::Table;
 use crate::operations::Expiry;
 
 /// Maximum number of expired keys removed at once, so that other work can run in between.
-const REMOVED_MAX: usize = 5_000;
+const EXPIRY_BATCH_MAX: usize = 5_000;
 
 /// - Both tables contain the same keys, and each of those keys is also in the store.
 /// - `now_ms` is the latest group time recorded in an applied entry.
@@ -42,7 +42,7 @@ impl Deadlines {
 
     /// Returns a batch of expired keys, earliest first.
     pub(super) fn expired_keys(&self) -> Vec<Arc<[u8]>> {
-        self.iter_expired().take(REMOVED_MAX).map(Arc::clone).collect()
+        self.iter_expired().take(EXPIRY_BATCH_MAX).map(Arc::clone).collect()
     }
 
     pub(super) fn expired_count(&self) -> usize {

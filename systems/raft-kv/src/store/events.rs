@@ -3,7 +3,7 @@
 use squall_node::Refusal;
 
 use super::{Database, Store, not_a_request_error, parse_i64};
-use crate::commands::{Args, CommandSpec, Parsed, Request};
+use crate::commands::{Args, CommandSpec, ParseResult, Request};
 use crate::message::Command;
 use crate::operations::level1::PUBLISH;
 use crate::operations::{Change, EventClasses, Expiry, Reply};
@@ -11,15 +11,15 @@ use crate::operations::{Change, EventClasses, Expiry, Reply};
 pub(super) const COMMANDS: &[CommandSpec] = &[CommandSpec::global(PUBLISH, 3, Store::publish)
     .parsed_by(parse_publish)
     .frees_space()
-    .level(1)];
+    .with_level(1)];
 
 /// Appends the number of subscribers, which the state does not know.
-fn parse_publish(request: &Request<'_>) -> Parsed {
+fn parse_publish(request: &Request<'_>) -> ParseResult {
     #[cfg(feature = "doors")]
     let receivers = crate::redis::receiver_count(request.args[0]);
     #[cfg(not(feature = "doors"))]
     let receivers = 0;
-    Ok(request.call([receivers.to_string()]))
+    Ok(request.to_call([receivers.to_string()]))
 }
 
 impl Store {
@@ -52,11 +52,11 @@ impl Events {
 
     /// Queues a notification if its `class`, a letter from [`EventClasses`], is enabled.
     pub(super) fn notify(&mut self, class: u8, event: &str, key: &[u8]) {
-        if !self.classes.has(class) {
+        if !self.classes.contains(class) {
             return;
         }
         let event = event.as_bytes();
-        if self.classes.has(b'K') {
+        if self.classes.contains(b'K') {
             self.messages.extend(
                 [
                     [format!("__keyspace@{}__:", self.database).as_bytes(), key].concat(),
@@ -65,7 +65,7 @@ impl Events {
                 .map(Some),
             );
         }
-        if self.classes.has(b'E') {
+        if self.classes.contains(b'E') {
             self.messages.extend(
                 [
                     [format!("__keyevent@{}__:", self.database).as_bytes(), event].concat(),
@@ -202,7 +202,7 @@ fn event_name(command: &str) -> &str {
 
 /// Returns whether `INCR` is among the options of a `ZADD`, which end at the first score.
 fn has_incr_option(words: &[Vec<u8>]) -> bool {
-    let is = |word: &[u8], option: &str| word.eq_ignore_ascii_case(option.as_bytes());
-    let is_other = |word: &&Vec<u8>| ["nx", "xx", "gt", "lt", "ch"].iter().any(|it| is(word, it));
-    words.iter().find(|word| !is_other(word)).is_some_and(|word| is(word, "incr"))
+    let is = |arg: &[u8], option: &str| arg.eq_ignore_ascii_case(option.as_bytes());
+    let is_other = |arg: &&Vec<u8>| ["nx", "xx", "gt", "lt", "ch"].iter().any(|it| is(arg, it));
+    words.iter().find(|arg| !is_other(arg)).is_some_and(|arg| is(arg, "incr"))
 }

@@ -7,30 +7,34 @@ use squall_node::Refusal;
 
 use super::deadlines::Deadline;
 use super::{Database, not_a_request_error};
-use crate::commands::{CommandSpec, Parsed, Request, SYNTAX, parse_integer, unix_ms};
+use crate::commands::{CommandSpec, ParseResult, Request, SYNTAX_ERROR, parse_integer, unix_ms};
 use crate::message::Command;
 use crate::operations::{Change, ExpireCondition, Expiry, Query};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::write("expire", -3, parse_expire),
-    CommandSpec::write("expireat", -3, parse_expire),
-    CommandSpec::read("expiretime", 2, |it| Ok(Command::Ask(Query::ExpireTime(it.bytes(0))))),
-    CommandSpec::write("getex", -2, |it| parse_getex(it.args[0], &it.args[1..])),
-    CommandSpec::write("persist", 2, |it| {
+    CommandSpec::typed_write("expire", -3, parse_expire),
+    CommandSpec::typed_write("expireat", -3, parse_expire),
+    CommandSpec::typed_read("expiretime", 2, |it| {
+        Ok(Command::Ask(Query::ExpireTime(it.bytes_arg(0))))
+    }),
+    CommandSpec::typed_write("getex", -2, |it| parse_getex(it.args[0], &it.args[1..])),
+    CommandSpec::typed_write("persist", 2, |it| {
         let (expiry, when) = (Expiry::Never, ExpireCondition::Always);
-        Ok(Command::Change(Change::Expire { key: it.bytes(0), expiry, when }))
+        Ok(Command::Change(Change::Expire { key: it.bytes_arg(0), expiry, when }))
     }),
-    CommandSpec::write("pexpire", -3, parse_expire),
-    CommandSpec::write("pexpireat", -3, parse_expire),
-    CommandSpec::read("pexpiretime", 2, |it| Ok(Command::Ask(Query::PExpireTime(it.bytes(0))))),
-    CommandSpec::write("psetex", 4, |it| parse_setex(it, TimeUnit::MILLISECONDS)),
-    CommandSpec::read("pttl", 2, |it| {
-        Ok(Command::Change(Change::Ttl { key: it.bytes(0), in_ms: true }))
+    CommandSpec::typed_write("pexpire", -3, parse_expire),
+    CommandSpec::typed_write("pexpireat", -3, parse_expire),
+    CommandSpec::typed_read("pexpiretime", 2, |it| {
+        Ok(Command::Ask(Query::PExpireTime(it.bytes_arg(0))))
     }),
-    CommandSpec::write("set", -3, |it| parse_set(it.args[0], it.args[1], &it.args[2..])),
-    CommandSpec::write("setex", 4, |it| parse_setex(it, TimeUnit::SECONDS)),
-    CommandSpec::read("ttl", 2, |it| {
-        Ok(Command::Change(Change::Ttl { key: it.bytes(0), in_ms: false }))
+    CommandSpec::typed_write("psetex", 4, |it| parse_setex(it, TimeUnit::MILLISECONDS)),
+    CommandSpec::typed_read("pttl", 2, |it| {
+        Ok(Command::Change(Change::Ttl { key: it.bytes_arg(0), in_ms: true }))
+    }),
+    CommandSpec::typed_write("set", -3, |it| parse_set(it.args[0], it.args[1], &it.args[2..])),
+    CommandSpec::typed_write("setex", 4, |it| parse_setex(it, TimeUnit::SECONDS)),
+    CommandSpec::typed_read("ttl", 2, |it| {
+        Ok(Command::Change(Change::Ttl { key: it.bytes_arg(0), in_ms: false }))
     }),
 ];
 
@@ -73,18 +77,18 @@ pub(crate) fn parse_ttl_ms(time: &[u8]) -> Result<Expiry, String> {
     parse_positive_expiry("pexpire", TimeUnit::MILLISECONDS, time)
 }
 
-fn invalid_expire_time(name: &str) -> String {
+fn expire_time_error(name: &str) -> String {
     format!("ERR invalid expire time in '{name}' command")
 }
 
 /// Parses a time argument that must be positive.
 fn parse_positive_expiry(name: &str, unit: TimeUnit, time: &[u8]) -> Result<Expiry, String> {
     let time = Some(parse_integer(time)?).filter(|&time| time > 0);
-    time.and_then(|time| unit.to_expiry(time)).ok_or_else(|| invalid_expire_time(name))
+    time.and_then(|time| unit.to_expiry(time)).ok_or_else(|| expire_time_error(name))
 }
 
 /// Parses `SET key value [NX|XX] [GET] [KEEPTTL|EX seconds|PX …|EXAT …|PXAT …]`.
-fn parse_set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Parsed {
+fn parse_set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> ParseResult {
     let (mut only_if, mut gives_old, mut keeps, mut time) = (None, false, false, None);
     while let [option, rest @ ..] = options {
         options = rest;
@@ -100,7 +104,7 @@ fn parse_set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Parsed {
                 time = Some((unit, *value));
                 options = rest;
             }
-            _ => return Err(SYNTAX.to_owned()),
+            _ => return Err(SYNTAX_ERROR.to_owned()),
         }
     }
     let (key, value) = (key.to_vec(), value.to_vec());
@@ -115,18 +119,18 @@ fn parse_set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Parsed {
 }
 
 /// Parses `GETEX key [PERSIST|EX seconds|PX …|EXAT …|PXAT …]`.
-fn parse_getex(key: &[u8], options: &[&[u8]]) -> Parsed {
+fn parse_getex(key: &[u8], options: &[&[u8]]) -> ParseResult {
     let name = options.first().map(|option| option.to_ascii_lowercase()).unwrap_or_default();
     let expiry = match (options, TimeUnit::from_option(&name)) {
         ([], _) => return Ok(Command::Get(key.to_vec())),
         ([_], None) if name == b"persist" => Expiry::Never,
         ([_, time], Some(unit)) => parse_positive_expiry("getex", unit, time)?,
-        _ => return Err(SYNTAX.to_owned()),
+        _ => return Err(SYNTAX_ERROR.to_owned()),
     };
     Ok(Command::Change(Change::GetEx { key: key.to_vec(), expiry }))
 }
 
-fn parse_expire(request: &Request<'_>) -> Parsed {
+fn parse_expire(request: &Request<'_>) -> ParseResult {
     let (name, key, time, options) =
         (request.command.name, request.args[0], request.args[1], &request.args[2..]);
     let has = |wanted: &str| options.iter().any(|it| it.eq_ignore_ascii_case(wanted.as_bytes()));
@@ -153,18 +157,18 @@ fn parse_expire(request: &Request<'_>) -> Parsed {
         _ => ExpireCondition::Always,
     };
     let unit = TimeUnit { in_seconds: !name.starts_with('p'), is_absolute: name.ends_with("at") };
-    let expiry = unit.to_expiry(parse_integer(time)?).ok_or_else(|| invalid_expire_time(name))?;
+    let expiry = unit.to_expiry(parse_integer(time)?).ok_or_else(|| expire_time_error(name))?;
     Ok(Command::Change(Change::Expire { key: key.to_vec(), expiry, when }))
 }
 
-fn parse_setex(request: &Request<'_>, unit: TimeUnit) -> Parsed {
+fn parse_setex(request: &Request<'_>, unit: TimeUnit) -> ParseResult {
     let expiry = parse_positive_expiry(request.command.name, unit, request.args[1])?;
-    let (key, value) = (request.bytes(0), request.bytes(2));
+    let (key, value) = (request.bytes_arg(0), request.bytes_arg(2));
     Ok(Command::Change(Change::Set { key, value, only_if: None, expiry, gives_old: false }))
 }
 
 impl Database {
-    pub(super) fn parse_expire(
+    pub(super) fn set_expiry(
         &mut self,
         key: &[u8],
         expiry: Expiry,

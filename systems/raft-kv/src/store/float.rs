@@ -2,10 +2,10 @@
 //! decimal places. Only integer arithmetic is used, so results are identical on every platform.
 
 /// Number of decimal places.
-const DIGITS: u32 = 17;
-const ONE: u128 = 10_u128.pow(DIGITS);
+const DECIMAL_PLACES: u32 = 17;
+const ONE: u128 = 10_u128.pow(DECIMAL_PLACES);
 /// Exclusive upper bound on magnitudes, which prevents overflow.
-const LIMIT: u128 = ONE << 70;
+const MAGNITUDE_LIMIT: u128 = ONE << 70;
 
 /// A signed number with magnitude `mantissa * 2^-scale`. The mantissa is normalized to 64 bits, or
 /// is zero.
@@ -20,13 +20,13 @@ struct Float {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FloatError {
     /// An operand is not a number.
-    NoNumber,
+    NotANumber,
     /// An operand or the result has too many digits.
-    TooLong,
+    TooManyDigits,
 }
 
 /// Redis's error for an infinite operand.
-pub(super) const INFINITE: &str = "increment would produce NaN or Infinity";
+pub(super) const INFINITY_ERROR: &str = "increment would produce NaN or Infinity";
 
 /// Returns whether the text spells an infinity in a form that `strtold` accepts.
 pub(super) fn is_infinite(text: &[u8]) -> bool {
@@ -37,7 +37,7 @@ pub(super) fn is_infinite(text: &[u8]) -> bool {
 /// Adds two decimal strings and returns the sum as a string.
 pub(super) fn increment(a: &[u8], b: &[u8]) -> Result<String, FloatError> {
     let (a, b) = (Float::parse(a)?, Float::parse(b)?);
-    a.plus(b).to_decimal().ok_or(FloatError::TooLong)
+    a.plus(b).to_decimal().ok_or(FloatError::TooManyDigits)
 }
 
 /// Returns 10^`power`, or `None` if twice that would overflow.
@@ -71,27 +71,28 @@ impl Float {
     }
 
     fn parse(text: &[u8]) -> Result<Self, FloatError> {
-        let text = std::str::from_utf8(text).map_err(|_| FloatError::NoNumber)?;
+        let text = std::str::from_utf8(text).map_err(|_| FloatError::NotANumber)?;
         let is_negative = text.starts_with('-');
         let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
         let (number, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
-        let exponent: i32 = exponent.parse().map_err(|_| FloatError::NoNumber)?;
+        let exponent: i32 = exponent.parse().map_err(|_| FloatError::NotANumber)?;
         let (whole, part) = number.split_once('.').unwrap_or((number, ""));
         let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         if whole.len() + part.len() == 0 || !are_digits(whole) || !are_digits(part) {
-            return Err(FloatError::NoNumber);
+            return Err(FloatError::NotANumber);
         }
         let part = part.trim_end_matches('0');
-        let digits: u128 = ["0", whole, part].concat().parse().map_err(|_| FloatError::TooLong)?;
-        let places = i32::try_from(part.len()).map_err(|_| FloatError::TooLong)?;
+        let digits: u128 =
+            ["0", whole, part].concat().parse().map_err(|_| FloatError::TooManyDigits)?;
+        let places = i32::try_from(part.len()).map_err(|_| FloatError::TooManyDigits)?;
         let number = match exponent.saturating_sub(places) {
             _ if digits == 0 => Some((0, 1)),
             power @ 0.. => checked_pow10(power).and_then(|ten| Some((digits.checked_mul(ten)?, 1))),
             power => checked_pow10(power.saturating_neg()).map(|ten| (digits, ten)),
         };
-        let (above, below) = number.ok_or(FloatError::TooLong)?;
-        if above / below >= LIMIT / ONE {
-            return Err(FloatError::TooLong);
+        let (above, below) = number.ok_or(FloatError::TooManyDigits)?;
+        if above / below >= MAGNITUDE_LIMIT / ONE {
+            return Err(FloatError::TooManyDigits);
         }
         Ok(Self::from_ratio(is_negative, above, below))
     }
@@ -122,8 +123,8 @@ impl Float {
             return high;
         }
         // Bits that are shifted out are collapsed into a sticky bit.
-        const SPARE: u32 = 62;
-        let (a, b) = (high.mantissa << SPARE, low.mantissa << SPARE);
+        const GUARD_BITS: u32 = 62;
+        let (a, b) = (high.mantissa << GUARD_BITS, low.mantissa << GUARD_BITS);
         let behind = low.scale.abs_diff(high.scale);
         let b = if behind >= u128::BITS {
             1
@@ -138,7 +139,7 @@ impl Float {
         if sum == 0 {
             return Self { is_negative: false, mantissa: 0, scale: 0 };
         }
-        Self::nearest(is_negative, sum, high.scale + SPARE.cast_signed())
+        Self::nearest(is_negative, sum, high.scale + GUARD_BITS.cast_signed())
     }
 
     /// Formats the number in decimal, or returns `None` if it is too large.
@@ -148,7 +149,7 @@ impl Float {
             Ok(scale) => shift_right_rounded(units, scale),
             Err(_) => units.checked_mul(1_u128.checked_shl(self.scale.unsigned_abs())?)?,
         };
-        if units >= LIMIT {
+        if units >= MAGNITUDE_LIMIT {
             return None;
         }
         let sign = if self.is_negative && units > 0 { "-" } else { "" };

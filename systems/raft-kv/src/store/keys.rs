@@ -4,48 +4,54 @@ use squall_node::{Refusal, code};
 
 use super::pair::{self, Pair};
 use super::{Database, ValueType};
-use crate::commands::{CommandSpec, KeyPositions, Parsed, Request, SYNTAX, parse_integer};
+use crate::commands::{
+    CommandSpec, KeyPositions, ParseResult, Request, SYNTAX_ERROR, parse_integer,
+};
 use crate::message::Command;
 use crate::operations::{Change, Expiry, Kind, Query, TypeFilter};
 
-const SUMMED: &[&str] = &["request_policy:multi_shard", "response_policy:agg_sum"];
+const SUM_TIPS: &[&str] = &["request_policy:multi_shard", "response_policy:agg_sum"];
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::read("dbsize", 1, |_| Ok(Command::Ask(Query::DbSize)))
+    CommandSpec::typed_read("dbsize", 1, |_| Ok(Command::Ask(Query::DbSize)))
         .keys(KeyPositions::NONE)
-        .tips(&["request_policy:all_shards", "response_policy:agg_sum"]),
-    CommandSpec::write("del", -2, |it| Ok(Command::Del(it.all())))
+        .with_tips(&["request_policy:all_shards", "response_policy:agg_sum"]),
+    CommandSpec::typed_write("del", -2, |it| Ok(Command::Del(it.owned_args())))
         .keys(KeyPositions::ALL)
-        .tips(SUMMED),
-    CommandSpec::read("exists", -2, parse_exists).keys(KeyPositions::ALL).tips(SUMMED),
-    CommandSpec::read("keys", 2, |it| Ok(Command::Ask(Query::Keys(it.bytes(0)))))
+        .with_tips(SUM_TIPS),
+    CommandSpec::typed_read("exists", -2, parse_exists).keys(KeyPositions::ALL).with_tips(SUM_TIPS),
+    CommandSpec::typed_read("keys", 2, |it| Ok(Command::Ask(Query::Keys(it.bytes_arg(0)))))
         .keys(KeyPositions::NONE)
-        .tips(&["request_policy:all_shards"]),
-    CommandSpec::write("rename", 3, |it| parse_rename(it, false)).keys(KeyPositions::TWO),
-    CommandSpec::write("renamenx", 3, |it| parse_rename(it, true)).keys(KeyPositions::TWO),
-    CommandSpec::read("scan", -2, |it| parse_scan(it.args[0], &it.args[1..]))
+        .with_tips(&["request_policy:all_shards"]),
+    CommandSpec::typed_write("rename", 3, |it| parse_rename(it, false)).keys(KeyPositions::TWO),
+    CommandSpec::typed_write("renamenx", 3, |it| parse_rename(it, true)).keys(KeyPositions::TWO),
+    CommandSpec::typed_read("scan", -2, |it| parse_scan(it.args[0], &it.args[1..]))
         .keys(KeyPositions::NONE)
-        .tips(&["request_policy:special"]),
-    CommandSpec::read("touch", -2, parse_exists).keys(KeyPositions::ALL).tips(SUMMED),
-    CommandSpec::read("type", 2, |it| Ok(Command::Ask(Query::Type(it.bytes(0))))),
-    CommandSpec::write("unlink", -2, |it| Ok(Command::Del(it.all())))
+        .with_tips(&["request_policy:special"]),
+    CommandSpec::typed_read("touch", -2, parse_exists).keys(KeyPositions::ALL).with_tips(SUM_TIPS),
+    CommandSpec::typed_read("type", 2, |it| Ok(Command::Ask(Query::Type(it.bytes_arg(0))))),
+    CommandSpec::typed_write("unlink", -2, |it| Ok(Command::Del(it.owned_args())))
         .keys(KeyPositions::ALL)
-        .tips(SUMMED),
+        .with_tips(SUM_TIPS),
 ];
 
 /// [`TypeFilter`] cannot name streams, so a scan for them has [`TypeFilter::None`] and this bit in
 /// its count.
 pub(super) const ONLY_STREAMS: u64 = 1 << 63;
 
-fn parse_exists(request: &Request<'_>) -> Parsed {
-    Ok(Command::Ask(Query::Exists(request.all())))
+fn parse_exists(request: &Request<'_>) -> ParseResult {
+    Ok(Command::Ask(Query::Exists(request.owned_args())))
 }
 
-fn parse_rename(request: &Request<'_>, only_new: bool) -> Parsed {
-    Ok(Command::Change(Change::Rename { key: request.bytes(0), to: request.bytes(1), only_new }))
+fn parse_rename(request: &Request<'_>, only_new: bool) -> ParseResult {
+    Ok(Command::Change(Change::Rename {
+        key: request.bytes_arg(0),
+        to: request.bytes_arg(1),
+        only_new,
+    }))
 }
 
-fn parse_scan(cursor: &[u8], options: &[&[u8]]) -> Parsed {
+fn parse_scan(cursor: &[u8], options: &[&[u8]]) -> ParseResult {
     let cursor = std::str::from_utf8(cursor).ok().and_then(|it| it.parse().ok());
     let cursor = cursor.ok_or_else(|| "ERR invalid cursor".to_owned())?;
     let (mut pattern, mut count, mut kind, mut flag) = (None, 10, TypeFilter::All, 0);
@@ -56,7 +62,7 @@ fn parse_scan(cursor: &[u8], options: &[&[u8]]) -> Parsed {
             b"count" => {
                 count = u64::try_from(parse_integer(value)?).unwrap_or(0);
                 if count == 0 {
-                    return Err(SYNTAX.to_owned());
+                    return Err(SYNTAX_ERROR.to_owned());
                 }
             }
             b"type" => {
@@ -64,11 +70,11 @@ fn parse_scan(cursor: &[u8], options: &[&[u8]]) -> Parsed {
                 let is_stream = value.eq_ignore_ascii_case(ValueType::Stream.name().as_bytes());
                 flag = if is_stream { ONLY_STREAMS } else { 0 };
             }
-            _ => return Err(SYNTAX.to_owned()),
+            _ => return Err(SYNTAX_ERROR.to_owned()),
         }
     }
     if !rest.is_empty() {
-        return Err(SYNTAX.to_owned());
+        return Err(SYNTAX_ERROR.to_owned());
     }
     Ok(Command::Ask(Query::Scan { cursor, pattern, count: count | flag, kind }))
 }
@@ -95,7 +101,7 @@ impl Database {
             self.set_row(to, row, Expiry::Never);
             if let Some(head) = head {
                 self.collections.put_metadata(to, head);
-                self.touch(to, head.kind);
+                self.mark_touched(to, head.kind);
             }
             if let Some(deadline) = deadline {
                 self.deadlines.put(to.into(), deadline);

@@ -39,7 +39,7 @@ use crate::operations::{Change, Expiry, Query};
 pub(crate) use changes::parse_i64;
 #[cfg(feature = "doors")]
 pub(crate) use collections::streams::resolve_request;
-pub(crate) use database::{Database, topic_in};
+pub(crate) use database::{Database, topic_in_database};
 #[cfg(feature = "doors")]
 pub(crate) use expiry::parse_ttl_ms;
 #[cfg(feature = "doors")]
@@ -182,8 +182,8 @@ impl State for Store {
     /// A watch starts at an index, so no write may have the same one. The leader evaluates a script
     /// for an index of its own.
     fn can_share_entry(command: &Command) -> bool {
-        !command.any_command(&|word| {
-            matches!(word, Command::Change(Change::Watch)) || word.is_effects()
+        !command.any_command(&|nested| {
+            matches!(nested, Command::Change(Change::Watch)) || nested.is_script_effects()
         })
     }
 
@@ -210,7 +210,7 @@ impl State for Store {
     }
 
     fn needs_evaluation(command: &Command) -> bool {
-        command.any_command(&|word| word.as_call(SCRIPT).is_some())
+        command.any_command(&|nested| nested.as_call(SCRIPT).is_some())
     }
 
     #[cfg(feature = "doors")]
@@ -268,11 +268,11 @@ impl State for Store {
     }
 
     fn query(view: &Self, question: &Query) -> Result<Command, Refusal> {
-        view.answer(question)
+        view.execute_query(question)
     }
 
     fn query_now(&self, question: &Query) -> Result<Command, Refusal> {
-        self.answer(question)
+        self.execute_query(question)
     }
 
     fn snapshot(view: &Self, sink: &mut dyn FnMut(&[u8])) {

@@ -76,7 +76,7 @@ impl Pair {
         }
     }
 
-    /// Returns a lower bound for all pairs whose hash is at least `number`.
+    /// Returns a lower bound for all pairs whose hash is at least `hash`.
     pub(super) fn lower_bound(hash: u64) -> Self {
         Self { hash, ..Self::new(&[], &[]) }
     }

@@ -12,7 +12,7 @@ use crate::operations::{Query, Reply, TypeFilter};
 use crate::store::ValueType;
 
 /// Approximate maximum size of a response, which matches the limit for requests.
-pub(super) const ANSWER_BYTES_MAX: usize = 12 << 20;
+pub(super) const RESPONSE_BYTES_MAX: usize = 12 << 20;
 /// `KEYS` is refused if the store has more keys than this, because it would stall all other
 /// clients.
 const KEYS_MAX: usize = 1_000_000;
@@ -23,7 +23,7 @@ const PAGE_BYTES_MAX: usize = 1 << 20;
 /// Number of hash bits in a cursor, limited because some clients store cursors as floats.
 const CURSOR_BITS: u32 = 53;
 
-/// Returns the error for a collection read whose reply would exceed [`ANSWER_BYTES_MAX`].
+/// Returns the error for a collection read whose reply would exceed [`RESPONSE_BYTES_MAX`].
 pub(super) fn reply_too_long_error() -> Refusal {
     command_error("the reply would be too long: request fewer elements")
 }
@@ -46,7 +46,7 @@ impl Database {
             Query::DbSize => {
                 Command::Changed((self.pairs.len() - self.deadlines.expired_count()) as u64)
             }
-            Query::Type(key) => match self.kind(key) {
+            Query::Type(key) => match self.value_type(key) {
                 kind @ (None | Some(ValueType::String)) => Command::Type(kind.is_some()),
                 Some(kind) => Command::Reply(kind.kind().map_or_else(
                     || Reply::from_encoded(format!("+{}\r\n", kind.name()).into()),
@@ -59,7 +59,7 @@ impl Database {
                     return Err(not_a_request_error());
                 };
                 let reply = query(self, command.name, args)?;
-                if reply.size() > ANSWER_BYTES_MAX {
+                if reply.size() > RESPONSE_BYTES_MAX {
                     return Err(reply_too_long_error());
                 }
                 Command::Reply(reply)
@@ -69,12 +69,14 @@ impl Database {
                 let pattern = Pattern::new(pattern.as_deref())?;
                 let is_of_kind = |key: &[u8]| match kind {
                     TypeFilter::None => {
-                        count & ONLY_STREAMS != 0 && self.kind(key) == Some(ValueType::Stream)
+                        count & ONLY_STREAMS != 0 && self.value_type(key) == Some(ValueType::Stream)
                     }
                     TypeFilter::All => true,
-                    TypeFilter::Of(kind) => self.kind(key).and_then(ValueType::kind) == Some(*kind),
+                    TypeFilter::Of(kind) => {
+                        self.value_type(key).and_then(ValueType::kind) == Some(*kind)
+                    }
                 };
-                let page = self.parse_scan(*cursor, count & !ONLY_STREAMS, |key| {
+                let page = self.scan_keys(*cursor, count & !ONLY_STREAMS, |key| {
                     pattern.matches(key) && is_of_kind(key)
                 });
                 pattern.finish(page)?
@@ -100,7 +102,7 @@ impl Database {
     }
 
     fn get_many(&self, keys: &[Vec<u8>]) -> Result<Command, Refusal> {
-        let mut left = ANSWER_BYTES_MAX;
+        let mut left = RESPONSE_BYTES_MAX;
         let mut values = Vec::with_capacity(keys.len());
         for key in keys {
             // Keys of other types read as nil.
@@ -119,7 +121,7 @@ impl Database {
         if self.pairs.len() > KEYS_MAX {
             return Err(too_many());
         }
-        let (mut left, mut keys) = (ANSWER_BYTES_MAX, Vec::new());
+        let (mut left, mut keys) = (RESPONSE_BYTES_MAX, Vec::new());
         for (pair, _) in self.pairs.iter() {
             let (key, _) = pair.key_and_value();
             if pattern.matches(key) && !self.deadlines.is_expired(key) {
@@ -132,7 +134,7 @@ impl Database {
 
     /// Returns a page of keys starting at the cursor. The cursor is a prefix of a key's hash and is
     /// independent of other keys, so a key that exists throughout the scan is always returned.
-    fn parse_scan(&self, cursor: u64, count: u64, is_meant: impl Fn(&[u8]) -> bool) -> Command {
+    fn scan_keys(&self, cursor: u64, count: u64, is_meant: impl Fn(&[u8]) -> bool) -> Command {
         let place = |number: u64| number >> (u64::BITS - CURSOR_BITS);
         let first = Pair::lower_bound(cursor << (u64::BITS - CURSOR_BITS));
         let (mut keys, mut seen, mut bytes, mut last) = (Vec::new(), 0, 0, cursor);

@@ -55,7 +55,7 @@ impl Store {
             Command::Exec(transaction) => &mut transaction.words[..],
             command => std::slice::from_mut(command),
         };
-        let mut budget = Budget { elapsed: Duration::ZERO, bytes_left: REQUEST_BYTES_MAX };
+        let mut budget = ScriptBudget { elapsed: Duration::ZERO, bytes_left: REQUEST_BYTES_MAX };
         let mut may_free_space = true;
         for word in words {
             if let Some(script) = word.as_call(SCRIPT).and_then(Script::decode) {
@@ -76,7 +76,7 @@ impl Store {
     fn run_script(
         &mut self,
         script: &Script<'_>,
-        budget: &mut Budget,
+        budget: &mut ScriptBudget,
         runner: Runner,
     ) -> Option<(Vec<u8>, Vec<Command>)> {
         let (before, mut writes, mut bytes) = (self.clone(), Vec::new(), 0);
@@ -85,22 +85,23 @@ impl Store {
                 || store.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX
         };
         let mut commands = |words: Vec<Vec<u8>>| {
-            let mut word = match translate(script, &words, self.selected) {
+            let mut command = match translate_command(script, &words, self.selected) {
                 Ok(_) if is_too_much(self, bytes) => return error_reply("ERR too many writes"),
-                Ok(word) => word,
+                Ok(command) => command,
                 Err(reply) => return reply,
             };
             if self.others.is_empty() && self.selected == 0 {
-                word.widen_flush();
+                command.widen_flush();
             }
-            let is_redundant = word.selected_by(SELECT) == Some(self.selected);
-            let (result, mut reply) = (self.execute_nested(&word), Vec::new());
+            let is_redundant = command.selected_database(SELECT) == Some(self.selected);
+            let (result, mut reply) = (self.execute_nested(&command), Vec::new());
             write_result(&mut reply, &result);
-            if !is_redundant && (!is_read(&word) || word.selected_by(SELECT).is_some()) {
+            if !is_redundant && (!is_read(&command) || command.selected_database(SELECT).is_some())
+            {
                 let mut encoded = Vec::new();
-                word.encode(&mut encoded);
-                bytes += encoded.len() + WRITE_BYTES;
-                writes.push(word);
+                command.encode(&mut encoded);
+                bytes += encoded.len() + WRITE_OVERHEAD_BYTES;
+                writes.push(command);
             }
             reply
         };
@@ -132,10 +133,10 @@ impl Store {
 /// No further script of a transaction starts after this long.
 const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(100);
 /// The size of a write in the log, apart from its arguments.
-const WRITE_BYTES: usize = 16;
+const WRITE_OVERHEAD_BYTES: usize = 16;
 
 /// The time that a command's scripts have taken, and the space that remains in its log entry.
-struct Budget {
+struct ScriptBudget {
     elapsed: Duration,
     bytes_left: usize,
 }
@@ -146,34 +147,41 @@ fn error_reply(text: &str) -> Vec<u8> {
     out
 }
 
-fn is_read(word: &Command) -> bool {
-    match word {
+fn is_read(command: &Command) -> bool {
+    match command {
         Command::Change(Change::Call(words)) => {
             split_call(words).is_some_and(|(it, _)| !it.is_write)
         }
         _ => {
-            matches!(word, Command::Get(_) | Command::Ask(_) | Command::Change(Change::Ttl { .. }))
+            matches!(
+                command,
+                Command::Get(_) | Command::Ask(_) | Command::Change(Change::Ttl { .. })
+            )
         }
     }
 }
 
 /// Translates a script's command. Returns the reply instead if it does not involve the state.
-fn translate(script: &Script<'_>, words: &[Vec<u8>], database: u8) -> Result<Command, Vec<u8>> {
+fn translate_command(
+    script: &Script<'_>,
+    words: &[Vec<u8>],
+    database: u8,
+) -> Result<Command, Vec<u8>> {
     let context = Context { is_resp3: false, is_in_cluster: script.is_in_cluster, database };
-    let word = translate_for_script(words, context)?;
+    let command = translate_for_script(words, context)?;
     let is_on_all_keys = matches!(
-        word,
+        command,
         Command::Ask(Query::DbSize | Query::Keys(_) | Query::Scan { .. })
             | Command::Change(Change::FlushAll)
     );
     let own = script.job.keys.first().map(|key| slot(key));
     let is_foreign =
         || is_on_all_keys || command_keys(words).iter().any(|key| Some(slot(key)) != own);
-    if script.is_readonly && !is_read(&word) {
+    if script.is_readonly && !is_read(&command) {
         Err(error_reply("ERR Write commands are not allowed from read-only scripts."))
     } else if script.is_in_cluster && is_foreign() {
         Err(error_reply("ERR Script attempted to access a non local key in a cluster node"))
     } else {
-        Ok(word)
+        Ok(command)
     }
 }

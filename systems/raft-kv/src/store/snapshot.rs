@@ -13,7 +13,7 @@ use super::deadlines::Deadline;
 use super::pair;
 use super::{Database, Store};
 use crate::operations::EventClasses;
-use crate::operations::databases::DATABASES;
+use crate::operations::databases::DATABASE_COUNT;
 
 /// Marker in place of the pair count: a section of deadlines follows.
 const WITH_DEADLINES: u64 = u64::MAX;
@@ -35,17 +35,17 @@ const NEXT_DATABASE: u64 = 1 << 58;
 const PAIRS_PER_READ: u64 = 64;
 const SMALL_VALUE_BYTES: usize = 4 << 10;
 /// Cursor flag for the section of deadlines.
-const DEADLINES: u64 = 1 << 63;
+const DEADLINES_FLAG: u64 = 1 << 63;
 /// Cursor flags for the sections of collection elements and collection keys.
-const PARTS: u64 = 1 << 62;
-const HEADS: u64 = 1 << 61;
+const ELEMENTS_FLAG: u64 = 1 << 62;
+const COLLECTION_KEYS_FLAG: u64 = 1 << 61;
 /// The cursor for the section after the collections.
-const BEHIND: u64 = 1 << 60;
+const AFTER_COLLECTIONS: u64 = 1 << 60;
 /// Cursor flag for the section of versions.
-const VERSIONS: u64 = 1 << 59;
+const VERSIONS_FLAG: u64 = 1 << 59;
 
 pub(super) const fn split_cursor(cursor: u64) -> (u8, u64) {
-    let mask = (DATABASES as u64 - 1) << DATABASE_SHIFT;
+    let mask = (DATABASE_COUNT as u64 - 1) << DATABASE_SHIFT;
     (((cursor & mask) >> DATABASE_SHIFT).to_le_bytes()[0], cursor & !mask)
 }
 
@@ -82,7 +82,8 @@ pub(super) fn read_store(
     if cursor == 0 {
         first = Some(from.u64()?).filter(|first| *first != WITH_DATABASE);
         if first.is_none() {
-            let valid = u8::try_from(from.u64()?).ok().filter(|it| (1..DATABASES).contains(it));
+            let valid =
+                u8::try_from(from.u64()?).ok().filter(|it| (1..DATABASE_COUNT).contains(it));
             number =
                 valid.ok_or_else(|| WireError::Malformed("invalid database number".to_owned()))?;
         }
@@ -100,19 +101,19 @@ fn write_entry(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) ->
         let begin = [WITH_VERSIONS, view.events.classes.0.into(), view.versions.len() as u64];
         begin.into_iter().for_each(|number| put_u64(&mut out, number));
         sink(&out);
-        return Some(VERSIONS);
+        return Some(VERSIONS_FLAG);
     }
-    if cursor & VERSIONS == 0 {
+    if cursor & VERSIONS_FLAG == 0 {
         return write_keys(view, cursor, sink);
     }
-    let Some(((key, version), next)) = view.versions.entry_at(cursor & !VERSIONS) else {
+    let Some(((key, version), next)) = view.versions.entry_at(cursor & !VERSIONS_FLAG) else {
         return write_keys(view, 0, sink);
     };
     put_bytes(&mut out, key);
     put_u64(&mut out, version.time_us);
     put_u64(&mut out, version.tie);
     sink(&out);
-    Some(next | VERSIONS)
+    Some(next | VERSIONS_FLAG)
 }
 
 /// Writes one entry of the sections after the versions, and returns the next cursor.
@@ -131,34 +132,34 @@ fn write_keys(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> 
         put_u64(&mut out, WITH_COLLECTIONS);
         view.collections.write_header(&mut out);
         sink(&out);
-        return Some(PARTS);
+        return Some(ELEMENTS_FLAG);
     }
-    if cursor & PARTS != 0 {
-        let next = view.collections.write_element(cursor & !PARTS, &mut out);
+    if cursor & ELEMENTS_FLAG != 0 {
+        let next = view.collections.write_element(cursor & !ELEMENTS_FLAG, &mut out);
         sink(&out);
-        return Some(next.map_or(HEADS, |next| next | PARTS));
+        return Some(next.map_or(COLLECTION_KEYS_FLAG, |next| next | ELEMENTS_FLAG));
     }
-    if cursor & HEADS != 0 {
-        let next = view.collections.write_metadata(cursor & !HEADS, &mut out);
+    if cursor & COLLECTION_KEYS_FLAG != 0 {
+        let next = view.collections.write_metadata(cursor & !COLLECTION_KEYS_FLAG, &mut out);
         sink(&out);
-        return Some(next.map_or(BEHIND, |next| next | HEADS));
+        return Some(next.map_or(AFTER_COLLECTIONS, |next| next | COLLECTION_KEYS_FLAG));
     }
-    let cursor = if cursor == BEHIND { 0 } else { cursor };
+    let cursor = if cursor == AFTER_COLLECTIONS { 0 } else { cursor };
     if cursor == 0 && view.deadlines.len() > 0 {
         put_u64(&mut out, WITH_DEADLINES);
         put_u64(&mut out, view.deadlines.now_ms);
         put_u64(&mut out, view.deadlines.len() as u64);
         sink(&out);
-        return Some(DEADLINES);
+        return Some(DEADLINES_FLAG);
     }
     let mut cursor = cursor;
-    if cursor & DEADLINES != 0 {
-        if let Some(((key, deadline), next)) = view.deadlines.entry_at(cursor & !DEADLINES) {
+    if cursor & DEADLINES_FLAG != 0 {
+        if let Some(((key, deadline), next)) = view.deadlines.entry_at(cursor & !DEADLINES_FLAG) {
             put_bytes(&mut out, key);
             put_u64(&mut out, deadline.due_ms);
             put_u64(&mut out, deadline.unix_ms);
             sink(&out);
-            return Some(next | DEADLINES);
+            return Some(next | DEADLINES_FLAG);
         }
         cursor = 0;
     }
@@ -180,28 +181,28 @@ fn read_entry(
     first: Option<u64>,
     from: &mut SnapshotSource<'_>,
 ) -> Result<Option<u64>, WireError> {
-    if cursor & PARTS != 0 {
-        let left = state.collections.read_element(cursor & !PARTS, from)?;
+    if cursor & ELEMENTS_FLAG != 0 {
+        let left = state.collections.read_element(cursor & !ELEMENTS_FLAG, from)?;
         return Ok(Some(match left {
-            Some(left) => left | PARTS,
-            None => from.u64()? | HEADS,
+            Some(left) => left | ELEMENTS_FLAG,
+            None => from.u64()? | COLLECTION_KEYS_FLAG,
         }));
     }
-    if cursor & HEADS != 0 {
-        let left = state.collections.read_metadata(cursor & !HEADS, from)?;
-        return Ok(Some(left.map_or(BEHIND, |left| left | HEADS)));
+    if cursor & COLLECTION_KEYS_FLAG != 0 {
+        let left = state.collections.read_metadata(cursor & !COLLECTION_KEYS_FLAG, from)?;
+        return Ok(Some(left.map_or(AFTER_COLLECTIONS, |left| left | COLLECTION_KEYS_FLAG)));
     }
-    if cursor & VERSIONS != 0 && cursor != VERSIONS {
+    if cursor & VERSIONS_FLAG != 0 && cursor != VERSIONS_FLAG {
         let (key, version) = (from.bytes()?, Version { time_us: from.u64()?, tie: from.u64()? });
         state.versions.insert(key.into(), version);
         return Ok(Some(cursor - 1));
     }
-    let cursor = cursor & !VERSIONS;
-    if cursor == 0 || cursor == DEADLINES || cursor == BEHIND {
+    let cursor = cursor & !VERSIONS_FLAG;
+    if cursor == 0 || cursor == DEADLINES_FLAG || cursor == AFTER_COLLECTIONS {
         let mut count = first.map_or_else(|| from.u64(), Ok)?;
         if cursor == 0 && count == WITH_VERSIONS {
             state.events.classes = EventClasses(u16::try_from(from.u64()?).unwrap_or(0));
-            return Ok(Some(from.u64()? | VERSIONS));
+            return Ok(Some(from.u64()? | VERSIONS_FLAG));
         }
         if cursor == 0 && count == WITH_WATCHES {
             state.watches.is_enabled = true;
@@ -211,16 +212,16 @@ fn read_entry(
             count = from.u64()?;
         }
         if cursor == 0 && count == WITH_COLLECTIONS {
-            return Ok(Some(state.collections.read_header(from)? | PARTS));
+            return Ok(Some(state.collections.read_header(from)? | ELEMENTS_FLAG));
         }
-        if cursor != DEADLINES && count == WITH_DEADLINES {
+        if cursor != DEADLINES_FLAG && count == WITH_DEADLINES {
             state.deadlines.now_ms = from.u64()?;
-            return Ok(Some(from.u64()? | DEADLINES));
+            return Ok(Some(from.u64()? | DEADLINES_FLAG));
         }
         return Ok(Some(count).filter(|&count| count > 0));
     }
     let key = from.bytes()?;
-    if cursor & DEADLINES != 0 {
+    if cursor & DEADLINES_FLAG != 0 {
         let deadline = Deadline { due_ms: from.u64()?, unix_ms: from.u64()? };
         state.deadlines.put(key.into(), deadline);
         return Ok(Some(cursor - 1));
@@ -232,8 +233,8 @@ fn read_entry(
         if key.len() + value.len() > SMALL_VALUE_BYTES {
             break;
         }
-        from.bytes_into(&mut key)?;
-        from.bytes_into(&mut value)?;
+        from.read_bytes_into(&mut key)?;
+        from.read_bytes_into(&mut value)?;
         state.put_row(pair::new_row(&key, &value));
         left -= 1;
     }

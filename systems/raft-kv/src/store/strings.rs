@@ -4,72 +4,79 @@ use squall_node::Refusal;
 
 use super::float::{self, FloatError};
 use super::{Database, VALUE_BYTES_MAX, command_error, parse_i64};
-use crate::commands::{CommandSpec, KeyPositions, Parsed, Request, wrong_arity};
+use crate::commands::{CommandSpec, KeyPositions, ParseResult, Request, arity_error};
 use crate::message::Command;
 use crate::operations::{Change, Expiry, Query};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::write("append", 3, |it| {
-        Ok(Command::Change(Change::Append { key: it.bytes(0), tail: it.bytes(1) }))
+    CommandSpec::typed_write("append", 3, |it| {
+        Ok(Command::Change(Change::Append { key: it.bytes_arg(0), tail: it.bytes_arg(1) }))
     }),
-    CommandSpec::write("cas", 4, |it| {
-        Ok(Command::Cas { key: it.bytes(0), expected: it.bytes(1), new: it.bytes(2) })
+    CommandSpec::typed_write("cas", 4, |it| {
+        Ok(Command::Cas { key: it.bytes_arg(0), expected: it.bytes_arg(1), new: it.bytes_arg(2) })
     }),
-    CommandSpec::write("decr", 2, |it| increment(it, -1)),
-    CommandSpec::write("decrby", 3, |it| {
-        increment(it, it.integer(1)?.checked_neg().ok_or("ERR decrement would overflow")?)
+    CommandSpec::typed_write("decr", 2, |it| parse_increment(it, -1)),
+    CommandSpec::typed_write("decrby", 3, |it| {
+        parse_increment(it, it.integer_arg(1)?.checked_neg().ok_or("ERR decrement would overflow")?)
     }),
-    CommandSpec::write("delifeq", 3, |it| {
-        Ok(Command::DelIfEq { key: it.bytes(0), expected: it.bytes(1) })
+    CommandSpec::typed_write("delifeq", 3, |it| {
+        Ok(Command::DelIfEq { key: it.bytes_arg(0), expected: it.bytes_arg(1) })
     }),
-    CommandSpec::read("get", 2, |it| Ok(Command::Get(it.bytes(0)))),
-    CommandSpec::write("getdel", 2, |it| Ok(Command::Change(Change::GetDel(it.bytes(0))))),
-    CommandSpec::read("getrange", 4, parse_getrange),
-    CommandSpec::write("getset", 3, parse_getset),
-    CommandSpec::write("incr", 2, |it| increment(it, 1)),
-    CommandSpec::write("incrby", 3, |it| increment(it, it.integer(1)?)),
-    CommandSpec::write("incrbyfloat", 3, |it| {
-        Ok(Command::Change(Change::IncrByFloat { key: it.bytes(0), by: it.bytes(1) }))
+    CommandSpec::typed_read("get", 2, |it| Ok(Command::Get(it.bytes_arg(0)))),
+    CommandSpec::typed_write("getdel", 2, |it| {
+        Ok(Command::Change(Change::GetDel(it.bytes_arg(0))))
     }),
-    CommandSpec::read("mget", -2, |it| Ok(Command::Ask(Query::MGet(it.all()))))
+    CommandSpec::typed_read("getrange", 4, parse_getrange),
+    CommandSpec::typed_write("getset", 3, parse_getset),
+    CommandSpec::typed_write("incr", 2, |it| parse_increment(it, 1)),
+    CommandSpec::typed_write("incrby", 3, |it| parse_increment(it, it.integer_arg(1)?)),
+    CommandSpec::typed_write("incrbyfloat", 3, |it| {
+        Ok(Command::Change(Change::IncrByFloat { key: it.bytes_arg(0), by: it.bytes_arg(1) }))
+    }),
+    CommandSpec::typed_read("mget", -2, |it| Ok(Command::Ask(Query::MGet(it.owned_args()))))
         .keys(KeyPositions::ALL)
-        .tips(&["request_policy:multi_shard"]),
-    CommandSpec::write("mset", -3, |it| parse_pairs(it, false))
+        .with_tips(&["request_policy:multi_shard"]),
+    CommandSpec::typed_write("mset", -3, |it| parse_pairs(it, false))
         .keys(KeyPositions::PAIRS)
-        .tips(&["request_policy:multi_shard", "response_policy:all_succeeded"]),
-    CommandSpec::write("msetnx", -3, |it| parse_pairs(it, true))
+        .with_tips(&["request_policy:multi_shard", "response_policy:all_succeeded"]),
+    CommandSpec::typed_write("msetnx", -3, |it| parse_pairs(it, true))
         .keys(KeyPositions::PAIRS)
-        .tips(&["request_policy:multi_shard", "response_policy:agg_min"]),
-    CommandSpec::write("setnx", 3, |it| parse_pairs(it, true)),
-    CommandSpec::write("setrange", 4, parse_setrange),
-    CommandSpec::read("strlen", 2, |it| Ok(Command::Ask(Query::StrLen(it.bytes(0))))),
-    CommandSpec::read("substr", 4, parse_getrange),
+        .with_tips(&["request_policy:multi_shard", "response_policy:agg_min"]),
+    CommandSpec::typed_write("setnx", 3, |it| parse_pairs(it, true)),
+    CommandSpec::typed_write("setrange", 4, parse_setrange),
+    CommandSpec::typed_read("strlen", 2, |it| Ok(Command::Ask(Query::StrLen(it.bytes_arg(0))))),
+    CommandSpec::typed_read("substr", 4, parse_getrange),
 ];
 
-fn increment(request: &Request<'_>, by: i64) -> Parsed {
-    Ok(Command::Change(Change::IncrBy { key: request.bytes(0), by }))
+fn parse_increment(request: &Request<'_>, by: i64) -> ParseResult {
+    Ok(Command::Change(Change::IncrBy { key: request.bytes_arg(0), by }))
 }
 
-fn parse_getrange(request: &Request<'_>) -> Parsed {
-    let (first, last) = (request.integer(1)?, request.integer(2)?);
-    Ok(Command::Ask(Query::GetRange { key: request.bytes(0), first, last }))
+fn parse_getrange(request: &Request<'_>) -> ParseResult {
+    let (first, last) = (request.integer_arg(1)?, request.integer_arg(2)?);
+    Ok(Command::Ask(Query::GetRange { key: request.bytes_arg(0), first, last }))
 }
 
-fn parse_getset(request: &Request<'_>) -> Parsed {
-    let (key, value, expiry) = (request.bytes(0), request.bytes(1), Expiry::Never);
+fn parse_getset(request: &Request<'_>) -> ParseResult {
+    let (key, value, expiry) = (request.bytes_arg(0), request.bytes_arg(1), Expiry::Never);
     Ok(Command::Change(Change::Set { key, value, only_if: None, expiry, gives_old: true }))
 }
 
-fn parse_pairs(request: &Request<'_>, only_new: bool) -> Parsed {
+fn parse_pairs(request: &Request<'_>, only_new: bool) -> ParseResult {
     if !request.args.len().is_multiple_of(2) {
-        return Err(wrong_arity(request.command.name));
+        return Err(arity_error(request.command.name));
     }
-    Ok(Command::Change(Change::MSet { pairs: request.all(), only_new }))
+    Ok(Command::Change(Change::MSet { pairs: request.owned_args(), only_new }))
 }
 
-fn parse_setrange(request: &Request<'_>) -> Parsed {
-    let offset = u64::try_from(request.integer(1)?).map_err(|_| "ERR offset is out of range")?;
-    Ok(Command::Change(Change::SetRange { key: request.bytes(0), offset, part: request.bytes(2) }))
+fn parse_setrange(request: &Request<'_>) -> ParseResult {
+    let offset =
+        u64::try_from(request.integer_arg(1)?).map_err(|_| "ERR offset is out of range")?;
+    Ok(Command::Change(Change::SetRange {
+        key: request.bytes_arg(0),
+        offset,
+        part: request.bytes_arg(2),
+    }))
 }
 
 impl Database {
@@ -111,12 +118,14 @@ impl Database {
         let old = self.string_value(key)?.unwrap_or(b"0");
         let is_number = |text| float::is_infinite(text) || float::increment(b"0", text).is_ok();
         if (float::is_infinite(old) || float::is_infinite(by)) && is_number(old) && is_number(by) {
-            return Err(command_error(float::INFINITE));
+            return Err(command_error(float::INFINITY_ERROR));
         }
         let sum = float::increment(old, by);
         let sum = sum.map_err(|wrong| match wrong {
-            FloatError::NoNumber => command_error("value is not a valid float"),
-            FloatError::TooLong => command_error("value has more digits than INCRBYFLOAT supports"),
+            FloatError::NotANumber => command_error("value is not a valid float"),
+            FloatError::TooManyDigits => {
+                command_error("value has more digits than INCRBYFLOAT supports")
+            }
         })?;
         self.set(key, sum.as_bytes(), Expiry::Unchanged);
         Ok(Command::Value(Some(sum.into_bytes())))

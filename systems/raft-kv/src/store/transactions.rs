@@ -3,11 +3,11 @@
 use squall_node::{Refusal, code};
 
 use super::changes::response_size;
-use super::queries::ANSWER_BYTES_MAX;
+use super::queries::RESPONSE_BYTES_MAX;
 use super::{Store, command_error, not_a_request_error};
 use crate::commands::{Args, CommandSpec, Handler, KeyPositions, split_call};
 use crate::message::Command;
-use crate::operations::databases::START_IN;
+use crate::operations::databases::START_IN_DATABASE;
 use crate::operations::level1::{EFFECTS, EFFECTS_LEVEL_3, SCRIPT, decode_writes};
 use crate::operations::{Change, Query, Reply, Transaction};
 
@@ -19,10 +19,13 @@ pub(super) const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
 const DATABASE_SHIFT: u32 = 56;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::read("watch", -2, |_| Ok(Command::Change(Change::Watch))).keys(KeyPositions::ALL),
-    CommandSpec::global(EFFECTS, 3, Store::apply_effects).level(1),
-    CommandSpec::global(EFFECTS_LEVEL_3, 3, Store::apply_effects).level(3),
-    CommandSpec::global(SCRIPT, -4, |_, _, _| Err(not_a_request_error())).counted_keys(3).level(1),
+    CommandSpec::typed_read("watch", -2, |_| Ok(Command::Change(Change::Watch)))
+        .keys(KeyPositions::ALL),
+    CommandSpec::global(EFFECTS, 3, Store::apply_effects).with_level(1),
+    CommandSpec::global(EFFECTS_LEVEL_3, 3, Store::apply_effects).with_level(3),
+    CommandSpec::global(SCRIPT, -4, |_, _, _| Err(not_a_request_error()))
+        .counted_keys(3)
+        .with_level(1),
 ];
 
 pub(super) fn watch_token(database: u8, index: u64) -> u64 {
@@ -87,7 +90,7 @@ impl Store {
             return Ok(Command::Results(None));
         }
         let before = self.clone();
-        let (mut left, mut results) = (ANSWER_BYTES_MAX, Vec::new());
+        let (mut left, mut results) = (RESPONSE_BYTES_MAX, Vec::new());
         for word in &transaction.words {
             let result = self.execute_nested(word);
             let Some(rest) = left.checked_sub(result.as_ref().map_or(0, response_size)) else {
@@ -103,7 +106,7 @@ impl Store {
                     "the transaction adds more than 256 MiB, so it was rolled back",
                 ));
             }
-            results.extend(word.as_call(START_IN).is_none().then_some(result));
+            results.extend(word.as_call(START_IN_DATABASE).is_none().then_some(result));
         }
         Ok(Command::Results(Some(results)))
     }
@@ -111,8 +114,8 @@ impl Store {
     /// Executes a command of a transaction or a script, where it never blocks.
     pub(super) fn execute_nested(&mut self, word: &Command) -> Result<Command, Refusal> {
         let result = match word {
-            Command::Get(key) => self.answer(&Query::Get(key.clone())),
-            Command::Ask(question) => self.answer(question),
+            Command::Get(key) => self.execute_query(&Query::Get(key.clone())),
+            Command::Ask(question) => self.execute_query(question),
             Command::Refuse(why) => Err(command_error(why)),
             Command::Exec(_) => Err(not_a_request_error()),
             command => self.execute(command),

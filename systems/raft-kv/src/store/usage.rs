@@ -6,19 +6,19 @@ use super::{Database, Store, VALUE_BYTES_MAX};
 use crate::commands::{command_keys, split_call};
 use crate::message::Command;
 use crate::operations::Change;
-use crate::operations::databases::{IN_DATABASE, SELECT, START_IN};
+use crate::operations::databases::{IN_DATABASE, SELECT, START_IN_DATABASE};
 
 /// Estimated overhead of one table entry: pointers, reference counts and allocator headers.
 pub(super) const ENTRY_BYTES: usize = 96;
 
 /// The size of each collection, by id. It is derived from the data and is not stored in snapshots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Sizes {
+pub(super) struct CollectionSizes {
     by_id: Table<u64, usize>,
     pub(super) total: usize,
 }
 
-impl Sizes {
+impl CollectionSizes {
     pub(super) fn get(&self, number: u64) -> usize {
         self.by_id.get(&number).map_or(0, |(_, bytes)| *bytes)
     }
@@ -67,12 +67,12 @@ impl Store {
     pub(super) fn max_growth(&self, request: &Command) -> usize {
         let Command::Exec(transaction) = request else { return self.first.max_growth(request) };
         let mut selected = 0;
-        let growth = |word: &Command| {
-            selected = [IN_DATABASE, START_IN, SELECT]
+        let growth = |nested: &Command| {
+            selected = [IN_DATABASE, START_IN_DATABASE, SELECT]
                 .iter()
-                .find_map(|name| word.selected_by(name))
+                .find_map(|name| nested.selected_database(name))
                 .unwrap_or(selected);
-            self.database(selected).unwrap_or(&self.first).max_growth(word)
+            self.database(selected).unwrap_or(&self.first).max_growth(nested)
         };
         transaction.words.iter().map(growth).sum()
     }

@@ -15,7 +15,7 @@ use squall_raft_kv::operations::{Change, Expiry};
 use squall_replica::Message;
 
 const TICK: Duration = Duration::from_millis(10);
-const OTHERS: [ActorId; 2] = [ActorId(1), ActorId(2)];
+const PEERS: [ActorId; 2] = [ActorId(1), ActorId(2)];
 
 struct Member {
     driver: Driver<Node>,
@@ -115,7 +115,7 @@ impl Member {
         for _ in 0..ticks {
             self.tick();
             self.sync();
-            while let Some(at) = self.outbox.iter().position(|it| OTHERS.contains(&it.to)) {
+            while let Some(at) = self.outbox.iter().position(|it| PEERS.contains(&it.to)) {
                 let said = self.outbox.remove(at);
                 let message = squall_raft::Message::decode(&said.name, said.form, &said.body);
                 // Skip non-Raft messages, which are the leader's time announcements.
@@ -218,7 +218,7 @@ fn read_after_expiry_does_not_find_the_key() {
 /// unreachable when it arrived. Until then, it must not fail with a definite error.
 #[test]
 fn request_that_may_still_be_sent_gets_no_definite_error() {
-    let (mut member, leader, term) = (Member::start(), OTHERS[0], Term(1));
+    let (mut member, leader, term) = (Member::start(), PEERS[0], Term(1));
     let id = EntryId { term, index: Index(1) };
     let entries = vec![Entry { id, kind: EntryKind::Noop, data: Bytes::new() }];
     let (prev, commit) = (EntryId::default(), Index(0));

@@ -4,7 +4,7 @@ use squall_raft_kv::script::{LockAction, infer_lock_action, load, lookup};
 
 /// Scripts that delete the key if it holds the caller's token, and return the number of deleted
 /// keys.
-const RELEASING: &[&str] = &[
+const UNLOCK_SCRIPTS: &[&str] = &[
     "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0",
     "-- give the lock back\nlocal held = redis.call(\"get\", KEYS[1]) -- by whom\n\
      if held and held == ARGV[1] then redis.call(\"unlink\", KEYS[1]); return 1 else return 0 end",
@@ -14,7 +14,7 @@ const RELEASING: &[&str] = &[
 
 /// Scripts that must not be recognized: they behave differently in at least one state of the key,
 /// or use unsupported features.
-const OTHERS: &[&str] = &[
+const UNRECOGNIZED_SCRIPTS: &[&str] = &[
     "",
     "return 1",
     "return redis.call('del', KEYS[1])",
@@ -42,14 +42,14 @@ const OTHERS: &[&str] = &[
 
 #[test]
 fn lock_scripts_are_recognized_by_behavior() {
-    for script in RELEASING {
+    for script in UNLOCK_SCRIPTS {
         assert_eq!(
             infer_lock_action(script.as_bytes(), None),
             Some(LockAction::Release),
             "{script}"
         );
     }
-    for script in OTHERS {
+    for script in UNRECOGNIZED_SCRIPTS {
         assert_eq!(infer_lock_action(script.as_bytes(), None), None, "{script}");
     }
     let deep = format!("return {}1{}", "(".repeat(1_000), ")".repeat(1_000));

@@ -11,7 +11,7 @@ use crate::group::Group;
 use crate::redis_server::RedisServer;
 
 /// A valid backup of one stream.
-const STREAM: [&str; 10] = [
+const STREAM_BACKUP: [&str; 10] = [
     "SELECT 3",
     "DEL s",
     "XADD s 1-1 a b",
@@ -23,7 +23,7 @@ const STREAM: [&str; 10] = [
     "PEXPIREAT s 99999999999999",
     "SET k v",
 ];
-/// The databases that `fill` uses, and the number of keys in each.
+/// The databases that `fill_databases` uses, and the number of keys in each.
 const DATABASES: [&str; 3] = ["0", "1", "15"];
 const KEYS: u64 = 5;
 
@@ -32,21 +32,21 @@ fn connect(address: SocketAddr) -> Client {
 }
 
 #[track_caller]
-fn run(client: &mut Client, line: &str) -> RedisReply {
+fn run_command(client: &mut Client, line: &str) -> RedisReply {
     let answer = client.call(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()).unwrap();
     assert!(!matches!(answer, RedisReply::Error(_)), "{line}: {answer:?}");
     answer
 }
 
-fn fill(address: SocketAddr) {
+fn fill_databases(address: SocketAddr) {
     let mut client = connect(address);
     for database in DATABASES {
-        run(&mut client, &format!("SELECT {database}"));
+        run_command(&mut client, &format!("SELECT {database}"));
         // The entries and the pending entries each need two pages.
         for at in 1..=1_100 {
-            run(&mut client, &format!("XADD jobs {at}-0 database {database} job {at}"));
+            run_command(&mut client, &format!("XADD jobs {at}-0 database {database} job {at}"));
         }
-        run(&mut client, &format!("SET text {database}"));
+        run_command(&mut client, &format!("SET text {database}"));
         for line in [
             "RPUSH list a b",
             "XGROUP CREATE jobs workers 0",
@@ -60,18 +60,19 @@ fn fill(address: SocketAddr) {
             "XGROUP CREATE unused workers $ MKSTREAM",
             "XADD drained MAXLEN 0 5-5 a b",
         ] {
-            run(&mut client, line);
+            run_command(&mut client, line);
         }
     }
 }
 
-/// Returns the replies that describe the keys of `fill`, apart from idle times and memory layout.
-fn contents(address: SocketAddr) -> Vec<RedisReply> {
+/// Returns the replies that describe the keys of `fill_databases`, apart from idle times and memory
+/// layout.
+fn dump_contents(address: SocketAddr) -> Vec<RedisReply> {
     let (mut client, mut all) = (connect(address), Vec::new());
     let items =
         |answer| if let RedisReply::List(items) = answer { items } else { panic!("{answer:?}") };
     for database in DATABASES {
-        let mut request = |line: &str| run(&mut client, line);
+        let mut request = |line: &str| run_command(&mut client, line);
         request(&format!("SELECT {database}"));
         all.extend(["DBSIZE", "GET text", "LRANGE list 0 -1"].map(&mut request));
         for key in ["jobs", "unused", "drained"] {
@@ -93,7 +94,7 @@ fn contents(address: SocketAddr) -> Vec<RedisReply> {
     all
 }
 
-fn transfer(from: SocketAddr, to: SocketAddr) {
+fn backup_and_restore(from: SocketAddr, to: SocketAddr) {
     let (mut file, keys) = (Cursor::new(Vec::new()), KEYS * DATABASES.len() as u64);
     assert_eq!(backup::save(from, None, &mut file).unwrap(), keys);
     backup::check(&mut file).unwrap();
@@ -109,16 +110,16 @@ fn databases_and_streams_survive_a_round_trip_from_redis() {
     // Streams are refused until the leader knows that all members support them.
     group.request_with_retry(0, &["XADD", "ready", "*", "a", "b"]);
     group.request_with_retry(0, &["DEL", "ready"]);
-    fill(source.address);
-    let expected = contents(source.address);
-    transfer(source.address, group.clients[0]);
-    assert!(contents(group.clients[0]) == expected, "raft-kv differs from the source");
-    transfer(group.clients[0], target.address);
-    assert!(contents(target.address) == expected, "the second Redis differs from the source");
+    fill_databases(source.address);
+    let expected = dump_contents(source.address);
+    backup_and_restore(source.address, group.clients[0]);
+    assert!(dump_contents(group.clients[0]) == expected, "raft-kv differs from the source");
+    backup_and_restore(group.clients[0], target.address);
+    assert!(dump_contents(target.address) == expected, "the second Redis differs from the source");
 }
 
 /// Returns a backup with these commands, which declares two keys.
-fn file(lines: &[&str]) -> Cursor<String> {
+fn backup_file(lines: &[&str]) -> Cursor<String> {
     let commands = lines.iter().map(|line| line.split(' ').collect::<Vec<_>>());
     let mut text = String::new();
     for words in commands.chain([vec!["ECHO", "squall: the end of a backup, keys: 2"]]) {
@@ -130,7 +131,7 @@ fn file(lines: &[&str]) -> Cursor<String> {
 
 #[test]
 fn damaged_streams_and_databases_are_rejected() {
-    backup::check(&mut file(&STREAM)).unwrap();
+    backup::check(&mut backup_file(&STREAM_BACKUP)).unwrap();
     for (at, line) in [
         (0, "SELECT 16"),
         (0, "SELECT"),
@@ -152,15 +153,15 @@ fn damaged_streams_and_databases_are_rejected() {
         (8, "PEXPIREAT s 0"),
         (8, "SELECT 4"),
     ] {
-        let mut lines = STREAM;
+        let mut lines = STREAM_BACKUP;
         lines[at] = line;
-        let outcome = backup::check(&mut file(&lines)).map_err(|error| error.kind());
+        let outcome = backup::check(&mut backup_file(&lines)).map_err(|error| error.kind());
         assert_eq!(outcome, Err(ErrorKind::InvalidData), "{line}");
     }
 }
 
 #[test]
 fn a_name_in_two_databases_counts_as_two_keys() {
-    backup::check(&mut file(&["SELECT 1", "SET k v", "SELECT 0", "SET k v"])).unwrap();
-    backup::check(&mut file(&["SELECT 1", "SET k v", "SET k v"])).unwrap_err();
+    backup::check(&mut backup_file(&["SELECT 1", "SET k v", "SELECT 0", "SET k v"])).unwrap();
+    backup::check(&mut backup_file(&["SELECT 1", "SET k v", "SET k v"])).unwrap_err();
 }

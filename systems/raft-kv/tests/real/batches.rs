@@ -8,16 +8,17 @@ use crate::group::Group;
 
 const CLIENTS: usize = 6;
 const ROUNDS: usize = 20;
-const DEPTH: usize = 8;
+const PIPELINE_DEPTH: usize = 8;
 
-fn integer(response: &[u8]) -> usize {
+fn parse_integer(response: &[u8]) -> usize {
     str::from_utf8(response).unwrap().lines().last().unwrap().trim_matches(':').parse().unwrap()
 }
 
 /// Adds 1 to the counter with a read and a conditional write.
 fn increment_optimistically(connection: &mut Connection) {
     loop {
-        let value = integer(&connection.pipeline(&["WATCH n", "GET n"].map(parse_request))[1]);
+        let value =
+            parse_integer(&connection.pipeline(&["WATCH n", "GET n"].map(parse_request))[1]);
         let update = ["MULTI", &format!("SET n {}", value + 1), "EXEC"].map(parse_request);
         if connection.pipeline(&update)[2] == b"*1\r\n+OK\r\n" {
             return;
@@ -29,13 +30,13 @@ fn run_client(address: SocketAddr, client: usize) {
     let mut connection = Connection::open(address);
     for round in 0..ROUNDS {
         // A value of the same length is overwritten in place, and any other is replaced.
-        let values: Vec<_> = (0..DEPTH).map(|n| "x".repeat(1 + (round + n) / 2)).collect();
+        let values: Vec<_> = (0..PIPELINE_DEPTH).map(|n| "x".repeat(1 + (round + n) / 2)).collect();
         let commands = values.iter().flat_map(|value| {
             ["INCR n".into(), format!("SET k{client} {value}"), format!("STRLEN k{client}")]
         });
         let responses =
             connection.pipeline(&commands.map(|it| parse_request(&it)).collect::<Vec<_>>());
-        let column = |at: usize| responses.chunks(3).map(move |row| integer(&row[at]));
+        let column = |at: usize| responses.chunks(3).map(move |row| parse_integer(&row[at]));
         assert!(column(0).is_sorted_by(|a, b| a < b), "a pipeline takes effect in order");
         assert!(column(2).eq(values.iter().map(String::len)), "a read sees the write before it");
         increment_optimistically(&mut connection);
@@ -57,7 +58,7 @@ fn concurrent_pipelines_and_transactions_lose_no_update() {
     (0..3).for_each(|at| group.start_member(at));
     for at in 0..3 {
         let total = group.request_with_retry(at, &["INCRBY", "n", "0"]);
-        let expected = i64::try_from(CLIENTS * ROUNDS * (DEPTH + 1)).unwrap();
+        let expected = i64::try_from(CLIENTS * ROUNDS * (PIPELINE_DEPTH + 1)).unwrap();
         assert_eq!(total, squall_raft_kv::client::RedisReply::Number(expected));
     }
 }

@@ -20,17 +20,17 @@ const TIME_DIGITS: usize = 13;
 
 /// Compares the responses to sequences of the rules `<start>`, `<step>` and `<end>`.
 pub(crate) fn assert_same_responses(name: &str, rules: Rules) {
-    let (redis, group) = start(name);
-    for seed in 0..sequences() {
+    let (redis, group) = start_servers(name);
+    for seed in 0..sequence_count() {
         let mut generator = Generator::new(rules, seed);
         let steps: Vec<_> = templates().flat_map(|it| generator.generate(it)).collect();
-        let [expected, actual] = [[redis.address; 3], members(&group, seed)]
-            .map(|addresses| execute(&mut clients(addresses, seed), &steps));
+        let [expected, actual] = [[redis.address; 3], rotated_members(&group, seed)]
+            .map(|addresses| execute(&mut connect_clients(addresses, seed), &steps));
         for (at, (actual, expected)) in actual.iter().zip(&expected).enumerate() {
             assert!(
                 actual == expected,
                 "{}\nsequence {seed}\nsquall: {actual}\n Redis: {expected}",
-                transcript(&steps[..=at])
+                format_steps(&steps[..=at])
             );
         }
     }
@@ -38,15 +38,15 @@ pub(crate) fn assert_same_responses(name: &str, rules: Rules) {
 
 /// Compares the keyspace events of such sequences, with each of `classes` in turn.
 pub(crate) fn assert_same_events(name: &str, rules: Rules, classes: &[&str]) {
-    let (redis, group) = start(name);
-    for (seed, classes) in (0..sequences() / 2).zip(classes.iter().cycle()) {
+    let (redis, group) = start_servers(name);
+    for (seed, classes) in (0..sequence_count() / 2).zip(classes.iter().cycle()) {
         let mut generator = Generator::new(rules, seed);
         let batches: Vec<_> = templates().map(|it| generator.generate(it)).collect();
         let events = |addresses: [SocketAddr; 3]| -> Vec<String> {
-            let mut clients = clients(addresses, seed);
+            let mut clients = connect_clients(addresses, seed);
             let setting = format!("CONFIG SET notify-keyspace-events {classes}");
             assert_eq!(clients[0].pipeline(&[parse_request(&setting)]), [b"+OK\r\n"]);
-            let mut subscriber = Connection::open_with_version(addresses[2], version(seed));
+            let mut subscriber = Connection::open_with_version(addresses[2], resp_version(seed));
             // The read ensures that the subscriber's member has applied all earlier entries.
             subscriber.pipeline(&["GET a", "PSUBSCRIBE __key*"].map(parse_request));
             let events_of = |steps: &Vec<Step>| {
@@ -56,9 +56,9 @@ pub(crate) fn assert_same_events(name: &str, rules: Rules, classes: &[&str]) {
             };
             batches.iter().map(events_of).collect()
         };
-        let [expected, actual] = [[redis.address; 3], members(&group, seed)].map(events);
+        let [expected, actual] = [[redis.address; 3], rotated_members(&group, seed)].map(events);
         for ((actual, expected), steps) in actual.iter().zip(&expected).zip(&batches) {
-            assert_eq!(actual, expected, "sequence {seed}, {classes}:\n{}", transcript(steps));
+            assert_eq!(actual, expected, "sequence {seed}, {classes}:\n{}", format_steps(steps));
         }
     }
 }
@@ -75,7 +75,7 @@ fn execute(clients: &mut [Connection; 2], steps: &[Step]) -> Vec<String> {
             // Without a command name, the connection does not mask or sort anything.
             let bytes = clients[client].read_response("");
             let mut reply = Reply::parse(&mut bytes.as_slice());
-            let name = command_of(request);
+            let name = effective_command(request);
             if reply.text == "+QUEUED" {
                 queued[client].push(name);
             } else if name == "exec" {
@@ -92,13 +92,13 @@ fn execute(clients: &mut [Connection; 2], steps: &[Step]) -> Vec<String> {
     responses
 }
 
-fn start(name: &str) -> (RedisServer, Group) {
+fn start_servers(name: &str) -> (RedisServer, Group) {
     let group = Group::start(name);
     (0..3).for_each(|at| drop(group.request_with_retry(at, &["XADD", "ready", "*", "f", "v"])));
     (RedisServer::start(), group)
 }
 
-fn sequences() -> u64 {
+fn sequence_count() -> u64 {
     env::var("SQUALL_SEQUENCES").ok().and_then(|it| it.parse().ok()).unwrap_or(SEQUENCES)
 }
 
@@ -107,29 +107,30 @@ fn templates() -> impl Iterator<Item = &'static str> {
 }
 
 /// Rotates the members, so that each client uses the leader in some sequences.
-fn members(group: &Group, seed: u64) -> [SocketAddr; 3] {
+fn rotated_members(group: &Group, seed: u64) -> [SocketAddr; 3] {
     [0, 1, 2].map(|at| group.clients[usize::try_from((seed + at) % 3).unwrap()])
 }
 
-fn version(seed: u64) -> &'static str {
+fn resp_version(seed: u64) -> &'static str {
     if seed.is_multiple_of(2) { "2" } else { "3" }
 }
 
 /// Connects both clients, and deletes all keys.
-fn clients(addresses: [SocketAddr; 3], seed: u64) -> [Connection; 2] {
-    let mut clients = [0, 1].map(|at| Connection::open_with_version(addresses[at], version(seed)));
+fn connect_clients(addresses: [SocketAddr; 3], seed: u64) -> [Connection; 2] {
+    let mut clients =
+        [0, 1].map(|at| Connection::open_with_version(addresses[at], resp_version(seed)));
     assert_eq!(clients[0].pipeline(&[parse_request("FLUSHALL")]), [b"+OK\r\n"]);
     clients
 }
 
-fn transcript(steps: &[Step]) -> String {
+fn format_steps(steps: &[Step]) -> String {
     let line =
         |step: &Step| format!("{}: {}\n", step.client, step.request.join(&b' ').escape_ascii());
     steps.iter().map(line).collect()
 }
 
 /// Returns the name of the command, or of the one with times in its response that a script calls.
-fn command_of(request: &Request) -> String {
+fn effective_command(request: &Request) -> String {
     let mut names = request.iter().map(|word| String::from_utf8_lossy(word).to_lowercase());
     let timed = names.find(|name| ["xinfo", "xpending", "ttl"].contains(&name.as_str()));
     timed.unwrap_or_else(|| command_name(request))

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
 /// Commands whose results are unordered.
-pub(crate) const WITHOUT_ORDER: &[&str] = &[
+pub(crate) const UNORDERED_COMMANDS: &[&str] = &[
     "keys",
     "scan",
     "hkeys",
@@ -80,7 +80,7 @@ impl Connection {
             kind @ (b'*' | b'~' | b'%' | b'>') => {
                 let count = if kind == b'%' { 2 * number } else { number };
                 let mut parts: Vec<_> = (0..count).map(|_| self.read_response(name)).collect();
-                if WITHOUT_ORDER.contains(&name) {
+                if UNORDERED_COMMANDS.contains(&name) {
                     parts.sort();
                 }
                 answer.extend(parts.concat());

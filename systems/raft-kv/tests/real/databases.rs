@@ -132,17 +132,18 @@ fn database_events_match_redis() {
 
 #[test]
 fn blocking_pops_wake_only_for_their_own_database() {
-    let group = start("database-pops");
+    let group = start_group("database-pops");
     let mut waiters = [0, 1, 2].map(|database| {
-        let mut waiter = select(&group, 1, database);
+        let mut waiter = connect_to_database(&group, 1, database);
         waiter.send(&[parse_request("BLPOP list 60")]);
         waiter
     });
     let popped = |value: &str| format!("*2\r\n$4\r\nlist\r\n$1\r\n{value}\r\n").into_bytes();
-    let mut mover = select(&group, 2, 3);
+    let mut mover = connect_to_database(&group, 2, 3);
     mover.pipeline(&[parse_request("RPUSH list 2")]);
     for database in [1, 0] {
-        select(&group, 2, database).pipeline(&[parse_request(&format!("RPUSH list {database}"))]);
+        connect_to_database(&group, 2, database)
+            .pipeline(&[parse_request(&format!("RPUSH list {database}"))]);
         assert_eq!(waiters[database].read_response("blpop"), popped(&database.to_string()));
     }
     // The first list is still there, and wakes the last client when it moves to its database.
@@ -152,16 +153,19 @@ fn blocking_pops_wake_only_for_their_own_database() {
 
 #[test]
 fn databases_survive_a_restart() {
-    let mut group = start("database-restart");
+    let mut group = start_group("database-restart");
     for database in 0..16 {
         let writes = [format!("SET k {database}"), format!("XADD s 1-{database} f v")];
-        select(&group, database % 3, database).pipeline(&writes.map(|it| parse_request(&it)));
+        connect_to_database(&group, database % 3, database)
+            .pipeline(&writes.map(|it| parse_request(&it)));
     }
-    select(&group, 0, 3)
+    connect_to_database(&group, 0, 3)
         .pipeline(&["FLUSHDB", "SET new 1 EX 100000", "MOVE new 4"].map(parse_request));
     let state = |group: &Group, at: usize| -> Vec<Vec<u8>> {
         let reads = ["DBSIZE", "GET k", "TTL new", "XRANGE s - +"].map(parse_request);
-        (0..16).map(|database| select(group, at, database).pipeline(&reads).concat()).collect()
+        (0..16)
+            .map(|database| connect_to_database(group, at, database).pipeline(&reads).concat())
+            .collect()
     };
     let before = state(&group, 0);
     assert_eq!(before[3], b":0\r\n$-1\r\n:-2\r\n*0\r\n");
@@ -175,7 +179,7 @@ fn databases_survive_a_restart() {
     }
 }
 
-fn start(name: &str) -> Group {
+fn start_group(name: &str) -> Group {
     let group = Group::start(name);
     (0..3).for_each(|at| await_databases(&group, at));
     group
@@ -186,7 +190,7 @@ fn await_databases(group: &Group, at: usize) {
     group.request_with_retry(at, &["MOVE", "missing", "1"]);
 }
 
-fn select(group: &Group, at: usize, database: usize) -> Connection {
+fn connect_to_database(group: &Group, at: usize, database: usize) -> Connection {
     let mut connection = Connection::open(group.clients[at]);
     assert_eq!(connection.pipeline(&[parse_request(&format!("SELECT {database}"))]), [b"+OK\r\n"]);
     connection

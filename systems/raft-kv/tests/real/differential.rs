@@ -10,7 +10,7 @@ use std::time::SystemTime;
 use squall_node::{Random, draw_key};
 
 use crate::collections;
-use crate::connection::{Connection, Request, WITHOUT_ORDER, command_name, parse_request};
+use crate::connection::{Connection, Request, UNORDERED_COMMANDS, command_name, parse_request};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
 use crate::scripts;
@@ -78,7 +78,7 @@ fn transactions_match_redis() {
     ask(0, &[parse_request("FLUSHALL")]);
     for _ in 0..300 {
         let mut draw = || loop {
-            let line = pick(&mut random, PLAIN);
+            let line = pick(&mut random, PLAIN_REQUESTS);
             // Skip commands that list keys, because their order differs.
             if !["KEYS", "SCAN"].iter().any(|name| line.starts_with(name)) {
                 return fill_template(&mut random, line);
@@ -159,9 +159,9 @@ fn random_request(random: &mut Random) -> Request {
     let line = match random.below(19) {
         16 => return scripts::wrap_in_script(random_deterministic_request(random)),
         17 | 18 => return random_script(random),
-        0 => pick(random, WRONG),
-        1..=3 => pick(random, TIMED),
-        4..=7 => pick(random, PLAIN),
+        0 => pick(random, INVALID_REQUESTS),
+        1..=3 => pick(random, EXPIRY_REQUESTS),
+        4..=7 => pick(random, PLAIN_REQUESTS),
         _ => pick(random, collections::REQUESTS),
     };
     fill_template(random, line)
@@ -170,10 +170,10 @@ fn random_request(random: &mut Random) -> Request {
 /// Returns a request whose response has a fixed order, and no time.
 fn random_deterministic_request(random: &mut Random) -> Request {
     loop {
-        let lines = *pick(random, &[PLAIN, collections::REQUESTS]);
+        let lines = *pick(random, &[PLAIN_REQUESTS, collections::REQUESTS]);
         let line = pick(random, lines);
         let request = fill_template(random, line);
-        if !WITHOUT_ORDER.contains(&command_name(&request).as_str()) {
+        if !UNORDERED_COMMANDS.contains(&command_name(&request).as_str()) {
             return request;
         }
     }
@@ -265,7 +265,7 @@ const NUMBERS: &[&str] = &["0", "1", "-1", "2", "-2", "5", "100", "-100", "92233
 const PATTERNS: &[&[u8]] =
     &[b"*", b"a*", b"?", b"[ab]", b"[^a]", b"a\\*b", b"*b", b"\\[x\\]", b"[a", b"*x*", b"[b-a]*"];
 
-const PLAIN: &[&str] = &[
+const PLAIN_REQUESTS: &[&str] = &[
     "SET K V",
     "SET K V",
     "SET K V",
@@ -316,7 +316,7 @@ const PLAIN: &[&str] = &[
     "RENAMENX K K",
 ];
 
-const TIMED: &[&str] = &[
+const EXPIRY_REQUESTS: &[&str] = &[
     "SET K V EX T",
     "SET K V PX 1000000 NX",
     "SET K V EXAT L",
@@ -348,7 +348,7 @@ const TIMED: &[&str] = &[
 
 /// Invalid and borderline requests. `GETEX K EX 0` is omitted because Redis does not validate the
 /// time if the key does not exist.
-const WRONG: &[&str] = &[
+const INVALID_REQUESTS: &[&str] = &[
     "GET",
     "SET K",
     "SET K V NX XX",

@@ -26,7 +26,7 @@ const IDS_PER_MS: u64 = 3;
 const RECENT_IDS: u64 = 8;
 
 /// Scripts, each of which is a single argument.
-const SOURCES: &[(&str, &str)] = &[
+const SCRIPT_SOURCES: &[(&str, &str)] = &[
     ("<call>", "return redis.call(unpack(ARGV))"),
     ("<pcall>", "return {redis.pcall(unpack(ARGV))}"),
     ("<select-and-call>", "redis.call('select', ARGV[1]) return redis.call(unpack(ARGV, 2))"),
@@ -82,12 +82,12 @@ impl Generator {
                 let alternative = *self.random.pick(alternatives).unwrap();
                 self.expand(alternative, words);
             } else {
-                words.push(self.terminal(word));
+                words.push(self.expand_terminal(word));
             }
         }
     }
 
-    fn terminal(&mut self, word: &str) -> String {
+    fn expand_terminal(&mut self, word: &str) -> String {
         let id = |number: u64| format!("{}-{}", number / IDS_PER_MS, number % IDS_PER_MS);
         match word {
             "<next>" => {
@@ -101,11 +101,11 @@ impl Generator {
             "<old>" => id(self.random.below(self.ids + 1)),
             "<recent>" => id(self.ids.saturating_sub(self.random.below(RECENT_IDS))),
             _ if word.starts_with('<') => {
-                let source = SOURCES.iter().find(|(name, _)| *name == word);
+                let source = SCRIPT_SOURCES.iter().find(|(name, _)| *name == word);
                 source.unwrap_or_else(|| panic!("unknown rule {word}")).1.to_owned()
             }
             _ => match word.strip_prefix('(') {
-                Some(rest) => format!("({}", self.terminal(rest)),
+                Some(rest) => format!("({}", self.expand_terminal(rest)),
                 None => word.to_owned(),
             },
         }

@@ -14,7 +14,7 @@ use squall_tcp::{Options, Peer, ServeError};
 
 use crate::ports::free_address;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Group {
     pub(crate) dir: PathBuf,
@@ -90,7 +90,7 @@ impl Group {
     pub(crate) fn request_with_retry(&self, at: usize, parts: &[&str]) -> RedisReply {
         let bytes: Vec<&[u8]> = parts.iter().map(|part| part.as_bytes()).collect();
         wait_until(&parts.join(" "), || {
-            let answer = Client::connect(self.clients[at], PATIENCE).ok()?.call(&bytes).ok()?;
+            let answer = Client::connect(self.clients[at], TIMEOUT).ok()?.call(&bytes).ok()?;
             Some(answer).filter(|answer| !matches!(answer, RedisReply::Error(_)))
         })
     }
@@ -112,7 +112,7 @@ pub(crate) fn wait_until<T>(what: &str, mut done: impl FnMut() -> Option<T>) -> 
         if let Some(done) = done() {
             return done;
         }
-        assert!(begun.elapsed() < PATIENCE, "not in time: {what}");
+        assert!(begun.elapsed() < TIMEOUT, "not in time: {what}");
         thread::sleep(Duration::from_millis(5));
     }
 }

@@ -26,8 +26,8 @@ fn blocking_read_from_the_last_id_returns_only_new_entries() {
     let group = Group::start("stream-tail");
     group.request_with_retry(0, &["XADD", "s", "1-1", "age", "old"]);
     for (at, key) in [(0, "s"), (1, "s"), (2, "missing")] {
-        let mut reader = block(&group, at, &format!("XREAD BLOCK 60000 STREAMS {key} $"));
-        let reading = thread::spawn(move || response(&mut reader));
+        let mut reader = send_blocking(&group, at, &format!("XREAD BLOCK 60000 STREAMS {key} $"));
+        let reading = thread::spawn(move || read_response_line(&mut reader));
         // The reader misses the entries that are added before its request takes effect.
         wait_until("the reader to wake", || {
             group.request_with_retry((at + 1) % 3, &["XADD", key, "*", "age", "new"]);
@@ -48,14 +48,14 @@ fn one_entry_wakes_a_reader_in_every_group() {
     }
     for round in 1..=6 {
         let mut readers = [
-            block(&group, round % 3, "XREADGROUP GROUP g1 c BLOCK 60000 STREAMS s >"),
-            block(&group, (round + 1) % 3, "XREADGROUP GROUP g2 c BLOCK 60000 STREAMS s >"),
-            block(&group, round % 3, &format!("XREAD BLOCK 60000 STREAMS s {round}-0")),
+            send_blocking(&group, round % 3, "XREADGROUP GROUP g1 c BLOCK 60000 STREAMS s >"),
+            send_blocking(&group, (round + 1) % 3, "XREADGROUP GROUP g2 c BLOCK 60000 STREAMS s >"),
+            send_blocking(&group, round % 3, &format!("XREAD BLOCK 60000 STREAMS s {round}-0")),
         ];
         let id = format!("{round}-1");
         group.request_with_retry(0, &["XADD", "s", &id, "f", "v"]);
         for reader in &mut readers {
-            assert_eq!(response(reader), single_entry(&id));
+            assert_eq!(read_response_line(reader), single_entry(&id));
         }
     }
     for name in ["g1", "g2"] {
@@ -72,13 +72,17 @@ fn blocked_consumers_of_one_group_get_different_entries() {
     let group = Group::start("stream-consumers");
     group.request_with_retry(0, &["XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"]);
     let mut readers = [0, 1, 2].map(|at| {
-        block(&group, at, &format!("XREADGROUP GROUP g c{at} COUNT 1 BLOCK 60000 STREAMS s >"))
+        send_blocking(
+            &group,
+            at,
+            &format!("XREADGROUP GROUP g c{at} COUNT 1 BLOCK 60000 STREAMS s >"),
+        )
     });
     let ids = ["1-1", "1-2", "1-3"];
     for id in ids {
         group.request_with_retry(0, &["XADD", "s", id, "f", "v"]);
     }
-    let mut entries = readers.each_mut().map(response);
+    let mut entries = readers.each_mut().map(read_response_line);
     entries.sort();
     assert_eq!(entries, ids.map(single_entry));
 }
@@ -94,9 +98,11 @@ fn removing_the_group_or_the_stream_unblocks_with_an_error() {
         for at in 0..3 {
             let error = wait_until("a read that blocks before the removal", || {
                 group.request_with_retry(0, &["XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"]);
-                let mut reader = block(&group, at, "XREADGROUP GROUP g c BLOCK 60000 STREAMS s >");
+                let mut reader =
+                    send_blocking(&group, at, "XREADGROUP GROUP g c BLOCK 60000 STREAMS s >");
                 group.request_with_retry((at + 1) % 3, &removal);
-                Some(response(&mut reader)).filter(|it| !it.starts_with("-NOGROUP No such key"))
+                Some(read_response_line(&mut reader))
+                    .filter(|it| !it.starts_with("-NOGROUP No such key"))
             });
             assert_eq!(error, expected, "{removal:?}");
         }
@@ -137,12 +143,12 @@ fn streams_and_their_groups_survive_a_restart() {
         assert_eq!(state(&group, at), before);
     }
     assert_eq!(group.request_with_retry(1, &["XLEN", "s"]), RedisReply::Number(149));
-    let mut reader = block(&group, 2, "XREADGROUP GROUP g first COUNT 1 STREAMS s >");
-    assert!(response(&mut reader).contains(" 106-1 "));
+    let mut reader = send_blocking(&group, 2, "XREADGROUP GROUP g first COUNT 1 STREAMS s >");
+    assert!(read_response_line(&mut reader).contains(" 106-1 "));
 }
 
 /// Sends a request on a new connection, which is very likely to be blocked when this returns.
-fn block(group: &Group, at: usize, request: &str) -> Connection {
+fn send_blocking(group: &Group, at: usize, request: &str) -> Connection {
     // The first write waits until the member is up, and the second follows the request.
     group.request_with_retry(at, &["SET", "barrier", "1"]);
     let mut connection = Connection::open(group.clients[at]);
@@ -152,7 +158,7 @@ fn block(group: &Group, at: usize, request: &str) -> Connection {
 }
 
 /// Reads a response, and joins its lines with spaces.
-fn response(connection: &mut Connection) -> String {
+fn read_response_line(connection: &mut Connection) -> String {
     String::from_utf8(connection.read_response("")).unwrap().trim_end().replace("\r\n", " ")
 }
 

@@ -70,7 +70,7 @@ pub fn run(options: &Options) -> Result<bool, Error> {
                 checks.extend(containers::deployment_check(project));
             } else {
                 checks.push_back(project.new_check("types", Project::check_types));
-                checks.extend(stars::checks(project, options)?);
+                checks.extend(stars::star_checks(project, options)?);
             }
         }
     }

@@ -20,7 +20,7 @@ impl Libraries {
         Self(Mutex::new(()))
     }
 
-    /// Links a language's libraries into `folder`, after installing them if necessary.
+    /// Links a language's libraries into `dir`, after installing them if necessary.
     fn link(&self, language: &str, dir: &Path) -> Result<(), Error> {
         let (manifest, name, install) = match language {
             "python" => (
@@ -92,7 +92,7 @@ impl<'a> Project<'a> {
         Ok((home, dir))
     }
 
-    /// Turns the starter in `folder` into the solution.
+    /// Turns the starter in `dir` into the solution.
     pub(super) fn apply_solution(self, dir: &Path) -> Result<(), Error> {
         let solution = self.session.dir.join("solution").join(self.language).join(".");
         Program::new("cp").args([Path::new("-R"), &solution, dir]).run_checked().map(drop)
@@ -110,8 +110,8 @@ impl<'a> Project<'a> {
             _ => "npm run --silent types".to_owned(),
         };
         // mypy's cache cannot be shared by concurrent runs.
-        static TURN: Mutex<()> = Mutex::new(());
-        let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+        static MYPY_LOCK: Mutex<()> = Mutex::new(());
+        let _turn = MYPY_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
         for part in ["starter", "solution"] {
             let ran = Program::new("sh").args(["-c", &command]).current_dir(dir).run()?;
             if ran.code != Some(0) {

@@ -16,7 +16,10 @@ use crate::{Error, print_line};
 const STAR_TIME_MAX: Duration = Duration::from_secs(60);
 const HELD: &str = "held";
 
-pub(super) fn checks<'a>(project: Project<'a>, options: &Options) -> Result<Vec<Check<'a>>, Error> {
+pub(super) fn star_checks<'a>(
+    project: Project<'a>,
+    options: &Options,
+) -> Result<Vec<Check<'a>>, Error> {
     let session = project.session;
     let is_due = project.language == LANGUAGES[session.number() as usize % LANGUAGES.len()];
     if options.piece && !is_due {

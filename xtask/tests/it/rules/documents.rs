@@ -18,7 +18,7 @@ pub(super) const DOCUMENTS: &[&str] = &[
 ];
 
 /// The required documents must exist and must not be empty.
-pub(crate) const PRESENT: Rule = Rule {
+pub(crate) const DOCUMENTS_RULE: Rule = Rule {
     name: "documents",
     check: check_required_documents,
     bad: &[&[("GLOSSARY.md", "")], &[("docs/trace.md", " \n")]],
@@ -35,7 +35,7 @@ fn check_required_documents(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Both license texts must be complete.
-pub(crate) const LICENCES: Rule = Rule {
+pub(crate) const LICENCES_RULE: Rule = Rule {
     name: "licences",
     check: check_licences,
     bad: &[
@@ -61,7 +61,7 @@ fn check_licences(tree: &Tree) -> Vec<Finding> {
 
 /// The README must contain its two commands exactly as users type them, and `.ci/run` must run the
 /// same commands as developers do.
-pub(crate) const COMMANDS: Rule = Rule {
+pub(crate) const COMMANDS_RULE: Rule = Rule {
     name: "commands",
     check: check_commands,
     bad: &[
@@ -91,7 +91,7 @@ fn check_commands(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Relative links in Markdown files must point to existing paths.
-pub(crate) const LINKS: Rule = Rule {
+pub(crate) const LINKS_RULE: Rule = Rule {
     name: "links",
     check: check_links,
     bad: &[
@@ -140,7 +140,7 @@ fn resolve_link(file: &str, link: &str) -> String {
 }
 
 /// JSON examples must parse, either as a single value or as one value per line.
-pub(crate) const EXAMPLES: Rule = Rule {
+pub(crate) const EXAMPLES_RULE: Rule = Rule {
     name: "examples",
     check: check_json_examples,
     bad: &[
@@ -170,7 +170,7 @@ fn check_json_examples(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Decision records must be numbered consecutively from 001, with the number in the title.
-pub(crate) const DECISIONS: Rule = Rule {
+pub(crate) const DECISIONS_RULE: Rule = Rule {
     name: "decisions",
     check: check_decision_records,
     bad: &[
@@ -197,7 +197,7 @@ fn check_decision_records(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Files must not contain paths specific to the author's machine.
-pub(crate) const MACHINE_PATHS: Rule = Rule {
+pub(crate) const MACHINE_PATHS_RULE: Rule = Rule {
     name: "machine-paths",
     check: check_machine_paths,
     bad: &[
@@ -228,7 +228,7 @@ fn check_machine_paths(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Unfinished work must be recorded as an assertion of the current behavior, marked `fixme:`.
-pub(crate) const OPEN_ENDS: Rule = Rule {
+pub(crate) const TODO_MARKERS_RULE: Rule = Rule {
     name: "open-ends",
     check: check_todo_markers,
     bad: &[

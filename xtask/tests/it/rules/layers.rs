@@ -1,7 +1,7 @@
-//! Crate layering. Each crate is assigned to a layer, or *floor*, and depends only on lower floors.
+//! Crate layering. Each crate is assigned to a layer, and depends only on lower layers.
 
 use super::Rule;
-use super::manifests::{Kind, Member, members};
+use super::manifests::{DependencyKind, Member, members};
 use crate::tree::{Finding, Tree};
 
 /// Builds a sample from a member manifest with the given lines. The member is placed in `crates/`
@@ -21,10 +21,10 @@ macro_rules! member {
     };
 }
 
-/// The floor of each crate. The systems are on floor 8 and need no entry. Adding an entry
-/// is a design decision: a crate must have a one-sentence purpose, belong to one floor, and have
+/// The layer of each crate. The systems are on layer 8 and need no entry. Adding an entry
+/// is a design decision: a crate must have a one-sentence purpose, belong to one layer, and have
 /// either two users or a reason to be published.
-const FLOORS: &[(&str, u8)] = &[
+const LAYERS: &[(&str, u8)] = &[
     ("squall-node", 0),
     ("squall-history", 0),
     ("squall-wire", 1),
@@ -60,9 +60,9 @@ const FLOORS: &[(&str, u8)] = &[
     ("squall", 13),
 ];
 
-const SYSTEMS_FLOOR: u8 = 8;
+const SYSTEMS_LAYER: u8 = 8;
 
-/// The directories of the crates in [`FLOORS`] that are not in `crates/`.
+/// The directories of the crates in [`LAYERS`] that are not in `crates/`.
 pub(super) const DIRECTORIES: &[(&str, &str)] = &[
     ("squall", "squall"),
     ("squall-balance", "systems/balancer/core"),
@@ -72,29 +72,29 @@ pub(super) const DIRECTORIES: &[(&str, &str)] = &[
     ("squall-workloads", "workloads"),
 ];
 
-/// The only dependencies allowed between crates on the same floor.
-const WITHIN_A_FLOOR: &[(&str, &str)] =
+/// The only dependencies allowed between crates on the same layer.
+const SAME_LAYER_DEPENDENCIES: &[(&str, &str)] =
     &[("squall-replica", "squall-raft"), ("squall-store", "squall-raft-kv")];
 
-/// Crates whose workspace dependencies are more restricted than their floor requires.
-const KNOWS_ONLY: &[(&str, &[&str])] =
+/// Crates whose workspace dependencies are more restricted than their layer requires.
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] =
     &[("squall-check", &["squall-history"]), ("squall-view", &["squall-history"])];
 
-/// Returns the floor of a member, or `None` if it has not been assigned one.
+/// Returns the layer of a member, or `None` if it has not been assigned one.
 fn member_layer(member: &Member) -> Option<u8> {
     if is_system(&member.dir) {
-        return Some(SYSTEMS_FLOOR);
+        return Some(SYSTEMS_LAYER);
     }
     crate_layer(&member.name)
 }
 
-/// Returns the floor of a crate listed in [`FLOORS`].
+/// Returns the layer of a crate listed in [`LAYERS`].
 pub(super) fn crate_layer(name: &str) -> Option<u8> {
-    FLOORS.iter().find(|(listed, _)| *listed == name).map(|(_, floor)| *floor)
+    LAYERS.iter().find(|(listed, _)| *listed == name).map(|(_, layer)| *layer)
 }
 
-/// Crates may depend only on lower floors. Dev-dependencies and `xtask` are exempt.
-pub(crate) const ARROWS: Rule = Rule {
+/// Crates may depend only on lower layers. Dev-dependencies and `xtask` are exempt.
+pub(crate) const DIRECTION_RULE: Rule = Rule {
     name: "arrows",
     check: check_dependency_direction,
     bad: &[
@@ -121,19 +121,20 @@ fn check_dependency_direction(tree: &Tree) -> Vec<Finding> {
     let members = members(tree);
     let mut findings = Vec::new();
     for from in members.iter().filter(|member| member.name != "xtask") {
-        for dependency in from.dependencies.iter().filter(|found| found.kind != Kind::Dev) {
+        for dependency in from.dependencies.iter().filter(|found| found.kind != DependencyKind::Dev)
+        {
             let to = &dependency.package;
-            let to_floor = match members.iter().find(|member| member.name == *to) {
+            let to_layer = match members.iter().find(|member| member.name == *to) {
                 Some(member) => member_layer(member),
                 None => crate_layer(to),
             };
-            let within = WITHIN_A_FLOOR.contains(&(from.name.as_str(), to.as_str()));
-            let only = KNOWS_ONLY.iter().find(|(name, _)| *name == from.name);
-            let text = match (member_layer(from), to_floor) {
+            let within = SAME_LAYER_DEPENDENCIES.contains(&(from.name.as_str(), to.as_str()));
+            let only = ALLOWED_DEPENDENCIES.iter().find(|(name, _)| *name == from.name);
+            let text = match (member_layer(from), to_layer) {
                 _ if to == "xtask" => String::from("nothing may depend on xtask"),
                 (Some(above), Some(below)) if below >= above && !within => format!(
-                    "{} is on floor {above} and must not depend on {to} on floor {below}: \
-                     dependencies must point to lower floors",
+                    "{} is on layer {above} and must not depend on {to} on layer {below}: \
+                     dependencies must point to lower layers",
                     from.name
                 ),
                 (_, Some(_)) if only.is_some_and(|(_, known)| !known.contains(&to.as_str())) => {
@@ -147,8 +148,8 @@ fn check_dependency_direction(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Every crate must be listed in [`FLOORS`] and located in the expected directory.
-pub(crate) const HOMES: Rule = Rule {
+/// Every crate must be listed in [`LAYERS`] and located in the expected directory.
+pub(crate) const LOCATIONS_RULE: Rule = Rule {
     name: "homes",
     check: check_crate_locations,
     bad: &[
@@ -175,7 +176,7 @@ fn check_crate_locations(tree: &Tree) -> Vec<Finding> {
             None if name == "xtask" => String::from("xtask"),
             None if is_system(dir) => continue,
             None => {
-                let text = format!("{name} is missing from the floor table in {}", file!());
+                let text = format!("{name} is missing from the layer table in {}", file!());
                 findings.push(Finding::for_file(dir, text));
                 continue;
             }
@@ -192,7 +193,7 @@ fn is_system(dir: &str) -> bool {
 }
 
 /// Core crates must not have third-party dependencies.
-pub(crate) const CORES: Rule = Rule {
+pub(crate) const CORE_DEPENDENCIES_RULE: Rule = Rule {
     name: "cores",
     check: check_core_dependencies,
     bad: &[
@@ -214,7 +215,8 @@ pub(crate) const CORES: Rule = Rule {
 fn check_core_dependencies(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for core in members(tree).iter().filter(|member| is_core(&member.name)) {
-        for dependency in core.dependencies.iter().filter(|found| found.kind != Kind::Dev) {
+        for dependency in core.dependencies.iter().filter(|found| found.kind != DependencyKind::Dev)
+        {
             let to = dependency.package.as_str();
             let at_the_edge = to == "rand_core" && dependency.optional;
             if crate_layer(to).is_none() && !at_the_edge {
@@ -226,7 +228,7 @@ fn check_core_dependencies(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Returns `true` for the core crates: the node contract and the protocols on floor 2.
+/// Returns `true` for the core crates: the node contract and the protocols on layer 2.
 pub(super) fn is_core(name: &str) -> bool {
     name == "squall-node" || crate_layer(name) == Some(2)
 }
@@ -259,7 +261,7 @@ fn can_use_sockets(member: &Member) -> bool {
         || is_system(&member.dir)
 }
 
-const FEW: &[RestrictedCrates] = &[
+const RESTRICTED_CRATES: &[RestrictedCrates] = &[
     RestrictedCrates {
         names: &["mio", "polling"],
         is_allowed: |member| ["squall-world", "squall-tcp"].contains(&member.name.as_str()),
@@ -283,7 +285,7 @@ const FEW: &[RestrictedCrates] = &[
     RestrictedCrates {
         names: &["rayon", "crossbeam", "parking_lot"],
         is_allowed: |member| member_layer(member) > Some(3),
-        reason: "behavior below floor 4 must not depend on thread scheduling",
+        reason: "behavior below layer 4 must not depend on thread scheduling",
     },
     RestrictedCrates {
         names: &["clap"],
@@ -301,8 +303,8 @@ const FEW: &[RestrictedCrates] = &[
     },
 ];
 
-/// Restricted third-party crates may be used only by the members that [`FEW`] allows.
-pub(crate) const OUTSIDERS: Rule = Rule {
+/// Restricted third-party crates may be used only by the members that [`RESTRICTED_CRATES`] allows.
+pub(crate) const RESTRICTED_CRATES_RULE: Rule = Rule {
     name: "outsiders",
     check: check_restricted_crates,
     bad: &[
@@ -323,9 +325,11 @@ pub(crate) const OUTSIDERS: Rule = Rule {
 fn check_restricted_crates(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for member in members(tree).iter().filter(|member| member.name != "xtask") {
-        for dependency in member.dependencies.iter().filter(|found| found.kind != Kind::Dev) {
+        for dependency in
+            member.dependencies.iter().filter(|found| found.kind != DependencyKind::Dev)
+        {
             let to = dependency.package.as_str();
-            for RestrictedCrates { names, is_allowed, reason } in FEW {
+            for RestrictedCrates { names, is_allowed, reason } in RESTRICTED_CRATES {
                 if names.contains(&to) && !is_allowed(member) {
                     let text = format!("{} must not depend on {to}: {reason}", member.name);
                     findings.push(Finding::for_file(&member.manifest_path(), text));

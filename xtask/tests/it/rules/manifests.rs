@@ -19,13 +19,13 @@ pub(super) struct Member {
 pub(super) struct Dependency {
     /// The real package name, even if the dependency is renamed.
     pub(super) package: String,
-    pub(super) kind: Kind,
+    pub(super) kind: DependencyKind,
     pub(super) optional: bool,
 }
 
 /// The kind of a dependency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum DependencyKind {
     Normal,
     Build,
     Dev,
@@ -40,12 +40,12 @@ impl Member {
 
 /// Returns all crates except those that define their own workspace.
 pub(super) fn members(tree: &Tree) -> Vec<Member> {
-    let root = parse("Cargo.toml", tree.text("Cargo.toml").unwrap_or_default());
+    let root = parse_manifest("Cargo.toml", tree.text("Cargo.toml").unwrap_or_default());
     let shared = table_at(&root, &["workspace", "dependencies"]);
     let mut members = Vec::new();
     for (path, text) in tree.files() {
         let Some(dir) = path.strip_suffix("/Cargo.toml") else { continue };
-        let table = parse(path, text);
+        let table = parse_manifest(path, text);
         if table.contains_key("workspace") {
             continue;
         }
@@ -62,9 +62,9 @@ fn dependencies(table: &Table, shared: Option<&Table>) -> Vec<Dependency> {
     let mut found = Vec::new();
     for place in places {
         for (key, kind) in [
-            ("dependencies", Kind::Normal),
-            ("build-dependencies", Kind::Build),
-            ("dev-dependencies", Kind::Dev),
+            ("dependencies", DependencyKind::Normal),
+            ("build-dependencies", DependencyKind::Build),
+            ("dev-dependencies", DependencyKind::Dev),
         ] {
             for (name, value) in table_at(place, &[key]).into_iter().flatten() {
                 let inherited = shared.and_then(|shared| shared.get(name));
@@ -79,7 +79,7 @@ fn dependencies(table: &Table, shared: Option<&Table>) -> Vec<Dependency> {
     found
 }
 
-fn parse(path: &str, text: &str) -> Table {
+fn parse_manifest(path: &str, text: &str) -> Table {
     text.parse().unwrap_or_else(|error| panic!("{path} is not a valid manifest: {error}"))
 }
 
@@ -98,7 +98,7 @@ fn str_at<'t>(table: &'t Table, keys: &[&str]) -> Option<&'t str> {
 
 /// Every member must have a description, and must inherit its lints, edition, Rust version and
 /// license from the workspace.
-pub(crate) const MEMBERS: Rule = Rule {
+pub(crate) const MEMBERS_RULE: Rule = Rule {
     name: "members",
     check: check_members,
     bad: &[
@@ -141,13 +141,13 @@ fn check_members(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-const METHODS: &[&str] =
+const BANNED_METHODS: &[&str] =
     &["std::time::Instant::now", "std::time::SystemTime::now", "std::thread::spawn"];
-const TYPES: &[&str] = &["std::collections::HashMap", "std::collections::HashSet"];
+const BANNED_TYPES: &[&str] = &["std::collections::HashMap", "std::collections::HashSet"];
 
-/// Crates below floor 4 must ban clocks, threads and hash tables in their own `clippy.toml`. That
+/// Crates below layer 4 must ban clocks, threads and hash tables in their own `clippy.toml`. That
 /// file replaces the root configuration, so it must also repeat the size thresholds.
-pub(crate) const BANS: Rule = Rule {
+pub(crate) const CLIPPY_BANS_RULE: Rule = Rule {
     name: "bans",
     check: check_clippy_bans,
     bad: &[
@@ -161,24 +161,24 @@ pub(crate) const BANS: Rule = Rule {
 fn check_clippy_bans(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for member in &members(tree) {
-        if layers::crate_layer(&member.name).is_none_or(|floor| floor > 3) {
+        if layers::crate_layer(&member.name).is_none_or(|layer| layer > 3) {
             continue;
         }
         let path = format!("{}/clippy.toml", member.dir);
         let Some(text) = tree.text(&path) else {
-            let text = "is missing: crates below floor 4 must ban clocks, threads and hash tables";
+            let text = "is missing: crates below layer 4 must ban clocks, threads and hash tables";
             findings.push(Finding::for_file(&path, text));
             continue;
         };
-        let table = parse(&path, text);
+        let table = parse_manifest(&path, text);
         let banned = |key, path: &str| {
             let bans = table.get(key).and_then(Value::as_array).into_iter().flatten();
             let mut with_reason = bans.filter(|ban| ban.get("reason").is_some());
             with_reason.any(|ban| ban.get("path").and_then(Value::as_str) == Some(path))
         };
         // Checkers may use hash tables with a fixed seed for lookups.
-        let types = if member.name == "squall-check" { &[] } else { TYPES };
-        let methods = METHODS.iter().map(|method| ("disallowed-methods", method));
+        let types = if member.name == "squall-check" { &[] } else { BANNED_TYPES };
+        let methods = BANNED_METHODS.iter().map(|method| ("disallowed-methods", method));
         for (key, path_banned) in methods.chain(types.iter().map(|name| ("disallowed-types", name)))
         {
             if !banned(key, path_banned) {

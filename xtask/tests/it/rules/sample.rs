@@ -2,7 +2,7 @@
 
 use crate::tree::Tree;
 
-const ROOT: &str = r#"
+const ROOT_MANIFEST: &str = r#"
 [workspace]
 resolver = "3"
 members = ["crates/*", "squall", "xtask"]
@@ -28,7 +28,7 @@ missing_debug_implementations = "warn"
 all = { level = "warn", priority = -1 }
 "#;
 
-const MEMBER: &str = r#"
+const MEMBER_MANIFEST: &str = r#"
 [package]
 name = "NAME"
 description = "What it is"
@@ -41,7 +41,7 @@ workspace = true
 
 "#;
 
-const BANS: &str = r#"
+const CLIPPY_CONFIG: &str = r#"
 too-many-lines-threshold = 70
 too-many-arguments-threshold = 6
 cognitive-complexity-threshold = 20
@@ -59,14 +59,14 @@ disallowed-types = [
 const README: &str = "# squall\n\n```\ncargo run -- test -w broadcast\n\
                       cargo test --workspace\n```\n";
 
-const CI: &str = "#!/usr/bin/env bash\nset -euo pipefail\ncargo fmt --all --check\n\
+const CI_SCRIPT: &str = "#!/usr/bin/env bash\nset -euo pipefail\ncargo fmt --all --check\n\
                   cargo clippy\ncargo doc\ncargo test --workspace\n";
 
 impl Tree {
     /// Builds the tidy sample tree.
     pub(crate) fn tidy_sample() -> Self {
         let mut tree = Self::default();
-        tree.write("Cargo.toml", ROOT);
+        tree.write("Cargo.toml", ROOT_MANIFEST);
         add_member(&mut tree, "crates/squall-node", "");
         add_member(
             &mut tree,
@@ -81,13 +81,13 @@ impl Tree {
         add_member(&mut tree, "squall", "[dependencies]\nsquall-world.path = \"../crates\"\n");
         add_member(&mut tree, "xtask", "");
         for core in ["squall-node", "squall-disk", "squall-world"] {
-            tree.write(&format!("crates/{core}/clippy.toml"), BANS);
+            tree.write(&format!("crates/{core}/clippy.toml"), CLIPPY_CONFIG);
         }
         tree.write("crates/squall-node/src/lib.rs", "//! Prose.\n#![no_std]\n\npub mod wire;\n");
         tree.write("crates/squall-world/tests/it/main.rs", "//! Prose.\n\nmod script;\n");
         tree.write("README.md", README);
-        tree.write(".ci/run", CI);
-        tree.write(".ci/style.sh", CI);
+        tree.write(".ci/run", CI_SCRIPT);
+        tree.write(".ci/style.sh", CI_SCRIPT);
         for document in super::documents::DOCUMENTS {
             if !tree.contains(document) {
                 tree.write(document, "# A title\n");
@@ -103,7 +103,7 @@ impl Tree {
 
 fn add_member(tree: &mut Tree, dir: &str, dependencies: &str) {
     let name = dir.rsplit('/').next().unwrap_or(dir);
-    let manifest = MEMBER.replace("NAME", name) + dependencies;
+    let manifest = MEMBER_MANIFEST.replace("NAME", name) + dependencies;
     tree.write(&format!("{dir}/Cargo.toml"), &manifest);
     tree.write(&format!("{dir}/src/lib.rs"), "//! Prose.\n\n/// What it is.\npub struct A;\n");
 }

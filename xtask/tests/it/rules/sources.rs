@@ -11,15 +11,18 @@ const LINE_CHARS_MAX: usize = 100;
 pub(crate) const FILE_LINES: Rule = Rule {
     name: "file-lines",
     check: check_file_length,
-    bad: &[&[("squall/src/long.rs", LONG)]],
+    bad: &[&[("squall/src/long.rs", LONG_FILE)]],
     good: &[
-        &[("squall/src/long/tests.rs", LONG)],
-        &[("squall/tests/it/large_inputs.rs", LONG)],
-        &[("squall/src/lib.rs", "//! P.\n#[cfg(test)]\nmod long;"), ("squall/src/long.rs", LONG)],
+        &[("squall/src/long/tests.rs", LONG_FILE)],
+        &[("squall/tests/it/large_inputs.rs", LONG_FILE)],
+        &[
+            ("squall/src/lib.rs", "//! P.\n#[cfg(test)]\nmod long;"),
+            ("squall/src/long.rs", LONG_FILE),
+        ],
     ],
 };
 
-const LONG: &str = {
+const LONG_FILE: &str = {
     const fn oversized_source() -> [u8; 5 + 2 * (PRODUCTION_LINES_MAX + 1)] {
         let mut text = [b'\n'; 5 + 2 * (PRODUCTION_LINES_MAX + 1)];
         (text[0], text[1], text[2], text[3]) = (b'/', b'/', b'!', b'A');
@@ -30,8 +33,8 @@ const LONG: &str = {
         }
         text
     }
-    const LINES: [u8; 5 + 2 * (PRODUCTION_LINES_MAX + 1)] = oversized_source();
-    match str::from_utf8(&LINES) {
+    const SOURCE_BYTES: [u8; 5 + 2 * (PRODUCTION_LINES_MAX + 1)] = oversized_source();
+    match str::from_utf8(&SOURCE_BYTES) {
         Ok(text) => text,
         Err(_) => panic!("the text is ASCII"),
     }
@@ -56,22 +59,22 @@ pub(crate) const LINE_WIDTH: Rule = Rule {
     name: "line-width",
     check: check_line_width,
     bad: &[
-        &[("squall/src/wide.rs", WIDE)],
-        &[("squall/tests/it/wide.rs", WIDE)],
-        &[("nodes/python/wide.py", WIDE)],
+        &[("squall/src/wide.rs", WIDE_LINE)],
+        &[("squall/tests/it/wide.rs", WIDE_LINE)],
+        &[("nodes/python/wide.py", WIDE_LINE)],
     ],
     good: &[
-        &[("squall/src/wide.rs", LINK)],
-        &[("squall/src/wide.rs", TABLE)],
-        &[("docs/wide.md", WIDE)],
+        &[("squall/src/wide.rs", LINK_LINE)],
+        &[("squall/src/wide.rs", TABLE_LINE)],
+        &[("docs/wide.md", WIDE_LINE)],
     ],
 };
 
-const WIDE: &str = "//! This line has one hundred and one characters, which is one more than it \
-                    may have, as one can count.";
-const TABLE: &str = "//! | this line is the row of a table in a comment | it is longer than a line \
-                     may be, and can't be broken |";
-const LINK: &str = "//! See https://example.org/a/place/whose/address/is/longer/than/a/line/may/be/\
+const WIDE_LINE: &str = "//! This line has one hundred and one characters, which is one more than \
+                    it may have, as one can count.";
+const TABLE_LINE: &str = "//! | this line is the row of a table in a comment | it is longer than a \
+                     line may be, and can't be broken |";
+const LINK_LINE: &str = "//! See https://example.org/a/place/whose/address/is/longer/than/a/line/may/be/\
                     and/cannot/be/broken/anywhere.";
 
 fn check_line_width(tree: &Tree) -> Vec<Finding> {
@@ -93,7 +96,7 @@ fn check_line_width(tree: &Tree) -> Vec<Finding> {
 }
 
 /// File, directory and module names must describe their contents.
-pub(crate) const NAMES: Rule = Rule {
+pub(crate) const MODULE_NAMES: Rule = Rule {
     name: "names",
     check: check_module_names,
     bad: &[
@@ -106,13 +109,13 @@ pub(crate) const NAMES: Rule = Rule {
     good: &[&[("squall/src/database.rs", "//! A\nmod mutilate {}\n")]],
 };
 
-const SAYS_NOTHING: &[&str] = &["util", "helper", "common", "misc", "manager", "data"];
+const VAGUE_NAMES: &[&str] = &["util", "helper", "common", "misc", "manager", "data"];
 
 fn check_module_names(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     let says_nothing = |name: &str| {
         let last = name.rsplit('_').next().unwrap_or(name).to_lowercase();
-        SAYS_NOTHING.iter().any(|word| last == *word || last.strip_suffix('s') == Some(word))
+        VAGUE_NAMES.iter().any(|word| last == *word || last.strip_suffix('s') == Some(word))
     };
     for (path, _) in tree.files() {
         let is_code = path.ends_with(".rs") || path.ends_with(".py") || path.ends_with(".js");
@@ -138,7 +141,7 @@ fn check_module_names(tree: &Tree) -> Vec<Finding> {
 }
 
 /// A file must start with a doc comment that describes its purpose.
-pub(crate) const PROSE: Rule = Rule {
+pub(crate) const MODULE_DOCS: Rule = Rule {
     name: "prose",
     check: check_module_docs,
     bad: &[
@@ -192,7 +195,7 @@ fn check_unsafe(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Core crates must be `check_no_std`, so that they run anywhere, and use only integer arithmetic.
+/// Core crates must be `no_std`, so that they run anywhere, and use only integer arithmetic.
 pub(crate) const NO_STD: Rule = Rule {
     name: "no-std",
     check: check_no_std,

@@ -10,11 +10,11 @@ const INLINE_TEST_LINES_MAX: usize = 150;
 pub(crate) const INLINE_TESTS: Rule = Rule {
     name: "inline-tests",
     check: check_inline_tests,
-    bad: &[&[("squall/src/a.rs", INLINE)]],
-    good: &[&[("squall/src/a/tests.rs", INLINE)]],
+    bad: &[&[("squall/src/a.rs", LONG_INLINE_TESTS)]],
+    good: &[&[("squall/src/a/tests.rs", LONG_INLINE_TESTS)]],
 };
 
-const INLINE: &str = concat!(
+const LONG_INLINE_TESTS: &str = concat!(
     "//! A\n#[cfg(test)]\nmod tests {\n",
     "a\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\n",
     "a\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\na\n",
@@ -38,7 +38,7 @@ fn check_inline_tests(tree: &Tree) -> Vec<Finding> {
 
 /// A crate may have one integration test binary, plus one for tests that need processes, sockets or
 /// real time.
-pub(crate) const BINARIES: Rule = Rule {
+pub(crate) const TEST_BINARIES: Rule = Rule {
     name: "test-binaries",
     check: check_test_binaries,
     bad: &[
@@ -68,7 +68,7 @@ fn check_test_binaries(tree: &Tree) -> Vec<Finding> {
 }
 
 /// A test may be ignored only because it needs a tool or is slow. `.ci/run --full` runs it.
-pub(crate) const IGNORE: Rule = Rule {
+pub(crate) const IGNORE_REASONS: Rule = Rule {
     name: "ignore",
     check: check_ignore_reasons,
     bad: &[
@@ -102,7 +102,7 @@ fn check_ignore_reasons(tree: &Tree) -> Vec<Finding> {
 }
 
 /// In-process tests must not wait. Tests that need real time belong in `tests/real`.
-pub(crate) const TIME: Rule = Rule {
+pub(crate) const TIME_IN_TESTS: Rule = Rule {
     name: "time-in-tests",
     check: check_real_time_use,
     bad: &[
@@ -141,7 +141,7 @@ fn check_real_time_use(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Tests must not use fixed ports, so that two test runs can execute concurrently.
-pub(crate) const PORTS: Rule = Rule {
+pub(crate) const FIXED_PORTS: Rule = Rule {
     name: "fixed-ports",
     check: check_fixed_ports,
     bad: &[

@@ -101,9 +101,9 @@ fn query_string(address: SocketAddr, parts: &[&[u8]]) -> String {
     }
 }
 
-/// Returns the address of the key's leader, according to the server at `asked`.
-pub(crate) fn find_key_leader(asked: SocketAddr, key: &str) -> Option<SocketAddr> {
-    let RedisReply::Number(slot) = send_command(asked, &[b"CLUSTER", b"KEYSLOT", key.as_bytes()])?
+/// Returns the address of the key's leader, according to the server at `server`.
+pub(crate) fn find_key_leader(server: SocketAddr, key: &str) -> Option<SocketAddr> {
+    let RedisReply::Number(slot) = send_command(server, &[b"CLUSTER", b"KEYSLOT", key.as_bytes()])?
     else {
         return None;
     };
@@ -112,7 +112,7 @@ pub(crate) fn find_key_leader(asked: SocketAddr, key: &str) -> Option<SocketAddr
         first.parse().is_ok_and(|it: i64| it <= slot)
             && last.parse().is_ok_and(|it: i64| slot <= it)
     };
-    let nodes = query_string(asked, &[b"CLUSTER", b"NODES"]);
+    let nodes = query_string(server, &[b"CLUSTER", b"NODES"]);
     let line = nodes.lines().find(|line| line.split(' ').skip(8).any(has_slot))?;
     line.split([' ', '@']).nth(1)?.parse().ok()
 }

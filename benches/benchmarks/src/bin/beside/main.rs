@@ -45,11 +45,11 @@ fn compare_medians(count: usize, mut pair: impl FnMut() -> [f64; 2]) -> Value {
 }
 
 fn measure_throughput(squall: &Path, data: &Path) -> Value {
-    let mut said = json!({});
+    let mut results = json!({});
     let (ours, theirs) = (Cluster::start_store(squall, &data.join("one"), 1), start_redis(data, 1));
     let both = [ours.servers[0].address, theirs[0].address];
     for (test, pipeline) in [("set", 16), ("get", 16), ("set", 1), ("get", 1)] {
-        said[format!("{test}_{pipeline}")] = compare_medians(PAIRS, || {
+        results[format!("{test}_{pipeline}")] = compare_medians(PAIRS, || {
             both.map(|it| run_redis_benchmark(it, test, pipeline, 100_000))
         });
     }
@@ -59,13 +59,13 @@ fn measure_throughput(squall: &Path, data: &Path) -> Value {
     let leader =
         |tag: &str| find_key_leader(ours.servers[0].address, tag).expect("every key has a leader");
     let length = Duration::from_secs(2);
-    said["three"] = compare_medians(PAIRS, || {
+    results["three"] = compare_medians(PAIRS, || {
         [
             measure_write_rate(leader, false, length),
             measure_write_rate(|_| theirs[0].address, true, length),
         ]
     });
-    said
+    results
 }
 
 fn main() -> Result<(), String> {
@@ -78,7 +78,7 @@ fn main() -> Result<(), String> {
     let squall = Path::new(squall);
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data = scratch.path().join("files");
-    let said = match what.as_str() {
+    let results = match what.as_str() {
         "speed" => measure_throughput(squall, &data),
         "fail-over" => fail_over::measure_failover(squall, &data),
         keys => large_dataset::measure_large_dataset(
@@ -87,6 +87,6 @@ fn main() -> Result<(), String> {
             keys.parse().map_err(|why| format!("{keys}: {why}"))?,
         ),
     };
-    println!("{said}");
+    println!("{results}");
     Ok(())
 }

@@ -11,7 +11,7 @@ use squall_world::{Shape, faults};
 /// The faults that Raft must tolerate.
 const FAULTS: [&str; 8] = ["partition", "kill", "pause", "disk", "drop", "dup", "delay", "reorder"];
 /// The faults that nodes tolerate only if they verify checksums.
-const ROT: [&str; 2] = ["disk-rot", "disk-misdirect"];
+const CORRUPTION_FAULTS: [&str; 2] = ["disk-rot", "disk-misdirect"];
 const NO_CHECKSUMS: &str = "no-checksums";
 
 /// A node with one of its rules disabled.
@@ -59,7 +59,8 @@ pub(crate) fn all_injected_bugs() -> Result<Vec<InjectedBug>, Box<dyn Error>> {
 /// adds membership changes.
 fn raft_stress_test(raft: &'static BuiltInNode, rule: &str, more: &[&str]) -> Settings {
     let is_of_disk = rule == NO_CHECKSUMS;
-    let faults = if is_of_disk { [&FAULTS[..], &ROT].concat() } else { FAULTS.to_vec() };
+    let faults =
+        if is_of_disk { [&FAULTS[..], &CORRUPTION_FAULTS].concat() } else { FAULTS.to_vec() };
     let leaves_out: &[&str] = if is_of_disk { &[] } else { &["--without", rule] };
     let args = [&["--election-ms", "150", "--snapshot-entries", "8"], more, leaves_out].concat();
     Settings {

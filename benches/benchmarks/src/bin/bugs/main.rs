@@ -20,28 +20,28 @@ use squall_workbench::{
 };
 
 /// The minimum number of bugs that random search must find. The rest need longer sweeps.
-const ENOUGH: usize = 40;
+const FOUND_MIN: usize = 40;
 /// The number of seeds to run with one of a bug's tests before switching to the next.
 const SEEDS: u64 = 50;
 /// The limits on the median number of faults and operations in a shrunk plan.
 const FAULTS_MAX: usize = 2;
 const OPERATIONS_MAX: usize = 6;
 /// The number of times that a shrunk plan is replayed.
-const REPEATS: usize = 10;
+const REPLAYS: usize = 10;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut args = std::env::args().skip(1);
     let seconds = args.next().map_or(Ok(60), |count| count.parse())?;
     let only = args.next();
     let mut mistakes = injected_bugs::all_injected_bugs()?;
-    mistakes.retain(|mistake| only.as_ref().is_none_or(|node| mistake.node == node));
+    mistakes.retain(|bug| only.as_ref().is_none_or(|node| bug.node == node));
     println!(
         "| node | disabled rule | found after | seed | faults | operations | runs | shrink time | \
          violation |\n|---|---|--:|--:|--:|--:|--:|--:|---|"
     );
     let mut smallest = Vec::new();
-    for mistake in &mistakes {
-        let InjectedBug { node, rule, tests } = mistake;
+    for bug in &mistakes {
+        let InjectedBug { node, rule, tests } = bug;
         let begun = Instant::now();
         let found = find_failing_seed(tests, Duration::from_secs(seconds))?;
         let after = begun.elapsed().as_secs_f64();
@@ -50,15 +50,15 @@ fn main() -> Result<(), Box<dyn Error>> {
             continue;
         };
         let (needed, took) = shrink_failing_plan(settings, row.seed)?;
-        let (faults, kept) = (needed.faults.len(), needed.remaining_faults().count());
+        let (faults, remaining) = (needed.faults.len(), needed.remaining_faults().count());
         let OperationCounts { all: before, needed: operations, .. } = needed.operations;
         let (seed, runs, why) = (row.seed, needed.runs, row.why.unwrap_or_default());
         let bound = if needed.is_minimal { "" } else { ", limit reached" };
         println!(
-            "| {node} | {rule} | {after:.2} s | {seed} | {kept} of {faults} | {operations} of \
+            "| {node} | {rule} | {after:.2} s | {seed} | {remaining} of {faults} | {operations} of \
              {before} | {runs}{bound} | {took:.2} s | {why} |"
         );
-        smallest.push((kept, operations, took));
+        smallest.push((remaining, operations, took));
     }
     let (found, all) = (smallest.len(), mistakes.len());
     println!("\n{found} of {all} found within {seconds} s each, on one core");
@@ -67,9 +67,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     let slowest = smallest.iter().map(|(.., took)| *took).fold(0.0, f64::max);
     println!(
         "shrunk to a median of {faults} faults and {operations} operations in at most \
-         {slowest:.2} s; each shrunk plan failed in {REPEATS} of {REPEATS} replays"
+         {slowest:.2} s; each shrunk plan failed in {REPLAYS} of {REPLAYS} replays"
     );
-    if only.is_none() && found < ENOUGH {
+    if only.is_none() && found < FOUND_MIN {
         return Err("the sweeps found too few bugs".into());
     }
     if faults > FAULTS_MAX || operations > OPERATIONS_MAX {
@@ -110,12 +110,12 @@ fn shrink_failing_plan(
     seed: u64,
 ) -> Result<(MinimizedPlan, f64), Box<dyn Error>> {
     let plan = Arc::new(plan(settings, seed));
-    let judged = check_run(&plan, run(&plan, None)?);
+    let checked = check_run(&plan, run(&plan, None)?);
     let begun = Instant::now();
-    let needed = minimize(&plan, &judged, MinimizeOptions::BRIEF, &AtomicBool::new(false))?;
+    let needed = minimize(&plan, &checked, MinimizeOptions::BRIEF, &AtomicBool::new(false))?;
     let took = begun.elapsed().as_secs_f64();
     let smallest = Arc::new(needed.plan.clone());
-    for _ in 0..REPEATS {
+    for _ in 0..REPLAYS {
         if check_run(&smallest, run(&smallest, None)?).word != RunVerdict::Broken {
             return Err(format!("seed {seed}: the shrunk plan no longer fails").into());
         }

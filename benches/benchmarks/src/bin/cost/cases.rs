@@ -17,7 +17,7 @@ struct Case {
 
 const MILLION: usize = 1_000_000;
 const UNIQUE: RegisterParams =
-    RegisterParams { clients: 30, is_unique: true, ..RegisterParams::ONE };
+    RegisterParams { clients: 30, is_unique: true, ..RegisterParams::DEFAULT };
 
 fn check_register(history: &History) -> Outcome {
     let usual = linear::Options::register();
@@ -34,7 +34,7 @@ const CASES: &[Case] = &[
         history: || {
             register_history(
                 MILLION,
-                RegisterParams { clients: 30, keys: 1_000, ..RegisterParams::ONE },
+                RegisterParams { clients: 30, keys: 1_000, ..RegisterParams::DEFAULT },
             )
         },
         check: |history| {
@@ -54,13 +54,16 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "register-cas-10-clients",
-        history: || register_history(MILLION / 10, RegisterParams::ONE),
+        history: || register_history(MILLION / 10, RegisterParams::DEFAULT),
         check: check_register,
     },
     Case {
         name: "register-cas-30-clients",
         history: || {
-            register_history(MILLION / 10, RegisterParams { clients: 30, ..RegisterParams::ONE })
+            register_history(
+                MILLION / 10,
+                RegisterParams { clients: 30, ..RegisterParams::DEFAULT },
+            )
         },
         check: check_register,
     },
@@ -69,7 +72,7 @@ const CASES: &[Case] = &[
         history: || {
             register_history(
                 MILLION / 10,
-                RegisterParams { has_stale_read: true, ..RegisterParams::ONE },
+                RegisterParams { has_stale_read: true, ..RegisterParams::DEFAULT },
             )
         },
         check: check_register,
@@ -79,7 +82,7 @@ const CASES: &[Case] = &[
         // With this much concurrency, any of the five usual values could be legal, so the stale
         // read uses other values.
         history: || {
-            let shape = RegisterParams { clients: 30, ..RegisterParams::ONE };
+            let shape = RegisterParams { clients: 30, ..RegisterParams::DEFAULT };
             let mut history = register_history(MILLION / 10, shape);
             for (f, value) in [("write", 8), ("write", 9), ("read", 8)] {
                 let asked = if f == "read" { Value::Nil } else { Value::Int(value) };
@@ -133,7 +136,7 @@ pub(crate) fn run_case(name: &str) {
         return;
     };
     let history = (case.history)();
-    let mut least = f64::INFINITY;
+    let mut best = f64::INFINITY;
     let mut verdict = "";
     let before = resident_bytes("VmRSS:");
     // Reset the peak memory counter, if the operating system supports that.
@@ -141,21 +144,18 @@ pub(crate) fn run_case(name: &str) {
     for _ in 0..3 {
         let begin = Instant::now();
         verdict = (case.check)(&history).verdict.as_str();
-        least = least.min(begin.elapsed().as_secs_f64() * 1_000.0);
+        best = best.min(begin.elapsed().as_secs_f64() * 1_000.0);
     }
-    println!(
-        "{least:.2} {} {verdict}",
-        resident_bytes("VmHWM:").saturating_sub(before) / 1_000_000
-    );
+    println!("{best:.2} {} {verdict}", resident_bytes("VmHWM:").saturating_sub(before) / 1_000_000);
 }
 
 /// Transaction histories that this program can write to a file for `squall check`.
-const TRANSACTIONS: &[(&str, InjectedBug)] = &[
+const TRANSACTION_CASES: &[(&str, InjectedBug)] = &[
     ("list-append", InjectedBug::None),
     ("list-append-stale-once", InjectedBug::StaleOnce),
     ("list-append-stale-often", InjectedBug::StaleOneIn(1_000)),
     ("list-append-lost", InjectedBug::LostAppend),
-    ("list-append-stale-from-begin", InjectedBug::StaleFromBegin),
+    ("list-append-stale-from-begin", InjectedBug::InitialStateRead),
 ];
 
 /// Writes the history of a case to a file, as JSON lines.
@@ -164,7 +164,7 @@ pub(crate) fn write_case_history(
     path: &str,
     operations: Option<usize>,
 ) -> std::io::Result<()> {
-    let flaw = TRANSACTIONS.iter().find(|(other, _)| *other == name).map(|(_, flaw)| *flaw);
+    let flaw = TRANSACTION_CASES.iter().find(|(other, _)| *other == name).map(|(_, flaw)| *flaw);
     let history = match flaw {
         Some(flaw) => transaction_history(operations.unwrap_or(MILLION), 10, flaw, false),
         None => {

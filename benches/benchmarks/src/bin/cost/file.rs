@@ -23,10 +23,11 @@ impl Stopwatch {
 
 /// Checks the history in a JSON Lines file.
 pub(crate) fn check_file(path: &str) {
-    const BYTES: usize = 1 << 16;
+    const BUFFER_BYTES: usize = 1 << 16;
     let begin = Instant::now();
     let mut steps = Stopwatch(begin);
-    let file = BufReader::with_capacity(BYTES, File::open(path).expect("the file can be opened"));
+    let file =
+        BufReader::with_capacity(BUFFER_BYTES, File::open(path).expect("the file can be opened"));
     let mut history = jsonl::read_from(file)
         .expect("the file can be opened")
         .expect("the history is valid")

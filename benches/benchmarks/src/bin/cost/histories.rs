@@ -42,7 +42,7 @@ pub(crate) struct RegisterParams {
 }
 
 impl RegisterParams {
-    pub(crate) const ONE: Self = Self {
+    pub(crate) const DEFAULT: Self = Self {
         clients: 10,
         unknown_per_thousand: 0,
         keys: 1,
@@ -84,7 +84,7 @@ pub(crate) fn register_history(operations: usize, shape: RegisterParams) -> Hist
             continue;
         };
         let Some(answer) = op.response.take() else {
-            let mut answer = apply(&mut states[op.key], &op);
+            let mut answer = apply_operation(&mut states[op.key], &op);
             if is_to_lie && op.f == "read" && begun > operations / 2 {
                 // Return the first value that was ever read.
                 let mut reads = history.events.iter();
@@ -109,7 +109,7 @@ pub(crate) fn register_history(operations: usize, shape: RegisterParams) -> Hist
     history
 }
 
-fn apply(state: &mut Value, op: &PendingOp) -> Option<Value> {
+fn apply_operation(state: &mut Value, op: &PendingOp) -> Option<Value> {
     match (op.f, op.argument.as_pair()) {
         ("read", _) => Some(state.clone()),
         ("cas", Some((from, to))) if state == from => {
@@ -181,7 +181,7 @@ pub(crate) fn log_history(operations: usize) -> History {
         };
         let process = Process::Client(i64::try_from(client).expect("few"));
         let name = Value::str(key.to_string());
-        let (f, asked, answered) = if rest.is_none() && chance.below(2) == 0 {
+        let (f, request, answered) = if rest.is_none() && chance.below(2) == 0 {
             let message = ends[key];
             ends[key] += 1;
             let sent =
@@ -199,7 +199,7 @@ pub(crate) fn log_history(operations: usize) -> History {
             };
             ("poll", poll(None), poll(Some(polled)))
         };
-        for (kind, value) in [(Kind::Invoke, asked), (Kind::Ok, answered)] {
+        for (kind, value) in [(Kind::Invoke, request), (Kind::Ok, answered)] {
             let mut event = Event::new(kind, process.clone(), f, value);
             event.is_final = rest.is_some();
             history.push(event);

@@ -38,7 +38,7 @@ fn time_checker(
     println!("{name:24} {operations:>9} {ms:>9.2} ms  {}", outcome.verdict.as_str());
 }
 
-fn write(name: &str, path: &str, count: Option<usize>) {
+fn write_history(name: &str, path: &str, count: Option<usize>) {
     cases::write_case_history(name, path, count).expect("the output file is writable");
 }
 
@@ -47,10 +47,10 @@ fn main() {
     match &words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["case", name] => return cases::run_case(name),
         ["judge", path] => return file::check_file(path),
-        ["write", name, path] => return write(name, path, None),
+        ["write", name, path] => return write_history(name, path, None),
         ["write", name, path, count] => {
             let count = count.parse().expect("OPERATIONS must be a number");
-            return write(name, path, Some(count));
+            return write_history(name, path, Some(count));
         }
         _ => {}
     }
@@ -64,11 +64,11 @@ fn main() {
         for (name, clients, unknown_per_thousand) in
             [("register", 10, 0), ("register-1%-unknown", 10, 10), ("register-100-clients", 100, 0)]
         {
-            let shape = RegisterParams { clients, unknown_per_thousand, ..RegisterParams::ONE };
+            let shape = RegisterParams { clients, unknown_per_thousand, ..RegisterParams::DEFAULT };
             let history = register_history(size, shape);
             time_checker(name, size, &history, |history| linear::check(history, &options));
         }
-        let history = register_history(size, RegisterParams::ONE);
+        let history = register_history(size, RegisterParams::DEFAULT);
         for (name, text) in [("jsonl", jsonl::write(&history)), ("edn", edn::write(&history))] {
             let begin = Instant::now();
             let read = match name {

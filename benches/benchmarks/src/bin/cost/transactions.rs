@@ -20,7 +20,7 @@ pub(crate) enum InjectedBug {
     /// Halfway through the history, one transaction's appends are acknowledged but lost.
     LostAppend,
     /// Nine tenths of the way through the history, one read returns the initial state.
-    StaleFromBegin,
+    InitialStateRead,
 }
 
 /// Keys, each with the value to append, or `None` for a read.
@@ -48,7 +48,7 @@ impl Store {
     /// so far.
     fn generate_request(&mut self, chance: &mut Rng, share: f64) -> MicroOps {
         let mut mops = Vec::new();
-        if self.bug == InjectedBug::StaleFromBegin && share > 0.9 && !self.has_bug_occurred {
+        if self.bug == InjectedBug::InitialStateRead && share > 0.9 && !self.has_bug_occurred {
             self.has_bug_occurred = true;
             // The first key has been inactive for a long time by now.
             mops.push((0, None));
@@ -76,7 +76,7 @@ impl Store {
         let is_stale = match self.bug {
             InjectedBug::StaleOneIn(count) => chance.below(count) == 0,
             InjectedBug::StaleOnce => is_next && has_read,
-            InjectedBug::None | InjectedBug::LostAppend | InjectedBug::StaleFromBegin => false,
+            InjectedBug::None | InjectedBug::LostAppend | InjectedBug::InitialStateRead => false,
         };
         let loses = self.bug == InjectedBug::LostAppend && is_next && reads.count() < mops.len();
         self.has_bug_occurred |= is_stale || loses;
@@ -87,7 +87,7 @@ impl Store {
             }
             let list = &self.lists[key];
             let seen = match self.bug {
-                InjectedBug::StaleFromBegin if self.has_bug_occurred && key == 0 => 0,
+                InjectedBug::InitialStateRead if self.has_bug_occurred && key == 0 => 0,
                 _ => list.len().saturating_sub(usize::from(is_stale)),
             };
             // A register's value is modeled as the last element of its list.
@@ -108,7 +108,7 @@ impl Store {
 }
 
 /// Generates transactions of four micro-operations on a store that is strictly serializable apart
-/// from `flaw`.
+/// from `bug`.
 pub(crate) fn transaction_history(
     operations: usize,
     clients: usize,
@@ -133,8 +133,8 @@ pub(crate) fn transaction_history(
         let share = begun as f64 / operations as f64;
         let Some(mut txn) = pending[worker].take() else {
             let mops = store.generate_request(&mut chance, share);
-            let asked = mops.iter().map(|&mop| store.encode_micro_op(mop, Value::Nil)).collect();
-            history.push(Event::new(Kind::Invoke, process, "txn", asked));
+            let request = mops.iter().map(|&mop| store.encode_micro_op(mop, Value::Nil)).collect();
+            history.push(Event::new(Kind::Invoke, process, "txn", request));
             pending[worker] = Some(Transaction { mops, response: None });
             begun += 1;
             continue;

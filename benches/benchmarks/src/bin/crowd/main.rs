@@ -3,7 +3,7 @@
 //!
 //! Prints one JSON object. Readers count messages by a marker character that appears nowhere else,
 //! because parsing each frame would mostly measure the parser. The parts are `rooms`,
-//! `measure_large_room`, `measure_idle_memory` and `resume`.
+//! `crowd`, `idle` and `resume`.
 #![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
 #![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
@@ -22,8 +22,8 @@ use self::servers::{ServerKind, Servers};
 /// The number of measurements per server. The servers take turns.
 const ROUNDS: usize = 3;
 /// The messages per second during latency measurements, low enough for the readers to keep up.
-const STEADY: u32 = 20;
-const STEADY_IN_CROWD: u32 = 4;
+const STEADY_RATE: u32 = 20;
+const LARGE_ROOM_RATE: u32 = 4;
 
 fn median(mut all: Vec<f64>) -> f64 {
     all.sort_by(f64::total_cmp);
@@ -54,7 +54,7 @@ async fn measure_room(
     let rates: Vec<f64> = rates.into_iter().map(median).collect();
     let mut delays = Vec::new();
     for (_, room) in &mut rooms {
-        room.measure_delivery_rate(Load::Steady(STEADY), length).await;
+        room.measure_delivery_rate(Load::Steady(STEADY_RATE), length).await;
         delays.push(room.delay_p99_ms());
     }
     json!({
@@ -66,19 +66,19 @@ async fn measure_room(
 /// Measures the p99 latency in a room of 10,000, in milliseconds. The servers run one at a time,
 /// because their clients together would exceed the open file limit. ngircd is left out: it
 /// announces every join to all members, so 10,000 joins take several minutes.
-async fn measure_large_room(squall: &str, data: &std::path::Path, length: Duration) -> Value {
+async fn measure_large_backlog(squall: &str, data: &std::path::Path, length: Duration) -> Value {
     let mut delays = Vec::new();
     for kind in [ServerKind::Squall, ServerKind::Nats] {
         let servers = Servers::start(kind, squall, 1, &data.join(format!("{kind:?}crowd")));
         let mut room = Room::connect(kind, servers.addresses[0], 10_000).await;
-        room.measure_delivery_rate(Load::Steady(STEADY_IN_CROWD), length).await;
+        room.measure_delivery_rate(Load::Steady(LARGE_ROOM_RATE), length).await;
         delays.push(room.delay_p99_ms());
     }
     json!({ "p99_ms": delays })
 }
 
 /// Measures the bytes of memory per connection in an idle room.
-async fn measure_idle_memory(squall: &str, data: &std::path::Path, count: usize) -> Value {
+async fn measure_idle_speed(squall: &str, data: &std::path::Path, count: usize) -> Value {
     let servers = Servers::start(ServerKind::Squall, squall, 1, &data.join(format!("idle{count}")));
     let some = Room::connect(ServerKind::Squall, servers.addresses[0], 100).await;
     let before = servers.resident_bytes(0);
@@ -99,21 +99,21 @@ async fn main() {
     let length = Duration::from_secs(length);
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data: PathBuf = scratch.path().join("files");
-    let is_asked = |part: &str| args.get(2).is_none_or(|asked| asked == part);
-    let mut said = json!({});
+    let is_selected = |part: &str| args.get(2).is_none_or(|arg| arg == part);
+    let mut results = json!({});
     for (name, count) in [("hundred", 100), ("thousand", 1_000)] {
-        if is_asked("rooms") {
-            said[name] = measure_room(squall, &data, count, length).await;
+        if is_selected("rooms") {
+            results[name] = measure_room(squall, &data, count, length).await;
         }
-        if is_asked("idle") {
-            said["idle"][name] = measure_idle_memory(squall, &data, 10 * count).await;
+        if is_selected("idle") {
+            results["idle"][name] = measure_idle_speed(squall, &data, 10 * count).await;
         }
-        if is_asked("resume") {
-            said["resume"][name] = resume::measure_resume(squall, &data, 10 * count).await;
+        if is_selected("resume") {
+            results["resume"][name] = resume::measure_resume(squall, &data, 10 * count).await;
         }
     }
-    if is_asked("crowd") {
-        said["crowd"] = measure_large_room(squall, &data, length).await;
+    if is_selected("crowd") {
+        results["crowd"] = measure_large_backlog(squall, &data, length).await;
     }
-    println!("{said}");
+    println!("{results}");
 }

@@ -15,7 +15,7 @@ use tokio_tungstenite::tungstenite::{Error, Message, WebSocket, client};
 use super::servers::ServerKind;
 
 /// A marker byte that appears only in chat messages.
-const MARK: u8 = b'^';
+const MARKER: u8 = b'^';
 const TEXT: &str =
     "^xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx";
 const READ_BYTES: usize = 16 << 10;
@@ -54,8 +54,8 @@ pub(crate) struct Room {
 
 /// The sending half of a connection. A separate task reads from it.
 enum MessageSender {
-    Web(Box<WebSocket<TcpStream>>),
-    Lines(TcpStream),
+    WebSocket(Box<WebSocket<TcpStream>>),
+    Tcp(TcpStream),
 }
 
 /// Gives the servers time to finish any pending work.
@@ -79,7 +79,7 @@ fn join_room(
         let join = r#"{"type":"join","room":"r"}"#;
         socket.send(Message::text(join)).expect("the server is running");
         while !socket.read().expect("a frame").to_text().expect("text").contains("history") {}
-        return Ok((other, MessageSender::Web(Box::new(socket))));
+        return Ok((other, MessageSender::WebSocket(Box::new(socket))));
     }
     let (begin, end) = match kind {
         ServerKind::Irc => (format!("NICK u{number}\r\nUSER u 0 * :u\r\nJOIN #r\r\n"), " 366 "),
@@ -89,7 +89,7 @@ fn join_room(
     let mut lines = BufReader::new(&stream).lines();
     while !lines.next().expect("the server responds")?.contains(end) {}
     drop(lines);
-    Ok((other, MessageSender::Lines(stream)))
+    Ok((other, MessageSender::Tcp(stream)))
 }
 
 fn ignore_would_block(error: Error) -> Result<(), Error> {
@@ -114,7 +114,7 @@ async fn retry_while_blocked(mut write: impl FnMut() -> io::Result<()>) {
 impl MessageSender {
     async fn send_messages(&mut self, kind: ServerKind, count: usize) {
         match self {
-            Self::Web(socket) => {
+            Self::WebSocket(socket) => {
                 for _ in 0..count {
                     let data = json!({ "room": "r", "content": TEXT });
                     let text = json!({ "type": "message", "data": data }).to_string();
@@ -130,7 +130,7 @@ impl MessageSender {
                 })
                 .await;
             }
-            Self::Lines(stream) => {
+            Self::Tcp(stream) => {
                 let text = match kind {
                     ServerKind::Irc => format!("PRIVMSG #r :{TEXT}\r\n"),
                     _ => format!("PUB r {}\r\n{TEXT}\r\n", TEXT.len()),
@@ -157,13 +157,13 @@ async fn run_reader(stream: TcpStream, is_first: bool, seen: Arc<ReaderStats>) {
         if length == 0 {
             return;
         }
-        let new = bytes[..length].iter().filter(|byte| **byte == MARK).count();
+        let new = bytes[..length].iter().filter(|byte| **byte == MARKER).count();
         seen.received.fetch_add(new, Ordering::Relaxed);
         if is_first {
             seen.received_by_first.fetch_add(new, Ordering::Relaxed);
         }
-        if let Some((said, delays)) = &mut *seen.delays.lock().expect("no reader panics") {
-            delays.extend(said.iter().skip(count).take(new).map(Instant::elapsed));
+        if let Some((sent_at, delays)) = &mut *seen.delays.lock().expect("no reader panics") {
+            delays.extend(sent_at.iter().skip(count).take(new).map(Instant::elapsed));
             count += new;
         }
     }
@@ -200,20 +200,20 @@ impl Room {
         let (begin, before) = (Instant::now(), self.stats.received.load(Ordering::Relaxed));
         while begin.elapsed() < length {
             match load {
-                Load::Window(most) => {
+                Load::Window(window) => {
                     let known = self.stats.received_by_first.load(Ordering::Relaxed) / firsts;
-                    let free = (most + known).saturating_sub(self.sent);
-                    if free >= most / 4 {
+                    let free = (window + known).saturating_sub(self.sent);
+                    if free >= window / 4 {
                         self.sender.send_messages(self.kind, free).await;
                         self.sent += free;
                     }
                     sleep(Duration::from_micros(100)).await;
                 }
                 Load::Steady(rate) => {
-                    if let Some((said, _)) =
+                    if let Some((sent_at, _)) =
                         &mut *self.stats.delays.lock().expect("no reader panics")
                     {
-                        said.push(Instant::now());
+                        sent_at.push(Instant::now());
                     }
                     self.sender.send_messages(self.kind, 1).await;
                     self.sent += 1;

@@ -15,10 +15,10 @@ use super::servers::{ServerKind, Servers};
 
 const MEMBERS: usize = 3;
 /// The number of messages sent before the member is killed, and in total.
-const SAID: [i64; 2] = [20, 120];
+const MESSAGE_COUNTS: [i64; 2] = [20, 120];
 const PAUSE: Duration = Duration::from_millis(50);
 const TIMEOUT: Duration = Duration::from_secs(60);
-const REST: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Statistics aggregated over all clients.
 #[derive(Default)]
@@ -40,11 +40,11 @@ struct SharedState {
 /// Reads until the last message arrives, reconnecting to the next server after a failure.
 async fn run_client(watch: Arc<SharedState>, number: usize) {
     let (mut last, mut at, mut is_new, mut is_lost) = (0, number, true, false);
-    while last < SAID[1] {
+    while last < MESSAGE_COUNTS[1] {
         let server = &watch.servers[at % watch.servers.len()];
         at += 1;
         let Ok((mut socket, _)) = connect_async(server).await else {
-            sleep(REST).await;
+            sleep(RETRY_DELAY).await;
             continue;
         };
         let resume = json!({ "type": "resume", "room": "r", "last_seq": last }).to_string();
@@ -68,7 +68,7 @@ async fn run_client(watch: Arc<SharedState>, number: usize) {
             report.gaps += usize::from(sequence > last + 1);
             report.duplicates += usize::from(sequence <= last);
             last = last.max(sequence);
-            if last == SAID[1] {
+            if last == MESSAGE_COUNTS[1] {
                 return;
             }
         }
@@ -87,49 +87,49 @@ pub(crate) async fn measure_resume(squall: &str, data: &Path, clients: usize) ->
     for number in 0..clients {
         all.spawn(run_client(Arc::clone(&watch), number));
         if number % 100 == 0 {
-            sleep(REST).await;
+            sleep(RETRY_DELAY).await;
         }
     }
     let is_ready = || watch.report.lock().expect("no client panics").ready == clients;
     while !is_ready() {
-        sleep(REST).await;
+        sleep(RETRY_DELAY).await;
     }
     let (mut speaker, _) =
         connect_async(&watch.servers[0]).await.expect("the first member is running");
     let join = json!({ "type": "join", "room": "r" }).to_string();
     speaker.send(Message::text(join)).await.expect("the first member is running");
-    let mut heard = tokio::spawn(async move {
-        for number in 1..=SAID[1] {
-            let said = json!({ "type": "message", "data": {
+    let mut sender = tokio::spawn(async move {
+        for number in 1..=MESSAGE_COUNTS[1] {
+            let payload = json!({ "type": "message", "data": {
                 "room": "r", "content": "hi", "clientMsgId": number.to_string(),
             }});
-            let said = said.to_string();
+            let payload = payload.to_string();
             // Retry until the message is acknowledged, which takes a while if there is no leader.
-            'said: loop {
+            'payload: loop {
                 speaker
-                    .send(Message::text(said.clone()))
+                    .send(Message::text(payload.clone()))
                     .await
                     .expect("the first member is running");
                 while let Some(Ok(frame)) = speaker.next().await {
                     let text = frame.to_text().unwrap_or_default();
                     let frame: Value = serde_json::from_str(text).unwrap_or_default();
                     match frame["type"].as_str() {
-                        Some("ack") => break 'said,
+                        Some("ack") => break 'payload,
                         Some("error") => break,
                         _ => {}
                     }
                 }
-                sleep(REST).await;
+                sleep(RETRY_DELAY).await;
             }
             sleep(PAUSE).await;
         }
     });
-    sleep(PAUSE * u32::try_from(SAID[0]).expect("the count fits in a u32")).await;
+    sleep(PAUSE * u32::try_from(MESSAGE_COUNTS[0]).expect("the count fits in a u32")).await;
     *watch.killed_at.lock().expect("no client panics") = Some(Instant::now());
     servers.kill(1);
     let is_done = timeout(TIMEOUT, async {
         while all.join_next().await.is_some() {}
-        (&mut heard).await.ok();
+        (&mut sender).await.ok();
     });
     let is_done = is_done.await.is_ok();
     let report = watch.report.lock().expect("no client panics");

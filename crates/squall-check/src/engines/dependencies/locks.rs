@@ -9,8 +9,8 @@ use super::{DataFlow, DependencyOptions, split_key};
 /// The effect that an operation may have had on a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LockAction {
-    Take,
-    GiveBack,
+    Acquire,
+    Release,
     /// The lock was already held.
     Refused,
 }
@@ -31,9 +31,9 @@ fn parse_lock_ops<'h>(operations: &'h [Operation<'h>], is_keyed: bool) -> Vec<Lo
     let step = |(op, operation): (usize, &'h Operation<'h>)| {
         let action = match (operation.f(), operation.outcome()) {
             (_, Kind::Fail) => return None,
-            ("release", _) => LockAction::GiveBack,
+            ("release", _) => LockAction::Release,
             ("try-acquire", Kind::Ok) if is_refused(operation.value()) => LockAction::Refused,
-            ("acquire" | "try-acquire", _) => LockAction::Take,
+            ("acquire" | "try-acquire", _) => LockAction::Acquire,
             _ => return None,
         };
         let (key, _) = split_key(&operation.invocation.value, is_keyed);
@@ -84,7 +84,7 @@ pub(crate) fn unowned_lock_data_flow(
 fn link_by_owner(steps: &[&LockOp<'_>], all: &mut [DataFlow]) {
     // For each key, the position at which its last acquisition completed.
     let mut last: BTreeMap<&Value, usize> = BTreeMap::new();
-    for step in steps.iter().filter(|step| step.action == LockAction::Take) {
+    for step in steps.iter().filter(|step| step.action == LockAction::Acquire) {
         let last = last.entry(step.key).or_default();
         *last = step.end.unwrap_or_default().max(*last);
     }
@@ -96,16 +96,16 @@ fn link_by_owner(steps: &[&LockOp<'_>], all: &mut [DataFlow]) {
             traffic.observe(step.key, &Value::Nil);
             continue;
         }
-        traffic.put(step.key, &Value::Nil);
-        if step.action == LockAction::Take {
+        traffic.produce(step.key, &Value::Nil);
+        if step.action == LockAction::Acquire {
             held.push(step.op);
-            traffic.share(step.key, &position_to_value(step.op));
+            traffic.link_by_value(step.key, &position_to_value(step.op));
             continue;
         }
         let hold = position_to_value(held.pop().unwrap_or(step.op));
         traffic.observe(step.key, &hold);
         if last.get(step.key).is_some_and(|&last| step.start < last) {
-            traffic.put(step.key, &hold);
+            traffic.produce(step.key, &hold);
         }
     }
 }
@@ -118,8 +118,8 @@ fn locks_released_by_others<'h>(steps: &[LockOp<'h>]) -> BTreeSet<&'h Value> {
     for step in steps {
         let holder = (step.key, step.process);
         let is_strange = match step.action {
-            LockAction::Take => step.end.is_some() && !holders.insert(holder),
-            LockAction::GiveBack => !holders.remove(&holder),
+            LockAction::Acquire => step.end.is_some() && !holders.insert(holder),
+            LockAction::Release => !holders.remove(&holder),
             LockAction::Refused => false,
         };
         if is_strange {
@@ -139,17 +139,17 @@ fn link_by_completion(steps: &[&LockOp<'_>], all: &mut [DataFlow]) {
     for step in steps {
         match step.action {
             LockAction::Refused => all[step.op].observe(step.key, &Value::Nil),
-            LockAction::Take | LockAction::GiveBack => {
+            LockAction::Acquire | LockAction::Release => {
                 let next = ends.partition_point(|&(end, _)| end < step.start);
-                all[step.op].put(step.key, &Value::Nil);
-                all[step.op].put(step.key, &position_to_value(next));
+                all[step.op].produce(step.key, &Value::Nil);
+                all[step.op].produce(step.key, &position_to_value(next));
             }
         }
     }
     for (place, &(_, op)) in ends.iter().enumerate() {
         let key = steps[0].key;
         all[op].observe(key, &position_to_value(place));
-        all[op].put(key, &position_to_value(place + 1));
+        all[op].produce(key, &position_to_value(place + 1));
     }
 }
 

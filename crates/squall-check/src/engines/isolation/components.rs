@@ -1,6 +1,6 @@
 //! Strongly connected components (Tarjan 1972), without recursion.
 
-use crate::base::intern::{NONE, to_u32};
+use crate::base::intern::{NO_ID, to_u32};
 
 /// Returns the component number of every vertex. A component has a higher number than any component
 /// reachable from it.
@@ -10,21 +10,21 @@ pub(super) fn strongly_connected_components(
     vertices_count: usize,
     mut next: impl FnMut(u32, &mut u32) -> Option<u32>,
 ) -> Vec<u32> {
-    let mut component = vec![NONE; vertices_count];
-    let mut index = vec![NONE; vertices_count];
-    let mut low = vec![NONE; vertices_count];
+    let mut component = vec![NO_ID; vertices_count];
+    let mut index = vec![NO_ID; vertices_count];
+    let mut low = vec![NO_ID; vertices_count];
     let mut met_count = 0;
     let mut components_count = 0;
     let mut open: Vec<u32> = Vec::new();
     let mut path: Vec<(u32, u32)> = Vec::new();
     for root in 0..to_u32(vertices_count) {
-        if index[root as usize] != NONE {
+        if index[root as usize] != NO_ID {
             continue;
         }
         path.push((root, 0));
         while let Some((vertex, cursor)) = path.last_mut() {
             let at = *vertex as usize;
-            if index[at] == NONE {
+            if index[at] == NO_ID {
                 index[at] = met_count;
                 low[at] = met_count;
                 met_count += 1;
@@ -32,9 +32,9 @@ pub(super) fn strongly_connected_components(
             }
             if let Some(successor) = next(*vertex, cursor) {
                 let to = successor as usize;
-                if index[to] == NONE {
+                if index[to] == NO_ID {
                     path.push((successor, 0));
-                } else if component[to] == NONE {
+                } else if component[to] == NO_ID {
                     low[at] = low[at].min(index[to]);
                 }
                 continue;

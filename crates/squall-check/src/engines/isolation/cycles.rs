@@ -23,8 +23,8 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::components::strongly_connected_components;
-use super::graph::{CLEAN, Graph, GraphArc, PROCESS, REALTIME, RW, TAINT, WR, WW};
-use super::transactions::{NONE, to_u32};
+use super::graph::{Graph, GraphArc, PROCESS, REALTIME, RW, TAINT_SHIFT, UNTAINTED_MASK, WR, WW};
+use super::transactions::{NO_ID, to_u32};
 use crate::base::anomaly::{
     Class, EdgeKind, G_NONADJACENT_ITEM, G_NONADJACENT_ITEM_PROCESS, G_NONADJACENT_ITEM_REALTIME,
     G_SINGLE_ITEM, G_SINGLE_ITEM_PROCESS, G_SINGLE_ITEM_REALTIME, G0, G0_PROCESS, G0_REALTIME, G1C,
@@ -46,7 +46,7 @@ struct CycleQuery {
 }
 
 /// The searches, in order of decreasing severity.
-const SEARCHES: [CycleQuery; 5] = [
+const CYCLE_QUERIES: [CycleQuery; 5] = [
     CycleQuery {
         classes: [&G0, &G0_PROCESS, &G0_REALTIME],
         required_kind: WW,
@@ -80,19 +80,19 @@ const SEARCHES: [CycleQuery; 5] = [
 ];
 
 /// The edge kinds common to all forms.
-const DEPENDENCIES: u8 = WW | WR | RW;
+const DEPENDENCY_EDGES: u8 = WW | WR | RW;
 /// The edge kinds that each form adds.
-const FORMS: [u8; 3] = [0, PROCESS, REALTIME];
+const EDGES_BY_FORM: [u8; 3] = [0, PROCESS, REALTIME];
 
 /// Returns the `-realtime` form of a class.
 pub(super) fn realtime_variant(class: &'static Class) -> &'static Class {
-    let search = SEARCHES.iter().find(|search| search.classes.contains(&class));
+    let search = CYCLE_QUERIES.iter().find(|search| search.classes.contains(&class));
     search.map_or(class, |search| search.classes[2])
 }
 
 /// Returns the `-process` form of a class.
 pub(super) fn process_variant(class: &'static Class) -> &'static Class {
-    let search = SEARCHES.iter().find(|search| search.classes[0] == class);
+    let search = CYCLE_QUERIES.iter().find(|search| search.classes[0] == class);
     search.map_or(class, |search| search.classes[1])
 }
 
@@ -108,7 +108,7 @@ pub(crate) struct Cycle {
 
 impl Cycle {
     /// Maximum number of transactions in a short cycle, one that is easy to follow in a report.
-    pub(super) const SHORT_MAX: usize = 4;
+    pub(super) const SHORT_LEN_MAX: usize = 4;
 
     /// Returns a cycle of just two of the transactions, if time order alone contradicts one of the
     /// edges. `time` returns the kind of edge, if any, that orders its first argument before its
@@ -145,7 +145,7 @@ pub(crate) fn find_cycles(graph: &Graph, txns_count: usize, steps_max: u64) -> C
         Some(arc.to)
     });
     let mut cycles = CycleSearchResult::default();
-    let mut local = vec![NONE; graph.vertex_count()];
+    let mut local = vec![NO_ID; graph.vertex_count()];
     for members in nontrivial_components(&component, txns_count) {
         let mut found = BTreeSet::new();
         for is_tainted in [false, true] {
@@ -154,7 +154,7 @@ pub(crate) fn find_cycles(graph: &Graph, txns_count: usize, steps_max: u64) -> C
             else {
                 continue;
             };
-            part.search(steps_max, is_tainted, &mut found, &mut cycles);
+            part.search_cycles(steps_max, is_tainted, &mut found, &mut cycles);
         }
     }
     cycles
@@ -167,14 +167,14 @@ pub(super) fn nontrivial_components(component: &[u32], txns_count: usize) -> Vec
     for &number in &component[..txns_count] {
         sizes[number as usize] += 1;
     }
-    let mut places = vec![NONE; component.len()];
+    let mut places = vec![NO_ID; component.len()];
     let mut groups: Vec<Vec<u32>> = Vec::new();
     for (vertex, &number_of) in (0..).zip(component) {
         if sizes[number_of as usize] < 2 {
             continue;
         }
         let place = &mut places[number_of as usize];
-        if *place == NONE {
+        if *place == NO_ID {
             *place = to_u32(groups.len());
             groups.push(Vec::new());
         }
@@ -212,7 +212,7 @@ impl Component {
         }
         let own_graph = Self::induced_subgraph(graph, members, local, with_tainted);
         for &member in members {
-            local[member as usize] = NONE;
+            local[member as usize] = NO_ID;
         }
         let own_txns = members.partition_point(|&member| (member as usize) < txns_count);
         let mut part = Self {
@@ -226,7 +226,8 @@ impl Component {
         Some(part)
     }
 
-    /// Builds the subgraph induced by `members`, with local numbering. See [`Component::of`].
+    /// Builds the subgraph induced by `members`, with local numbering. See
+    /// [`Component::from_arcs`].
     fn induced_subgraph(
         graph: &Graph,
         members: &[u32],
@@ -240,14 +241,15 @@ impl Component {
                     (own, GraphArc { to: local[arc.to as usize], kinds: arc.kinds })
                 })
             });
-            arcs.filter(|(_, arc)| arc.to != NONE)
+            arcs.filter(|(_, arc)| arc.to != NO_ID)
         };
-        if with_tainted && !arcs().any(|(_, arc)| arc.kinds >> TAINT != 0) {
+        if with_tainted && !arcs().any(|(_, arc)| arc.kinds >> TAINT_SHIFT != 0) {
             return None;
         }
         Graph::from_arcs(members.len(), usize::MAX, |emit| {
             for (from, GraphArc { to, kinds }) in arcs() {
-                let kinds = kinds & CLEAN | if with_tainted { kinds >> TAINT } else { 0 };
+                let kinds =
+                    kinds & UNTAINTED_MASK | if with_tainted { kinds >> TAINT_SHIFT } else { 0 };
                 if kinds != 0 {
                     emit(from, GraphArc { to, kinds });
                 }
@@ -260,7 +262,7 @@ impl Component {
         let is_txn = |vertex: u32| vertex < self.txns_count;
         let has_barriers = self.members.len() > self.txns_count as usize;
         if has_barriers {
-            self.barriers = vec![[NONE; 2]; self.txns_count as usize];
+            self.barriers = vec![[NO_ID; 2]; self.txns_count as usize];
         }
         for from in 0..to_u32(self.members.len()) {
             for arc in self.graph.outgoing_arcs(from) {
@@ -274,7 +276,7 @@ impl Component {
         }
     }
 
-    fn search(
+    fn search_cycles(
         &self,
         steps_max: u64,
         is_tainted: bool,
@@ -282,19 +284,20 @@ impl Component {
         cycles: &mut CycleSearchResult,
     ) {
         let mut paths = PathFinder::new(self, steps_max);
-        for (form, extra) in FORMS.into_iter().enumerate() {
-            let is_done = SEARCHES.iter().all(|search| found.contains(search.classes[form].name));
+        for (form, extra) in EDGES_BY_FORM.into_iter().enumerate() {
+            let is_done =
+                CYCLE_QUERIES.iter().all(|search| found.contains(search.classes[form].name));
             // A form that adds no edges has the same cycles as the previous form.
             if is_done || extra & self.kinds != extra {
                 continue;
             }
             // Every cycle of this form lies within one of these components.
-            let component_of = self.component_ranks(DEPENDENCIES | extra, false);
+            let component_of = self.component_ranks(DEPENDENCY_EDGES | extra, false);
             if component_of.iter().max().is_none_or(|&last| last as usize + 1 == component_of.len())
             {
                 continue;
             }
-            for search in &SEARCHES {
+            for search in &CYCLE_QUERIES {
                 if found.contains(search.classes[form].name) {
                     continue;
                 }
@@ -316,7 +319,8 @@ impl Component {
 
     /// Returns the first two-transaction cycle of a class, which can be found without a search.
     fn find_two_cycle(&self, search: &CycleQuery, extra: u8) -> Option<Vec<(u32, EdgeKind)>> {
-        let allowed = (search.allowed_kinds | extra) & if search.is_layered { !RW } else { CLEAN };
+        let allowed =
+            (search.allowed_kinds | extra) & if search.is_layered { !RW } else { UNTAINTED_MASK };
         let back = |from: u32, to: u32| {
             let arcs = self.graph.outgoing_arcs(to);
             let direct = arcs.binary_search_by_key(&from, |arc| arc.to);
@@ -326,7 +330,7 @@ impl Component {
             }
             let [end, begin] =
                 [self.barriers.get(to as usize)?[0], self.barriers[from as usize][1]];
-            let has_ended = end != NONE && begin != NONE && end <= begin;
+            let has_ended = end != NO_ID && begin != NO_ID && end <= begin;
             (has_ended && allowed & REALTIME != 0).then_some(EdgeKind::Realtime)
         };
         (0..self.txns_count).find_map(|from| {
@@ -358,7 +362,7 @@ impl Component {
         }
         let allowed = search.allowed_kinds | extra;
         let own_rank;
-        let rank = if allowed == DEPENDENCIES | extra && !search.is_layered {
+        let rank = if allowed == DEPENDENCY_EDGES | extra && !search.is_layered {
             component_of
         } else {
             own_rank = self.component_ranks(allowed, search.is_layered);
@@ -389,18 +393,18 @@ impl Component {
                     true => (2 * arc.to + 1, 2 * from),
                     false => (arc.to, from),
                 };
-                let way = PathConstraints {
+                let limits = PathConstraints {
                     allowed,
                     rank,
                     component_of,
                     is_layered: search.is_layered,
                     bound,
                 };
-                let Some(back) = paths.shortest_path(begin, end, &way) else { continue };
+                let Some(back) = paths.shortest_path(begin, end, &limits) else { continue };
                 is_sure = false;
                 let mut cycle = vec![(from, primary_edge_kind(search.required_kind))];
                 cycle.extend(back);
-                if is_simple(&cycle) {
+                if is_simple_cycle(&cycle) {
                     best = Some(cycle);
                 }
             }
@@ -467,8 +471,8 @@ impl<'p> PathFinder<'p> {
             component,
             steps_left: steps_max,
             is_exhausted: false,
-            distance: vec![NONE; states_count],
-            predecessors: vec![(NONE, 0); states_count],
+            distance: vec![NO_ID; states_count],
+            predecessors: vec![(NO_ID, 0); states_count],
             touched: Vec::new(),
         }
     }
@@ -479,13 +483,13 @@ impl<'p> PathFinder<'p> {
         &mut self,
         begin: u32,
         end: u32,
-        way: &PathConstraints<'_>,
+        limits: &PathConstraints<'_>,
     ) -> Option<Vec<(u32, EdgeKind)>> {
         for state in self.touched.drain(..) {
-            self.distance[state as usize] = NONE;
+            self.distance[state as usize] = NO_ID;
         }
-        let floor = way.rank[end as usize];
-        if way.rank[begin as usize] < floor {
+        let floor = limits.rank[end as usize];
+        if limits.rank[begin as usize] < floor {
             return None;
         }
         let mut queue = VecDeque::from([begin]);
@@ -493,21 +497,21 @@ impl<'p> PathFinder<'p> {
         self.touched.push(begin);
         while let Some(state) = queue.pop_front() {
             if state == end {
-                return Some(self.labeled_path(begin, end, way));
+                return Some(self.labeled_path(begin, end, limits));
             }
-            let vertex = if way.is_layered { state / 2 } else { state };
+            let vertex = if limits.is_layered { state / 2 } else { state };
             let arcs = self.component.graph.outgoing_arcs(vertex);
             self.steps_left = self.steps_left.saturating_sub(arcs.len() as u64 + 1);
             self.is_exhausted |= self.steps_left == 0;
             for arc in arcs {
-                let kinds = arc.kinds & way.allowed;
-                let plain = if way.is_layered { kinds & !RW } else { kinds };
-                let to = if way.is_layered { 2 * arc.to } else { arc.to };
+                let kinds = arc.kinds & limits.allowed;
+                let plain = if limits.is_layered { kinds & !RW } else { kinds };
+                let to = if limits.is_layered { 2 * arc.to } else { arc.to };
                 if plain != 0 {
-                    self.visit_edge(state, to, plain, (floor, way), &mut queue);
+                    self.visit_edge(state, to, plain, (floor, limits), &mut queue);
                 }
-                if way.is_layered && state % 2 == 0 && kinds & RW != 0 {
-                    self.visit_edge(state, to + 1, RW, (floor, way), &mut queue);
+                if limits.is_layered && state % 2 == 0 && kinds & RW != 0 {
+                    self.visit_edge(state, to + 1, RW, (floor, limits), &mut queue);
                 }
             }
         }
@@ -519,22 +523,22 @@ impl<'p> PathFinder<'p> {
         from: u32,
         to: u32,
         kinds: u8,
-        (floor, way): (u32, &PathConstraints<'_>),
+        (floor, limits): (u32, &PathConstraints<'_>),
         queue: &mut VecDeque<u32>,
     ) {
-        let vertex = if way.is_layered { from / 2 } else { from };
+        let vertex = if limits.is_layered { from / 2 } else { from };
         // Only the step to the first of several consecutive barriers is counted.
         let is_free = vertex >= self.component.txns_count;
         let distance = self.distance[from as usize] + u32::from(!is_free);
         let known = self.distance[to as usize];
-        if distance >= known || distance > way.bound || way.rank[to as usize] < floor {
+        if distance >= known || distance > limits.bound || limits.rank[to as usize] < floor {
             return;
         }
-        let next = if way.is_layered { to / 2 } else { to };
-        if way.component_of[next as usize] != way.component_of[vertex as usize] {
+        let next = if limits.is_layered { to / 2 } else { to };
+        if limits.component_of[next as usize] != limits.component_of[vertex as usize] {
             return;
         }
-        if known == NONE {
+        if known == NO_ID {
             self.touched.push(to);
         }
         self.distance[to as usize] = distance;
@@ -550,13 +554,13 @@ impl<'p> PathFinder<'p> {
         &self,
         begin: u32,
         end: u32,
-        way: &PathConstraints<'_>,
+        limits: &PathConstraints<'_>,
     ) -> Vec<(u32, EdgeKind)> {
         let mut steps = Vec::new();
         let mut state = end;
         while state != begin {
             let (from, kinds) = self.predecessors[state as usize];
-            let vertex = if way.is_layered { from / 2 } else { from };
+            let vertex = if limits.is_layered { from / 2 } else { from };
             if vertex < self.component.txns_count {
                 steps.push((vertex, primary_edge_kind(kinds)));
             }
@@ -578,7 +582,7 @@ fn primary_edge_kind(kinds: u8) -> EdgeKind {
     }
 }
 
-fn is_simple(cycle: &[(u32, EdgeKind)]) -> bool {
+fn is_simple_cycle(cycle: &[(u32, EdgeKind)]) -> bool {
     let mut vertices: Vec<u32> = cycle.iter().map(|&(vertex, _)| vertex).collect();
     vertices.sort_unstable();
     vertices.windows(2).all(|pair| pair[0] != pair[1])
@@ -603,7 +607,7 @@ fn classify_cycle(steps: &[(u32, EdgeKind)]) -> &'static Class {
         _ if !is_adjacent => 3,
         _ => 4,
     };
-    SEARCHES[search].classes[form]
+    CYCLE_QUERIES[search].classes[form]
 }
 
 /// Rotates a cycle so that it ends with an rw edge. Ties are broken by starting at the earliest

@@ -3,8 +3,8 @@
 
 use squall_history::Value;
 
-use super::evidence::Vocabulary;
-use super::transactions::{Access, Element, INITIAL, NONE, Transactions, to_u32};
+use super::evidence::ReportVocabulary;
+use super::transactions::{Access, Element, INITIAL_VERSION, NO_ID, Transactions, to_u32};
 use crate::base::anomaly::{
     Anomalies, Anomaly, Class, FUTURE_READ, G1A, G1B, INTERNAL, LOST_UPDATE, OpRef,
     REQUEST_MISMATCH, THIN_AIR_READ,
@@ -23,14 +23,14 @@ pub(super) fn op_ref(txns: &Transactions<'_>, txn: u32) -> OpRef {
 #[derive(Clone, Copy)]
 pub(super) struct AnomalyFinder<'a, 'h> {
     pub txns: &'a Transactions<'h>,
-    pub words: &'static Vocabulary,
+    pub words: &'static ReportVocabulary,
 }
 
 impl AnomalyFinder<'_, '_> {
     /// Finds the anomalies common to all families. If `is_strict` is set, this includes reads of
     /// values that were never written.
-    pub(super) fn find(&self, is_strict: bool, found: &mut Anomalies) {
-        self.find_mismatches(found);
+    pub(super) fn find_common_anomalies(&self, is_strict: bool, found: &mut Anomalies) {
+        self.find_request_mismatches(found);
         self.find_aborted_and_thin_air_reads(found, is_strict);
         self.find_intermediate_reads(found);
         self.find_lost_updates(found);
@@ -69,9 +69,9 @@ impl AnomalyFinder<'_, '_> {
     pub(super) fn read_result(&self, mop: u32) -> Value {
         let read = self.txns.mops[mop as usize];
         match read.access {
-            Access::Version(INITIAL) => self.txns.initial_value(read.key),
-            Access::Version(element) => self.element_value(element).clone(),
-            Access::List { .. } | Access::Write(_) | Access::Unread => self
+            Access::ReadVersion(INITIAL_VERSION) => self.txns.initial_value(read.key),
+            Access::ReadVersion(element) => self.element_value(element).clone(),
+            Access::ReadList { .. } | Access::Write(_) | Access::UnknownRead => self
                 .txns
                 .list_contents(read)
                 .iter()
@@ -92,7 +92,7 @@ impl AnomalyFinder<'_, '_> {
     }
 
     /// Reports a read that contradicts the transaction's own earlier reads or writes.
-    pub(super) fn report_internal(&self, mop: u32, found: &mut Anomalies) {
+    pub(super) fn report_internal_anomaly(&self, mop: u32, found: &mut Anomalies) {
         found.add(&INTERNAL, || {
             let (key, wrote) = (self.mop_key(mop), self.words.wrote);
             let k = key.to_edn();
@@ -102,12 +102,17 @@ impl AnomalyFinder<'_, '_> {
         });
     }
 
-    fn find_mismatches(&self, found: &mut Anomalies) {
+    fn find_request_mismatches(&self, found: &mut Anomalies) {
         for &txn in &self.txns.mismatches {
             found.add(&REQUEST_MISMATCH, || {
                 let title = "the response to T1 does not match the operations in its request";
-                let asked = self.txns.ops[txn as usize].invocation.value.clone();
-                self.build_anomaly(&REQUEST_MISMATCH, title.to_owned(), [txn], &[("asked", asked)])
+                let request = self.txns.ops[txn as usize].invocation.value.clone();
+                self.build_anomaly(
+                    &REQUEST_MISMATCH,
+                    title.to_owned(),
+                    [txn],
+                    &[("asked", request)],
+                )
             });
         }
     }
@@ -118,8 +123,8 @@ impl AnomalyFinder<'_, '_> {
         let wrote = self.words.wrote;
         let has_failed = |element: &Element<'_>| self.txns.has_failed(element.writer);
         let is_unwritten = is_strict && !self.txns.is_unreadable;
-        for element in self.txns.elements.iter().filter(|element| element.reader_mop != NONE) {
-            let is_strange = has_failed(element) || (is_unwritten && element.writer == NONE);
+        for element in self.txns.elements.iter().filter(|element| element.reader_mop != NO_ID) {
+            let is_strange = has_failed(element) || (is_unwritten && element.writer == NO_ID);
             if !is_strange {
                 continue;
             }
@@ -168,8 +173,8 @@ impl AnomalyFinder<'_, '_> {
 
     /// Reports transactions that read the same version of a key and then each wrote to it.
     fn find_lost_updates(&self, found: &mut Anomalies) {
-        let mut first_read = vec![NONE; self.txns.key_count()];
-        let mut last_listed = vec![NONE; self.txns.key_count()];
+        let mut first_read = vec![NO_ID; self.txns.key_count()];
+        let mut last_listed = vec![NO_ID; self.txns.key_count()];
         // Key and version are packed into one integer. Conflicting reads have no version number,
         // and go into `odd`.
         let mut updates: Vec<(u64, u32)> = Vec::new();
@@ -177,11 +182,13 @@ impl AnomalyFinder<'_, '_> {
         for (txn, _) in (0..).zip(&self.txns.fates) {
             let mops = self.txns.mop_range(txn);
             let begin = to_u32(mops.start);
-            let is_own = |mop: u32| mop != NONE && mop >= begin;
+            let is_own = |mop: u32| mop != NO_ID && mop >= begin;
             for (mop, access) in (begin..).zip(&self.txns.mops[mops]) {
                 let key = access.key as usize;
                 match access.access {
-                    Access::List { .. } | Access::Version(_) if !is_own(first_read[key]) => {
+                    Access::ReadList { .. } | Access::ReadVersion(_)
+                        if !is_own(first_read[key]) =>
+                    {
                         first_read[key] = mop;
                     }
                     Access::Write(_) if is_own(first_read[key]) && !is_own(last_listed[key]) => {
@@ -190,16 +197,17 @@ impl AnomalyFinder<'_, '_> {
                         let read = self.txns.mops[mop as usize];
                         match read.access {
                             _ if self.txns.observed_version(read).is_none() => {}
-                            Access::List { len: version, odd: NONE } | Access::Version(version) => {
+                            Access::ReadList { len: version, odd: NO_ID }
+                            | Access::ReadVersion(version) => {
                                 updates.push((u64::from(read.key) << 32 | u64::from(version), mop));
                             }
                             _ => odd.push(mop),
                         }
                     }
-                    Access::List { .. }
-                    | Access::Version(_)
+                    Access::ReadList { .. }
+                    | Access::ReadVersion(_)
                     | Access::Write(_)
-                    | Access::Unread => {}
+                    | Access::UnknownRead => {}
                 }
             }
         }

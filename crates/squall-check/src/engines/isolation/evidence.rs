@@ -2,17 +2,17 @@
 
 use squall_history::Value;
 
-use super::graph::{GraphArc, TAINT};
+use super::graph::{GraphArc, TAINT_SHIFT};
 use super::transactions::Transactions;
 use crate::base::anomaly::{Class, EdgeKind};
 
 /// Dependencies between transactions, with their proofs.
-pub(super) trait Evidence<'h> {
+pub(super) trait DependencyEvidence<'h> {
     /// Returns the transactions being analyzed.
     fn txns(&self) -> &Transactions<'h>;
 
     /// Returns this family's vocabulary for reports.
-    fn vocabulary(&self) -> &'static Vocabulary;
+    fn vocabulary(&self) -> &'static ReportVocabulary;
 
     /// Returns a cheap lower bound on the number of edges, before duplicates are merged.
     fn min_edge_count(&self) -> u64;
@@ -25,10 +25,10 @@ pub(super) trait Evidence<'h> {
 
     /// Returns a proof that `a` must come before `b`, using only tainted keys or only untainted
     /// keys.
-    fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<Proof>;
+    fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<EdgeProof>;
 
     /// Explains a proof in one sentence.
-    fn explain_proof(&self, names: (&str, &str), kind: EdgeKind, proof: &Proof) -> String;
+    fn explain_proof(&self, names: (&str, &str), kind: EdgeKind, proof: &EdgeProof) -> String;
 
     /// Returns whether an element's position in its key's version order is known.
     fn has_known_position(&self, element: u32) -> bool;
@@ -65,7 +65,7 @@ pub(super) trait Evidence<'h> {
             if let (Some(from), Some(to)) = (from, to)
                 && from != to
             {
-                let shift = if self.is_tainted(key) { TAINT } else { 0 };
+                let shift = if self.is_tainted(key) { TAINT_SHIFT } else { 0 };
                 emit(from, GraphArc { to, kinds: kind << shift });
             }
         });
@@ -96,7 +96,7 @@ pub(super) struct CandidateEdge {
 
 /// The evidence for an edge.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Proof {
+pub(super) struct EdgeProof {
     pub key: Option<u32>,
     /// The element that the first transaction wrote, or the last element of the version it read.
     pub before: Option<u32>,
@@ -107,7 +107,7 @@ pub(super) struct Proof {
 }
 
 /// The vocabulary that reports use for a family's operations.
-pub(super) struct Vocabulary {
+pub(super) struct ReportVocabulary {
     /// The verb for a write, in the past tense: `appended`.
     pub wrote: &'static str,
     /// The noun for a write, without and with an article: `append`, `an append`.
@@ -117,7 +117,7 @@ pub(super) struct Vocabulary {
     pub saw: fn(&str, &str) -> String,
 }
 
-impl Vocabulary {
+impl ReportVocabulary {
     pub(super) const APPEND: Self = Self {
         wrote: "appended",
         write: "append",

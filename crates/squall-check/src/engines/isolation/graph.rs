@@ -8,11 +8,12 @@
 
 use squall_history::Operation;
 
-use super::evidence::Evidence;
+use super::evidence::DependencyEvidence;
 use super::transactions::{TxnOutcome, to_u32};
 use crate::base::anomaly::EdgeKind;
 
-/// Edge kinds, as bit flags. For a key whose order is unreliable, they are shifted by [`TAINT`].
+/// Edge kinds, as bit flags. For a key whose order is unreliable, they are shifted by
+/// [`TAINT_SHIFT`].
 pub(crate) const WW: u8 = 1;
 /// See [`WW`].
 pub(crate) const WR: u8 = 2;
@@ -23,9 +24,9 @@ pub(crate) const PROCESS: u8 = 8;
 /// See [`WW`].
 pub(crate) const REALTIME: u8 = 16;
 /// Number of bits by which a tainted edge kind is shifted.
-pub(crate) const TAINT: u8 = 5;
+pub(crate) const TAINT_SHIFT: u8 = 5;
 /// Mask of all untainted edge kinds.
-pub(crate) const CLEAN: u8 = (1 << TAINT) - 1;
+pub(crate) const UNTAINTED_MASK: u8 = (1 << TAINT_SHIFT) - 1;
 
 /// The time order that the graph includes in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,7 +134,7 @@ impl Graph {
 /// Builds the dependency graph of a history. Its vertices are the transactions, followed by the
 /// barriers. Returns `None` if it has more than `arcs_max` edges.
 pub(super) fn build_dependency_graph<'h>(
-    evidence: &impl Evidence<'h>,
+    evidence: &impl DependencyEvidence<'h>,
     clock: TimeOrder,
     arcs_max: usize,
 ) -> Option<Graph> {
@@ -149,7 +150,7 @@ pub(super) fn build_dependency_graph<'h>(
     })?;
     let counts = &mut graph.counts;
     for arc in &graph.arcs {
-        let kinds = arc.kinds | arc.kinds >> TAINT;
+        let kinds = arc.kinds | arc.kinds >> TAINT_SHIFT;
         for (kind, count) in [
             (WW, &mut counts.ww),
             (WR, &mut counts.wr),
@@ -222,7 +223,7 @@ impl TimeEdges {
         let mut is_closed = true;
         for moment in moments {
             match *moment {
-                TimelineEvent::Idle => {}
+                TimelineEvent::Ignored => {}
                 TimelineEvent::Begin(txn) => {
                     is_closed = true;
                     if let Some(from) = barrier {
@@ -291,7 +292,7 @@ pub(super) fn time_edge_kind(
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimelineEvent {
     /// An event that does not affect the order.
-    Idle,
+    Ignored,
     /// The invocation of an operation that may have taken effect.
     Begin(u32),
     /// The completion of an operation that took effect.
@@ -302,7 +303,7 @@ pub(crate) enum TimelineEvent {
 pub(crate) fn timeline_events(ops: &[Operation<'_>], fates: &[TxnOutcome]) -> Vec<TimelineEvent> {
     let ends = ops.iter().filter_map(|op| op.end).max();
     let starts = ops.iter().map(|op| op.start).max();
-    let mut moments = vec![TimelineEvent::Idle; ends.max(starts).map_or(0, |last| last + 1)];
+    let mut moments = vec![TimelineEvent::Ignored; ends.max(starts).map_or(0, |last| last + 1)];
     for ((txn, op), fate) in (0..).zip(ops).zip(fates) {
         if *fate != TxnOutcome::Failed {
             moments[op.start] = TimelineEvent::Begin(txn);

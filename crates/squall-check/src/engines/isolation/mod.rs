@@ -28,11 +28,12 @@
 //! If the history has no real-time order, or contains only completions, a model that requires real
 //! time can be *broken* but never *held*.
 //!
-//! Besides cycles (`cycles.rs`), some anomalies are detectable without a graph (`alone.rs`).
-//! [`consistency`] defines the models that each anomaly rules out. A model that prohibits no
-//! anomaly itself, such as *causal*, holds only if a stronger model that does prohibit some is not
-//! ruled out. Some models prohibit anomalies that are not checked for, such as fractured reads
-//! under *read-atomic*; they hold only if no detected anomaly could be one of those.
+//! Besides cycles (`cycles.rs`), some anomalies are detectable without a graph
+//! (`direct_anomalies.rs`). [`consistency`] defines the models that each anomaly rules out. A model
+//! that prohibits no anomaly itself, such as *causal*, holds only if a stronger model that does
+//! prohibit some is not ruled out. Some models prohibit anomalies that are not checked for, such as
+//! fractured reads under *read-atomic*; they hold only if no detected anomaly could be one of
+//! those.
 //!
 //! The search always determines whether a class of cycle exists, except for `G-single-item` when
 //! the budget runs out. Every cycle is therefore reported with its transactions, and there is no
@@ -84,13 +85,13 @@ use squall_history::{History, Kind, Operation, Operations, Value};
 use crate::base::anomaly::{Anomalies, OpRef};
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::consistency::{self, Model};
-use evidence::Evidence;
+use evidence::DependencyEvidence;
 use graph::TimeOrder;
 use list_append::ListAppend;
 use outcome::{Requirements, unknown_outcome};
 use rw_register::{KeyOrder, RwRegister};
 use transactions::{DataModel, DuplicateWrite, Transactions};
-pub(crate) use transactions::{NONE, TxnOutcome, to_u32};
+pub(crate) use transactions::{NO_ID, TxnOutcome, to_u32};
 
 /// See [`Options::steps_max`].
 const STEPS_DEFAULT: u64 = 50_000_000;
@@ -225,8 +226,8 @@ pub fn list_append(history: &History, options: &Options) -> Outcome {
 /// // Session 1 saw one of the two writes of a transaction.
 /// let text = b"w(1,7,0,0)\nw(2,7,0,0)\nr(1,7,1,1)\nr(2,0,1,1)\n";
 /// let history = plume::read(text).expect("a history").history;
-/// let options = Options::models(Model::named("snapshot-isolation"));
-/// let outcome = rw_register(&history, &options, &Registers::usual());
+/// let options = Options::models(Model::from_name("snapshot-isolation"));
+/// let outcome = rw_register(&history, &options, &Registers::standard());
 /// assert_eq!(outcome.verdict, Verdict::Broken);
 /// assert_eq!(outcome.anomalies[0].class.name, "G-single-item");
 /// assert_eq!(outcome.anomalies[0].edges[1].why, "T2 read key 2 without T1's 7");
@@ -241,7 +242,7 @@ pub fn rw_register(history: &History, options: &Options, registers: &Registers) 
             let doubt = txns.twice.as_ref().map(|twice| duplicate_write_reason(txns, twice));
             judgement.evaluate(known, found, doubt)
         };
-        let known = evidence(KeyOrder::Asked);
+        let known = evidence(KeyOrder::Assumed);
         let outcome = judged_by(&known);
         if outcome.verdict == Verdict::Unknown && txns.twice.is_some() {
             let found = serial_search::check_by_search(history, txns, judgement, Some(registers));
@@ -330,7 +331,7 @@ fn duplicate_write_reason(txns: &Transactions<'_>, twice: &DuplicateWrite) -> Re
     let (value, key) = (element.value.to_edn(), txns.key_name(element.key).to_edn());
     let second = index(twice.second);
     let (text, first) = match twice.first {
-        NONE => {
+        NO_ID => {
             let text = format!(
                 "operation {second} wrote {value} to key {key}, which already had that initial \
                  value, so reads of it are ambiguous"

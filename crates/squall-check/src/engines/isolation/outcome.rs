@@ -6,9 +6,9 @@ use squall_history::Value;
 
 use super::Options;
 use super::cycles::{self, Cycle};
-use super::evidence::Evidence;
+use super::evidence::DependencyEvidence;
 use super::graph::{self, Graph, TimeOrder};
-use super::report::{Coverage, Reporter};
+use super::report::{CycleReporter, GraphCoverage};
 use crate::base::anomaly::{Anomalies, Anomaly};
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
@@ -30,11 +30,12 @@ impl Requirements<'_> {
     /// `doubt` is a reason, if any, why the verdict cannot be *held*.
     pub(super) fn evaluate<'h>(
         &self,
-        evidence: &impl Evidence<'h>,
+        evidence: &impl DependencyEvidence<'h>,
         alone: Anomalies,
         doubt: Option<Reason>,
     ) -> Outcome {
-        let mut found = Findings { anomalies: alone.into_vec(), ..Findings::default() };
+        let mut found =
+            DetectedAnomalies { anomalies: alone.into_vec(), ..DetectedAnomalies::default() };
         found.certain_classes = found.anomalies.iter().map(|anomaly| anomaly.class.name).collect();
         let graph = graph::build_dependency_graph(evidence, self.clock, self.options.edges_max);
         if let Some(graph) = &graph {
@@ -45,14 +46,14 @@ impl Requirements<'_> {
         let Some(graph) = graph else { return self.outcome_without_graph(found) };
         let counts = graph.counts;
         found.has_edges = counts.ww + counts.wr + counts.rw > 0;
-        let coverage = Coverage::compute(evidence, &graph);
+        let coverage = GraphCoverage::compute(evidence, &graph);
         self.build_outcome(found, coverage, doubt, evidence.extra_fields())
     }
 
     fn build_outcome(
         &self,
-        mut found: Findings,
-        coverage: Coverage,
+        mut found: DetectedAnomalies,
+        coverage: GraphCoverage,
         doubt: Option<Reason>,
         more: Vec<(&'static str, Value)>,
     ) -> Outcome {
@@ -78,7 +79,7 @@ impl Requirements<'_> {
 
     /// Computes the outcome when the graph would be too large. Anomalies found without the graph
     /// still make the verdict *broken*.
-    fn outcome_without_graph(&self, mut found: Findings) -> Outcome {
+    fn outcome_without_graph(&self, mut found: DetectedAnomalies) -> Outcome {
         found.anomalies.retain(|anomaly| self.is_reported(anomaly.class.name));
         if found.anomalies.is_empty() {
             return unknown_outcome(too_many_edges_reason(self.options));
@@ -92,7 +93,11 @@ impl Requirements<'_> {
         self.prohibited.contains(name) || ALWAYS_REPORTED.contains(&name)
     }
 
-    fn decide_verdict(&self, found: &Findings, doubt: Option<Reason>) -> (Verdict, Option<Reason>) {
+    fn decide_verdict(
+        &self,
+        found: &DetectedAnomalies,
+        doubt: Option<Reason>,
+    ) -> (Verdict, Option<Reason>) {
         if found.certain_classes.iter().any(|name| self.is_reported(name)) {
             return (Verdict::Broken, None);
         }
@@ -132,7 +137,7 @@ impl Requirements<'_> {
 
 /// All detected anomalies, whether or not the models prohibit them.
 #[derive(Default)]
-struct Findings {
+struct DetectedAnomalies {
     anomalies: Vec<Anomaly>,
     /// Names of the classes that were found with certainty.
     certain_classes: BTreeSet<&'static str>,
@@ -143,12 +148,12 @@ struct Findings {
     has_edges: bool,
 }
 
-impl Findings {
+impl DetectedAnomalies {
     /// Adds the cycles, untainted ones first and then by length. If time order reduces a long cycle
     /// to a short one, the short one is reported first because it is easier to follow.
     fn search_cycles<'h>(
         &mut self,
-        evidence: &impl Evidence<'h>,
+        evidence: &impl DependencyEvidence<'h>,
         graph: &Graph,
         clock: TimeOrder,
         steps_max: u64,
@@ -159,7 +164,7 @@ impl Findings {
         let time = |a: u32, b: u32| graph::time_edge_kind(&txns.ops, &txns.fates, clock, [a, b]);
         let mut long = BTreeSet::new();
         let mut shortcuts = Vec::new();
-        for cycle in cycles.list.iter().filter(|cycle| cycle.steps.len() > Cycle::SHORT_MAX) {
+        for cycle in cycles.list.iter().filter(|cycle| cycle.steps.len() > Cycle::SHORT_LEN_MAX) {
             if let Some(shortcut) = cycle.shorten_by_time_order(time) {
                 long.insert(evidence.reported_class(cycle.class).name);
                 shortcuts.push(shortcut);
@@ -170,7 +175,7 @@ impl Findings {
             let key = |cycle: &Cycle| (cycle.is_tainted, cycle.steps.len());
             key(a).cmp(&key(b)).then_with(|| a.steps.cmp(&b.steps))
         });
-        let reporter = Reporter { evidence };
+        let reporter = CycleReporter { evidence };
         let mut all = Anomalies::default();
         for cycle in &cycles.list {
             let class = evidence.reported_class(cycle.class);
@@ -181,7 +186,7 @@ impl Findings {
         }
         self.anomalies.extend(all.into_vec());
         sort::by_key(&mut self.anomalies[..], |Anomaly { class, ops, .. }| {
-            let is_long = ops.len() > Cycle::SHORT_MAX && long.contains(class.name);
+            let is_long = ops.len() > Cycle::SHORT_LEN_MAX && long.contains(class.name);
             (is_long, u8::MAX - class.severity, class.name)
         });
     }
@@ -217,14 +222,14 @@ impl Findings {
 
 /// Returns the outcome for transactions that have a valid serial order.
 pub(super) fn serializable_outcome(options: &Options) -> Outcome {
-    Outcome::new(Verdict::Held, Findings::default().result_fields(options))
+    Outcome::new(Verdict::Held, DetectedAnomalies::default().result_fields(options))
 }
 
 /// Returns the outcome for transactions that have no valid serial order.
 pub(super) fn unserializable_outcome(options: &Options, anomalies: Vec<Anomaly>) -> Outcome {
     // Only strict serializability prohibits this anomaly.
     let refuting_classes = BTreeSet::from(["PL-SS-cycle-exists"]);
-    let found = Findings { anomalies, refuting_classes, ..Findings::default() };
+    let found = DetectedAnomalies { anomalies, refuting_classes, ..DetectedAnomalies::default() };
     let mut outcome = Outcome::new(Verdict::Broken, found.result_fields(options));
     outcome.anomalies = found.anomalies;
     outcome

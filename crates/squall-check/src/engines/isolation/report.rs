@@ -4,20 +4,20 @@ use squall_history::Value;
 
 use super::cycles::Cycle;
 use super::direct_anomalies::op_ref;
-use super::evidence::{Evidence, Proof, Vocabulary};
+use super::evidence::{DependencyEvidence, EdgeProof, ReportVocabulary};
 use super::graph::{Graph, PROCESS, REALTIME};
 use super::transactions::{TxnOutcome, to_u32};
 use crate::base::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
 
 /// Maximum number of transactions that a title lists individually.
-const NAMED_MAX: usize = 4;
+const TITLE_TXNS_MAX: usize = 4;
 
 /// Describes cycles for reports.
-pub(super) struct Reporter<'a, E> {
+pub(super) struct CycleReporter<'a, E> {
     pub evidence: &'a E,
 }
 
-impl<'h, E: Evidence<'h>> Reporter<'_, E> {
+impl<'h, E: DependencyEvidence<'h>> CycleReporter<'_, E> {
     /// Builds the anomaly for a cycle. Its details use Elle's format: `:type`, `:cycle`, `:steps`.
     pub(super) fn report_cycle(&self, cycle: &Cycle) -> Anomaly {
         let ops =
@@ -51,7 +51,7 @@ impl<'h, E: Evidence<'h>> Reporter<'_, E> {
     }
 
     /// Returns a proof that `a` must come before `b`, preferring an untainted key.
-    fn find_proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Proof {
+    fn find_proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> EdgeProof {
         let keys_tried = if is_tainted { [false, true].as_slice() } else { &[false] };
         let proof = |&tainted: &bool| self.evidence.proof(a, b, kind, tainted);
         keys_tried.iter().find_map(proof).unwrap_or_default()
@@ -62,7 +62,7 @@ impl<'h, E: Evidence<'h>> Reporter<'_, E> {
         (from, to): (usize, usize),
         b: u32,
         kind: EdgeKind,
-        proof: &Proof,
+        proof: &EdgeProof,
     ) -> Edge {
         let names = (format!("T{}", from + 1), format!("T{}", to + 1));
         let names = (names.0.as_str(), names.1.as_str());
@@ -90,7 +90,7 @@ impl<'h, E: Evidence<'h>> Reporter<'_, E> {
         }
     }
 
-    fn step_to_value(&self, kind: EdgeKind, proof: &Proof) -> Value {
+    fn step_to_value(&self, kind: EdgeKind, proof: &EdgeProof) -> Value {
         let value = |element: Option<u32>| {
             element.map(|element| self.evidence.element_value(proof.key, Some(element)))
         };
@@ -109,8 +109,8 @@ impl<'h, E: Evidence<'h>> Reporter<'_, E> {
 
 /// Summarizes a cycle in one sentence. All edges but the last form a path from the first
 /// transaction to the last, so the first must precede the last.
-fn cycle_title(cycle: &Cycle, edges: &[Edge], words: &Vocabulary) -> String {
-    let Vocabulary { wrote, write, a_write, .. } = words;
+fn cycle_title(cycle: &Cycle, edges: &[Edge], words: &ReportVocabulary) -> String {
+    let ReportVocabulary { wrote, write, a_write, .. } = words;
     let names = format_txn_labels(cycle.steps.len());
     let count = |kind: EdgeKind| edges.iter().filter(|edge| edge.kind == kind).count();
     let clock = |edge: &Edge| {
@@ -128,18 +128,18 @@ fn cycle_title(cycle: &Cycle, edges: &[Edge], words: &Vocabulary) -> String {
                 |value: &Option<Value>| value.as_ref().map_or_else(String::new, Value::to_edn);
             let (key, value) = (text(&missed.key), text(&missed.value));
             let (a, b) = (missed.from + 1, missed.to + 1);
-            let said = format!("T{a} did not see T{b}'s {write} of {value} to key {key}");
+            let clause = format!("T{a} did not see T{b}'s {write} of {value} to key {key}");
             let is_same = edges[0].key == missed.key && edges[0].value == missed.value;
             match (edges.len(), clock, edges[0].kind) {
-                (2, Some((.., clock)), _) => format!("{said}, although {clock}"),
+                (2, Some((.., clock)), _) => format!("{clause}, although {clock}"),
                 (2, None, EdgeKind::Wr) if is_same => {
                     format!("T{a} read key {key} both with and without T{b}'s {write} of {value}")
                 }
-                (2, None, _) if is_same => format!("{said}, but {wrote} after it"),
-                (2, None, EdgeKind::Wr) => format!("{said}, but saw another {write} by T{b}"),
-                (2, None, _) => format!("{said}, but {wrote} after another {write} by T{b}"),
-                (_, None, _) => format!("{said}, but depends on it through other transactions"),
-                (_, Some(_), _) => format!("{said}, although T{b} must come before T{a}"),
+                (2, None, _) if is_same => format!("{clause}, but {wrote} after it"),
+                (2, None, EdgeKind::Wr) => format!("{clause}, but saw another {write} by T{b}"),
+                (2, None, _) => format!("{clause}, but {wrote} after another {write} by T{b}"),
+                (_, None, _) => format!("{clause}, but depends on it through other transactions"),
+                (_, Some(_), _) => format!("{clause}, although T{b} must come before T{a}"),
             }
         }
         (0, _, None) if count(EdgeKind::Wr) == 0 => {
@@ -165,7 +165,7 @@ fn cycle_title(cycle: &Cycle, edges: &[Edge], words: &Vocabulary) -> String {
 }
 
 fn format_txn_labels(count: usize) -> String {
-    if count > NAMED_MAX {
+    if count > TITLE_TXNS_MAX {
         return format!("T1 to T{count}");
     }
     let names: Vec<String> = (1..count).map(|name| format!("T{name}")).collect();
@@ -173,7 +173,7 @@ fn format_txn_labels(count: usize) -> String {
 }
 
 /// Statistics on how much of a history its dependency graph covers.
-pub(super) struct Coverage {
+pub(super) struct GraphCoverage {
     writes_count: u64,
     writes_placed_count: u64,
     reads_count: u64,
@@ -181,7 +181,7 @@ pub(super) struct Coverage {
     committed_count: u64,
     in_graph_count: u64,
     blind_write_count: u64,
-    /// See [`Evidence::has_serial_order`].
+    /// See [`DependencyEvidence::has_serial_order`].
     has_serial_order: bool,
     /// Number of reads at the writer's own node; `remote_read_count` counts those at other nodes.
     local_read_count: u64,
@@ -193,10 +193,10 @@ pub(super) struct Coverage {
 
 /// Minimum number of reads at the writer's own node for the absence of reads at other nodes to be
 /// significant.
-const NEAR_MIN: u64 = 20;
+const LOCAL_READS_MIN: u64 = 20;
 
-impl Coverage {
-    pub(super) fn compute<'h>(evidence: &impl Evidence<'h>, graph: &Graph) -> Self {
+impl GraphCoverage {
+    pub(super) fn compute<'h>(evidence: &impl DependencyEvidence<'h>, graph: &Graph) -> Self {
         let txns = evidence.txns();
         let mut coverage = Self {
             writes_count: 0,
@@ -261,7 +261,8 @@ impl Coverage {
 
     /// Returns a caveat, if any, for a result without anomalies.
     pub(super) fn caveat(&self) -> Option<String> {
-        if self.has_nodes && self.local_read_count >= NEAR_MIN && self.remote_read_count == 0 {
+        if self.has_nodes && self.local_read_count >= LOCAL_READS_MIN && self.remote_read_count == 0
+        {
             let note =
                 "no read returned a value written on another node: the replicas never converged";
             return Some(note.to_owned());

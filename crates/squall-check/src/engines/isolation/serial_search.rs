@@ -27,7 +27,7 @@ const STEPS_MAX: u64 = 400_000;
 
 /// Maximum number of transactions for a search that resolves a partly known write order. Larger
 /// histories are checked by their dependencies alone, with a note on the undetermined writes.
-const OPEN_TXNS_MAX: usize = 256;
+const AMBIGUOUS_TXNS_MAX: usize = 256;
 
 /// Searches for a serial order of all transactions. Returns `None` if the search is inconclusive.
 pub(super) fn check_by_search(
@@ -60,7 +60,7 @@ pub(super) fn check_ambiguous_order(
     registers: &Registers,
 ) -> Option<Result<(), Outcome>> {
     let options = judgement.options;
-    if txns.count() > OPEN_TXNS_MAX || !is_strict(options) {
+    if txns.count() > AMBIGUOUS_TXNS_MAX || !is_strict(options) {
         return None;
     }
     let found = search_serial_order(history, judgement, Some(registers))?;
@@ -92,13 +92,13 @@ fn search_serial_order(
     judgement: &Requirements<'_>,
     registers: Option<&Registers>,
 ) -> Option<Outcome> {
-    let is_asked = |registers: &Registers| {
+    let is_requested = |registers: &Registers| {
         registers.thin_air == ThinAir::Broken && registers.version_order.is_empty()
     };
     let options = judgement.options;
     let is_beyond = |model: &Model| !options.has_real_time && model.needs_real_time();
     if !super::has_invocations(history)
-        || registers.is_some_and(|known| !is_asked(known))
+        || registers.is_some_and(|known| !is_requested(known))
         || options.models.is_empty()
         || options.models.iter().any(is_beyond)
     {

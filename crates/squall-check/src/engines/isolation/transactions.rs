@@ -9,11 +9,11 @@ use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 use super::Registers;
 use super::list_append::lists::ListReads;
 use crate::base::intern::{DeterministicMap, Interner, SmallIntTable};
-pub(crate) use crate::base::intern::{NONE, to_u32};
+pub(crate) use crate::base::intern::{NO_ID, to_u32};
 use crate::base::micro_operation::{MicroOpKind, MicroOperation};
 
 /// The initial version of a register, which has no writer.
-pub(super) const INITIAL: u32 = u32::MAX - 1;
+pub(super) const INITIAL_VERSION: u32 = u32::MAX - 1;
 
 /// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,12 +41,12 @@ pub(super) enum Access {
     /// Appends this element, or writes this version.
     Write(u32),
     /// A read that returned the first `len` elements of the key's list or, unless `odd` is
-    /// [`NONE`], the `len` elements at offset `odd` in the storage for conflicting reads.
-    List { len: u32, odd: u32 },
-    /// A read that returned this version, which may be [`INITIAL`].
-    Version(u32),
+    /// [`NO_ID`], the `len` elements at offset `odd` in the storage for conflicting reads.
+    ReadList { len: u32, odd: u32 },
+    /// A read that returned this version, which may be [`INITIAL_VERSION`].
+    ReadVersion(u32),
     /// A read whose result is unknown.
-    Unread,
+    UnknownRead,
 }
 
 /// One step of a transaction.
@@ -90,7 +90,7 @@ struct KeyState<'h> {
 /// A value written to the same key by two transactions that may have committed.
 pub(super) struct DuplicateWrite {
     pub element: u32,
-    /// The first writer, or [`NONE`] if the value is the key's initial value.
+    /// The first writer, or [`NO_ID`] if the value is the key's initial value.
     pub first: u32,
     pub second: u32,
 }
@@ -132,14 +132,14 @@ enum MicroOpShape<'h> {
         result: &'h Value,
     },
     /// A read without a result field.
-    OpenRead {
+    ReadWithoutResult {
         key: &'h Value,
     },
     /// A read whose result has an invalid type.
     BadRead {
         key: &'h Value,
     },
-    Strange,
+    Malformed,
 }
 
 impl<'h> MicroOpShape<'h> {
@@ -150,9 +150,9 @@ impl<'h> MicroOpShape<'h> {
                 key == other_key && value == other_value
             }
             (
-                Self::Read { key, .. } | Self::OpenRead { key } | Self::BadRead { key },
+                Self::Read { key, .. } | Self::ReadWithoutResult { key } | Self::BadRead { key },
                 Self::Read { key: other, .. }
-                | Self::OpenRead { key: other }
+                | Self::ReadWithoutResult { key: other }
                 | Self::BadRead { key: other },
             ) => key == other,
             _ => false,
@@ -162,10 +162,10 @@ impl<'h> MicroOpShape<'h> {
 
 impl<'h> DataModel<'h> {
     fn parse_shape(self, mop: &'h Value) -> MicroOpShape<'h> {
-        let Some(mop) = MicroOperation::parse(mop) else { return MicroOpShape::Strange };
+        let Some(mop) = MicroOperation::parse(mop) else { return MicroOpShape::Malformed };
         let MicroOperation { function, key, value, is_open } = mop;
         if is_open {
-            return MicroOpShape::OpenRead { key };
+            return MicroOpShape::ReadWithoutResult { key };
         }
         match (self, function, value) {
             (Self::ListAppend, MicroOpKind::Append, value)
@@ -178,7 +178,7 @@ impl<'h> DataModel<'h> {
             }
             (Self::ListAppend, MicroOpKind::Read, _) => MicroOpShape::BadRead { key },
             (Self::ListAppend, MicroOpKind::Write, _)
-            | (Self::RwRegister(_), MicroOpKind::Append, _) => MicroOpShape::Strange,
+            | (Self::RwRegister(_), MicroOpKind::Append, _) => MicroOpShape::Malformed,
         }
     }
 
@@ -253,40 +253,42 @@ impl<'h> Transactions<'h> {
     /// Returns the elements observed by a list read.
     pub(super) fn list_contents(&self, mop: MicroOp) -> &[u32] {
         match mop.access {
-            Access::List { len, odd } => self.lists.contents(mop.key, len, odd),
-            Access::Write(_) | Access::Version(_) | Access::Unread => &[],
+            Access::ReadList { len, odd } => self.lists.observed_elements(mop.key, len, odd),
+            Access::Write(_) | Access::ReadVersion(_) | Access::UnknownRead => &[],
         }
     }
 
     /// Returns whether any read has a result, even if it is nil.
     pub(super) fn has_result(&self) -> bool {
-        self.mops.iter().any(|mop| matches!(mop.access, Access::List { .. } | Access::Version(_)))
+        self.mops
+            .iter()
+            .any(|mop| matches!(mop.access, Access::ReadList { .. } | Access::ReadVersion(_)))
     }
 
     /// Returns the version that a read observed: the last element written, or `Some(None)` for the
     /// initial version. Returns `None` if `mop` is not a read or the version is ambiguous.
     pub(super) fn observed_version(&self, mop: MicroOp) -> Option<Option<u32>> {
         match mop.access {
-            Access::List { .. } => Some(self.list_contents(mop).last().copied()),
-            Access::Version(INITIAL) => {
+            Access::ReadList { .. } => Some(self.list_contents(mop).last().copied()),
+            Access::ReadVersion(INITIAL_VERSION) => {
                 (!self.keys[mop.key as usize].is_initial_written).then_some(None)
             }
-            Access::Version(element) => {
+            Access::ReadVersion(element) => {
                 (!self.elements[element as usize].is_twice).then_some(Some(element))
             }
-            Access::Write(_) | Access::Unread => None,
+            Access::Write(_) | Access::UnknownRead => None,
         }
     }
 
     /// Returns the writer of an element, if it is unambiguous and did not fail.
     pub(super) fn possible_writer(&self, element: u32) -> Option<u32> {
         let Element { writer, is_twice, .. } = self.elements[element as usize];
-        let is_possible = writer != NONE && self.fates[writer as usize] != TxnOutcome::Failed;
+        let is_possible = writer != NO_ID && self.fates[writer as usize] != TxnOutcome::Failed;
         (is_possible && !is_twice).then_some(writer)
     }
 
     pub(super) fn has_failed(&self, txn: u32) -> bool {
-        txn != NONE && self.fates[txn as usize] == TxnOutcome::Failed
+        txn != NO_ID && self.fates[txn as usize] == TxnOutcome::Failed
     }
 
     /// Returns whether any transaction wrote the key's initial value, which makes reads of that
@@ -303,18 +305,20 @@ impl<'h> Transactions<'h> {
     fn add_txn(&mut self, txn: u32) {
         let operation = self.ops[txn as usize];
         let family = self.family;
-        let asked = operation.invocation.value.as_list();
+        let invoked = operation.invocation.value.as_list();
         let answered = operation.completion.and_then(|completion| completion.value.as_list());
         let (mut fate, mops) = match (operation.outcome(), answered) {
             (Kind::Ok, Some(answered)) => (TxnOutcome::Ok, Some(answered)),
-            (Kind::Fail, _) => (TxnOutcome::Failed, asked.or(answered)),
-            (Kind::Ok | Kind::Info | Kind::Invoke, _) => (TxnOutcome::Unknown, asked.or(answered)),
+            (Kind::Fail, _) => (TxnOutcome::Failed, invoked.or(answered)),
+            (Kind::Ok | Kind::Info | Kind::Invoke, _) => {
+                (TxnOutcome::Unknown, invoked.or(answered))
+            }
         };
         let mut shapes = std::mem::take(&mut self.shapes);
         shapes.clear();
         shapes.extend(mops.unwrap_or_default().iter().map(|mop| family.parse_shape(mop)));
         let has = |is_it: fn(&MicroOpShape<'_>) -> bool| shapes.iter().any(is_it);
-        let is_strange = mops.is_none() || has(|shape| matches!(shape, MicroOpShape::Strange));
+        let is_strange = mops.is_none() || has(|shape| matches!(shape, MicroOpShape::Malformed));
         self.is_unreadable |= is_strange;
         let has_bad_read = has(|shape| matches!(shape, MicroOpShape::BadRead { .. }));
         let has_no_result = operation.outcome() == Kind::Ok && fate != TxnOutcome::Ok;
@@ -324,17 +328,17 @@ impl<'h> Transactions<'h> {
             }
             fate = if fate == TxnOutcome::Failed { fate } else { TxnOutcome::Unknown };
         }
-        if let (TxnOutcome::Ok, Some(asked), Some(answered)) = (fate, asked, answered) {
-            let mut pairs = asked.iter().zip(answered).zip(&shapes);
+        if let (TxnOutcome::Ok, Some(invoked), Some(answered)) = (fate, invoked, answered) {
+            let mut pairs = invoked.iter().zip(answered).zip(&shapes);
             // Writes appear in both the invocation and the completion, usually as one shared list.
-            let agrees = |((asked, answered), shape): ((&'h Value, &Value), _)| {
-                let is_same = match (asked.as_list(), answered.as_list()) {
-                    (Some(asked), Some(answered)) => std::ptr::eq(asked, answered),
+            let agrees = |((invoked, answered), shape): ((&'h Value, &Value), _)| {
+                let is_same = match (invoked.as_list(), answered.as_list()) {
+                    (Some(invoked), Some(answered)) => std::ptr::eq(invoked, answered),
                     _ => false,
                 };
-                is_same || family.parse_shape(asked).is_completed_by(shape)
+                is_same || family.parse_shape(invoked).is_completed_by(shape)
             };
-            if asked.len() != answered.len() || !pairs.all(agrees) {
+            if invoked.len() != answered.len() || !pairs.all(agrees) {
                 self.mismatches.push(txn);
             }
         }
@@ -351,9 +355,9 @@ impl<'h> Transactions<'h> {
                     (key, self.record_read(key, result, mop))
                 }
                 MicroOpShape::Read { key, .. }
-                | MicroOpShape::OpenRead { key }
-                | MicroOpShape::BadRead { key } => (self.intern_key(key), Access::Unread),
-                MicroOpShape::Strange => continue,
+                | MicroOpShape::ReadWithoutResult { key }
+                | MicroOpShape::BadRead { key } => (self.intern_key(key), Access::UnknownRead),
+                MicroOpShape::Malformed => continue,
             };
             self.mops.push(MicroOp { key, access });
         }
@@ -380,15 +384,15 @@ impl<'h> Transactions<'h> {
         let known = &self.elements[element as usize];
         let is_initial =
             matches!(self.family, DataModel::RwRegister(_)) && self.is_initial(key, value);
-        let is_written = known.writer != NONE && !self.has_failed(known.writer);
+        let is_written = known.writer != NO_ID && !self.has_failed(known.writer);
         if fate != TxnOutcome::Failed && (is_initial || is_written) {
-            let first = if is_written { known.writer } else { NONE };
+            let first = if is_written { known.writer } else { NO_ID };
             self.twice.get_or_insert(DuplicateWrite { element, first, second: txn });
             self.elements[element as usize].is_twice = true;
             self.keys[key as usize].is_initial_written |= is_initial;
         }
         let known = &self.elements[element as usize];
-        if known.writer == NONE || (fate != TxnOutcome::Failed && self.has_failed(known.writer)) {
+        if known.writer == NO_ID || (fate != TxnOutcome::Failed && self.has_failed(known.writer)) {
             let element = &mut self.elements[element as usize];
             (element.writer, element.writer_mop, element.is_final) = (txn, mop, true);
         }
@@ -407,8 +411,12 @@ impl<'h> Transactions<'h> {
             DataModel::ListAppend => {
                 self.record_list_read(key, result.as_list().unwrap_or_default(), mop)
             }
-            DataModel::RwRegister(_) if self.is_initial(key, result) => Access::Version(INITIAL),
-            DataModel::RwRegister(_) => Access::Version(self.observed_element(key, result, mop)),
+            DataModel::RwRegister(_) if self.is_initial(key, result) => {
+                Access::ReadVersion(INITIAL_VERSION)
+            }
+            DataModel::RwRegister(_) => {
+                Access::ReadVersion(self.observed_element(key, result, mop))
+            }
         }
     }
 
@@ -449,12 +457,12 @@ impl<'h> Transactions<'h> {
         self.elements.push(Element {
             key,
             value,
-            writer: NONE,
-            writer_mop: NONE,
+            writer: NO_ID,
+            writer_mop: NO_ID,
             is_final: false,
             is_twice: false,
-            place: NONE,
-            reader_mop: NONE,
+            place: NO_ID,
+            reader_mop: NO_ID,
         });
         element
     }

@@ -39,7 +39,7 @@ pub(super) trait PartitionOps<'h, M: Model> {
 
     /// Returns the original operation from the history.
     fn operation(&self, op: &Op<M::Action>) -> Operation<'h> {
-        op.original(self.operations())
+        op.original_operation(self.operations())
     }
 
     /// Returns the number of distinct register values, including the initial one.
@@ -233,10 +233,10 @@ pub(super) fn dead_end_anomaly<'h, M: Model>(
             (format!("after all other operations the {} {is}", part.state_noun()), states)
         }
     };
-    let shown = states.iter().take(STATES_SHOWN).map(|&state| part.describe_state(model, state));
-    let mut shown: Vec<String> = shown.collect();
+    let listed = states.iter().take(STATES_SHOWN).map(|&state| part.describe_state(model, state));
+    let mut listed: Vec<String> = listed.collect();
     if states.len() > STATES_SHOWN {
-        shown.push(format!("one of {} others", states.len() - STATES_SHOWN));
+        listed.push(format!("one of {} others", states.len() - STATES_SHOWN));
     }
     // If the operation is legal in one of these states, the conflict lies elsewhere.
     let fits = states.iter().any(|&state| model.step(blocking.action, state).is_some());
@@ -249,13 +249,13 @@ pub(super) fn dead_end_anomaly<'h, M: Model>(
             key_prefix(part.key())
         )
     };
-    let title = match (shown.as_slice(), part.describe_observation(blocking)) {
+    let title = match (listed.as_slice(), part.describe_observation(blocking)) {
         ([], _) => no_order(""),
         _ if fits => no_order(": every position that suits it makes another operation invalid"),
-        (shown, Some(observation)) => {
-            format!("{who} {observation}, but {was} {}", shown.join(" or "))
+        (listed, Some(observation)) => {
+            format!("{who} {observation}, but {was} {}", listed.join(" or "))
         }
-        (shown, None) => no_order(&format!(": {was} {}", shown.join(" or "))),
+        (listed, None) => no_order(&format!(": {was} {}", listed.join(" or "))),
     };
     let pending = found.configs.first().map_or(&[][..], |config| &config.pending);
     let others = pending.iter().filter(|&&number| number != found.blocking);
@@ -345,11 +345,11 @@ pub(super) fn dead_end_result<'h, M: Model>(
     // Most paths share the same steps.
     let mut steps: BTreeMap<(LinearizedOp, u32), Value> = BTreeMap::new();
     let mut step = |&(taken, state): &(LinearizedOp, u32)| {
-        let tell = || {
+        let describe = || {
             let op = last_event_value(part, Some(resolve_op(prepared, taken)));
             Value::record([("op", op), ("model", part.state_value(model, state))])
         };
-        steps.entry((taken, state)).or_insert_with(tell).clone()
+        steps.entry((taken, state)).or_insert_with(describe).clone()
     };
     let mut path = |config: &Config| -> Value {
         let first = config.path.len().saturating_sub(PATH_STEPS_SHOWN);

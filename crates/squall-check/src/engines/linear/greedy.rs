@@ -7,14 +7,14 @@
 //! linearizable; failure proves nothing.
 
 use super::prepare::PreparedOps;
-use super::register::{Action, INITIAL};
+use super::register::{Action, INITIAL_ID};
 
 /// Maximum number of concurrent operations. Beyond this, scanning them costs more than it saves.
-const WAITING_MAX: usize = 32;
+const CONCURRENT_MAX: usize = 32;
 
 /// Returns whether the greedy strategy finds a valid order.
 pub(super) fn has_greedy_order(prepared: &PreparedOps) -> bool {
-    let mut order = GreedyOrder { state: INITIAL, pending: Vec::with_capacity(WAITING_MAX) };
+    let mut order = GreedyOrder { state: INITIAL_ID, pending: Vec::with_capacity(CONCURRENT_MAX) };
     for op in &prepared.closed {
         while order.pending.last().is_some_and(|(end, _)| *end < op.start()) {
             if !order.linearize_earliest() {
@@ -24,7 +24,7 @@ pub(super) fn has_greedy_order(prepared: &PreparedOps) -> bool {
         if op.action.is_observer() && op.action.step(order.state).is_some() {
             continue;
         }
-        if order.pending.len() == WAITING_MAX {
+        if order.pending.len() == CONCURRENT_MAX {
             return false;
         }
         let Some(end) = op.end() else { return false };

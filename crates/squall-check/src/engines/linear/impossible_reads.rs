@@ -4,9 +4,9 @@ use squall_history::Operation;
 
 use super::explain::PartitionOps;
 use super::op::Op;
-use super::register::{INITIAL, Partition};
+use super::register::{INITIAL_ID, Partition};
 use crate::base::anomaly::{ABORTED_READ, Class, FUTURE_READ, THIN_AIR_READ};
-use crate::base::intern::NONE;
+use crate::base::intern::NO_ID;
 
 /// An operation that observed a value the register cannot have held.
 pub(super) struct ImpossibleRead<'h> {
@@ -20,7 +20,7 @@ pub(super) struct ImpossibleRead<'h> {
 /// Returns the impossible observation that completed first, if any.
 pub(super) fn first_impossible_read<'h>(part: &Partition<'h>) -> Option<ImpossibleRead<'h>> {
     // As operations are in order of invocation, the first producer of a value is the earliest.
-    let mut producers = vec![NONE; part.value_count()];
+    let mut producers = vec![NO_ID; part.value_count()];
     for (place, op) in (0..).zip(&part.ops) {
         if let Some(value) = op.action.produced_state() {
             let first = &mut producers[value as usize];
@@ -30,7 +30,7 @@ pub(super) fn first_impossible_read<'h>(part: &Partition<'h>) -> Option<Impossib
     let producer_of = |value: u32| part.ops.get(producers[value as usize] as usize);
     // Returns an operation's end and observed value, if that value is impossible.
     let impossible = |op: &Op| {
-        let value = op.action.expected_state().filter(|&value| value != INITIAL)?;
+        let value = op.action.expected_state().filter(|&value| value != INITIAL_ID)?;
         let end = op.end()?;
         let is_possible = producer_of(value).is_some_and(|producer| producer.start() < end);
         (!is_possible).then_some((end, value))

@@ -5,7 +5,7 @@ use crate::base::intern::DeterministicMap;
 /// Size of one table slot, in bytes.
 const SLOT_BYTES: usize = size_of::<ConfigKey>();
 /// Lower and upper bounds on the initial number of slots.
-const SLOTS_FIRST: [usize; 2] = [1 << 6, 1 << 12];
+const INITIAL_SLOTS: [usize; 2] = [1 << 6, 1 << 12];
 /// Overhead of an interned list in bytes, for the map entry and the box.
 const INTERNED_BYTES: usize = 48;
 
@@ -55,7 +55,7 @@ pub(super) struct Memo {
 impl Memo {
     /// Creates an empty set, sized for about `likely_count` keys and limited to `bytes_max` bytes.
     pub(super) fn new(bytes_max: usize, likely_count: usize) -> Self {
-        let [min, max] = SLOTS_FIRST;
+        let [min, max] = INITIAL_SLOTS;
         Self {
             slots: vec![ConfigKey::EMPTY; (2 * likely_count).clamp(min, max).next_power_of_two()],
             count: 0,
@@ -145,7 +145,7 @@ pub(super) fn counter_bit_offsets(members: impl Iterator<Item = usize>) -> Optio
 mod tests {
     use super::*;
 
-    fn key(i: u32) -> ConfigKey {
+    fn sample_key(i: u32) -> ConfigKey {
         ConfigKey { hi: i % 97, state: i % 13, pending: u64::from(i) << 40, used: i % 7 }
     }
 
@@ -153,10 +153,10 @@ mod tests {
     fn a_set_of_exact_keys() {
         let mut memo = Memo::new(1 << 20, 10);
         for i in 0..5000 {
-            assert!(memo.insert(key(i)).expect("fits"));
+            assert!(memo.insert(sample_key(i)).expect("fits"));
         }
         for i in 0..5000 {
-            assert!(!memo.insert(key(i)).expect("fits"));
+            assert!(!memo.insert(sample_key(i)).expect("fits"));
         }
         assert_eq!(memo.len(), 5000);
     }
@@ -164,8 +164,9 @@ mod tests {
     #[test]
     fn the_budget_holds() {
         let mut memo = Memo::new(1 << 20, 10);
-        let full =
-            (0..).find(|&i| memo.insert(key(i)).is_err()).expect("the table fills up eventually");
+        let full = (0..)
+            .find(|&i| memo.insert(sample_key(i)).is_err())
+            .expect("the table fills up eventually");
         assert!((5_000..40_000).contains(&full), "{full}");
         assert!((1 << 18..=1 << 20).contains(&memo.size_bytes()), "{}", memo.size_bytes());
         assert_eq!(memo.intern(&[1, 2]).expect("fits"), 0);

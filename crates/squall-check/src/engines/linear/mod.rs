@@ -9,11 +9,12 @@
 //! 1. The history is split into independent parts, by key (`register.rs`) or by the elements that
 //!    operations touch (`object.rs`). Each part is checked separately.
 //! 2. Operations that cannot affect the verdict are dropped (`prepare.rs`, [`Spec::is_droppable`]).
-//! 3. Values that no operation could have written are detected without a search (`sources.rs`).
+//! 3. Values that no operation could have written are detected without a search
+//!    (`impossible_reads.rs`).
 //! 4. Some histories need no search at all: registers with unique values (`zones.rs`), little
 //!    contention (`greedy.rs`) or an obviously stale read (`stale_reads.rs`), as well as queues,
-//!    grow-only sets and timestamps (`special.rs`). Appendable strings are checked as registers
-//!    (`strings.rs`).
+//!    grow-only sets and timestamps (`special_cases.rs`). Appendable strings are checked as
+//!    registers (`strings.rs`).
 //! 5. All other cases use a memoized depth-first search (`search.rs`), following Wing and Gong
 //!    (1993) and Lowe (2017). It represents states as numbers: value ids for a register, and
 //!    interned states for any other object (`model.rs`).
@@ -167,8 +168,8 @@ impl Options {
 impl Options {
     /// Returns whether checking can stop, because the last part is broken and only the verdict is
     /// needed.
-    fn can_stop_early(&self, judged: &[PartitionResult]) -> bool {
-        !self.explains && judged.last().is_some_and(|part| part.verdict == Verdict::Broken)
+    fn can_stop_early(&self, checked: &[PartitionResult]) -> bool {
+        !self.explains && checked.last().is_some_and(|part| part.verdict == Verdict::Broken)
     }
 }
 
@@ -186,11 +187,11 @@ struct PartitionResult {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ResultLayout {
     /// The result of the only part is the overall result.
-    Alone,
+    Single,
     /// All parts, by key.
     ByKey,
     /// Only the parts that did not hold, by key.
-    Failed,
+    FailedOnly,
 }
 
 /// Checks a history of `read`, `write` and `cas` operations. The value of a `cas` is the pair of
@@ -228,8 +229,8 @@ fn check_all(history: &History, options: &Options, registers: RegisterConfig<'_>
     let mut problems: Vec<Problem> = std::mem::take(&mut operations.problems);
     let parts = register::split_by_key(&operations, options, registers);
     problems.extend(parts.problems.iter().cloned());
-    let judged = check_partitions(&parts, options, &mut problems);
-    let layout = if options.is_keyed { ResultLayout::ByKey } else { ResultLayout::Alone };
+    let checked = check_partitions(&parts, options, &mut problems);
+    let layout = if options.is_keyed { ResultLayout::ByKey } else { ResultLayout::Single };
     let text = "no operation has a result that could be checked";
     let is_read = |op: &Operation<'_>| op.f() == "read" && op.outcome() == Kind::Ok;
     let how = if options.nil_read == NilRead::Any && operations.iter().any(|op| is_read(&op)) {
@@ -237,7 +238,8 @@ fn check_all(history: &History, options: &Options, registers: RegisterConfig<'_>
     } else {
         Remedy::ValuesReadBack
     };
-    merge_results(judged, layout, Reason::new(ReasonCode::Empty, text, how)).with_problems(problems)
+    merge_results(checked, layout, Reason::new(ReasonCode::Empty, text, how))
+        .with_problems(problems)
 }
 
 /// Checks all registers of a history, in parallel if it is large, and appends the problems of their
@@ -259,13 +261,13 @@ fn check_partitions(
         loop {
             let at = next.fetch_add(1, Ordering::Relaxed);
             let Some(part) = parts.get(at, options) else { return done };
-            let judged =
+            let checked =
                 (at <= last.load(Ordering::Relaxed)).then(|| check_partition(&part, options));
-            let is_broken = judged.as_ref().is_some_and(|part| part.verdict == Verdict::Broken);
+            let is_broken = checked.as_ref().is_some_and(|part| part.verdict == Verdict::Broken);
             if !options.explains && is_broken {
                 last.fetch_min(at, Ordering::Relaxed);
             }
-            done.push((at, judged, part.problems));
+            done.push((at, checked, part.problems));
         }
     };
     let mut done = thread::scope(|scope| {
@@ -279,9 +281,9 @@ fn check_partitions(
     sort::by_key(&mut done[..], |(at, ..)| *at);
     let last = last.into_inner();
     let mut all = Vec::with_capacity(done.len());
-    for (at, judged, of_part) in done {
+    for (at, checked, of_part) in done {
         problems.extend(of_part);
-        all.extend(judged.filter(|_| at <= last));
+        all.extend(checked.filter(|_| at <= last));
     }
     all
 }
@@ -303,7 +305,7 @@ fn merge_results(parts: Vec<PartitionResult>, layout: ResultLayout, if_empty: Re
         if part.verdict == Verdict::Broken {
             failures.push(part.key.clone());
         }
-        if layout != ResultLayout::Failed || part.verdict != Verdict::Held {
+        if layout != ResultLayout::FailedOnly || part.verdict != Verdict::Held {
             results.push((part.key, part.result));
         }
     }
@@ -313,7 +315,7 @@ fn merge_results(parts: Vec<PartitionResult>, layout: ResultLayout, if_empty: Re
         verdict = Verdict::NotExercised;
         reason = Some(if_empty);
     }
-    let mut outcome = if layout == ResultLayout::Alone {
+    let mut outcome = if layout == ResultLayout::Single {
         let inner = results.pop().map(|(_, result)| result);
         let pairs = inner.into_iter().flat_map(|result| explain::fields_without_valid(&result));
         let pairs: Vec<(String, Value)> = pairs.collect();
@@ -329,7 +331,7 @@ fn merge_results(parts: Vec<PartitionResult>, layout: ResultLayout, if_empty: Re
 
 /// Checks the register of one key.
 fn check_partition(part: &Partition<'_>, options: &Options) -> PartitionResult {
-    let mut judged = PartitionResult {
+    let mut checked = PartitionResult {
         key: part.key.clone(),
         verdict: Verdict::Held,
         result: Value::Nil,
@@ -344,13 +346,13 @@ fn check_partition(part: &Partition<'_>, options: &Options) -> PartitionResult {
     let linearizable = if part.is_known_linearizable() {
         Value::record([("valid?", true.into())])
     } else if let Some(finding) = impossible_reads::first_impossible_read(part) {
-        judged.anomalies.push(explain::impossible_value_anomaly(part, &finding));
+        checked.anomalies.push(explain::impossible_value_anomaly(part, &finding));
         explain::impossible_result(part, &finding)
     } else {
-        judged.run_search(part, &mut Register, options)
+        checked.run_search(part, &mut Register, options)
     };
-    judged.finish(linearizable, part.is_unreadable, options.is_keyed);
-    judged
+    checked.finish(linearizable, part.is_unreadable, options.is_keyed);
+    checked
 }
 
 impl PartitionResult {

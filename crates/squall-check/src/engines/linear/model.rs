@@ -17,7 +17,7 @@ use super::step_cache::{CachedStep, StepCache};
 use crate::base::intern::{DeterministicHasher, to_u32};
 
 /// Upper bound on the initial capacity for distinct operations and states.
-const LIKELY_MAX: usize = 1 << 10;
+const INITIAL_CAPACITY_MAX: usize = 1 << 10;
 /// Maximum number of pairs of open and closed operations compared to find droppable ones. Beyond
 /// this, none are dropped.
 const DROP_PAIRS_MAX: usize = 1 << 20;
@@ -32,7 +32,7 @@ pub(super) trait Model {
     /// expected and produced values.
     const IS_REGISTER: bool;
 
-    fn initial(&mut self) -> u32;
+    fn initial_state(&mut self) -> u32;
 
     /// Returns the state after an action, if the action is legal.
     fn step(&mut self, action: Self::Action, state: u32) -> Option<u32>;
@@ -52,7 +52,7 @@ pub(super) trait Model {
     fn produced_state(&self, action: Self::Action) -> Option<u32>;
 
     /// Returns the memory usage in bytes.
-    fn size(&self) -> usize;
+    fn size_bytes(&self) -> usize;
 
     /// Prepares operations for a search. For a register, `values_count` is the number of distinct
     /// values.
@@ -80,7 +80,7 @@ pub(super) trait Model {
 /// A type-erased object whose states and operations are numbered in order of first appearance. This
 /// lets the search and the explanations be compiled once rather than per specification.
 pub(super) trait ErasedSpec {
-    fn initial(&mut self) -> u32;
+    fn initial_state(&mut self) -> u32;
 
     /// Returns the state after an operation, if the operation is legal.
     fn step(&mut self, op: u32, state: u32) -> Option<u32>;
@@ -93,7 +93,7 @@ pub(super) trait ErasedSpec {
     fn describe_op(&self, op: u32) -> String;
 
     /// Returns the total size of the states, in bytes.
-    fn size(&self) -> usize;
+    fn size_bytes(&self) -> usize;
 }
 
 /// A specification with interned states and operations.
@@ -107,7 +107,7 @@ pub(super) struct InternedSpec<'s, S: Spec> {
 impl<'s, S: Spec> InternedSpec<'s, S> {
     /// Creates an empty instance, sized for `ops_count` operations.
     pub(super) fn new(spec: &'s S, ops_count: usize) -> Self {
-        let likely_count = ops_count.min(LIKELY_MAX);
+        let likely_count = ops_count.min(INITIAL_CAPACITY_MAX);
         Self {
             spec,
             ops: IndexSet::with_capacity_and_hasher(likely_count, BuildHasherDefault::new()),
@@ -144,7 +144,7 @@ impl<'s, S: Spec> InternedSpec<'s, S> {
 }
 
 impl<S: Spec> ErasedSpec for InternedSpec<'_, S> {
-    fn initial(&mut self) -> u32 {
+    fn initial_state(&mut self) -> u32 {
         self.intern_state(self.spec.initial())
     }
 
@@ -166,7 +166,7 @@ impl<S: Spec> ErasedSpec for InternedSpec<'_, S> {
         self.spec.describe_op(self.op(op))
     }
 
-    fn size(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         self.states_size
     }
 }
@@ -183,8 +183,8 @@ impl Model for CachedModel<'_> {
     type Action = u32;
     const IS_REGISTER: bool = false;
 
-    fn initial(&mut self) -> u32 {
-        self.object.initial()
+    fn initial_state(&mut self) -> u32 {
+        self.object.initial_state()
     }
 
     fn step(&mut self, action: u32, state: u32) -> Option<u32> {
@@ -216,8 +216,8 @@ impl Model for CachedModel<'_> {
         None
     }
 
-    fn size(&self) -> usize {
-        self.object.size() + self.step_cache.size_bytes()
+    fn size_bytes(&self) -> usize {
+        self.object.size_bytes() + self.step_cache.size_bytes()
     }
 
     fn prepare(&self, ops: &[Op<u32>], _: usize, _: &Options) -> PreparedOps<u32> {

@@ -36,10 +36,10 @@ pub fn check_spec<S: Spec>(spec: &S, history: &History, options: &Options) -> Ou
     let OpsByKey { mut list, problems, has_lost_write, .. } = objects;
     sort::by_key(&mut list[..], |object| object.key);
     all_problems.extend(problems);
-    let mut judged = Vec::new();
+    let mut checked = Vec::new();
     let mut is_split = false;
     for mut object in list {
-        if options.can_stop_early(&judged) {
+        if options.can_stop_early(&checked) {
             break;
         }
         object.is_unreadable |= has_lost_write;
@@ -55,16 +55,16 @@ pub fn check_spec<S: Spec>(spec: &S, history: &History, options: &Options) -> Ou
             };
             let mut part = Partition::new(spec, key, &operations, ops);
             part.subject.mismatches = std::mem::take(&mut mismatches);
-            judged.push(part.check(object.is_unreadable, is_keyed, options));
+            checked.push(part.check(object.is_unreadable, is_keyed, options));
         }
     }
     let layout = match (is_split, is_keyed) {
-        (true, _) => ResultLayout::Failed,
+        (true, _) => ResultLayout::FailedOnly,
         (false, true) => ResultLayout::ByKey,
-        (false, false) => ResultLayout::Alone,
+        (false, false) => ResultLayout::Single,
     };
     let text = "no operation has a result that could be checked";
-    merge_results(judged, layout, Reason::new(ReasonCode::Empty, text, Remedy::RunLonger))
+    merge_results(checked, layout, Reason::new(ReasonCode::Empty, text, Remedy::RunLonger))
         .with_problems(all_problems)
 }
 
@@ -271,8 +271,11 @@ impl<'s, 'h, S: Spec> Partition<'s, 'h, S> {
     }
 
     fn check(mut self, is_unreadable: bool, is_keyed: bool, options: &Options) -> PartitionResult {
-        let special =
-            if options.uses_special_cases { self.special_case() } else { SpecialCaseResult::None };
+        let special = if options.uses_special_cases {
+            self.check_special_case()
+        } else {
+            SpecialCaseResult::None
+        };
         let Self { subject, object } = &mut self;
         let texts = if options.uses_special_cases {
             let on_text = |id| object.spec.on_text(object.op(id));
@@ -282,16 +285,16 @@ impl<'s, 'h, S: Spec> Partition<'s, 'h, S> {
         };
         if let Some(texts) = texts {
             let mut search =
-                |judged: &mut PartitionResult| judged.run_search(&texts, &mut Register, options);
+                |checked: &mut PartitionResult| checked.run_search(&texts, &mut Register, options);
             return subject.check(special, &mut search, is_unreadable, is_keyed);
         }
         let mut table = object.build_model();
         let mut search =
-            |judged: &mut PartitionResult| judged.run_search(&*subject, &mut table, options);
+            |checked: &mut PartitionResult| checked.run_search(&*subject, &mut table, options);
         subject.check(special, &mut search, is_unreadable, is_keyed)
     }
 
-    fn special_case(&self) -> SpecialCaseResult {
+    fn check_special_case(&self) -> SpecialCaseResult {
         let timed = |op: &Op<u32>| TimedOp {
             op: self.object.op(op.action),
             start: op.start(),
@@ -310,7 +313,7 @@ impl ErasedPartition<'_> {
         is_unreadable: bool,
         is_keyed: bool,
     ) -> PartitionResult {
-        let mut judged = PartitionResult {
+        let mut checked = PartitionResult {
             key: self.key.clone(),
             verdict: Verdict::Held,
             result: Value::Nil,
@@ -325,17 +328,20 @@ impl ErasedPartition<'_> {
         let linearizable = match special {
             SpecialCaseResult::Linearizable => Value::record([("valid?", true.into())]),
             SpecialCaseResult::Broken(pattern) => {
-                let operations: Vec<Operation<'_>> =
-                    pattern.ops.iter().map(|&at| self.ops[at].original(self.operations)).collect();
-                judged.anomalies.push(pattern_anomaly(&self.key, &pattern, &operations));
+                let operations: Vec<Operation<'_>> = pattern
+                    .ops
+                    .iter()
+                    .map(|&at| self.ops[at].original_operation(self.operations))
+                    .collect();
+                checked.anomalies.push(pattern_anomaly(&self.key, &pattern, &operations));
                 let op = operations.first().map_or(Value::Nil, |op| op.last_event().to_value());
                 let class = Value::keyword(pattern.class.name);
                 Value::record([("valid?", false.into()), ("anomaly", class), ("op", op)])
             }
-            SpecialCaseResult::None => search(&mut judged),
+            SpecialCaseResult::None => search(&mut checked),
         };
-        judged.finish(linearizable, is_unreadable, is_keyed);
-        judged
+        checked.finish(linearizable, is_unreadable, is_keyed);
+        checked
     }
 }
 

@@ -13,7 +13,7 @@ pub(super) struct Op<A = Action> {
     /// Index among the history's operations.
     index: u32,
     start: u32,
-    /// The completion time, or [`OPEN`].
+    /// The completion time, or [`OPEN_END`].
     end: u32,
 }
 
@@ -21,13 +21,13 @@ pub(super) struct Op<A = Action> {
 const _: () = assert!(size_of::<Op>() == 24);
 
 /// The end time of an open operation, whose outcome is unknown.
-const OPEN: u32 = u32::MAX;
+const OPEN_END: u32 = u32::MAX;
 
 impl<A> Op<A> {
-    /// Creates an `Op` for the history's operation at index `number`.
+    /// Creates an `Op` for the history's operation at `index`.
     pub(super) fn new(action: A, index: u32, operation: &Operation<'_>) -> Self {
         let start = to_u32(2 * operation.start);
-        Self { action, index, start, end: OPEN }.with_end(operation.end.map(|place| 2 * place))
+        Self { action, index, start, end: OPEN_END }.with_end(operation.end.map(|place| 2 * place))
     }
 
     /// Returns the start time: twice the position of the invocation.
@@ -38,12 +38,12 @@ impl<A> Op<A> {
     /// Returns the end time: twice the position of the completion, minus one if the end is derived.
     /// Returns `None` for an open operation.
     pub(super) fn end(&self) -> Option<usize> {
-        (self.end != OPEN).then_some(self.end as usize)
+        (self.end != OPEN_END).then_some(self.end as usize)
     }
 
     /// Returns a copy with a different end.
     pub(super) fn with_end(self, end: Option<usize>) -> Self {
-        Self { end: end.map_or(OPEN, to_u32), ..self }
+        Self { end: end.map_or(OPEN_END, to_u32), ..self }
     }
 
     /// Returns a copy with a different action.
@@ -58,7 +58,10 @@ impl<A> Op<A> {
     }
 
     /// Returns the original operation from the history.
-    pub(super) fn original<'h>(&self, operations: &PackedOperations<'h>) -> Operation<'h> {
+    pub(super) fn original_operation<'h>(
+        &self,
+        operations: &PackedOperations<'h>,
+    ) -> Operation<'h> {
         operations.get(self.index as usize).expect("the index refers to one of these operations")
     }
 }

@@ -16,7 +16,7 @@
 use std::collections::BTreeMap;
 
 use super::op::Op;
-use super::register::{Action, INITIAL};
+use super::register::{Action, INITIAL_ID};
 use super::{FailedCas, Options};
 
 /// Open operations with the same effect.
@@ -51,7 +51,7 @@ impl PreparedOps {
         let is_open = |op: &&Op| op.end().is_none() && !op.action.is_observer();
         let mut open: Vec<_> = ops.iter().filter(is_open).copied().collect();
         let open_before_count = open.len();
-        let is_negative = |op: &Op| matches!(op.action, Action::Not(_));
+        let is_negative = |op: &Op| matches!(op.action, Action::FailedCas(_));
         let has_negative_observers =
             options.failed_cas == FailedCas::Observe && closed.iter().any(is_negative);
         if !has_negative_observers && !open.is_empty() {
@@ -116,7 +116,7 @@ fn drop_unobservable(closed: &[Op], open: &mut Vec<Op>, values_count: usize) {
 /// must have taken effect is itself an observer.
 fn close_sole_writers(closed: &mut Vec<Op>, open: &mut Vec<Op>, values_count: usize) {
     let mut sources_count = vec![0_u32; values_count];
-    sources_count[INITIAL as usize] = 1;
+    sources_count[INITIAL_ID as usize] = 1;
     for op in closed.iter().chain(open.iter()) {
         if let Some(value) = op.action.produced_state() {
             sources_count[value as usize] += 1;

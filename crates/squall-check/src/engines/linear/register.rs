@@ -11,7 +11,7 @@ use super::model::Model;
 use super::op::Op;
 use super::prepare::PreparedOps;
 use super::search::{DeadEnd, Limits, Search, SearchResult};
-use super::zones::{self, Clusters, ZoneResult};
+use super::zones::{self, ValueClusters, ZoneResult};
 use super::{FailedCas, NilRead, Options, greedy, stale_reads};
 use crate::base::anomaly::Anomaly;
 use crate::base::intern::{self, Interner};
@@ -19,9 +19,9 @@ use crate::base::intern::{self, Interner};
 /// Maximum number of values tested to determine which ones the register could have held.
 const VALUES_TRIED_MAX: usize = 64;
 /// Search budget for each tested value, in steps.
-const STEPS_FOR_VALUE: u64 = 20_000;
+const STEPS_PER_VALUE: u64 = 20_000;
 /// The id of a register's initial value, which is nil unless set in [`RegisterConfig::initial`].
-pub(super) const INITIAL: u32 = 0;
+pub(super) const INITIAL_ID: u32 = 0;
 
 /// The kind of registers that a history uses.
 #[derive(Clone, Copy)]
@@ -48,7 +48,7 @@ pub(super) enum Action {
     /// Returned this value. Also used for a compare-and-set of a value to itself.
     Read(u32),
     /// A failed compare-and-set, which observed some value other than this one.
-    Not(u32),
+    FailedCas(u32),
     /// Set this value.
     Write(u32),
     /// Replaced the first value with the second, which differs from it.
@@ -60,7 +60,7 @@ impl Action {
     pub(super) fn step(self, state: u32) -> Option<u32> {
         match self {
             Self::Read(value) => (state == value).then_some(state),
-            Self::Not(value) => (state != value).then_some(state),
+            Self::FailedCas(value) => (state != value).then_some(state),
             Self::Write(value) => Some(value),
             Self::Cas(from, to) => (state == from).then_some(to),
         }
@@ -68,14 +68,14 @@ impl Action {
 
     /// Returns whether the action never changes the state.
     pub(super) fn is_observer(self) -> bool {
-        matches!(self, Self::Read(_) | Self::Not(_))
+        matches!(self, Self::Read(_) | Self::FailedCas(_))
     }
 
     /// Returns the only value for which the action is legal, if there is one.
     pub(super) fn expected_state(self) -> Option<u32> {
         match self {
             Self::Read(value) | Self::Cas(value, _) => Some(value),
-            Self::Not(_) | Self::Write(_) => None,
+            Self::FailedCas(_) | Self::Write(_) => None,
         }
     }
 
@@ -83,7 +83,7 @@ impl Action {
     pub(super) fn produced_state(self) -> Option<u32> {
         match self {
             Self::Write(value) | Self::Cas(_, value) => Some(value),
-            Self::Read(_) | Self::Not(_) => None,
+            Self::Read(_) | Self::FailedCas(_) => None,
         }
     }
 }
@@ -95,8 +95,8 @@ impl Model for Register {
     type Action = Action;
     const IS_REGISTER: bool = true;
 
-    fn initial(&mut self) -> u32 {
-        INITIAL
+    fn initial_state(&mut self) -> u32 {
+        INITIAL_ID
     }
 
     fn step(&mut self, action: Action, state: u32) -> Option<u32> {
@@ -115,7 +115,7 @@ impl Model for Register {
         action.produced_state()
     }
 
-    fn size(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         0
     }
 
@@ -140,7 +140,7 @@ impl Model for Register {
         // Zones cannot handle open operations or failed compare-and-sets, whose effects or
         // observations are uncertain.
         let is_known = prepared.open.is_empty() && !prepared.has_negative_observers;
-        let by_zones = || zones::decide(&prepared.closed, prepared.values_count);
+        let by_zones = || zones::check_register(&prepared.closed, prepared.values_count);
         match if is_known { by_zones() } else { ZoneResult::Undecided } {
             ZoneResult::Linearizable => SearchResult::Linearizable,
             ZoneResult::NotLinearizable => broken,
@@ -156,11 +156,12 @@ impl Model for Register {
 /// Whether a part can be decided without storing its operations.
 enum StreamingState {
     /// The operations are stored.
-    No,
-    /// The operations are not stored, as long as [`Clusters`] can decide linearizability alone.
-    Perhaps(Clusters),
+    Stored,
+    /// The operations are not stored, as long as [`ValueClusters`] can decide linearizability
+    /// alone.
+    Undecided(ValueClusters),
     /// The part was found linearizable without storing them.
-    Yes { is_exercised: bool },
+    Linearizable { is_exercised: bool },
 }
 
 /// The operations of one key.
@@ -194,15 +195,15 @@ impl<'h> Partition<'h> {
     /// Returns whether the part was found linearizable during parsing. If so, its operations were
     /// not stored, which saves much memory for large histories.
     pub(super) fn is_known_linearizable(&self) -> bool {
-        matches!(self.streaming, StreamingState::Yes { .. })
+        matches!(self.streaming, StreamingState::Linearizable { .. })
     }
 
     /// Returns whether any operation observed a value, and thus could have revealed a bug.
     pub(super) fn is_exercised(&self) -> bool {
         let is_met = |op: &Op| op.end().is_some() && op.action.expected_state().is_some();
         match self.streaming {
-            StreamingState::Yes { is_exercised } => is_exercised,
-            StreamingState::No | StreamingState::Perhaps(_) => self.ops.iter().any(is_met),
+            StreamingState::Linearizable { is_exercised } => is_exercised,
+            StreamingState::Stored | StreamingState::Undecided(_) => self.ops.iter().any(is_met),
         }
     }
 
@@ -243,7 +244,7 @@ impl<'h> PartitionOps<'h, Register> for Partition<'h> {
     }
 
     fn first_broken_end(&self, prepared: &PreparedOps, options: &Options) -> Option<usize> {
-        if options.uses_special_cases { zones::first_broken_end(prepared) } else { None }
+        if options.uses_special_cases { zones::shortest_broken_prefix_end(prepared) } else { None }
     }
 
     /// Detects a double compare-and-set. If the last operation expected a value that the register
@@ -254,7 +255,7 @@ impl<'h> PartitionOps<'h, Register> for Partition<'h> {
         let takes = |op: &&Op| matches!(op.action, Action::Cas(other, _) if other == from);
         let all = || prefix.closed.iter().chain(&prefix.open);
         let given_count = all().filter(|op| op.action.produced_state() == Some(from)).count()
-            + usize::from(from == INITIAL);
+            + usize::from(from == INITIAL_ID);
         let taken: Vec<&Op> = prefix.closed.iter().filter(takes).collect();
         if taken.len() > given_count {
             return Some(explain::double_cas_anomaly(self, from, &taken, given_count));
@@ -285,7 +286,11 @@ impl<'h> PartitionOps<'h, Register> for Partition<'h> {
 
     fn describe_op(&self, _: &Register, op: &Op) -> String {
         let text = self.operation(op).last_event().summary();
-        if matches!(op.action, Action::Not(_)) { format!("the failure of {text}") } else { text }
+        if matches!(op.action, Action::FailedCas(_)) {
+            format!("the failure of {text}")
+        } else {
+            text
+        }
     }
 
     fn describe_observation(&self, op: &Op) -> Option<String> {
@@ -308,14 +313,14 @@ impl<'h> PartitionOps<'h, Register> for Partition<'h> {
         let mut ops = self.ops_until(last.end()?);
         let place = ops.iter().position(|op| op.end() == last.end())?;
         let mut values: Vec<u32> = ops.iter().filter_map(|op| op.action.produced_state()).collect();
-        values.push(INITIAL);
+        values.push(INITIAL_ID);
         values.sort_unstable();
         values.dedup();
         if values.len() > VALUES_TRIED_MAX {
             return None;
         }
         let limits = Limits {
-            steps_max: options.steps_max.min(STEPS_FOR_VALUE),
+            steps_max: options.steps_max.min(STEPS_PER_VALUE),
             memo_bytes_max: options.memo_bytes_max,
             looks_ahead: true,
             blamed: None,
@@ -413,8 +418,8 @@ impl<'h> Partitions<'h> {
         let part = || Partition::new(key, self.operations, options.is_keyed, self.registers);
         if options.uses_special_cases && !self.has_lost_write {
             let mut part = part();
-            part.streaming = StreamingState::Perhaps(Clusters::new(1));
-            self.fill(&mut part, places, options);
+            part.streaming = StreamingState::Undecided(ValueClusters::new(1));
+            self.add_operations(&mut part, places, options);
             part.decide_from_clusters();
             if part.is_known_linearizable() {
                 return Some(part);
@@ -423,13 +428,14 @@ impl<'h> Partitions<'h> {
         let mut part = part();
         let count = if options.is_keyed { places.len() } else { self.operations.len() };
         part.ops.reserve_exact(count);
-        self.fill(&mut part, places, options);
+        self.add_operations(&mut part, places, options);
         part.is_unreadable |= self.has_lost_write;
         Some(part)
     }
 
-    /// Adds a part's operations. Stops early if [`Clusters`] can no longer decide linearizability.
-    fn fill(&self, part: &mut Partition<'h>, places: &[u32], options: &Options) {
+    /// Adds a part's operations. Stops early if [`ValueClusters`] can no longer decide
+    /// linearizability.
+    fn add_operations(&self, part: &mut Partition<'h>, places: &[u32], options: &Options) {
         if !options.is_keyed {
             let mut all = (0..).zip(self.operations.iter());
             all.all(|(number, op)| part.try_add((number, op), &op.invocation.value, options));
@@ -468,10 +474,10 @@ fn prefetch(operations: &[IndexedOperation<'_>]) {
     let kinds = operations.iter().map(|(_, operation)| operation.outcome() as usize);
     black_box(kinds.sum::<usize>());
     let is_nil = |value: &Value| value.as_pair().is_some_and(|(key, _)| key.is_nil());
-    let asked = operations.iter().filter(|(_, operation)| is_nil(&operation.invocation.value));
-    black_box(asked.count());
-    let told = operations.iter().filter(|(_, operation)| is_nil(operation.value()));
-    black_box(told.count());
+    let arguments = operations.iter().filter(|(_, operation)| is_nil(&operation.invocation.value));
+    black_box(arguments.count());
+    let results = operations.iter().filter(|(_, operation)| is_nil(operation.value()));
+    black_box(results.count());
 }
 
 impl<'h> Partition<'h> {
@@ -486,7 +492,7 @@ impl<'h> Partition<'h> {
         Self {
             key: key.clone(),
             ops: Vec::new(),
-            streaming: StreamingState::No,
+            streaming: StreamingState::Stored,
             operations,
             mismatches: Vec::new(),
             is_unreadable: false,
@@ -500,31 +506,31 @@ impl<'h> Partition<'h> {
 
     /// Tries to establish from the clusters alone that the part is linearizable.
     fn decide_from_clusters(&mut self) {
-        let StreamingState::Perhaps(clusters) =
-            std::mem::replace(&mut self.streaming, StreamingState::No)
+        let StreamingState::Undecided(clusters) =
+            std::mem::replace(&mut self.streaming, StreamingState::Stored)
         else {
             return;
         };
         let is_exercised = clusters.is_any_observed();
         if self.mismatches.is_empty()
             && !self.is_unreadable
-            && matches!(clusters.decide(), ZoneResult::Linearizable)
+            && matches!(clusters.check(), ZoneResult::Linearizable)
         {
-            self.streaming = StreamingState::Yes { is_exercised };
+            self.streaming = StreamingState::Linearizable { is_exercised };
         }
     }
 
-    /// Adds an operation. Returns `false` if [`Clusters`] can no longer decide linearizability, so
-    /// parsing must start over.
+    /// Adds an operation. Returns `false` if [`ValueClusters`] can no longer decide
+    /// linearizability, so parsing must start over.
     fn try_add(
         &mut self,
         numbered: IndexedOperation<'h>,
         argument: &'h Value,
         options: &Options,
     ) -> bool {
-        let are_kept = matches!(self.streaming, StreamingState::No);
+        let are_kept = matches!(self.streaming, StreamingState::Stored);
         self.add(numbered, argument, options);
-        are_kept || !matches!(self.streaming, StreamingState::No)
+        are_kept || !matches!(self.streaming, StreamingState::Stored)
     }
 
     fn add(&mut self, numbered: IndexedOperation<'h>, argument: &'h Value, options: &Options) {
@@ -552,7 +558,7 @@ impl<'h> Partition<'h> {
                 self.report_unreadable(&operation, "this register supports only read and write");
             }
             "read" | "cas" if failed_on_missing_key(&operation) => {
-                self.push(numbered, Action::Read(INITIAL));
+                self.push(numbered, Action::Read(INITIAL_ID));
             }
             "read" => self.add_read(numbered, result, options),
             "write" => self.add_write(numbered, argument, repeated),
@@ -577,7 +583,7 @@ impl<'h> Partition<'h> {
         let Some(result) = result else { return };
         let value = match options.nil_read {
             NilRead::Any if result.is_nil() => return,
-            NilRead::Initial if result.is_nil() => INITIAL,
+            NilRead::Initial if result.is_nil() => INITIAL_ID,
             NilRead::Any | NilRead::Initial => self.values.intern(result),
         };
         self.push(numbered, Action::Read(value));
@@ -622,7 +628,7 @@ impl<'h> Partition<'h> {
                 && (says_why || operation.error().is_none() && !self.needs_reason)
             {
                 let from = self.values.intern(from);
-                self.push(numbered, Action::Not(from));
+                self.push(numbered, Action::FailedCas(from));
             }
             return;
         }
@@ -639,13 +645,13 @@ impl<'h> Partition<'h> {
     fn push(&mut self, (number, operation): IndexedOperation<'h>, action: Action) {
         let op = Op::new(action, number, &operation);
         match &mut self.streaming {
-            StreamingState::No => self.ops.push(op),
-            StreamingState::Perhaps(clusters) => {
+            StreamingState::Stored => self.ops.push(op),
+            StreamingState::Undecided(clusters) => {
                 if clusters.add(&op).is_none() {
-                    self.streaming = StreamingState::No;
+                    self.streaming = StreamingState::Stored;
                 }
             }
-            StreamingState::Yes { .. } => {}
+            StreamingState::Linearizable { .. } => {}
         }
     }
 }
@@ -660,7 +666,7 @@ pub(crate) fn reports_failed_precondition(event: &Event) -> bool {
 
 /// Returns whether an error starts with a common name for a failed precondition.
 fn is_precondition_error(error: &str) -> bool {
-    const WORDS: [&str; 6] = [
+    const ERROR_PREFIXES: [&str; 6] = [
         "preconditionfailed",
         "comparefailed",
         "casfailed",
@@ -674,7 +680,7 @@ fn is_precondition_error(error: &str) -> bool {
     }
     let letters = error.chars().filter(|c| c.is_alphanumeric()).take(40);
     let letters: String = letters.flat_map(char::to_lowercase).collect();
-    WORDS.iter().any(|word| letters.starts_with(word))
+    ERROR_PREFIXES.iter().any(|prefix| letters.starts_with(prefix))
 }
 
 /// Returns whether an operation failed because the key does not exist (Maelstrom's error 20). This
@@ -692,7 +698,7 @@ pub(crate) fn reports_missing_key(event: &Event) -> bool {
 /// Returns whether an error is a common name for a missing key. The whole text must match, because
 /// other things can be "not found" too.
 fn is_missing_key_error(error: &str) -> bool {
-    const NO_KEY: [&str; 15] = [
+    const MISSING_KEY_ERRORS: [&str; 15] = [
         "keydoesnotexist",
         "doesnotexist",
         "notfound",
@@ -713,7 +719,7 @@ fn is_missing_key_error(error: &str) -> bool {
     if error == "key-does-not-exist" {
         return true;
     }
-    NO_KEY.contains(&normalize_name(error).as_str()) || error.starts_with("KeyError")
+    MISSING_KEY_ERRORS.contains(&normalize_name(error).as_str()) || error.starts_with("KeyError")
 }
 
 /// Returns the name of an error given by name or by Maelstrom or HTTP code, optionally followed by

@@ -29,7 +29,7 @@ use super::prepare::PreparedOps;
 /// Maximum number of configurations kept for the explanation.
 const CONFIGS_MAX: usize = 10;
 /// Number of extra steps spent collecting configurations once the blocking operation is reached.
-const STEPS_FOR_CONFIGS: u64 = 500;
+const EXPLANATION_STEPS: u64 = 500;
 /// Number of final steps kept of the path to each configuration.
 const PATH_STEPS_MAX: usize = 1000;
 /// Initial capacity for concurrent operations; rarely exceeded.
@@ -142,7 +142,7 @@ enum VisitResult {
     /// All operations are linearized.
     Complete,
     /// The configuration was already visited.
-    Known,
+    Visited,
     /// A new configuration, with the entry of its blocking completion.
     New(u32),
 }
@@ -180,7 +180,7 @@ struct RemainingCounts {
 }
 
 impl RemainingCounts {
-    const NOTHING: Self = Self { must_expect: 0, may_expect: 0, producers: 0, deadline: u32::MAX };
+    const ZERO: Self = Self { must_expect: 0, may_expect: 0, producers: 0, deadline: u32::MAX };
 }
 
 /// A search over one prepared part.
@@ -234,7 +234,7 @@ impl<'p, M: Model> Search<'p, M> {
         prepared: &'p PreparedOps<M::Action>,
         limits: &Limits,
     ) -> Self {
-        let state = model.initial();
+        let state = model.initial_state();
         let mut search = Self {
             model,
             prepared,
@@ -254,7 +254,7 @@ impl<'p, M: Model> Search<'p, M> {
             used_bits: counter_bit_offsets(
                 prepared.classes.iter().map(|class| class.members.len()),
             ),
-            remaining: vec![RemainingCounts::NOTHING; prepared.values_count],
+            remaining: vec![RemainingCounts::ZERO; prepared.values_count],
             legal: Vec::with_capacity(PENDING_CAPACITY),
             wanted: Vec::with_capacity(PENDING_CAPACITY),
             found: Vec::with_capacity(PENDING_CAPACITY),
@@ -367,7 +367,7 @@ impl<'p, M: Model> Search<'p, M> {
         loop {
             match self.visit()? {
                 VisitResult::Complete => return Ok(true),
-                VisitResult::Known => self.undo_to(trail_before),
+                VisitResult::Visited => self.undo_to(trail_before),
                 VisitResult::New(blocking) => {
                     let candidates_start = self.candidates.len();
                     self.find_candidates(blocking);
@@ -391,7 +391,7 @@ impl<'p, M: Model> Search<'p, M> {
                     let (candidates_start, before) = (frame.candidates_start, frame.trail_before);
                     let blocking = frame.blocking;
                     self.record_dead_end(blocking);
-                    if self.has_enough_configs() {
+                    if self.is_explanation_complete() {
                         return Ok(false);
                     }
                     self.candidates.truncate(candidates_start);
@@ -408,7 +408,7 @@ impl<'p, M: Model> Search<'p, M> {
         if self.steps > self.steps_max {
             return Err(OutOfBudget { is_memory: false });
         }
-        if self.memo.size_bytes() + self.model.size() > self.memo_bytes_max {
+        if self.memo.size_bytes() + self.model.size_bytes() > self.memo_bytes_max {
             return Err(OutOfBudget { is_memory: true });
         }
         let mut entry = self.entries[HEAD as usize].next;
@@ -435,7 +435,7 @@ impl<'p, M: Model> Search<'p, M> {
         }
         let pending = self.pending_slots()?;
         let key = ConfigKey { hi: self.hi, state: self.state, pending, used: self.used_id };
-        Ok(if self.memo.insert(key)? { VisitResult::New(entry) } else { VisitResult::Known })
+        Ok(if self.memo.insert(key)? { VisitResult::New(entry) } else { VisitResult::Visited })
     }
 
     /// Returns the slots of operations invoked up to `hi` but not linearized, as a bit set or, if
@@ -641,11 +641,11 @@ impl<'p, M: Model> Search<'p, M> {
     }
 
     /// Returns whether enough configurations have been collected for the blamed operation.
-    fn has_enough_configs(&mut self) -> bool {
+    fn is_explanation_complete(&mut self) -> bool {
         if self.blamed.is_none_or(|op| self.entries[self.deepest as usize].op != op) {
             return false;
         }
-        self.steps_max = self.steps_max.min(self.steps + STEPS_FOR_CONFIGS);
+        self.steps_max = self.steps_max.min(self.steps + EXPLANATION_STEPS);
         self.has_more = self.configs.len() >= CONFIGS_MAX || self.steps == self.steps_max;
         self.has_more
     }

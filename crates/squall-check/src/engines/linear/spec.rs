@@ -124,7 +124,7 @@ pub struct Pattern {
 ///   for locks, the client) must be part of `Op`.
 ///
 /// ```
-/// use squall_check::linear::{Call, Misfit, Options, Spec, check_spec};
+/// use squall_check::linear::{Call, OpParseError, Options, Spec, check_spec};
 /// use squall_check::Verdict;
 /// use squall_history::jsonl;
 ///
@@ -145,7 +145,7 @@ pub struct Pattern {
 ///         false
 ///     }
 ///
-///     fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
+///     fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
 ///         match (call.f, call.result) {
 ///             ("raise", _) => Ok(Some(Op::Raise)),
 ///             ("is-up", None) => Ok(None), // it can't have changed anything

@@ -6,30 +6,30 @@
 
 use super::op::Op;
 use super::prepare::PreparedOps;
-use super::register::{Action, INITIAL};
+use super::register::{Action, INITIAL_ID};
 
 /// A summary of a set of operations: their earliest end, and the earliest end among those that show
 /// a different value from the one that ends first.
 #[derive(Clone, Copy)]
 struct EarliestEnds {
     end: usize,
-    /// The value shown by the first operation to end, or [`ALL`] if that is a compare-and-set.
+    /// The value shown by the first operation to end, or [`NO_VALUE`] if that is a compare-and-set.
     value: u32,
     other_end: usize,
 }
 
 /// A marker that differs from every real value.
-const ALL: u32 = u32::MAX;
+const NO_VALUE: u32 = u32::MAX;
 
 impl EarliestEnds {
-    const NOTHING: Self = Self { end: usize::MAX, value: ALL, other_end: usize::MAX };
+    const EMPTY: Self = Self { end: usize::MAX, value: NO_VALUE, other_end: usize::MAX };
 
     /// Returns the summary with one more operation included.
     fn with_op(self, op: &Op) -> Self {
         let value = match op.action {
             Action::Read(value) | Action::Write(value) => value,
-            Action::Cas(..) => ALL,
-            Action::Not(_) => return self,
+            Action::Cas(..) => NO_VALUE,
+            Action::FailedCas(_) => return self,
         };
         let end = op.end().unwrap_or(usize::MAX);
         if end < self.end {
@@ -52,14 +52,14 @@ impl EarliestEnds {
 pub(super) fn has_stale_read(prepared: &PreparedOps) -> bool {
     let closed = &prepared.closed;
     // For each operation, the summary of it and all that begin later.
-    let mut shown = vec![EarliestEnds::NOTHING; closed.len() + 1];
+    let mut suffix_ends = vec![EarliestEnds::EMPTY; closed.len() + 1];
     for (at, op) in closed.iter().enumerate().rev() {
-        shown[at] = shown[at + 1].with_op(op);
+        suffix_ends[at] = suffix_ends[at + 1].with_op(op);
     }
     // For each value, the latest time until which the writes begun so far could have kept it in
     // place.
     let mut until = vec![0; prepared.values_count];
-    until[INITIAL as usize] = shown[0].earliest_end_excluding(INITIAL);
+    until[INITIAL_ID as usize] = suffix_ends[0].earliest_end_excluding(INITIAL_ID);
     // For each value, the time from which an open operation could set it.
     let mut open_since = vec![usize::MAX; prepared.values_count];
     for (op, value) in prepared.open.iter().filter_map(|op| Some((op, op.action.produced_state()?)))
@@ -77,7 +77,7 @@ pub(super) fn has_stale_read(prepared: &PreparedOps) -> bool {
             if let (Some(value), Some(end)) = (op.action.produced_state(), op.end()) {
                 let next = at + closed[at..].partition_point(|later| later.start() < end);
                 let until = &mut until[value as usize];
-                *until = shown[next].earliest_end_excluding(value).max(*until);
+                *until = suffix_ends[next].earliest_end_excluding(value).max(*until);
             }
         }
         until[value as usize] < start && end < open_since[value as usize]

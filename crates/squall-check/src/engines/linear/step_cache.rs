@@ -17,16 +17,16 @@ pub(super) struct CachedStep {
 }
 
 impl CachedStep {
-    const NONE: Self = Self { state: u32::MAX, action: u32::MAX, after: None };
+    const EMPTY: Self = Self { state: u32::MAX, action: u32::MAX, after: None };
 }
 
 impl StepCache {
-    const PLACES_MIN: usize = 1 << 6;
-    const PLACES_MAX: usize = 1 << 20;
+    const SLOTS_MIN: usize = 1 << 6;
+    const SLOTS_MAX: usize = 1 << 20;
 
     fn slot_index(&self, state: u32, action: u32) -> usize {
-        let word = u64::from(state) << 32 | u64::from(action);
-        let hash = word.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
+        let key = u64::from(state) << 32 | u64::from(action);
+        let hash = key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
         usize::try_from(hash).unwrap_or(0) & (self.steps.len() - 1)
     }
 
@@ -44,10 +44,10 @@ impl StepCache {
     }
 
     pub(super) fn insert(&mut self, step: CachedStep) {
-        if self.insert_count >= self.steps.len() && self.steps.len() < Self::PLACES_MAX {
-            let places = (4 * self.steps.len()).max(Self::PLACES_MIN);
+        if self.insert_count >= self.steps.len() && self.steps.len() < Self::SLOTS_MAX {
+            let places = (4 * self.steps.len()).max(Self::SLOTS_MIN);
             self.insert_count = 0;
-            let before = std::mem::replace(&mut self.steps, vec![CachedStep::NONE; places]);
+            let before = std::mem::replace(&mut self.steps, vec![CachedStep::EMPTY; places]);
             before.into_iter().for_each(|step| self.write_slot(step));
         }
         self.insert_count += 1;

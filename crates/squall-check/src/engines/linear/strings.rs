@@ -7,13 +7,13 @@
 //! - `get` is a read, and `put` is a write.
 //! - An append whose word occurs in some read is a compare-and-set from one string to another.
 //! - Any other append produces a string that is not a prefix of any read, as does a `put` of such a
-//!   string. All these strings map to one value, [`UNSEEN`], which only a `put` can leave.
+//!   string. All these strings map to one value, [`UNOBSERVED`], which only a `put` can leave.
 //!
 //! The two histories have the same valid orders. An order that is valid for the string is valid for
 //! the register: a read needs each of its words, and each word's append must have found the
 //! preceding prefix. Any other append produces a string that is not a prefix of any read, or else
 //! that read could be split in a second way. Conversely, by induction over a valid register order,
-//! the string equals the register's value or, at [`UNSEEN`], is never read.
+//! the string equals the register's value or, at [`UNOBSERVED`], is never read.
 //!
 //! Most histories therefore need no search (`zones.rs`), and the rest benefit from the register
 //! optimizations. If the writer of a word is ambiguous, the generic search is used.
@@ -26,20 +26,20 @@ use squall_history::{PackedOperations, Value, shorten};
 use super::explain::{PartitionOps, STATE_TEXT_MAX};
 use super::op::Op;
 use super::prepare::PreparedOps;
-use super::register::{Action, INITIAL, Register};
+use super::register::{Action, INITIAL_ID, Register};
 use super::search::Limits;
 use super::spec::StringOp;
 use super::{Options, bisect_broken_end};
 use crate::base::anomaly::{Anomaly, NOT_LINEARIZABLE, OpRef, format_client};
-use crate::base::intern::{DeterministicMap, NONE, to_u32};
+use crate::base::intern::{DeterministicMap, NO_ID, to_u32};
 
 /// Maximum number of bytes examined to split all reads into words. A history that needs more falls
 /// back to the generic search.
 const SCANNED_BYTES_MAX: usize = 1 << 27;
 /// The value that represents all strings that are not a prefix of any read.
-const UNSEEN: u32 = 1;
+const UNOBSERVED: u32 = 1;
 /// The id of the first observed string.
-const FIRST_SEEN: u32 = 2;
+const FIRST_OBSERVED_ID: u32 = 2;
 
 /// The operations on one string, translated to register operations.
 pub(super) struct StringOps<'t, 'h> {
@@ -111,7 +111,7 @@ impl<'t, 'h> StringOps<'t, 'h> {
             }
         }
         // A read of a string also observes its prefixes, which have lower ids.
-        for id in (FIRST_SEEN as usize..observed.len()).rev() {
+        for id in (FIRST_OBSERVED_ID as usize..observed.len()).rev() {
             let ObservedString { end, prefix, .. } = observed[id];
             let first = &mut observed[prefix as usize].end;
             *first = end.min(*first);
@@ -121,10 +121,10 @@ impl<'t, 'h> StringOps<'t, 'h> {
         let action = |(at, op): (usize, &&Op<u32>)| {
             let action = match (string_ops[at], appended[at]) {
                 (StringOp::Get(_), _) => Action::Read(reads[at]?),
-                (StringOp::Put(""), _) => Action::Write(INITIAL),
+                (StringOp::Put(""), _) => Action::Write(INITIAL_ID),
                 (StringOp::Put(word), _) => Action::Write(words.put_value_id(word, &observed)),
                 (StringOp::Append(_), Some(id)) => Action::Cas(observed[id as usize].prefix, id),
-                (StringOp::Append(_), None) => Action::Write(UNSEEN),
+                (StringOp::Append(_), None) => Action::Write(UNOBSERVED),
             };
             Some(op.with_action(action))
         };
@@ -145,12 +145,12 @@ struct WordIndex<'t> {
 
 /// How a prefix of a string splits into words.
 #[derive(Clone, Copy)]
-struct Split {
+struct WordSplit {
     /// The number of possible splits, capped at 2.
     split_count: u8,
     /// Length of the last word, if the split is unique.
     word_len: usize,
-    /// The id of the prefix, or [`NONE`].
+    /// The id of the prefix, or [`NO_ID`].
     id: u32,
 }
 
@@ -192,7 +192,7 @@ impl<'t> WordIndex<'t> {
         let in_time = |sources: &&WordWriters| {
             sources.put.is_some_and(|id| sources.put_start < seen[id as usize].end)
         };
-        sources.filter(in_time).and_then(|sources| sources.put).unwrap_or(UNSEEN)
+        sources.filter(in_time).and_then(|sources| sources.put).unwrap_or(UNOBSERVED)
     }
 
     /// Returns the value that each operation read, and all observed strings. Returns `None` if a
@@ -203,15 +203,15 @@ impl<'t> WordIndex<'t> {
         does: &[StringOp<'t>],
     ) -> Option<(Vec<Option<u32>>, Vec<ObservedString<'t>>)> {
         let none =
-            ObservedString { text: "", prefix: INITIAL, word_len: 0, begin: 0, end: usize::MAX };
-        let mut seen = vec![none; FIRST_SEEN as usize];
+            ObservedString { text: "", prefix: INITIAL_ID, word_len: 0, begin: 0, end: usize::MAX };
+        let mut seen = vec![none; FIRST_OBSERVED_ID as usize];
         let mut reads = vec![None; ops.len()];
         let is_read = |&at: &usize| matches!(does[at], StringOp::Get(_));
         let mut order: Vec<usize> = (0..does.len()).filter(is_read).collect();
         // Sorting groups strings with a common prefix, so each prefix is examined only once.
         order.sort_unstable_by_key(|&at| does[at].text());
         let mut before = "";
-        let mut cuts = vec![Split { split_count: 1, word_len: 0, id: INITIAL }];
+        let mut cuts = vec![WordSplit { split_count: 1, word_len: 0, id: INITIAL_ID }];
         for at in order {
             let text = does[at].text();
             let common = text.bytes().zip(before.bytes()).take_while(|(a, b)| a == b).count();
@@ -227,8 +227,8 @@ impl<'t> WordIndex<'t> {
     }
 
     /// Computes how a string splits into words, given the splits of all its prefixes.
-    fn compute_split(&mut self, text: &[u8], before: &[Split]) -> Option<Split> {
-        let mut cut = Split { split_count: 0, word_len: 0, id: NONE };
+    fn compute_split(&mut self, text: &[u8], before: &[WordSplit]) -> Option<WordSplit> {
+        let mut cut = WordSplit { split_count: 0, word_len: 0, id: NO_ID };
         for &word_len in self.lens.iter().take_while(|&&len| len <= text.len()) {
             let start = text.len() - word_len;
             self.budget_left = self.budget_left.checked_sub(1)?;
@@ -249,13 +249,13 @@ impl<'t> WordIndex<'t> {
     /// Registers each observed string under its last word, and computes the earliest time it could
     /// have existed.
     fn index_observed(&mut self, ops: &[&Op<u32>], seen: &mut [ObservedString<'t>]) {
-        for id in FIRST_SEEN as usize..seen.len() {
+        for id in FIRST_OBSERVED_ID as usize..seen.len() {
             let text = seen[id];
             // A word that was never written has no source.
             let Some(&word) = self.ids.get(text.last_word().as_bytes()) else { continue };
             let sources = &mut self.sources[word as usize];
             let mut first = sources.appends.first().map_or(usize::MAX, |&at| ops[at].start());
-            if text.prefix == INITIAL && sources.puts_count > 0 {
+            if text.prefix == INITIAL_ID && sources.puts_count > 0 {
                 sources.put = Some(to_u32(id));
                 first = first.min(sources.put_start);
             } else {
@@ -315,7 +315,7 @@ impl<'t> WordIndex<'t> {
 
     /// Returns whether the first word of a string was put more than once.
     fn is_put_repeatedly(&self, mut id: u32, seen: &[ObservedString<'t>]) -> bool {
-        while seen[id as usize].prefix != INITIAL {
+        while seen[id as usize].prefix != INITIAL_ID {
             id = seen[id as usize].prefix;
         }
         let first = self.ids.get(seen[id as usize].last_word().as_bytes());
@@ -327,15 +327,15 @@ impl<'t> WordIndex<'t> {
 /// be split in more than one way.
 fn intern_prefixes<'t>(
     text: &'t str,
-    cuts: &mut [Split],
+    cuts: &mut [WordSplit],
     seen: &mut Vec<ObservedString<'t>>,
 ) -> Option<u32> {
     let whole = cuts[text.len()];
-    if whole.split_count == 0 && whole.id == NONE {
+    if whole.split_count == 0 && whole.id == NO_ID {
         cuts[text.len()].id = to_u32(seen.len());
         seen.push(ObservedString {
             text,
-            prefix: INITIAL,
+            prefix: INITIAL_ID,
             word_len: text.len(),
             begin: 0,
             end: usize::MAX,
@@ -346,7 +346,7 @@ fn intern_prefixes<'t>(
     }
     let mut ends = Vec::new();
     let mut end = text.len();
-    while cuts[end].id == NONE {
+    while cuts[end].id == NO_ID {
         ends.push(end);
         end -= cuts[end].word_len;
     }
@@ -387,7 +387,7 @@ impl<'h> PartitionOps<'h, Register> for StringOps<'_, 'h> {
     fn ops_until(&self, end: usize) -> Vec<Op> {
         let known = |op: &Op| match op.action {
             Action::Cas(_, id) if self.observed[id as usize].end > end => {
-                op.with_action(Action::Write(UNSEEN)).at_time(end)
+                op.with_action(Action::Write(UNOBSERVED)).at_time(end)
             }
             _ => op.at_time(end),
         };
@@ -432,7 +432,7 @@ impl<'h> PartitionOps<'h, Register> for StringOps<'_, 'h> {
 
     fn describe_state(&self, _: &Register, state: u32) -> String {
         match state {
-            UNSEEN => "a string that no client read".to_owned(),
+            UNOBSERVED => "a string that no client read".to_owned(),
             state => quote(self.observed[state as usize].text),
         }
     }
@@ -456,7 +456,7 @@ impl<'h> StringOps<'_, 'h> {
     fn first_missed_write(&self, read: &Op, text: u32) -> Option<(&Op, StringOp<'_>)> {
         let mut words = BTreeSet::new();
         let (mut at, mut first) = (text, "");
-        while at != INITIAL {
+        while at != INITIAL_ID {
             first = self.observed[at as usize].last_word();
             words.insert(first);
             at = self.observed[at as usize].prefix;

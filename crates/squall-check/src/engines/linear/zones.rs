@@ -16,7 +16,7 @@
 
 use super::op::Op;
 use super::prepare::PreparedOps;
-use super::register::{Action, INITIAL};
+use super::register::{Action, INITIAL_ID};
 use crate::base::intern::to_u32;
 
 /// The result of the zone analysis.
@@ -29,9 +29,9 @@ pub(super) enum ZoneResult {
 
 /// The operations on one value.
 #[derive(Clone, Copy)]
-struct Cluster {
+struct ValueCluster {
     /// How the value was set, or `None` if it never was.
-    source: Option<Source>,
+    source: Option<ValueSource>,
     /// Whether any operation observed the value.
     is_observed: bool,
     /// The value that a compare-and-set replaced this one with.
@@ -43,7 +43,7 @@ struct Cluster {
 }
 
 #[derive(Clone, Copy)]
-enum Source {
+enum ValueSource {
     /// The register's initial value.
     Initial,
     Write,
@@ -63,8 +63,8 @@ type Timestamp = u32;
 /// The end time of an operation that never completes.
 const NEVER: Timestamp = Timestamp::MAX;
 
-impl Cluster {
-    const NONE: Self = Self {
+impl ValueCluster {
+    const EMPTY: Self = Self {
         source: None,
         is_observed: false,
         successor: None,
@@ -73,7 +73,7 @@ impl Cluster {
         latest_start: 0,
     };
 
-    fn set_source(&mut self, source: Source, op: &Op) {
+    fn set_source(&mut self, source: ValueSource, op: &Op) {
         self.source = Some(source);
         self.source_start = to_u32(op.start() + 1);
         self.add(op);
@@ -88,18 +88,18 @@ impl Cluster {
 
 /// Decides a register, provided that every value was set only once. `ops` is in order of
 /// invocation.
-pub(super) fn decide(ops: &[Op], values_count: usize) -> ZoneResult {
-    let mut clusters = Clusters::new(values_count);
+pub(super) fn check_register(ops: &[Op], values_count: usize) -> ZoneResult {
+    let mut clusters = ValueClusters::new(values_count);
     if ops.iter().all(|op| clusters.add(op).is_some()) {
-        clusters.decide()
+        clusters.check()
     } else {
         ZoneResult::Undecided
     }
 }
 
 /// The clusters of a register, built incrementally so that its operations need not be stored.
-pub(super) struct Clusters {
-    by_value: Vec<Cluster>,
+pub(super) struct ValueClusters {
+    by_value: Vec<ValueCluster>,
     /// Repeated writes of a value. If the value is never observed, each forms its own cluster.
     repeated_writes: Vec<(u32, Zone)>,
     /// Writes with unknown outcomes. Each took effect if its value was observed, and can be ignored
@@ -107,19 +107,19 @@ pub(super) struct Clusters {
     open: Vec<(u32, Op)>,
 }
 
-impl Clusters {
+impl ValueClusters {
     /// Creates the clusters for a register with at least `values_count` values.
     pub(super) fn new(values_count: usize) -> Self {
-        let mut by_value = vec![Cluster::NONE; values_count.max(1)];
-        let initial = &mut by_value[INITIAL as usize];
-        (initial.source, initial.earliest_end) = (Some(Source::Initial), 0);
+        let mut by_value = vec![ValueCluster::EMPTY; values_count.max(1)];
+        let initial = &mut by_value[INITIAL_ID as usize];
+        (initial.source, initial.earliest_end) = (Some(ValueSource::Initial), 0);
         Self { by_value, repeated_writes: Vec::new(), open: Vec::new() }
     }
 
-    fn cluster_mut(&mut self, value: u32) -> &mut Cluster {
+    fn cluster_mut(&mut self, value: u32) -> &mut ValueCluster {
         let place = value as usize;
         if self.by_value.len() <= place {
-            self.by_value.resize(place + 1, Cluster::NONE);
+            self.by_value.resize(place + 1, ValueCluster::EMPTY);
         }
         &mut self.by_value[place]
     }
@@ -131,7 +131,7 @@ impl Clusters {
             match op.action {
                 Action::Write(value) => self.open.push((value, *op)),
                 Action::Read(_) => {}
-                Action::Not(_) | Action::Cas(..) => return None,
+                Action::FailedCas(_) | Action::Cas(..) => return None,
             }
             return Some(());
         }
@@ -142,22 +142,22 @@ impl Clusters {
                 cluster.add(op);
                 return Some(());
             }
-            Action::Not(_) => return None,
-            Action::Write(value) => (value, Source::Write),
+            Action::FailedCas(_) => return None,
+            Action::Write(value) => (value, ValueSource::Write),
             Action::Cas(from, to) => {
                 // If another compare-and-set had already replaced this value, its result is now
                 // unreachable from any chain.
                 let from = self.cluster_mut(from);
                 from.is_observed = true;
                 from.successor = Some(to);
-                (to, Source::Cas)
+                (to, ValueSource::Cas)
             }
         };
         let cluster = self.cluster_mut(set);
         match (cluster.source, source) {
             (None, _) => cluster.set_source(source, op),
-            (Some(Source::Write), Source::Write) if !cluster.is_observed => {
-                let mut own = Cluster::NONE;
+            (Some(ValueSource::Write), ValueSource::Write) if !cluster.is_observed => {
+                let mut own = ValueCluster::EMPTY;
                 own.add(op);
                 let zone = Zone { earliest_end: own.earliest_end, latest_start: own.latest_start };
                 self.repeated_writes.push((set, zone));
@@ -173,14 +173,14 @@ impl Clusters {
     }
 
     /// Decides the register, once all operations have been added.
-    pub(super) fn decide(mut self) -> ZoneResult {
+    pub(super) fn check(mut self) -> ZoneResult {
         for (value, op) in std::mem::take(&mut self.open) {
             let cluster = self.cluster_mut(value);
             if cluster.is_observed {
                 if cluster.source.is_some() {
                     return ZoneResult::Undecided;
                 }
-                cluster.set_source(Source::Write, &op);
+                cluster.set_source(ValueSource::Write, &op);
             }
         }
         let clusters = self.by_value;
@@ -189,7 +189,9 @@ impl Clusters {
         }
         let mut zones: Vec<Zone> = self.repeated_writes.into_iter().map(|(_, zone)| zone).collect();
         let mut met_count = 0;
-        let is_first = |one: &&Cluster| matches!(one.source, Some(Source::Initial | Source::Write));
+        let is_first = |one: &&ValueCluster| {
+            matches!(one.source, Some(ValueSource::Initial | ValueSource::Write))
+        };
         zones.reserve_exact(clusters.iter().filter(is_first).count());
         for first in &clusters {
             // The value was observed before its write began.
@@ -199,14 +201,14 @@ impl Clusters {
             match first.source {
                 // A value that was observed but never set is a different anomaly.
                 None if first.earliest_end != NEVER => return ZoneResult::Undecided,
-                Some(Source::Initial | Source::Write) => {
+                Some(ValueSource::Initial | ValueSource::Write) => {
                     let Some((zone, count)) = chain_zone(&clusters, first) else {
                         return ZoneResult::NotLinearizable;
                     };
                     zones.push(zone);
                     met_count += count;
                 }
-                None | Some(Source::Cas) => {}
+                None | Some(ValueSource::Cas) => {}
             }
         }
         // A cluster outside every chain is part of a cycle, or follows a second compare-and-set of
@@ -221,7 +223,7 @@ impl Clusters {
 
 /// Returns the zone and the number of clusters of the chain that begins with `first`, or `None` if
 /// the chain is inconsistent.
-fn chain_zone(clusters: &[Cluster], first: &Cluster) -> Option<(Zone, usize)> {
+fn chain_zone(clusters: &[ValueCluster], first: &ValueCluster) -> Option<(Zone, usize)> {
     let mut zone = Zone { earliest_end: first.earliest_end, latest_start: first.latest_start };
     let mut count = 1;
     let mut cluster = first;
@@ -276,7 +278,7 @@ fn sorted_indices<T>(list: &[T], by: impl Fn(&T) -> Timestamp) -> impl Iterator<
 /// Operations are processed in order of completion. A cluster is created by its first operation, so
 /// its *m* never changes, its *M* only grows, and clusters are created in order of *m*. Two
 /// clusters conflict if the *m* of each precedes the *M* of the other.
-pub(super) fn first_broken_end(prepared: &PreparedOps) -> Option<usize> {
+pub(super) fn shortest_broken_prefix_end(prepared: &PreparedOps) -> Option<usize> {
     if !prepared.open.is_empty() || prepared.has_negative_observers {
         return None;
     }
@@ -285,14 +287,14 @@ pub(super) fn first_broken_end(prepared: &PreparedOps) -> Option<usize> {
         let (Action::Write(value) | Action::Read(value)) = op.action else { return None };
         if matches!(op.action, Action::Write(_)) {
             let before = std::mem::replace(&mut starts[value as usize], op.start() + 1);
-            if before != 0 || value == INITIAL {
+            if before != 0 || value == INITIAL_ID {
                 return None;
             }
         }
         op.end()?;
     }
     let mut births: Vec<usize> = vec![usize::MAX; prepared.values_count];
-    births[INITIAL as usize] = 0;
+    births[INITIAL_ID as usize] = 0;
     let mut born_at = vec![0];
     let mut lasts = MaxSegmentTree::new(prepared.values_count);
     for at in sorted_indices(&prepared.closed, |op| op.end().map_or(NEVER, |end| to_u32(end + 1))) {

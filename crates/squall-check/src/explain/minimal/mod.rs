@@ -5,7 +5,7 @@
 //! the remainder still shows the anomaly. A broken remainder is meaningful only if the same removal
 //! would keep a valid history valid; a read whose write was removed proves nothing. Operations are
 //! therefore removed together with all their dependents. Each checker defines these dependencies
-//! (`ties.rs`, `locks.rs` for locks, `kafka/dependencies.rs` for logs).
+//! (`engines/dependencies.rs`, `locks.rs` for locks, `kafka/dependencies.rs` for logs).
 
 mod writer_index;
 
@@ -32,7 +32,7 @@ const EVENTS_MAX: usize = 1_000_000;
 /// Search budget for each trial, in steps. An undecided trial counts as not broken.
 const STEPS_MAX: u64 = 20_000;
 /// Maximum number of operations extracted from a large history for minimization.
-const LARGE_PART_MAX: usize = 40_000;
+const SUBHISTORY_OPS_MAX: usize = 40_000;
 /// Maximum number of anomaly classes minimized per history.
 const CLASSES_MAX: usize = 4;
 
@@ -189,7 +189,7 @@ impl<'h> LargeHistory<'h> {
         let operations = self.operations.iter().enumerate();
         let named = operations.filter(|(_, op)| named.contains(&op.invocation.index));
         let named = named.map(|(place, _)| place);
-        let places = self.writers.with_dependencies(&self.operations, named, LARGE_PART_MAX)?;
+        let places = self.writers.with_dependencies(&self.operations, named, SUBHISTORY_OPS_MAX)?;
         let operations: Vec<Operation<'h>> =
             places.into_iter().map(|place| self.operations[place]).collect();
         let part = Subhistory::from_operations(checker, history, operations, rules);
@@ -202,7 +202,7 @@ struct Subhistory<'h> {
     /// Number of operations in the full history.
     history_ops: usize,
     operations: Vec<Operation<'h>>,
-    /// See [`ends`].
+    /// See [`completion_positions`].
     ends: Vec<Option<usize>>,
     dependencies: Dependencies,
     data_flow_fn: DataFlowFn,

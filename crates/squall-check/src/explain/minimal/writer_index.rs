@@ -9,7 +9,7 @@ use crate::base::intern::{DeterministicHasher, to_u32};
 use crate::base::micro_operation::{MicroOpKind, MicroOperation};
 
 /// Maximum number of writer lookups for one anomaly. An anomaly that needs more gets no core.
-const ELEMENTS_MAX: usize = 4_000_000;
+const LOOKUPS_MAX: usize = 4_000_000;
 
 /// An index from the hash of a key and value to the transactions that wrote them. A hash collision
 /// only makes a part larger than necessary.
@@ -54,7 +54,7 @@ impl WriterIndex {
         let mut work: Vec<u32> = named.map(to_u32).collect();
         work.iter().for_each(|&op| is_in[op as usize] = true);
         let mut found: Vec<usize> = work.iter().map(|&op| op as usize).collect();
-        let mut elements_left = ELEMENTS_MAX;
+        let mut elements_left = LOOKUPS_MAX;
         while let Some(op) = work.pop() {
             for step in micro_operations(&operations[op as usize])
                 .filter(|s| s.function == MicroOpKind::Read)

@@ -22,13 +22,13 @@ use crate::base::verdict::Outcome;
 use crate::engines::consistency::{self, Model};
 
 /// Maximum number of further anomalies that get a line each. The rest are only counted.
-const OTHERS_MAX: usize = 4;
+const OTHER_ANOMALIES_MAX: usize = 4;
 /// Maximum number of operations shown for the first anomaly.
 const OPS_MAX: usize = 7;
 /// Maximum number of proof steps shown for the first anomaly.
 const EDGES_MAX: usize = 4;
 /// Maximum length of an operation's description, in characters.
-const TEXT_MAX: usize = 44;
+const OP_CHARS_MAX: usize = 44;
 
 /// The role of a piece of text, which callers can use to color it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,8 +92,8 @@ pub fn format_anomalies(
     format_anomalies_with_nodes(anomalies, others_in, show, &BTreeMap::new())
 }
 
-/// Like [`anomalies`], but also names the node that each operation was sent to. `nodes` is keyed by
-/// the index of the invocation.
+/// Like [`format_anomalies`], but also names the node that each operation was sent to. `nodes` is
+/// keyed by the index of the invocation.
 #[must_use]
 pub fn format_anomalies_with_nodes(
     anomalies: &[Anomaly],
@@ -123,9 +123,9 @@ fn summarize_other_anomalies(
 ) -> Vec<String> {
     let mut classes = BTreeSet::from([first.class.name]);
     let news = others.iter().filter(|anomaly| classes.insert(anomaly.class.name));
-    let told: Vec<&Anomaly> = news.take(OTHERS_MAX).collect();
-    let rest = others.len() - told.len();
-    let mut lines: Vec<String> = told.into_iter().map(sentence).collect();
+    let listed: Vec<&Anomaly> = news.take(OTHER_ANOMALIES_MAX).collect();
+    let rest = others.len() - listed.len();
+    let mut lines: Vec<String> = listed.into_iter().map(sentence).collect();
     // An outcome keeps only the first few anomalies of each class, but counts all of them.
     let all = || std::iter::once(first).chain(others);
     let carried = |class: &str| all().filter(|it| it.class.name == class).count() as u64;
@@ -188,31 +188,31 @@ fn format_proof(
     show: &dyn Fn(TextStyle, &str) -> String,
     nodes: &BTreeMap<u64, String>,
 ) -> Vec<String> {
-    let shown = ops_to_draw(anomaly);
-    let mut ends: Vec<u64> = shown.iter().flat_map(|op| [op.invoke, op.index]).collect();
+    let drawn = ops_to_draw(anomaly);
+    let mut ends: Vec<u64> = drawn.iter().flat_map(|op| [op.invoke, op.index]).collect();
     ends.sort_unstable();
     ends.dedup();
-    let texts: Vec<String> = shown.iter().map(|op| format_op(op, TEXT_MAX, show)).collect();
+    let texts: Vec<String> = drawn.iter().map(|op| format_op(op, OP_CHARS_MAX, show)).collect();
     let width = texts.iter().map(|text| text.chars().count()).max().unwrap_or(0);
     let who = |op: &OpRef| match nodes.get(&op.invoke) {
         Some(node) => format!("{} → {}  ", op.process.to_edn(), show(TextStyle::Plain, node)),
         None => op.process.to_edn(),
     };
-    let named = shown.iter().filter(|op| nodes.contains_key(&op.invoke));
+    let named = drawn.iter().filter(|op| nodes.contains_key(&op.invoke));
     let who_width = named.map(|op| who(op).chars().count()).max().unwrap_or(3);
     let mut lines = Vec::new();
-    for (op, text) in shown.iter().zip(&texts) {
+    for (op, text) in drawn.iter().zip(&texts) {
         let process = who(op);
         let name = txn_label(anomaly, op);
         let end = (op.outcome != Kind::Info).then_some(op.index);
-        let bar = show(TextStyle::Faint, &draw_bar((op.invoke, end), &ends, OPERATION, 2));
+        let bar = show(TextStyle::Faint, &draw_bar((op.invoke, end), &ends, OPERATION_BAR, 2));
         let index = op.index;
         lines.push(format!(
             "{name}client {process:<who_width$} {text:<width$}  {bar}  (history index {index})"
         ));
     }
     lines.extend(format_proof_steps(anomaly, show));
-    lines.extend(describe_core_size(anomaly, shown.len(), show));
+    lines.extend(describe_core_size(anomaly, drawn.len(), show));
     if !anomaly.class.suggestion.is_empty() {
         lines.push(show(TextStyle::Faint, anomaly.class.suggestion));
     }
@@ -227,28 +227,28 @@ fn ops_to_draw(anomaly: &Anomaly) -> Vec<&OpRef> {
     let is_circle = !anomaly.edges.is_empty();
     let set_by = anomaly.details.get("set_by").and_then(Value::as_list).unwrap_or_default();
     let is_writer = |op: &OpRef| set_by.contains(&Value::uint(op.index));
-    let is_said =
+    let is_relevant =
         |op: &&OpRef| is_circle || is_writer(op) || core.is_none_or(|core| core.ops.contains(op));
     let mut places: Vec<usize> = (0..anomaly.ops.len()).collect();
     if places.len() > OPS_MAX {
         sort::by_key(&mut places[..], |&at| !is_in_title(anomaly, at));
     }
     let ops = places.into_iter().map(|at| &anomaly.ops[at]);
-    let mut shown: Vec<&OpRef> = ops.filter(is_said).take(OPS_MAX).collect();
+    let mut drawn: Vec<&OpRef> = ops.filter(is_relevant).take(OPS_MAX).collect();
     for op in core.iter().flat_map(|core| &core.ops) {
-        if shown.len() < OPS_MAX && !shown.iter().any(|other| other.invoke == op.invoke) {
-            shown.push(op);
+        if drawn.len() < OPS_MAX && !drawn.iter().any(|other| other.invoke == op.invoke) {
+            drawn.push(op);
         }
     }
-    sort::by_key(&mut shown[..], |op| op.invoke);
-    shown
+    sort::by_key(&mut drawn[..], |op| op.invoke);
+    drawn
 }
 
 /// Returns a transaction's label (`T1 `, `T2 `, …), or an empty string if neither the title nor the
 /// proof uses labels.
 fn txn_label(anomaly: &Anomaly, op: &OpRef) -> String {
-    let is_said = ["T1", "T2"].iter().any(|&name| anomaly.title.contains(name));
-    if anomaly.edges.is_empty() && !is_said {
+    let has_label = ["T1", "T2"].iter().any(|&name| anomaly.title.contains(name));
+    if anomaly.edges.is_empty() && !has_label {
         return String::new();
     }
     let place = anomaly.ops.iter().position(|other| other.invoke == op.invoke);
@@ -306,7 +306,7 @@ fn format_op(op: &OpRef, chars_max: usize, show: &dyn Fn(TextStyle, &str) -> Str
 
 /// The characters that draw the start, middle and end of a bar.
 type BarChars = [char; 3];
-const OPERATION: BarChars = ['├', '─', '┤'];
+const OPERATION_BAR: BarChars = ['├', '─', '┤'];
 
 /// Draws an interval on the shared timeline: `├──┤`. A bar whose end is unknown extends to the
 /// right edge.

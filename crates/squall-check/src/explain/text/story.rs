@@ -15,7 +15,7 @@ use squall_history::{Event, History, Kind, Value, wrap_text};
 use textwrap::core::display_width as columns;
 
 use super::{
-    Advice, BarChars, OPERATION, TextStyle, describe_core_size, draw_bar, format_models,
+    Advice, BarChars, OPERATION_BAR, TextStyle, describe_core_size, draw_bar, format_models,
     format_proof_steps, ops_to_draw, summarize_other_anomalies, truncate, txn_label,
 };
 use crate::base::anomaly::{Anomaly, OpRef};
@@ -27,20 +27,20 @@ use crate::models::answers::NET_TIMEOUT;
 /// Line width. Two of a terminal's 80 columns are reserved for the caller's indentation.
 const WIDTH: usize = 78;
 /// Maximum number of numbered lines. Faults that do not fit are omitted, most distant first.
-const NUMBERED_MAX: usize = 12;
+const NUMBERED_LINES_MAX: usize = 12;
 /// Width of the line number and time columns together.
 const TIME_WIDTH: usize = 15;
 /// With more interval endpoints than this, each takes one column of the timeline instead of two.
-const WIDE_ENDS_MAX: usize = 10;
+const WIDE_ENDPOINTS_MAX: usize = 10;
 /// A fault counts as nearby if it ended at most this long before the first operation.
-const NEAR_NS: u64 = 1_000_000_000;
+const NEARBY_NS: u64 = 1_000_000_000;
 /// Maximum number of earlier faults to show if none is nearby.
-const BEFORE_MAX: usize = 3;
+const EARLIER_FAULTS_MAX: usize = 3;
 
 /// Maximum number of lines for a fault that affects many nodes. The plan has the full list.
 const FAULT_LINES_MAX: usize = 4;
 
-const FAULT: BarChars = ['┣', '━', '┫'];
+const FAULT_BAR: BarChars = ['┣', '━', '┫'];
 
 /// The context of a run, in addition to the checker's outcome.
 #[derive(Clone, Copy, Debug)]
@@ -181,10 +181,10 @@ fn format_numbered_lines(
     let steps = format_proof_steps(anomaly, show);
     let ops = ops_to_draw(anomaly);
     let spans: Vec<FaultSpan> = ops.iter().filter_map(|op| scene.span(op)).collect();
-    let faults_max = NUMBERED_MAX.saturating_sub(ops.len() + steps.len());
+    let faults_max = NUMBERED_LINES_MAX.saturating_sub(ops.len() + steps.len());
     let faults = nearest_faults(scene.faults, &spans, faults_max);
     let ends_count = 2 * (ops.len() + faults.len());
-    let letters = if ends_count > WIDE_ENDS_MAX { 1 } else { 2 };
+    let letters = if ends_count > WIDE_ENDPOINTS_MAX { 1 } else { 2 };
     let text_max = WIDTH - TIME_WIDTH - 2 - letters * ends_count;
     let mut rows = scene.operation_rows(anomaly, &ops, text_max, show);
     rows.extend(faults.into_iter().map(|fault| fault.to_row(text_max, show)));
@@ -208,7 +208,7 @@ fn render_rows(
     ends.dedup();
     let width = rows.iter().map(|row| columns(&row.text)).max().unwrap_or(0);
     let lines = |(at, row): (usize, &TimelineRow)| {
-        let is_fault = row.bar_chars == FAULT;
+        let is_fault = row.bar_chars == FAULT_BAR;
         let gap = " ".repeat(width - columns(&row.text));
         let text = if is_fault { show(TextStyle::Fault, &row.text) } else { row.text.clone() };
         let bar = draw_bar((row.begin, row.end), &ends, row.bar_chars, letters);
@@ -265,7 +265,7 @@ impl<'a> RunContext<'a> {
                 end: (op.outcome != Kind::Info).then(|| (time(op.index), op.index + 1)),
                 text: format!("{who:<width$}  {what}{refused}"),
                 continuation: Vec::new(),
-                bar_chars: OPERATION,
+                bar_chars: OPERATION_BAR,
             }
         };
         ops.iter().zip(&who).map(row).collect()
@@ -362,13 +362,13 @@ fn nearest_faults<'a>(
     };
     let first = ops.iter().map(|op| op.begin_ns).min().unwrap_or(0);
     let is_near = |fault: &&AppliedFault| {
-        fault.span.begin_ns <= last && fault.span.end_ns.saturating_add(NEAR_NS) >= first
+        fault.span.begin_ns <= last && fault.span.end_ns.saturating_add(NEARBY_NS) >= first
     };
     let mut near: Vec<&AppliedFault> = faults.iter().filter(is_near).collect();
     let mut count_max = count_max;
     if near.is_empty() {
         near.extend(faults.iter().filter(|fault| fault.span.end_ns < first));
-        count_max = count_max.min(BEFORE_MAX);
+        count_max = count_max.min(EARLIER_FAULTS_MAX);
     }
     sort::by_key(&mut near[..], |fault| (gap(&fault.span), fault.span));
     near.truncate(count_max);
@@ -405,7 +405,7 @@ impl AppliedFault {
             end,
             text: lines.concat(),
             continuation,
-            bar_chars: FAULT,
+            bar_chars: FAULT_BAR,
         }
     }
 }

@@ -9,15 +9,15 @@
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
 use crate::base::intern::{DeterministicMap, Interner};
-use crate::engines::isolation::{NONE, TxnOutcome, to_u32};
+use crate::engines::isolation::{NO_ID, TxnOutcome, to_u32};
 
 /// The kind of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OpKind {
     /// Sends or polls messages.
-    Moves,
+    SendOrPoll,
     /// Sets the keys that the process polls from now on: `assign` or `subscribe`.
-    Assigns,
+    Assign,
     /// Any other operation.
     Other,
 }
@@ -53,7 +53,7 @@ pub(super) struct DuplicateSend {
 
 /// All operations of a history. `ops`, `acts` and `fates` are indexed by operation number.
 #[derive(Default)]
-pub(super) struct Columns<'h> {
+pub(super) struct OpColumns<'h> {
     /// In order of invocation.
     pub ops: Vec<Operation<'h>>,
     pub acts: Vec<OpKind>,
@@ -77,7 +77,7 @@ pub(super) struct Columns<'h> {
 enum MicroOpShape<'h> {
     Send { key: &'h Value, value: &'h Value },
     Poll(Vec<(&'h Value, &'h [Value])>),
-    Strange,
+    Malformed,
 }
 
 impl<'h> MicroOpShape<'h> {
@@ -86,9 +86,9 @@ impl<'h> MicroOpShape<'h> {
             Some([f, key, value]) if f.as_text() == Some("send") => Self::Send { key, value },
             Some([f]) if f.as_text() == Some("poll") => Self::Poll(Vec::new()),
             Some([f, polled]) if f.as_text() == Some("poll") => {
-                parse_poll_result(polled).map_or(Self::Strange, Self::Poll)
+                parse_poll_result(polled).map_or(Self::Malformed, Self::Poll)
             }
-            _ => Self::Strange,
+            _ => Self::Malformed,
         }
     }
 }
@@ -116,14 +116,14 @@ fn parse_offset_and_value(pair: &Value) -> Option<(Option<u64>, &Value)> {
     }
 }
 
-impl<'h> Columns<'h> {
+impl<'h> OpColumns<'h> {
     /// Builds the columns from the clients' operations.
     pub(super) fn from_operations(operations: &[Operation<'h>]) -> Self {
         let mut all = Self { first_step: vec![0], ..Self::default() };
         for operation in operations {
             match operation.f() {
                 "send" | "poll" | "txn" => all.add(operation),
-                "assign" | "subscribe" => all.add_without_steps(operation, OpKind::Assigns),
+                "assign" | "subscribe" => all.add_without_steps(operation, OpKind::Assign),
                 _ => all.add_without_steps(operation, OpKind::Other),
             }
         }
@@ -157,7 +157,7 @@ impl<'h> Columns<'h> {
     /// Returns the outcome of the operation that sent a message, if there is one.
     pub(super) fn sender_outcome(&self, message: u32) -> Option<TxnOutcome> {
         let writer = self.messages[message as usize].writer;
-        (writer != NONE).then(|| self.fates[writer as usize])
+        (writer != NO_ID).then(|| self.fates[writer as usize])
     }
 
     /// Returns whether an operation definitely took effect: either it succeeded, or a successful
@@ -165,7 +165,7 @@ impl<'h> Columns<'h> {
     pub(super) fn has_taken_effect(&self, op: u32) -> bool {
         let is_read = |step: &Step| {
             let message = &self.messages[step.message as usize];
-            step.is_send && message.writer == op && message.reader != NONE
+            step.is_send && message.writer == op && message.reader != NO_ID
         };
         match self.fates[op as usize] {
             TxnOutcome::Ok => true,
@@ -186,54 +186,54 @@ impl<'h> Columns<'h> {
         let begun = operation.invocation.value.as_list();
         let answered = operation.completion.and_then(|completion| completion.value.as_list());
         // Without an invocation, the only event holds the response.
-        let (asked, answered) =
+        let (invoked, answered) =
             if operation.has_invocation() { (begun, answered) } else { (None, begun) };
         let mut fate = op_outcome(operation);
         let shapes: Vec<MicroOpShape<'h>> =
-            answered.or(asked).unwrap_or_default().iter().map(MicroOpShape::parse).collect();
-        let is_strange = |shape: &MicroOpShape<'_>| matches!(shape, MicroOpShape::Strange);
-        let has_none = answered.or(asked).is_none() || shapes.iter().any(is_strange);
+            answered.or(invoked).unwrap_or_default().iter().map(MicroOpShape::parse).collect();
+        let is_strange = |shape: &MicroOpShape<'_>| matches!(shape, MicroOpShape::Malformed);
+        let has_none = answered.or(invoked).is_none() || shapes.iter().any(is_strange);
         self.is_unreadable |= has_none;
         if has_none || (fate == TxnOutcome::Ok && answered.is_none()) {
             self.report_malformed(operation);
             fate = if fate == TxnOutcome::Ok { TxnOutcome::Unknown } else { fate };
         }
         self.ops.push(*operation);
-        self.acts.push(OpKind::Moves);
+        self.acts.push(OpKind::SendOrPoll);
         self.fates.push(fate);
-        let mut agrees = asked.is_none_or(|asked| asked.len() == shapes.len());
+        let mut agrees = invoked.is_none_or(|invoked| invoked.len() == shapes.len());
         for (shape, mop) in shapes.into_iter().zip(0..) {
-            let asked = asked.and_then(|asked| asked.get(mop)).map(MicroOpShape::parse);
+            let invoked = invoked.and_then(|invoked| invoked.get(mop)).map(MicroOpShape::parse);
             let mop = to_u32(mop);
-            match (shape, asked) {
-                (MicroOpShape::Send { key, value }, asked) => {
-                    let (offset, value) = match asked {
-                        Some(MicroOpShape::Send { key: asked_key, value: asked })
+            match (shape, invoked) {
+                (MicroOpShape::Send { key, value }, invoked) => {
+                    let (offset, value) = match invoked {
+                        Some(MicroOpShape::Send { key: asked_key, value: invoked })
                             if asked_key == key =>
                         {
                             match parse_offset_and_value(value) {
-                                _ if value == asked => (None, value),
-                                Some((offset, value)) if value == asked => (offset, value),
+                                _ if value == invoked => (None, value),
+                                Some((offset, value)) if value == invoked => (offset, value),
                                 _ => {
                                     agrees = false;
-                                    (None, asked)
+                                    (None, invoked)
                                 }
                             }
                         }
-                        asked => {
-                            agrees &= asked.is_none();
+                        invoked => {
+                            agrees &= invoked.is_none();
                             parse_offset_and_value(value).unwrap_or((None, value))
                         }
                     };
                     self.record_send(op, key, value, offset, mop);
                 }
-                (MicroOpShape::Poll(polled), asked) => {
-                    agrees &= matches!(asked, None | Some(MicroOpShape::Poll(_)));
+                (MicroOpShape::Poll(polled), invoked) => {
+                    agrees &= matches!(invoked, None | Some(MicroOpShape::Poll(_)));
                     for (key, list) in polled {
                         self.record_poll(op, key, list, mop);
                     }
                 }
-                (MicroOpShape::Strange, _) => {}
+                (MicroOpShape::Malformed, _) => {}
             }
         }
         if fate == TxnOutcome::Ok && !agrees {
@@ -254,7 +254,7 @@ impl<'h> Columns<'h> {
         let message = self.intern_message(key, value);
         let has_failed = |op: u32| self.fates[op as usize] == TxnOutcome::Failed;
         let known = self.messages[message as usize].writer;
-        if known == NONE || has_failed(known) && !has_failed(op) {
+        if known == NO_ID || has_failed(known) && !has_failed(op) {
             self.messages[message as usize].writer = op;
         } else if !has_failed(known) && !has_failed(op) {
             self.twice.get_or_insert(DuplicateSend { message, first: known, second: op });
@@ -280,7 +280,7 @@ impl<'h> Columns<'h> {
         let next = to_u32(self.messages.len());
         let message = *self.by_value.entry((key, value)).or_insert(next);
         if message == next {
-            let message = Message { key, value, writer: NONE, reader: NONE, poller: NONE };
+            let message = Message { key, value, writer: NO_ID, reader: NO_ID, poller: NO_ID };
             self.messages.push(message);
         }
         message

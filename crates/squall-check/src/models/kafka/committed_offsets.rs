@@ -21,7 +21,7 @@ use crate::base::sort;
 use crate::engines::dependencies::DataFlow;
 
 /// A listing that is lower than an earlier commit.
-pub(super) struct Regression<'h> {
+pub(super) struct OffsetRegression<'h> {
     pub key: &'h Value,
     pub committed: u64,
     /// The listed offset, or `None` if the listing has none for the key.
@@ -66,7 +66,7 @@ struct Listing<'h> {
 }
 
 /// Finds all regressions of committed offsets.
-pub(super) fn find_regressions<'h>(operations: &'h [Operation<'h>]) -> Vec<Regression<'h>> {
+pub(super) fn find_regressions<'h>(operations: &'h [Operation<'h>]) -> Vec<OffsetRegression<'h>> {
     let mut found = find_lower_listings(operations);
     found.retain(|listing| !listing.may_be_rewound);
     found
@@ -127,8 +127,8 @@ pub(super) fn link_listings_to_commits(operations: &[Operation<'_>], all: &mut [
         let source = |key: &Value| Value::list([Value::from("offset"), key.clone()]);
         for (key, offset) in offsets {
             if act == OffsetAction::Commit {
-                traffic.put(&name(op), key);
-                traffic.put(&source(key), &Value::Nil);
+                traffic.produce(&name(op), key);
+                traffic.produce(&source(key), &Value::Nil);
             } else if offset.as_int() > Some(0) {
                 traffic.observe(&source(key), &Value::Nil);
             }
@@ -138,7 +138,7 @@ pub(super) fn link_listings_to_commits(operations: &[Operation<'_>], all: &mut [
 
 /// Finds listings that are lower than an earlier commit in the same group. Events without a `group`
 /// field all belong to one group.
-fn find_lower_listings<'h>(operations: &'h [Operation<'h>]) -> Vec<Regression<'h>> {
+fn find_lower_listings<'h>(operations: &'h [Operation<'h>]) -> Vec<OffsetRegression<'h>> {
     let is_about = |op: &&Operation<'_>| match parse_offset_action(op) {
         Some((OffsetAction::Commit, _)) => op.outcome() != Kind::Fail,
         Some((OffsetAction::List, _)) => op.outcome() == Kind::Ok,
@@ -164,8 +164,8 @@ fn find_lower_listings<'h>(operations: &'h [Operation<'h>]) -> Vec<Regression<'h
             continue;
         }
         let listed: BTreeMap<&Value, &Value> = values.into_iter().collect();
-        let asked = op.invocation.value.as_list().unwrap_or_default();
-        let keys: BTreeSet<&Value> = asked.iter().chain(listed.keys().copied()).collect();
+        let requested = op.invocation.value.as_list().unwrap_or_default();
+        let keys: BTreeSet<&Value> = requested.iter().chain(listed.keys().copied()).collect();
         for key in keys {
             let Some(track) = tracks.get_mut(&(consumer_group(op), key)) else { continue };
             if is_end {
@@ -210,10 +210,10 @@ impl<'h> CommitTracker<'h> {
     }
 
     /// Completes a listing, and returns it if it is lower than an earlier commit.
-    fn end_listing(&mut self, key: &'h Value, op: &Operation<'_>) -> Option<Regression<'h>> {
+    fn end_listing(&mut self, key: &'h Value, op: &Operation<'_>) -> Option<OffsetRegression<'h>> {
         let at = self.listings.iter().position(|listing| listing.op.start == op.start)?;
         let Listing { op, listed, last, highest, lowest } = self.listings.swap_remove(at);
-        (listed < Some(highest)).then(|| Regression {
+        (listed < Some(highest)).then(|| OffsetRegression {
             key,
             committed: last.offset,
             listed,

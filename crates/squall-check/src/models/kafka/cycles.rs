@@ -6,18 +6,18 @@ use std::collections::BTreeSet;
 use squall_history::Value;
 
 use super::Options;
-use super::columns::Columns;
+use super::columns::OpColumns;
 use super::orders::OffsetOrders;
 use super::report::Reporter;
 use crate::base::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
 use crate::base::sort;
 use crate::engines::isolation::cycles::{self, Cycle, CycleSearchResult};
 use crate::engines::isolation::graph::{Graph, GraphArc, TimeEdges, TimeOrder, WR, WW};
-use crate::engines::isolation::{NONE, TxnOutcome, to_u32};
+use crate::engines::isolation::{NO_ID, TxnOutcome, to_u32};
 
 /// Searches for cycles. Returns `None` if the graph would be too large.
 pub(super) fn find_cycles(
-    columns: &Columns<'_>,
+    columns: &OpColumns<'_>,
     orders: &OffsetOrders,
     options: &Options,
 ) -> Option<CycleSearchResult> {
@@ -38,7 +38,7 @@ pub(super) fn find_cycles(
 }
 
 /// Emits an edge from each message's sender to every successful operation that polled it.
-fn emit_read_edges(columns: &Columns<'_>, emit: &mut dyn FnMut(u32, GraphArc)) {
+fn emit_read_edges(columns: &OpColumns<'_>, emit: &mut dyn FnMut(u32, GraphArc)) {
     for (op, step) in columns.all_steps().filter(|(_, step)| !step.is_send) {
         let writer = possible_writer(columns, step.message);
         if let Some(writer) = writer.filter(|&writer| writer != op)
@@ -51,7 +51,7 @@ fn emit_read_edges(columns: &Columns<'_>, emit: &mut dyn FnMut(u32, GraphArc)) {
 
 /// Emits an edge from the sender of each message to the sender of the next one in its key.
 fn emit_order_edges(
-    columns: &Columns<'_>,
+    columns: &OpColumns<'_>,
     orders: &OffsetOrders,
     emit: &mut dyn FnMut(u32, GraphArc),
 ) {
@@ -68,9 +68,9 @@ fn emit_order_edges(
     }
 }
 
-fn possible_writer(columns: &Columns<'_>, message: u32) -> Option<u32> {
+fn possible_writer(columns: &OpColumns<'_>, message: u32) -> Option<u32> {
     let writer = columns.messages[message as usize].writer;
-    (writer != NONE && columns.fates[writer as usize] != TxnOutcome::Failed).then_some(writer)
+    (writer != NO_ID && columns.fates[writer as usize] != TxnOutcome::Failed).then_some(writer)
 }
 
 impl Reporter<'_, '_> {

@@ -15,16 +15,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Operation, Process, Value};
 
-use super::columns::{Columns, OpKind};
+use super::columns::{OpColumns, OpKind};
 use super::committed_offsets;
 use super::jumps::{Traversal, parse_assignment};
 use super::orders::OffsetOrders;
-use crate::engines::dependencies::{DataFlow, DependencyOptions, RowRole};
-use crate::engines::isolation::{NONE, TxnOutcome};
+use crate::engines::dependencies::{DataFlow, DependencyOptions, SequenceRole};
+use crate::engines::isolation::{NO_ID, TxnOutcome};
 
-/// See [`crate::engines::dependencies::Traffics`].
+/// See [`crate::engines::dependencies::DataFlowFn`].
 pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> Vec<DataFlow> {
-    let columns = Columns::from_operations(operations);
+    let columns = OpColumns::from_operations(operations);
     let orders = OffsetOrders::from_columns(&columns);
     let mut all: Vec<DataFlow> = operations.iter().map(|_| DataFlow::default()).collect();
     link_messages(&columns, &mut all);
@@ -32,7 +32,7 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
     for along in [Traversal::Polls, Traversal::Sends] {
         for row in access_sequences(&columns, &orders, along) {
             row.steps.iter().for_each(|&(op, place)| {
-                all[op as usize].add_to_row(row.name.clone(), place);
+                all[op as usize].add_to_sequence(row.name.clone(), place);
             });
         }
     }
@@ -40,27 +40,27 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
     all
 }
 
-fn link_messages(columns: &Columns<'_>, all: &mut [DataFlow]) {
+fn link_messages(columns: &OpColumns<'_>, all: &mut [DataFlow]) {
     for (op, step) in columns.all_steps() {
         let message = &columns.messages[step.message as usize];
         let (key, value) = (columns.key_name(message.key), message.value);
         let traffic = &mut all[op as usize];
         let fate = columns.fates[op as usize];
         if step.is_send {
-            traffic.put(key, value);
-            if message.reader != NONE && fate != TxnOutcome::Failed {
-                traffic.need(key, value);
+            traffic.produce(key, value);
+            if message.reader != NO_ID && fate != TxnOutcome::Failed {
+                traffic.require_source(key, value);
             }
         } else {
             traffic.observe(key, value);
             if fate == TxnOutcome::Ok {
-                traffic.supply(key, value);
+                traffic.mark_as_source(key, value);
             }
         }
     }
 }
 
-fn link_subscribers(columns: &Columns<'_>, all: &mut [DataFlow]) {
+fn link_subscribers(columns: &OpColumns<'_>, all: &mut [DataFlow]) {
     let is_subscriber = |op: &Operation<'_>| op.f() == "subscribe";
     if !columns.ops.iter().any(is_subscriber) {
         return;
@@ -68,25 +68,25 @@ fn link_subscribers(columns: &Columns<'_>, all: &mut [DataFlow]) {
     let name = Value::from("subscribe");
     for (op, traffic) in columns.ops.iter().zip(all.iter_mut()) {
         if is_subscriber(op) {
-            traffic.supply(&name, &Value::Nil);
+            traffic.mark_as_source(&name, &Value::Nil);
         }
     }
     for (op, _) in columns.all_steps().filter(|(_, step)| !step.is_send) {
-        all[op as usize].need(&name, &Value::Nil);
+        all[op as usize].require_source(&name, &Value::Nil);
     }
 }
 
 /// A process's polls of, or sends to, one key, along with the assignments that reset its position.
 struct AccessSequence {
     name: Value,
-    steps: Vec<(u32, RowRole)>,
+    steps: Vec<(u32, SequenceRole)>,
     /// The last index seen. `is_increasing` records whether the indices are strictly increasing.
     last: Option<u32>,
     is_increasing: bool,
 }
 
 fn access_sequences(
-    columns: &Columns<'_>,
+    columns: &OpColumns<'_>,
     orders: &OffsetOrders,
     along: Traversal,
 ) -> Vec<AccessSequence> {
@@ -98,7 +98,7 @@ fn access_sequences(
         let fate = columns.fates[op as usize];
         let keys = keys.entry(process).or_default();
         match act {
-            OpKind::Moves if along.should_compare(fate) => {
+            OpKind::SendOrPoll if along.should_compare(fate) => {
                 for step in columns.op_steps(op).iter().filter(|step| along.includes(**step)) {
                     let key = columns.messages[step.message as usize].key;
                     keys.insert(key);
@@ -111,16 +111,16 @@ fn access_sequences(
                     row.add(op, orders.last_index(step.message));
                 }
             }
-            OpKind::Assigns if fate != TxnOutcome::Failed => {
-                let (kept, goes_back) = parse_assignment(columns, operation);
-                let is_kept = |key: &u32| !goes_back && kept.binary_search(key).is_ok();
-                for key in keys.iter().filter(|key| !is_kept(key)) {
+            OpKind::Assign if fate != TxnOutcome::Failed => {
+                let (assigned, goes_back) = parse_assignment(columns, operation);
+                let is_retained = |key: &u32| !goes_back && assigned.binary_search(key).is_ok();
+                for key in keys.iter().filter(|key| !is_retained(key)) {
                     let row = rows.get_mut(&(process, *key));
-                    row.into_iter().for_each(|row| row.steps.push((op, RowRole::End)));
+                    row.into_iter().for_each(|row| row.steps.push((op, SequenceRole::End)));
                 }
-                keys.retain(is_kept);
+                keys.retain(is_retained);
             }
-            OpKind::Moves | OpKind::Assigns | OpKind::Other => {}
+            OpKind::SendOrPoll | OpKind::Assign | OpKind::Other => {}
         }
     }
     let may_tear = |row: &AccessSequence| along == Traversal::Sends && row.is_increasing;
@@ -133,8 +133,8 @@ impl AccessSequence {
     }
 
     fn add(&mut self, op: u32, index: Option<u32>) {
-        if self.steps.last() != Some(&(op, RowRole::Next)) {
-            self.steps.push((op, RowRole::Next));
+        if self.steps.last() != Some(&(op, SequenceRole::Continue)) {
+            self.steps.push((op, SequenceRole::Continue));
         }
         if index.is_some() {
             self.is_increasing &= self.last < index;

@@ -2,7 +2,7 @@
 
 use squall_history::Value;
 
-use super::columns::{Columns, Step};
+use super::columns::{OpColumns, Step};
 use super::committed_offsets;
 use super::jumps::{self, Jump, Jumps, Traversal};
 use super::orders::{Entry, OffsetOrders};
@@ -14,7 +14,7 @@ use crate::base::anomaly::{
     REQUEST_MISMATCH, UNSEEN,
 };
 use crate::base::requests;
-use crate::engines::isolation::{NONE, TxnOutcome, to_u32};
+use crate::engines::isolation::{NO_ID, TxnOutcome, to_u32};
 
 /// Maximum number of cases listed for offset conflicts, which concern the log as a whole.
 const OFFSETS_SHOWN_MAX: usize = 32;
@@ -24,7 +24,7 @@ const VALUES_MAX: usize = 32;
 const SKIPPED_MAX: usize = 8;
 
 /// Runs all the checks in this module.
-pub(super) fn find_anomalies(columns: &Columns<'_>, orders: &OffsetOrders, found: &mut Findings) {
+pub(super) fn find_anomalies(columns: &OpColumns<'_>, orders: &OffsetOrders, found: &mut Findings) {
     let reporter = Reporter { columns, orders };
     found.add_cases(&REQUEST_MISMATCH, &columns.mismatches, |&op| {
         requests::mismatch_anomaly(&columns.ops[op as usize])
@@ -100,7 +100,7 @@ impl Reporter<'_, '_> {
     fn report_aborted_and_phantom_reads(&self, found: &mut Findings) {
         let message = |message: u32| &self.columns.messages[message as usize];
         let is_aborted = |&m: &u32| {
-            self.columns.sender_outcome(m) == Some(TxnOutcome::Failed) && message(m).reader != NONE
+            self.columns.sender_outcome(m) == Some(TxnOutcome::Failed) && message(m).reader != NO_ID
         };
         let aborted: Vec<u32> = self.message_ids().filter(is_aborted).collect();
         found.add_cases(&G1A, &aborted, |&m| {
@@ -118,7 +118,7 @@ impl Reporter<'_, '_> {
             // A malformed operation could have sent any message, so phantoms cannot be detected.
             return;
         }
-        let is_phantom = |&m: &u32| message(m).writer == NONE && message(m).poller != NONE;
+        let is_phantom = |&m: &u32| message(m).writer == NO_ID && message(m).poller != NO_ID;
         let phantoms: Vec<u32> = self.message_ids().filter(is_phantom).collect();
         found.add_cases(&PHANTOM, &phantoms, |&m| {
             let poller = message(m).poller;
@@ -162,7 +162,7 @@ impl Reporter<'_, '_> {
         // For each key, the highest index polled and its message. Duplicates count at their first
         // index.
         let mut bounds: Vec<Option<(u32, u32)>> = vec![None; self.columns.key_count()];
-        for message in self.message_ids().filter(|&m| messages[m as usize].reader != NONE) {
+        for message in self.message_ids().filter(|&m| messages[m as usize].reader != NO_ID) {
             let bound = &mut bounds[messages[message as usize].key as usize];
             let index = self.orders.first_index(message).map(|index| (index, message));
             *bound = (*bound).max(index);
@@ -175,8 +175,8 @@ impl Reporter<'_, '_> {
                 _ => false,
             };
             is_before
-                && message.reader == NONE
-                && message.writer != NONE
+                && message.reader == NO_ID
+                && message.writer != NO_ID
                 && self.columns.has_taken_effect(message.writer)
         };
         let cases: Vec<u32> = self.message_ids().filter(is_lost).collect();
@@ -188,7 +188,7 @@ impl Reporter<'_, '_> {
                 "client {} sent {} to {}, but no client polled it, although client {} polled {}{}",
                 self.format_client(writer),
                 self.message_value(m).to_edn(),
-                self.format_location(m, NONE),
+                self.format_location(m, NO_ID),
                 self.format_client(reader),
                 self.message_value(last).to_edn(),
                 self.format_offset(last, reader)
@@ -262,7 +262,7 @@ impl Reporter<'_, '_> {
     fn report_unpolled(&self, found: &mut Findings) {
         let messages = &self.columns.messages;
         let mut by_key: Vec<Vec<u32>> = vec![Vec::new(); self.columns.key_count()];
-        for message in self.message_ids().filter(|&m| messages[m as usize].reader == NONE) {
+        for message in self.message_ids().filter(|&m| messages[m as usize].reader == NO_ID) {
             if self.columns.sender_outcome(message) == Some(TxnOutcome::Ok) {
                 by_key[messages[message as usize].key as usize].push(message);
             }
@@ -281,16 +281,16 @@ impl Reporter<'_, '_> {
                 value.to_edn(),
                 self.format_client(messages[unseen[0] as usize].writer)
             );
-            let shown = unseen.iter().take(VALUES_MAX);
+            let listed = unseen.iter().take(VALUES_MAX);
             let details = [
                 ("key", key),
                 ("count", Value::uint(count as u64)),
-                ("messages", shown.clone().map(|&m| self.message_value(m)).collect()),
+                ("messages", listed.clone().map(|&m| self.message_value(m)).collect()),
             ];
             self.build_anomaly(
                 &UNSEEN,
                 title,
-                shown.map(|&m| messages[m as usize].writer),
+                listed.map(|&m| messages[m as usize].writer),
                 &details,
             )
         });

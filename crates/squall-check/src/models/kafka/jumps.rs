@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use squall_history::{Name, Operation, Process, Value};
 
-use super::columns::{Columns, OpKind, Step};
+use super::columns::{OpColumns, OpKind, Step};
 use super::orders::OffsetOrders;
 use crate::base::sort;
-use crate::engines::isolation::{NONE, TxnOutcome, to_u32};
+use crate::engines::isolation::{NO_ID, TxnOutcome, to_u32};
 
 /// A skip or a backward move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +75,7 @@ type Positions = BTreeMap<u32, (u32, u32)>;
 
 /// Finds the jumps of all processes.
 pub(super) fn find_jumps(
-    columns: &Columns<'_>,
+    columns: &OpColumns<'_>,
     orders: &OffsetOrders,
     traversal: Traversal,
 ) -> Jumps {
@@ -84,7 +84,7 @@ pub(super) fn find_jumps(
         orders,
         traversal,
         found: Jumps::default(),
-        ends: vec![(NONE, NONE); columns.key_count()],
+        ends: vec![(NO_ID, NO_ID); columns.key_count()],
         touched: Vec::new(),
     };
     let mut positions: BTreeMap<&Process, Positions> = BTreeMap::new();
@@ -92,17 +92,17 @@ pub(super) fn find_jumps(
         let operation = &columns.ops[op as usize];
         let fate = columns.fates[op as usize];
         match act {
-            OpKind::Moves => {
+            OpKind::SendOrPoll => {
                 walk.check_within_op(op);
                 let process = positions.entry(&operation.invocation.process).or_default();
                 walk.check_between_ops(op, fate, process);
             }
-            OpKind::Assigns if fate != TxnOutcome::Failed => {
+            OpKind::Assign if fate != TxnOutcome::Failed => {
                 let process = positions.entry(&operation.invocation.process).or_default();
-                let (kept, goes_back) = parse_assignment(columns, operation);
-                process.retain(|key, _| !goes_back && kept.binary_search(key).is_ok());
+                let (assigned, goes_back) = parse_assignment(columns, operation);
+                process.retain(|key, _| !goes_back && assigned.binary_search(key).is_ok());
             }
-            OpKind::Assigns | OpKind::Other => {}
+            OpKind::Assign | OpKind::Other => {}
         }
     }
     walk.found.sort();
@@ -112,7 +112,7 @@ pub(super) fn find_jumps(
 /// Returns an assignment's keys in ascending order, and whether its `seek-to-beginning?` field is
 /// set. If it is not, the process keeps its position on keys that it already had.
 pub(super) fn parse_assignment(
-    columns: &Columns<'_>,
+    columns: &OpColumns<'_>,
     operation: &Operation<'_>,
 ) -> (Vec<u32>, bool) {
     let other = operation.invocation.other.iter().chain(&operation.last_event().other);
@@ -125,7 +125,7 @@ pub(super) fn parse_assignment(
     (keys, other.into_iter().any(is_true))
 }
 
-fn key_ids(columns: &Columns<'_>, names: &Value) -> Vec<u32> {
+fn key_ids(columns: &OpColumns<'_>, names: &Value) -> Vec<u32> {
     let names: &[Value] = match names {
         Value::List(names) | Value::Set(names) => names,
         _ => &[],
@@ -135,7 +135,7 @@ fn key_ids(columns: &Columns<'_>, names: &Value) -> Vec<u32> {
 
 /// Returns the keys assigned to or revoked from a process during an operation. They come from its
 /// `rebalance-log` field, a list of maps with `keys`.
-fn rebalanced_keys(columns: &Columns<'_>, operation: &Operation<'_>) -> Vec<u32> {
+fn rebalanced_keys(columns: &OpColumns<'_>, operation: &Operation<'_>) -> Vec<u32> {
     let other = &operation.last_event().other;
     let log = other.iter().find(|(name, _)| name == "rebalance-log").map(|(_, log)| log);
     let entries = log.and_then(Value::as_list).unwrap_or_default().iter();
@@ -144,7 +144,7 @@ fn rebalanced_keys(columns: &Columns<'_>, operation: &Operation<'_>) -> Vec<u32>
 }
 
 struct JumpFinder<'a, 'h> {
-    columns: &'a Columns<'h>,
+    columns: &'a OpColumns<'h>,
     orders: &'a OffsetOrders,
     traversal: Traversal,
     found: Jumps,
@@ -159,7 +159,7 @@ impl JumpFinder<'_, '_> {
     /// key.
     fn check_within_op(&mut self, op: u32) {
         for key in self.touched.drain(..) {
-            self.ends[key as usize] = (NONE, NONE);
+            self.ends[key as usize] = (NO_ID, NO_ID);
         }
         let along = self.traversal;
         let steps = self.columns.op_steps(op).iter().copied().filter(|step| along.includes(*step));
@@ -171,7 +171,7 @@ impl JumpFinder<'_, '_> {
             let key = self.columns.messages[message as usize].key;
             let (first, last) = &mut self.ends[key as usize];
             let before = std::mem::replace(last, message);
-            if before == NONE {
+            if before == NO_ID {
                 *first = message;
                 self.touched.push(key);
                 continue;
@@ -211,7 +211,7 @@ impl JumpFinder<'_, '_> {
 
 /// Returns up to `max` of the messages that a jump skipped.
 pub(super) fn skipped_messages(
-    columns: &Columns<'_>,
+    columns: &OpColumns<'_>,
     orders: &OffsetOrders,
     jump: &Jump,
     max: usize,

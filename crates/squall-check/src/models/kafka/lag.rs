@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use squall_history::{Process, Value};
 
-use super::columns::{Columns, OpKind};
+use super::columns::{OpColumns, OpKind};
 use super::jumps::parse_assignment;
 use crate::base::sort;
 use crate::engines::isolation::TxnOutcome;
@@ -29,7 +29,7 @@ pub(super) struct Lag {
 struct HighWatermarks(Vec<Vec<(u64, u64)>>);
 
 impl HighWatermarks {
-    fn from_columns(columns: &Columns<'_>) -> Self {
+    fn from_columns(columns: &OpColumns<'_>) -> Self {
         let mut known: Vec<Vec<(u64, u64)>> = vec![Vec::new(); columns.key_count()];
         for (op, step) in columns.all_steps() {
             let completion = columns.ops[op as usize].completion;
@@ -71,7 +71,7 @@ struct Reader {
 }
 
 /// Returns the worst lag of all polls, or `None` if no process polled a key assigned to it.
-pub(super) fn worst_lag(columns: &Columns<'_>) -> Option<Lag> {
+pub(super) fn worst_lag(columns: &OpColumns<'_>) -> Option<Lag> {
     let mut worst: Option<Lag> = None;
     for_each_lag(columns, &mut |behind| {
         if worst.as_ref().is_none_or(|worst| worst.lag_ns < behind.lag_ns) {
@@ -83,7 +83,7 @@ pub(super) fn worst_lag(columns: &Columns<'_>) -> Option<Lag> {
 }
 
 /// Reports the lag of the last poll before each new message.
-pub(super) fn for_each_lag(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
+pub(super) fn for_each_lag(columns: &OpColumns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
     let mut lags = LagEmitter { watermarks: HighWatermarks::from_columns(columns), emit };
     let mut readers: BTreeMap<&Process, Reader> = BTreeMap::new();
     for (op, act) in (0..).zip(&columns.acts) {
@@ -92,7 +92,7 @@ pub(super) fn for_each_lag(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'
         let process = &operation.invocation.process;
         let reader = readers.entry(process).or_default();
         match act {
-            OpKind::Moves if fate == TxnOutcome::Ok => {
+            OpKind::SendOrPoll if fate == TxnOutcome::Ok => {
                 let polled = columns.op_steps(op).iter().filter(|step| !step.is_send);
                 for step in polled {
                     let key = columns.messages[step.message as usize].key;
@@ -102,16 +102,16 @@ pub(super) fn for_each_lag(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'
                         reader.seen.insert(key, step.offset);
                     }
                 }
-                let mut asked = operation.invocation.value.as_list().unwrap_or_default().iter();
+                let mut requested = operation.invocation.value.as_list().unwrap_or_default().iter();
                 let is_poll = |mop: &Value| {
                     let f = mop.as_list().and_then(<[Value]>::first);
                     f.and_then(Value::as_text) == Some("poll")
                 };
-                if asked.any(is_poll) {
+                if requested.any(is_poll) {
                     reader.polled_ns = Some(operation.invocation.time);
                 }
             }
-            OpKind::Assigns if fate != TxnOutcome::Failed => {
+            OpKind::Assign if fate != TxnOutcome::Failed => {
                 for key in reader.seen.keys() {
                     lags.emit(process, *key, reader);
                 }
@@ -121,7 +121,7 @@ pub(super) fn for_each_lag(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'
                 let seen = keys.into_iter().map(seen).collect();
                 *reader = Reader { seen, polled_ns: None };
             }
-            OpKind::Moves | OpKind::Assigns | OpKind::Other => {}
+            OpKind::SendOrPoll | OpKind::Assign | OpKind::Other => {}
         }
     }
     for (process, reader) in &readers {

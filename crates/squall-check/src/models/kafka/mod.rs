@@ -22,7 +22,7 @@
 //! | `int-nonmonotonic-send`, `int-send-skip` | a lower offset or a gap in one operation | 2 |
 //! | `G1c`, `G1c-process`, `G1c-realtime` | cycles of sends and polls (`cycles.rs`) | 3 |
 //! | `G0`, `G0-process`, `G0-realtime` | cycles of sends, with [`Options::ww_deps`] | 4 |
-//! | `summarize_unpolled` | acknowledged, but never polled | 5 |
+//! | `unseen` | acknowledged, but never polled | 5 |
 //! | `committed-regression` | a committed offset is forgotten (`committed_offsets.rs`) | |
 //! | `committed-phantom` | a listed offset is ahead of every commit (`committed_offsets.rs`) | |
 //!
@@ -74,7 +74,7 @@ use crate::base::anomaly::{
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::isolation::TxnOutcome;
-use columns::{Columns, DuplicateSend, OpKind};
+use columns::{DuplicateSend, OpColumns, OpKind};
 pub(crate) use dependencies::data_flow;
 use orders::OffsetOrders;
 use report::{Findings, Reporter};
@@ -114,13 +114,13 @@ impl Default for Options {
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
-    let mut columns = Columns::from_operations(&operations.list);
+    let mut columns = OpColumns::from_operations(&operations.list);
     let mut problems = operations.problems;
     problems.append(&mut columns.problems);
     check_columns(&columns, options, history.is_complete()).with_problems(problems)
 }
 
-fn check_columns(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
+fn check_columns(columns: &OpColumns<'_>, options: &Options, is_complete: bool) -> Outcome {
     if let Some(twice) = &columns.twice {
         return unknown_outcome(duplicate_send_reason(columns, twice));
     }
@@ -144,7 +144,7 @@ fn check_columns(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Ou
         class if [&POLL_SKIP, &NONMONOTONIC_POLL].contains(&class) => !is_subscribed,
         // In a truncated history, polls still in flight may have returned or committed anything.
         class if [&LOST_WRITE, &COMMITTED_REGRESSION, &COMMITTED_PHANTOM].contains(&class) => {
-            is_whole
+            is_complete
         }
         class => *class != UNSEEN || has_end,
     };
@@ -155,7 +155,7 @@ fn check_columns(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Ou
         (Verdict::NotExercised, Some(reason))
     } else if cycles.is_exhausted {
         (Verdict::Unknown, Some(budget_exhausted_reason(options)))
-    } else if !is_whole {
+    } else if !is_complete {
         let text = "the run ended early, so the missing messages might still have arrived";
         let how = "let the run finish, or shorten its time limit";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::Undecided, text, how)))
@@ -180,7 +180,7 @@ fn check_columns(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Ou
 }
 
 /// Returns the reason why the history exercises nothing, if that is the case.
-fn not_exercised_reason(columns: &Columns<'_>) -> Option<Reason> {
+fn not_exercised_reason(columns: &OpColumns<'_>) -> Option<Reason> {
     let has = |is_send: bool| {
         let mut steps = columns.all_steps();
         steps.any(|(op, step)| {
@@ -196,7 +196,7 @@ fn not_exercised_reason(columns: &Columns<'_>) -> Option<Reason> {
 }
 
 fn result_fields<'f>(
-    columns: &Columns<'_>,
+    columns: &OpColumns<'_>,
     found: &'f Findings,
     is_bad: impl Fn(&Class) -> bool,
 ) -> Vec<(&'f str, Value)> {
@@ -232,19 +232,19 @@ fn result_fields<'f>(
 }
 
 /// Returns the distinct errors of sends and polls with unknown outcomes.
-fn distinct_errors(columns: &Columns<'_>) -> Value {
+fn distinct_errors(columns: &OpColumns<'_>) -> Value {
     let ends = columns.acts.iter().zip(&columns.fates);
     let open = columns
         .ops
         .iter()
         .zip(ends)
-        .filter(|(_, end)| *end == (&OpKind::Moves, &TxnOutcome::Unknown));
+        .filter(|(_, end)| *end == (&OpKind::SendOrPoll, &TxnOutcome::Unknown));
     let errors: BTreeSet<&Value> = open.filter_map(|(op, _)| op.error()).collect();
     errors.into_iter().take(CAUSES_MAX).map(squall_history::keywordize_error).collect()
 }
 
 /// Summarizes the messages that were never polled, by key.
-fn summarize_unpolled(columns: &Columns<'_>, errs: &[Value]) -> Value {
+fn summarize_unpolled(columns: &OpColumns<'_>, errs: &[Value]) -> Value {
     let by_key = |name: &'static str| {
         let pair = |err: &Value| Some((err.get("key")?.clone(), err.get(name)?.clone()));
         Value::map(errs.iter().filter_map(pair))
@@ -268,7 +268,7 @@ fn unknown_outcome(reason: Reason) -> Outcome {
     outcome
 }
 
-fn duplicate_send_reason(columns: &Columns<'_>, twice: &DuplicateSend) -> Reason {
+fn duplicate_send_reason(columns: &OpColumns<'_>, twice: &DuplicateSend) -> Reason {
     let message = &columns.messages[twice.message as usize];
     let index = |op: u32| columns.ops[op as usize].last_event().index;
     let text = format!(

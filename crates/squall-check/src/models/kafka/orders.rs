@@ -1,7 +1,7 @@
 //! Orders each key's messages by offset, and ranks the offsets in use.
 
-use super::columns::Columns;
-use crate::engines::isolation::{NONE, to_u32};
+use super::columns::OpColumns;
+use crate::engines::isolation::{NO_ID, to_u32};
 
 /// An observation of a message at an offset, with the operation that made it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,16 +25,16 @@ pub(super) struct OffsetOrders {
     offsets: Vec<u32>,
     /// Position in `offsets` of each key's first offset, followed by the total count.
     keys: Vec<u32>,
-    /// The first and last index of each message, or [`NONE`] if it has no offset.
+    /// The first and last index of each message, or [`NO_ID`] if it has no offset.
     spans: Vec<(u32, u32)>,
 }
 
 impl OffsetOrders {
     /// Builds the logs from the sends that definitely took effect and from all polls, regardless of
     /// their outcome.
-    pub(super) fn from_columns(columns: &Columns<'_>) -> Self {
+    pub(super) fn from_columns(columns: &OpColumns<'_>) -> Self {
         let mut entries = Vec::new();
-        let mut proven = (NONE, false);
+        let mut proven = (NO_ID, false);
         for (op, step) in columns.all_steps() {
             if op != proven.0 {
                 proven = (op, columns.has_taken_effect(op));
@@ -51,7 +51,7 @@ impl OffsetOrders {
         let mut orders = Self {
             offsets: Vec::new(),
             keys: Vec::with_capacity(columns.key_count() + 1),
-            spans: vec![(NONE, NONE); columns.messages.len()],
+            spans: vec![(NO_ID, NO_ID); columns.messages.len()],
             entries,
         };
         for at in 0..orders.entries.len() {
@@ -91,19 +91,19 @@ impl OffsetOrders {
     /// Returns the first index of a message.
     pub(super) fn first_index(&self, message: u32) -> Option<u32> {
         let index = self.spans[message as usize].0;
-        (index != NONE).then_some(index)
+        (index != NO_ID).then_some(index)
     }
 
     /// Returns the last index of a message, which is the one used when a single position is needed.
     pub(super) fn last_index(&self, message: u32) -> Option<u32> {
         let index = self.spans[message as usize].1;
-        (index != NONE).then_some(index)
+        (index != NO_ID).then_some(index)
     }
 
     /// Returns an entry for every offset at which a message was observed.
     pub(super) fn message_entries(&self, key: u32, message: u32) -> impl Iterator<Item = Entry> {
         let (first, last) = self.spans[message as usize];
-        let indices = if first == NONE { 0..0 } else { first..last + 1 };
+        let indices = if first == NO_ID { 0..0 } else { first..last + 1 };
         let entries = indices.flat_map(move |index| self.entries_at(key, index));
         entries.filter(move |entry| entry.message == message).copied()
     }

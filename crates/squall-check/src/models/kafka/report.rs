@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use squall_history::Value;
 
-use super::columns::Columns;
+use super::columns::OpColumns;
 use super::orders::OffsetOrders;
 use crate::base::anomaly::{Anomalies, Anomaly, Class, OpRef};
 
@@ -14,7 +14,7 @@ const SHOWN_MAX: usize = 8;
 /// Describes log operations for reports.
 #[derive(Clone, Copy)]
 pub(super) struct Reporter<'a, 'h> {
-    pub columns: &'a Columns<'h>,
+    pub columns: &'a OpColumns<'h>,
     pub orders: &'a OffsetOrders,
 }
 

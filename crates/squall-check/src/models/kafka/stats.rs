@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{History, Value};
 
-use super::columns::Columns;
+use super::columns::OpColumns;
 use super::lag;
 use super::orders::OffsetOrders;
 use crate::base::anomaly::OpRef;
@@ -60,7 +60,7 @@ pub struct ObservedMessage {
 /// Computes the delivery statistics of a history.
 #[must_use]
 pub fn delivery_stats(history: &History) -> DeliveryStats {
-    let columns = &Columns::from_operations(&history.operations().list);
+    let columns = &OpColumns::from_operations(&history.operations().list);
     let mut course =
         DeliveryStats { unseen: unpolled_over_time(columns), ..DeliveryStats::default() };
     lag::for_each_lag(columns, &mut |behind| {
@@ -80,8 +80,8 @@ pub fn delivery_stats(history: &History) -> DeliveryStats {
         if count > 1 {
             let message = &columns.messages[message as usize];
             let of_key = course.repeated.entry(columns.key_name(message.key).clone()).or_default();
-            let most = of_key.entry(message.value.clone()).or_default();
-            *most = count.max(*most);
+            let max_count = of_key.entry(message.value.clone()).or_default();
+            *max_count = count.max(*max_count);
         }
     }
     course
@@ -90,7 +90,7 @@ pub fn delivery_stats(history: &History) -> DeliveryStats {
 /// Returns the logs of the given keys, omitting keys that were never used.
 #[must_use]
 pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Value, Log)> {
-    let columns = &Columns::from_operations(&history.operations().list);
+    let columns = &OpColumns::from_operations(&history.operations().list);
     let mut logs: BTreeMap<u32, Log> =
         keys.into_iter().filter_map(|key| Some((columns.key_id(&key)?, Log::default()))).collect();
     if logs.is_empty() {
@@ -121,7 +121,7 @@ pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Va
 }
 
 /// Returns, for each key, a time series of the number of messages acknowledged but not yet polled.
-fn unpolled_over_time(columns: &Columns<'_>) -> Vec<(Value, Vec<(u64, u64)>)> {
+fn unpolled_over_time(columns: &OpColumns<'_>) -> Vec<(Value, Vec<(u64, u64)>)> {
     let ended = |op: u32| columns.ops[op as usize].completion.map(|completion| completion.time);
     let mut polled: BTreeMap<u32, u64> = BTreeMap::new();
     for (op, step) in columns.all_steps().filter(|(_, step)| !step.is_send) {
@@ -158,8 +158,8 @@ fn unpolled_over_time(columns: &Columns<'_>) -> Vec<(Value, Vec<(u64, u64)>)> {
 /// Returns the keys with anomalies that a diagram of their log helps to explain.
 #[must_use]
 pub fn anomalous_keys(outcome: &crate::base::verdict::Outcome) -> BTreeSet<Value> {
-    const SUSPECT_CLASSES: [&str; 5] =
+    const DIAGRAM_CLASSES: [&str; 5] =
         ["inconsistent-offsets", "duplicate", "lost-write", "G1a", "unseen"];
-    let worth = outcome.anomalies.iter().filter(|it| SUSPECT_CLASSES.contains(&it.class.name));
+    let worth = outcome.anomalies.iter().filter(|it| DIAGRAM_CLASSES.contains(&it.class.name));
     worth.filter_map(|anomaly| anomaly.details.get("key").cloned()).collect()
 }

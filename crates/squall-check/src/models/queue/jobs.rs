@@ -68,7 +68,7 @@ pub(super) enum Update {
 }
 
 /// The hint for a malformed value.
-const EXPECTED: &str = "expected {\"job\":\"a\"}, plus \"id\":1 in the response; or, in a \
+const FORMAT_HINT: &str = "expected {\"job\":\"a\"}, plus \"id\":1 in the response; or, in a \
      worker's request, {\"job\":\"a\",\"id\":1,\"token\":1} as returned by dequeue";
 
 impl<'h> Jobs<'h> {
@@ -88,7 +88,7 @@ impl<'h> Jobs<'h> {
         };
         for op in operations {
             if jobs.record(op).is_none() {
-                jobs.problems.push(op.shape_problem(EXPECTED));
+                jobs.problems.push(op.shape_problem(FORMAT_HINT));
             }
         }
         for op in jobs.dead_letter_listings.clone() {
@@ -116,7 +116,7 @@ impl<'h> Jobs<'h> {
                     op,
                     priority: number("priority").unwrap_or(0),
                     delay_ns: amount("delay_ms").unwrap_or(0).saturating_mul(NS_PER_MS),
-                    attempts: amount("attempts").filter(|most| *most > 0),
+                    attempts: amount("attempts").filter(|max| *max > 0),
                     key: value.get("key").filter(|key| !key.is_nil()),
                     limit: amount("limit"),
                 };

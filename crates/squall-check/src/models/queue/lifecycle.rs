@@ -15,7 +15,7 @@ use crate::base::anomaly::{
 const SHOWN_MAX: usize = 12;
 
 /// Reports a job that was delivered before any enqueue of it began.
-pub(super) fn check_source(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
+pub(super) fn check_enqueued_first(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     let Some(first) = job.deliveries.iter().min_by_key(|grant| grant.op.end) else { return };
     if !job.enqueues.iter().any(|put| Some(put.op.start) < first.op.end) {
         found.add(&PHANTOM, || {
@@ -65,14 +65,14 @@ pub(super) fn check_duplicates(value: &Value, job: &Job<'_>, found: &mut Anomali
 
 /// Reports a job that exceeded its attempt limit, or became a dead letter before reaching it.
 pub(super) fn check_attempts(value: &Value, job: &Job<'_>, jobs: &Jobs<'_>, found: &mut Anomalies) {
-    let Some(most) = job.enqueues.iter().map(|put| put.attempts).max().flatten() else { return };
+    let Some(max) = job.enqueues.iter().map(|put| put.attempts).max().flatten() else { return };
     // Repeated enqueues without a key may create several jobs.
     let is_one = job.enqueues.len() == 1 || job.enqueues.iter().all(|put| put.key.is_some());
     let (tried, name) = (job.deliveries.len() as u64, value.to_edn());
-    if tried > most && is_one {
+    if tried > max && is_one {
         found.add(&TOO_MANY_ATTEMPTS, || {
             let title =
-                format!("job {name} was delivered {tried} times, but its attempt limit is {most}");
+                format!("job {name} was delivered {tried} times, but its attempt limit is {max}");
             build_anomaly(
                 &TOO_MANY_ATTEMPTS,
                 title,
@@ -81,10 +81,10 @@ pub(super) fn check_attempts(value: &Value, job: &Job<'_>, jobs: &Jobs<'_>, foun
             )
         });
     }
-    if job.is_dead && tried + (jobs.unanswered.len() as u64) < most {
+    if job.is_dead && tried + (jobs.unanswered.len() as u64) < max {
         found.add(&GIVEN_UP_EARLY, || {
             let title =
-                format!("job {name} became a dead letter after only {tried} of {most} attempts");
+                format!("job {name} became a dead letter after only {tried} of {max} attempts");
             let grants = job.deliveries.iter().map(|grant| grant.op);
             build_anomaly(
                 &GIVEN_UP_EARLY,

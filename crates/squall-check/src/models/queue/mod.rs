@@ -59,19 +59,19 @@ use crate::engines::dependencies::{DataFlow, DependencyOptions};
 pub const LATE_MS: u64 = 2_000;
 
 /// Classes that depend on leases and delays, and are meaningless without timestamps.
-const TIMED: [&Class; 7] =
+const TIMED_CLASSES: [&Class; 7] =
     [&WRONGLY_REFUSED, &LOST_JOB, &TWO_WORKERS, &TOO_EARLY, &WRONG_PRIORITY, &ORDER, &OVERFULL];
 
 /// Checks a history of producers and workers.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let mut outcome = find_anomalies(history);
-    describe::shorten_descriptions(&mut outcome, history, SHOWN);
+    describe::shorten_descriptions(&mut outcome, history, REPORT_FIELDS);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: describe::DisplayFields = &[
+pub(crate) const REPORT_FIELDS: describe::DisplayFields = &[
     ("enqueue", &["job"]),
     ("dequeue", &["job", "token"]),
     ("complete", &["job", "token"]),
@@ -92,7 +92,7 @@ fn find_anomalies(history: &History) -> Outcome {
         leases::check_exclusive_holder(value, job, &mut anomalies);
         leases::find_stale_updates(value, job, &mut anomalies);
         leases::check_delay(value, job, &mut anomalies);
-        lifecycle::check_source(value, job, &mut anomalies);
+        lifecycle::check_enqueued_first(value, job, &mut anomalies);
         lifecycle::check_duplicates(value, job, &mut anomalies);
         lifecycle::check_attempts(value, job, &jobs, &mut anomalies);
         undecided += u64::from(!lifecycle::is_accounted_for(value, job, &jobs, &mut anomalies));
@@ -100,7 +100,11 @@ fn find_anomalies(history: &History) -> Outcome {
     waiting::check_order_and_capacity(&jobs, &mut anomalies);
     lifecycle::check_dead_letters(&jobs, &mut anomalies);
     let first_fault = history.events.iter().find(|event| !event.process.is_client());
-    refusals::check(&jobs, first_fault.map_or(u64::MAX, |event| event.time), &mut anomalies);
+    refusals::check_refusals(
+        &jobs,
+        first_fault.map_or(u64::MAX, |event| event.time),
+        &mut anomalies,
+    );
     let is_done = |job: &&Job<'_>| job.updates(Update::Complete).any(|op| op.outcome() == Kind::Ok);
     let count = |is_meant: &dyn Fn(&&Job<'_>) -> bool| {
         Value::uint(jobs.by_value.values().filter(is_meant).count() as u64)
@@ -117,7 +121,7 @@ fn find_anomalies(history: &History) -> Outcome {
     let mut anomalies = anomalies.into_vec();
     let has_times = history.events.iter().any(|event| event.time > 0);
     if !has_times {
-        anomalies.retain(|found| !TIMED.contains(&found.class));
+        anomalies.retain(|found| !TIMED_CLASSES.contains(&found.class));
     }
     let (verdict, reason) = if !anomalies.is_empty() {
         (Verdict::Broken, None)
@@ -154,11 +158,11 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
         traffic.observe(&all, &all);
         match (op.f(), op.value().get("job")) {
             (f, Some(job)) => {
-                traffic.share(&all, &Value::list([job.clone()]));
+                traffic.link_by_value(&all, &Value::list([job.clone()]));
                 // A rejection by a full queue depends on the other jobs.
                 match (f, op.outcome()) {
                     ("enqueue", Kind::Fail) => traffic.observe(&all, &Value::from("full")),
-                    ("enqueue", _) => traffic.put(&all, &Value::from("full")),
+                    ("enqueue", _) => traffic.produce(&all, &Value::from("full")),
                     _ => {}
                 }
             }
@@ -167,7 +171,7 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
                     traffic.observe(&all, &Value::list([job.clone()]));
                 }
             }
-            ("dequeue", None) if op.outcome() == Kind::Info => traffic.put(&all, &all),
+            ("dequeue", None) if op.outcome() == Kind::Info => traffic.produce(&all, &all),
             _ => {}
         }
         traffic

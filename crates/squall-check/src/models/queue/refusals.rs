@@ -10,7 +10,7 @@ use super::jobs::{Job, Jobs, Update, end_ns, min_real_duration_ns};
 use crate::base::anomaly::{Anomalies, WRONGLY_REFUSED, format_client};
 
 /// Checks the rejections that completed before `calm_until_ns`.
-pub(super) fn check(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut Anomalies) {
+pub(super) fn check_refusals(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut Anomalies) {
     let job_starts = sorted_positions(
         jobs.by_value.values().filter_map(|job| Some(job.enqueues.first()?.op.start)),
     );

@@ -16,13 +16,13 @@ use crate::base::sort;
 #[derive(Clone, Copy)]
 enum SweepEvent<'j, 'h> {
     /// A job is acknowledged and definitely starts waiting.
-    Accepted(&'h Value, &'j Enqueue<'h>),
+    Acknowledged(&'h Value, &'j Enqueue<'h>),
     /// The dequeue that returns the job begins, so the job may no longer be waiting.
-    Asked(&'j Enqueue<'h>),
+    DequeueStarted(&'j Enqueue<'h>),
     /// A worker receives a job.
-    Got(&'h Value, &'j Job<'h>, &'h Operation<'h>),
+    Delivered(&'h Value, &'j Job<'h>, &'h Operation<'h>),
     /// A new job is accepted.
-    Put(&'h Value, &'j Enqueue<'h>),
+    Enqueued(&'h Value, &'j Enqueue<'h>),
 }
 
 /// The waiting jobs, ordered by priority and by the position of their acknowledgement.
@@ -39,28 +39,28 @@ pub(super) fn check_order_and_capacity(jobs: &Jobs<'_>, found: &mut Anomalies) {
         // If a job was enqueued twice, it is unknown which enqueue took effect.
         let [put] = &job.enqueues[..] else { continue };
         let Some(accepted) = put.op.end else { continue };
-        let asked = job.deliveries.iter().map(|grant| grant.op.start).min();
+        let dequeued = job.deliveries.iter().map(|grant| grant.op.start).min();
         // A worker may have requested the job before its enqueue was acknowledged.
-        if asked.is_none_or(|asked| accepted < asked) {
-            moments.push((accepted, SweepEvent::Accepted(value, put)));
-            moments.extend(asked.map(|asked| (asked, SweepEvent::Asked(put))));
+        if dequeued.is_none_or(|dequeued| accepted < dequeued) {
+            moments.push((accepted, SweepEvent::Acknowledged(value, put)));
+            moments.extend(dequeued.map(|dequeued| (dequeued, SweepEvent::DequeueStarted(put))));
         }
-        moments.push((accepted, SweepEvent::Put(value, put)));
+        moments.push((accepted, SweepEvent::Enqueued(value, put)));
     }
     for (&value, job) in &jobs.by_value {
         let got = job.deliveries.iter().filter_map(|grant| Some((grant.op.end?, grant.op)));
-        moments.extend(got.map(|(end, op)| (end, SweepEvent::Got(value, job, op))));
+        moments.extend(got.map(|(end, op)| (end, SweepEvent::Delivered(value, job, op))));
     }
     sort::by_key(&mut moments[..], |(place, _)| *place);
     let mut waiting = WaitingJobs::default();
     for (place, moment) in moments {
         match moment {
-            SweepEvent::Accepted(value, put) => waiting.add(place, value, put),
-            SweepEvent::Asked(put) => waiting.remove(put),
-            SweepEvent::Got(value, job, op) => {
+            SweepEvent::Acknowledged(value, put) => waiting.add(place, value, put),
+            SweepEvent::DequeueStarted(put) => waiting.remove(put),
+            SweepEvent::Delivered(value, job, op) => {
                 waiting.check_delivery_order(value, job, op, jobs, found);
             }
-            SweepEvent::Put(value, put) => waiting.check_capacity(value, put, jobs, found),
+            SweepEvent::Enqueued(value, put) => waiting.check_capacity(value, put, jobs, found),
         }
     }
 }
@@ -94,7 +94,7 @@ impl<'j, 'h> WaitingJobs<'j, 'h> {
         let hidden = op.end.map_or(0, |end| jobs.count_unanswered_before(end));
         let better = self.ready.range(..(put.priority, 0)).map(|(_, it)| it);
         let mut better = better.filter(|(_, it)| it.op.end < Some(op.start));
-        let tell = |class, (other, first): &(&Value, &Enqueue<'_>), why: &str| {
+        let report = |class, (other, first): &(&Value, &Enqueue<'_>), why: &str| {
             let (worker, name) = (format_client(op), value.to_edn());
             let title =
                 format!("{worker} received job {name} ahead of job {}, {why}", other.to_edn());
@@ -102,7 +102,7 @@ impl<'j, 'h> WaitingJobs<'j, 'h> {
         };
         if let Some(passed) = better.nth(hidden) {
             let why = format!("which is more urgent ({} vs. {})", passed.1.priority, put.priority);
-            found.add(&WRONG_PRIORITY, || tell(&WRONG_PRIORITY, passed, &why));
+            found.add(&WRONG_PRIORITY, || report(&WRONG_PRIORITY, passed, &why));
             return;
         }
         // A retried or delayed job may be anywhere in the order.
@@ -114,7 +114,7 @@ impl<'j, 'h> WaitingJobs<'j, 'h> {
         let equal = self.ready.range((put.priority, 0)..(put.priority, put.op.start));
         let mut older = equal.map(|(_, it)| it).filter(|(_, it)| it.op.end < Some(op.start));
         if let Some(passed) = older.nth(hidden) {
-            found.add(&ORDER, || tell(&ORDER, passed, "which was enqueued earlier"));
+            found.add(&ORDER, || report(&ORDER, passed, "which was enqueued earlier"));
         }
     }
 

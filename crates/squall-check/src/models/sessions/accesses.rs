@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
-use super::graph::{Cause, Graph, GraphArc};
+use super::graph::{Graph, GraphArc, OrderReason};
 use super::{Failure, proof};
 use crate::base::anomaly::{ABORTED_READ, Anomaly, THIN_AIR_READ};
 use crate::models::store::{is_missing_key_failure, split_key};
@@ -39,12 +39,12 @@ fn key_and_value<'h>(
     op: &'h Operation<'h>,
     is_keyed: bool,
 ) -> Option<Option<(&'h Value, &'h Value)>> {
-    let asked = || split_key(&op.invocation.value, is_keyed);
+    let requested = || split_key(&op.invocation.value, is_keyed);
     match op.f() {
         "read" if op.outcome() == Kind::Ok => Some(split_key(op.value(), is_keyed)),
         "read" if !is_missing_key_failure(op) => None,
-        "read" | "delete" => Some(asked().map(|(key, _)| (key, NIL))),
-        "write" => Some(asked()),
+        "read" | "delete" => Some(requested().map(|(key, _)| (key, NIL))),
+        "write" => Some(requested()),
         _ => None,
     }
 }
@@ -81,7 +81,7 @@ impl<'h> Sessions<'h> {
             } else if !is_write || op.outcome() == Kind::Ok || read.contains(&pair) {
                 let at = sessions.accesses.len();
                 if is_write && (pair.1.is_nil() || written.insert(pair, at).is_some()) {
-                    return Err(Failure::not_unique(pair.0, pair.1));
+                    return Err(Failure::non_unique_write(pair.0, pair.1));
                 }
                 let key = intern(&mut keys, pair.0);
                 let session = intern(&mut processes, op.invocation.process.to_value());
@@ -116,11 +116,11 @@ impl<'h> Sessions<'h> {
     pub(super) fn causal_order(&self) -> Graph {
         let mut graph = Graph::new(self.accesses.len());
         for pair in self.members.iter().flat_map(|members| members.windows(2)) {
-            graph.add(GraphArc { from: pair[0], to: pair[1], cause: Cause::Session });
+            graph.add(GraphArc { from: pair[0], to: pair[1], cause: OrderReason::Session });
         }
         for (to, access) in self.accesses.iter().enumerate() {
             if let Some(from) = access.source {
-                graph.add(GraphArc { from, to, cause: Cause::ReadsFrom });
+                graph.add(GraphArc { from, to, cause: OrderReason::ReadsFrom });
             }
         }
         graph
@@ -159,8 +159,8 @@ impl<'h> Sessions<'h> {
             let seen = *writes[..writes.partition_point(|&it| rank(it) <= latest[at])].last()?;
             match read.source {
                 Some(source) if rank(seen) <= latest[source] => None,
-                Some(to) => Some(GraphArc { from: seen, to, cause: Cause::Overwrites(at) }),
-                None => Some(GraphArc { from: at, to: seen, cause: Cause::Misses(at) }),
+                Some(to) => Some(GraphArc { from: seen, to, cause: OrderReason::Overwrites(at) }),
+                None => Some(GraphArc { from: at, to: seen, cause: OrderReason::Misses(at) }),
             }
         };
         self.reads_with_writes(writer).filter_map(infer).collect()
@@ -185,10 +185,14 @@ impl<'h> Sessions<'h> {
         }
         let infer = |(at, read, writes): (usize, &Access<'_>, &[usize])| {
             let rank = |write: usize| self.accesses[write].rank;
-            let least = read.source.map_or(0, |source| earliest[source]);
-            let later = &writes[writes.partition_point(|&it| rank(it) < least)..];
+            let min_rank = read.source.map_or(0, |source| earliest[source]);
+            let later = &writes[writes.partition_point(|&it| rank(it) < min_rank)..];
             let to = *later.iter().find(|&&write| Some(write) != read.source)?;
-            (rank(to) < earliest[at]).then_some(GraphArc { from: at, to, cause: Cause::Misses(at) })
+            (rank(to) < earliest[at]).then_some(GraphArc {
+                from: at,
+                to,
+                cause: OrderReason::Misses(at),
+            })
         };
         self.reads_with_writes(writer).filter_map(infer).collect()
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 /// The reason that one access must precede another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(super) enum OrderReason {
     /// One client performed them in this order.
     Session,
     /// The second returned the value that the first wrote.
@@ -15,7 +15,7 @@ pub(super) enum Cause {
     Misses(usize),
 }
 
-impl Cause {
+impl OrderReason {
     /// Returns the read from which the constraint was inferred.
     pub(super) const fn source_read(self) -> Option<usize> {
         match self {
@@ -29,7 +29,7 @@ impl Cause {
 pub(super) struct GraphArc {
     pub(super) from: usize,
     pub(super) to: usize,
-    pub(super) cause: Cause,
+    pub(super) cause: OrderReason,
 }
 
 pub(super) struct Graph {
@@ -70,7 +70,8 @@ impl Graph {
         unsorted.for_each(|arc| before[arc.to] = arc.from);
         (0..degrees.len()).for_each(|_| at = before[at]);
         let first = self.shortest_path(at, at);
-        let cycles = first.iter().take(STARTS_MAX).map(|arc| self.shortest_path(arc.to, arc.to));
+        let cycles =
+            first.iter().take(CYCLE_STARTS_MAX).map(|arc| self.shortest_path(arc.to, arc.to));
         Err(cycles.min_by_key(Vec::len).unwrap_or_default())
     }
 
@@ -105,4 +106,4 @@ impl Graph {
 }
 
 /// Maximum number of accesses on a cycle from which a shorter one is sought.
-const STARTS_MAX: usize = 16;
+const CYCLE_STARTS_MAX: usize = 16;

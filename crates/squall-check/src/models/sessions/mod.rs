@@ -32,7 +32,7 @@ use std::collections::BTreeMap;
 use squall_history::{History, Value};
 
 use self::accesses::Sessions;
-use self::graph::{Cause, Graph, GraphArc};
+use self::graph::{Graph, GraphArc, OrderReason};
 use crate::base::anomaly::Anomaly;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::linear;
@@ -92,11 +92,11 @@ impl Guarantee {
 pub fn check(history: &History, guarantee: Guarantee, options: &linear::Options) -> Outcome {
     let operations = history.operations();
     let mut problems = operations.problems.clone();
-    let judged = Sessions::from_operations(&operations.list, options.is_keyed, &mut problems)
+    let checked = Sessions::from_operations(&operations.list, options.is_keyed, &mut problems)
         .and_then(|sessions| {
             check_guarantee(&sessions, guarantee, options.steps_max).map(|()| sessions)
         });
-    let outcome = match judged {
+    let outcome = match checked {
         Ok(sessions) if sessions.accesses.iter().any(|access| access.source.is_some()) => {
             Outcome::new(Verdict::Held, [])
                 .with_metric("session-count", sessions.members.len() as u64)
@@ -122,7 +122,7 @@ enum Failure {
 }
 
 impl Failure {
-    fn not_unique(key: &Value, value: &Value) -> Self {
+    fn non_unique_write(key: &Value, value: &Value) -> Self {
         let what = if value.is_nil() {
             "deleted".into()
         } else {
@@ -182,22 +182,26 @@ fn per_key_constraints(sessions: &Sessions<'_>, guarantee: Guarantee) -> (Graph,
             let access = &sessions.accesses[at];
             let (recent, visible) = keys.entry(access.key).or_default();
             if access.is_write {
-                recent
-                    .drain(..)
-                    .for_each(|from| graph.add(GraphArc { from, to: at, cause: Cause::Session }));
+                recent.drain(..).for_each(|from| {
+                    graph.add(GraphArc { from, to: at, cause: OrderReason::Session });
+                });
             } else if let Some(source) = access.source {
-                graph.add(GraphArc { from: source, to: at, cause: Cause::ReadsFrom });
+                graph.add(GraphArc { from: source, to: at, cause: OrderReason::ReadsFrom });
             }
             if let Some(before) = visible.filter(|_| !access.is_write) {
                 let seen = sessions.accesses[before].source.unwrap_or(before);
                 match access.source {
                     Some(source) if source == seen => {}
                     Some(to) => {
-                        constraints.push(GraphArc { from: seen, to, cause: Cause::Overwrites(at) });
+                        constraints.push(GraphArc {
+                            from: seen,
+                            to,
+                            cause: OrderReason::Overwrites(at),
+                        });
                     }
                     None => constraints.extend([
-                        GraphArc { from: before, to: at, cause: Cause::Session },
-                        GraphArc { from: at, to: seen, cause: Cause::Misses(at) },
+                        GraphArc { from: before, to: at, cause: OrderReason::Session },
+                        GraphArc { from: at, to: seen, cause: OrderReason::Misses(at) },
                     ]),
                 }
             }

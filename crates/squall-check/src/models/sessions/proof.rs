@@ -4,7 +4,7 @@ use squall_history::Value;
 
 use super::Guarantee;
 use super::accesses::{Access, Sessions};
-use super::graph::{Cause, GraphArc};
+use super::graph::{GraphArc, OrderReason};
 use crate::base::anomaly::{
     Anomaly, MISSED_OWN_WRITE, NOT_CAUSAL, NOT_SEQUENTIAL, OPS_MAX, READ_WENT_BACK, format_client,
 };
@@ -30,9 +30,9 @@ pub(super) fn cycle_anomaly(
     cycle: &[GraphArc],
 ) -> Anomaly {
     let inferred = cycle.iter().filter_map(|arc| match arc.cause {
-        Cause::Overwrites(read) => Some((read, arc.from)),
-        Cause::Misses(read) => Some((read, arc.to)),
-        Cause::Session | Cause::ReadsFrom => None,
+        OrderReason::Overwrites(read) => Some((read, arc.from)),
+        OrderReason::Misses(read) => Some((read, arc.to)),
+        OrderReason::Session | OrderReason::ReadsFrom => None,
     });
     let mut involved = segment_endpoints(cycle);
     for (read, write) in inferred.clone() {
@@ -40,7 +40,7 @@ pub(super) fn cycle_anomaly(
         involved.extend(visibility_proof(sessions, guarantee, write, read));
     }
     let any_read =
-        || cycle.iter().find(|arc| arc.cause == Cause::ReadsFrom).map_or(0, |arc| arc.to);
+        || cycle.iter().find(|arc| arc.cause == OrderReason::ReadsFrom).map_or(0, |arc| arc.to);
     let culprit = inferred.max();
     let read = &sessions.accesses[culprit.map_or_else(any_read, |(read, _)| read)];
     let newer = culprit.map(|(_, write)| format_value(sessions.accesses[write].pair.1));
@@ -64,14 +64,14 @@ pub(super) fn cycle_anomaly(
         Guarantee::MonotonicReads => &READ_WENT_BACK,
     };
     let ops = involved.into_iter().take(OPS_MAX).map(|at| sessions.accesses[at].op);
-    // Reports omit the subject `format_key` from each operation, which would mislead in a proof
+    // Reports omit the subject `key` from each operation, which would mislead in a proof
     // across keys.
     Anomaly::with_subject(class, describe_read(read) + &why, ("read-key", read.pair.0), ops)
 }
 
 /// Returns the accesses on a path, without those in the middle of a stretch of one session.
 fn segment_endpoints(path: &[GraphArc]) -> Vec<usize> {
-    let crossing = path.iter().filter(|arc| arc.cause != Cause::Session);
+    let crossing = path.iter().filter(|arc| arc.cause != OrderReason::Session);
     crossing.flat_map(|arc| [arc.from, arc.to]).collect()
 }
 

@@ -35,10 +35,10 @@ pub(super) fn check(sessions: &Sessions<'_>, steps_max: u64) -> Result<(), Failu
         arcs.into_iter().for_each(|arc| graph.add(arc));
         order = graph.topological_sort().map_err(violation)?;
     }
-    Search::new(sessions, &graph).run(steps_max)
+    OrderSearch::new(sessions, &graph).run(steps_max)
 }
 
-struct Search<'s, 'h> {
+struct OrderSearch<'s, 'h> {
     sessions: &'s Sessions<'h>,
     graph: &'s Graph,
     /// For each access, the number of its predecessors that have not run.
@@ -53,7 +53,7 @@ struct Search<'s, 'h> {
     steps: u64,
 }
 
-impl<'s, 'h> Search<'s, 'h> {
+impl<'s, 'h> OrderSearch<'s, 'h> {
     fn new(sessions: &'s Sessions<'h>, graph: &'s Graph) -> Self {
         let (mut readers, mut unread) =
             (vec![0; sessions.accesses.len()], vec![0; sessions.key_count]);

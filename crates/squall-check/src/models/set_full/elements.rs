@@ -248,7 +248,7 @@ impl<'h> ValueCounter<'h> {
                 self.duplicated.resize(id + 1, None);
             }
             let worst = &mut self.duplicated[id];
-            if worst.is_none_or(|(_, most, _)| most < count) {
+            if worst.is_none_or(|(_, max, _)| max < count) {
                 *worst = Some((value, count, operation));
             }
         }

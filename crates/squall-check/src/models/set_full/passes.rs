@@ -8,7 +8,7 @@ use super::Options;
 use super::elements::{Elements, Read};
 
 /// The sentinel that ends the linked list of unresolved elements.
-const NONE: usize = usize::MAX;
+const LIST_END: usize = usize::MAX;
 
 /// The results of the passes, indexed by element id.
 pub(super) struct PassResults<'h> {
@@ -52,21 +52,21 @@ impl<'h> PassResults<'h> {
         let count = elements.list.len();
         let mut stamps = vec![usize::MAX; count];
         let mut next: Vec<usize> =
-            (1..=count).map(|id| if id == count { NONE } else { id }).collect();
-        let mut head = if count == 0 { NONE } else { 0 };
+            (1..=count).map(|id| if id == count { LIST_END } else { id }).collect();
+        let mut head = if count == 0 { LIST_END } else { 0 };
         for (number, read) in elements.reads.iter().enumerate().rev() {
             for id in elements.contents(read) {
                 stamps[id] = number;
             }
-            let mut before = NONE;
+            let mut before = LIST_END;
             let mut id = head;
-            while id != NONE && id < read.watermark {
+            while id != LIST_END && id < read.watermark {
                 let after = next[id];
                 if stamps[id] == number {
                     before = id;
                 } else {
                     self.last_absent[id] = Some(read.operation);
-                    if before == NONE {
+                    if before == LIST_END {
                         head = after;
                     } else {
                         next[before] = after;

@@ -213,15 +213,15 @@ impl<'a, 'h> Report<'a, 'h> {
     }
 
     /// Returns the anomalies. Missing elements are reported only if the history is complete.
-    pub(super) fn anomalies(&self, is_whole: bool) -> Vec<Anomaly> {
+    pub(super) fn anomalies(&self, is_complete: bool) -> Vec<Anomaly> {
         let mut all = Anomalies::default();
-        for id in self.ids_with_status(ElementStatus::Lost).filter(|_| is_whole) {
+        for id in self.ids_with_status(ElementStatus::Lost).filter(|_| is_complete) {
             if self.is_lost_on_all_nodes(id) {
                 all.add(&LOST, || self.lost_anomaly(id));
             }
         }
         let unequal = self.unconverged_ids().filter(|&id| !self.is_lost_on_all_nodes(id));
-        for id in unequal.filter(|_| is_whole) {
+        for id in unequal.filter(|_| is_complete) {
             all.add(&NOT_CONVERGED, || self.not_converged_anomaly(id));
         }
         for &(value, count, read) in &self.elements.duplicated {
@@ -316,15 +316,15 @@ impl<'a, 'h> Report<'a, 'h> {
 
 /// Formats names as `n1, n2 and n3`, abbreviating long lists.
 fn format_names(names: &[String]) -> String {
-    const NAMED_MAX: usize = 5;
+    const NAMES_MAX: usize = 5;
     match names {
         [] => String::new(),
         [one] => one.clone(),
-        [first @ .., last] if names.len() <= NAMED_MAX => {
+        [first @ .., last] if names.len() <= NAMES_MAX => {
             format!("{} and {last}", first.join(", "))
         }
         _ => {
-            let (first, others) = names.split_at(NAMED_MAX - 1);
+            let (first, others) = names.split_at(NAMES_MAX - 1);
             format!("{} and {} others", first.join(", "), others.len())
         }
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::lock;
 
 /// A load started by a page pauses when no page has polled for this long.
-const UNWATCHED_AFTER: Duration = Duration::from_secs(5);
+const PAGE_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A rate limiter shared by all clients.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl PacerState {
 
 /// Returns the effective rate, given the time since a page last polled (`None` if none ever has).
 fn effective_rate(rate: u64, needs_page: bool, unwatched: Option<Duration>) -> u64 {
-    let is_watched = unwatched.is_some_and(|time| time < UNWATCHED_AFTER);
+    let is_watched = unwatched.is_some_and(|time| time < PAGE_IDLE_TIMEOUT);
     if needs_page && !is_watched { 0 } else { rate }
 }
 
@@ -130,12 +130,12 @@ impl Pacer {
         }
     }
 
-    /// Waits up to `most` or, if the load is idle and `may_rest` allows it, until the pace changes.
-    /// Returns the configured rate.
-    pub fn wait_for_change(&self, most: Duration, may_rest: impl FnOnce() -> bool) -> u64 {
+    /// Waits up to `timeout` or, if the load is idle and `may_rest` allows it, until the pace
+    /// changes. Returns the configured rate.
+    pub fn wait_for_change(&self, timeout: Duration, may_rest: impl FnOnce() -> bool) -> u64 {
         let pace = lock(&self.state);
         let is_idle = may_rest() && pace.rate_at(Instant::now()) == 0;
-        self.wait(pace, if is_idle { Duration::MAX } else { most }).rate
+        self.wait(pace, if is_idle { Duration::MAX } else { timeout }).rate
     }
 
     /// Wakes all waiting threads.
@@ -143,13 +143,13 @@ impl Pacer {
         self.state_changed.notify_all();
     }
 
-    /// Waits up to `most`, or until the pace changes.
+    /// Waits up to `timeout`, or until the pace changes.
     fn wait<'p>(
         &self,
         pace: MutexGuard<'p, PacerState>,
-        most: Duration,
+        timeout: Duration,
     ) -> MutexGuard<'p, PacerState> {
-        let woken = self.state_changed.wait_timeout(pace, most);
+        let woken = self.state_changed.wait_timeout(pace, timeout);
         woken.map_or_else(|error| error.into_inner().0, |(pace, _)| pace)
     }
 }
@@ -160,10 +160,10 @@ mod tests {
 
     #[test]
     fn the_load_of_a_page_pauses_while_no_page_is_open() {
-        assert_eq!(effective_rate(12, true, Some(UNWATCHED_AFTER / 2)), 12);
-        assert_eq!(effective_rate(12, true, Some(UNWATCHED_AFTER)), 0);
+        assert_eq!(effective_rate(12, true, Some(PAGE_IDLE_TIMEOUT / 2)), 12);
+        assert_eq!(effective_rate(12, true, Some(PAGE_IDLE_TIMEOUT)), 0);
         assert_eq!(
-            effective_rate(12, false, Some(UNWATCHED_AFTER)),
+            effective_rate(12, false, Some(PAGE_IDLE_TIMEOUT)),
             12,
             "an explicit load does not pause"
         );

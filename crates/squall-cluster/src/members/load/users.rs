@@ -128,14 +128,14 @@ impl Counts {
     }
 
     fn verdict(&self, promise: &str, rate: u64) -> Value {
-        let word = match self {
+        let outcome = match self {
             Self { lost: 1.., .. } => Verdict::Broken,
             Self { acknowledged: 0, .. } => Verdict::NotExercised,
             _ => Verdict::Held,
         };
-        let promise = json!({ "name": promise, "verdict": word.as_str(), "anomalies": [] });
+        let promise = json!({ "name": promise, "verdict": outcome.as_str(), "anomalies": [] });
         let mut verdict =
-            verdict_from_results(&json!({ "verdict": word.as_str(), "promises": [promise] }));
+            verdict_from_results(&json!({ "verdict": outcome.as_str(), "promises": [promise] }));
         verdict["counts"] = json!({
             "acknowledged": self.acknowledged,
             "refused": self.refused,
@@ -165,15 +165,15 @@ impl User {
     pub fn send(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
         let at = usize::try_from(at).unwrap_or(0) % self.clients.len();
         let asking = Invocation { process: self.process, at, request };
-        let is_told = slot.rate <= KEPT_RATE_MAX
+        let is_logged = slot.rate <= KEPT_RATE_MAX
             || slot.rate <= TOLD_RATE_MAX && lock(&self.tally.cluster).is_watched();
         let index = self.tally.with_counts(Counts::next_event_index);
-        if is_told {
+        if is_logged {
             lock(&self.tally.cluster).record_invocation(asking, index);
         }
         let known = request.ask_by(&mut self.clients[at], TIMEOUT);
         let index = self.tally.with_counts(Counts::next_event_index);
-        if is_told {
+        if is_logged {
             lock(&self.tally.cluster).record_completion(asking, &known, index);
         }
         if !matches!(known, RequestOutcome::Done(_)) {

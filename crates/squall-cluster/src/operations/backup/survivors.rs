@@ -15,10 +15,10 @@ use super::file::{CONTENTS, ENTRY, STATE, Writer};
 use super::find_system;
 use super::save::create_backup_file;
 use crate::run::member::serve_failure;
-use crate::system::{Descriptor, RescueContents, Survivors};
+use crate::system::{Descriptor, RescueContents, SurvivingMembers};
 
 /// Maximum number of lost files that an error names. A backup that omits them names all.
-const NAMED_MAX: usize = 20;
+const LISTED_FILES_MAX: usize = 20;
 
 /// Like [`save`](super::save), but reads the directory of a stopped member, so it needs no
 /// majority.
@@ -56,14 +56,18 @@ pub fn save_survivors(
     let mut file = create_backup_file(path, system).map_err(unwritable)?;
     for group in 0..system.group_count() {
         let (member, prefix) =
-            (most_up_to_date(&mut members, system, group)?, system.file_prefix(group));
+            (most_up_to_date_member(&mut members, system, group)?, system.file_prefix(group));
         let Some(rescue) = rescue else {
             copy_group(member, &prefix, &mut file)?.map_err(unwritable)?;
             continue;
         };
-        let survivors = Survivors { disk: member.files.disk(), prefix: &prefix, directories };
+        let survivors =
+            SurvivingMembers { disk: member.files.disk(), prefix: &prefix, directories };
         let lost = rescue(survivors, &mut |record| file.write_record(CONTENTS, record));
-        report_lost(&lost.map_err(|error| Failure::input_output(error.to_string()))?, skips_lost)?;
+        report_lost_files(
+            &lost.map_err(|error| Failure::input_output(error.to_string()))?,
+            skips_lost,
+        )?;
     }
     Ok((system.name, file.finish().map_err(unwritable)?))
 }
@@ -116,7 +120,7 @@ fn open_survivors(directories: &[PathBuf]) -> Result<Vec<Survivor<'_>>, Failure>
 }
 
 /// Returns the member with the most up-to-date log of a group, as an election would choose it.
-fn most_up_to_date<'m, 's>(
+fn most_up_to_date_member<'m, 's>(
     members: &'m mut [Survivor<'s>],
     system: &Descriptor,
     group: u16,
@@ -172,12 +176,13 @@ fn copy_group(
     read.map(|()| written).map_err(|error| member.read_error(&error))
 }
 
-fn report_lost(lost: &[String], are_skipped: bool) -> Result<(), Failure> {
+fn report_lost_files(lost: &[String], are_skipped: bool) -> Result<(), Failure> {
     if are_skipped || lost.is_empty() {
         lost.iter().for_each(|name| print_stderr(&format!("warning: the backup omits {name:?}")));
         return Ok(());
     }
-    let names: String = lost.iter().take(NAMED_MAX).map(|name| format!("\n  {name:?}")).collect();
+    let names: String =
+        lost.iter().take(LISTED_FILES_MAX).map(|name| format!("\n  {name:?}")).collect();
     Err(Failure::data(format!(
         "these directories hold only a part of {} of the files, including:{names}\nAdd \
          --data for every other survivor, or pass --skip-lost to back up the rest",

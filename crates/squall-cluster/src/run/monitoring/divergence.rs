@@ -14,7 +14,7 @@ pub(crate) struct Digest {
 
 /// The results of one member's comparisons.
 #[derive(Debug, Default)]
-pub(super) struct Comparisons {
+pub(super) struct DigestComparisons {
     /// For each group and peer, the latest index at which both have had a digest, and the peer's
     /// value there if it differed.
     latest: BTreeMap<(u16, usize), (u64, Option<u64>)>,
@@ -26,13 +26,13 @@ pub(super) struct Comparisons {
 
 /// A newly found difference.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Mismatch {
+pub(super) struct DigestMismatch {
     pub(super) peer: usize,
     pub(super) group: u16,
     pub(super) index: u64,
 }
 
-impl Comparisons {
+impl DigestComparisons {
     pub(super) fn has_mismatch(&self) -> bool {
         self.latest.values().any(|(_, other)| other.is_some())
     }
@@ -42,7 +42,11 @@ impl Comparisons {
     }
 
     /// Compares this member's digests with those of the peers, which are given by position.
-    pub(super) fn update(&mut self, own: &[Digest], peers: &[(usize, &[Digest])]) -> Vec<Mismatch> {
+    pub(super) fn update(
+        &mut self,
+        own: &[Digest],
+        peers: &[(usize, &[Digest])],
+    ) -> Vec<DigestMismatch> {
         let has = |digests: &[Digest], group| digests.iter().any(|it| it.group == group);
         // A peer that has stopped, or replaced its files, no longer serves the state in question.
         self.latest.retain(|&(group, peer), _| {
@@ -60,7 +64,7 @@ impl Comparisons {
                 if index > *last {
                     self.matches += u64::from(theirs.value == value);
                     let is_new = theirs.value != value && other.is_none();
-                    found.extend(is_new.then_some(Mismatch { peer, group, index }));
+                    found.extend(is_new.then_some(DigestMismatch { peer, group, index }));
                     (*last, *other) = (index, Some(theirs.value).filter(|it| *it != value));
                 }
             }
@@ -84,18 +88,19 @@ mod tests {
 
     #[test]
     fn digests_at_different_indexes_prove_nothing() {
-        let mut comparisons = Comparisons::default();
+        let mut comparisons = DigestComparisons::default();
         assert_eq!(comparisons.update(&digest_at(5, 1), &[(1, &digest_at(6, 2))]), []);
         assert_eq!((comparisons.has_mismatch(), comparisons.matches), (false, 0));
     }
 
     #[test]
     fn everyone_reports_a_mismatch_but_only_the_minority_is_outvoted() {
-        let (mut majority, mut minority) = (Comparisons::default(), Comparisons::default());
+        let (mut majority, mut minority) =
+            (DigestComparisons::default(), DigestComparisons::default());
         let peers = [(1, &digest_at(5, 1)[..]), (2, &digest_at(5, 9)[..])];
         assert_eq!(
             majority.update(&digest_at(5, 1), &peers),
-            [Mismatch { peer: 2, group: 0, index: 5 }]
+            [DigestMismatch { peer: 2, group: 0, index: 5 }]
         );
         assert_eq!(majority.update(&digest_at(5, 1), &peers), [], "it is reported once");
         assert!(majority.has_mismatch() && !majority.is_outvoted());
@@ -107,7 +112,7 @@ mod tests {
 
     #[test]
     fn a_tie_outvotes_nobody() {
-        let mut comparisons = Comparisons::default();
+        let mut comparisons = DigestComparisons::default();
         comparisons.update(&digest_at(5, 1), &[(1, &digest_at(5, 2))]);
         assert!(comparisons.has_mismatch() && !comparisons.is_outvoted());
     }

@@ -24,7 +24,7 @@ pub(super) type HealthCheckError = (StatusCode, String);
 
 /// Queries a member from an asynchronous server.
 #[derive(Clone)]
-pub(super) struct Probe {
+pub(super) struct HealthProbe {
     handle: Handle,
     waiters: Arc<Semaphore>,
 }
@@ -39,7 +39,7 @@ pub(super) struct HealthStatus {
 
 /// Returns the routes `/healthz` and `/readyz` of a member. They reveal no data.
 pub fn health_routes(handle: Handle) -> Router {
-    let probe = Probe::new(handle);
+    let probe = HealthProbe::new(handle);
     let other = probe.clone();
     let live = async move || other.query(Handle::status).await.map(|_| "ok\n");
     let ready = async move || {
@@ -53,7 +53,7 @@ fn unavailable_error(why: &str) -> HealthCheckError {
     (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n"))
 }
 
-impl Probe {
+impl HealthProbe {
     pub(super) fn new(handle: Handle) -> Self {
         Self { handle, waiters: Arc::new(Semaphore::new(WAITERS_MAX)) }
     }
@@ -62,13 +62,13 @@ impl Probe {
         &self,
         question: fn(&Handle) -> Option<T>,
     ) -> Result<T, HealthCheckError> {
-        let ask = async {
+        let request = async {
             let permit = Arc::clone(&self.waiters).acquire_owned().await.ok()?;
             let handle = self.handle.clone();
             // This blocks until the member's next turn, and keeps the permit until then.
             spawn_blocking(move || (question(&handle), permit).0).await.ok()?
         };
-        let status = timeout(STATUS_TIMEOUT, ask).await.ok().flatten();
+        let status = timeout(STATUS_TIMEOUT, request).await.ok().flatten();
         status.ok_or_else(|| unavailable_error("the member is not responding"))
     }
 }

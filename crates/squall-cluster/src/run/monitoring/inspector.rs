@@ -9,11 +9,11 @@ use squall_node::FEATURE_LEVEL;
 use squall_replica::control::Inspection;
 use squall_tcp::{ClusterOverview, Handle, PeerReport};
 
-use super::divergence::{Comparisons, Digest, Mismatch};
+use super::divergence::{Digest, DigestComparisons, DigestMismatch};
 use super::recovery::RecoveryView;
-use crate::operations::status;
+use crate::operations::query_status;
 
-const INTERVAL: Duration = Duration::from_millis(200);
+const INSPECT_INTERVAL: Duration = Duration::from_millis(200);
 /// The pause between two steps of a digest, in which the member serves its clients.
 const HASHING_PAUSE: Duration = Duration::from_millis(2);
 /// How long a recovery must be held up before the log says why.
@@ -48,15 +48,20 @@ struct Inspector {
     handle: Handle,
     memory_limit: Option<usize>,
     log: fn(&str),
-    comparisons: Comparisons,
+    comparisons: DigestComparisons,
     /// The reason why this member's recovery is stuck. Its start time is cleared once it is logged.
     advice: Option<(String, Option<Instant>)>,
 }
 
 /// Inspects a member until it stops.
 pub(crate) fn start(handle: Handle, memory_limit: Option<usize>, log: fn(&str)) {
-    let mut inspector =
-        Inspector { handle, memory_limit, log, comparisons: Comparisons::default(), advice: None };
+    let mut inspector = Inspector {
+        handle,
+        memory_limit,
+        log,
+        comparisons: DigestComparisons::default(),
+        advice: None,
+    };
     thread::spawn(move || while inspector.inspect().is_some() {});
 }
 
@@ -67,7 +72,7 @@ impl Inspector {
         if inspection.is_running {
             self.publish(&inspection)?;
         }
-        let mut left = INTERVAL;
+        let mut left = INSPECT_INTERVAL;
         while inspection.is_hashing && left >= HASHING_PAUSE {
             thread::sleep(HASHING_PAUSE);
             left -= HASHING_PAUSE;
@@ -95,7 +100,7 @@ impl Inspector {
             Some((at, &peer.as_ref().filter(|peer| peer.release == release)?.digests[..]))
         });
         let mismatches = self.comparisons.update(&digests, &peers.collect::<Vec<_>>());
-        for Mismatch { peer, group, index } in mismatches {
+        for DigestMismatch { peer, group, index } in mismatches {
             let name = overview.list.members.get(peer).map_or("a member", |it| &it.name);
             (self.log)(&format!(
                 "error: the data here differs from that of {name} (group {group}, entry {index}); \
@@ -125,7 +130,7 @@ impl Inspector {
         replica_health: &[Option<ReplicaHealth>],
     ) -> u64 {
         let is_any = replica_health.iter().flatten().any(|member| member.is_recovering);
-        let status = is_any.then(|| status(&self.handle)).flatten().unwrap_or_default();
+        let status = is_any.then(|| query_status(&self.handle)).flatten().unwrap_or_default();
         let recovery = RecoveryView { overview, replica_health, groups: &status.groups };
         let advice = inspection.is_recovering.then(|| recovery.advice()).flatten();
         match &mut self.advice {

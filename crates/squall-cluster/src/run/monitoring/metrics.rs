@@ -11,10 +11,10 @@ use crate::system::Gauge;
 
 /// The text fields that become labels. Each distinct value creates a time series, so they must have
 /// low cardinality.
-const LABELS: [&str; 2] = ["role", "leader"];
+const LABEL_FIELDS: [&str; 2] = ["role", "leader"];
 
 /// The descriptions of the fields that squall's systems report.
-const FIELDS: &[(&str, &str)] = &[
+const FIELD_DESCRIPTIONS: &[(&str, &str)] = &[
     ("term", "Current Raft term."),
     ("last", "Index of the last entry in the member's log."),
     ("commit", "Highest log index that the member knows to be committed."),
@@ -32,8 +32,8 @@ const FIELDS: &[(&str, &str)] = &[
     ("extents", "Number of extents that hold the contents of files."),
 ];
 
-/// Formats the metrics. Numeric fields become gauges, and the fields in [`LABELS`] become labels of
-/// an info metric that is always 1.
+/// Formats the metrics. Numeric fields become gauges, and the fields in [`LABEL_FIELDS`] become
+/// labels of an info metric that is always 1.
 pub(super) fn format_metrics(
     vitals: &HealthStatus,
     peers: &[(String, Option<u64>)],
@@ -46,13 +46,13 @@ pub(super) fn format_metrics(
             Field::Int(number) => number.to_string(),
             Field::Count(number) => number.to_string(),
             Field::Flag(flag) => u8::from(*flag).to_string(),
-            Field::Text(text) if LABELS.contains(&&**name) => {
+            Field::Text(text) if LABEL_FIELDS.contains(&&**name) => {
                 labels.push(format!("{name}={text:?}"));
                 continue;
             }
             Field::Text(_) | Field::Gone => continue,
         };
-        let help = FIELDS.iter().find(|(known, _)| known == name);
+        let help = FIELD_DESCRIPTIONS.iter().find(|(known, _)| known == name);
         let help = help.map_or("A field of the member's status.", |(_, help)| help);
         write_gauge(&mut out, &format!("squall_{name}"), help, number);
     }

@@ -18,7 +18,7 @@ use squall_web::{AccessControl, Limits, ServerHandle, start_api_with_public};
 use tokio::task::spawn_blocking;
 
 pub use self::health::health_routes;
-use self::health::{HealthCheckError, HealthStatus, Probe};
+use self::health::{HealthCheckError, HealthProbe, HealthStatus};
 use crate::system::Contents;
 
 /// The facts about a member that its status lacks.
@@ -36,7 +36,7 @@ pub(super) struct Monitor {
 }
 
 struct MetricsState {
-    probe: Probe,
+    probe: HealthProbe,
     resources: MemberResources,
     contents: Arc<OnceLock<Box<dyn Contents>>>,
 }
@@ -46,7 +46,7 @@ impl Monitor {
     pub(super) fn serve(self, handle: Handle) -> std::io::Result<ServerHandle> {
         let Self { listener, entry, resources, contents } = self;
         let watched =
-            Arc::new(MetricsState { probe: Probe::new(handle.clone()), resources, contents });
+            Arc::new(MetricsState { probe: HealthProbe::new(handle.clone()), resources, contents });
         let private = Router::new().route("/metrics", get(scrape)).with_state(watched);
         start_api_with_public(listener, (private, health_routes(handle)), Limits::default(), entry)
     }
@@ -66,7 +66,7 @@ async fn scrape(State(watched): State<Arc<MetricsState>>) -> Result<String, Heal
 fn peer_lags(handle: &Handle) -> Option<Vec<(String, Option<u64>)>> {
     let members = handle.overview()?.list.members.into_iter();
     let mut peers: Vec<_> = members.map(|member| (member.name, None)).collect();
-    let groups = crate::operations::status(handle).unwrap_or_default().groups;
+    let groups = crate::operations::query_status(handle).unwrap_or_default().groups;
     for (member, lag) in groups.into_iter().flat_map(|group| group.lags) {
         if let Some((_, sum)) = peers.get_mut(member.index()) {
             *sum.get_or_insert(0) += lag;

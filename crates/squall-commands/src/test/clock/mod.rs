@@ -57,12 +57,12 @@ struct ClockPolicy {
 }
 
 /// Duration of the trial run that observes the messages for faults to target, in milliseconds.
-const LISTEN_MS: u64 = 2_000;
+const TRAFFIC_TRIAL_MS: u64 = 2_000;
 /// Minimum request rate in a trial run, high enough to exercise every handler.
 const TRIAL_RATE_MILLIONTHS: u64 = 10_000_000;
-const RUNS_DIFFER: &str = "two runs of one seed differed, so the program depends on something \
-    that is not simulated, such as a file or the addresses of its objects; to find it, use squall \
-    test --clock virtual --seeds 0..5 --double";
+const DIVERGENCE_REASON: &str = "two runs of one seed differed, so the program depends on \
+    something that is not simulated, such as a file or the addresses of its objects; to find it, \
+    use squall test --clock virtual --seeds 0..5 --double";
 
 impl Default for ClockChoice {
     fn default() -> Self {
@@ -74,21 +74,21 @@ impl ClockChoice {
     /// Selects the clock according to `--clock`. Programs are started once to check whether they
     /// support virtual time.
     pub(crate) fn select(
-        word: &str,
+        flag: &str,
         request: &TestRequest,
         purpose: RunPurpose,
     ) -> Result<Self, Failure> {
         let settings = &request.settings;
-        let forbids_real_time = match word {
+        let forbids_real_time = match flag {
             "wall" => return Ok(Self::default()),
             "virtual" | "auto" if !settings.has_program() => {
                 return Self::for_built_in(settings, purpose);
             }
-            "virtual" | "auto" => word == "virtual",
+            "virtual" | "auto" => flag == "virtual",
             _ => {
                 return Err(Failure::usage(unknown_name_message(
                     "clock",
-                    word,
+                    flag,
                     &["auto", "virtual", "wall"],
                 )));
             }
@@ -119,9 +119,9 @@ impl ClockChoice {
 
     /// Like [`Self::select`], for a run that cannot be restarted. Sends the programs some requests
     /// first, because a program may use its own clock only inside a handler.
-    pub(crate) fn select_with_trial(word: &str, request: &TestRequest) -> Result<Self, Failure> {
+    pub(crate) fn select_with_trial(flag: &str, request: &TestRequest) -> Result<Self, Failure> {
         let (timing, settings) =
-            (Self::select(word, request, RunPurpose::Test)?, &request.settings);
+            (Self::select(flag, request, RunPurpose::Test)?, &request.settings);
         if timing.clock != Clock::Virtual || timing.has_shims || !settings.has_program() {
             return Ok(timing);
         }
@@ -146,9 +146,9 @@ impl ClockChoice {
         let is_aimed = settings.fault_interval_ms == Settings::NO_FAULT_INTERVAL;
         match &settings.node {
             NodeChoice::Embedded(node) if is_aimed && !node.promises.is_empty() => {
-                let heard = timing.clone().observe_traffic(settings)?;
+                let observed = timing.clone().observe_traffic(settings)?;
                 Ok(Self {
-                    traffic: TrafficSummary { words: Vec::new(), ..heard.traffic },
+                    traffic: TrafficSummary { words: Vec::new(), ..observed.traffic },
                     ..timing
                 })
             }
@@ -173,7 +173,7 @@ impl ClockChoice {
     fn run_trial(&self, settings: &Settings) -> Result<(Report, TrafficSummary), Failure> {
         let calm = Settings {
             faults: Vec::new(),
-            time_limit_ms: LISTEN_MS,
+            time_limit_ms: TRAFFIC_TRIAL_MS,
             recovery_ms: 0,
             asserts: Vec::new(),
             ..self.apply(settings)
@@ -203,7 +203,7 @@ impl ClockChoice {
             || timing.run_trial(&with_trial_rate(settings))?.0.hash == report.hash;
         Ok(match is_repeatable || stop::is_requested() {
             true => Ok(Self { traffic, ..timing }),
-            false => Err(RUNS_DIFFER.to_owned()),
+            false => Err(DIVERGENCE_REASON.to_owned()),
         })
     }
 
@@ -241,9 +241,9 @@ impl ClockChoice {
     pub(super) fn fallback_after_run(
         &self,
         settings: &Settings,
-        judged: &CheckedRun,
+        checked: &CheckedRun,
     ) -> Result<Option<Self>, Failure> {
-        self.fallback_for_findings(settings, judged.findings.iter().map(|(finding, _)| finding))
+        self.fallback_for_findings(settings, checked.findings.iter().map(|(finding, _)| finding))
     }
 
     /// Like [`Self::fallback_after_run`], for a finding that is not confirmed yet. If a second run
@@ -252,20 +252,20 @@ impl ClockChoice {
         &self,
         settings: &Settings,
         plan: &Arc<Plan>,
-        judged: &CheckedRun,
+        checked: &CheckedRun,
     ) -> Result<Option<Self>, Failure> {
         let is_suspect =
-            judged.findings.iter().any(|(finding, _)| finding.may_be_caused_by_stall());
+            checked.findings.iter().any(|(finding, _)| finding.may_be_caused_by_stall());
         if is_suspect && describe_real_clock_use(findings(&run_once(plan, None)?)).is_none() {
             return Ok((self.clock == Clock::Virtual).then(|| self.clone()));
         }
-        self.fallback_after_run(settings, judged)
+        self.fallback_after_run(settings, checked)
     }
 
     /// Returns the reason why a plan cannot run in virtual time, if its run revealed one.
-    pub(crate) fn real_time_reason(judged: &CheckedRun) -> Option<String> {
-        let why = describe_real_clock_use(judged.findings.iter().map(|(finding, _)| finding));
-        why.filter(|_| judged.end == End::Interrupted)
+    pub(crate) fn real_time_reason(checked: &CheckedRun) -> Option<String> {
+        let why = describe_real_clock_use(checked.findings.iter().map(|(finding, _)| finding));
+        why.filter(|_| checked.end == End::Interrupted)
     }
 
     fn fallback_for_findings<'f>(
@@ -279,7 +279,7 @@ impl ClockChoice {
     /// Returns the settings from which the plans for this timing are generated.
     pub(crate) fn apply(&self, settings: &Settings) -> Settings {
         let mut settings = settings.clone();
-        settings.options.extend(self.has_shims.then(|| (shim::KNOB, true.into())));
+        settings.options.extend(self.has_shims.then(|| (shim::SHIM_KNOB, true.into())));
         settings
     }
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use squall_terminal::exit::Failure;
-use squall_workbench::shim::{self, Mode, ProgramError};
+use squall_workbench::shim::{self, LaunchMode, ProgramError};
 use squall_workbench::{NodeChoice, Settings, timer_service_env_var};
 use squall_world::{Plan, Probe, ProcessSpec};
 
@@ -62,7 +62,7 @@ impl Programs {
     /// Builds the Go source with the race detector. Returns `false` if there is none, or if that is
     /// impossible.
     pub(crate) fn build_with_race_detector(&self) -> bool {
-        let builds = |path: &PathBuf| shim::executable(path, Mode::RaceDetector).is_ok();
+        let builds = |path: &PathBuf| shim::executable(path, LaunchMode::RaceDetector).is_ok();
         self.has_go_source() && self.paths.iter().all(builds)
     }
 
@@ -76,7 +76,7 @@ impl Programs {
             // Go source is not built without its shim unless that is needed.
             let found = match shim::is_plain_go_source(program) {
                 true => Probe::NoTurns,
-                false => self.probe(program, Mode::Plain, is_trusted)??,
+                false => self.probe(program, LaunchMode::Plain, is_trusted)??,
             };
             if !matches!(found, Probe::Turns | Probe::LateTurns) {
                 return Ok(Some((program, found)));
@@ -90,8 +90,8 @@ impl Programs {
     pub(crate) fn shim_incompatibility(&self) -> Result<Option<String>, Failure> {
         for program in &self.paths {
             let found = match shim::is_go_source(program) {
-                true => shim::executable(program, Mode::Shim).map(|_| Probe::Turns),
-                false => self.probe(program, Mode::Shim, false)?,
+                true => shim::executable(program, LaunchMode::Shim).map(|_| Probe::Turns),
+                false => self.probe(program, LaunchMode::Shim, false)?,
             };
             let why = match found {
                 Ok(Probe::Turns | Probe::LateTurns) => continue,
@@ -116,7 +116,7 @@ impl Programs {
     fn probe(
         &self,
         program: &Path,
-        mode: Mode,
+        mode: LaunchMode,
         awaits_late_turn: bool,
     ) -> Result<Result<Probe, ProgramError>, Failure> {
         let dir = create_temp_dir()?;

@@ -51,10 +51,10 @@ pub(super) fn run(request: &TestRequest) -> Result<u8, Failure> {
         }
     }
     if request.is_json {
-        let word = if count > 0 { RunVerdict::Broken } else { RunVerdict::Held };
-        let word = if is_cut && count == 0 { RunVerdict::Unknown } else { word };
+        let verdict = if count > 0 { RunVerdict::Broken } else { RunVerdict::Held };
+        let verdict = if is_cut && count == 0 { RunVerdict::Unknown } else { verdict };
         let line = serde_json::json!({
-            "v": 1, "type": "verdict", "verb": "test", "verdict": word.as_str(), "exit": exit,
+            "v": 1, "type": "verdict", "verb": "test", "verdict": verdict.as_str(), "exit": exit,
             "workload": request.settings.workload.name,
             "double_runs": { "asked": total, "tried": done, "differed": count },
         });

@@ -12,7 +12,7 @@ use squall_workbench::{SavedRunDir, Store, workloads};
 
 use super::SAVED_MAX;
 use super::report::{SavedRun, SweepReport};
-use super::shard::{FILE, FORMAT, ShardHeader};
+use super::shard::{FILE, FORMAT_VERSION, ShardHeader};
 use super::tally::{SeedEntry, SweepTally};
 use crate::cli::MergeArgs;
 use crate::hunt;
@@ -23,7 +23,7 @@ use crate::test::run_dir_name;
 /// How deep to search below each directory.
 const DEPTH_MAX: usize = 6;
 /// Maximum number of missing shards to name.
-const NAMED_MAX: usize = 10;
+const LISTED_MAX: usize = 10;
 
 /// Merges the shards, prints the report, and returns the sweep's exit code.
 pub fn merge(args: &MergeArgs) -> Result<u8, Failure> {
@@ -59,9 +59,9 @@ pub fn merge(args: &MergeArgs) -> Result<u8, Failure> {
     let workload = workloads::find(&header.workload).ok_or_else(unknown)?.name;
     let junit = args.junit.as_deref().map(JunitReport::create).transpose()?;
     let store = Store::new(&args.store);
-    let kept = store.create_run(workload, &run_dir_name())?;
+    let run_dir = store.create_run(workload, &run_dir_name())?;
     let (tally, mut runs) =
-        read_shards(&paths, &kept.path, junit).inspect_err(|_| kept.abandon())?;
+        read_shards(&paths, &run_dir.path, junit).inspect_err(|_| run_dir.abandon())?;
     import_runs(&store, workload, &mut runs)?;
     if args.json {
         print_stdout(&escape_for_display(&header.start))?;
@@ -110,7 +110,7 @@ fn validate_and_sort(paths: &[PathBuf]) -> Result<(ShardHeader, Vec<PathBuf>), F
 
 /// Checks that every one of `count` shards is present.
 pub(crate) fn check_complete<T>(shards: &BTreeMap<u64, T>, count: u64) -> Result<(), Failure> {
-    let missing = (0..count).filter(|index| !shards.contains_key(index)).take(NAMED_MAX);
+    let missing = (0..count).filter(|index| !shards.contains_key(index)).take(LISTED_MAX);
     let missing: Vec<_> = missing.map(|index| format!("{index}/{count}")).collect();
     if !missing.is_empty() {
         let total = count - shards.len() as u64;
@@ -187,14 +187,14 @@ fn read_shards(
 fn import_runs(store: &Store, workload: &str, runs: &mut [SavedRun]) -> Result<(), Failure> {
     let mut worst = None;
     for run in runs {
-        let kept = store.create_run(workload, &run_dir_name())?;
-        copy_dir(&run.folder, &kept.path).map_err(|error| {
-            kept.abandon();
+        let run_dir = store.create_run(workload, &run_dir_name())?;
+        copy_dir(&run.folder, &run_dir.path).map_err(|error| {
+            run_dir.abandon();
             let (seed, dir) = (run.seed, run.folder.display());
             Failure::no_input(format!("cannot copy the run of seed 0x{seed:x} from {dir}: {error}"))
         })?;
-        run.folder.clone_from(&kept.path);
-        worst.get_or_insert(kept);
+        run.folder.clone_from(&run_dir.path);
+        worst.get_or_insert(run_dir);
     }
     Ok(worst.iter().try_for_each(SavedRunDir::mark_latest)?)
 }
@@ -228,7 +228,7 @@ impl<'p> ShardReader<'p> {
         })?;
         let mut reader = Self { path, lines: BufReader::new(file).lines(), line_number: 0 };
         let header: serde_json::Value = reader.read_next()?;
-        if header["v"].as_u64() > Some(FORMAT) {
+        if header["v"].as_u64() > Some(FORMAT_VERSION) {
             return Err(Failure::data(format!(
                 "{} needs a newer version of squall",
                 path.display()

@@ -38,14 +38,14 @@ pub(super) fn run(request: &mut TestRequest, junit: Option<JunitReport>) -> Resu
     let all = request.seeds.clone().unwrap_or(0..0);
     let seeds = request.shard.map_or(all.clone(), |shard| shard.seeds(&all));
     let store = Store::new(&request.store);
-    let kept = store.create_run(request.settings.workload.name, &run_dir_name())?;
+    let run_dir = store.create_run(request.settings.workload.name, &run_dir_name())?;
     if request.is_json {
         print_stdout(&json_start_line(request, &seeds))?;
     }
     let (tally, writer) =
-        run_seeds(request, &seeds, &kept, junit).inspect_err(|_| kept.abandon())?;
-    if let Some(next) = clock_fallback(request, &tally).inspect_err(|_| kept.abandon())? {
-        kept.abandon();
+        run_seeds(request, &seeds, &run_dir, junit).inspect_err(|_| run_dir.abandon())?;
+    if let Some(next) = clock_fallback(request, &tally).inspect_err(|_| run_dir.abandon())? {
+        run_dir.abandon();
         request.timing = next;
         if request.timing.is_virtual() {
             return run(request, tally.junit.map(JunitReport::without_cases));
@@ -53,7 +53,7 @@ pub(super) fn run(request: &mut TestRequest, junit: Option<JunitReport>) -> Resu
         request.check_real_time()?;
         return series::run(request, seeds, tally.junit);
     }
-    let runs = save_worst(request, &tally, &store)?;
+    let runs = save_worst_runs(request, &tally, &store)?;
     // An interrupted shard is left unfinished, so that it cannot be merged.
     writer.filter(|_| !stop::is_requested()).map(|it| it.finish(&runs)).transpose()?;
     let (workload, command) = (request.settings.workload.name, CommandLine::current());
@@ -77,14 +77,14 @@ fn json_start_line(request: &TestRequest, seeds: &Range<u64>) -> String {
 fn run_seeds(
     request: &TestRequest,
     seeds: &Range<u64>,
-    kept: &SavedRunDir,
+    run_dir: &SavedRunDir,
     junit: Option<JunitReport>,
 ) -> Result<(SweepTally, Option<ShardWriter>), Failure> {
-    let mut tally = SweepTally::create(&kept.path, junit)?;
+    let mut tally = SweepTally::create(&run_dir.path, junit)?;
     let mut writer =
-        request.shard.map(|it| ShardWriter::create(request, it, &kept.path)).transpose()?;
+        request.shard.map(|it| ShardWriter::create(request, it, &run_dir.path)).transpose()?;
     let first = request.seeds.as_ref().map_or(seeds.start, |all| all.start);
-    let (mut status, asked) = (StatusLine::new(), seeds.end - seeds.start);
+    let (mut status, total) = (StatusLine::new(), seeds.end - seeds.start);
     let make = |seed| request.generate_plan(seed);
     let seeds = (first, seeds.clone());
     sweep_with_exceptions(&make, seeds, request.jobs, stop::flag(), |row, exceptions| {
@@ -93,7 +93,7 @@ fn run_seeds(
         tally.add(entry);
         let (done, bad) = (tally.summary.total(), tally.failed_seeds.len());
         if done.is_multiple_of(50) {
-            status.set(&format!("{done} of {asked} seeds done, {bad} did not pass"));
+            status.set(&format!("{done} of {total} seeds done, {bad} did not pass"));
         }
     })?;
     status.clear();
@@ -109,14 +109,15 @@ fn clock_fallback(
     if !request.settings.has_program() || stop::is_requested() {
         return Ok(None);
     }
-    let unknown = tally.failed_seeds.iter().filter(|(_, word, _)| *word == RunVerdict::Unknown);
+    let unknown =
+        tally.failed_seeds.iter().filter(|(_, verdict, _)| *verdict == RunVerdict::Unknown);
     let mut tried = unknown.take(SAVED_MAX).map(|(seed, ..)| probe_clock_fallback(request, *seed));
     tried.find_map(Result::transpose).transpose()
 }
 
 /// Reruns the worst seeds and saves them in full. The first is also shrunk to a minimal plan, and
 /// becomes `latest`.
-fn save_worst(
+fn save_worst_runs(
     request: &TestRequest,
     tally: &SweepTally,
     store: &Store,
@@ -126,14 +127,14 @@ fn save_worst(
         tally.failed_seeds.iter().take(SAVED_MAX).take_while(|_| !stop::is_requested())
     {
         let plan = Arc::new(request.generate_plan(*seed));
-        let kept = store.create_run(&plan.workload, &run_dir_name())?;
-        let (judged, _) = execute_plan(&mut Arc::clone(&plan), &kept, request.log_options)
-            .inspect_err(|_| kept.abandon())?;
-        let shrink = || MinimalPlan::find(&plan, &judged, &kept.path, MinimizeOptions::BRIEF);
+        let run_dir = store.create_run(&plan.workload, &run_dir_name())?;
+        let (checked, _) = execute_plan(&mut Arc::clone(&plan), &run_dir, request.log_options)
+            .inspect_err(|_| run_dir.abandon())?;
+        let shrink = || MinimalPlan::find(&plan, &checked, &run_dir.path, MinimizeOptions::BRIEF);
         let minimal = (runs.is_empty() && request.shrinks).then(shrink).transpose()?;
         let minimal = minimal.as_ref().map(MinimalPlan::summary);
-        runs.push(SavedRun { seed: *seed, folder: kept.path.clone(), minimal });
-        worst.get_or_insert(kept);
+        runs.push(SavedRun { seed: *seed, folder: run_dir.path.clone(), minimal });
+        worst.get_or_insert(run_dir);
     }
     worst.iter().try_for_each(SavedRunDir::mark_latest)?;
     Ok(runs)

@@ -40,7 +40,7 @@ pub(super) struct SweepReport<'r> {
     /// The hunt to suggest if no seed fails.
     pub(super) hunt: Option<CommandLine>,
     pub(super) tally: SweepTally,
-    /// The runs of the worst seeds, in the order of `tally.bad`.
+    /// The runs of the worst seeds, in the order of `tally.failed_seeds`.
     pub(super) runs: Vec<SavedRun>,
 }
 
@@ -49,19 +49,19 @@ impl SweepReport<'_> {
     pub(super) fn print(&self, is_json: bool) -> Result<u8, Failure> {
         let is_cut = stop::is_requested() && self.tally.summary.total() < self.seed_count();
         // An interrupted sweep cannot pass, because the skipped seeds might have failed.
-        let word = match self.tally.summary.verdict() {
+        let verdict = match self.tally.summary.verdict() {
             RunVerdict::Held if is_cut => RunVerdict::Unknown,
-            word => word,
+            verdict => verdict,
         };
         if let Some(junit) = &self.tally.junit {
-            junit.write(self.workload, word)?;
+            junit.write(self.workload, verdict)?;
         }
-        let exit = if stop::is_requested() { INTERRUPTED } else { word.exit_code() };
+        let exit = if stop::is_requested() { INTERRUPTED } else { verdict.exit_code() };
         let path = self.tally.lines.path.display().to_string();
         let text = if is_json {
-            self.to_json(word, exit, &path)
+            self.to_json(verdict, exit, &path)
         } else {
-            self.to_text(word, is_cut, &path)
+            self.to_text(verdict, is_cut, &path)
         };
         print_stdout(&text).map(|()| exit)
     }
@@ -70,21 +70,22 @@ impl SweepReport<'_> {
         self.seeds.end - self.seeds.start
     }
 
-    fn to_json(&self, word: RunVerdict, exit: u8, path: &str) -> String {
+    fn to_json(&self, overall: RunVerdict, exit: u8, path: &str) -> String {
         let (mut lines, dirs) =
             (String::new(), Vec::from_iter(self.runs.iter().map(|run| &run.folder)));
         let minimal =
             self.runs.first().and_then(|it| Some(it.minimal.as_ref()?.to_json(&it.folder)));
-        for (at, (seed, word, why)) in self.tally.failed_seeds.iter().take(SAVED_MAX).enumerate() {
+        for (at, (seed, overall, why)) in self.tally.failed_seeds.iter().take(SAVED_MAX).enumerate()
+        {
             let line = serde_json::json!({
                 "v": 1, "type": "counterexample", "seed": format!("0x{seed:x}"),
-                "verdict": word.as_str(), "why": why, "run": dirs.get(at),
+                "verdict": overall.as_str(), "why": why, "run": dirs.get(at),
                 "needed": minimal.as_ref().filter(|_| at == 0),
             });
             lines.push_str(&format!("{line}\n"));
         }
         let mut words: BTreeMap<&str, u64> =
-            self.tally.summary.words.iter().map(|(word, n)| (word.as_str(), *n)).collect();
+            self.tally.summary.words.iter().map(|(overall, n)| (overall.as_str(), *n)).collect();
         words.insert("tried", self.tally.summary.total());
         words.insert("asked", self.seed_count());
         let asserts: Vec<_> = self
@@ -99,7 +100,7 @@ impl SweepReport<'_> {
             .collect();
         let (twins, different) = self.tally.summary.twins;
         let verdict = serde_json::json!({
-            "v": 1, "type": "verdict", "verb": "test", "verdict": word.as_str(), "exit": exit,
+            "v": 1, "type": "verdict", "verb": "test", "verdict": overall.as_str(), "exit": exit,
             "workload": self.workload, "schedules": words,
             "faults": self.tally.summary.faults, "goals": self.tally.summary.goals,
             "asserts": asserts, "runs": dirs, "warnings": self.tally.warnings.to_json(),
@@ -110,15 +111,15 @@ impl SweepReport<'_> {
         lines
     }
 
-    fn to_text(&self, word: RunVerdict, is_cut: bool, path: &str) -> String {
+    fn to_text(&self, verdict: RunVerdict, is_cut: bool, path: &str) -> String {
         let paint = Painter::stdout();
-        let head = match word {
+        let head = match verdict {
             RunVerdict::Held => paint.success("✓ held"),
             RunVerdict::Unknown | RunVerdict::NotExercised => {
-                paint.warning(&format!("? {}", word.as_str()))
+                paint.warning(&format!("? {}", verdict.as_str()))
             }
             RunVerdict::NodeError | RunVerdict::Broken => {
-                paint.failure(&format!("✗ {}", word.as_str()))
+                paint.failure(&format!("✗ {}", verdict.as_str()))
             }
         };
         let counts: Vec<_> = self
@@ -126,7 +127,7 @@ impl SweepReport<'_> {
             .summary
             .words
             .iter()
-            .map(|(word, n)| format!("{} {n}", word.as_str()))
+            .map(|(verdict, n)| format!("{} {n}", verdict.as_str()))
             .collect();
         let workload = match self.shard {
             Some(shard) => format!("{}  shard {shard}", self.workload),
@@ -134,19 +135,19 @@ impl SweepReport<'_> {
         };
         let (total, counts) = (format_thousands(self.tally.summary.total()), counts.join(", "));
         let mut text = format!("{head}  {workload}  {total} seeds: {counts}\n\n");
-        if let Some(meaning) = verdict_explanation(word) {
+        if let Some(meaning) = verdict_explanation(verdict) {
             write_paragraph(2, meaning, &mut text);
             text.push('\n');
         }
         if is_cut {
-            let asked = format_thousands(self.seed_count());
+            let planned = format_thousands(self.seed_count());
             text.push_str(&format!(
-                "  interrupted after {total} of {asked} seeds; the others were not run\n"
+                "  interrupted after {total} of {planned} seeds; the others were not run\n"
             ));
         }
-        for (seed, word, why) in self.tally.failed_seeds.iter().take(SAVED_MAX) {
+        for (seed, verdict, why) in self.tally.failed_seeds.iter().take(SAVED_MAX) {
             let why = escape_for_display(why.as_deref().unwrap_or(""));
-            let line = format!("  seed 0x{seed:x}  {}  {why}", word.as_str());
+            let line = format!("  seed 0x{seed:x}  {}  {why}", verdict.as_str());
             // The end of an assertion's message is the part that names it.
             let lines = wrap_text(line.trim_start(), COLUMNS - 2, "  ");
             let is_short = lines.len() <= REASON_LINES_MAX;
@@ -162,7 +163,7 @@ impl SweepReport<'_> {
         text.push_str(&format!("\n  saved in         {path}\n"));
         self.write_next_commands(is_cut, &mut text);
         text.push('\n');
-        text.push_str(word.closing_line());
+        text.push_str(verdict.closing_line());
         text
     }
 

@@ -22,7 +22,7 @@ use crate::test::run_in_virtual_time;
 
 pub(super) const FILE: &str = "shard.jsonl";
 /// The version of the file's format.
-pub(super) const FORMAT: u64 = 1;
+pub(super) const FORMAT_VERSION: u64 = 1;
 
 /// One of `count` consecutive parts of a range of seeds.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
@@ -98,7 +98,7 @@ impl ShardWriter {
         let seeds = request.seeds.clone().unwrap_or(0..0);
         let plan = Arc::new(request.generate_plan(seeds.start));
         let header = ShardHeader {
-            v: FORMAT,
+            v: FORMAT_VERSION,
             shard,
             squall: env!("CARGO_PKG_VERSION").to_owned(),
             workload: plan.workload.clone(),

@@ -16,7 +16,7 @@ use crate::test::Warnings;
 use crate::test::junit::{JunitReport, TestCase};
 
 /// The metrics that the report summarizes, because they are the most commonly asserted.
-const FIGURES: [&str; 4] = ["msgs-per-op", "stable-p50", "stable-max", "ok-fraction"];
+const SUMMARY_METRICS: [&str; 4] = ["msgs-per-op", "stable-p50", "stable-max", "ok-fraction"];
 
 /// Everything that the report needs to know about one seed.
 #[derive(Deserialize, Serialize)]
@@ -52,7 +52,7 @@ enum VerdictName {
 impl SeedEntry {
     pub(super) fn from_row(row: SeedResult, exceptions: Vec<String>) -> Self {
         let line = row.to_json_line();
-        let figures = row.figures.into_iter().filter(|(name, _)| FIGURES.contains(name));
+        let figures = row.figures.into_iter().filter(|(name, _)| SUMMARY_METRICS.contains(name));
         let has_held = |verdict| match verdict {
             Verdict::Held | Verdict::Broken => Some(verdict == Verdict::Held),
             Verdict::Unknown | Verdict::NotExercised => None,
@@ -115,7 +115,7 @@ pub(super) struct SweepTally {
 }
 
 impl SweepTally {
-    /// Starts a tally that writes `sweep.jsonl` in `folder`.
+    /// Starts a tally that writes `sweep.jsonl` in `dir`.
     pub(super) fn create(dir: &Path, junit: Option<JunitReport>) -> Result<Self, Failure> {
         let (summary, failed_seeds, assertion_counts, metrics, diverged_seeds, warnings) =
             Default::default();
@@ -182,7 +182,7 @@ impl SweepTally {
 
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         // Sort by severity, so that `not exercised` seeds do not crowd out violations.
-        self.failed_seeds.sort_by_key(|(seed, word, _)| (Reverse(*word), *seed));
+        self.failed_seeds.sort_by_key(|(seed, verdict, _)| (Reverse(*verdict), *seed));
         self.metrics.values_mut().for_each(|values| values.sort_by(f64::total_cmp));
         self.lines.finish()
     }

@@ -112,15 +112,15 @@ impl FileContents {
         let end = base + random.below((self.length - base).max(1));
         let per_page = PAGE_BYTES / SECTOR_BYTES;
         let sectors = self.undo.keys().flat_map(|page| page * per_page..(page + 1) * per_page);
-        let mut kept = Vec::new();
+        let mut survivors = Vec::new();
         for start in sectors.map(|sector| sector * SECTOR_BYTES).filter(|start| *start < end) {
             if start + SECTOR_BYTES > base || random.below(2) == 0 {
-                kept.push((start, self.read(start, SECTOR_BYTES.min(end - start))));
+                survivors.push((start, self.read(start, SECTOR_BYTES.min(end - start))));
             }
         }
         self.roll_back();
         self.resize(base);
-        kept.iter().for_each(|(offset, bytes)| self.write(*offset, bytes));
+        survivors.iter().for_each(|(offset, bytes)| self.write(*offset, bytes));
         self.sync();
     }
 

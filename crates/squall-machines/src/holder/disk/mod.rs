@@ -36,9 +36,9 @@ use super::linux::error_context;
 use super::{PowerSwitch, VolatileDisk};
 
 /// The capacity of a machine's disk. Further writes fail with `ENOSPC`.
-pub(super) const BYTES_MAX: u64 = 4 << 30;
+pub(super) const CAPACITY_BYTES: u64 = 4 << 30;
 /// Attributes are never cached, because a power loss changes them behind the kernel's back.
-const TTL: &Duration = &Duration::ZERO;
+const ATTR_TTL: &Duration = &Duration::ZERO;
 
 #[derive(Clone)]
 struct Disk {
@@ -123,14 +123,14 @@ impl VolatileDisk for Disk {
 
 fn reply_entry(result: Result<FileAttr, Errno>, reply: ReplyEntry) {
     match result {
-        Ok(attributes) => reply.entry(TTL, &attributes, Generation(0)),
+        Ok(attributes) => reply.entry(ATTR_TTL, &attributes, Generation(0)),
         Err(error) => reply.error(error),
     }
 }
 
 fn reply_attr(result: Result<FileAttr, Errno>, reply: ReplyAttr) {
     match result {
-        Ok(attributes) => reply.attr(TTL, &attributes),
+        Ok(attributes) => reply.attr(ATTR_TTL, &attributes),
         Err(error) => reply.error(error),
     }
 }
@@ -227,7 +227,9 @@ impl Filesystem for Disk {
     ) {
         self.lock_activity().has_writes = true;
         match self.lock_tree().create((parent, name), FileType::RegularFile, mode) {
-            Ok(new) => reply.created(TTL, &new, Generation(0), FileHandle(0), FopenFlags::empty()),
+            Ok(new) => {
+                reply.created(ATTR_TTL, &new, Generation(0), FileHandle(0), FopenFlags::empty());
+            }
             Err(error) => reply.error(error),
         }
     }
@@ -240,7 +242,9 @@ impl Filesystem for Disk {
         let ino = tree.create_unnamed(FileType::RegularFile, mode);
         // The kernel subtracts the link that the file never had.
         match tree.attributes(ino).map(|new| FileAttr { nlink: 1, ..new }) {
-            Ok(new) => reply.created(TTL, &new, Generation(0), FileHandle(0), FopenFlags::empty()),
+            Ok(new) => {
+                reply.created(ATTR_TTL, &new, Generation(0), FileHandle(0), FopenFlags::empty());
+            }
             Err(error) => reply.error(error),
         }
     }
@@ -378,7 +382,7 @@ impl Filesystem for Disk {
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        let free = BYTES_MAX.saturating_sub(self.lock_tree().used_bytes) / PAGE_BYTES;
-        reply.statfs(BYTES_MAX / PAGE_BYTES, free, free, 1 << 20, 1 << 20, 4_096, 255, 4_096);
+        let free = CAPACITY_BYTES.saturating_sub(self.lock_tree().used_bytes) / PAGE_BYTES;
+        reply.statfs(CAPACITY_BYTES / PAGE_BYTES, free, free, 1 << 20, 1 << 20, 4_096, 255, 4_096);
     }
 }

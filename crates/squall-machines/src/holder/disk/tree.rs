@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use fuser::{Errno, FileAttr, FileType, INodeNo};
 use squall_node::Random;
 
-use super::BYTES_MAX;
+use super::CAPACITY_BYTES;
 use super::attributes::ExtendedAttributes;
 use super::contents::FileContents;
 
@@ -208,7 +208,7 @@ impl Tree {
     }
 
     pub(super) fn write(&mut self, ino: INodeNo, offset: u64, data: &[u8]) -> Result<(), Errno> {
-        let is_full = |tree: &Self| tree.used_bytes + data.len() as u64 > BYTES_MAX;
+        let is_full = |tree: &Self| tree.used_bytes + data.len() as u64 > CAPACITY_BYTES;
         if is_full(self) {
             // A real file system also commits its deletions when it needs their space.
             self.sync_all_names();

@@ -30,8 +30,11 @@ impl Deployment {
                 let sender = self.members[from].clone();
                 send_hello(&sender, &mut self.members[to])
             });
-            assert!(!results.iter().any(|it| matches!(it, Admission::Mistaken(_))), "{results:?}");
-            if results.iter().all(|it| *it == Admission::Heard) {
+            assert!(
+                !results.iter().any(|it| matches!(it, Admission::Misconfigured(_))),
+                "{results:?}"
+            );
+            if results.iter().all(|it| *it == Admission::Admitted) {
                 return;
             }
         }
@@ -81,8 +84,8 @@ impl Deployment {
                 assert!(matches!(result, Admission::Refused(_)), "{result:?}: {wrong:#?}");
             } else {
                 let result = send_hello(peer, &mut wrong);
-                assert_ne!(result, Admission::Heard, "{wrong:#?}");
-                if matches!(result, Admission::Mistaken(_)) {
+                assert_ne!(result, Admission::Admitted, "{wrong:#?}");
+                if matches!(result, Admission::Misconfigured(_)) {
                     return;
                 }
             }

@@ -13,14 +13,14 @@ use std::time::{Duration, SystemTime};
 use squall_terminal::out::{escape_for_display, print_stderr};
 
 use self::toolchain::{Toolchain, run};
-use super::{Mode, ProgramError, cache};
+use super::{LaunchMode, ProgramError, cache};
 
 /// A binary that has not been used for this long is deleted by the next build of any program.
 const UNUSED_TIME_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 /// Prints the packages outside the standard library that use cgo.
 const CGO_TEMPLATE: &str = "{{if and .CgoFiles (not .Standard)}}{{.ImportPath}}{{end}}";
 
-type BuildCache = BTreeMap<(PathBuf, Mode), Result<PathBuf, ProgramError>>;
+type BuildCache = BTreeMap<(PathBuf, LaunchMode), Result<PathBuf, ProgramError>>;
 
 /// The builds of this process. All runs of a sweep or a hunt use the same binary, even if the
 /// source changes meanwhile.
@@ -47,7 +47,10 @@ pub(super) fn invalidate_builds(source: &Path) {
 }
 
 /// Returns the binary for a package directory or source file, and builds it if necessary.
-pub(super) fn get_or_build_binary(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
+pub(super) fn get_or_build_binary(
+    source: &Path,
+    mode: LaunchMode,
+) -> Result<PathBuf, ProgramError> {
     let mut builds = BUILDS.lock().unwrap_or_else(PoisonError::into_inner);
     let built = builds.entry((source.to_owned(), mode)).or_insert_with(|| {
         let first = build(source, mode);
@@ -56,7 +59,7 @@ pub(super) fn get_or_build_binary(source: &Path, mode: Mode) -> Result<PathBuf, 
         let built = if may_be_part { build(package_dir(source), mode).or(first) } else { first };
         // An error message has room only for the first line. The race detector is optional.
         if let Err(ProgramError::Build(output)) = &built
-            && mode != Mode::RaceDetector
+            && mode != LaunchMode::RaceDetector
         {
             output
                 .lines()
@@ -67,7 +70,7 @@ pub(super) fn get_or_build_binary(source: &Path, mode: Mode) -> Result<PathBuf, 
     built.clone()
 }
 
-fn build(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
+fn build(source: &Path, mode: LaunchMode) -> Result<PathBuf, ProgramError> {
     let directory = package_dir(source);
     let go = Toolchain::detect(directory)?;
     let targets: Vec<OsString> = match source.is_dir() {
@@ -76,10 +79,10 @@ fn build(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
         false => vec![source.into()],
     };
     let mut command = match mode {
-        Mode::Shim => go.overlay_build_command(directory)?,
-        Mode::Plain | Mode::RaceDetector => go.command("build", directory)?,
+        LaunchMode::Shim => go.overlay_build_command(directory)?,
+        LaunchMode::Plain | LaunchMode::RaceDetector => go.command("build", directory)?,
     };
-    if mode == Mode::RaceDetector {
+    if mode == LaunchMode::RaceDetector {
         command.arg("-race").env("CGO_ENABLED", "1");
     }
     let dir = cache::directory()?.join("go");
@@ -91,7 +94,7 @@ fn build(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
     let result = run(command.args(["-buildmode=exe", "-o"]).arg(&output).args(&targets));
     // Other squall processes may still be starting an earlier version.
     let binary = result.and_then(|_| Ok(dir.join(cache::digest(&fs::read(&output)?))));
-    if !binary.as_ref().is_ok_and(|binary| binary.exists()) && mode == Mode::Shim {
+    if !binary.as_ref().is_ok_and(|binary| binary.exists()) && mode == LaunchMode::Shim {
         let mut list = go.command("list", directory)?;
         list.args(["-e", "-deps", "-f", CGO_TEMPLATE]).args(&targets).env("CGO_ENABLED", "1");
         if let Some(package) = run(&mut list).unwrap_or_default().split_whitespace().next() {

@@ -16,9 +16,9 @@ const FILES: [(&str, &str); 4] = [
     ("crypto/rand/zz_squall.go", include_str!("random.go")),
 ];
 
-const STALL: &str = "squall.SquallStall()";
-const TICK: &str = "squall.SquallTick()";
-const SUBPROCESS: &str = r#"squall.SquallEscape("it starts a subprocess")"#;
+const STALL_CALL: &str = "squall.SquallStall()";
+const TICK_CALL: &str = "squall.SquallTick()";
+const SUBPROCESS_CALL: &str = r#"squall.SquallEscape("it starts a subprocess")"#;
 
 /// A file, the start of a function's declaration, and the statement that the function begins with.
 const PROLOGUES: &[(&str, &str, &str)] = &[
@@ -34,26 +34,26 @@ const PROLOGUES: &[(&str, &str, &str)] = &[
     ("runtime/rand.go", "func bootstrapRand(", "return squallNext(&squallRuntimeState)"),
     ("runtime/rand.go", "func cheaprand(", "return uint32(squallNext(&squallRuntimeState))"),
     ("runtime/rand.go", "func mrandinit(", "return"),
-    ("sync/mutex.go", "func (m *Mutex) Lock(", STALL),
-    ("sync/rwmutex.go", "func (rw *RWMutex) RLock(", STALL),
+    ("sync/mutex.go", "func (m *Mutex) Lock(", STALL_CALL),
+    ("sync/rwmutex.go", "func (rw *RWMutex) RLock(", STALL_CALL),
     // Otherwise the moment of a garbage collection would affect the program.
     ("sync/pool.go", "func poolCleanup(", "return"),
-    ("time/time.go", "func Now(", TICK),
-    ("time/time.go", "func Since(", TICK),
-    ("time/time.go", "func Until(", TICK),
+    ("time/time.go", "func Now(", TICK_CALL),
+    ("time/time.go", "func Since(", TICK_CALL),
+    ("time/time.go", "func Until(", TICK_CALL),
     ("os/exec.go", "func Getpid(", "return squall.SquallPid"),
     ("os/signal/signal.go", "func Notify(", "return"),
     ("syscall/syscall_unix.go", "func Read(", "if fd == 0 { return squall.SquallRead(p), nil }"),
     ("syscall/syscall_unix.go", "func Write(", "if fd == 1 { return squall.SquallWrite(p), nil }"),
     ("syscall/syscall_unix.go", "func Socket(", r#"squall.SquallEscape("it opens a socket")"#),
-    ("syscall/exec_unix.go", "func forkExec(", SUBPROCESS),
-    ("syscall/exec_unix.go", "func Exec(", SUBPROCESS),
+    ("syscall/exec_unix.go", "func forkExec(", SUBPROCESS_CALL),
+    ("syscall/exec_unix.go", "func Exec(", SUBPROCESS_CALL),
 ];
 
 /// Like [`PROLOGUES`], for functions that only some versions have in this file.
 const OPTIONAL_PROLOGUES: &[(&str, &str, &str)] = &[
-    ("sync/map.go", "func (m *Map) Store(", STALL),
-    ("sync/hashtriemap.go", "func (m *Map) Store(", STALL),
+    ("sync/map.go", "func (m *Map) Store(", STALL_CALL),
+    ("sync/hashtriemap.go", "func (m *Map) Store(", STALL_CALL),
 ];
 
 /// A file, some text in it, and the replacement.

@@ -20,7 +20,7 @@ use super::overlay;
 const MINOR_VERSION_MIN: u32 = 22;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// A command that takes longer than this shows a progress line.
-const QUIET_TIME: Duration = Duration::from_secs(1);
+const PROGRESS_DELAY: Duration = Duration::from_secs(1);
 
 /// The output of `go env`.
 #[derive(Debug, Deserialize)]
@@ -139,7 +139,7 @@ pub(super) fn run(command: &mut Command) -> Result<String, ProgramError> {
             kill_process_group(Pid::from_child(&child), Signal::KILL).ok();
             child.kill().and_then(|()| child.wait())?;
             return Err(ProgramError::Interrupted);
-        } else if begun.elapsed() > QUIET_TIME {
+        } else if begun.elapsed() > PROGRESS_DELAY {
             let seconds = begun.elapsed().as_secs();
             status.set(&format!("{seconds} s: compiling (only the first build is slow)"));
         }

@@ -45,9 +45,9 @@ impl Misbehavior for NoPeerMessages {
 }
 
 /// Rejects three out of four requests.
-struct MostlyRefusing;
+struct MostlyRefusingNode;
 
-impl Misbehavior for MostlyRefusing {
+impl Misbehavior for MostlyRefusingNode {
     fn intercept_request(&mut self, request: &Request<'_>) -> Option<Value> {
         let is_refused = !squall_node::mix(request.envelope.id).is_multiple_of(4);
         is_refused.then(|| json!({ "type": "error", "code": 11, "text": "busy" }))
@@ -99,8 +99,14 @@ fn single_copy_is_rejected_when_each_node_is_isolated_in_turn() {
 fn one_copy_on_the_first_node_is_correct_without_faults() {
     for node in ["lin-kv", "g-set", "queue", "txn-list-append"] {
         let node = squall_workbench::nodes::for_workload(node).next().unwrap();
-        let judged = run(&fault_free_settings(node), SingleCopy).0;
-        assert_eq!(judged.word, RunVerdict::Held, "{}: {:?}", node.name, judged.explain_verdict());
+        let checked = run(&fault_free_settings(node), SingleCopy).0;
+        assert_eq!(
+            checked.word,
+            RunVerdict::Held,
+            "{}: {:?}",
+            node.name,
+            checked.explain_verdict()
+        );
     }
 }
 
@@ -109,8 +115,14 @@ fn replicated_nodes_survive_the_same_outages() {
     let replicated = ["raft", "raft-txn", "queue", "chat", "election", "leader", "g-set"];
     let nodes = WORKLOADS.iter().flat_map(|workload| complete_nodes(workload));
     for node in nodes.filter(|node| replicated.contains(&node.name)) {
-        let judged = run(&outage_settings(node), ResponseRecorder::default()).0;
-        assert_eq!(judged.word, RunVerdict::Held, "{}: {:?}", node.name, judged.explain_verdict());
+        let checked = run(&outage_settings(node), ResponseRecorder::default()).0;
+        assert_eq!(
+            checked.word,
+            RunVerdict::Held,
+            "{}: {:?}",
+            node.name,
+            checked.explain_verdict()
+        );
     }
 }
 
@@ -122,5 +134,5 @@ fn nodes_that_send_no_messages_are_rejected() {
 
 #[test]
 fn nodes_that_refuse_most_requests_are_rejected() {
-    assert_rejected(&[], |node| run(&fault_free_settings(node), MostlyRefusing).0.word);
+    assert_rejected(&[], |node| run(&fault_free_settings(node), MostlyRefusingNode).0.word);
 }

@@ -16,7 +16,7 @@ use super::{complete_nodes, fault_free_settings, is_rejected};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Forgery {
     /// A value of the right type that occurs nowhere in the run. Lists and maps gain such an entry.
-    Foreign,
+    Invented,
     /// A value of the wrong type.
     Mistyped,
     /// The field is omitted.
@@ -24,14 +24,14 @@ enum Forgery {
     /// The value of the same field in the previous response of this type.
     Repeated,
 }
-use Forgery::{Foreign, Missing, Mistyped, Repeated};
+use Forgery::{Invented, Missing, Mistyped, Repeated};
 
 /// Fields for which a correct node could return a foreign, mistyped or missing value: workload (`*`
 /// for all), field, the forgeries that still apply, and the reason.
-const EXCEPTIONS: &[(&str, &str, &[Forgery], &str)] = &[
+const EXEMPT_FIELDS: &[(&str, &str, &[Forgery], &str)] = &[
     ("*", "error.text", &[], "free text"),
     ("*", "error.code", &[Mistyped, Missing], "codes from 1000 on are the node's own"),
-    ("store", "read_ok.value", &[Foreign, Mistyped], "JavaScript omits an undefined value"),
+    ("store", "read_ok.value", &[Invented, Mistyped], "JavaScript omits an undefined value"),
     ("unique-ids", "generate_ok.id", &[Missing, Repeated], "any new value is an id"),
 ];
 
@@ -128,8 +128,9 @@ fn documented_fields(workload: &Workload) -> Vec<String> {
 fn applicable_forgeries(workload: &str, field: &str) -> &'static [Forgery] {
     let applies = |it: &&(&str, &str, _, _)| [workload, "*"].contains(&it.0) && it.1 == field;
     let is_nested = field.matches('.').count() > 1;
-    let usual: &[_] = if is_nested { &[Foreign, Mistyped] } else { &[Foreign, Mistyped, Missing] };
-    EXCEPTIONS.iter().find(applies).map_or(usual, |it| it.2)
+    let usual: &[_] =
+        if is_nested { &[Invented, Mistyped] } else { &[Invented, Mistyped, Missing] };
+    EXEMPT_FIELDS.iter().find(applies).map_or(usual, |it| it.2)
 }
 
 /// The results of the forgeries in one workload.
@@ -144,8 +145,14 @@ fn tamper_with(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
     let mut tally = ForgeryResults::default();
     for node in complete_nodes(workload) {
         let settings = fault_free_settings(node);
-        let (judged, ResponseRecorder(responses)) = run(&settings, ResponseRecorder::default());
-        assert_eq!(judged.word, RunVerdict::Held, "{}: {:?}", node.name, judged.explain_verdict());
+        let (checked, ResponseRecorder(responses)) = run(&settings, ResponseRecorder::default());
+        assert_eq!(
+            checked.word,
+            RunVerdict::Held,
+            "{}: {:?}",
+            node.name,
+            checked.explain_verdict()
+        );
         for (field, places) in collect_fields(&responses) {
             if tally.fields.contains_key(&field) {
                 continue;
@@ -157,7 +164,7 @@ fn tamper_with(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
                     applicable_forgeries(workload.name, &field).iter().take(forgeries_max - tried)
                 {
                     let value = match forgery {
-                        Foreign => value(&places[at]).map(forge_value),
+                        Invented => value(&places[at]).map(forge_value),
                         Mistyped => Some(json!(true)),
                         Missing => None,
                         Repeated => value(&places[at - 1]).cloned(),
@@ -209,7 +216,7 @@ fn assert_caught(forgeries_max: usize) {
         known.extend(tally.fields.into_keys().map(|field| (workload.name, field)));
     }
     assert!(missed.is_empty(), "\n{}", missed.join("\n"));
-    for (workload, field, ..) in EXCEPTIONS {
+    for (workload, field, ..) in EXEMPT_FIELDS {
         let exists = known.iter().any(|it| [it.0, "*"].contains(workload) && it.1 == *field);
         assert!(exists, "the exception for {workload} {field} is unused");
     }

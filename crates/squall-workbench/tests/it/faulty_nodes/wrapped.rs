@@ -44,7 +44,7 @@ pub(super) trait Misbehavior {
     fn edit_response(&mut self, _: &mut Value) {}
 }
 
-/// Runs the built-in node of `settings` with the given `conduct`.
+/// Runs the built-in node of `settings` with the given `misbehavior`.
 pub(super) fn run<C: Misbehavior + 'static>(
     settings: &Settings,
     misbehavior: C,
@@ -64,14 +64,20 @@ pub(super) fn run<C: Misbehavior + 'static>(
         let (inner, misbehavior) = ((node.host)(seat).unwrap(), Rc::clone(&misbehavior));
         build.world.assign_host(
             me,
-            Box::new(Wrapper { me, first_client, inner, misbehavior, forwarded_clients: vec![] }),
+            Box::new(MisbehavingHost {
+                me,
+                first_client,
+                inner,
+                misbehavior,
+                forwarded_clients: vec![],
+            }),
         );
     }
-    let judged = check_run(&plan, build.world.run());
-    (judged, Rc::into_inner(misbehavior).unwrap().into_inner())
+    let checked = check_run(&plan, build.world.run());
+    (checked, Rc::into_inner(misbehavior).unwrap().into_inner())
 }
 
-struct Wrapper<C> {
+struct MisbehavingHost<C> {
     me: ActorId,
     first_client: u32,
     inner: Box<dyn Host>,
@@ -80,9 +86,9 @@ struct Wrapper<C> {
     forwarded_clients: Vec<(ActorId, ActorId)>,
 }
 
-const FIRST: ActorId = ActorId(0);
+const FIRST_NODE: ActorId = ActorId(0);
 
-impl<C: Misbehavior> Wrapper<C> {
+impl<C: Misbehavior> MisbehavingHost<C> {
     fn send(&self, at: Moment, to: ActorId, body: &Value, out: &mut Outputs) {
         let mut message = Outgoing {
             to,
@@ -146,7 +152,7 @@ impl<C: Misbehavior> Wrapper<C> {
     }
 }
 
-impl<C: Misbehavior> Host for Wrapper<C> {
+impl<C: Misbehavior> Host for MisbehavingHost<C> {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
             HostInput::Message { envelope, name: "forward" | "return", .. }
@@ -162,9 +168,9 @@ impl<C: Misbehavior> Host for Wrapper<C> {
                 if let Some(mut body) = answer {
                     body["in_reply_to"] = envelope.msg_id.into();
                     self.send(at, envelope.src, &body, out);
-                } else if self.me != FIRST && self.misbehavior.borrow().forwards_requests() {
+                } else if self.me != FIRST_NODE && self.misbehavior.borrow().forwards_requests() {
                     let body = serde_json::from_slice(&envelope.body).unwrap();
-                    self.send(at, FIRST, &wrap_forwarded("forward", envelope.src, &body), out);
+                    self.send(at, FIRST_NODE, &wrap_forwarded("forward", envelope.src, &body), out);
                 } else {
                     self.inner.step(at, input, out);
                 }

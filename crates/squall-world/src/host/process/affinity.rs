@@ -53,13 +53,13 @@ mod linux {
     /// Returns this thread's allowed CPUs and one of them, assigned to threads in round-robin
     /// order.
     fn choose_cpu() -> Option<(CpuSet, CpuSet)> {
-        static NEXT: AtomicUsize = AtomicUsize::new(0);
-        static FIRST: OnceLock<usize> = OnceLock::new();
+        static NEXT_OFFSET: AtomicUsize = AtomicUsize::new(0);
+        static FIRST_CPU: OnceLock<usize> = OnceLock::new();
         let usual = sched_getaffinity(None).ok()?;
         let allowed: Vec<usize> = (0..CpuSet::MAX_CPU).filter(|&cpu| usual.is_set(cpu)).collect();
         // Starting at the current CPU spreads several squall processes over the machine.
         let current = || allowed.iter().position(|&cpu| cpu == sched_getcpu()).unwrap_or(0);
-        let turn = FIRST.get_or_init(current) + NEXT.fetch_add(1, Ordering::Relaxed);
+        let turn = FIRST_CPU.get_or_init(current) + NEXT_OFFSET.fetch_add(1, Ordering::Relaxed);
         let mut one = CpuSet::new();
         one.set(*allowed.get(turn % allowed.len().max(1))?);
         Some((usual, one))

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The budget for incomplete lines that is divided evenly among all nodes.
-const LINES_DIVIDED_BYTES: usize = 64 << 20;
+const LINES_BASE_BYTES: usize = 64 << 20;
 /// The additional budget for incomplete lines that any node can borrow from.
-const LINES_LENT_BYTES_MAX: usize = 32 << 20;
+const LINES_OVERFLOW_BYTES: usize = 32 << 20;
 /// The budget for queued input that is divided evenly among all nodes.
-const WRITES_DIVIDED_BYTES: usize = 128 << 20;
+const WRITES_BASE_BYTES: usize = 128 << 20;
 /// The additional budget for queued input that any node can borrow from.
-const WRITES_LENT_BYTES_MAX: usize = 64 << 20;
+const WRITES_OVERFLOW_BYTES: usize = 64 << 20;
 
 /// A memory budget shared by many nodes.
 ///
@@ -39,7 +39,7 @@ pub(super) struct Budgets {
 
 /// One pipe's usage of a budget, which is released on drop.
 ///
-/// - `borrowed <= taken`, and `overflow` is at most the amount taken beyond the node's own share.
+/// - `overflow <= taken`, and `overflow` is at most the amount taken beyond the node's own share.
 #[derive(Debug)]
 pub(super) struct Reservation {
     budget: Arc<Budget>,
@@ -50,8 +50,8 @@ pub(super) struct Reservation {
 impl Budgets {
     pub(super) fn new() -> Self {
         Self {
-            lines: Arc::new(Budget::new(LINES_DIVIDED_BYTES, LINES_LENT_BYTES_MAX)),
-            writes: Arc::new(Budget::new(WRITES_DIVIDED_BYTES, WRITES_LENT_BYTES_MAX)),
+            lines: Arc::new(Budget::new(LINES_BASE_BYTES, LINES_OVERFLOW_BYTES)),
+            writes: Arc::new(Budget::new(WRITES_BASE_BYTES, WRITES_OVERFLOW_BYTES)),
         }
     }
 

@@ -21,7 +21,7 @@ use super::lines::{LINE_BYTES_MAX, LineSplitter};
 use super::log::{Log, Stderr};
 use super::stdin::{EnqueueResult, Stdin};
 use super::stdout_parser::{NodeInfo, StdoutParser};
-use super::termination::Termination;
+use super::termination::TerminationState;
 use crate::clock::LoopWaker;
 use crate::host::Output;
 
@@ -30,15 +30,15 @@ const INBOX_OUTPUTS_MAX: usize = 1_024;
 /// Once the inbox holds this many bytes of messages, reading pauses until it is drained.
 const INBOX_BYTES_MAX: usize = 1 << 20;
 /// A complete message without a trailing newline is accepted after this much silence.
-const QUIET: Duration = Duration::from_millis(200);
+const NEWLINE_TIMEOUT: Duration = Duration::from_millis(200);
 /// If a process is still alive this long after closing a pipe, it closed the pipe on purpose.
-const CLOSED: Duration = Duration::from_millis(150);
+const CLOSE_GRACE_PERIOD: Duration = Duration::from_millis(150);
 
 /// One incarnation of a process.
 #[derive(Debug)]
 pub(super) struct Process {
     pub(super) node_info: NodeInfo,
-    pub(super) termination: Mutex<Termination>,
+    pub(super) termination: Mutex<TerminationState>,
     pub(super) stdin: Mutex<Stdin>,
     pub(super) stdout: Mutex<Stdout>,
     pub(super) stderr: Mutex<(ReadEnd, Stderr)>,
@@ -73,9 +73,9 @@ pub(super) struct Stdout {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum CloseState {
     #[default]
-    No,
-    Since(Instant),
-    Told,
+    Open,
+    ClosedAt(Instant),
+    Reported,
 }
 
 /// Outputs that are waiting for the World's thread.
@@ -93,7 +93,7 @@ pub(super) enum ReadStatus {
     /// More data may be available.
     More,
     /// The pipe is empty or closed, or the inbox is full.
-    Dry,
+    Exhausted,
 }
 
 /// The buffers that a reader borrows for one read, and the current time.
@@ -111,11 +111,11 @@ pub(super) enum EventSource {
     Stdin,
     Stdout,
     Stderr,
-    End,
+    Exit,
 }
 
 impl EventSource {
-    pub(super) const ALL: [Self; 4] = [Self::Stdin, Self::Stdout, Self::Stderr, Self::End];
+    pub(super) const ALL: [Self; 4] = [Self::Stdin, Self::Stdout, Self::Stderr, Self::Exit];
 }
 
 impl Process {
@@ -131,7 +131,7 @@ impl Process {
         let (stdin, stdout, stderr) =
             (child.stdin.take(), child.stdout.take(), child.stderr.take());
         // From here on the process is killed if anything fails.
-        let end = Termination::new(child);
+        let end = TerminationState::new(child);
         let stdin = Sender::from(stdin.ok_or_else(missing)?);
         let stdout = Receiver::from(stdout.ok_or_else(missing)?);
         let stderr = Receiver::from(stderr.ok_or_else(missing)?);
@@ -167,7 +167,7 @@ impl Process {
         if let Some(handle) = &lock(&self.termination).pidfd {
             registry.register(
                 &mut SourceFd(&handle.as_raw_fd()),
-                token(EventSource::End),
+                token(EventSource::Exit),
                 readable,
             )?;
         }
@@ -209,7 +209,7 @@ impl Process {
 
     /// Moves all outputs from the inbox to `out`. Returns `true` if reading had been paused because
     /// the inbox was full.
-    pub(super) fn collect(&self, out: &mut Vec<Output>) -> bool {
+    pub(super) fn collect_outputs(&self, out: &mut Vec<Output>) -> bool {
         let mut inbox = lock(&self.inbox);
         out.append(&mut inbox.outputs);
         inbox.bytes = 0;
@@ -233,7 +233,7 @@ impl Process {
     /// Reads once from stdout.
     pub(super) fn read_stdout(&self, buffers: &mut ReadBuffers<'_>) -> ReadStatus {
         if self.is_inbox_full() {
-            return ReadStatus::Dry;
+            return ReadStatus::Exhausted;
         }
         let mut stdout = lock(&self.stdout);
         let (read, turn) = stdout.read_end.read(buffers);
@@ -285,7 +285,7 @@ impl Process {
     }
 
     /// Returns the start of the last line sent to the process.
-    pub(super) fn last_sent(&self) -> String {
+    pub(super) fn last_sent_line(&self) -> String {
         lock(&self.stdin).last_line()
     }
 
@@ -297,7 +297,7 @@ impl Process {
     /// Runs the periodic checks that no pipe event triggers: unterminated lines and closed pipes.
     pub(super) fn run_periodic_checks(&self, buffers: &mut ReadBuffers<'_>) {
         let now = buffers.now;
-        let is_refused = lock(&self.stdin).take_broken_pipe_event(now, CLOSED);
+        let is_refused = lock(&self.stdin).take_broken_pipe_event(now, CLOSE_GRACE_PERIOD);
         let mut stdout = lock(&self.stdout);
         stdout.check_newline_timeout(buffers);
         let is_mute = stdout.read_end.take_close_event(now);
@@ -338,7 +338,7 @@ impl Process {
             EventSource::Stdout => lock(&self.stdout).read_end.is_hung_up = true,
             EventSource::Stderr => lock(&self.stderr).0.is_hung_up = true,
             EventSource::Stdin => lock(&self.stdin).mark_broken_pipe(),
-            EventSource::End => {}
+            EventSource::Exit => {}
         }
     }
 
@@ -372,7 +372,7 @@ impl Stdout {
             return;
         }
         let (since, was_tried) = self.partial_line_idle.get_or_insert((buffers.now, false));
-        if !*was_tried && buffers.now.duration_since(*since) >= QUIET {
+        if !*was_tried && buffers.now.duration_since(*since) >= NEWLINE_TIMEOUT {
             *was_tried = true;
             self.finish_line(buffers);
         }
@@ -391,40 +391,46 @@ impl Stdout {
 
 impl ReadEnd {
     const fn new(pipe: Receiver) -> Self {
-        Self { pipe: Some(pipe), is_hung_up: false, closed: CloseState::No }
+        Self { pipe: Some(pipe), is_hung_up: false, closed: CloseState::Open }
     }
 
     /// Reads once into the loan's buffer.
     pub(super) fn read(&mut self, buffers: &mut ReadBuffers<'_>) -> (usize, ReadStatus) {
-        let Some(pipe) = &mut self.pipe else { return (0, ReadStatus::Dry) };
+        let Some(pipe) = &mut self.pipe else { return (0, ReadStatus::Exhausted) };
         match pipe.read(buffers.buffer) {
             Ok(0) => {}
             // A short read means that the pipe is empty; later data will raise a new event.
-            Ok(n) if n < buffers.buffer.len() && !self.is_hung_up => return (n, ReadStatus::Dry),
+            Ok(n) if n < buffers.buffer.len() && !self.is_hung_up => {
+                return (n, ReadStatus::Exhausted);
+            }
             Ok(n) => return (n, ReadStatus::More),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {
                 return (0, ReadStatus::More);
             }
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return (0, ReadStatus::Dry),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                return (0, ReadStatus::Exhausted);
+            }
             Err(_) => {}
         }
         self.pipe = None;
-        self.closed = CloseState::Since(buffers.now);
-        (0, ReadStatus::Dry)
+        self.closed = CloseState::ClosedAt(buffers.now);
+        (0, ReadStatus::Exhausted)
     }
 
     /// Closes the pipe without reporting the closure.
     pub(super) fn close(&mut self) {
         self.pipe = None;
-        self.closed = CloseState::Told;
+        self.closed = CloseState::Reported;
     }
 
-    /// Returns `true`, once only, when the pipe has stayed closed for [`CLOSED`].
+    /// Returns `true`, once only, when the pipe has stayed closed for [`CLOSE_GRACE_PERIOD`].
     fn take_close_event(&mut self, now: Instant) -> bool {
-        let is_closed =
-            matches!(self.closed, CloseState::Since(since) if now.duration_since(since) >= CLOSED);
+        let is_closed = matches!(
+            self.closed,
+            CloseState::ClosedAt(since) if now.duration_since(since) >= CLOSE_GRACE_PERIOD
+        );
         if is_closed {
-            self.closed = CloseState::Told;
+            self.closed = CloseState::Reported;
         }
         is_closed
     }

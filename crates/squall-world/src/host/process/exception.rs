@@ -141,11 +141,11 @@ fn parse_go_panic(line: &[u8]) -> Option<(&[u8], &[u8])> {
 /// Splits a line such as `missing field "value" (node.py, line 36): {"type":"gossip"}` into the
 /// error text and the message.
 fn parse_missing_field(line: &[u8]) -> Option<(&[u8], &[u8])> {
-    const END: &[u8] = b"): ";
+    const LOCATION_END: &[u8] = b"): ";
     let rest = line.strip_prefix(b"missing field \"")?;
-    let end = rest.windows(END.len()).position(|part| part == END)?;
+    let end = rest.windows(LOCATION_END.len()).position(|part| part == LOCATION_END)?;
     let (text, message) = line.split_at(line.len() - rest.len() + end + 1);
-    Some((text, &message[END.len() - 1..]))
+    Some((text, &message[LOCATION_END.len() - 1..]))
 }
 
 fn truncate_line(line: &[u8]) -> String {

@@ -20,11 +20,11 @@ pub(super) fn explain_exec_error(
     (language, args): (Language, &str),
     error: &io::Error,
 ) -> SpawnError {
-    let shown = program.display();
+    let name = program.display();
     let reason = error.raw_os_error().map(Errno::from_raw_os_error);
     let (why, help) = match reason {
         Some(Errno::NOEXEC) => {
-            describe_file_format(&shown.to_string(), &read_file_header(file), language)
+            describe_file_format(&name.to_string(), &read_file_header(file), language)
         }
         // The file exists, so its loader must be missing.
         Some(Errno::NOENT) => (
@@ -40,14 +40,14 @@ pub(super) fn explain_exec_error(
             "use fewer nodes, or raise the limit on processes (ulimit -u)".to_owned(),
         ),
         Some(Errno::ACCESS | Errno::PERM) => {
-            (error.to_string(), format!("findmnt -T {shown} (it may be mounted noexec)"))
+            (error.to_string(), format!("findmnt -T {name} (it may be mounted noexec)"))
         }
         Some(Errno::TXTBSY) => {
             (error.to_string(), "wait until the file is no longer being written".to_owned())
         }
-        Some(_) | None => (error.to_string(), format!("{shown} {args}").trim_end().to_owned()),
+        Some(_) | None => (error.to_string(), format!("{name} {args}").trim_end().to_owned()),
     };
-    SpawnError { what: format!("{shown} cannot be started: {why}"), help }
+    SpawnError { what: format!("{name} cannot be started: {why}"), help }
 }
 
 fn read_file_header(file: &Path) -> Vec<u8> {
@@ -61,7 +61,7 @@ fn read_file_header(file: &Path) -> Vec<u8> {
 
 /// Identifies a file whose format the system cannot execute. Returns a description and a suggested
 /// fix.
-fn describe_file_format(shown: &str, head: &[u8], language: Language) -> (String, String) {
+fn describe_file_format(name: &str, head: &[u8], language: Language) -> (String, String) {
     let build = format!("build it for {ARCH} and this operating system");
     let (what, help) = match head {
         [0x7f, b'E', b'L', b'F', ..] => {
@@ -74,20 +74,20 @@ fn describe_file_format(shown: &str, head: &[u8], language: Language) -> (String
             "--bin java -- -cp DIR CLASS".to_owned(),
         ),
         [b'P', b'K', 3, 4, ..] if language == Language::Java => {
-            ("it is a Java archive", format!("--bin java -- -jar {shown}"))
+            ("it is a Java archive", format!("--bin java -- -jar {name}"))
         }
         _ if head.contains(&0)
             || std::str::from_utf8(head).is_err_and(|e| e.error_len().is_some()) =>
         {
             (
                 "it is neither a script nor an executable that this system recognizes",
-                format!("file {shown}"),
+                format!("file {name}"),
             )
         }
         _ => match language.shebang() {
             Some(line) => (
                 "it is a text file whose first line does not name an interpreter",
-                format!("sed -i '1i {line}' {shown}"),
+                format!("sed -i '1i {line}' {name}"),
             ),
             None => (
                 "it is source code in a compiled language",
@@ -99,7 +99,7 @@ fn describe_file_format(shown: &str, head: &[u8], language: Language) -> (String
 }
 
 /// ELF machine numbers and their architecture names.
-const MACHINES: [(u16, &str); 10] = [
+const ELF_MACHINES: [(u16, &str); 10] = [
     (3, "x86"),
     (8, "mips"),
     (20, "powerpc"),
@@ -112,7 +112,7 @@ const MACHINES: [(u16, &str); 10] = [
     (258, "loongarch64"),
 ];
 /// The ELF file types that are executables: fixed-address and position-independent.
-const PROGRAMS: [u16; 2] = [2, 3];
+const EXECUTABLE_TYPES: [u16; 2] = [2, 3];
 
 fn describe_elf(head: &[u8]) -> String {
     let number = |at: usize| {
@@ -123,13 +123,13 @@ fn describe_elf(head: &[u8]) -> String {
     let (Some(kind), Some(machine)) = (number(16), number(18)) else {
         return "it is a truncated executable".to_owned();
     };
-    let known = MACHINES.iter().find(|(code, _)| *code == machine).map(|(_, name)| *name);
+    let known = ELF_MACHINES.iter().find(|(code, _)| *code == machine).map(|(_, name)| *name);
     match known {
         Some(name) if name != ARCH => {
             format!("it was built for {name}, but this machine is {ARCH}")
         }
         None => format!("it was built for ELF machine type {machine}, but this machine is {ARCH}"),
-        Some(_) if !PROGRAMS.contains(&kind) => {
+        Some(_) if !EXECUTABLE_TYPES.contains(&kind) => {
             "it is an object file, not an executable".to_owned()
         }
         Some(_) => {
@@ -172,12 +172,12 @@ mod tests {
             (b"print()\n".to_vec(), Language::Python, "sed -i '1i #!/usr/bin/env python3' ./f"),
             (b"package main\n".to_vec(), Language::Go, "compile it, and pass"),
         ] {
-            let told = diagnose(&head, language);
-            assert!(told.contains(what), "{what:?} is missing: {told}");
+            let message = diagnose(&head, language);
+            assert!(message.contains(what), "{what:?} is missing: {message}");
             assert_eq!(
-                told.contains("sed"),
+                message.contains("sed"),
                 what.contains("sed"),
-                "sed would corrupt the file: {told}"
+                "sed would corrupt the file: {message}"
             );
         }
     }

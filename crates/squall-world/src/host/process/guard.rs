@@ -11,7 +11,7 @@
 //! end                           normal shutdown: nothing to clean up
 //! ```
 //!
-//! If squall terminates in any other way, including `kill -9`, the pipe closes without `shutdown`.
+//! If squall terminates in any other way, including `kill -9`, the pipe closes without `end`.
 //! The guard then kills the remaining groups and every process that has the run's mark. Finally it
 //! removes the directory, unless that path now refers to something else.
 
@@ -193,7 +193,7 @@ pub(super) fn kill_marked_processes(run: &str, groups: &[Pid]) -> usize {
     let mark = RunMarker::for_run(run);
     let mut strays: Vec<Pid> = Vec::new();
     for _ in 0..SWEEPS_MAX {
-        let found = linux::find_marked(&mark);
+        let found = linux::find_marked_processes(&mark);
         if found.marked.is_empty() && !found.is_inconclusive {
             break;
         }

@@ -16,13 +16,13 @@ use super::poller::now;
 use super::start::find_in_path;
 
 /// Timeout for querying a shim. If it expires, every node is started through the shim.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
-const LOOK: Duration = Duration::from_millis(2);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// A shim and the working directory, which version managers use to select a version.
 type ShimQuery = (PathBuf, PathBuf);
 
-static ANSWERS: Mutex<BTreeMap<ShimQuery, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
+static SHIM_CACHE: Mutex<BTreeMap<ShimQuery, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
 
 /// Returns the interpreter that `script` would run in `directory`, if its shebang line resolves to
 /// a shim.
@@ -43,7 +43,7 @@ pub(super) fn resolve_shim(shim: PathBuf, directory: &Path) -> Option<PathBuf> {
     if !is_shim {
         return None;
     }
-    lock(&ANSWERS).entry((shim, directory.to_owned())).or_insert_with_key(query_shim).clone()
+    lock(&SHIM_CACHE).entry((shim, directory.to_owned())).or_insert_with_key(query_shim).clone()
 }
 
 fn query_shim((shim, directory): &ShimQuery) -> Option<PathBuf> {
@@ -51,11 +51,11 @@ fn query_shim((shim, directory): &ShimQuery) -> Option<PathBuf> {
     command.args(["-c", "import sys; print(sys.executable)"]).current_dir(directory);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let (mut child, begun) = (command.spawn().ok()?, now());
-    while matches!(child.try_wait(), Ok(None)) && now().duration_since(begun) < ANSWER_MAX {
-        std::thread::sleep(LOOK);
+    while matches!(child.try_wait(), Ok(None)) && now().duration_since(begun) < QUERY_TIMEOUT {
+        std::thread::sleep(POLL_INTERVAL);
     }
     child.kill().ok();
     child.wait().ok().filter(|status| status.success())?;
-    let said = io::read_to_string(child.stdout?).ok()?;
-    Some(PathBuf::from(said.lines().next_back()?)).filter(|it| it.is_absolute() && it.is_file())
+    let output = io::read_to_string(child.stdout?).ok()?;
+    Some(PathBuf::from(output.lines().next_back()?)).filter(|it| it.is_absolute() && it.is_file())
 }

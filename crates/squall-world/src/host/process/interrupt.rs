@@ -3,14 +3,14 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-static FLAG: OnceLock<&'static AtomicBool> = OnceLock::new();
+static INTERRUPT_FLAG: OnceLock<&'static AtomicBool> = OnceLock::new();
 
 /// Makes every virtual-time run with programs stop while `flag` is set, even in the middle of a
 /// turn. Only the first call has an effect.
 pub fn interrupt_programs_on(flag: &'static AtomicBool) {
-    FLAG.set(flag).ok();
+    INTERRUPT_FLAG.set(flag).ok();
 }
 
 pub(super) fn is_interrupted() -> bool {
-    FLAG.get().is_some_and(|flag| flag.load(Ordering::Relaxed))
+    INTERRUPT_FLAG.get().is_some_and(|flag| flag.load(Ordering::Relaxed))
 }

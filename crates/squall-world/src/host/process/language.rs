@@ -20,7 +20,7 @@ pub(super) enum Language {
 }
 
 /// File extensions and interpreter names.
-const MARKS: &[(&str, Language)] = &[
+const LANGUAGE_HINTS: &[(&str, Language)] = &[
     ("py", Language::Python),
     ("python", Language::Python),
     ("js", Language::JavaScript),
@@ -52,7 +52,7 @@ impl Language {
         let of_interpreter = || {
             let first = first_line(program)?;
             let words = first.strip_prefix("#!")?.split_whitespace();
-            words.filter_map(|word| Self::from_name(word.rsplit('/').next()?)).next_back()
+            words.filter_map(|arg| Self::from_name(arg.rsplit('/').next()?)).next_back()
         };
         let in_target = || {
             let dirs = program.components().any(|part| part.as_os_str() == "target");
@@ -64,7 +64,7 @@ impl Language {
 
     fn from_name(mark: &str) -> Option<Self> {
         let mark = mark.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
-        MARKS.iter().find(|(known, _)| *known == mark).map(|&(_, language)| language)
+        LANGUAGE_HINTS.iter().find(|(known, _)| *known == mark).map(|&(_, language)| language)
     }
 
     /// Returns the idiom for printing to stderr.

@@ -79,9 +79,9 @@ impl LineSplitter {
             self.partial.extend_from_slice(more);
             return true;
         }
-        let shown = SHOWN_BYTES_MAX.saturating_sub(self.partial.len()).min(more.len());
+        let count = SHOWN_BYTES_MAX.saturating_sub(self.partial.len()).min(more.len());
         let mut head = self.partial[..self.partial.len().min(SHOWN_BYTES_MAX)].to_vec();
-        head.extend_from_slice(&more[..shown]);
+        head.extend_from_slice(&more[..count]);
         self.discard_partial();
         self.is_skipped = true;
         let piece =
@@ -123,14 +123,14 @@ impl Tail {
         if is_nodejs_internal_frame(line) || self.is_deep_in_go_panic(line) {
             return;
         }
-        let mut kept = if self.lines.len() < TAIL_LINES {
+        let mut buffer = if self.lines.len() < TAIL_LINES {
             Vec::new()
         } else {
             self.lines.pop_front().unwrap_or_default()
         };
-        kept.clear();
-        kept.extend_from_slice(&line[..line.len().min(SHOWN_BYTES_MAX)]);
-        self.lines.push_back(kept);
+        buffer.clear();
+        buffer.extend_from_slice(&line[..line.len().min(SHOWN_BYTES_MAX)]);
+        self.lines.push_back(buffer);
     }
 
     /// Go prints the cause of a panic first, so only the innermost frames after it are retained.
@@ -162,9 +162,9 @@ impl Tail {
 /// Returns `true` for a stack frame inside Node.js. Such frames would otherwise push the error
 /// message that precedes them out of the retained lines.
 fn is_nodejs_internal_frame(line: &[u8]) -> bool {
-    const PLACE: &[u8] = b"(node:";
+    const INTERNAL_PATH: &[u8] = b"(node:";
     line.trim_ascii_start().starts_with(b"at ")
-        && line.windows(PLACE.len()).any(|part| part == PLACE)
+        && line.windows(INTERNAL_PATH.len()).any(|part| part == INTERNAL_PATH)
 }
 
 /// Returns the start of a line as a string.

@@ -51,7 +51,7 @@ pub(super) fn set_rttime_limit(pid: Pid, micros: u64) {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn bound(_: Pid, _: u64) {}
+pub(super) fn set_rttime_limit(_: Pid, _: u64) {}
 
 /// Runs `start` with the limit temporarily set on this process, so that the child inherits it from
 /// the outset. Any other process spawned in the meantime inherits the limit too, and keeps it.
@@ -83,8 +83,8 @@ pub(super) fn spawn_with_rttime_limit<T>(_: u64, start: impl FnOnce() -> T) -> T
 
 /// Returns a lock guard. While it is held, no run's limit is temporarily set on this process.
 pub(super) fn lock_spawn() -> MutexGuard<'static, ()> {
-    static ONE: Mutex<()> = Mutex::new(());
-    ONE.lock().unwrap_or_else(PoisonError::into_inner)
+    static SPAWN_LOCK: Mutex<()> = Mutex::new(());
+    SPAWN_LOCK.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns how long the threads of a process have run, and how long they have waited for a CPU.
@@ -135,7 +135,7 @@ pub(super) fn clear_inherited_mark() {}
 
 /// Finds all other processes that have the mark and started after this one.
 #[cfg(target_os = "linux")]
-pub(super) fn find_marked(mark: &RunMarker) -> ProcessScan {
+pub(super) fn find_marked_processes(mark: &RunMarker) -> ProcessScan {
     let mut found = ProcessScan::default();
     let me = rustix::process::getpid();
     let since = read_stat(me).map_or(0, |stat| stat.start_ticks);
@@ -145,7 +145,7 @@ pub(super) fn find_marked(mark: &RunMarker) -> ProcessScan {
         let name = dir.file_name();
         let pid = name.to_str().and_then(|name| name.parse().ok()).and_then(Pid::from_raw);
         let Some(pid) = pid.filter(|&pid| pid != me) else { continue };
-        let is_new = |stat: Stat| stat.is_live_user_process && stat.start_ticks >= since;
+        let is_new = |stat: ProcessStat| stat.is_live_user_process && stat.start_ticks >= since;
         if !read_stat(pid).is_some_and(is_new) {
             continue;
         }
@@ -162,7 +162,7 @@ pub(super) fn find_marked(mark: &RunMarker) -> ProcessScan {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn find_marked(_: &RunMarker) -> ProcessScan {
+pub(super) fn find_marked_processes(_: &RunMarker) -> ProcessScan {
     ProcessScan::default()
 }
 
@@ -179,7 +179,7 @@ fn has_rttime_limit(pid: Pid, micros: u64) -> bool {
 
 /// Information about a process other than its marks.
 #[cfg(target_os = "linux")]
-struct Stat {
+struct ProcessStat {
     /// Whether the process is alive and not a kernel thread.
     is_live_user_process: bool,
     /// The start time in clock ticks.
@@ -188,7 +188,7 @@ struct Stat {
 
 /// Parses `/proc/PID/stat`; see proc_pid_stat(5).
 #[cfg(target_os = "linux")]
-fn read_stat(pid: Pid) -> Option<Stat> {
+fn read_stat(pid: Pid) -> Option<ProcessStat> {
     const KERNEL_THREAD: u64 = 0x0020_0000;
     let text = std::fs::read(format!("/proc/{}/stat", pid.as_raw_nonzero())).ok()?;
     let text = String::from_utf8_lossy(&text);
@@ -198,7 +198,7 @@ fn read_stat(pid: Pid) -> Option<Stat> {
     let flags: u64 = fields.nth(5)?.parse().ok()?;
     let start_ticks = fields.nth(12)?.parse().ok()?;
     let is_live_user_process = !matches!(state, "Z" | "X") && flags & KERNEL_THREAD == 0;
-    Some(Stat { is_live_user_process, start_ticks })
+    Some(ProcessStat { is_live_user_process, start_ticks })
 }
 
 #[cfg(all(test, target_os = "linux"))]

@@ -21,7 +21,7 @@ use super::linux;
 /// The environment variable that marks every process of a run.
 pub(super) const RUN_VARIABLE: &str = "SQUALL_RUN";
 /// Limits with this as their highest bit are marks: 2^62 µs is 146,000 years.
-const BOUND_BITS: u32 = 62;
+const MARKER_BITS: u32 = 62;
 
 /// Whether this program may spawn other processes while it starts a node. This determines when the
 /// node gets its second mark.
@@ -56,13 +56,13 @@ impl RunMarker {
     pub(super) fn for_run(run: &str) -> Self {
         let digits = run.rsplit('-').next().unwrap_or_default();
         let number = u64::from_str_radix(digits, 16).unwrap_or_default();
-        let rttime_limit = 1 << BOUND_BITS | number & ((1 << BOUND_BITS) - 1);
+        let rttime_limit = 1 << MARKER_BITS | number & ((1 << MARKER_BITS) - 1);
         Self { env_entry: format!("{RUN_VARIABLE}={run}").into_bytes(), rttime_limit }
     }
 
     /// Returns `true` if a limit with this value is the mark of some run.
     pub(super) const fn is_marker_limit(micros: u64) -> bool {
-        micros >> BOUND_BITS == 1
+        micros >> MARKER_BITS == 1
     }
 
     /// Spawns a process that has the limit from the outset.

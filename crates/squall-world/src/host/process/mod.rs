@@ -69,11 +69,11 @@ use self::budget::ByteSize;
 use self::child::{Process, ReadBuffers};
 use self::language::Language;
 use self::log::Log;
-use self::poller::{Poller, READ_BYTES, Shared};
+use self::poller::{Poller, PollerState, READ_BYTES};
 use self::program_clock::ProgramClock;
 use self::stdin::{DropReason, EnqueueResult};
 use self::stdout_parser::NodeInfo;
-use self::termination::{FAULT, KILL_TIMEOUT};
+use self::termination::{FAULT_KILL_TIMEOUT, KILL_TIMEOUT};
 use self::turns::TurnProtocol;
 use super::{Host, HostInput, LifecycleChange, Output, Outputs, Progress};
 use crate::clock::LoopWaker;
@@ -91,7 +91,7 @@ pub use self::shim::SHIM_VARIABLE;
 pub use self::standalone::{StandaloneError, StandaloneProcess};
 pub use self::start::{HUNT_VARIABLE, ProcessSpec, SpawnError};
 pub use self::stdin::WRITE_QUEUE_BYTES_MAX;
-pub use self::torn_write::Snapshot as DataSnapshot;
+pub use self::torn_write::DirSnapshot as DataSnapshot;
 pub use self::turns::OWN_TIME;
 
 /// All processes of one run, with the thread that reads from them and the guard that cleans them
@@ -121,7 +121,7 @@ pub struct HostIdentity {
 
 /// A host for one node that runs as a child process.
 pub struct ProcessHost {
-    shared: Arc<Shared>,
+    shared: Arc<PollerState>,
     run_id: Arc<str>,
     spawn_mode: SpawnMode,
     spec: ProcessSpec,
@@ -135,7 +135,7 @@ pub struct ProcessHost {
     /// The state of the turn protocol, in virtual time only.
     turns: Option<TurnProtocol>,
     /// The node's files before a step whose write is to be torn.
-    files: Option<torn_write::Snapshot>,
+    files: Option<torn_write::DirSnapshot>,
     line: Vec<u8>,
     /// The record of the node's input, if one is kept.
     input_log: Option<Log>,
@@ -233,20 +233,22 @@ impl Drop for Processes {
 }
 
 /// The desired limit on open files: four for each of a thousand nodes, plus headroom.
-const FILES_WANTED: u64 = 8_192;
+const OPEN_FILES_TARGET: u64 = 8_192;
 
 /// Raises the soft limit on open files, as far as the hard limit allows.
 fn raise_open_file_limit() {
     let bounds = getrlimit(Resource::Nofile);
-    let Some(current) = bounds.current.filter(|&current| current < FILES_WANTED) else { return };
-    let wanted = bounds.maximum.map_or(FILES_WANTED, |maximum| maximum.min(FILES_WANTED));
+    let Some(current) = bounds.current.filter(|&current| current < OPEN_FILES_TARGET) else {
+        return;
+    };
+    let wanted = bounds.maximum.map_or(OPEN_FILES_TARGET, |maximum| maximum.min(OPEN_FILES_TARGET));
     let lifted = Rlimit { current: Some(wanted.max(current)), maximum: bounds.maximum };
     // If this fails, any node that runs into the limit is reported as not started.
     setrlimit(Resource::Nofile, lifted).ok();
 }
 
 /// Kills all processes at once, so that the waits for them overlap.
-fn kill_groups(shared: &Shared) {
+fn kill_groups(shared: &PollerState) {
     for (_, process) in shared.live_processes() {
         process.kill_group();
     }
@@ -289,9 +291,9 @@ impl ProcessHost {
         if incarnation == 0
             && let Err(error) = self.spec.clear_data_dir()
         {
-            let shown = self.spec.data.display();
-            let what = format!("cannot create the node's directory {shown}: {error}");
-            self.report_start_failure(&SpawnError { what, help: format!("mkdir -p {shown}") }, out);
+            let dir = self.spec.data.display();
+            let what = format!("cannot create the node's directory {dir}: {error}");
+            self.report_start_failure(&SpawnError { what, help: format!("mkdir -p {dir}") }, out);
             return;
         }
         let further = if self.turns.is_some() {
@@ -324,7 +326,7 @@ impl ProcessHost {
             self.shared.register(&process).map(|number| (number, process))
         });
         match added {
-            Ok(life) => self.incarnation = Some(life),
+            Ok(started) => self.incarnation = Some(started),
             Err(error) => {
                 let what = format!("cannot poll the node's pipes: {error}");
                 let help = "raise the limit on open files: ulimit -n 8192".to_owned();
@@ -344,7 +346,7 @@ impl ProcessHost {
         let incarnations = [self.dying.take(), self.incarnation.take()];
         for (number, process) in incarnations.into_iter().flatten() {
             let is_dead = with_buffers(|buffers| process.kill_and_wait(timeout, buffers));
-            process.collect(out);
+            process.collect_outputs(out);
             if is_dead {
                 self.shared.unregister(number);
             } else {
@@ -366,11 +368,11 @@ impl ProcessHost {
         {
             let (waiting, size) = (ByteSize(waiting), ByteSize(self.line.len()));
             let what = match full {
-                DropReason::Queue => format!(
+                DropReason::QueueFull => format!(
                     "the process is not reading its stdin: {waiting} of input is queued, and new \
                      messages are dropped"
                 ),
-                DropReason::Budget => format!(
+                DropReason::OverBudget => format!(
                     "a message of {size} was dropped: {waiting} of input is queued for this \
                      process, and the memory for all nodes' queues is full"
                 ),
@@ -394,7 +396,7 @@ impl ProcessHost {
         }
         process.flush();
         let first = out.list.len();
-        if !turns.collect_turn(process, &self.node_info, &mut out.list) {
+        if !turns.collect_turn_output(process, &self.node_info, &mut out.list) {
             self.shared.unregister(*number);
         }
         if interrupt::is_interrupted() {
@@ -404,12 +406,12 @@ impl ProcessHost {
         self.convert_timer_requests(&mut out.list[first..]);
     }
 
-    /// Converts the process's requests to the `program_clock` service from its own clock to the
+    /// Converts the process's requests to the `timer` service from its own clock to the
     /// World's.
     fn convert_timer_requests(&mut self, outputs: &mut [Output]) {
         for output in outputs {
-            if let Output::Spoken(spoken) = output {
-                self.clock.convert_sleep_request(spoken);
+            if let Output::Spoken(message) = output {
+                self.clock.convert_sleep_request(message);
             }
         }
     }
@@ -420,7 +422,7 @@ impl ProcessHost {
     }
 }
 
-/// Replaces `line` with a message to the program `dest`. If the program uses the `program_clock`
+/// Replaces `line` with a message to the program `dest`. If the program uses the `timer`
 /// service, the envelope also has the time, in ms since the start of the run.
 fn encode_input(
     line: &mut Vec<u8>,
@@ -462,7 +464,7 @@ impl Host for ProcessHost {
     fn collect(&mut self, _at: Moment, out: &mut Outputs) -> Progress {
         let first = out.list.len();
         if let Some((number, process)) = &self.incarnation
-            && process.collect(&mut out.list)
+            && process.collect_outputs(&mut out.list)
         {
             self.shared.resume(*number);
         }
@@ -473,11 +475,11 @@ impl Host for ProcessHost {
     fn watch_files(&mut self) {
         // In real time the end of a step is unknown, so the fault is a plain kill.
         self.files =
-            self.turns.as_ref().and_then(|_| torn_write::Snapshot::take(&self.spec.data).ok());
+            self.turns.as_ref().and_then(|_| torn_write::DirSnapshot::take(&self.spec.data).ok());
     }
 
     fn tear_write(&mut self, key: u64) -> bool {
-        self.files.take().is_some_and(|files| files.tear(key).unwrap_or(false))
+        self.files.take().is_some_and(|files| files.tear_write(key).unwrap_or(false))
     }
 
     fn has_unread_input(&self) -> bool {
@@ -504,14 +506,14 @@ impl Host for ProcessHost {
                 self.start(at, incarnation, &mut out.list);
             }
             (LifecycleChange::Kill { power: _ }, _) => {
-                self.kill_and_wait(FAULT, &mut out.list);
+                self.kill_and_wait(FAULT_KILL_TIMEOUT, &mut out.list);
                 // A killed process is not reported as exiting on its own, even if it was about to.
                 out.list.retain(|output| !matches!(output, Output::Exit { .. }));
             }
             // A process in turns acts only on input, and the World sends it none during a pause.
             (LifecycleChange::Pause | LifecycleChange::Resume, _) if self.turns.is_some() => {}
-            (LifecycleChange::Pause, Some((_, process))) => process.signal(Signal::STOP),
-            (LifecycleChange::Resume, Some((_, process))) => process.signal(Signal::CONT),
+            (LifecycleChange::Pause, Some((_, process))) => process.signal_group(Signal::STOP),
+            (LifecycleChange::Resume, Some((_, process))) => process.signal_group(Signal::CONT),
             (LifecycleChange::CloseInput, Some((_, process))) => {
                 process.close_input();
                 if let Some(turns) = &mut self.turns {

@@ -23,12 +23,12 @@ use rustix::process::Pid;
 /// The size of one read, equal to the capacity of a pipe.
 pub(super) const READ_BYTES: usize = 1 << 16;
 /// The interval of the periodic checks that no pipe event triggers.
-const LOOK: Duration = Duration::from_millis(50);
-const WAKE: Token = Token(usize::MAX);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+const WAKE_TOKEN: Token = Token(usize::MAX);
 
 /// State shared between the World's thread and the poller's thread.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct PollerState {
     registry: Registry,
     waker: Waker,
     processes: Mutex<BTreeMap<usize, Arc<Process>>>,
@@ -45,16 +45,16 @@ pub(super) struct Shared {
 /// A handle to the poller thread.
 #[derive(Debug)]
 pub(super) struct Poller {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<PollerState>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Poller {
     pub(super) fn start(guard: Option<Guard>) -> io::Result<Self> {
         let poll = Poll::new()?;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(PollerState {
             registry: poll.registry().try_clone()?,
-            waker: Waker::new(poll.registry(), WAKE)?,
+            waker: Waker::new(poll.registry(), WAKE_TOKEN)?,
             processes: Mutex::default(),
             groups: Mutex::default(),
             resumed: Mutex::default(),
@@ -82,11 +82,11 @@ impl Poller {
     }
 }
 
-impl Shared {
+impl PollerState {
     /// Registers a process and returns the number that identifies it here.
     pub(super) fn register(&self, process: &Arc<Process>) -> io::Result<usize> {
         let number = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let group = process.group();
+        let group = process.group_id();
         lock(&self.groups).push(group);
         if let Some(guard) = &mut *lock(&self.guard) {
             guard.register_group(group);
@@ -103,7 +103,7 @@ impl Shared {
     pub(super) fn unregister(&self, number: usize) {
         let removed = lock(&self.processes).remove(&number);
         if let (Some(process), Some(guard)) = (removed, &mut *lock(&self.guard)) {
-            guard.unregister_group(process.group());
+            guard.unregister_group(process.group_id());
         }
     }
 
@@ -136,7 +136,7 @@ impl Shared {
 
 /// The poller thread's private state.
 struct PollLoop {
-    shared: Arc<Shared>,
+    shared: Arc<PollerState>,
     buffer: Vec<u8>,
     outputs: Vec<Output>,
     /// Pipes that may have more data to read without raising a new event.
@@ -144,21 +144,21 @@ struct PollLoop {
 }
 
 impl PollLoop {
-    fn new(shared: Arc<Shared>) -> Self {
+    fn new(shared: Arc<PollerState>) -> Self {
         let (outputs, ready) = (Vec::new(), BTreeSet::new());
         Self { shared, buffer: vec![0; READ_BYTES], outputs, ready }
     }
 
     fn run(mut self, mut poll: Poll) {
         let mut events = Events::with_capacity(256);
-        let mut looked = now();
+        let mut checked_at = now();
         while !self.shared.is_stopped.load(Ordering::Acquire) {
-            let wait = if self.ready.is_empty() { LOOK } else { Duration::ZERO };
+            let wait = if self.ready.is_empty() { CHECK_INTERVAL } else { Duration::ZERO };
             if let Err(error) = poll.poll(&mut events, Some(wait))
                 && error.kind() != io::ErrorKind::Interrupted
             {
                 // This has no known cause. Fall back to reading all pipes periodically.
-                std::thread::sleep(LOOK);
+                std::thread::sleep(CHECK_INTERVAL);
                 self.ready.extend(self.all_sources());
             }
             for event in &events {
@@ -170,8 +170,8 @@ impl PollLoop {
                     self.ready.insert((number, part));
                 }
             }
-            if now.duration_since(looked) >= LOOK {
-                looked = now;
+            if now.duration_since(checked_at) >= CHECK_INTERVAL {
+                checked_at = now;
                 self.run_periodic_checks(now);
             }
         }
@@ -179,7 +179,7 @@ impl PollLoop {
 
     fn handle_event(&mut self, event: &Event) {
         let token = event.token();
-        if token == WAKE {
+        if token == WAKE_TOKEN {
             let resumed = std::mem::take(&mut *lock(&self.shared.resumed));
             self.ready.extend(resumed.into_iter().map(|number| (number, EventSource::Stdout)));
             return;
@@ -195,20 +195,20 @@ impl PollLoop {
 
     /// Services one pipe once, so that no pipe can starve the others.
     fn service_pipe(&mut self, number: usize, part: EventSource, now: Instant) -> ReadStatus {
-        let Some(process) = self.shared.get(number) else { return ReadStatus::Dry };
+        let Some(process) = self.shared.get(number) else { return ReadStatus::Exhausted };
         let mut buffers = self.buffers(now);
         match part {
             EventSource::Stdin => {
                 lock(&process.stdin).drain();
-                ReadStatus::Dry
+                ReadStatus::Exhausted
             }
             EventSource::Stdout => process.read_stdout(&mut buffers),
             EventSource::Stderr => process.read_stderr(&mut buffers),
-            EventSource::End => {
+            EventSource::Exit => {
                 if process.poll_exit_from_poller(&mut buffers) {
                     self.shared.unregister(number);
                 }
-                ReadStatus::Dry
+                ReadStatus::Exhausted
             }
         }
     }

@@ -15,19 +15,19 @@ use super::interrupt::is_interrupted;
 use super::mark::{SpawnMode, new_run_id};
 use super::poller::now;
 use super::start::ProcessSpec;
-use super::turns::{SERVICE, is_end_of_turn};
+use super::turns::{TIMER_SERVICE, is_end_of_turn};
 
 /// An `init` message, which every node responds to.
 const INIT: &[u8] = b"{\"src\":\"c0\",\"dest\":\"n0\",\"body\":{\"type\":\"init\",\"msg_id\":1,\
                       \"node_id\":\"n0\",\"node_ids\":[\"n0\"]}}\n";
 /// Timeout for a program's first line of output. Some languages are slow to start.
-const FIRST_LINE_MAX: Duration = Duration::from_secs(15);
+const FIRST_LINE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for a `turn` that follows the response to `init`.
-const LATE_TURN_MAX: Duration = Duration::from_millis(300);
+const LATE_TURN_TIMEOUT: Duration = Duration::from_millis(300);
 /// Maximum amount of output that is examined.
 const OUTPUT_BYTES_MAX: usize = 1 << 16;
 /// The polling interval.
-const LOOK: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
 /// How a program reacts to `init` when it is asked to follow the turn protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,16 +63,16 @@ impl ProcessSpec {
         // Ignore the error: a program that does not read `init` will not reply either.
         child.stdin.as_mut().map(|stdin| stdin.write_all(INIT));
         let mut output = Vec::new();
-        read_until(&mut child, &mut output, FIRST_LINE_MAX, |it| classify(it).is_some());
-        if awaits_late_turn && classify(&output) == Some(Probe::NoTurns) {
+        read_until(&mut child, &mut output, FIRST_LINE_TIMEOUT, |it| classify_output(it).is_some());
+        if awaits_late_turn && classify_output(&output) == Some(Probe::NoTurns) {
             drop(child.stdin.take());
-            let has_turn = |output: &[u8]| classify(output) == Some(Probe::LateTurns);
-            read_until(&mut child, &mut output, LATE_TURN_MAX, has_turn);
+            let has_turn = |output: &[u8]| classify_output(output) == Some(Probe::LateTurns);
+            read_until(&mut child, &mut output, LATE_TURN_TIMEOUT, has_turn);
             kill_process_tree(child, &run);
-            return classify(&output).unwrap_or(Probe::NoResponse);
+            return classify_output(&output).unwrap_or(Probe::NoResponse);
         }
         kill_process_tree(child, &run);
-        match classify(&output) {
+        match classify_output(&output) {
             // Programs that write both lines at once have always had virtual time.
             Some(Probe::LateTurns) => Probe::Turns,
             other => other.unwrap_or(Probe::NoResponse),
@@ -87,7 +87,7 @@ fn kill_process_tree(mut child: Child, run: &str) {
 }
 
 /// Returns `None` if the complete lines so far are only requests to the `timer` service.
-fn classify(output: &[u8]) -> Option<Probe> {
+fn classify_output(output: &[u8]) -> Option<Probe> {
     let mut found = None;
     for line in output.split_inclusive(|byte| *byte == b'\n').filter(|it| it.ends_with(b"\n")) {
         match parse_line(line.trim_ascii_end()) {
@@ -95,7 +95,7 @@ fn classify(output: &[u8]) -> Option<Probe> {
                 let is_late = found == Some(Probe::NoTurns);
                 return Some(if is_late { Probe::LateTurns } else { Probe::Turns });
             }
-            Ok(line) if line.dest == SERVICE => {}
+            Ok(line) if line.dest == TIMER_SERVICE => {}
             Ok(_) => found = found.or(Some(Probe::NoTurns)),
             Err(_) => found = found.or(Some(Probe::NoResponse)),
         }
@@ -116,7 +116,7 @@ fn read_until(
     while !is_enough(output) && !is_over() && output.len() < OUTPUT_BYTES_MAX {
         let [out, err] = [stdout.as_fd(), stderr.as_fd()];
         let mut fds = [out, err].map(|fd| PollFd::from_borrowed_fd(fd, PollFlags::IN));
-        poll(&mut fds, Some(&LOOK)).ok();
+        poll(&mut fds, Some(&POLL_INTERVAL)).ok();
         let [has_output, has_logged] = fds.map(|fd| !fd.revents().is_empty());
         if has_output {
             match stdout.read(&mut buffer) {

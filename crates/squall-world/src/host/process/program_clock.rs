@@ -10,7 +10,7 @@ use squall_node::{Bytes, Duration, Instant, Moment};
 use super::super::clock::LocalClock;
 use super::shim::WakeUps;
 use super::stdout_parser::NodeInfo;
-use super::turns::SERVICE;
+use super::turns::TIMER_SERVICE;
 use crate::faults::Skew;
 use crate::host::{Output, PrintedMessage};
 
@@ -81,7 +81,7 @@ impl ProgramClock {
         (src, name): (&str, &str),
         body: &[u8],
     ) -> Option<Vec<u8>> {
-        if src != SERVICE {
+        if src != TIMER_SERVICE {
             return None;
         }
         self.is_in_use |= name == "hello_ok";
@@ -91,23 +91,23 @@ impl ProgramClock {
         let mut body: Value = serde_json::from_slice(body).ok()?;
         let (now_ms, wall_ms) = (self.now_ms(at), self.clock.local_time(at).wall / 1_000_000);
         for (key, ms) in [("now", now_ms), ("ms", now_ms), ("wall_ms", wall_ms)] {
-            if let Some(told) = body.get_mut(key) {
-                *told = ms.into();
+            if let Some(value) = body.get_mut(key) {
+                *value = ms.into();
             }
         }
         serde_json::to_vec(&body).ok()
     }
 
     /// Converts a `sleep` request from the program's clock to the World's.
-    pub(super) fn convert_sleep_request(&self, spoken: &mut PrintedMessage) {
-        if self.clock.is_in_sync() || (&*spoken.dest, &*spoken.name) != (SERVICE, "sleep") {
+    pub(super) fn convert_sleep_request(&self, message: &mut PrintedMessage) {
+        if self.clock.is_in_sync() || (&*message.dest, &*message.name) != (TIMER_SERVICE, "sleep") {
             return;
         }
-        let Ok(mut body) = serde_json::from_slice::<Value>(&spoken.body) else { return };
+        let Ok(mut body) = serde_json::from_slice::<Value>(&message.body) else { return };
         let Some(local) = body["ms"].as_u64() else { return };
         // Round up, so that the sleep is never too short.
         let lasting = self.clock.world_duration(Duration::from_millis(local)).0.div_ceil(1_000_000);
         body["ms"] = lasting.into();
-        spoken.body = Bytes::from(&body.to_string().into_bytes()[..]);
+        message.body = Bytes::from(&body.to_string().into_bytes()[..]);
     }
 }

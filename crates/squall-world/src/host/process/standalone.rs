@@ -19,7 +19,7 @@ use super::log::LOG_BYTES_MAX;
 use super::mark::{SpawnMode, new_run_id};
 use super::poller::now;
 use super::start::ProcessSpec;
-use super::turns::{SERVICE, TURN};
+use super::turns::{TIMER_SERVICE, TURN_MESSAGE};
 use crate::clock::VIRTUAL_EPOCH_NS;
 
 /// Timeout for one turn, which may include the start of an interpreter on a busy machine.
@@ -159,7 +159,7 @@ impl StandaloneProcess {
             time.now = time.now.max(due);
             let body =
                 json!({ "type": "sleep_ok", "in_reply_to": id, "now": time.now.as_millis() });
-            let wake_up = json!({ "src": SERVICE, "dest": "", "body": body });
+            let wake_up = json!({ "src": TIMER_SERVICE, "dest": "", "body": body });
             for response in self.deliver(&wake_up, true)? {
                 self.send(&response)?;
             }
@@ -192,9 +192,9 @@ impl StandaloneProcess {
             let hangs = || StandaloneError::Failed("it is stuck in a handler".to_owned());
             let output = self.read_message(TURN_TIMEOUT)?.ok_or_else(hangs)?;
             let TimeSource::Virtual(time) = &mut self.time else { break };
-            if output["dest"] != SERVICE {
+            if output["dest"] != TIMER_SERVICE {
                 self.unread.push_back(output);
-            } else if output["body"]["type"] != TURN {
+            } else if output["body"]["type"] != TURN_MESSAGE {
                 responses.extend(time.handle_timer_request(&output));
             } else if time.is_turn_complete(&output["body"])? {
                 return Ok(responses);
@@ -260,7 +260,7 @@ impl VirtualTime {
         };
         (response["type"], response["in_reply_to"]) =
             (format!("{kind}_ok").into(), body["msg_id"].clone());
-        Some(json!({ "src": SERVICE, "dest": request["src"], "body": response }))
+        Some(json!({ "src": TIMER_SERVICE, "dest": request["src"], "body": response }))
     }
 }
 

@@ -52,8 +52,8 @@ const TURNS_VARIABLE: &str = "SQUALL_TURNS";
 pub const HUNT_VARIABLE: &str = "SQUALL_HUNT";
 const HASH_SEED_VARIABLE: &str = "PYTHONHASHSEED";
 /// Maximum number of attempts to start a program that is being written or replaced.
-const BUSY_TRIES: u32 = 20;
-const BUSY_PAUSE: Duration = Duration::from_millis(10);
+const BUSY_ATTEMPTS_MAX: u32 = 20;
+const BUSY_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 impl ProcessSpec {
     /// Checks whether the program can be started, without starting it.
@@ -66,32 +66,32 @@ impl ProcessSpec {
             check_directory(directory)?;
         }
         let program = self.program_path();
-        let shown = self.program.display();
+        let path = self.program.display();
         let found =
             fs::metadata(&program).map_err(|error| missing_program_error(&self.program, &error))?;
         if found.is_dir() {
             let inside = find_only_executable(&program).unwrap_or_else(|| "PROGRAM".to_owned());
             return Err(SpawnError {
-                what: format!("{shown} is a directory, not a program"),
+                what: format!("{path} is a directory, not a program"),
                 help: format!("--bin {}", self.program.join(inside).display()),
             });
         }
         if !found.is_file() {
             return Err(SpawnError {
-                what: format!("{shown} is a device or a pipe, not a program"),
+                what: format!("{path} is a device or a pipe, not a program"),
                 help: "--bin FILE, where FILE is a program or a script".to_owned(),
             });
         }
         if found.len() == 0 {
             return Err(SpawnError {
-                what: format!("{shown} is empty: it contains no program"),
-                help: format!("write or build the program, then check it: ls -l {shown}"),
+                what: format!("{path} is empty: it contains no program"),
+                help: format!("write or build the program, then check it: ls -l {path}"),
             });
         }
         if found.permissions().mode() & 0o111 == 0 {
             return Err(SpawnError {
-                what: format!("{shown} is not executable"),
-                help: format!("chmod +x {shown}"),
+                what: format!("{path} is not executable"),
+                help: format!("chmod +x {path}"),
             });
         }
         match first_line(&program) {
@@ -176,10 +176,10 @@ impl ProcessSpec {
         command
             .args(script)
             .args(&self.args)
-            .current_dir(self.directory.clone().unwrap_or_else(|| absolute(&self.data)))
+            .current_dir(self.directory.clone().unwrap_or_else(|| to_absolute_path(&self.data)))
             .env("SQUALL", "1")
             .env("SQUALL_SEED", format!("{:#x}", self.seed))
-            .env("SQUALL_DATA", absolute(&self.data))
+            .env("SQUALL_DATA", to_absolute_path(&self.data))
             .envs(self.env.iter().map(|(name, value)| (name, value)))
             .envs(further.iter().map(|(name, value)| (name, value)))
             .env(RUN_VARIABLE, run)
@@ -200,10 +200,11 @@ impl ProcessSpec {
                     return Ok(child);
                 }
                 Err(error)
-                    if error.kind() == io::ErrorKind::ExecutableFileBusy && tries < BUSY_TRIES =>
+                    if error.kind() == io::ErrorKind::ExecutableFileBusy
+                        && tries < BUSY_ATTEMPTS_MAX =>
                 {
                     tries += 1;
-                    std::thread::sleep(BUSY_PAUSE);
+                    std::thread::sleep(BUSY_RETRY_DELAY);
                 }
                 Err(error) => return Err(self.explain_spawn_error(&error)),
             }
@@ -222,64 +223,64 @@ impl ProcessSpec {
     }
 
     fn program_path(&self) -> PathBuf {
-        absolute(&self.program)
+        to_absolute_path(&self.program)
     }
 }
 
 /// Makes a path absolute, because the child runs in a different working directory.
-fn absolute(path: &Path) -> PathBuf {
+fn to_absolute_path(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
 /// Checks the working directory up front, because the OS reports the same error for a missing
 /// directory and a missing program.
 fn check_directory(directory: &Path) -> Result<(), SpawnError> {
-    let shown = directory.display();
+    let path = directory.display();
     let (what, help) = match fs::metadata(directory) {
         Ok(found) if found.is_dir() => return Ok(()),
-        Ok(_) => ("is not a directory".to_owned(), format!("ls -ld {shown}")),
+        Ok(_) => ("is not a directory".to_owned(), format!("ls -ld {path}")),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            ("does not exist".to_owned(), format!("mkdir -p {shown}"))
+            ("does not exist".to_owned(), format!("mkdir -p {path}"))
         }
-        Err(error) => (format!("cannot be read: {error}"), format!("ls -ld {shown}")),
+        Err(error) => (format!("cannot be read: {error}"), format!("ls -ld {path}")),
     };
-    Err(SpawnError { what: format!("the nodes' working directory {shown} {what}"), help })
+    Err(SpawnError { what: format!("the nodes' working directory {path} {what}"), help })
 }
 
 /// Checks that the interpreter named in a script's shebang line exists.
 fn check_interpreter(program: &Path, line: &str) -> Result<(), SpawnError> {
-    let shown = program.display();
+    let path = program.display();
     if line.ends_with('\r') {
         return Err(SpawnError {
             what: format!(
-                "the first line of {shown} ends with a carriage return (a Windows line ending)"
+                "the first line of {path} ends with a carriage return (a Windows line ending)"
             ),
-            help: format!("sed -i 's/\\r$//' {shown}"),
+            help: format!("sed -i 's/\\r$//' {path}"),
         });
     }
     let mut words = line.trim_start_matches("#!").split_whitespace();
     let interpreter = words.next().unwrap_or_default();
-    let asked = words.find(|word| !word.starts_with('-') && !word.contains('='));
+    let command = words.find(|arg| !arg.starts_with('-') && !arg.contains('='));
     let is_missing = if interpreter.ends_with("/env") && Path::new(interpreter).exists() {
-        asked.is_some_and(|name| find_in_path(name).is_none())
+        command.is_some_and(|name| find_in_path(name).is_none())
     } else {
         !Path::new(interpreter).exists()
     };
     if !is_missing {
         return Ok(());
     }
-    let wanted = if interpreter.ends_with("/env") { asked } else { None };
+    let wanted = if interpreter.ends_with("/env") { command } else { None };
     let wanted = wanted.unwrap_or(interpreter);
     let name = wanted.rsplit('/').next().unwrap_or(wanted);
-    let what = format!("{shown} needs the interpreter {wanted}, which does not exist");
+    let what = format!("{path} needs the interpreter {wanted}, which does not exist");
     // Another version of the interpreter may work: python3.12 → python3.
     let plain = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
     let newest = format!("{plain}3");
     let near = [name, &newest, plain].into_iter().find(|name| find_in_path(name).is_some());
     let help = match near {
-        Some(near) => format!("sed -i '1c #!/usr/bin/env {near}' {shown}"),
+        Some(near) => format!("sed -i '1c #!/usr/bin/env {near}' {path}"),
         None => {
-            format!("install {name}, or specify another interpreter in the first line of {shown}")
+            format!("install {name}, or specify another interpreter in the first line of {path}")
         }
     };
     Err(SpawnError { what, help })
@@ -295,10 +296,10 @@ pub(super) fn find_in_path(name: &str) -> Option<PathBuf> {
 
 /// Reports a missing program, and suggests the file that was probably meant.
 fn missing_program_error(program: &Path, error: &io::Error) -> SpawnError {
-    let shown = program.display();
+    let path = program.display();
     let what = match error.kind() {
-        io::ErrorKind::NotFound => format!("{shown} does not exist"),
-        _ => format!("{shown} cannot be read: {error}"),
+        io::ErrorKind::NotFound => format!("{path} does not exist"),
+        _ => format!("{path} cannot be read: {error}"),
     };
     let dir = match program.parent() {
         Some(dir) if !dir.as_os_str().is_empty() => dir,
@@ -315,7 +316,7 @@ fn missing_program_error(program: &Path, error: &io::Error) -> SpawnError {
         Some(near) => format!("--bin {}", dir.join(near).display()),
         // A bare name was also searched for in `PATH`.
         None if dir == Path::new(".") && !program.starts_with(".") => {
-            format!("include the file's directory, as in --bin ./{shown}, or install {shown}")
+            format!("include the file's directory, as in --bin ./{path}, or install {path}")
         }
         None => {
             let there = dir.ancestors().find(|dir| dir.is_dir());

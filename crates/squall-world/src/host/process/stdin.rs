@@ -56,7 +56,7 @@ pub(super) struct Stdin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EnqueueResult {
     /// The line was queued, written, or silently discarded.
-    Taken,
+    Accepted,
     /// The line was the first to be dropped in this incarnation. Holds the reason and the number of
     /// queued bytes.
     FirstDropped(DropReason, usize),
@@ -66,9 +66,9 @@ pub(super) enum EnqueueResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DropReason {
     /// The node is not reading, and its queue is full.
-    Queue,
+    QueueFull,
     /// The node's queue exceeds its own share, and other nodes have used up the shared budget.
-    Budget,
+    OverBudget,
 }
 
 impl Stdin {
@@ -101,25 +101,25 @@ impl Stdin {
     /// latest.
     pub(super) fn send_line(&mut self, line: &[u8], is_init: bool) -> EnqueueResult {
         if self.pipe.is_none() || self.closes_when_written {
-            return EnqueueResult::Taken;
+            return EnqueueResult::Accepted;
         }
         let waiting = self.pre_init_input.len() + self.queue.len() - self.written;
         let full = if waiting + line.len() > WRITE_QUEUE_BYTES_MAX {
-            Some(DropReason::Queue)
+            Some(DropReason::QueueFull)
         } else {
-            (!self.share.try_reserve(line.len())).then_some(DropReason::Budget)
+            (!self.share.try_reserve(line.len())).then_some(DropReason::OverBudget)
         };
         if let Some(full) = full {
             let is_first = !std::mem::replace(&mut self.has_dropped, true);
             return if is_first {
                 EnqueueResult::FirstDropped(full, waiting)
             } else {
-                EnqueueResult::Taken
+                EnqueueResult::Accepted
             };
         }
         if !self.is_initialised && !is_init {
             self.pre_init_input.extend_from_slice(line);
-            return EnqueueResult::Taken;
+            return EnqueueResult::Accepted;
         }
         self.last_line.clear();
         self.last_line.extend_from_slice(&line[..line.len().min(SHOWN_BYTES_MAX)]);
@@ -131,7 +131,7 @@ impl Stdin {
         if self.queue.len() - self.written >= BATCH_BYTES {
             self.flush();
         }
-        EnqueueResult::Taken
+        EnqueueResult::Accepted
     }
 
     /// Writes the queued data, unless the pipe is known to be full.
@@ -239,7 +239,7 @@ mod tests {
     fn fill_unread_pipe(budgets: &Budgets) -> (Stdin, Receiver, DropReason, usize) {
         let (sender, receiver) = pipe().expect("a pipe");
         let mut stdin = Stdin::new(sender, budgets.writes.new_reservation());
-        assert_eq!(stdin.send_line(b"{}\n", true), EnqueueResult::Taken);
+        assert_eq!(stdin.send_line(b"{}\n", true), EnqueueResult::Accepted);
         let line = vec![b'x'; 1 << 20];
         loop {
             if let EnqueueResult::FirstDropped(full, waiting) = stdin.send_line(&line, false) {
@@ -253,19 +253,23 @@ mod tests {
         let budgets = Budgets::new();
         (0..4).for_each(|_| budgets.add_node());
         let deaf: Vec<_> = (0..3).map(|_| fill_unread_pipe(&budgets)).collect();
-        let told: Vec<_> = deaf.iter().map(|(_, _, full, mib)| (*full, *mib)).collect();
+        let drops: Vec<_> = deaf.iter().map(|(_, _, full, mib)| (*full, *mib)).collect();
         assert_eq!(
-            told,
-            [(DropReason::Queue, 63), (DropReason::Budget, 62), (DropReason::Budget, 31)]
+            drops,
+            [
+                (DropReason::QueueFull, 63),
+                (DropReason::OverBudget, 62),
+                (DropReason::OverBudget, 31)
+            ]
         );
         let (sender, _receiver) = pipe().expect("a pipe");
         let mut right = Stdin::new(sender, budgets.writes.new_reservation());
-        assert_eq!(right.send_line(b"{\"init\":1}\n", true), EnqueueResult::Taken);
+        assert_eq!(right.send_line(b"{\"init\":1}\n", true), EnqueueResult::Accepted);
         let line = vec![b'y'; 1 << 20];
         for _ in 0..31 {
             assert_eq!(
                 right.send_line(&line, false),
-                EnqueueResult::Taken,
+                EnqueueResult::Accepted,
                 "the node has its own share"
             );
         }

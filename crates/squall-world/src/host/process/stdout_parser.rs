@@ -143,9 +143,9 @@ impl StdoutParser {
     /// Returns `true` if the line continues a JSON value from an earlier line, where the error was
     /// already reported. Any other line is parsed on its own.
     fn is_continuation(&mut self, line: &[u8]) -> bool {
-        const STARTS: &[u8] = b"\"{}[]-0123456789tfn";
+        const JSON_START_BYTES: &[u8] = b"\"{}[]-0123456789tfn";
         let line = line.trim_ascii();
-        let is_json = line.first().is_none_or(|first| STARTS.contains(first));
+        let is_json = line.first().is_none_or(|first| JSON_START_BYTES.contains(first));
         let is_within = self.open_brackets > 0 && is_json && parse_line(line).is_err();
         self.open_brackets =
             if is_within { count_open_brackets(line, self.open_brackets) } else { 0 };
@@ -160,14 +160,14 @@ impl StdoutParser {
         no: u64,
         out: &mut Vec<Output>,
     ) -> bool {
-        let is_whole = line.trim_ascii_end().last() == Some(&b'}')
+        let is_complete = line.trim_ascii_end().last() == Some(&b'}')
             && parse_line(line).is_ok_and(|message| message.rest.is_empty());
-        if is_whole {
+        if is_complete {
             self.report_pending_missing_newline(out);
             self.handle_line(line, no, out);
             self.unterminated = Some((line.to_vec(), no));
         }
-        is_whole
+        is_complete
     }
 
     /// Reports that the process exited partway through a line that is not a complete message.

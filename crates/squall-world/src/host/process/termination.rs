@@ -12,22 +12,22 @@ use super::linux;
 use crate::host::Output;
 
 /// Maximum number of reads after a process has exited; enough for more than a pipe can hold.
-const LAST_READS_MAX: usize = 64;
+const DRAIN_READS_MAX: usize = 64;
 /// How long to wait for a killed process when nothing can proceed until it is dead.
 pub(super) const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the World waits for a process that a fault kills. After that the poller reaps it, since
 /// a process with a lot of memory can be slow to die.
-pub(super) const FAULT: Duration = Duration::from_millis(2);
+pub(super) const FAULT_KILL_TIMEOUT: Duration = Duration::from_millis(2);
 /// Initial interval between checks on a dying process.
-const PAUSE_MIN: Duration = Duration::from_micros(50);
+const POLL_INTERVAL_MIN: Duration = Duration::from_micros(50);
 /// Maximum interval between checks on a dying process.
-const PAUSE_MAX: Duration = Duration::from_millis(5);
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(5);
 /// Number of trailing stderr lines shown when a process exits.
-const LAST_LINES: usize = 10;
+const STDERR_TAIL_LINES: usize = 10;
 
 /// The termination state of a process.
 #[derive(Debug)]
-pub(super) struct Termination {
+pub(super) struct TerminationState {
     child: Child,
     group: Pid,
     /// A handle that becomes readable when the process exits; `None` on platforms without one.
@@ -39,7 +39,7 @@ pub(super) struct Termination {
     is_drained: bool,
 }
 
-impl Termination {
+impl TerminationState {
     pub(super) fn new(child: Child) -> Self {
         let group = Pid::from_child(&child);
         Self {
@@ -56,9 +56,9 @@ impl Termination {
     /// Returns `true` if the process has exited. It is left as a zombie, so that its pid cannot be
     /// reused.
     fn has_exited(&self) -> bool {
-        let look = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         // macOS also reports a child that is only stopped.
-        let status = waitid(WaitId::Pid(self.group), look).ok().flatten();
+        let status = waitid(WaitId::Pid(self.group), options).ok().flatten();
         status.is_some_and(|status| status.exited() || status.killed() || status.dumped())
     }
 
@@ -72,14 +72,14 @@ impl Termination {
 
     /// Waits up to `timeout` for the process to die.
     fn reap(&mut self, timeout: Duration) -> Option<ExitStatus> {
-        let (mut waited, mut pause) = (Duration::ZERO, PAUSE_MIN);
+        let (mut waited, mut pause) = (Duration::ZERO, POLL_INTERVAL_MIN);
         loop {
             match self.child.try_wait() {
                 Ok(Some(status)) => return Some(status),
                 Ok(None) if waited < timeout => {
                     std::thread::sleep(pause);
                     waited += pause;
-                    pause = (pause * 2).min(PAUSE_MAX);
+                    pause = (pause * 2).min(POLL_INTERVAL_MAX);
                 }
                 Ok(None) | Err(_) => return None,
             }
@@ -87,7 +87,7 @@ impl Termination {
     }
 }
 
-impl Drop for Termination {
+impl Drop for TerminationState {
     fn drop(&mut self) {
         if !self.is_finished {
             self.kill();
@@ -97,12 +97,12 @@ impl Drop for Termination {
 }
 
 impl Process {
-    pub(super) fn group(&self) -> Pid {
+    pub(super) fn group_id(&self) -> Pid {
         lock(&self.termination).group
     }
 
     /// Sends a signal to the whole process group, to stop or continue it.
-    pub(super) fn signal(&self, signal: Signal) {
+    pub(super) fn signal_group(&self, signal: Signal) {
         let end = lock(&self.termination);
         if !end.is_finished {
             kill_process_group(end.group, signal).ok();
@@ -166,7 +166,7 @@ impl Process {
     /// Reads what is left in the pipes, then closes everything.
     fn await_exit(
         &self,
-        end: &mut Termination,
+        end: &mut TerminationState,
         timeout: Duration,
         buffers: &mut ReadBuffers<'_>,
     ) -> Option<ExitStatus> {
@@ -201,10 +201,10 @@ impl Process {
     /// Reads the output that remains in the pipes.
     fn drain_pipes(&self, is_own_end: bool, buffers: &mut ReadBuffers<'_>) {
         let mut stdout = lock(&self.stdout);
-        for _ in 0..LAST_READS_MAX {
+        for _ in 0..DRAIN_READS_MAX {
             let (read, turn) = stdout.read_end.read(buffers);
             stdout.parse_output(read, buffers);
-            if turn == ReadStatus::Dry {
+            if turn == ReadStatus::Exhausted {
                 break;
             }
         }
@@ -225,8 +225,8 @@ impl Process {
         stdout.parser.report_suppressed_lines(buffers.outputs);
         stdout.read_end.close();
         drop(stdout);
-        for _ in 0..LAST_READS_MAX {
-            if self.read_stderr(buffers) == ReadStatus::Dry {
+        for _ in 0..DRAIN_READS_MAX {
+            if self.read_stderr(buffers) == ReadStatus::Exhausted {
                 break;
             }
         }
@@ -239,7 +239,7 @@ impl Process {
     fn report_unexpected_exit(&self, status: ExitStatus, last_sent: &str) -> Output {
         let status = describe_status(status);
         let stdout = lock(&self.stdout).parser.tail.all_lines();
-        let stderr = lock(&self.stderr).1.tail.last_lines(LAST_LINES);
+        let stderr = lock(&self.stderr).1.tail.last_lines(STDERR_TAIL_LINES);
         let note = format!("squall: the process exited unexpectedly: {status}\n");
         let last = format!("squall: the last lines of its stdout were:\n{stdout}\n");
         let mut log = lock(&self.log);

@@ -17,11 +17,11 @@ const BYTES_MAX: u64 = 16 << 20;
 const ENTRIES_MAX: usize = 4_096;
 /// The modification time that every entry is given before the step. File system clocks are
 /// otherwise too coarse to distinguish two writes in quick succession.
-const UNTOUCHED: SystemTime = SystemTime::UNIX_EPOCH;
+const UNTOUCHED_MTIME: SystemTime = SystemTime::UNIX_EPOCH;
 
 /// A snapshot of a data directory before a step.
 #[derive(Debug)]
-pub struct Snapshot(Vec<Entry>);
+pub struct DirSnapshot(Vec<Entry>);
 
 #[derive(Debug)]
 struct Entry {
@@ -31,7 +31,7 @@ struct Entry {
     content: Option<Vec<u8>>,
 }
 
-impl Snapshot {
+impl DirSnapshot {
     /// Records the files below `root`.
     ///
     /// # Errors
@@ -57,7 +57,7 @@ impl Snapshot {
             entries.push(Entry { path, modified: metadata.modified()?, content });
         }
         for entry in &entries {
-            File::open(&entry.path)?.set_modified(UNTOUCHED)?;
+            File::open(&entry.path)?.set_modified(UNTOUCHED_MTIME)?;
         }
         Ok(Self(entries))
     }
@@ -66,10 +66,11 @@ impl Snapshot {
     ///
     /// # Errors
     /// Fails if a file cannot be read or written.
-    pub fn tear(self, key: u64) -> io::Result<bool> {
+    pub fn tear_write(self, key: u64) -> io::Result<bool> {
         let mut touched = Vec::new();
         for entry in self.0 {
-            if fs::metadata(&entry.path).and_then(|it| it.modified()).ok() == Some(UNTOUCHED) {
+            if fs::metadata(&entry.path).and_then(|it| it.modified()).ok() == Some(UNTOUCHED_MTIME)
+            {
                 File::open(&entry.path)?.set_modified(entry.modified)?;
             } else {
                 touched.push(entry);
@@ -109,9 +110,9 @@ mod tests {
         let root = scratch.path().join("files");
         fs::create_dir_all(&root).unwrap();
         fs::write(root.join("log"), "first\n").unwrap();
-        let snapshot = Snapshot::take(&root).unwrap();
+        let snapshot = DirSnapshot::take(&root).unwrap();
         step(&root);
-        let is_torn = snapshot.tear(7).unwrap();
+        let is_torn = snapshot.tear_write(7).unwrap();
         let content = fs::read_to_string(root.join("log")).unwrap();
         is_torn.then_some(content)
     }

@@ -26,22 +26,22 @@ use super::stdout_parser::NodeInfo;
 use crate::host::{Finding, Output};
 
 /// The service that receives end-of-turn messages; see `docs/timer.md`.
-pub(super) const SERVICE: &str = "timer";
-pub(super) const TURN: &str = "turn";
+pub(super) const TIMER_SERVICE: &str = "timer";
+pub(super) const TURN_MESSAGE: &str = "turn";
 /// Timeout for one turn. A process that computes for longer is killed.
-const TURN_MAX: Duration = Duration::from_secs(5);
+const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum timeout for one turn, including extensions for time spent waiting for a CPU.
-const BUSY_MACHINE_MAX: Duration = Duration::from_secs(30);
+const EXTENDED_TURN_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between checks on a silent process.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a process that has closed its stdout may take to exit.
-const END_MAX: Duration = Duration::from_millis(500);
+const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
 /// After a turn longer than this, check whether the process slept.
-const SLOW: Duration = Duration::from_millis(10);
+const SLOW_TURN: Duration = Duration::from_millis(10);
 /// The total time that a process may spend blocked, for example on file I/O. More counts as
 /// sleeping only if it also exceeds half of the process's time, since a busy machine makes every
 /// process wait.
-const SLEPT_MAX: Duration = Duration::from_millis(60);
+const BLOCKED_TIME_MAX: Duration = Duration::from_millis(60);
 
 /// The state of the turn protocol for one incarnation.
 #[derive(Debug)]
@@ -107,7 +107,7 @@ impl TurnProtocol {
 
     /// Collects the process's output until it has read every line. Returns `true` if it is still
     /// alive.
-    pub(super) fn collect_turn(
+    pub(super) fn collect_turn_output(
         &mut self,
         process: &Process,
         node_info: &NodeInfo,
@@ -123,7 +123,7 @@ impl TurnProtocol {
                 buffer: &mut self.buffer,
                 outputs: &mut self.outputs,
             };
-            let is_open = process.wait_for_output(LOOK, buffers);
+            let is_open = process.wait_for_output(POLL_INTERVAL, buffers);
             if self.forward_outputs(node_info, out) {
                 self.detect_sleep(process, node_info, begun, out);
                 return true;
@@ -137,7 +137,7 @@ impl TurnProtocol {
             if is_interrupted() {
                 return true;
             }
-            if waited >= TURN_MAX && waited >= turn_timeout(process) {
+            if waited >= TURN_TIMEOUT && waited >= turn_timeout(process) {
                 self.has_failed = true;
                 self.handle_turn_timeout(process, node_info, out);
                 return false;
@@ -150,15 +150,15 @@ impl TurnProtocol {
         let mut is_over = false;
         for output in std::mem::take(&mut self.outputs) {
             match &output {
-                Output::Spoken(spoken) if is_end_of_turn(&spoken.name, &spoken.dest) => {
-                    let turn: Option<EndOfTurn<'_>> = serde_json::from_slice(&spoken.body).ok();
+                Output::Spoken(printed) if is_end_of_turn(&printed.name, &printed.dest) => {
+                    let turn: Option<EndOfTurn<'_>> = serde_json::from_slice(&printed.body).ok();
                     let turn = turn.filter(|turn| turn.wake.is_some() || !self.has_shim);
                     let Some(EndOfTurn { read, own, wake }) = turn else { continue };
                     // A shim does not continue after an operation that it cannot simulate.
                     is_over = read >= self.lines_sent || (self.has_shim && own.is_some());
                     self.wake = wake;
                     if let Some(own) = own {
-                        self.report_own_clock(node_info, &own, out);
+                        self.report_real_clock_use(node_info, &own, out);
                     }
                 }
                 _ => out.push(output),
@@ -178,25 +178,25 @@ impl TurnProtocol {
         let took = poller::now().duration_since(begun);
         let Some((waited, used)) = &mut self.waited else {
             // Pin the process only now, so that several can start up in parallel.
-            affinity::pin_process(process.group());
+            affinity::pin_process(process.group_id());
             self.waited = Some((Duration::ZERO, awake_time(process).unwrap_or_default()));
             return;
         };
         *waited += took;
         // A shim stops the whole process during a real wait, so that changes only the run's speed.
-        if took < SLOW || self.has_shim {
+        if took < SLOW_TURN || self.has_shim {
             return;
         }
         // Without scheduler statistics, sleeping cannot be distinguished from computing.
         let Some(awake) = awake_time(process) else { return };
         let slept = waited.saturating_sub(awake.saturating_sub(*used));
-        if slept > SLEPT_MAX && slept > *waited / 2 {
-            let own = format!("it waited for {} {WHILE_HANDLING}", slept.as_millis());
-            self.report_own_clock(node_info, &own, out);
+        if slept > BLOCKED_TIME_MAX && slept > *waited / 2 {
+            let own = format!("it waited for {} {SLEEP_FINDING_SUFFIX}", slept.as_millis());
+            self.report_real_clock_use(node_info, &own, out);
         }
     }
 
-    fn report_own_clock(&mut self, node_info: &NodeInfo, own: &str, out: &mut Vec<Output>) {
+    fn report_real_clock_use(&mut self, node_info: &NodeInfo, own: &str, out: &mut Vec<Output>) {
         if std::mem::replace(&mut self.has_reported_own_clock, true) {
             return;
         }
@@ -224,13 +224,13 @@ impl TurnProtocol {
             if process.poll_exit(buffers) {
                 break;
             }
-            if now.duration_since(begun) > END_MAX {
+            if now.duration_since(begun) > EXIT_TIMEOUT {
                 process.run_periodic_checks(buffers);
                 break;
             }
             std::thread::sleep(pause);
         }
-        process.collect(out);
+        process.collect_outputs(out);
     }
 
     fn handle_turn_timeout(
@@ -241,16 +241,16 @@ impl TurnProtocol {
     ) {
         process.kill_group();
         if self.is_strict && !self.fails_on_hang {
-            let seconds = TURN_MAX.as_secs();
+            let seconds = TURN_TIMEOUT.as_secs();
             let own = match self.has_shim {
                 true => format!("it stayed in a busy loop or a blocking call for {seconds} s"),
                 false => format!("it was busy with a message for {seconds} s"),
             };
-            return self.report_own_clock(node_info, &own, out);
+            return self.report_real_clock_use(node_info, &own, out);
         }
         let what = format!(
             "the node was killed: it was still busy with a message after {} s",
-            TURN_MAX.as_secs()
+            TURN_TIMEOUT.as_secs()
         );
         let help = match self.waited {
             Some(_) => "look for a handler that never returns or takes too long",
@@ -258,7 +258,7 @@ impl TurnProtocol {
                 "it never reported the end of a turn, as squall's libraries do: try --clock wall"
             }
         };
-        out.push(node_info.finding("SQ07", process.last_sent(), what, help));
+        out.push(node_info.finding("SQ07", process.last_sent_line(), what, help));
         if self.fails_on_hang {
             let status = "killed in a handler that never returned".to_owned();
             out.extend([Output::Exit { actor: node_info.actor, status }, Output::Done]);
@@ -269,31 +269,31 @@ impl TurnProtocol {
 /// Returns the time that a process has spent running or waiting for a CPU. Includes the time that
 /// this thread has waited for a CPU, during which the process may already have finished.
 fn awake_time(process: &Process) -> Option<Duration> {
-    let [computed, queued] = busy_time(process.group())?;
+    let [computed, queued] = busy_time(process.group_id())?;
     Some(computed + queued + thread_run_queue_time())
 }
 
 /// Returns the timeout for one turn of a process.
 fn turn_timeout(process: &Process) -> Duration {
-    let [_, queued] = busy_time(process.group()).unwrap_or([BUSY_MACHINE_MAX; 2]);
-    (TURN_MAX + queued).min(BUSY_MACHINE_MAX)
+    let [_, queued] = busy_time(process.group_id()).unwrap_or([EXTENDED_TURN_TIMEOUT; 2]);
+    (TURN_TIMEOUT + queued).min(EXTENDED_TURN_TIMEOUT)
 }
 
 /// The code for findings about a process that uses its own clock.
 pub const OWN_TIME: &str = "SQ15";
 /// The end of the finding about a process that slept.
-const WHILE_HANDLING: &str = "ms while handling messages";
+const SLEEP_FINDING_SUFFIX: &str = "ms while handling messages";
 
 impl Finding {
     /// Returns whether a stalled machine could have caused this finding. It looks the same as a
     /// program that sleeps, so only a second run can tell them apart.
     #[must_use]
     pub fn may_be_caused_by_stall(&self) -> bool {
-        self.code == OWN_TIME && self.what.ends_with(WHILE_HANDLING)
+        self.code == OWN_TIME && self.what.ends_with(SLEEP_FINDING_SUFFIX)
     }
 }
 
 /// Returns `true` for an end-of-turn message.
 pub(super) fn is_end_of_turn(name: &str, dest: &str) -> bool {
-    name == TURN && dest == SERVICE
+    name == TURN_MESSAGE && dest == TIMER_SERVICE
 }

@@ -10,7 +10,7 @@ use squall_node::hash_text;
 
 /// The checker's record of the newest messages.
 ///
-/// - `lines` holds at most [`HISTORY_MAX`] messages, as many as a room retains.
+/// - `messages` holds at most [`HISTORY_MAX`] messages, as many as a room retains.
 /// - `sequence_by_key` maps each of those messages that has an id to its sequence number.
 #[derive(Debug, Default)]
 pub(super) struct RoomChecker {
@@ -75,9 +75,9 @@ impl Page {
 impl RoomChecker {
     /// Returns the number of the newest acknowledged message that is not known to be lost.
     pub(super) fn newest_acknowledged(&self) -> u64 {
-        let is_fit =
+        let is_intact =
             |(_, line): &(&u64, &TrackedMessage)| line.is_acknowledged && !line.is_reported;
-        self.messages.iter().rev().find(is_fit).map_or(0, |(number, _)| *number)
+        self.messages.iter().rev().find(is_intact).map_or(0, |(number, _)| *number)
     }
 
     /// Returns how many messages were acknowledged after the last one read.
@@ -156,8 +156,8 @@ impl RoomChecker {
         };
         let there: BTreeSet<_> = page.messages.iter().map(|it| it.sequence).collect();
         let is_missing = |(number, line): &(&u64, &TrackedMessage)| {
-            let is_kept = **number + HISTORY_MAX > page.last;
-            line.is_acknowledged && !line.is_reported && is_kept && !there.contains(number)
+            let is_retained = **number + HISTORY_MAX > page.last;
+            line.is_acknowledged && !line.is_reported && is_retained && !there.contains(number)
         };
         let lines = self.messages.range((Excluded(from), Included(until.max(from))));
         let missing: Vec<_> = lines.filter(is_missing).map(|(number, _)| *number).collect();
@@ -197,7 +197,7 @@ mod tests {
     use super::*;
 
     /// Builds a page from pairs of sequence numbers and ids.
-    fn page(last: u64, messages: &[(u64, &str)]) -> Page {
+    fn build_page(last: u64, messages: &[(u64, &str)]) -> Page {
         let message = |(number, id): &(u64, &str)| Message {
             sequence: *number,
             key: message_key("ada", id),
@@ -208,59 +208,59 @@ mod tests {
 
     /// Returns a checker that has recorded the given acknowledgments.
     fn checker_with(acknowledged: &[(u64, &str)]) -> RoomChecker {
-        let mut judge = RoomChecker::default();
+        let mut checker = RoomChecker::default();
         for (number, id) in acknowledged {
-            assert_eq!(judge.acknowledge(*number, &message_key("ada", id)), None);
+            assert_eq!(checker.acknowledge(*number, &message_key("ada", id)), None);
         }
-        judge
+        checker
     }
 
     #[test]
     fn what_all_members_have_is_in_order() {
-        let mut judge = checker_with(&[(1, "a"), (3, "c")]);
-        assert_eq!((judge.newest_acknowledged(), judge.unread_count()), (3, 3));
-        let whole = page(3, &[(1, "a"), (2, "b"), (3, "c")]);
+        let mut checker = checker_with(&[(1, "a"), (3, "c")]);
+        assert_eq!((checker.newest_acknowledged(), checker.unread_count()), (3, 3));
+        let whole = build_page(3, &[(1, "a"), (2, "b"), (3, "c")]);
         for member in ["n1", "n2", "n1"] {
-            assert_eq!(judge.check_page(member, 0, 3, &whole), [""; 0]);
+            assert_eq!(checker.check_page(member, 0, 3, &whole), [""; 0]);
         }
-        assert_eq!(judge.unread_count(), 0);
+        assert_eq!(checker.unread_count(), 0);
         assert_eq!(
-            judge.acknowledge(2, &message_key("ada", "b")),
+            checker.acknowledge(2, &message_key("ada", "b")),
             None,
             "the message was already read"
         );
-        assert_eq!(judge.check_page("n3", 3, 3, &page(3, &[])), [""; 0]);
+        assert_eq!(checker.check_page("n3", 3, 3, &build_page(3, &[])), [""; 0]);
     }
 
     #[test]
     fn a_lost_message_counts_once() {
-        let mut judge = checker_with(&[(1, "a"), (2, "b"), (3, "c")]);
+        let mut checker = checker_with(&[(1, "a"), (2, "b"), (3, "c")]);
         let lost = "Message 2 was acknowledged but is missing on n1.";
-        assert_eq!(judge.check_page("n1", 0, 3, &page(3, &[(1, "a"), (3, "c")])), [lost]);
-        assert_eq!(judge.check_page("n2", 0, 3, &page(3, &[(1, "a"), (3, "c")])), [""; 0]);
+        assert_eq!(checker.check_page("n1", 0, 3, &build_page(3, &[(1, "a"), (3, "c")])), [lost]);
+        assert_eq!(checker.check_page("n2", 0, 3, &build_page(3, &[(1, "a"), (3, "c")])), [""; 0]);
     }
 
     #[test]
     fn a_room_that_is_shorter_than_before_has_lost_its_end() {
-        let mut judge = checker_with(&[(1, "a"), (2, "b"), (3, "c")]);
-        judge.check_page("n1", 0, 3, &page(3, &[(1, "a"), (2, "b"), (3, "c")]));
-        assert_eq!(judge.check_page("n1", 3, 3, &page(1, &[])).len(), 2);
-        assert_eq!(judge.newest_acknowledged(), 1);
+        let mut checker = checker_with(&[(1, "a"), (2, "b"), (3, "c")]);
+        checker.check_page("n1", 0, 3, &build_page(3, &[(1, "a"), (2, "b"), (3, "c")]));
+        assert_eq!(checker.check_page("n1", 3, 3, &build_page(1, &[])).len(), 2);
+        assert_eq!(checker.newest_acknowledged(), 1);
         // A new message reuses the number of one that has not been reported as lost yet.
-        assert!(judge.acknowledge(1, &message_key("ada", "d")).is_some());
+        assert!(checker.acknowledge(1, &message_key("ada", "d")).is_some());
     }
 
     #[test]
     fn a_repeated_message_is_found() {
-        let mut judge = checker_with(&[(1, "a")]);
-        let twice = page(2, &[(1, "a"), (2, "a")]);
+        let mut checker = checker_with(&[(1, "a")]);
+        let twice = build_page(2, &[(1, "a"), (2, "a")]);
         assert_eq!(
-            judge.check_page("n1", 0, 1, &twice),
+            checker.check_page("n1", 0, 1, &twice),
             ["The same message appears twice, as 1 and 2."]
         );
-        assert_eq!(judge.check_page("n2", 0, 1, &twice), [""; 0]);
+        assert_eq!(checker.check_page("n2", 0, 1, &twice), [""; 0]);
         assert_eq!(
-            judge.check_page("n2", 2, 1, &page(4, &[(3, ""), (4, "")])),
+            checker.check_page("n2", 2, 1, &build_page(4, &[(3, ""), (4, "")])),
             [""; 0],
             "without ids"
         );
@@ -268,26 +268,26 @@ mod tests {
 
     #[test]
     fn members_that_differ_are_found() {
-        let mut judge = checker_with(&[]);
-        assert_eq!(judge.check_page("n1", 0, 0, &page(1, &[(1, "a")])), [""; 0]);
+        let mut checker = checker_with(&[]);
+        assert_eq!(checker.check_page("n1", 0, 0, &build_page(1, &[(1, "a")])), [""; 0]);
         let other = "Message 1 on n2 differs from the expected message.";
-        assert_eq!(judge.check_page("n2", 0, 0, &page(1, &[(1, "b")])), [other]);
+        assert_eq!(checker.check_page("n2", 0, 0, &build_page(1, &[(1, "b")])), [other]);
     }
 
     #[test]
     fn messages_that_are_too_old_are_not_lost() {
-        let mut judge = checker_with(&[(1, "a"), (2, "b")]);
+        let mut checker = checker_with(&[(1, "a"), (2, "b")]);
         let last = HISTORY_MAX + 1;
-        let faults = judge.check_page("n1", 0, 2, &page(last, &[(last, "z")]));
+        let faults = checker.check_page("n1", 0, 2, &build_page(last, &[(last, "z")]));
         assert_eq!(faults, ["Message 2 was acknowledged but is missing on n1."]);
     }
 
     #[test]
     fn only_the_newest_messages_are_in_memory() {
-        let mut judge = RoomChecker::default();
+        let mut checker = RoomChecker::default();
         for number in 1..=HISTORY_MAX + 9 {
-            assert_eq!(judge.acknowledge(number, &message_key("ada", &number.to_string())), None);
+            assert_eq!(checker.acknowledge(number, &message_key("ada", &number.to_string())), None);
         }
-        assert_eq!((judge.messages.len(), judge.sequence_by_key.len()), (10_000, 10_000));
+        assert_eq!((checker.messages.len(), checker.sequence_by_key.len()), (10_000, 10_000));
     }
 }

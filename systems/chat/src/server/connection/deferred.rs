@@ -43,8 +43,9 @@ impl DeferredRequests {
         }
     }
 
-    /// Drops the deferred requests that `wish` supersedes. Returns the token of a deferred claim to
-    /// the same name: the group may have stored that token, although the client never received it.
+    /// Drops the deferred requests that `request` supersedes. Returns the token of a deferred claim
+    /// to the same name: the group may have stored that token, although the client never received
+    /// it.
     pub(super) fn drop_superseded(&mut self, request: &Request) -> Option<String> {
         let mut secret = None;
         self.requests.retain(|before| match (before, request) {

@@ -7,9 +7,9 @@ use futures_util::SinkExt;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::{BATCH, Client, ConnectionResult, Disconnected, RETRY_DELAY, WRITE_TIMEOUT};
+use super::{BATCH_MESSAGES, Client, ConnectionResult, Disconnected, RETRY_DELAY, WRITE_TIMEOUT};
 use crate::LISTED_MAX;
-use crate::server::frames::{self, Dialect, PRIVATE};
+use crate::server::frames::{self, Dialect, PRIVATE_PREFIX};
 use crate::server::hub::{PendingMessages, now_ms};
 
 impl Client {
@@ -17,10 +17,10 @@ impl Client {
     pub(super) async fn send_updates(&mut self) -> ConnectionResult {
         for at in 0..self.subscriptions.len() {
             self.send_messages(at).await?;
-            let seat = &mut self.subscriptions[at];
+            let sub = &mut self.subscriptions[at];
             let (room, deleted) =
-                (Arc::clone(&seat.feed.room), seat.feed.deleted_since(&mut seat.deletions));
-            for sequence in if self.dialect == Dialect::Third { deleted } else { Vec::new() } {
+                (Arc::clone(&sub.feed.room), sub.feed.deleted_since(&mut sub.deletions));
+            for sequence in if self.dialect == Dialect::Full { deleted } else { Vec::new() } {
                 let data = json!({ "room": &*room, "sequence": sequence });
                 self.send_json(&json!({ "type": "deleted", "data": data })).await?;
             }
@@ -34,14 +34,14 @@ impl Client {
     }
 
     pub(super) async fn send_presence(&mut self, at: usize) -> ConnectionResult {
-        let seat = &mut self.subscriptions[at];
-        let people = seat.feed.presence();
-        if seat.feed.room.starts_with(PRIVATE) {
-            seat.presence = people;
+        let sub = &mut self.subscriptions[at];
+        let people = sub.feed.presence();
+        if sub.feed.room.starts_with(PRIVATE_PREFIX) {
+            sub.presence = people;
             return Ok(());
         }
-        let before = std::mem::replace(&mut seat.presence, Arc::clone(&people));
-        for text in people.update_frames(&seat.feed.room, &before, now_ms(), self.dialect) {
+        let before = std::mem::replace(&mut sub.presence, Arc::clone(&people));
+        for text in people.update_frames(&sub.feed.room, &before, now_ms(), self.dialect) {
             self.send(Message::Text(text)).await?;
         }
         Ok(())
@@ -49,16 +49,16 @@ impl Client {
 
     pub(super) async fn send_messages(&mut self, at: usize) -> ConnectionResult {
         loop {
-            let seat = &mut self.subscriptions[at];
-            match seat.feed.messages_after(seat.cursor, BATCH) {
+            let sub = &mut self.subscriptions[at];
+            match sub.feed.messages_after(sub.cursor, BATCH_MESSAGES) {
                 PendingMessages::None => return Ok(()),
                 PendingMessages::Frames(frames) => {
-                    let last = frames.last().map_or(seat.cursor, |frame| frame.message.sequence);
-                    seat.cursor = last;
-                    let way = self.dialect;
+                    let last = frames.last().map_or(sub.cursor, |frame| frame.message.sequence);
+                    sub.cursor = last;
+                    let dialect = self.dialect;
                     let write = async {
                         for frame in frames {
-                            self.socket.feed(Message::Text(frame.text(way))).await?;
+                            self.socket.feed(Message::Text(frame.text(dialect))).await?;
                         }
                         self.socket.flush().await
                     };
@@ -66,7 +66,7 @@ impl Client {
                         return Err(Disconnected);
                     }
                 }
-                PendingMessages::Older => self.catch_up(at).await?,
+                PendingMessages::Uncached => self.catch_up(at).await?,
             }
         }
     }
@@ -80,7 +80,7 @@ impl Client {
             sleep(RETRY_DELAY).await;
             return Ok(());
         };
-        if cursor + 1 < part.oldest && self.dialect == Dialect::Third {
+        if cursor + 1 < part.oldest && self.dialect == Dialect::Full {
             let lagged = json!({ "type": "lagged", "data": {
                 "room": &*room, "from": cursor + 1, "oldest": part.oldest,
             }});

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::{Client, ConnectionResult, NEWEST, ROOMS_MAX, Subscription};
-use crate::server::frames::{self, ANONYMOUS, Dialect, GUEST, LOBBY, PRIVATE, Request};
+use super::{Client, ConnectionResult, JOIN_MESSAGES, ROOMS_MAX, Subscription};
+use crate::server::frames::{
+    self, ANONYMOUS, Dialect, GUEST_PREFIX, LOBBY, PRIVATE_PREFIX, Request,
+};
 use crate::server::tokens;
 
 impl Client {
@@ -20,19 +22,19 @@ impl Client {
         if is_signed_in && *self.user != *user {
             return self.refuse("Your name is set by your token", "forbidden").await;
         }
-        if *self.user == *user && self.dialect != Dialect::Third {
+        if *self.user == *user && self.dialect != Dialect::Full {
             return Ok(());
         }
         // Some existing names predate the current naming rules.
-        let is_owned = self.dialect == Dialect::Third || !token.is_empty();
+        let is_owned = self.dialect == Dialect::Full || !token.is_empty();
         let name = user.trim().to_owned();
         let unfit = frames::validate_name(&name, is_owned).err();
         let Ok(token) = (if token.is_empty() { tokens::random_token::<16>() } else { Ok(token) })
         else {
             return self.refuse("The server cannot generate a token", "unavailable").await;
         };
-        let is_return = unfit.is_some() || name.starts_with(GUEST) && *self.user != *name;
-        let own = format!("{PRIVATE}{name}");
+        let is_return = unfit.is_some() || name.starts_with(GUEST_PREFIX) && *self.user != *name;
+        let own = format!("{PRIVATE_PREFIX}{name}");
         let claim = async {
             let part = self.hub.read_page(&own, None, 0).await?;
             let owner = (&*name, is_owned.then_some(&*token));
@@ -62,18 +64,20 @@ impl Client {
         let is_renamed = *self.user != *name;
         let subscriptions =
             if is_renamed { std::mem::take(&mut self.subscriptions) } else { Vec::new() };
-        for seat in &subscriptions {
-            self.leave(seat).await;
+        for sub in &subscriptions {
+            self.leave(sub).await;
         }
         self.user = name.into();
-        if self.dialect == Dialect::Third {
+        if self.dialect == Dialect::Full {
             let connected = json!({ "type": "connected", "data": {
                 "user": self.user, "token": token, "servers": self.hub.servers(), "last_seq": last,
             }});
             self.send_json(&connected).await?;
         }
-        for seat in subscriptions.into_iter().filter(|seat| !seat.feed.room.starts_with(PRIVATE)) {
-            self.subscribe(&seat.feed.room, seat.cursor).await;
+        for sub in
+            subscriptions.into_iter().filter(|sub| !sub.feed.room.starts_with(PRIVATE_PREFIX))
+        {
+            self.subscribe(&sub.feed.room, sub.cursor).await;
         }
         match self.subscription_index(&own) {
             None => self.subscribe(&own, last).await,
@@ -88,7 +92,7 @@ impl Client {
 
     /// Joins the lobby on behalf of a single-room client that posts without having joined.
     pub(super) async fn auto_join_lobby(&mut self) -> ConnectionResult {
-        if self.user.starts_with(GUEST) && self.signed_in.is_none() {
+        if self.user.starts_with(GUEST_PREFIX) && self.signed_in.is_none() {
             self.handle_hello(ANONYMOUS.to_owned(), String::new(), None).await?;
         }
         self.join(LOBBY).await
@@ -99,17 +103,17 @@ impl Client {
         if !is_there && self.subscriptions.len() >= ROOMS_MAX {
             return self.refuse("Too many rooms", "too_many").await;
         }
-        let part = match self.hub.read_page(room, None, NEWEST).await {
+        let part = match self.hub.read_page(room, None, JOIN_MESSAGES).await {
             Ok(part) => part,
             Err(refusal) => {
                 return self.defer(Request::Join { room: room.to_owned() }, &refusal).await;
             }
         };
-        if self.dialect == Dialect::Second {
+        if self.dialect == Dialect::PubSub {
             let subscribed = json!({ "type": "subscribed", "room": room, "sequence": part.last });
             self.send_json(&subscribed).await?;
         }
-        if self.dialect == Dialect::Third {
+        if self.dialect == Dialect::Full {
             let messages = frames::truncate_to_frame(&part.messages, true);
             self.send_json(&frames::history_frame(room, messages, self.dialect)).await?;
         }
@@ -164,9 +168,9 @@ impl Client {
         self.update_notify.notify_one();
     }
 
-    pub(super) async fn leave(&mut self, seat: &Subscription) {
-        if self.hub.unsubscribe(&seat.feed, &self.update_notify) {
-            self.hub.report_presence(&seat.feed.room, &self.user).await;
+    pub(super) async fn leave(&mut self, sub: &Subscription) {
+        if self.hub.unsubscribe(&sub.feed, &self.update_notify) {
+            self.hub.report_presence(&sub.feed.room, &self.user).await;
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::settings::{document, is_setting};
+use super::settings::{extract_document, is_setting};
 use super::{
     BUCKETS_MAX, Command, Condition, Content, Index, Object, PART_BYTES_MIN, Rejection, Response,
     Writer,
@@ -25,11 +25,11 @@ impl Index {
             Command::CreateBucket(name, time_ms) => self.create_bucket(name, *time_ms)?,
             Command::DeleteBucket(name) => self.delete_bucket(name)?,
             Command::Put(path, content, _) if is_setting(path) => {
-                self.configure(path, document(&content.0))?;
+                self.update_setting(path, extract_document(&content.0))?;
             }
             // A deletion of files names at least one key.
             Command::Delete(path, keys, _) if keys.is_empty() && is_setting(path) => {
-                self.configure(path, None)?;
+                self.update_setting(path, None)?;
             }
             Command::Put(path, content, condition) => self.put(path, content, condition)?,
             Command::Delete(bucket, keys, condition) => self.delete(bucket, keys, condition)?,

@@ -9,7 +9,7 @@ use super::{Entry, Index, Listing, Object, PAGE_MAX, Query, Rejection, Response}
 use crate::{ExtentId, Layout, ShardName};
 
 /// The number of layouts that come with a file. Most reads then need no second query.
-const FIRST_LAYOUTS: usize = 8;
+const INLINE_LAYOUTS: usize = 8;
 
 /// Returns the first string after all those that start with `prefix`, which contains a slash.
 fn prefix_successor(prefix: &str) -> String {
@@ -30,11 +30,11 @@ impl Index {
                 };
                 Response::Page(self.buckets.iter().map(entry).collect(), false)
             }
-            Query::Object(path) if is_setting(path) => self.answer_setting(path)?,
+            Query::Object(path) if is_setting(path) => self.query_setting(path)?,
             Query::Object(path) => {
                 self.check_bucket(path)?;
                 let (_, object) = self.objects.get(path.as_str()).ok_or(Rejection::NoSuchKey)?;
-                let layouts = self.layouts(blob_extents(&object.blobs).take(FIRST_LAYOUTS));
+                let layouts = self.layouts(blob_extents(&object.blobs).take(INLINE_LAYOUTS));
                 Response::Object(Object::clone(object), layouts)
             }
             Query::List(listing) => self.list_page(listing, false, &|start| {

@@ -10,7 +10,7 @@ use super::{Command, Condition, Content, Index, Object, Query, ROW_BYTES, Reject
 /// The feature level that every member needs before a setting is changed.
 pub const SETTINGS_LEVEL: u32 = 3;
 /// The header of an [`Object`] that carries the document.
-const DOCUMENT: &str = "document";
+const DOCUMENT_HEADER: &str = "document";
 
 /// A kind of bucket setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,17 +29,17 @@ impl Setting {
 
     /// Returns the command that sets this setting of a bucket.
     #[must_use]
-    pub fn put(self, bucket: &str, document: String) -> Command {
+    pub fn to_put_command(self, bucket: &str, document: String) -> Command {
         put_command(self.path(bucket), document)
     }
 
     /// Returns the command that removes this setting from a bucket, if it is set.
     #[must_use]
-    pub fn delete(self, bucket: &str) -> Command {
+    pub fn to_delete_command(self, bucket: &str) -> Command {
         Command::Delete(self.path(bucket), Vec::new(), Condition::None)
     }
 
-    pub(crate) fn query(self, bucket: &str) -> Query {
+    pub(crate) fn to_query(self, bucket: &str) -> Query {
         Query::Object(self.path(bucket))
     }
 
@@ -54,16 +54,16 @@ impl Setting {
 }
 
 pub(crate) fn put_command(path: String, document: String) -> Command {
-    Command::Put(path, Content(carrier(document), Vec::new()), Condition::None)
+    Command::Put(path, Content(wrap_document(document), Vec::new()), Condition::None)
 }
 
-fn carrier(document: String) -> Object {
-    Object { headers: vec![(DOCUMENT.to_owned(), document)], ..Object::default() }
+fn wrap_document(document: String) -> Object {
+    Object { headers: vec![(DOCUMENT_HEADER.to_owned(), document)], ..Object::default() }
 }
 
 /// Returns the document in the object that carries a setting.
-pub(crate) fn document(carrier: &Object) -> Option<&str> {
-    carrier.headers.iter().find(|(name, _)| name == DOCUMENT).map(|(_, text)| text.as_str())
+pub(crate) fn extract_document(carrier: &Object) -> Option<&str> {
+    carrier.headers.iter().find(|(name, _)| name == DOCUMENT_HEADER).map(|(_, text)| text.as_str())
 }
 
 /// Returns whether a path is that of a setting.
@@ -71,7 +71,7 @@ pub(super) fn is_setting(path: &str) -> bool {
     path.contains('?') && !path.contains('/')
 }
 
-fn bucket_of(path: &str) -> &str {
+fn setting_bucket(path: &str) -> &str {
     path.rsplit_once('?').map_or(path, |(bucket, _)| bucket)
 }
 
@@ -85,14 +85,18 @@ impl Index {
         self.settings.get(&setting.path(bucket)).map(|(_, document)| &**document)
     }
 
-    pub(super) fn answer_setting(&self, path: &str) -> Result<Response, Rejection> {
-        self.check_bucket(bucket_of(path))?;
+    pub(super) fn query_setting(&self, path: &str) -> Result<Response, Rejection> {
+        self.check_bucket(setting_bucket(path))?;
         let (_, document) = self.settings.get(path).ok_or(Rejection::NoSuchKey)?;
-        Ok(Response::Object(carrier(String::from(&**document)), Vec::new()))
+        Ok(Response::Object(wrap_document(String::from(&**document)), Vec::new()))
     }
 
-    pub(super) fn configure(&mut self, path: &str, new: Option<&str>) -> Result<(), Rejection> {
-        self.check_bucket(bucket_of(path))?;
+    pub(super) fn update_setting(
+        &mut self,
+        path: &str,
+        new: Option<&str>,
+    ) -> Result<(), Rejection> {
+        self.check_bucket(setting_bucket(path))?;
         self.set_setting(path, new);
         Ok(())
     }

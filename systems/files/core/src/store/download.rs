@@ -15,7 +15,7 @@ use crate::index::{Object, Query, Response};
 use crate::{ExtentId, Layout, ShardError, ShardName, ShardRequest, erasure};
 
 /// Maximum number of a download's extents that are being read at once.
-const WINDOW: usize = 3;
+const READ_AHEAD_EXTENTS: usize = 3;
 /// The number of layouts that one query fetches. A download that is longer than these extents fails
 /// if its file is replaced meanwhile.
 const LAYOUTS_MAX: usize = 4_096;
@@ -55,7 +55,7 @@ impl Download {
     }
 
     /// Frees all bytes that have been read ahead. They are read again when they are needed.
-    pub fn pause(&mut self) {
+    pub fn drop_read_ahead(&mut self) {
         (self.reading, self.ready, self.window) = (FuturesOrdered::new(), VecDeque::new(), 1);
         while let Some((extent, range, layout)) = self.requested.pop_back() {
             self.unread.push_front((extent, range));
@@ -85,7 +85,7 @@ impl Download {
                 }));
             }
             self.ready.extend(self.reading.next().await.transpose()?.unwrap_or_default());
-            self.window = WINDOW.min(self.window + 1);
+            self.window = READ_AHEAD_EXTENTS.min(self.window + 1);
         }
         let Some(mut bytes) = self.ready.pop_front() else { return Ok(None) };
         if bytes.len() > size {
@@ -123,7 +123,7 @@ impl Store {
             layouts.clear();
         }
         let (requested, reading, ready) = Default::default();
-        let (store, window) = (Arc::clone(self), WINDOW);
+        let (store, window) = (Arc::clone(self), READ_AHEAD_EXTENTS);
         Download { store, unread, layouts, requested, window, reading, ready }
     }
 
@@ -204,7 +204,7 @@ impl Store {
             }
             count = data.saturating_sub(shards.len());
         }
-        let mut state = self.state();
+        let mut state = self.lock_state();
         if missing > 0 && state.damaged.len() < DAMAGED_MAX {
             state.damaged.insert(extent);
         }

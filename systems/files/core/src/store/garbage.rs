@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use squall_node::{Duration, Instant};
 
-use super::maintenance::{RateLimiter, VISIT_BYTES};
+use super::maintenance::{RateLimiter, SHARD_COST_BYTES};
 use super::{Error, Store};
 use crate::index::{PAGE_MAX, Query, Response};
 use crate::{ShardName, ShardRequest};
@@ -29,7 +29,7 @@ impl Store {
                 else {
                     return Err(Error::unexpected());
                 };
-                pace.charge(VISIT_BYTES * page.len() as u64);
+                pace.charge(SHARD_COST_BYTES * page.len() as u64);
                 pace.throttle().await;
                 let since = |name: &ShardName| seen.get(name).copied();
                 let is_due = |name: &ShardName| {
@@ -45,7 +45,7 @@ impl Store {
                         .await
                         .is_ok()
                     {
-                        self.state().health.collected += 1;
+                        self.lock_state().health.collected += 1;
                     }
                 }
             }

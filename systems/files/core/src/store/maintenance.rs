@@ -18,9 +18,9 @@ use crate::index::{Command, PAGE_MAX, Query, Response};
 use crate::{ExtentId, Layout, Membership, ShardError, ShardName, ShardRequest, erasure};
 
 /// For the rate limit, checking or removing a shard counts as this many bytes.
-pub(super) const VISIT_BYTES: u64 = 8 << 10;
+pub(super) const SHARD_COST_BYTES: u64 = 8 << 10;
 /// The pacing sleeps only once it owes this much time.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
+const SLEEP_MIN: Duration = Duration::from_millis(20);
 
 /// Limits the rate of one background task, which may work on several extents at once.
 pub(super) struct RateLimiter<'s> {
@@ -36,7 +36,7 @@ impl RateLimiter<'_> {
     pub(super) async fn throttle(&self) {
         let owed_us =
             self.pending_bytes.load(Relaxed) * 1_000_000 / self.store.config.background_rate;
-        if Duration::from_micros(owed_us) >= PAUSE_MIN {
+        if Duration::from_micros(owed_us) >= SLEEP_MIN {
             self.pending_bytes.store(0, Relaxed);
             self.store.host.sleep(Duration::from_micros(owed_us)).await;
         }
@@ -55,12 +55,12 @@ impl Store {
     /// Returns the results of the background work.
     #[must_use]
     pub fn health(&self) -> Health {
-        self.state().health
+        self.lock_state().health
     }
 
     /// Makes the next pass start at once, verify every checksum, and remove even recent garbage.
     pub fn scrub(&self) {
-        self.state().is_scrub_requested = true;
+        self.lock_state().is_scrub_requested = true;
     }
 
     /// Does the background work, forever.
@@ -80,7 +80,7 @@ impl Store {
             let ping = |member: &u8| self.call_shard(*member, ShardRequest::Ping, Bytes::new());
             join_all(added.map(ping).collect::<Vec<_>>()).await;
             let before = known.replace(membership.clone());
-            self.state().is_pass_due |= before.is_some_and(|before| before != membership);
+            self.lock_state().is_pass_due |= before.is_some_and(|before| before != membership);
             self.host.sleep(self.config.ping_interval).await;
         }
     }
@@ -96,7 +96,7 @@ impl Store {
     async fn close_writes_loop(self: &Arc<Self>) {
         let mut reported = None;
         loop {
-            let writer = self.state().writer.clone();
+            let writer = self.lock_state().writer.clone();
             match writer {
                 // A new epoch closes the writes of earlier incarnations.
                 None => drop(self.open_write().await),
@@ -115,7 +115,7 @@ impl Store {
         let pace = RateLimiter { store: self, pending_bytes: AtomicU64::new(0) };
         loop {
             self.host.sleep(self.config.ping_interval).await;
-            let damaged = std::mem::take(&mut self.state().damaged);
+            let damaged = std::mem::take(&mut self.lock_state().damaged);
             if damaged.is_empty() {
                 continue;
             }
@@ -138,7 +138,7 @@ impl Store {
             // An operator is waiting for these passes, so they follow each other without a scrub.
             let is_awaited = rebuild.is_some() || self.host.is_removal_pending();
             let is_thorough = {
-                let mut state = self.state();
+                let mut state = self.lock_state();
                 let is_due = std::mem::take(&mut state.is_pass_due) || is_awaited || now >= due;
                 if !is_due && !state.is_scrub_requested {
                     continue;
@@ -158,7 +158,7 @@ impl Store {
                     due = self.host.now() + self.config.pass_interval;
                 }
                 Err(_) => {
-                    let mut state = self.state();
+                    let mut state = self.lock_state();
                     (state.is_pass_due, state.is_scrub_requested) =
                         (true, state.is_scrub_requested || is_thorough);
                 }
@@ -175,7 +175,7 @@ impl Store {
                  their files"
             ));
         }
-        let mut state = self.state();
+        let mut state = self.lock_state();
         state.health = Health { passes: before.passes + 1, degraded, lost, ..state.health };
         state.inventory = Some(inventory);
         drop(state);
@@ -193,7 +193,7 @@ impl Store {
         let (mut first, mut degraded, mut inventory) =
             (ExtentId::default(), 0, Inventory::default());
         // Only reading a shard shows that it is corrupt, so those known to be lost are read again.
-        let lost = self.state().inventory.clone().unwrap_or_default().lost_extents;
+        let lost = self.lock_state().inventory.clone().unwrap_or_default().lost_extents;
         loop {
             let Response::Layouts(page) = self.query(Query::Extents(first)).await? else {
                 return Err(Error::unexpected());
@@ -292,7 +292,7 @@ impl Store {
             true => self.get_shard(member, name).await,
             false => self.call_shard(member, ShardRequest::Has(name), Bytes::new()).await,
         };
-        pace.charge(VISIT_BYTES + found.as_ref().map_or(0, |shard| shard.len() as u64));
+        pace.charge(SHARD_COST_BYTES + found.as_ref().map_or(0, |shard| shard.len() as u64));
         let unavailable = |_| Error::Unavailable("a member cannot store a shard".to_owned());
         match found {
             Ok(_) => return Ok(()),
@@ -305,7 +305,7 @@ impl Store {
         );
         let shard = erasure::seal(name, &payloads[usize::from(name.position)]);
         self.call_shard(member, ShardRequest::Put(name), shard).await.map_err(unavailable)?;
-        self.state().health.repaired += 1;
+        self.lock_state().health.repaired += 1;
         Ok(())
     }
 
@@ -329,7 +329,7 @@ impl Store {
             return Err(too_few);
         }
         self.execute(Command::Replace(extent, old.version, new)).await?;
-        self.state().health.reencoded += 1;
+        self.lock_state().health.reencoded += 1;
         Ok(())
     }
 

@@ -21,13 +21,13 @@ use squall_node::{Duration, Instant};
 
 pub use self::download::Download;
 pub use self::redundancy::Redundancy;
-use self::reports::{Inventory, Report};
+use self::reports::{Inventory, MemberReport};
 pub use self::upload::{Upload, WrittenBlob};
 use crate::index::{Command, Query, Rejection, Request, Response, Writer};
 use crate::{ExtentId, Host, Membership, Scheme, ShardError, ShardRequest, WriteId};
 
 /// How often a waiting request checks whether its member is considered down.
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A member's settings.
 #[derive(Clone, Copy, Debug)]
@@ -100,12 +100,12 @@ pub struct Health {
 pub struct Store {
     host: Box<dyn Host>,
     config: Config,
-    state: Mutex<State>,
+    state: Mutex<StoreState>,
     epoch_lock: futures_util::lock::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct StoreState {
     /// This member's writes, once it has an epoch.
     writer: Option<Writer>,
     /// The members that did not respond to the last request.
@@ -113,7 +113,7 @@ struct State {
     /// The members whose disks take no more shards.
     full: BTreeSet<u8>,
     /// The latest report of each member that is up, including this one.
-    reports: BTreeMap<u8, Report>,
+    reports: BTreeMap<u8, MemberReport>,
     /// Counts the reports of members that may have lost shards since their previous report.
     restarts: u64,
     inventory: Option<Inventory>,
@@ -162,7 +162,7 @@ impl Store {
         let result = self.call_index(Request::Change(command)).await;
         if result == Err(Error::Rejected(Rejection::Closed)) {
             // A late request of an earlier incarnation has ended this epoch.
-            self.state().writer = None;
+            self.lock_state().writer = None;
         }
         result
     }
@@ -202,8 +202,8 @@ impl Store {
             self.config.shard_timeout
         };
         let timeout = pin!(async {
-            for _ in 0..limit.0.div_ceil(LOOK_INTERVAL.0) {
-                self.host.sleep(LOOK_INTERVAL).await;
+            for _ in 0..limit.0.div_ceil(POLL_INTERVAL.0) {
+                self.host.sleep(POLL_INTERVAL).await;
                 if !is_ping && self.is_down(member) {
                     break;
                 }
@@ -213,8 +213,8 @@ impl Store {
             Either::Left((result, _)) => result,
             Either::Right(_) => Err(ShardError::Unreachable),
         };
-        let own_report = (is_ping && member == self.config.me).then(|| self.report());
-        let mut state = self.state();
+        let own_report = (is_ping && member == self.config.me).then(|| self.encode_report());
+        let mut state = self.lock_state();
         match &result {
             Ok(report) if is_ping => {
                 state.record_report(member, own_report.as_ref().unwrap_or(report));
@@ -240,12 +240,12 @@ impl Store {
     }
 
     fn is_down(&self, member: u8) -> bool {
-        self.state().down.contains(&member)
+        self.lock_state().down.contains(&member)
     }
 
     /// Returns whether a member is expected to store a new shard.
     fn is_writable(&self, member: u8) -> bool {
-        let state = self.state();
+        let state = self.lock_state();
         !state.down.contains(&member) && !state.full.contains(&member)
     }
 
@@ -280,7 +280,7 @@ impl Store {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, StoreState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -5,7 +5,7 @@ use std::pin::pin;
 
 use futures_util::future::{Either, join, select};
 
-use super::reports::Report;
+use super::reports::MemberReport;
 use super::{Error, Store};
 use crate::index::Index;
 use crate::{ExtentId, Membership, Scheme};
@@ -40,13 +40,13 @@ enum ShardStatus {
 }
 
 impl ShardStatus {
-    fn from_report(report: Option<&Report>, is_down: bool) -> Self {
+    fn from_report(report: Option<&MemberReport>, is_down: bool) -> Self {
         match report {
             _ if is_down => Self::Absent,
             None => Self::Unreported,
-            Some(Report { is_rebuilding: true, .. }) => Self::Absent,
-            Some(Report { inventory: None, .. }) => Self::Unchecked,
-            Some(Report { inventory: Some(inventory), .. }) => match inventory.missing {
+            Some(MemberReport { is_rebuilding: true, .. }) => Self::Absent,
+            Some(MemberReport { inventory: None, .. }) => Self::Unchecked,
+            Some(MemberReport { inventory: Some(inventory), .. }) => match inventory.missing {
                 0 => Self::Intact,
                 count => Self::Missing(count),
             },
@@ -75,7 +75,7 @@ impl Store {
             return Redundancy { degraded: self.health().degraded.max(1), ..Redundancy::default() };
         };
         let (reports, down) = {
-            let state = self.state();
+            let state = self.lock_state();
             (state.reports.clone(), state.down.clone())
         };
         let Membership { active, retired } = self.membership();

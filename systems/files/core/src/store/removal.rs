@@ -29,7 +29,7 @@ impl Store {
         }
         // An upload that began before the member started to leave may have shards on it.
         self.refresh_reports().await;
-        let reports = self.state().reports.clone();
+        let reports = self.lock_state().reports.clone();
         if reports.values().any(|report| report.avoided < retired.len()) {
             return Ok(Some(format!("waiting for the uploads that may be using {name}")));
         }
@@ -60,8 +60,12 @@ impl Store {
         index: &Index,
         extents: &[&(ExtentId, Layout)],
     ) -> String {
-        let lost =
-            self.state().reports.values().filter_map(|it| it.inventory.clone()).collect::<Vec<_>>();
+        let lost = self
+            .lock_state()
+            .reports
+            .values()
+            .filter_map(|it| it.inventory.clone())
+            .collect::<Vec<_>>();
         let mut unreadable = BTreeSet::new();
         for (extent, layout) in extents {
             let has =

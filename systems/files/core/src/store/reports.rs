@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
-use super::{State, Store};
+use super::{Store, StoreState};
 use crate::{ExtentId, Membership, ShardRequest, decode, encode};
 
 /// Maximum number of lost extents that a report lists. Further ones are only counted.
@@ -24,7 +24,7 @@ pub(super) struct Inventory {
 
 /// A member's condition. It is sent as MessagePack, like the types of the index.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Report {
+pub(super) struct MemberReport {
     /// Changes whenever the member restarts.
     epoch: u64,
     /// `None` until the member has completed a pass.
@@ -41,14 +41,14 @@ pub(crate) struct GarbagePin<'s>(&'s Store);
 
 impl Drop for GarbagePin<'_> {
     fn drop(&mut self) {
-        self.0.state().pins -= 1;
+        self.0.lock_state().pins -= 1;
     }
 }
 
-impl State {
+impl StoreState {
     /// Records the response to a ping. That of an older member is empty.
     pub(super) fn record_report(&mut self, member: u8, mut bytes: &[u8]) {
-        let Ok(report) = decode::<Report>(&mut bytes) else {
+        let Ok(report) = decode::<MemberReport>(&mut bytes) else {
             self.reports.remove(&member);
             self.full.remove(&member);
             return;
@@ -67,12 +67,12 @@ impl State {
 impl Store {
     /// Returns the response to another member's ping.
     #[must_use]
-    pub fn report(&self) -> Bytes {
+    pub fn encode_report(&self) -> Bytes {
         let retired = self.membership().retired.len();
         let (is_rebuilding, accepts_shards) =
             (self.host.pending_rebuild().is_some(), self.host.accepts_shards());
-        let state = self.state();
-        let report = Report {
+        let state = self.lock_state();
+        let report = MemberReport {
             epoch: state.writer.as_ref().map_or(0, |writer| writer.epoch),
             inventory: state.inventory.clone(),
             is_rebuilding,
@@ -93,16 +93,16 @@ impl Store {
 
     /// Keeps the shards of every later snapshot of the index, as long as this member is reachable.
     pub(crate) fn pin_garbage(&self) -> GarbagePin<'_> {
-        self.state().pins += 1;
+        self.lock_state().pins += 1;
         GarbagePin(self)
     }
 
     /// Returns whether a backup may need the shards that were found to be garbage just now.
     pub(super) async fn is_garbage_pinned(&self) -> bool {
-        if !self.state().reports.is_empty() {
+        if !self.lock_state().reports.is_empty() {
             self.refresh_reports().await;
         }
-        let state = self.state();
+        let state = self.lock_state();
         state.pins > 0 || state.reports.values().any(|report| report.pins_garbage)
     }
 }

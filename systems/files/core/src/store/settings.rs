@@ -14,8 +14,10 @@ impl Store {
         if bucket.contains('/') {
             return Ok(None);
         }
-        match self.query(setting.query(bucket)).await {
-            Ok(Response::Object(object, _)) => Ok(settings::document(&object).map(str::to_owned)),
+        match self.query(setting.to_query(bucket)).await {
+            Ok(Response::Object(object, _)) => {
+                Ok(settings::extract_document(&object).map(str::to_owned))
+            }
             Ok(_) => Err(Error::unexpected()),
             Err(Error::Rejected(_)) => Ok(None),
             Err(error) => Err(error),
@@ -28,7 +30,7 @@ impl Store {
     }
 
     /// Returns the buckets that have a setting in this member's replica, which may be stale.
-    pub async fn buckets_with(&self, setting: Setting) -> Vec<String> {
+    pub async fn buckets_with_setting(&self, setting: Setting) -> Vec<String> {
         let index = self.host.snapshot().await.unwrap_or_default();
         let names = index.buckets().map(|(name, _)| name);
         names.filter(|name| index.setting(name, setting).is_some()).cloned().collect()

@@ -27,7 +27,7 @@ pub(super) struct OpenWrite(Arc<Store>, pub(super) WriteId);
 
 impl Drop for OpenWrite {
     fn drop(&mut self) {
-        let mut state = self.0.state();
+        let mut state = self.0.lock_state();
         state.open_writes.remove(&self.1);
         if let Some(writer) = state.writer.as_mut().filter(|it| it.epoch == self.1.epoch) {
             writer.open.remove(&self.1.number);
@@ -111,7 +111,7 @@ impl Upload {
         let layouts: Vec<_> = self.stored.into_iter().collect::<Result<_, _>>()?;
         let store = &self.write.0;
         // A member that replaced its disk meanwhile has rebuilt only the shards in the index.
-        if store.state().restarts != self.restarts {
+        if store.lock_state().restarts != self.restarts {
             for (number, layout) in (0..).zip(&layouts) {
                 store.rebuild_missing_shards(ExtentId(write, number), layout).await?;
             }
@@ -135,31 +135,31 @@ impl Store {
     /// Fails if this is the member's first write, and the index is unavailable.
     pub async fn upload(self: &Arc<Self>) -> Result<Upload, Error> {
         let (write, (storing, stored)) = (self.open_write().await?, Default::default());
-        let restarts = self.state().restarts;
+        let restarts = self.lock_state().restarts;
         Ok(Upload { write, restarts, size: 0, storing, stored })
     }
 
     pub(super) async fn open_write(self: &Arc<Self>) -> Result<OpenWrite, Error> {
         loop {
-            if let Some(id) = self.next_write() {
+            if let Some(id) = self.try_open_write() {
                 return Ok(OpenWrite(Arc::clone(self), id));
             }
             // Two requests for an epoch at once would close each other's writes.
             let _turn = self.epoch_lock.lock().await;
-            if self.state().writer.is_none() {
+            if self.lock_state().writer.is_none() {
                 let response = self.execute(Command::BeginEpoch(self.config.me)).await;
                 let Response::Number(epoch) = response.map_err(Error::into_definite)? else {
                     return Err(Error::unexpected());
                 };
-                self.state().writer = Some(Writer { epoch, ..Writer::default() });
+                self.lock_state().writer = Some(Writer { epoch, ..Writer::default() });
             }
         }
     }
 
     /// Opens a write, unless this member has no epoch.
-    fn next_write(&self) -> Option<WriteId> {
+    fn try_open_write(&self) -> Option<WriteId> {
         let retired = self.membership().retired.len();
-        let mut state = self.state();
+        let mut state = self.lock_state();
         let Writer { epoch, next, open } = state.writer.as_mut()?;
         let id = WriteId { epoch: *epoch, number: *next, member: self.config.me };
         open.insert(*next);

@@ -38,10 +38,12 @@ pub(super) fn is_form(call: &S3Request<'_>) -> bool {
         && call.check_supported().is_ok()
 }
 
-pub(super) async fn upload(server: &Server, call: &S3Request<'_>, body: Body) -> Reply {
+pub(super) async fn handle_upload(server: &Server, call: &S3Request<'_>, body: Body) -> Reply {
     server.credentials.check_host(call)?;
-    let form =
-        timeout(FIELDS_TIMEOUT, reader::read(call.header("content-type").unwrap_or(""), body));
+    let form = timeout(
+        FIELDS_TIMEOUT,
+        reader::read_fields(call.header("content-type").unwrap_or(""), body),
+    );
     let (mut fields, file) = form.await.map_err(|_| Error::timeout())??;
     let caller = server.credentials.verify_form(&fields)?;
     let policy = PostPolicy::parse(fields.get("policy").map_or("", String::as_str))?;
@@ -58,16 +60,16 @@ pub(super) async fn upload(server: &Server, call: &S3Request<'_>, body: Body) ->
     let key = key.ok_or_else(|| Error::invalid_argument("A form needs a key before its file"))?;
     policy.check(&fields)?;
 
-    let (head, redirect) = (put_request(&call.bucket, key, &fields)?, redirect(&fields)?);
+    let (head, redirect) = (build_put_request(&call.bucket, key, &fields)?, redirect_url(&fields)?);
     let put = &S3Request::parse(&head)?;
     put.check_supported()?;
-    let payload = Payload::new(put, SignedPayload::NOTHING, file.into_body(policy.sizes))?;
+    let payload = Payload::new(put, SignedPayload::NONE, file.into_body(policy.sizes))?;
     let stored = execute(server, caller, Operation::PutObject, put, payload).await?;
-    Ok(response(put, stored, redirect, fields.get("success_action_status")))
+    Ok(build_response(put, stored, redirect, fields.get("success_action_status")))
 }
 
 /// Returns the head of the `PutObject` request that a form stands for.
-fn put_request(bucket: &str, key: &str, fields: &Fields) -> Result<Parts, Error> {
+fn build_put_request(bucket: &str, key: &str, fields: &Fields) -> Result<Parts, Error> {
     if key.len() > KEY_BYTES_MAX {
         return Err(Error::key_too_long());
     }
@@ -90,7 +92,7 @@ fn put_request(bucket: &str, key: &str, fields: &Fields) -> Result<Parts, Error>
 }
 
 /// Returns the URL to which the browser goes after the upload, if the form has one.
-fn redirect(fields: &Fields) -> Result<Option<&str>, Error> {
+fn redirect_url(fields: &Fields) -> Result<Option<&str>, Error> {
     let url = fields.get("success_action_redirect").or_else(|| fields.get("redirect"));
     let Some(url) = url.filter(|url| !url.is_empty()) else { return Ok(None) };
     let is_http = |uri: Uri| matches!(uri.scheme_str(), Some("http" | "https"));
@@ -103,7 +105,7 @@ fn redirect(fields: &Fields) -> Result<Option<&str>, Error> {
 }
 
 /// Converts the response to `PutObject` into the one that the form asks for.
-fn response(
+fn build_response(
     put: &S3Request<'_>,
     mut response: Response,
     redirect: Option<&str>,

@@ -14,7 +14,7 @@ use crate::s3::json;
 use crate::s3::request::now_ms;
 
 /// The fields that need no condition, besides those that start with `x-ignore-`.
-const EXEMPT: [&str; 4] = ["policy", "x-amz-signature", "signature", "awsaccesskeyid"];
+const EXEMPT_FIELDS: [&str; 4] = ["policy", "x-amz-signature", "signature", "awsaccesskeyid"];
 
 #[derive(Debug)]
 pub(super) struct PostPolicy {
@@ -34,40 +34,40 @@ struct Condition {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Document {
+struct PolicyDocument {
     expiration: String,
     conditions: Vec<Value>,
 }
 
-fn invalid(why: impl Display) -> Error {
+fn invalid_policy_error(why: impl Display) -> Error {
     Error::new(400, "InvalidPolicyDocument", format!("The policy is invalid: {why}"))
 }
 
-fn violated(why: impl Display) -> Error {
+fn violation_error(why: impl Display) -> Error {
     Error::access_denied(format!("Invalid according to Policy: {why}"))
 }
 
-fn size(value: &Value) -> Result<u64, Error> {
+fn parse_size(value: &Value) -> Result<u64, Error> {
     let size = value.as_u64().or_else(|| value.as_str()?.parse().ok());
-    size.ok_or_else(|| invalid(format_args!("{value} is not a number of bytes")))
+    size.ok_or_else(|| invalid_policy_error(format_args!("{value} is not a number of bytes")))
 }
 
 impl PostPolicy {
     pub(super) fn parse(encoded: &str) -> Result<Self, Error> {
         let encoded: Vec<u8> = encoded.bytes().filter(|it| !it.is_ascii_whitespace()).collect();
-        let text = BASE64.decode(&encoded).map_err(|_| invalid("it is not Base64"))?;
-        let text = String::from_utf8(text).map_err(invalid)?;
-        let document: Document = json::object(&text).map_err(invalid)?;
+        let text = BASE64.decode(&encoded).map_err(|_| invalid_policy_error("it is not Base64"))?;
+        let text = String::from_utf8(text).map_err(invalid_policy_error)?;
+        let document: PolicyDocument = json::parse_object(&text).map_err(invalid_policy_error)?;
         let expiration = document.expiration.parse();
-        let expiration =
-            expiration.map_err(|_| invalid("expiration must look like 2025-01-31T23:59:59Z"))?;
+        let expiration = expiration
+            .map_err(|_| invalid_policy_error("expiration must look like 2025-01-31T23:59:59Z"))?;
         let mut policy = Self { expiration, conditions: Vec::new(), sizes: 0..=u64::MAX };
-        document.conditions.iter().try_for_each(|condition| policy.add(condition))?;
+        document.conditions.iter().try_for_each(|condition| policy.add_condition(condition))?;
         Ok(policy)
     }
 
-    fn add(&mut self, condition: &Value) -> Result<(), Error> {
-        let unknown = || invalid(format_args!("{condition} is not a valid condition"));
+    fn add_condition(&mut self, condition: &Value) -> Result<(), Error> {
+        let unknown = || invalid_policy_error(format_args!("{condition} is not a valid condition"));
         let (field, value, is_prefix) = match condition {
             Value::Object(pairs) if pairs.len() == 1 => {
                 let (field, value) = pairs.iter().next().ok_or_else(unknown)?;
@@ -81,7 +81,9 @@ impl PostPolicy {
                 match operator.to_ascii_lowercase().as_str() {
                     "eq" => (field, second, false),
                     "starts-with" => (field, second, true),
-                    "content-length-range" => return self.limit_size(size(first)?, size(second)?),
+                    "content-length-range" => {
+                        return self.limit_size(parse_size(first)?, parse_size(second)?);
+                    }
                     _ => return Err(unknown()),
                 }
             }
@@ -95,24 +97,32 @@ impl PostPolicy {
 
     fn limit_size(&mut self, min: u64, max: u64) -> Result<(), Error> {
         self.sizes = min.max(*self.sizes.start())..=max.min(*self.sizes.end());
-        if self.sizes.is_empty() { Err(invalid("content-length-range is empty")) } else { Ok(()) }
+        if self.sizes.is_empty() {
+            Err(invalid_policy_error("content-length-range is empty"))
+        } else {
+            Ok(())
+        }
     }
 
     /// Fails unless the policy is current, every condition holds, and every field has a condition.
     pub(super) fn check(&self, fields: &Fields) -> Result<(), Error> {
         if self.expiration.as_millisecond() < now_ms().cast_signed() {
-            return Err(violated("Policy expired"));
+            return Err(violation_error("Policy expired"));
         }
         if let Some(failed) = self.conditions.iter().find(|condition| !condition.holds(fields)) {
-            return Err(violated(format_args!("Policy Condition failed for {}", failed.field)));
+            return Err(violation_error(format_args!(
+                "Policy Condition failed for {}",
+                failed.field
+            )));
         }
         let is_covered = |name: &str| {
-            EXEMPT.contains(&name)
+            EXEMPT_FIELDS.contains(&name)
                 || name.starts_with("x-ignore-")
                 || self.conditions.iter().any(|condition| condition.field == name)
         };
         let extra = fields.keys().find(|name| !is_covered(name));
-        extra.map_or(Ok(()), |name| Err(violated(format_args!("Extra input fields: {name}"))))
+        extra
+            .map_or(Ok(()), |name| Err(violation_error(format_args!("Extra input fields: {name}"))))
     }
 }
 

@@ -7,7 +7,7 @@ use crate::client::Client;
 use serde_json::json;
 use squall_cluster::load::SentenceKind;
 
-use super::KIND;
+use super::TASK_TYPE;
 use super::summary::BatchSummary;
 use crate::cluster::requests::TaskRequest;
 use squall_cluster::load::Tally;
@@ -17,7 +17,7 @@ use squall_cluster::{RequestOutcome, WebRequest};
 
 /// The type of the batch's tasks, and how long a worker spends on each.
 const EXAMPLE: &str = "example";
-const TAKES_MS: u64 = 300;
+const TASK_DURATION_MS: u64 = 300;
 
 /// Tasks that were added together.
 pub(super) struct Batch<'s> {
@@ -42,7 +42,7 @@ impl<'s> Batch<'s> {
         // An idempotency key ensures that a task sent twice is enqueued only once.
         let batch = now_ms();
         for number in 1..=count {
-            let id = self.enqueue(number, format!("{KIND}-{batch}-{number}"));
+            let id = self.enqueue(number, format!("{TASK_TYPE}-{batch}-{number}"));
             self.pending.push_back(id);
             self.tally.with_counts(|it| it.acknowledged += 1);
             self.tally.publish_counts();
@@ -59,7 +59,7 @@ impl<'s> Batch<'s> {
 
     /// Enqueues a task, retrying if there is no response or the queue is full.
     fn enqueue(&mut self, number: u64, key: String) -> String {
-        let payload = json!({ "number": number, "takesMs": TAKES_MS });
+        let payload = json!({ "number": number, "takesMs": TASK_DURATION_MS });
         let task = TaskRequest::Enqueue { kind: EXAMPLE.to_owned(), payload, key: Some(key) };
         loop {
             if let RequestOutcome::Done(Some(id)) = task.ask_by(&mut self.client, TIMEOUT) {

@@ -17,20 +17,20 @@ pub(super) struct BatchSummary {
 impl fmt::Display for BatchSummary {
     /// Formats a summary such as `100 tasks are done, none were lost, and 1 was retried.`
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let says = |count: u64, one: &str, more: &str| match count {
+        let phrase = |count: u64, one: &str, more: &str| match count {
             1 => format!("1 {one}"),
             _ => format!("{} {more}", format_thousands(count)),
         };
-        let mut parts = vec![says(self.done, "task is done", "tasks are done")];
+        let mut parts = vec![phrase(self.done, "task is done", "tasks are done")];
         if self.failed > 0 {
-            parts.push(says(self.failed, "task failed", "tasks failed"));
+            parts.push(phrase(self.failed, "task failed", "tasks failed"));
         }
         parts.push(match self.lost {
             0 => "none were lost".to_owned(),
-            lost => says(lost, "was lost", "were lost"),
+            lost => phrase(lost, "was lost", "were lost"),
         });
         if self.retried > 0 {
-            parts.push(says(self.retried, "was retried", "were retried"));
+            parts.push(phrase(self.retried, "was retried", "were retried"));
         }
         let last = parts.pop().unwrap_or_default();
         write!(f, "{}, and {last}.", parts.join(", "))

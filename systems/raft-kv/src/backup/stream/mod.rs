@@ -6,7 +6,7 @@ mod validate;
 use std::fmt;
 use std::io::{self, Write};
 
-pub(super) use self::read::read;
+pub(super) use self::read::fetch_stream;
 pub(super) use self::validate::Validator;
 use crate::client::write_request;
 
@@ -49,11 +49,11 @@ struct Group {
     /// -1 if the server does not know it.
     entries_read: i64,
     consumers: Vec<Vec<u8>>,
-    pending: Vec<Pending>,
+    pending: Vec<PendingEntry>,
 }
 
 /// An entry that was delivered, and has not been acknowledged.
-struct Pending {
+struct PendingEntry {
     id: Id,
     consumer: Vec<u8>,
     delivered_ms: i64,
@@ -91,7 +91,7 @@ impl Stream {
         for consumer in &group.consumers {
             write_request(out, &[b"XGROUP", b"CREATECONSUMER", key, &group.name, consumer])?;
         }
-        for Pending { id, consumer, delivered_ms, deliveries } in &group.pending {
+        for PendingEntry { id, consumer, delivered_ms, deliveries } in &group.pending {
             // `XCLAIM` ignores an entry that has been deleted from the stream.
             if self.entries.binary_search_by_key(id, |(id, _)| *id).is_ok() {
                 let claim =

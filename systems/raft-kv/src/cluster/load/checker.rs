@@ -14,16 +14,16 @@ use squall_history::{Event, History, Kind, Value};
 use squall_cluster::load::verdict_from_results;
 
 /// The guarantee that the load checks, worded as in the `lin-kv` workload.
-const PROMISE: &str = "the load's keys behave like a single copy: linearizable";
+const GUARANTEE: &str = "the load's keys behave like a single copy: linearizable";
 /// Maximum number of events in a key's segment, and of remembered writes with unknown outcomes.
 /// Beyond this, the key is no longer checked and the verdict is unknown.
 const EVENTS_MAX: usize = 10_000;
 /// Maximum number of earlier writes remembered per key. A read of an older value is treated as a
 /// read of a value that was never written.
-const FORMER_MAX: usize = 32;
+const EARLIER_WRITES_MAX: usize = 32;
 /// The placeholder value of an empty key, because the checker treats a read of nil as matching any
 /// value.
-const NOTHING: &str = "nothing";
+const NIL_PLACEHOLDER: &str = "nothing";
 
 /// The checker's state for all keys.
 #[derive(Debug, Default)]
@@ -63,11 +63,11 @@ fn event_value(event: &Event) -> &Value {
     event.value.as_pair().map_or(&Value::Nil, |(_, value)| value)
 }
 
-/// Prepares an event for the checker by replacing a nil result with [`NOTHING`].
+/// Prepares an event for the checker by replacing a nil result with [`NIL_PLACEHOLDER`].
 fn replace_nil_result(mut event: Event) -> Event {
     let is_empty = event.kind == Kind::Ok && event_value(&event).is_nil();
     if let Some((key, _)) = event.value.as_pair().filter(|_| is_empty) {
-        event.value = Value::list([key.clone(), Value::str(NOTHING)]);
+        event.value = Value::list([key.clone(), Value::str(NIL_PLACEHOLDER)]);
     }
     event
 }
@@ -123,9 +123,9 @@ impl OnlineChecker {
         let anomalies = self.violation.iter().flat_map(|outcome| &outcome.anomalies);
         let anomalies: Value = anomalies.map(|anomaly| anomaly.to_value()).collect();
         let anomalies: Json = serde_json::from_str(&anomalies.to_json()).unwrap_or_default();
-        let word = verdict.as_str();
-        let promise = json!({"name": PROMISE, "verdict": word, "anomalies": anomalies});
-        verdict_from_results(&json!({"verdict": word, "promises": [promise]}))
+        let name = verdict.as_str();
+        let promise = json!({"name": GUARANTEE, "verdict": name, "anomalies": anomalies});
+        verdict_from_results(&json!({"verdict": name, "promises": [promise]}))
     }
 }
 
@@ -159,7 +159,7 @@ impl Register {
             let mut begins = before.filter(|(_, it)| it.kind == Kind::Invoke);
             begins.find(|(_, it)| it.process == end.process && it.index < end.index)
         };
-        let asked = begin_of(read)?.0;
+        let read_start = begin_of(read)?.0;
         // Collect each write with its start and end positions. The previous segment's last write
         // precedes them all.
         let is_write = |event: &&Event| event.kind == Kind::Ok && event.f == "write";
@@ -176,7 +176,7 @@ impl Register {
             None => None,
         };
         let is_newer = |begin: usize| found_end.is_none_or(|end| begin > end);
-        let newer = writes.iter().filter(|(_, begin, end)| *end <= asked && is_newer(*begin));
+        let newer = writes.iter().filter(|(_, begin, end)| *end <= read_start && is_newer(*begin));
         newer.max_by_key(|(_, _, end)| *end).map(|(value, ..)| (*value).clone())
     }
 
@@ -184,9 +184,9 @@ impl Register {
     fn is_write_indeterminate(&self, value: &Value) -> bool {
         let is_known =
             value.as_int().is_some_and(|value| self.indeterminate_writes.contains_key(&value));
-        let asks =
+        let is_invocation =
             |it: &Event| it.kind == Kind::Invoke && it.f == "write" && event_value(it) == value;
-        is_known || self.events.iter().any(asks)
+        is_known || self.events.iter().any(is_invocation)
     }
 
     /// Returns whether the last request overlapped no other request on this key.
@@ -210,7 +210,7 @@ impl Register {
         let before = former.flat_map(|(_, write)| write).chain(unknown);
         let events = before.chain(&self.events).cloned().map(replace_nil_result).collect();
         let history = History { events, ..History::default() };
-        let initial = (key.clone(), Value::str(NOTHING));
+        let initial = (key.clone(), Value::str(NIL_PLACEHOLDER));
         let outcome = linear::check_from(&history, &Options::lin_kv(), &[initial]);
         (outcome.verdict == Verdict::Broken).then_some(outcome)
     }
@@ -246,7 +246,7 @@ impl Register {
             Some(write) => self.previous_writes.push_back(write),
             None => self.previous_writes.clear(),
         }
-        self.previous_writes.drain(..self.previous_writes.len().saturating_sub(FORMER_MAX));
+        self.previous_writes.drain(..self.previous_writes.len().saturating_sub(EARLIER_WRITES_MAX));
         (self.has_unchecked_events, self.lost_writes) = (false, BTreeSet::new());
     }
 }

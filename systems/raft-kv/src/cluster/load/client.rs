@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::client::Client;
 use squall_history::{Event, Kind, Process, Value};
 
-use super::Shared;
+use super::LoadState;
 use super::checker::parse_value;
 use super::schedule::{RequestPlan, plan_request};
 use crate::cluster::requests::KeyRequest;
@@ -17,11 +17,11 @@ use squall_cluster::lock;
 use squall_cluster::{Invocation, RequestOutcome};
 
 /// How long all clients avoid an unresponsive member, if another is available.
-const AVOIDED_FOR: Duration = Duration::from_secs(2);
+const AVOID_DURATION: Duration = Duration::from_secs(2);
 
 /// A client that sends one request at a time.
 pub(super) struct LoadClient {
-    shared: Arc<Shared>,
+    shared: Arc<LoadState>,
     process: u64,
     connections: Vec<Option<Client>>,
 }
@@ -32,7 +32,7 @@ pub(super) fn key_name(prefix: &str, key: u64) -> String {
 }
 
 impl LoadClient {
-    pub(super) fn new(shared: Arc<Shared>, number: u64) -> Self {
+    pub(super) fn new(shared: Arc<LoadState>, number: u64) -> Self {
         let connections = shared.members.iter().map(|_| None).collect();
         Self { shared, process: number, connections }
     }
@@ -40,10 +40,10 @@ impl LoadClient {
     pub(super) fn run(mut self) {
         loop {
             let Slot { number, rate } = self.shared.pacer.next_slot();
-            let is_told = rate <= KEPT_RATE_MAX
+            let is_logged = rate <= KEPT_RATE_MAX
                 || rate <= TOLD_RATE_MAX && lock(&self.shared.cluster).is_watched();
             let plan = plan_request(number, self.connections.len());
-            self.send_request(plan, is_told);
+            self.send_request(plan, is_logged);
         }
     }
 
@@ -55,14 +55,14 @@ impl LoadClient {
 
     /// Sends a request to the first reachable member. Returns that member's index if the request
     /// succeeded.
-    fn send_request(&mut self, plan: RequestPlan, is_told: bool) -> Option<usize> {
+    fn send_request(&mut self, plan: RequestPlan, is_logged: bool) -> Option<usize> {
         let shared = Arc::clone(&self.shared);
         let key = key_name(shared.prefix.get()?, plan.key);
         let request = match plan.value {
             Some(value) => KeyRequest::Set { key: key.clone(), value: value.to_string() },
             None => KeyRequest::Get { key: key.clone() },
         };
-        let asked = plan.value.map_or(Value::Nil, Value::uint);
+        let argument = plan.value.map_or(Value::Nil, Value::uint);
         let f = if plan.value.is_some() { "write" } else { "read" };
         let process = self.process.cast_signed();
         let note = |kind: Kind, value: Value| {
@@ -71,13 +71,13 @@ impl LoadClient {
         };
         let Some((at, client)) = self.connect(plan.member) else {
             // No member is reachable and nothing was sent, so record a definite failure.
-            note(Kind::Invoke, asked.clone());
-            note(Kind::Fail, asked);
+            note(Kind::Invoke, argument.clone());
+            note(Kind::Fail, argument);
             return None;
         };
         let asking = Invocation { process, at, request: &request };
-        let index = note(Kind::Invoke, asked.clone());
-        if is_told {
+        let index = note(Kind::Invoke, argument.clone());
+        if is_logged {
             lock(&shared.cluster).record_invocation(asking, index);
         }
         let mut connection = Some(client);
@@ -86,11 +86,11 @@ impl LoadClient {
             RequestOutcome::Done(found) if plan.value.is_none() => {
                 note(Kind::Ok, found.as_deref().map_or(Value::Nil, parse_value))
             }
-            RequestOutcome::Done(_) => note(Kind::Ok, asked),
-            RequestOutcome::Refused(_) => note(Kind::Fail, asked),
-            RequestOutcome::Unknown(_) => note(Kind::Info, asked),
+            RequestOutcome::Done(_) => note(Kind::Ok, argument),
+            RequestOutcome::Refused(_) => note(Kind::Fail, argument),
+            RequestOutcome::Unknown(_) => note(Kind::Info, argument),
         };
-        if is_told {
+        if is_logged {
             lock(&shared.cluster).record_completion(asking, &known, index);
         }
         if connection.is_none() {
@@ -131,6 +131,6 @@ impl LoadClient {
     }
 
     fn avoid_member(&self, at: usize) {
-        lock(&self.shared.avoided_until)[at] = Some(Instant::now() + AVOIDED_FOR);
+        lock(&self.shared.avoided_until)[at] = Some(Instant::now() + AVOID_DURATION);
     }
 }

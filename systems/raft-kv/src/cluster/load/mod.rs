@@ -22,7 +22,7 @@ use squall_history::{Event, Kind};
 use self::checker::OnlineChecker;
 use self::client::{LoadClient, key_name};
 use self::schedule::KEYS;
-use crate::cluster::requests::LOAD_KEYS;
+use crate::cluster::requests::LOAD_KEY_PREFIX;
 use squall_cluster::Cluster;
 use squall_cluster::load::{
     CLIENTS, Clients, FINISH_MAX, JUDGED_EVERY, Pacer, RETRY_DELAY, TIMEOUT,
@@ -30,7 +30,7 @@ use squall_cluster::load::{
 use squall_cluster::lock;
 
 #[derive(Debug)]
-struct Shared {
+struct LoadState {
     cluster: Arc<Mutex<Cluster>>,
     members: Vec<SocketAddr>,
     pacer: Arc<Pacer>,
@@ -63,7 +63,7 @@ pub(super) fn start_register_clients(
     pacer: Arc<Pacer>,
 ) -> Arc<dyn Clients> {
     let members: Vec<_> = lock(&cluster).addresses();
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(LoadState {
         cluster,
         pacer,
         avoided_until: Mutex::new(vec![None; members.len()]),
@@ -86,7 +86,7 @@ pub(super) fn start_register_clients(
 
 /// A handle for finishing the load.
 #[derive(Debug)]
-struct LoadHandle(Arc<Shared>);
+struct LoadHandle(Arc<LoadState>);
 
 impl Clients for LoadHandle {
     /// Reads every key from every member one last time.
@@ -103,7 +103,7 @@ impl Clients for LoadHandle {
             let mut last = LoadClient::new(Arc::clone(shared), CLIENTS + 1);
             let members = shared.members.len();
             let mut all = (0..KEYS).flat_map(|key| (0..members).map(move |at| (key, at)));
-            let is_whole = all.all(|(key, at)| {
+            let is_complete = all.all(|(key, at)| {
                 while !last.can_read_from(key, at) {
                     if !wait() {
                         return false;
@@ -111,7 +111,7 @@ impl Clients for LoadHandle {
                 }
                 true
             });
-            if !is_whole {
+            if !is_complete {
                 return false;
             }
         }
@@ -126,13 +126,16 @@ impl Clients for LoadHandle {
     }
 }
 
-impl Shared {
+impl LoadState {
     /// Deletes the keys left by earlier runs. A deletion with an unknown outcome could still take
     /// effect later, so each retry uses a new prefix.
     fn clear_keys(&self) {
         for (attempt, at) in (1_u64..).zip(self.members.iter().cycle()) {
-            let prefix =
-                if attempt == 1 { LOAD_KEYS.to_owned() } else { format!("{LOAD_KEYS}{attempt}") };
+            let prefix = if attempt == 1 {
+                LOAD_KEY_PREFIX.to_owned()
+            } else {
+                format!("{LOAD_KEY_PREFIX}{attempt}")
+            };
             // Delete the keys one at a time, since a sharded store keeps them in different groups.
             let remove = |client: &mut Client, key| {
                 let name = key_name(&prefix, key);
@@ -170,7 +173,7 @@ impl Shared {
 
     /// Checks the clients' history in an endless loop.
     fn run_checker(&self) {
-        let mut judge = OnlineChecker::default();
+        let mut checker = OnlineChecker::default();
         loop {
             let is_all_seen = || {
                 let seen = lock(&self.history);
@@ -179,13 +182,13 @@ impl Shared {
             let rate = self.pacer.wait_for_change(JUDGED_EVERY, is_all_seen);
             let events = std::mem::take(&mut lock(&self.history).events);
             let count = events.len() as u64;
-            let broken = judge.process_events(events);
-            let mut verdict = judge.verdict();
+            let broken = checker.process_events(events);
+            let mut verdict = checker.verdict();
             let mut seen = lock(&self.history);
             seen.checked_count += count;
             let LoadHistory { acknowledged, refused, unknown, .. } = *seen;
             drop(seen);
-            let lost = judge.lost_write_count();
+            let lost = checker.lost_write_count();
             verdict["counts"] = json!({
                 "acknowledged": acknowledged, "refused": refused, "unknown": unknown, "lost": lost,
             });

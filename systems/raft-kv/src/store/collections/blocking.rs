@@ -8,7 +8,7 @@ use super::super::{Database, command_error, not_a_request_error};
 use super::level1::MultiPop;
 use super::lists::is_left;
 use super::{Args, parse_float};
-use crate::commands::{Blocking, CommandSpec, KeyPositions};
+use crate::commands::{BlockCondition, CommandSpec, KeyPositions};
 use crate::operations::Reply;
 use crate::store::ValueType;
 
@@ -16,34 +16,37 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("blmove", 6, Database::try_blocking_command)
         .keys(KeyPositions::TWO)
         .frees_space()
-        .blocks(blocking_pop),
+        .with_blocking(pop_wait_condition),
     CommandSpec::update("blpop", -3, Database::try_blocking_command)
-        .keys(KeyPositions::BUT_LAST)
+        .keys(KeyPositions::ALL_BUT_LAST)
         .frees_space()
-        .blocks(blocking_pop),
+        .with_blocking(pop_wait_condition),
     CommandSpec::update("brpop", -3, Database::try_blocking_command)
-        .keys(KeyPositions::BUT_LAST)
+        .keys(KeyPositions::ALL_BUT_LAST)
         .frees_space()
-        .blocks(blocking_pop),
+        .with_blocking(pop_wait_condition),
     CommandSpec::update("brpoplpush", 4, Database::try_blocking_command)
         .keys(KeyPositions::TWO)
         .frees_space()
-        .blocks(blocking_pop),
+        .with_blocking(pop_wait_condition),
     CommandSpec::update("bzpopmax", -3, Database::try_blocking_command)
-        .keys(KeyPositions::BUT_LAST)
+        .keys(KeyPositions::ALL_BUT_LAST)
         .frees_space()
-        .blocks(blocking_pop),
+        .with_blocking(pop_wait_condition),
     CommandSpec::update("bzpopmin", -3, Database::try_blocking_command)
-        .keys(KeyPositions::BUT_LAST)
+        .keys(KeyPositions::ALL_BUT_LAST)
         .frees_space()
-        .blocks(blocking_pop),
+        .with_blocking(pop_wait_condition),
 ];
 
 /// Longer timeouts are clamped to this value. The group limits any wait to an hour anyway.
 const WAIT_MS_MAX: f64 = 1e9;
 
 /// Returns the condition that a blocking pop waits for. Fails if its timeout is invalid.
-pub(super) fn blocking_pop(name: &str, args: Args<'_>) -> Result<Option<Blocking>, Refusal> {
+pub(super) fn pop_wait_condition(
+    name: &str,
+    args: Args<'_>,
+) -> Result<Option<BlockCondition>, Refusal> {
     let (keys, seconds, kind) = match args {
         [seconds, rest @ ..] if name.ends_with("mpop") => {
             let pop = MultiPop::parse(name == "bzmpop", rest)?;
@@ -61,7 +64,10 @@ pub(super) fn blocking_pop(name: &str, args: Args<'_>) -> Result<Option<Blocking
     let wait_ms = if seconds == 0.0 { WAIT_MS_MAX } else { (seconds * 1e3).ceil() };
     let wait_ms = std::time::Duration::from_secs_f64(wait_ms.min(WAIT_MS_MAX) / 1e3);
     let timeout_ms = u64::try_from(wait_ms.as_millis()).unwrap_or(u64::MAX);
-    Ok(Some(Blocking { topics: keys.iter().map(|key| topic(key, kind)).collect(), timeout_ms }))
+    Ok(Some(BlockCondition {
+        topics: keys.iter().map(|key| topic(key, kind)).collect(),
+        timeout_ms,
+    }))
 }
 
 /// Returns the topic for clients that wait for `key` to hold this type.

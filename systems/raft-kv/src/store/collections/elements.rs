@@ -6,13 +6,13 @@ use squall_node::binary::{put_bytes, put_u64};
 use squall_node::{WireError, hash_bytes, mix};
 use squall_replica::{SnapshotSource, Span, Table};
 
-use super::super::usage::{ENTRY_BYTES, Sizes};
+use super::super::usage::{CollectionSizes, ENTRY_BYTES};
 use super::scan::ScanIndex;
 use crate::store::ValueType;
 
 /// Number of elements of deleted collections freed per log entry, so that deleting a large
 /// collection does not stall the member.
-const DROPPED_AT_ONCE: usize = 256;
+const SWEEP_BATCH_SIZE: usize = 256;
 
 /// An element's name and value.
 pub(super) type Element<'s> = (&'s [u8], &'s [u8]);
@@ -32,7 +32,7 @@ pub(in crate::store) struct CollectionMeta {
 }
 
 /// - `metadata` contains the keys that hold a collection.
-/// - Each key in `parts` starts with the id of its collection. The rest of the key, and thus the
+/// - Each key in `elements` starts with the id of its collection. The rest of the key, and thus the
 ///   order of the elements, depends on the collection's type.
 /// - Collections in `dropped` have been deleted, but some of their elements have not been freed
 ///   yet.
@@ -44,7 +44,7 @@ pub(in crate::store) struct Collections {
     /// The id of the most recently created collection.
     pub(in crate::store) last_id: u64,
     /// Memory used by the collections, excluding those in `dropped`.
-    pub(in crate::store) sizes: Sizes,
+    pub(in crate::store) sizes: CollectionSizes,
     pub(super) scan_index: ScanIndex,
 }
 
@@ -111,12 +111,12 @@ impl Collections {
     pub(in crate::store) fn sweep(&mut self) {
         let Some(number) = self.dropped.iter().next().map(|(number, ())| *number) else { return };
         let begin = number.to_be_bytes();
-        let parts = self.elements.range_from(&begin[..]).take(DROPPED_AT_ONCE);
+        let parts = self.elements.range_from(&begin[..]).take(SWEEP_BATCH_SIZE);
         let parts = parts.take_while(|(name, _)| name.starts_with(&begin));
         let gone: Vec<Arc<[u8]>> = parts.map(|(name, _)| Arc::clone(name)).collect();
         gone.iter().for_each(|name| drop(self.elements.remove(name)));
-        self.scan_index.sweep(number, DROPPED_AT_ONCE);
-        if gone.len() < DROPPED_AT_ONCE {
+        self.scan_index.sweep(number, SWEEP_BATCH_SIZE);
+        if gone.len() < SWEEP_BATCH_SIZE {
             self.dropped.remove(&number);
         }
     }
@@ -145,7 +145,7 @@ impl Collections {
     /// Inserts or replaces an element, and returns whether it is new.
     pub(super) fn put(&mut self, head: CollectionMeta, name: &[u8], value: &[u8]) -> bool {
         // Sweeping keeps pace with insertions, so that dropped parts cannot pile up.
-        if self.elements.len().is_multiple_of(DROPPED_AT_ONCE / 2) {
+        if self.elements.len().is_multiple_of(SWEEP_BATCH_SIZE / 2) {
             self.sweep();
         }
         let key: Arc<[u8]> = element_key(head.id, name).into();

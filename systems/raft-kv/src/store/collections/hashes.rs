@@ -88,18 +88,18 @@ impl Database {
                 if float::is_infinite(by) {
                     return Err(command_error("value is NaN or Infinity"));
                 }
-                float::increment(b"0", by).map_err(|_| command_error(super::NO_FLOAT))?;
+                float::increment(b"0", by).map_err(|_| command_error(super::NOT_A_FLOAT))?;
                 let old = self.get_field(key, field)?.unwrap_or_else(|| b"0".to_vec());
                 let sum = float::increment(&old, by).map_err(|wrong| match wrong {
-                    FloatError::NoNumber => command_error("hash value is not a float"),
-                    FloatError::TooLong => {
+                    FloatError::NotANumber => command_error("hash value is not a float"),
+                    FloatError::TooManyDigits => {
                         command_error("value has more digits than HINCRBYFLOAT supports")
                     }
                 })?;
                 self.set_field(key, field, sum.as_bytes())?;
                 Reply::Value(sum.into_bytes())
             }
-            _ => return Err(command_error(super::SYNTAX)),
+            _ => return Err(command_error(super::SYNTAX_ERROR)),
         })
     }
 
@@ -148,7 +148,7 @@ impl Database {
                     found.into_iter().flat_map(|(field, value)| [field.into(), value.into()]);
                 Reply::Page(next, found.collect())
             }
-            _ => return Err(command_error(super::SYNTAX)),
+            _ => return Err(command_error(super::SYNTAX_ERROR)),
         })
     }
 }

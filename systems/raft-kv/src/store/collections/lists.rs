@@ -7,7 +7,7 @@ use std::sync::Arc;
 use squall_node::Refusal;
 
 use super::super::{Database, command_error, not_a_request_error};
-use super::{Args, CollectionMeta, SYNTAX, index_range, parse_integer};
+use super::{Args, CollectionMeta, SYNTAX_ERROR, index_range, parse_integer};
 use crate::commands::{CommandSpec, KeyPositions};
 use crate::operations::Reply;
 use crate::store::ValueType;
@@ -61,7 +61,7 @@ pub(super) fn is_left(side: &[u8]) -> Result<bool, Refusal> {
     match side.to_ascii_lowercase().as_slice() {
         b"left" => Ok(true),
         b"right" => Ok(false),
-        _ => Err(command_error(SYNTAX)),
+        _ => Err(command_error(SYNTAX_ERROR)),
     }
 }
 
@@ -117,11 +117,11 @@ impl Database {
             ("ltrim", [first, last]) => {
                 let (first, last) = (parse_integer(first)?, parse_integer(last)?);
                 if let Some(mut head) = self.collection(key, ValueType::List)? {
-                    let kept = index_range(first, last, head.len());
-                    for _ in kept.end..head.len() {
+                    let retained = index_range(first, last, head.len());
+                    for _ in retained.end..head.len() {
                         self.pop(&mut head, false);
                     }
-                    for _ in 0..kept.start.min(head.len()) {
+                    for _ in 0..retained.start.min(head.len()) {
                         self.pop(&mut head, true);
                     }
                     self.store_collection(key, head);
@@ -144,7 +144,7 @@ impl Database {
         let is_before = match side.to_ascii_lowercase().as_slice() {
             b"before" => true,
             b"after" => false,
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         };
         let Some(head) = self.collection(key, ValueType::List)? else {
             return Ok(Reply::Number(0));
@@ -261,9 +261,9 @@ impl Database {
         let gone: BTreeSet<usize> = found.take(count_max.unwrap_or(usize::MAX)).collect();
         if let Some((&first, &last)) = gone.first().zip(gone.last()) {
             let between = (first..last).zip(self.collections.rows(head).skip(first));
-            let kept =
+            let retained =
                 between.filter(|(at, _)| !gone.contains(at)).map(|(_, row)| Arc::clone(&row.1));
-            self.splice(key, head, first..last + 1, kept.collect());
+            self.splice(key, head, first..last + 1, retained.collect());
         }
         Ok(super::count_reply(gone.len()))
     }
@@ -326,11 +326,11 @@ impl Database {
                     let given = parse_integer(given).ok().and_then(|it| usize::try_from(it).ok());
                     length_max = given.ok_or_else(|| command_error("MAXLEN can't be negative"))?;
                 }
-                _ => return Err(command_error(SYNTAX)),
+                _ => return Err(command_error(SYNTAX_ERROR)),
             }
         }
         if !rest.is_empty() {
-            return Err(command_error(SYNTAX));
+            return Err(command_error(SYNTAX_ERROR));
         }
         let head = self.collection(key, ValueType::List)?;
         let length_max = if length_max == 0 { usize::MAX } else { length_max };

@@ -19,7 +19,7 @@ mod scan;
 
 use squall_node::Refusal;
 
-use super::queries::{ANSWER_BYTES_MAX, reply_too_long_error};
+use super::queries::{RESPONSE_BYTES_MAX, reply_too_long_error};
 use super::{Database, command_error};
 use crate::commands::{Args, CommandSpec};
 use crate::operations::{Expiry, Reply};
@@ -42,16 +42,16 @@ pub(super) fn command_tables() -> impl Iterator<Item = &'static [CommandSpec]> {
 
 /// Error messages, worded as in Redis.
 const WRONG_TYPE: &str = "WRONGTYPE Operation against a key holding the wrong kind of value";
-const NO_INTEGER: &str = "value is not an integer or out of range";
-const NO_FLOAT: &str = "value is not a valid float";
-const SYNTAX: &str = "syntax error";
+const NOT_AN_INTEGER: &str = "value is not an integer or out of range";
+const NOT_A_FLOAT: &str = "value is not a valid float";
+const SYNTAX_ERROR: &str = "syntax error";
 
-pub(super) fn wrong_type() -> Refusal {
+pub(super) fn wrong_type_error() -> Refusal {
     command_error(WRONG_TYPE)
 }
 
 fn parse_integer(text: &[u8]) -> Result<i64, Refusal> {
-    super::parse_i64(text).ok_or_else(|| command_error(NO_INTEGER))
+    super::parse_i64(text).ok_or_else(|| command_error(NOT_AN_INTEGER))
 }
 
 /// Parses a float as Redis does: `inf` and `1e3` are valid, but whitespace is not.
@@ -63,7 +63,7 @@ fn parse_float(text: &[u8]) -> Option<f64> {
 /// Fails if a reply with these values would be too long, before the reply is built.
 fn check_size<'v>(values: impl Iterator<Item = &'v [u8]>) -> Result<(), Refusal> {
     let bytes = values.fold(0_usize, |sum, value| sum.saturating_add(value.len()));
-    if bytes > ANSWER_BYTES_MAX { Err(reply_too_long_error()) } else { Ok(()) }
+    if bytes > RESPONSE_BYTES_MAX { Err(reply_too_long_error()) } else { Ok(()) }
 }
 
 fn count_reply(count: usize) -> Reply {
@@ -88,7 +88,7 @@ fn index_range(first: i64, last: i64, count: usize) -> std::ops::Range<usize> {
 
 impl Database {
     /// Returns the type of a key's value.
-    pub(super) fn kind(&self, key: &[u8]) -> Option<ValueType> {
+    pub(super) fn value_type(&self, key: &[u8]) -> Option<ValueType> {
         self.value(key)?;
         Some(self.collections.metadata(key).map_or(ValueType::String, |head| head.kind))
     }
@@ -99,7 +99,7 @@ impl Database {
             return Ok(None);
         }
         let head = self.collections.metadata(key).filter(|head| head.kind == kind);
-        head.map(Some).ok_or_else(wrong_type)
+        head.map(Some).ok_or_else(wrong_type_error)
     }
 
     /// Returns the collection at `key` for modification, or a new one that exists only after
@@ -127,7 +127,7 @@ impl Database {
             self.set(key, &[], Expiry::Never);
         }
         self.notify_key_changed(key);
-        self.touch(key, head.kind);
+        self.mark_touched(key, head.kind);
         self.collections.put_metadata(key, head);
     }
 }
@@ -147,11 +147,11 @@ fn parse_scan_options(
             b"count" => {
                 count = usize::try_from(parse_integer(value)?).unwrap_or(0);
                 if count == 0 {
-                    return Err(command_error(SYNTAX));
+                    return Err(command_error(SYNTAX_ERROR));
                 }
             }
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         }
     }
-    if rest.is_empty() { Ok((cursor, pattern, count)) } else { Err(command_error(SYNTAX)) }
+    if rest.is_empty() { Ok((cursor, pattern, count)) } else { Err(command_error(SYNTAX_ERROR)) }
 }

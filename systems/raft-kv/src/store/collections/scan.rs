@@ -12,7 +12,7 @@ use super::sorted::BY_MEMBER;
 use crate::store::ValueType;
 
 /// A collection is indexed from this size on. Each page of a smaller one visits all its elements.
-const INDEXED_MIN: u64 = 256;
+const INDEX_THRESHOLD: u64 = 256;
 /// Maximum size of a page in bytes, unless it has only one element.
 const PAGE_BYTES_MAX: usize = 8 << 20;
 /// Bounds the work for a page whose pattern matches few elements.
@@ -88,7 +88,9 @@ impl Collections {
     }
 
     pub(super) fn index_if_large(&mut self, head: CollectionMeta) {
-        if head.count >= INDEXED_MIN && !matches!(head.kind, ValueType::List | ValueType::Stream) {
+        if head.count >= INDEX_THRESHOLD
+            && !matches!(head.kind, ValueType::List | ValueType::Stream)
+        {
             for entry in self.sorted_entries(head) {
                 self.scan_index.0.insert(entry, ());
             }

@@ -8,7 +8,7 @@ use super::super::{Database, command_error, not_a_request_error};
 use super::elements::element_name;
 use super::random::{REPEATS_MAX, sample};
 use super::{Args, CollectionMeta, bool_reply, count_reply, parse_integer, parse_scan_options};
-use crate::commands::{CommandSpec, KeyPositions, with_seed};
+use crate::commands::{CommandSpec, KeyPositions, call_with_seed};
 use crate::operations::Reply;
 use crate::store::ValueType;
 
@@ -18,11 +18,11 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::query("sdiff", -2, Database::execute_set_read).keys(KeyPositions::ALL),
     CommandSpec::update("sdiffstore", -3, Database::execute_set_write)
         .keys(KeyPositions::ALL)
-        .is_copy_command(),
+        .copies_data(),
     CommandSpec::query("sinter", -2, Database::execute_set_read).keys(KeyPositions::ALL),
     CommandSpec::update("sinterstore", -3, Database::execute_set_write)
         .keys(KeyPositions::ALL)
-        .is_copy_command(),
+        .copies_data(),
     CommandSpec::query("sismember", 3, Database::execute_set_read),
     CommandSpec::query("smembers", 2, Database::execute_set_read),
     CommandSpec::query("smismember", -3, Database::execute_set_read),
@@ -30,29 +30,29 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
         .keys(KeyPositions::TWO)
         .frees_space(),
     CommandSpec::update("spop", -2, Database::execute_set_write).frees_space(),
-    CommandSpec::query("srandmember", -2, Database::execute_set_read).parsed_by(with_seed),
+    CommandSpec::query("srandmember", -2, Database::execute_set_read).parsed_by(call_with_seed),
     CommandSpec::update("srem", -3, Database::execute_set_write).frees_space(),
     CommandSpec::query("sscan", -3, Database::execute_set_read),
     CommandSpec::query("sunion", -2, Database::execute_set_read).keys(KeyPositions::ALL),
     CommandSpec::update("sunionstore", -3, Database::execute_set_write)
         .keys(KeyPositions::ALL)
-        .is_copy_command(),
+        .copies_data(),
 ];
 
 /// A set operation: intersection, union or difference.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SetOperation {
-    Common,
-    All,
-    OnlyOfFirst,
+    Intersection,
+    Union,
+    Difference,
 }
 
 impl SetOperation {
     fn from_command(command: &str) -> Self {
         match command.trim_end_matches("store") {
-            "sinter" => Self::Common,
-            "sunion" => Self::All,
-            _ => Self::OnlyOfFirst,
+            "sinter" => Self::Intersection,
+            "sunion" => Self::Union,
+            _ => Self::Difference,
         }
     }
 }
@@ -128,7 +128,7 @@ impl Database {
                 }
                 count_reply(members.len())
             }
-            _ => return Err(command_error(super::SYNTAX)),
+            _ => return Err(command_error(super::SYNTAX_ERROR)),
         })
     }
 
@@ -164,7 +164,7 @@ impl Database {
         // Skip repeated sets, which would add cost without changing the result.
         let (mut seen, mut is_first) = (BTreeSet::new(), true);
         heads.retain(|head| std::mem::take(&mut is_first) || seen.insert(head.map(|it| it.id)));
-        if how == SetOperation::Common {
+        if how == SetOperation::Intersection {
             heads.sort_by_key(|head| head.map_or(0, |head| head.count));
         }
         let all =
@@ -175,11 +175,11 @@ impl Database {
         let (first, others) = heads.split_first().ok_or_else(not_a_request_error)?;
         let mut members: BTreeSet<Vec<u8>> = all(first).into_iter().collect();
         match how {
-            SetOperation::All => others.iter().for_each(|other| members.extend(all(other))),
-            SetOperation::Common => {
+            SetOperation::Union => others.iter().for_each(|other| members.extend(all(other))),
+            SetOperation::Intersection => {
                 members.retain(|member| others.iter().all(|other| has(other, member)));
             }
-            SetOperation::OnlyOfFirst => {
+            SetOperation::Difference => {
                 members.retain(|member| !others.iter().any(|other| has(other, member)));
             }
         }
@@ -228,7 +228,7 @@ impl Database {
                 let (next, found) = self.collections.scan_page(head, options)?;
                 Reply::Page(next, found.into_iter().map(|(member, _)| member.into()).collect())
             }
-            _ => return Err(command_error(super::SYNTAX)),
+            _ => return Err(command_error(super::SYNTAX_ERROR)),
         })
     }
 }

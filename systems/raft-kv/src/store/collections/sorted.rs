@@ -8,8 +8,8 @@ use squall_node::Refusal;
 use super::super::{Database, command_error, not_a_request_error};
 use super::elements::{self, Row, Rows};
 use super::{
-    Args, CollectionMeta, NO_FLOAT, SYNTAX, bool_reply, count_reply, index_range, parse_float,
-    parse_integer, parse_scan_options,
+    Args, CollectionMeta, NOT_A_FLOAT, SYNTAX_ERROR, bool_reply, count_reply, index_range,
+    parse_float, parse_integer, parse_scan_options,
 };
 use crate::commands::CommandSpec;
 use crate::operations::{Reply, Score};
@@ -73,13 +73,13 @@ fn score_upper_bound(score: Score) -> Vec<u8> {
 
 /// The part of a range that a command returns, counted from its low or its high end.
 #[derive(Clone, Copy)]
-struct Window {
+struct RangeLimit {
     is_reversed: bool,
     offset: usize,
     count: usize,
 }
 
-impl Window {
+impl RangeLimit {
     const ALL: Self = Self { is_reversed: false, offset: 0, count: usize::MAX };
 
     fn select<'r>(self, rows: impl DoubleEndedIterator<Item = &'r Row>) -> Vec<ScoredMember> {
@@ -94,11 +94,11 @@ impl Window {
 
 /// A range of members.
 enum MemberRange {
-    Places(i64, i64),
+    Ranks(i64, i64),
     Scores(Bound<Score>, Bound<Score>),
     /// A lexicographic range.
-    Texts(Bound<Vec<u8>>, Bound<Vec<u8>>),
-    Nothing,
+    Lex(Bound<Vec<u8>>, Bound<Vec<u8>>),
+    Empty,
 }
 
 fn parse_score_bound(text: &[u8]) -> Result<Bound<Score>, Refusal> {
@@ -112,9 +112,9 @@ fn parse_score_bound(text: &[u8]) -> Result<Bound<Score>, Refusal> {
 fn parse_lex_range(first: &[u8], last: &[u8]) -> Result<MemberRange, Refusal> {
     let (first_bound, last_bound) = (parse_lex_bound(first)?, parse_lex_bound(last)?);
     Ok(if first == b"+" || last == b"-" {
-        MemberRange::Nothing
+        MemberRange::Empty
     } else {
-        MemberRange::Texts(first_bound, last_bound)
+        MemberRange::Lex(first_bound, last_bound)
     })
 }
 
@@ -169,7 +169,7 @@ impl ZaddOptions {
             (*rule, args) = (true, rest);
         }
         if args.is_empty() || !args.len().is_multiple_of(2) {
-            return Err(command_error(SYNTAX));
+            return Err(command_error(SYNTAX_ERROR));
         }
         if rules.only_new && rules.only_existing {
             return Err(command_error("XX and NX options at the same time are not compatible"));
@@ -222,7 +222,7 @@ impl Database {
                 let Some(head) = self.collection(key, ValueType::SortedSet)? else {
                     return Ok(Reply::List(Vec::new()));
                 };
-                let window = Window { is_reversed: name == "zpopmax", offset: 0, count };
+                let window = RangeLimit { is_reversed: name == "zpopmax", offset: 0, count };
                 let found = window.select(self.rows_by_score(head));
                 self.remove_members(key, head, found.iter().map(|(member, _)| member));
                 match found.first() {
@@ -235,7 +235,7 @@ impl Database {
             ("zremrangebyrank" | "zremrangebyscore" | "zremrangebylex", [first, last]) => {
                 let span = match name {
                     "zremrangebyrank" => {
-                        MemberRange::Places(parse_integer(first)?, parse_integer(last)?)
+                        MemberRange::Ranks(parse_integer(first)?, parse_integer(last)?)
                     }
                     "zremrangebyscore" => {
                         MemberRange::Scores(parse_score_bound(first)?, parse_score_bound(last)?)
@@ -245,10 +245,10 @@ impl Database {
                 let Some(head) = self.collection(key, ValueType::SortedSet)? else {
                     return Ok(bool_reply(false));
                 };
-                let found = self.members_in_range(head, &span, Window::ALL);
+                let found = self.members_in_range(head, &span, RangeLimit::ALL);
                 count_reply(self.remove_members(key, head, found.iter().map(|(member, _)| member)))
             }
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         })
     }
 
@@ -278,7 +278,7 @@ impl Database {
         let (pairs, _) = pairs.as_chunks::<2>();
         let pairs = pairs.iter().map(|[score, member]| Some((parse_float(score)?, member)));
         let pairs: Option<Vec<(f64, &Vec<u8>)>> = pairs.collect();
-        let pairs = pairs.ok_or_else(|| command_error(NO_FLOAT))?;
+        let pairs = pairs.ok_or_else(|| command_error(NOT_A_FLOAT))?;
         let found = self.collection(key, ValueType::SortedSet)?;
         if found.is_none() && rules.only_existing {
             return Ok(if rules.is_increment { Reply::Nothing } else { bool_reply(false) });
@@ -366,7 +366,7 @@ impl Database {
                     Bound::Unbounded => vec![BY_SCORE + 1],
                 },
             ),
-            MemberRange::Texts(first, last) => {
+            MemberRange::Lex(first, last) => {
                 let (_, score) = decode_scored_member(self.rows_by_score(head).next()?);
                 self.rows_by_score(head)
                     .next_back()
@@ -384,7 +384,7 @@ impl Database {
                 };
                 (start, end)
             }
-            MemberRange::Places(..) | MemberRange::Nothing => return None,
+            MemberRange::Ranks(..) | MemberRange::Empty => return None,
         };
         Some(self.collections.rows_between(head, &start, &end))
     }
@@ -394,16 +394,16 @@ impl Database {
         &self,
         head: CollectionMeta,
         span: &MemberRange,
-        window: Window,
+        window: RangeLimit,
     ) -> Vec<ScoredMember> {
         match (self.rows_in_range(head, span), span) {
             (Some(rows), _) => window.select(rows),
-            (None, MemberRange::Places(first, last)) => {
+            (None, MemberRange::Ranks(first, last)) => {
                 let wanted = index_range(*first, *last, usize::try_from(head.count).unwrap_or(0));
-                Window { offset: wanted.start, count: wanted.len(), ..window }
+                RangeLimit { offset: wanted.start, count: wanted.len(), ..window }
                     .select(self.rows_by_score(head))
             }
-            (None, MemberRange::Texts(first, last)) => {
+            (None, MemberRange::Lex(first, last)) => {
                 let is_wanted = |row: &&Row| is_within(&decode_scored_member(row).0, first, last);
                 window.select(self.rows_by_score(head).filter(is_wanted))
             }
@@ -430,7 +430,7 @@ impl Database {
             let head = self.collection(key, ValueType::SortedSet)?;
             let count = |head| match self.rows_in_range(head, &span) {
                 Some(rows) => rows.count(),
-                None => self.members_in_range(head, &span, Window::ALL).len(),
+                None => self.members_in_range(head, &span, RangeLimit::ALL).len(),
             };
             return Ok(count_reply(head.map_or(0, count)));
         }
@@ -464,7 +464,7 @@ impl Database {
                 });
                 Reply::Page(next, found.collect())
             }
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         })
     }
 
@@ -493,7 +493,7 @@ impl Database {
                     limit = Some((parse_integer(&rest[0])?, parse_integer(&rest[1])?));
                     options = &rest[2..];
                 }
-                _ => return Err(command_error(SYNTAX)),
+                _ => return Err(command_error(SYNTAX_ERROR)),
             }
         }
         if limit.is_some() && !by_score && !by_text {
@@ -511,13 +511,13 @@ impl Database {
         } else if by_text {
             parse_lex_range(low, high)?
         } else {
-            MemberRange::Places(parse_integer(first)?, parse_integer(last)?)
+            MemberRange::Ranks(parse_integer(first)?, parse_integer(last)?)
         };
         let head = self.collection(key, ValueType::SortedSet)?;
         // A negative offset selects nothing, and a negative count everything.
         let [offset, count] = <[i64; 2]>::from(limit.unwrap_or((0, -1)))
             .map(|number| usize::try_from(number).unwrap_or(usize::MAX));
-        let window = Window { is_reversed, offset, count };
+        let window = RangeLimit { is_reversed, offset, count };
         let found = head.map_or_else(Vec::new, |head| self.members_in_range(head, &span, window));
         Ok(if with_scores {
             Reply::Scores(found)

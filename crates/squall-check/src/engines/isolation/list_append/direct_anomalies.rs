@@ -7,7 +7,7 @@ use crate::base::anomaly::{
     Anomalies, Anomaly, DIRTY_UPDATE, DUPLICATE_ELEMENTS, INCOMPATIBLE_ORDER,
 };
 use crate::engines::isolation::direct_anomalies::AnomalyFinder;
-use crate::engines::isolation::transactions::{Access, MicroOp, NONE, TxnOutcome, to_u32};
+use crate::engines::isolation::transactions::{Access, MicroOp, NO_ID, TxnOutcome, to_u32};
 
 /// Finds all list anomalies that need no graph.
 pub(super) fn find_list_anomalies(
@@ -20,7 +20,7 @@ pub(super) fn find_list_anomalies(
     lists.find_incompatible_orders(found);
     lists.find_reordered_appends(found);
     lists.find_dirty_updates(found);
-    InternalChecker::run(finder, found);
+    InternalAnomalyChecker::run(finder, found);
 }
 
 #[derive(Clone, Copy)]
@@ -31,11 +31,11 @@ struct ListAnomalyFinder<'a, 'h> {
 
 impl ListAnomalyFinder<'_, '_> {
     fn find_duplicates(&self, found: &mut Anomalies) {
-        let mut last_mop = vec![NONE; self.finder.txns.elements.len()];
+        let mut last_mop = vec![NO_ID; self.finder.txns.elements.len()];
         for (mop, read) in (0..).zip(&self.finder.txns.mops) {
-            let Access::List { len, odd } = read.access else { continue };
-            let bound = self.finder.txns.lists.duplicate_len(read.key);
-            if odd == NONE && bound.is_none_or(|bound| len < bound) {
+            let Access::ReadList { len, odd } = read.access else { continue };
+            let bound = self.finder.txns.lists.duplicate_prefix_len(read.key);
+            if odd == NO_ID && bound.is_none_or(|bound| len < bound) {
                 continue;
             }
             let twice =
@@ -83,12 +83,12 @@ impl ListAnomalyFinder<'_, '_> {
     /// Reports elements that were read without, or ahead of, an earlier append by the same
     /// transaction.
     fn find_reordered_appends(&self, found: &mut Anomalies) {
-        let mut last_append = vec![NONE; self.finder.txns.key_count()];
+        let mut last_append = vec![NO_ID; self.finder.txns.key_count()];
         for (mop, access) in (0_u32..).zip(&self.finder.txns.mops) {
             let Access::Write(second) = access.access else { continue };
             let before = std::mem::replace(&mut last_append[access.key as usize], mop);
             let place = self.orders.places[second as usize];
-            if before == NONE || place == NONE {
+            if before == NO_ID || place == NO_ID {
                 continue;
             }
             let Access::Write(first) = self.finder.txns.mops[before as usize].access else {
@@ -98,8 +98,8 @@ impl ListAnomalyFinder<'_, '_> {
                 [first, second].map(|element| &self.finder.txns.elements[element as usize]);
             // Elements that were never read are ordered after all others.
             let is_after = self.orders.places[first as usize] > place;
-            let is_elsewhere = a.reader_mop != NONE && a.place == NONE;
-            if a.writer != b.writer || b.writer == NONE || !is_after || is_elsewhere {
+            let is_elsewhere = a.reader_mop != NO_ID && a.place == NO_ID;
+            if a.writer != b.writer || b.writer == NO_ID || !is_after || is_elsewhere {
                 continue;
             }
             // A failed transaction may have tried to append the same element earlier.
@@ -171,7 +171,7 @@ struct KeyView {
     /// The transaction's last read of the key.
     read: u32,
     /// The last append to the key since `read`. Earlier ones are linked through
-    /// `InternalChecker::previous`.
+    /// `InternalAnomalyChecker::previous`.
     append: u32,
     /// Number of appends since `read`.
     appends_count: usize,
@@ -180,21 +180,26 @@ struct KeyView {
 }
 
 /// Checks each committed transaction for `internal` and `future-read` anomalies.
-struct InternalChecker<'a, 'h> {
+struct InternalAnomalyChecker<'a, 'h> {
     finder: &'a AnomalyFinder<'a, 'h>,
     views: Vec<KeyView>,
     /// For each append, the previous append to the same key since the last read.
     previous: Vec<u32>,
 }
 
-impl<'a, 'h> InternalChecker<'a, 'h> {
+impl<'a, 'h> InternalAnomalyChecker<'a, 'h> {
     fn run(finder: &'a AnomalyFinder<'a, 'h>, found: &mut Anomalies) {
-        let nothing =
-            KeyView { txn: NONE, read: NONE, append: NONE, appends_count: 0, longest: (0, NONE) };
+        let nothing = KeyView {
+            txn: NO_ID,
+            read: NO_ID,
+            append: NO_ID,
+            appends_count: 0,
+            longest: (0, NO_ID),
+        };
         let mut walk = Self {
             finder,
             views: vec![nothing; finder.txns.key_count()],
-            previous: vec![NONE; finder.txns.mops.len()],
+            previous: vec![NO_ID; finder.txns.mops.len()],
         };
         let txns = finder.txns;
         for (txn, _) in (0..).zip(&txns.fates).filter(|(_, fate)| **fate == TxnOutcome::Ok) {
@@ -206,8 +211,8 @@ impl<'a, 'h> InternalChecker<'a, 'h> {
                 }
                 match access.access {
                     Access::Write(element) => walk.check_append(mop, *access, element, found),
-                    Access::List { .. } => walk.check_read(mop, *access, found),
-                    Access::Version(_) | Access::Unread => {}
+                    Access::ReadList { .. } => walk.check_read(mop, *access, found),
+                    Access::ReadVersion(_) | Access::UnknownRead => {}
                 }
             }
         }
@@ -230,12 +235,12 @@ impl<'a, 'h> InternalChecker<'a, 'h> {
         let txns = self.finder.txns;
         let contents = txns.list_contents(access);
         if !self.matches_view(&known, contents) {
-            self.finder.report_internal(mop, found);
+            self.finder.report_internal_anomaly(mop, found);
         }
         let mut longest = known.longest;
         match access.access {
-            Access::List { len, odd: NONE } if len > longest.0 => longest = (len, mop),
-            Access::List { odd, .. } if odd != NONE => {
+            Access::ReadList { len, odd: NO_ID } if len > longest.0 => longest = (len, mop),
+            Access::ReadList { odd, .. } if odd != NO_ID => {
                 let is_later = |element: &&u32| {
                     let element = &txns.elements[**element as usize];
                     element.writer == known.txn && element.writer_mop > mop
@@ -244,17 +249,20 @@ impl<'a, 'h> InternalChecker<'a, 'h> {
                     self.finder.report_future_read(mop, element, found);
                 }
             }
-            Access::List { .. } | Access::Write(_) | Access::Version(_) | Access::Unread => {}
+            Access::ReadList { .. }
+            | Access::Write(_)
+            | Access::ReadVersion(_)
+            | Access::UnknownRead => {}
         }
         self.views[access.key as usize] =
-            KeyView { read: mop, append: NONE, appends_count: 0, longest, ..known };
+            KeyView { read: mop, append: NO_ID, appends_count: 0, longest, ..known };
     }
 
     /// Returns whether a read equals the transaction's previous read followed by its own appends.
     fn matches_view(&self, known: &KeyView, contents: &[u32]) -> bool {
         let txns = self.finder.txns;
         let Some(head_len) = contents.len().checked_sub(known.appends_count) else { return false };
-        if known.read != NONE
+        if known.read != NO_ID
             && contents[..head_len] != *txns.list_contents(txns.mops[known.read as usize])
         {
             return false;

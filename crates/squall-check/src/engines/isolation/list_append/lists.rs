@@ -6,7 +6,7 @@
 
 use squall_history::Value;
 
-use crate::engines::isolation::transactions::{Access, NONE, Transactions, to_u32};
+use crate::engines::isolation::transactions::{Access, NO_ID, Transactions, to_u32};
 
 /// The longest consistent read of one key.
 struct LongestRead<'h> {
@@ -31,14 +31,20 @@ pub(in crate::engines::isolation) struct ListReads<'h> {
 
 impl ListReads<'_> {
     pub(in crate::engines::isolation) fn add_key(&mut self) {
-        let none = LongestRead { elements: Vec::new(), items: &[], mop: NONE, duplicate_len: None };
+        let none =
+            LongestRead { elements: Vec::new(), items: &[], mop: NO_ID, duplicate_len: None };
         self.by_key.push(none);
     }
 
-    /// Returns the elements that a read observed; see [`Access::List`].
-    pub(in crate::engines::isolation) fn contents(&self, key: u32, len: u32, odd: u32) -> &[u32] {
+    /// Returns the elements that a read observed; see [`Access::ReadList`].
+    pub(in crate::engines::isolation) fn observed_elements(
+        &self,
+        key: u32,
+        len: u32,
+        odd: u32,
+    ) -> &[u32] {
         match odd {
-            NONE => &self.longest_list(key)[..len as usize],
+            NO_ID => &self.longest_list(key)[..len as usize],
             odd => &self.conflicting_elements[odd as usize..][..len as usize],
         }
     }
@@ -49,13 +55,13 @@ impl ListReads<'_> {
     }
 
     /// Returns the read that observed the key's whole list.
-    pub(super) fn longest_mop(&self, key: u32) -> u32 {
+    pub(super) fn longest_read_mop(&self, key: u32) -> u32 {
         self.by_key[key as usize].mop
     }
 
     /// Returns the length of the shortest prefix of the key's list that contains a duplicate, if
     /// any.
-    pub(super) fn duplicate_len(&self, key: u32) -> Option<u32> {
+    pub(super) fn duplicate_prefix_len(&self, key: u32) -> Option<u32> {
         self.by_key[key as usize].duplicate_len
     }
 }
@@ -72,7 +78,7 @@ impl<'h> Transactions<'h> {
         let list = self.lists.by_key[key as usize].items;
         let same_count = list.iter().zip(items).take_while(|(known, item)| known == item).count();
         if same_count == items.len() {
-            return Access::List { len, odd: NONE };
+            return Access::ReadList { len, odd: NO_ID };
         }
         if same_count < list.len() {
             let odd = to_u32(self.lists.conflicting_elements.len());
@@ -81,7 +87,7 @@ impl<'h> Transactions<'h> {
                 self.lists.conflicting_elements.push(element);
             }
             self.lists.odd_reads.push(mop);
-            return Access::List { len, odd };
+            return Access::ReadList { len, odd };
         }
         for value in &items[same_count..] {
             let element = self.observed_element(key, value, mop);
@@ -89,7 +95,7 @@ impl<'h> Transactions<'h> {
             let place = to_u32(longest.elements.len());
             longest.elements.push(element);
             let element = &mut self.elements[element as usize];
-            if element.place == NONE {
+            if element.place == NO_ID {
                 element.place = place;
             } else {
                 longest.duplicate_len.get_or_insert(place + 1);
@@ -97,6 +103,6 @@ impl<'h> Transactions<'h> {
         }
         let longest = &mut self.lists.by_key[key as usize];
         (longest.items, longest.mop) = (items, mop);
-        Access::List { len, odd: NONE }
+        Access::ReadList { len, odd: NO_ID }
     }
 }

@@ -7,9 +7,9 @@ mod orders;
 mod direct_anomalies;
 
 use super::direct_anomalies::AnomalyFinder;
-use super::evidence::{CandidateEdge, Evidence, Proof, Vocabulary};
+use super::evidence::{CandidateEdge, DependencyEvidence, EdgeProof, ReportVocabulary};
 use super::graph::{RW, WR, WW};
-use super::transactions::{Access, MicroOp, NONE, Transactions, TxnOutcome, to_u32};
+use super::transactions::{Access, MicroOp, NO_ID, Transactions, TxnOutcome, to_u32};
 use crate::base::anomaly::{Anomalies, EdgeKind};
 use orders::ElementOrders;
 
@@ -27,7 +27,7 @@ impl<'a, 'h> ListAppend<'a, 'h> {
     /// Adds the anomalies that need no graph.
     pub(super) fn find_direct_anomalies(&self, found: &mut Anomalies) {
         let finder = AnomalyFinder { txns: self.txns, words: self.vocabulary() };
-        finder.find(true, found);
+        finder.find_common_anomalies(true, found);
         direct_anomalies::find_list_anomalies(&finder, &self.orders, found);
     }
 
@@ -39,14 +39,14 @@ impl<'a, 'h> ListAppend<'a, 'h> {
         all.filter(move |(_, mop)| self.orders.is_tainted[mop.key as usize] == tainted)
     }
 
-    fn ww_proof(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
+    fn ww_proof(&self, a: u32, b: u32, tainted: bool) -> Option<EdgeProof> {
         self.accesses(b, tainted).find_map(|(step, mop)| {
             let Access::Write(element) = mop.access else { return None };
             if self.txns.possible_writer(element) != Some(b) {
                 return None;
             }
             let before = self.orders.predecessor(self.txns, element).flatten()?;
-            (self.txns.possible_writer(before) == Some(a)).then(|| Proof {
+            (self.txns.possible_writer(before) == Some(a)).then(|| EdgeProof {
                 key: Some(mop.key),
                 before: Some(before),
                 after: Some(element),
@@ -56,10 +56,10 @@ impl<'a, 'h> ListAppend<'a, 'h> {
         })
     }
 
-    fn wr_proof(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
+    fn wr_proof(&self, a: u32, b: u32, tainted: bool) -> Option<EdgeProof> {
         self.accesses(b, tainted).find_map(|(step, mop)| {
             let element = self.txns.observed_version(mop)??;
-            (self.txns.possible_writer(element) == Some(a)).then(|| Proof {
+            (self.txns.possible_writer(element) == Some(a)).then(|| EdgeProof {
                 key: Some(mop.key),
                 before: Some(element),
                 after: None,
@@ -69,12 +69,12 @@ impl<'a, 'h> ListAppend<'a, 'h> {
         })
     }
 
-    fn rw_proof(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
+    fn rw_proof(&self, a: u32, b: u32, tainted: bool) -> Option<EdgeProof> {
         self.accesses(a, tainted).find_map(|(step, mop)| {
             let version = self.txns.observed_version(mop)?;
             let mut after = self.orders.successors(mop.key, version).iter().copied();
             let element = after.find(|&next| self.txns.possible_writer(next) == Some(b))?;
-            Some(Proof {
+            Some(EdgeProof {
                 key: Some(mop.key),
                 before: version,
                 after: Some(element),
@@ -85,13 +85,13 @@ impl<'a, 'h> ListAppend<'a, 'h> {
     }
 }
 
-impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
+impl<'h> DependencyEvidence<'h> for ListAppend<'_, 'h> {
     fn txns(&self) -> &Transactions<'h> {
         self.txns
     }
 
-    fn vocabulary(&self) -> &'static Vocabulary {
-        &Vocabulary::APPEND
+    fn vocabulary(&self) -> &'static ReportVocabulary {
+        &ReportVocabulary::APPEND
     }
 
     /// Counts the rw edges. Only these can be numerous, which happens if many reads miss many
@@ -136,7 +136,7 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
         self.orders.is_tainted[key as usize]
     }
 
-    fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<Proof> {
+    fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<EdgeProof> {
         match kind {
             EdgeKind::Ww => self.ww_proof(a, b, is_tainted),
             EdgeKind::Wr => self.wr_proof(a, b, is_tainted),
@@ -145,7 +145,7 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
         }
     }
 
-    fn explain_proof(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &Proof) -> String {
+    fn explain_proof(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &EdgeProof) -> String {
         let key = proof.key.map_or_else(String::new, |key| self.txns.key_name(key).to_edn());
         let text = |element: Option<u32>| self.element_value(None, element).to_edn();
         let (before, after) = (text(proof.before), text(proof.after));
@@ -161,6 +161,6 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
     }
 
     fn has_known_position(&self, element: u32) -> bool {
-        self.orders.places[element as usize] != NONE
+        self.orders.places[element as usize] != NO_ID
     }
 }

@@ -1,6 +1,6 @@
 //! Infers the order of each key's elements from the reads.
 
-use crate::engines::isolation::transactions::{Access, NONE, Transactions, to_u32};
+use crate::engines::isolation::transactions::{Access, NO_ID, Transactions, to_u32};
 
 /// Two reads of one key, neither of which is a prefix of the other.
 pub(super) struct IncompatibleReads {
@@ -14,7 +14,7 @@ pub(super) struct IncompatibleReads {
 pub(super) struct ElementOrders {
     starts: Vec<u32>,
     elements: Vec<u32>,
-    /// Each element's position in its key's order, or [`NONE`].
+    /// Each element's position in its key's order, or [`NO_ID`].
     pub places: Vec<u32>,
     /// For each key, whether its order is unreliable.
     pub is_tainted: Vec<bool>,
@@ -30,19 +30,19 @@ impl ElementOrders {
         let mut orders = Self {
             starts: vec![0],
             elements: Vec::new(),
-            places: vec![NONE; txns.elements.len()],
-            is_tainted: keys().map(|key| txns.lists.duplicate_len(key).is_some()).collect(),
+            places: vec![NO_ID; txns.elements.len()],
+            is_tainted: keys().map(|key| txns.lists.duplicate_prefix_len(key).is_some()).collect(),
             unread: Vec::new(),
             unread_starts: Vec::new(),
             incompatible: Vec::new(),
         };
         // For each key, the longest read, if it conflicts with the key's list.
-        let mut longest_odd = vec![NONE; txns.key_count()];
+        let mut longest_odd = vec![NO_ID; txns.key_count()];
         for &mop in &txns.lists.odd_reads {
             let key = txns.mops[mop as usize].key as usize;
             orders.is_tainted[key] = true;
             let longest = match longest_odd[key] {
-                NONE => txns.lists.longest_list(to_u32(key)).len(),
+                NO_ID => txns.lists.longest_list(to_u32(key)).len(),
                 longest => txns.list_contents(txns.mops[longest as usize]).len(),
             };
             if txns.list_contents(txns.mops[mop as usize]).len() > longest {
@@ -51,12 +51,12 @@ impl ElementOrders {
         }
         for (key, &odd) in keys().zip(&longest_odd) {
             let list = match odd {
-                NONE => txns.lists.longest_list(key),
+                NO_ID => txns.lists.longest_list(key),
                 odd => txns.list_contents(txns.mops[odd as usize]),
             };
             let mut place = 0;
             for &element in list {
-                if orders.places[element as usize] == NONE {
+                if orders.places[element as usize] == NO_ID {
                     orders.places[element as usize] = place;
                     orders.elements.push(element);
                     place += 1;
@@ -87,7 +87,7 @@ impl ElementOrders {
         let order = self.ordered_elements(key);
         let place = match version.map(|element| self.places[element as usize]) {
             None => 0,
-            Some(NONE) => return &[],
+            Some(NO_ID) => return &[],
             Some(place) => place as usize + 1,
         };
         if place < order.len() { &order[place..=place] } else { self.unread_elements(key) }
@@ -99,8 +99,8 @@ impl ElementOrders {
         let known = &txns.elements[element as usize];
         let order = self.ordered_elements(known.key);
         match self.places[element as usize] {
-            NONE if known.reader_mop == NONE => Some(order.last().copied()),
-            NONE => None,
+            NO_ID if known.reader_mop == NO_ID => Some(order.last().copied()),
+            NO_ID => None,
             0 => Some(None),
             place => Some(Some(order[place as usize - 1])),
         }
@@ -109,7 +109,7 @@ impl ElementOrders {
     fn collect_unread(&mut self, txns: &Transactions<'_>) {
         let is_unread = |element: &u32| {
             let known = &txns.elements[*element as usize];
-            known.reader_mop == NONE && txns.possible_writer(*element).is_some()
+            known.reader_mop == NO_ID && txns.possible_writer(*element).is_some()
         };
         let all = 0..to_u32(txns.elements.len());
         let mut ends = vec![0_u32; txns.key_count() + 1];
@@ -119,7 +119,7 @@ impl ElementOrders {
         for key in 1..ends.len() {
             ends[key] += ends[key - 1];
         }
-        self.unread = vec![NONE; ends.last().map_or(0, |&end| end as usize)];
+        self.unread = vec![NO_ID; ends.last().map_or(0, |&end| end as usize)];
         self.unread_starts.clone_from(&ends);
         for element in all.filter(is_unread) {
             let place = &mut ends[txns.elements[element as usize].key as usize];
@@ -134,10 +134,10 @@ impl ElementOrders {
             return;
         }
         for (mop, read) in (0..).zip(&txns.mops) {
-            let Access::List { odd, .. } = read.access else { continue };
+            let Access::ReadList { odd, .. } = read.access else { continue };
             let longest_mop = match longest_odd[read.key as usize] {
-                NONE if odd == NONE => continue,
-                NONE => txns.lists.longest_mop(read.key),
+                NO_ID if odd == NO_ID => continue,
+                NO_ID => txns.lists.longest_read_mop(read.key),
                 longest => longest,
             };
             let longest = txns.list_contents(txns.mops[longest_mop as usize]);

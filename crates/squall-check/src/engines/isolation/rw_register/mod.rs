@@ -7,25 +7,25 @@ use squall_history::Value;
 
 use super::cycles;
 use super::direct_anomalies::AnomalyFinder;
-use super::evidence::{CandidateEdge, Evidence, Proof, Vocabulary};
+use super::evidence::{CandidateEdge, DependencyEvidence, EdgeProof, ReportVocabulary};
 use super::graph::{RW, WR, WW};
-use super::transactions::{Access, INITIAL, NONE, Transactions, TxnOutcome, to_u32};
+use super::transactions::{Access, INITIAL_VERSION, NO_ID, Transactions, TxnOutcome, to_u32};
 use super::{Options, Registers, ThinAir};
 use crate::base::anomaly::{Anomalies, Anomaly, CYCLIC_VERSIONS, Class, EdgeKind, OPS_MAX};
 use crate::engines::consistency::{self, Model};
 use versions::{
-    ExternalRead, GIVEN, INITIAL_FIRST, LINEARIZABLE, Reread, SEQUENTIAL, SOURCES, VersionCycle,
-    Versions, WFR,
+    CALLER_ORDER, ExternalRead, INITIAL_FIRST, LINEARIZABLE, RepeatedRead, SEQUENTIAL, SOURCES,
+    VersionCycle, Versions, WRITES_FOLLOW_READS,
 };
 
 /// Sources that rely on a guarantee that the checked models do not provide.
-const ASSUMED: u8 = SEQUENTIAL | LINEARIZABLE;
+const ASSUMED_SOURCES: u8 = SEQUENTIAL | LINEARIZABLE;
 
 /// An additional source of version order, beyond the reads and writes themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum KeyOrder {
     /// The caller's assumptions about keys.
-    Asked,
+    Assumed,
     /// Process order. Under a model that preserves it, no process goes back to an older version.
     /// Any anomaly found this way depends on process order.
     Sessions,
@@ -52,7 +52,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         order: KeyOrder,
     ) -> Self {
         let implied = match order {
-            KeyOrder::Asked => 0,
+            KeyOrder::Assumed => 0,
             KeyOrder::Sessions => SEQUENTIAL,
             KeyOrder::RealTime => LINEARIZABLE,
         };
@@ -70,7 +70,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     /// Adds the anomalies that need no dependency graph.
     pub(super) fn find_direct_anomalies(&self, found: &mut Anomalies) {
         let finder = AnomalyFinder { txns: self.txns, words: self.vocabulary() };
-        finder.find(self.is_strict, found);
+        finder.find_common_anomalies(self.is_strict, found);
         self.check_internal_consistency(&finder, found);
         for version_cycle in &self.versions.circles {
             found.add(&CYCLIC_VERSIONS, || self.version_cycle_anomaly(&finder, version_cycle));
@@ -81,19 +81,19 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     fn check_internal_consistency(&self, finder: &AnomalyFinder<'_, '_>, found: &mut Anomalies) {
         // For each key, the current transaction's first access, if it was a read, and the version
         // it last read or wrote.
-        let mut first_read = vec![(NONE, NONE); self.txns.key_count()];
-        let mut latest = vec![(NONE, NONE); self.txns.key_count()];
+        let mut first_read = vec![(NO_ID, NO_ID); self.txns.key_count()];
+        let mut latest = vec![(NO_ID, NO_ID); self.txns.key_count()];
         for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == TxnOutcome::Ok) {
             let mops = self.txns.mop_range(txn);
             for (mop, access) in (to_u32(mops.start)..).zip(&self.txns.mops[mops]) {
                 let key = access.key as usize;
                 let before = (latest[key].0 == txn).then_some(latest[key].1);
                 let now = match access.access {
-                    Access::Version(version) => {
+                    Access::ReadVersion(version) => {
                         if before.is_none() {
                             first_read[key] = (txn, mop);
                         } else if before != Some(version) {
-                            finder.report_internal(mop, found);
+                            finder.report_internal_anomaly(mop, found);
                         }
                         version
                     }
@@ -106,7 +106,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
                         }
                         self.version_after_write(access.key, element)
                     }
-                    Access::List { .. } | Access::Unread => continue,
+                    Access::ReadList { .. } | Access::UnknownRead => continue,
                 };
                 latest[key] = (txn, now);
             }
@@ -116,7 +116,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     /// Returns the version that a read should observe immediately after `element` is written.
     fn version_after_write(&self, key: u32, element: u32) -> u32 {
         let value = self.txns.elements[element as usize].value;
-        if self.txns.is_initial(key, value) { INITIAL } else { element }
+        if self.txns.is_initial(key, value) { INITIAL_VERSION } else { element }
     }
 
     /// Builds the anomaly for a cycle of versions, listing their writers and readers.
@@ -133,7 +133,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
             values.push(self.element_value(Some(version_cycle.key), element));
             let Some(element) = element else { continue };
             let known = &self.txns.elements[element as usize];
-            let reader = (known.reader_mop != NONE).then(|| self.txns.txn_index(known.reader_mop));
+            let reader = (known.reader_mop != NO_ID).then(|| self.txns.txn_index(known.reader_mop));
             txns.extend(self.txns.possible_writer(element).into_iter().chain(reader));
         }
         txns.sort_unstable();
@@ -159,7 +159,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         let elements =
             (0..).zip(&self.txns.mops[mops]).filter_map(|(step, mop)| match mop.access {
                 Access::Write(element) => Some((step, element)),
-                Access::List { .. } | Access::Version(_) | Access::Unread => None,
+                Access::ReadList { .. } | Access::ReadVersion(_) | Access::UnknownRead => None,
             });
         elements.filter(move |&(_, element)| self.txns.possible_writer(element) == Some(txn))
     }
@@ -179,10 +179,10 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         mops.iter().position(|mop| mop.key == key).map(to_u32)
     }
 
-    fn ww_proof(&self, a: u32, b: u32) -> Option<Proof> {
+    fn ww_proof(&self, a: u32, b: u32) -> Option<EdgeProof> {
         self.writes(a).find_map(|(step, before)| {
             let after = self.successor_written_by(before, b)?;
-            Some(Proof {
+            Some(EdgeProof {
                 key: Some(self.txns.elements[before as usize].key),
                 before: Some(before),
                 after: Some(after),
@@ -200,10 +200,10 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         }
     }
 
-    fn wr_proof(&self, a: u32, b: u32) -> Option<Proof> {
+    fn wr_proof(&self, a: u32, b: u32) -> Option<EdgeProof> {
         self.versions.external_reads(b).find_map(|read| {
             let element = self.versions.element(read.version)?;
-            (self.txns.possible_writer(element) == Some(a)).then(|| Proof {
+            (self.txns.possible_writer(element) == Some(a)).then(|| EdgeProof {
                 key: Some(read.key),
                 before: Some(element),
                 after: None,
@@ -213,10 +213,10 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         })
     }
 
-    fn rw_proof(&self, a: u32, b: u32) -> Option<Proof> {
+    fn rw_proof(&self, a: u32, b: u32) -> Option<EdgeProof> {
         let known = self.versions.external_reads(a).find_map(|read| {
             let after = self.successor_written_by(read.version, b)?;
-            Some(Proof {
+            Some(EdgeProof {
                 key: Some(read.key),
                 before: self.versions.element(read.version),
                 after: Some(after),
@@ -229,7 +229,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
                 self.versions.txn_rereads(a).iter().find(|a| self.reread_writer(a) == Some(b))?;
             let after = self.versions.element(again.version)?;
             let key = self.txns.elements[after as usize].key;
-            Some(Proof {
+            Some(EdgeProof {
                 key: Some(key),
                 before: self.versions.element(again.first),
                 after: Some(after),
@@ -242,7 +242,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     /// Returns the writer of the second of two versions that a transaction read from one key, if
     /// two different transactions wrote them. Whichever version is newer, the reader both saw and
     /// missed that write. Treating the second as the newer one yields the same cycles.
-    fn reread_writer(&self, again: &Reread) -> Option<u32> {
+    fn reread_writer(&self, again: &RepeatedRead) -> Option<u32> {
         let [first, second] = [again.first, again.version].map(|version| {
             self.versions.element(version).and_then(|element| self.txns.possible_writer(element))
         });
@@ -251,7 +251,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
 
     /// Returns a clause that states the assumption behind these sources.
     fn assumption_clause(&self, sources: u8) -> &'static str {
-        if sources & GIVEN != 0 {
+        if sources & CALLER_ORDER != 0 {
             ", according to the given version order"
         } else if sources & SEQUENTIAL != 0 && self.order == KeyOrder::Sessions {
             ", according to the order of each client's transactions"
@@ -267,7 +267,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Returns the sources that order the second version of a proof after the first.
-    fn proof_sources(&self, proof: &Proof) -> u8 {
+    fn proof_sources(&self, proof: &EdgeProof) -> u8 {
         let (Some(key), Some(after)) = (proof.key, proof.after) else { return 0 };
         let before = self.versions.version_id(key, proof.before);
         let arc = self.versions.successors(before).iter().find(|arc| arc.to == after);
@@ -275,13 +275,13 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 }
 
-impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
+impl<'h> DependencyEvidence<'h> for RwRegister<'_, 'h> {
     fn txns(&self) -> &Transactions<'h> {
         self.txns
     }
 
-    fn vocabulary(&self) -> &'static Vocabulary {
-        &Vocabulary::WRITE
+    fn vocabulary(&self) -> &'static ReportVocabulary {
+        &ReportVocabulary::WRITE
     }
 
     /// Counts the successors of every version read. The total is large if many transactions read a
@@ -326,7 +326,7 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         false
     }
 
-    fn proof(&self, a: u32, b: u32, kind: EdgeKind, _is_tainted: bool) -> Option<Proof> {
+    fn proof(&self, a: u32, b: u32, kind: EdgeKind, _is_tainted: bool) -> Option<EdgeProof> {
         match kind {
             EdgeKind::Ww => self.ww_proof(a, b),
             EdgeKind::Wr => self.wr_proof(a, b),
@@ -335,7 +335,7 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         }
     }
 
-    fn explain_proof(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &Proof) -> String {
+    fn explain_proof(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &EdgeProof) -> String {
         let k = proof.key.map_or_else(String::new, |key| self.txns.key_name(key).to_edn());
         let text = |element: Option<u32>| self.element_value(proof.key, element).to_edn();
         let (before, after) = (text(proof.before), text(proof.after));
@@ -343,16 +343,16 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         let assumption_clause = self.assumption_clause(sources);
         match kind {
             EdgeKind::Wr => format!("{b} read {before} from key {k}, which {a} wrote"),
-            EdgeKind::Ww if sources & WFR != 0 => {
+            EdgeKind::Ww if sources & WRITES_FOLLOW_READS != 0 => {
                 format!("{b} read {a}'s {before} from key {k} and then wrote {after}")
             }
             EdgeKind::Ww => {
                 format!("{b} wrote {after} to key {k} after {a}'s {before}{assumption_clause}")
             }
-            _ if sources & WFR != 0 && proof.before.is_some() => {
+            _ if sources & WRITES_FOLLOW_READS != 0 && proof.before.is_some() => {
                 format!("{a} read {before} from key {k}, as did {b}, which then wrote {after}")
             }
-            _ if sources & (WFR | INITIAL_FIRST) != 0 => {
+            _ if sources & (WRITES_FOLLOW_READS | INITIAL_FIRST) != 0 => {
                 format!("{a} read key {k} without {b}'s {after}")
             }
             _ if sources == 0 => format!("{a} read {before} from key {k}, and then {b}'s {after}"),
@@ -364,7 +364,7 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
 
     fn reported_class(&self, class: &'static Class) -> &'static Class {
         match self.order {
-            KeyOrder::Asked => class,
+            KeyOrder::Assumed => class,
             KeyOrder::Sessions => cycles::process_variant(class),
             KeyOrder::RealTime => cycles::realtime_variant(class),
         }
@@ -396,11 +396,11 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
             .versions
             .circles
             .iter()
-            .all(|version_cycle| version_cycle.sources & !WFR == INITIAL_FIRST);
+            .all(|version_cycle| version_cycle.sources & !WRITES_FOLLOW_READS == INITIAL_FIRST);
         match class {
-            "G0" if self.sources & WFR != 0 => "G1c",
-            "G0-process" if self.sources & WFR != 0 => "G1c-process",
-            "G0-realtime" if self.sources & WFR != 0 => "G1c-realtime",
+            "G0" if self.sources & WRITES_FOLLOW_READS != 0 => "G1c",
+            "G0-process" if self.sources & WRITES_FOLLOW_READS != 0 => "G1c-process",
+            "G0-realtime" if self.sources & WRITES_FOLLOW_READS != 0 => "G1c-realtime",
             "cyclic-versions" if by_wfr => "G1c",
             class => class,
         }
@@ -409,7 +409,7 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
     fn extra_fields(&self) -> Vec<(&'static str, Value)> {
         let mut pairs = vec![("version-sources", source_names(self.sources))];
         let assumed = match self.order {
-            KeyOrder::Asked => self.sources & ASSUMED,
+            KeyOrder::Assumed => self.sources & ASSUMED_SOURCES,
             KeyOrder::Sessions => self.sources & LINEARIZABLE,
             KeyOrder::RealTime => self.sources & SEQUENTIAL,
         };
@@ -428,10 +428,10 @@ fn allowed_sources(options: &Options, registers: &Registers) -> u8 {
     let has_wfr = registers.wfr_keys && !options.models.iter().any(is_weaker);
     let used = [
         (INITIAL_FIRST, true),
-        (WFR, has_wfr),
+        (WRITES_FOLLOW_READS, has_wfr),
         (SEQUENTIAL, registers.sequential_keys),
         (LINEARIZABLE, registers.linearizable_keys && options.has_real_time),
-        (GIVEN, !registers.version_order.is_empty()),
+        (CALLER_ORDER, !registers.version_order.is_empty()),
     ];
     used.iter().filter(|(_, is_used)| *is_used).map(|(source, _)| source).sum()
 }

@@ -21,58 +21,58 @@
 use crate::engines::isolation::components::strongly_connected_components;
 use crate::engines::isolation::cycles::nontrivial_components;
 use crate::engines::isolation::graph::{Graph, GraphArc, TimelineEvent, timeline_events};
-use crate::engines::isolation::transactions::{Access, NONE, Transactions, TxnOutcome, to_u32};
+use crate::engines::isolation::transactions::{Access, NO_ID, Transactions, TxnOutcome, to_u32};
 use crate::engines::isolation::{Registers, ThinAir};
 
 /// A key's initial version precedes all others.
 pub(super) const INITIAL_FIRST: u8 = 1;
 /// Writes follow reads.
-pub(super) const WFR: u8 = 2;
+pub(super) const WRITES_FOLLOW_READS: u8 = 2;
 /// Each key is sequentially consistent.
 pub(super) const SEQUENTIAL: u8 = 4;
 /// Each key is linearizable.
 pub(super) const LINEARIZABLE: u8 = 8;
 /// The order supplied by the caller.
-pub(super) const GIVEN: u8 = 16;
+pub(super) const CALLER_ORDER: u8 = 16;
 
 /// All sources with their names, in the order in which they are added.
 pub(super) const SOURCES: [(u8, &str); 5] = [
     (INITIAL_FIRST, "initial"),
-    (WFR, "wfr-keys"),
+    (WRITES_FOLLOW_READS, "wfr-keys"),
     (SEQUENTIAL, "sequential-keys"),
     (LINEARIZABLE, "linearizable-keys"),
-    (GIVEN, "version-order"),
+    (CALLER_ORDER, "version-order"),
 ];
 
 /// A transaction's external read and write of one key.
 #[derive(Clone, Copy)]
 pub(super) struct KeyAccess {
     pub key: u32,
-    /// The version returned by the first access, or [`NONE`] if that was not a read.
+    /// The version returned by the first access, or [`NO_ID`] if that was not a read.
     pub read: u32,
-    /// The last version written, or [`NONE`].
+    /// The last version written, or [`NO_ID`].
     pub write: u32,
 }
 
 impl KeyAccess {
     fn first_version(self) -> u32 {
-        if self.read == NONE { self.write } else { self.read }
+        if self.read == NO_ID { self.write } else { self.read }
     }
 
     fn last_version(self) -> u32 {
-        if self.write == NONE { self.read } else { self.write }
+        if self.write == NO_ID { self.read } else { self.write }
     }
 }
 
 /// A read of another transaction's version from a key that the reader had already accessed.
 #[derive(Clone, Copy)]
-pub(super) struct Reread {
+pub(super) struct RepeatedRead {
     /// Index of the reader's [`KeyAccess`] of the key.
     access: u32,
     /// The micro-operation.
     pub mop: u32,
     pub version: u32,
-    /// The first external version that the transaction read from the key, or [`NONE`].
+    /// The first external version that the transaction read from the key, or [`NO_ID`].
     pub first: u32,
 }
 
@@ -107,7 +107,7 @@ pub(super) struct Versions {
     /// Offset of each transaction's first touch, followed by the total count.
     first_access: Vec<u32>,
     /// Sorted by transaction. Empty for a correct database, in which reads are repeatable.
-    rereads: Vec<Reread>,
+    rereads: Vec<RepeatedRead>,
     graph: Graph,
     pub circles: Vec<VersionCycle>,
     has_known_position: Vec<bool>,
@@ -116,12 +116,13 @@ pub(super) struct Versions {
 impl Versions {
     /// Counts blind writes (those not preceded by a read of the key) to keys with several writers.
     pub(super) fn count_blind_writes(&self, txns: &Transactions<'_>) -> u64 {
-        let is_write =
-            |touch: &&KeyAccess| touch.write != NONE && txns.possible_writer(touch.write).is_some();
+        let is_write = |touch: &&KeyAccess| {
+            touch.write != NO_ID && txns.possible_writer(touch.write).is_some()
+        };
         let mut writes_count = vec![0_u64; txns.key_count()];
         self.accesses.iter().filter(is_write).for_each(|t| writes_count[t.key as usize] += 1);
         let is_blind =
-            |touch: &&KeyAccess| touch.read == NONE && writes_count[touch.key as usize] > 1;
+            |touch: &&KeyAccess| touch.read == NO_ID && writes_count[touch.key as usize] > 1;
         self.accesses.iter().filter(is_write).filter(is_blind).count() as u64
     }
 
@@ -145,12 +146,12 @@ impl Versions {
         if sources & LINEARIZABLE != 0 {
             versions.add_real_time_edges(txns, &mut orders);
         }
-        if sources & GIVEN != 0 {
+        if sources & CALLER_ORDER != 0 {
             versions.add_given_edges(txns, registers, &mut orders);
         }
         let begun = |element: u32| {
             let known = &txns.elements[element as usize];
-            let may_be_first = known.writer == NONE && registers.thin_air == ThinAir::Initial;
+            let may_be_first = known.writer == NO_ID && registers.thin_air == ThinAir::Initial;
             !known.is_twice && !may_be_first && !txns.is_initial_written(known.key)
         };
         let accepted = versions.consistent_sources(txns, &orders, sources, begun);
@@ -171,7 +172,7 @@ impl Versions {
     }
 
     /// Returns the transaction's repeated reads that observed a different version.
-    pub(super) fn txn_rereads(&self, txn: u32) -> &[Reread] {
+    pub(super) fn txn_rereads(&self, txn: u32) -> &[RepeatedRead] {
         let [begin, end] = [txn, txn + 1].map(|txn| {
             let touch = self.first_access[txn as usize];
             self.rereads.partition_point(|again| again.access < touch)
@@ -181,7 +182,7 @@ impl Versions {
 
     /// Returns all external reads of a transaction.
     pub(super) fn external_reads(&self, txn: u32) -> impl Iterator<Item = ExternalRead> {
-        let first = self.txn_accesses(txn).iter().filter(|touch| touch.read != NONE);
+        let first = self.txn_accesses(txn).iter().filter(|touch| touch.read != NO_ID);
         let first =
             first.map(|touch| ExternalRead { key: touch.key, version: touch.read, mop: None });
         first.chain(self.txn_rereads(txn).iter().map(|again| ExternalRead {
@@ -221,22 +222,22 @@ impl Versions {
 
     fn collect_accesses(&mut self, txns: &Transactions<'_>) {
         // For each key, the index of the current transaction's touch.
-        let mut places = vec![NONE; txns.key_count()];
+        let mut places = vec![NO_ID; txns.key_count()];
         for (txn, fate) in (0..).zip(&txns.fates) {
             let begin = to_u32(self.accesses.len());
             let mops = txns.mop_range(txn);
             for mop in txns.mops[mops].iter().filter(|_| *fate != TxnOutcome::Failed) {
                 let place = &mut places[mop.key as usize];
-                if *place == NONE || *place < begin {
+                if *place == NO_ID || *place < begin {
                     *place = to_u32(self.accesses.len());
                     let version = txns.observed_version(*mop);
-                    let read = version.map_or(NONE, |version| self.version_id(mop.key, version));
-                    self.accesses.push(KeyAccess { key: mop.key, read, write: NONE });
+                    let read = version.map_or(NO_ID, |version| self.version_id(mop.key, version));
+                    self.accesses.push(KeyAccess { key: mop.key, read, write: NO_ID });
                 }
                 if let Access::Write(element) = mop.access {
                     let is_known = txns.possible_writer(element).is_some();
                     let touch = &mut self.accesses[*place as usize];
-                    touch.write = if is_known { element } else { NONE };
+                    touch.write = if is_known { element } else { NO_ID };
                 }
             }
             self.first_access.push(to_u32(self.accesses.len()));
@@ -246,8 +247,8 @@ impl Versions {
     fn collect_rereads(&mut self, txns: &Transactions<'_>) {
         // For each key, the index of the current transaction's touch, and the latest reader with
         // the first external version it read.
-        let mut places = vec![NONE; txns.key_count()];
-        let mut first_read = vec![(NONE, NONE); txns.key_count()];
+        let mut places = vec![NO_ID; txns.key_count()];
+        let mut first_read = vec![(NO_ID, NO_ID); txns.key_count()];
         for (txn, _) in (0..).zip(&txns.fates).filter(|(_, fate)| **fate == TxnOutcome::Ok) {
             let mops = txns.mop_range(txn);
             if mops.len() == self.txn_accesses(txn).len() {
@@ -257,7 +258,7 @@ impl Versions {
             let mut next = begin;
             for (mop, access) in (to_u32(mops.start)..).zip(&txns.mops[mops]) {
                 let place = &mut places[access.key as usize];
-                let is_touched = *place != NONE && *place >= begin;
+                let is_touched = *place != NO_ID && *place >= begin;
                 if !is_touched {
                     *place = next;
                     next += 1;
@@ -268,12 +269,12 @@ impl Versions {
                 }
                 let version = self.version_id(access.key, version);
                 let (by, first) = &mut first_read[access.key as usize];
-                let before = if *by == txn { *first } else { NONE };
-                if before == NONE {
+                let before = if *by == txn { *first } else { NO_ID };
+                if before == NO_ID {
                     (*by, *first) = (txn, version);
                 }
                 if is_touched && version != before {
-                    self.rereads.push(Reread { access: *place, mop, version, first: before });
+                    self.rereads.push(RepeatedRead { access: *place, mop, version, first: before });
                 }
             }
         }
@@ -281,7 +282,7 @@ impl Versions {
 
     /// Orders each version that a transaction read before the version it then wrote.
     fn read_write_edges(&self, txns: &Transactions<'_>, sources: u8) -> Vec<VersionEdge> {
-        let sources = sources & (WFR | SEQUENTIAL | LINEARIZABLE);
+        let sources = sources & (WRITES_FOLLOW_READS | SEQUENTIAL | LINEARIZABLE);
         let mut orders = Vec::new();
         for (txn, _) in (0..).zip(&txns.fates).filter(|_| sources != 0) {
             for touch in self.txn_accesses(txn) {
@@ -290,7 +291,7 @@ impl Versions {
         }
         for again in self.rereads.iter().filter(|_| sources != 0) {
             let write = self.accesses[again.access as usize].write;
-            if write != NONE && txns.elements[write as usize].writer_mop > again.mop {
+            if write != NO_ID && txns.elements[write as usize].writer_mop > again.mop {
                 push_edge(&mut orders, again.version, write, sources);
             }
         }
@@ -302,7 +303,7 @@ impl Versions {
         let process = |txn: u32| &txns.ops[txn as usize].invocation.process;
         order.sort_by(|&a, &b| process(a).cmp(process(b)).then(a.cmp(&b)));
         // For each key, the last version touched, tagged with its process's first transaction.
-        let mut last = vec![(NONE, NONE); txns.key_count()];
+        let mut last = vec![(NO_ID, NO_ID); txns.key_count()];
         for group in order.chunk_by(|&a, &b| process(a) == process(b)) {
             for &txn in group {
                 for touch in self.txn_accesses(txn) {
@@ -310,7 +311,7 @@ impl Versions {
                     if *by == group[0] {
                         push_edge(orders, *version, touch.first_version(), SEQUENTIAL);
                     }
-                    if txns.fates[txn as usize] == TxnOutcome::Ok && touch.last_version() != NONE {
+                    if txns.fates[txn as usize] == TxnOutcome::Ok && touch.last_version() != NO_ID {
                         (*by, *version) = (group[0], touch.last_version());
                     }
                 }
@@ -325,7 +326,7 @@ impl Versions {
         let mut frontiers: Vec<Vec<(usize, u32)>> = vec![Vec::new(); txns.key_count()];
         for (place, moment) in timeline_events(&txns.ops, &txns.fates).into_iter().enumerate() {
             match moment {
-                TimelineEvent::Idle => {}
+                TimelineEvent::Ignored => {}
                 TimelineEvent::Begin(txn) => {
                     for touch in self.txn_accesses(txn) {
                         for &(_, version) in &frontiers[touch.key as usize] {
@@ -335,7 +336,7 @@ impl Versions {
                 }
                 TimelineEvent::End(txn) => {
                     let start = txns.ops[txn as usize].start;
-                    for touch in self.txn_accesses(txn).iter().filter(|t| t.last_version() != NONE)
+                    for touch in self.txn_accesses(txn).iter().filter(|t| t.last_version() != NO_ID)
                     {
                         let frontier = &mut frontiers[touch.key as usize];
                         frontier.retain(|&(end, version)| {
@@ -355,7 +356,7 @@ impl Versions {
         orders: &mut Vec<VersionEdge>,
     ) {
         for (name, values) in &given.version_order {
-            let mut before = NONE;
+            let mut before = NO_ID;
             for value in values {
                 let Some((key, element)) = txns.lookup_ids(name, value) else { break };
                 let version = match element {
@@ -363,7 +364,7 @@ impl Versions {
                     Some(element) if !txns.elements[element as usize].is_twice => element,
                     _ => continue,
                 };
-                push_edge(orders, before, version, GIVEN);
+                push_edge(orders, before, version, CALLER_ORDER);
                 before = version;
             }
         }
@@ -442,7 +443,7 @@ impl Versions {
             }
         }
         // If a key has only one write, it must directly follow the initial version.
-        let mut written = vec![(0_u32, NONE); txns.key_count()];
+        let mut written = vec![(0_u32, NO_ID); txns.key_count()];
         for element in (0..self.elements_count).filter(|&e| txns.possible_writer(e).is_some()) {
             let (count, last) = &mut written[txns.elements[element as usize].key as usize];
             (*count, *last) = (*count + 1, element);
@@ -469,7 +470,7 @@ impl Versions {
         }
         let is_next = |element: &u32| {
             let known = &txns.elements[*element as usize];
-            let is_seen = known.is_final || known.reader_mop != NONE;
+            let is_seen = known.is_final || known.reader_mop != NO_ID;
             is_written(*element) && is_seen && !follows[*element as usize] && begun(*element)
         };
         let next: Vec<u32> = (0..self.elements_count).filter(is_next).collect();
@@ -489,7 +490,7 @@ impl Versions {
 
 /// Records that `from` precedes `to`, if both versions are known and distinct.
 fn push_edge(orders: &mut Vec<VersionEdge>, from: u32, to: u32, sources: u8) {
-    if from != NONE && to != NONE && from != to {
+    if from != NO_ID && to != NO_ID && from != to {
         orders.push(VersionEdge { from, to, sources });
     }
 }

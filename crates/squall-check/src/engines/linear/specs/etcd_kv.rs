@@ -48,8 +48,8 @@ pub struct State {
 enum Field {
     Value,
     Version,
-    Created,
-    Modified,
+    CreateRevision,
+    ModRevision,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -116,8 +116,8 @@ impl Comparison {
         let field = match field.as_text()? {
             "value" => Field::Value,
             "version" => Field::Version,
-            "create" => Field::Created,
-            "mod" => Field::Modified,
+            "create" => Field::CreateRevision,
+            "mod" => Field::ModRevision,
             _ => return None,
         };
         let relation = match relation.as_text()? {
@@ -138,8 +138,8 @@ impl Comparison {
         let own = match self.field {
             Field::Value => entry.value,
             Field::Version => Value::Int(entry.version),
-            Field::Created => Value::Int(entry.created),
-            Field::Modified => Value::Int(entry.modified),
+            Field::CreateRevision => Value::Int(entry.created),
+            Field::ModRevision => Value::Int(entry.modified),
         };
         let order = own.cmp(&self.operand);
         match self.relation {
@@ -171,13 +171,15 @@ fn parse_list<T>(value: &Value, read: impl Fn(&Value) -> Option<T>) -> Option<Ve
 
 impl Txn {
     fn parse(call: &Call<'_>) -> Result<Self, OpParseError> {
-        const SHAPE: OpParseError =
+        const SHAPE_ERROR: OpParseError =
             OpParseError::Shape("a txn must have three lists: comparisons, then and else");
-        let Some([compare, then, otherwise]) = call.argument.as_list() else { return Err(SHAPE) };
+        let Some([compare, then, otherwise]) = call.argument.as_list() else {
+            return Err(SHAPE_ERROR);
+        };
         let txn = Self {
-            compare: parse_list(compare, Comparison::parse).ok_or(SHAPE)?,
-            then: parse_list(then, TxnAction::parse).ok_or(SHAPE)?,
-            otherwise: parse_list(otherwise, TxnAction::parse).ok_or(SHAPE)?,
+            compare: parse_list(compare, Comparison::parse).ok_or(SHAPE_ERROR)?,
+            then: parse_list(then, TxnAction::parse).ok_or(SHAPE_ERROR)?,
+            otherwise: parse_list(otherwise, TxnAction::parse).ok_or(SHAPE_ERROR)?,
             response: call.response()?.map(TxnResponse::parse).transpose()?,
         };
         for acts in [&txn.then, &txn.otherwise] {

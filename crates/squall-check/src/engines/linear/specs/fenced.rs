@@ -53,9 +53,10 @@ impl Spec for Fenced {
             Op::Acquire(process, token) => {
                 // For an unknown token, assume the smallest possible one, which constrains later
                 // tokens least.
-                let least = state.last_token.map_or(Some(i64::MIN), |last| last.checked_add(1))?;
-                let token = token.unwrap_or(least);
-                let is_legal = state.holder.is_none() && least <= token;
+                let min_token =
+                    state.last_token.map_or(Some(i64::MIN), |last| last.checked_add(1))?;
+                let token = token.unwrap_or(min_token);
+                let is_legal = state.holder.is_none() && min_token <= token;
                 is_legal.then(|| State { holder: Some(process.clone()), last_token: Some(token) })
             }
             Op::Release(process) => {

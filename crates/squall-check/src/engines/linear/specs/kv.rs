@@ -43,7 +43,7 @@ pub enum Op {
 }
 
 /// The id of the empty string.
-const EMPTY: u32 = 0;
+const EMPTY_ID: u32 = 0;
 
 /// Interned strings, each stored as an earlier string plus an appended piece.
 #[derive(Debug)]
@@ -73,19 +73,20 @@ struct RopeCursor<'r> {
 
 impl Default for RopeInterner {
     fn default() -> Self {
-        let empty = Rope { prefix: EMPTY, piece: "".into(), len: 0, hash: 0, next_collision: None };
+        let empty =
+            Rope { prefix: EMPTY_ID, piece: "".into(), len: 0, hash: 0, next_collision: None };
         Self { ropes: vec![empty], last_by_hash: DeterministicMap::default() }
     }
 }
 
 /// The base of the polynomial string hash, modulo 2^64.
-const BASE: u64 = 0x9e37_79b9_7f4a_7c15;
-/// The powers of [`BASE`], from the seventh down to the zeroth.
-const POWERS: [u64; 8] = {
+const HASH_BASE: u64 = 0x9e37_79b9_7f4a_7c15;
+/// The powers of [`HASH_BASE`], from the seventh down to the zeroth.
+const BASE_POWERS: [u64; 8] = {
     let mut powers = [1; 8];
     let mut at = 7;
     while at > 0 {
-        powers[at - 1] = BASE.wrapping_mul(powers[at]);
+        powers[at - 1] = HASH_BASE.wrapping_mul(powers[at]);
         at -= 1;
     }
     powers
@@ -97,15 +98,16 @@ fn extend_hash(hash: u64, piece: &str) -> u64 {
     let (chunks, rest) = piece.as_bytes().as_chunks::<8>();
     // Process eight bytes at a time, since their products are independent.
     let hash = chunks.iter().fold(hash, |hash, chunk| {
-        let products = chunk.iter().zip(POWERS).map(|(&b, power)| u64::from(b).wrapping_mul(power));
+        let products =
+            chunk.iter().zip(BASE_POWERS).map(|(&b, power)| u64::from(b).wrapping_mul(power));
         let sum = products.fold(0, u64::wrapping_add);
-        hash.wrapping_mul(BASE).wrapping_mul(POWERS[0]).wrapping_add(sum)
+        hash.wrapping_mul(HASH_BASE).wrapping_mul(BASE_POWERS[0]).wrapping_add(sum)
     });
-    rest.iter().fold(hash, |hash, &b| hash.wrapping_mul(BASE).wrapping_add(b.into()))
+    rest.iter().fold(hash, |hash, &b| hash.wrapping_mul(HASH_BASE).wrapping_add(b.into()))
 }
 
 impl RopeInterner {
-    /// Returns the id of the string `before` followed by `piece`.
+    /// Returns the id of the string `prefix` followed by `piece`.
     fn concat(&mut self, prefix: u32, piece: &Arc<str>) -> u32 {
         if piece.is_empty() {
             return prefix;
@@ -134,7 +136,7 @@ impl RopeInterner {
         (rope.len, rope.hash) == (text.text.len(), text.hash)
             && self.is_equal(
                 RopeCursor { prefix: rope.prefix, piece: rope.piece.as_bytes() },
-                RopeCursor { prefix: EMPTY, piece: text.text.as_bytes() },
+                RopeCursor { prefix: EMPTY_ID, piece: text.text.as_bytes() },
             )
     }
 
@@ -159,7 +161,7 @@ impl RopeInterner {
 
     /// Moves to the previous piece if the current one is exhausted.
     fn advance<'r>(&'r self, rest: &mut RopeCursor<'r>) {
-        if rest.piece.is_empty() && rest.prefix != EMPTY {
+        if rest.piece.is_empty() && rest.prefix != EMPTY_ID {
             let rope = &self.ropes[rest.prefix as usize];
             *rest = RopeCursor { prefix: rope.prefix, piece: rope.piece.as_bytes() };
         }
@@ -167,7 +169,7 @@ impl RopeInterner {
 
     fn materialize(&self, mut id: u32) -> String {
         let mut pieces = Vec::new();
-        while id != EMPTY {
+        while id != EMPTY_ID {
             let rope = &self.ropes[id as usize];
             pieces.push(&*rope.piece);
             id = rope.prefix;
@@ -192,7 +194,7 @@ impl Spec for Kv {
     type Op = Op;
 
     fn initial(&self) -> u32 {
-        EMPTY
+        EMPTY_ID
     }
 
     fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
@@ -214,7 +216,7 @@ impl Spec for Kv {
     fn step(&self, state: &u32, op: &Op) -> Option<u32> {
         match op {
             Op::Get(text) => self.ropes.borrow().equals_text(*state, text).then_some(*state),
-            Op::Put(text) => Some(self.ropes.borrow_mut().concat(EMPTY, text)),
+            Op::Put(text) => Some(self.ropes.borrow_mut().concat(EMPTY_ID, text)),
             Op::Append(text) => Some(self.ropes.borrow_mut().concat(*state, text)),
         }
     }

@@ -123,9 +123,9 @@ specs! {
 
 /// Estimates the size of a `BTreeMap` in bytes, assuming half-full nodes of eleven entries.
 fn estimate_map_size<K, V>(len: usize) -> usize {
-    const PLACES: usize = 11;
+    const NODE_ENTRIES: usize = 11;
     const NODE_BYTES: usize = 32;
-    (len / (PLACES / 2) + 1) * (PLACES * (size_of::<K>() + size_of::<V>()) + NODE_BYTES)
+    (len / (NODE_ENTRIES / 2) + 1) * (NODE_ENTRIES * (size_of::<K>() + size_of::<V>()) + NODE_BYTES)
 }
 
 fn parse_integer(value: &Value) -> Result<i64, OpParseError> {

@@ -82,7 +82,7 @@ impl Spec for Set {
 
     fn is_observer(&self, op: &Op) -> bool {
         match op {
-            Op::Add(_, said) | Op::Remove(_, said) => *said == Some(false),
+            Op::Add(_, result) | Op::Remove(_, result) => *result == Some(false),
             Op::Contains(..) | Op::Read(_) => true,
         }
     }

@@ -72,17 +72,17 @@ impl Spec for TxnMap {
     }
 
     fn read(&self, call: &Call<'_>) -> Result<Option<Vec<Access>>, OpParseError> {
-        let mut asked = parse_accesses(call.argument)?;
+        let mut accesses = parse_accesses(call.argument)?;
         let Some(result) = call.result else {
-            asked.retain(|access| !access.is_read());
-            return Ok(Some(asked).filter(|asked| !asked.is_empty()));
+            accesses.retain(|access| !access.is_read());
+            return Ok(Some(accesses).filter(|accesses| !accesses.is_empty()));
         };
         let answered = parse_accesses(result)?;
-        let is_same = |(asked, answered): (&Access, &Access)| match (asked, answered) {
+        let is_same = |(accesses, answered): (&Access, &Access)| match (accesses, answered) {
             (Access::Read(a, _), Access::Read(b, _)) => a == b,
             (a, b) => a == b,
         };
-        if asked.len() != answered.len() || !asked.iter().zip(&answered).all(is_same) {
+        if accesses.len() != answered.len() || !accesses.iter().zip(&answered).all(is_same) {
             return Err(OpParseError::Mismatch);
         }
         // Skip reads without a result field, whose results are unknown.

@@ -17,8 +17,8 @@ use super::super::program_clock::ProgramClock;
 use super::super::stdout_parser::{NodeInfo, StdoutParser};
 use super::super::turns::{EndOfTurn, is_end_of_turn};
 use super::super::{HostIdentity, ProcessSpec, encode_input, torn_write};
-use super::Shared;
-use super::worker::{CONTROL, Stream, Worker};
+use super::PoolState;
+use super::worker::{CONTROL_PREFIX, Stream, Worker};
 use crate::faults::Skew;
 use crate::host::{Host, HostInput, LifecycleChange, Output, Outputs, Progress};
 
@@ -28,7 +28,7 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(2);
 const OUTPUTS_MAX: usize = 100_000;
 
 pub(super) struct PooledHost {
-    pool: Arc<Shared>,
+    pool: Arc<PoolState>,
     spec: ProcessSpec,
     node_info: NodeInfo,
     budgets: Budgets,
@@ -36,7 +36,7 @@ pub(super) struct PooledHost {
     clock: ProgramClock,
     incarnation: Option<Incarnation>,
     /// The node's files before a step whose write is to be torn.
-    files: Option<torn_write::Snapshot>,
+    files: Option<torn_write::DirSnapshot>,
     line: Vec<u8>,
 }
 
@@ -51,7 +51,7 @@ struct Incarnation {
 }
 
 impl PooledHost {
-    pub(super) fn new(pool: Arc<Shared>, spec: ProcessSpec, place: &HostIdentity) -> Self {
+    pub(super) fn new(pool: Arc<PoolState>, spec: ProcessSpec, place: &HostIdentity) -> Self {
         let (name, language) = (place.name.clone(), Language::Unknown);
         let budgets = Budgets::new();
         budgets.add_node();
@@ -119,20 +119,20 @@ impl PooledHost {
             }
             let mut printed = Vec::new();
             lines.feed(bytes, &mut |piece, number| match piece {
-                SplitLine::Line(line) if line.starts_with(CONTROL) => is_wrong = true,
+                SplitLine::Line(line) if line.starts_with(CONTROL_PREFIX) => is_wrong = true,
                 piece => parser.parse_output(piece, number, &mut printed),
             });
             for mut output in printed {
-                if let Output::Spoken(spoken) = &mut output {
-                    if is_end_of_turn(&spoken.name, &spoken.dest) {
-                        let turn = serde_json::from_slice::<EndOfTurn<'_>>(&spoken.body).ok();
+                if let Output::Spoken(message) = &mut output {
+                    if is_end_of_turn(&message.name, &message.dest) {
+                        let turn = serde_json::from_slice::<EndOfTurn<'_>>(&message.body).ok();
                         wake = turn.as_ref().and_then(|turn| turn.wake);
                         is_wrong |= has_shim && wake.is_none();
                         is_over = turn.as_ref().is_some_and(|turn| turn.read >= *lines_sent);
                         is_wrong |= turn.is_none_or(|turn| turn.own.is_some());
                         continue;
                     }
-                    clock.convert_sleep_request(spoken);
+                    clock.convert_sleep_request(message);
                 }
                 out.push(output);
             }
@@ -183,11 +183,11 @@ impl Host for PooledHost {
     }
 
     fn watch_files(&mut self) {
-        self.files = torn_write::Snapshot::take(&self.spec.data).ok();
+        self.files = torn_write::DirSnapshot::take(&self.spec.data).ok();
     }
 
     fn tear_write(&mut self, key: u64) -> bool {
-        self.files.take().is_some_and(|files| files.tear(key).unwrap_or(false))
+        self.files.take().is_some_and(|files| files.tear_write(key).unwrap_or(false))
     }
 
     fn has_clock(&self) -> bool {

@@ -53,7 +53,7 @@ static LAUNCHERS: [Launcher; 2] = [
 
 impl Launcher {
     /// Returns the launcher for a program and the command that starts it, after writing its source
-    /// to `folder`. Returns `None` for other languages, and if the interpreter is given flags.
+    /// to `dir`. Returns `None` for other languages, and if the interpreter is given flags.
     pub(super) fn for_spec(spec: &ProcessSpec, dir: &Path) -> Option<(&'static Self, ProcessSpec)> {
         let (interpreter, arguments) = split_command(spec)?;
         let (launcher, program) = interpreter;

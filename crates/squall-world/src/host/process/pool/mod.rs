@@ -24,13 +24,13 @@ use crate::host::Host;
 
 /// Maximum number of idle launchers. The oldest is stopped when there are more.
 const IDLE_MAX: usize = 64;
-const MEMORY_FOLDER: &str = "/dev/shm";
-const MEMORY_FOLDER_BYTES_MIN: u64 = 1 << 30;
+const MEMORY_DIR: &str = "/dev/shm";
+const MEMORY_DIR_BYTES_MIN: u64 = 1 << 30;
 
 /// The processes for consecutive runs. Dropping the pool and its hosts kills them.
-pub struct ProcessPool(Arc<Shared>);
+pub struct ProcessPool(Arc<PoolState>);
 
-struct Shared {
+struct PoolState {
     /// The mark of all processes.
     run_id: String,
     guard: Mutex<Option<Guard>>,
@@ -42,14 +42,14 @@ struct Shared {
 }
 
 impl ProcessPool {
-    /// Creates a pool that may write files to `folder`. Unless `uses_launchers` is set, every
+    /// Creates a pool that may write files to `dir`. Unless `uses_launchers` is set, every
     /// incarnation is a new process, even if it is interpreted.
     #[must_use]
     pub fn new(mut guard: Option<Guard>, dir: &Path, uses_launchers: bool) -> Self {
         raise_open_file_limit();
         let run_id = mark::new_run_id();
         guard.iter_mut().for_each(|guard| guard.register_run(&run_id));
-        Self(Arc::new(Shared {
+        Self(Arc::new(PoolState {
             run_id,
             guard: Mutex::new(guard),
             dir: dir.to_owned(),
@@ -75,11 +75,11 @@ impl ProcessPool {
     /// `TMPDIR`.
     #[must_use]
     pub fn temp_dir() -> PathBuf {
-        let free = rustix::fs::statvfs(MEMORY_FOLDER).map_or(0, |it| it.f_bavail * it.f_frsize);
-        let is_usable = free >= MEMORY_FOLDER_BYTES_MIN
+        let free = rustix::fs::statvfs(MEMORY_DIR).map_or(0, |it| it.f_bavail * it.f_frsize);
+        let is_usable = free >= MEMORY_DIR_BYTES_MIN
             && std::env::var_os("TMPDIR").is_none()
-            && rustix::fs::access(MEMORY_FOLDER, rustix::fs::Access::WRITE_OK).is_ok();
-        if is_usable { MEMORY_FOLDER.into() } else { std::env::temp_dir() }
+            && rustix::fs::access(MEMORY_DIR, rustix::fs::Access::WRITE_OK).is_ok();
+        if is_usable { MEMORY_DIR.into() } else { std::env::temp_dir() }
     }
 
     /// Returns whether a run was abandoned since the last call. Its report is then meaningless.
@@ -89,7 +89,7 @@ impl ProcessPool {
     }
 }
 
-impl Shared {
+impl PoolState {
     /// Takes the most recently used launcher that matches.
     fn take_idle(&self, matches: impl Fn(&Worker) -> bool) -> Option<Worker> {
         let mut idle = lock(&self.idle);
@@ -109,13 +109,13 @@ impl Shared {
     }
 
     fn discard(&self, worker: Worker) {
-        let group = worker.group();
+        let group = worker.process_group();
         drop(worker);
         lock(&self.guard).iter_mut().for_each(|guard| guard.unregister_group(group));
     }
 }
 
-impl Drop for Shared {
+impl Drop for PoolState {
     fn drop(&mut self) {
         std::mem::take(&mut *lock(&self.idle)).into_iter().for_each(|worker| self.discard(worker));
         kill_marked_processes(&self.run_id, &[]);

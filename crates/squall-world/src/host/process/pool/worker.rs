@@ -12,11 +12,11 @@ use serde_json::{Map, Value, json};
 use super::super::child::lock;
 use super::super::poller::{READ_BYTES, now};
 use super::super::{ProcessSpec, SpawnMode, affinity};
-use super::Shared;
+use super::PoolState;
 use super::launcher::Launcher;
 
 /// The start of every line of the launcher protocol.
-pub(super) const CONTROL: &[u8] = b"#squall ";
+pub(super) const CONTROL_PREFIX: &[u8] = b"#squall ";
 /// Timeout for a launcher's response, which may include the start of its interpreter.
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_TIMEOUT: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
@@ -47,7 +47,7 @@ pub(super) enum Stream {
 impl Worker {
     /// Starts an incarnation with the additional environment `variables`.
     pub(super) fn start(
-        pool: &Shared,
+        pool: &PoolState,
         spec: &ProcessSpec,
         variables: &[(&str, String)],
     ) -> Option<Self> {
@@ -56,7 +56,7 @@ impl Worker {
         let mut worker = idle.or_else(|| Self::spawn(pool, spec, variables, identity))?;
         // The pool may have moved to another thread.
         if worker.cpu.is_none() || worker.cpu != affinity::pinned_cpu() {
-            affinity::pin_process(worker.group());
+            affinity::pin_process(worker.process_group());
             worker.cpu = affinity::pinned_cpu();
         }
         if worker.starts_left.is_some() && worker.start_copy(spec, variables).is_none() {
@@ -67,7 +67,7 @@ impl Worker {
     }
 
     fn spawn(
-        pool: &Shared,
+        pool: &PoolState,
         spec: &ProcessSpec,
         variables: &[(&str, String)],
         identity: String,
@@ -87,7 +87,7 @@ impl Worker {
             cpu: None,
         };
         worker.stdin.set_nonblocking(true).ok()?;
-        lock(&pool.guard).iter_mut().for_each(|guard| guard.register_group(worker.group()));
+        lock(&pool.guard).iter_mut().for_each(|guard| guard.register_group(worker.process_group()));
         Some(worker)
     }
 
@@ -112,7 +112,7 @@ impl Worker {
         }
         let request = match self.forked_pid.take() {
             // If the copy has exited, its id may belong to another process.
-            Some(copy) if getpgid(Some(copy)) != Ok(self.group()) => return false,
+            Some(copy) if getpgid(Some(copy)) != Ok(self.process_group()) => return false,
             Some(copy) if kill_process(copy, Signal::KILL).is_err() => return false,
             Some(_) => "",
             None => "#squall stop\n",
@@ -174,14 +174,14 @@ impl Worker {
         }
     }
 
-    pub(super) fn group(&self) -> Pid {
+    pub(super) fn process_group(&self) -> Pid {
         Pid::from_child(&self.child)
     }
 }
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        kill_process_group(self.group(), Signal::KILL).ok();
+        kill_process_group(self.process_group(), Signal::KILL).ok();
         self.child.wait().ok();
     }
 }

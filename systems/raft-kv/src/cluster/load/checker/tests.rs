@@ -5,7 +5,7 @@ use squall_history::Process;
 use super::*;
 
 fn parse_events(script: &str) -> Vec<Event> {
-    let mut asked = BTreeMap::new();
+    let mut invoked = BTreeMap::new();
     let event = |(index, step): (u64, &str)| {
         let (process, what) = step.trim().split_once(": ").expect("client: what");
         let process: i64 = process.parse().expect("a number");
@@ -16,11 +16,11 @@ fn parse_events(script: &str) -> Vec<Event> {
             ("=", value) => (Kind::Ok, "read", parse_value(value)),
             _ => {
                 let kind = Kind::parse(what).expect("a kind");
-                (kind, "write", asked.remove(&process).expect("a write"))
+                (kind, "write", invoked.remove(&process).expect("a write"))
             }
         };
         if kind == Kind::Invoke {
-            asked.insert(process, value.clone());
+            invoked.insert(process, value.clone());
         }
         let value = Value::list([Value::str("squall-load:1"), value]);
         let mut event = Event::new(kind, Process::Client(process), f, value);
@@ -33,15 +33,15 @@ fn parse_events(script: &str) -> Vec<Event> {
 /// Checks a history. Returns the anomaly class, the number of lost writes and the number of events
 /// still held.
 fn check_history(script: &str) -> (Json, u64, usize) {
-    let mut judge = OnlineChecker::default();
+    let mut checker = OnlineChecker::default();
     for event in parse_events(script) {
-        judge.process_events(vec![event]);
+        checker.process_events(vec![event]);
     }
-    let registers = judge.registers.values().flatten();
+    let registers = checker.registers.values().flatten();
     let remembered = registers.map(|it| it.events.len() + it.indeterminate_writes.len()).sum();
-    let verdict = judge.verdict();
-    assert_eq!(verdict["word"] == "broken", judge.violation.is_some());
-    (verdict["class"].clone(), judge.lost_write_count(), remembered)
+    let verdict = checker.verdict();
+    assert_eq!(verdict["word"] == "broken", checker.violation.is_some());
+    (verdict["class"].clone(), checker.lost_write_count(), remembered)
 }
 
 #[test]
@@ -91,8 +91,8 @@ fn a_key_with_too_many_events_is_not_judged_any_more() {
     let script = format!("3: r{}, 2: r, 2: ={}", writes.collect::<String>(), EVENTS_MAX / 2);
     let mut events = parse_events(&script);
     let last = events.split_off(events.len() - 2);
-    let mut judge = OnlineChecker::default();
-    assert_eq!(judge.process_events(events), None);
-    assert_eq!(judge.process_events(last), None);
-    assert_eq!((&judge.verdict()["word"], judge.lost_write_count()), (&"unknown".into(), 0));
+    let mut checker = OnlineChecker::default();
+    assert_eq!(checker.process_events(events), None);
+    assert_eq!(checker.process_events(last), None);
+    assert_eq!((&checker.verdict()["word"], checker.lost_write_count()), (&"unknown".into(), 0));
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use squall_node::Refusal;
 
 use super::super::super::{Database, command_error};
-use super::super::{Args, SYNTAX, parse_integer};
+use super::super::{Args, SYNTAX_ERROR, parse_integer};
 use super::bits::{bit_at, parse_offset};
 use super::is_option;
 use crate::operations::Reply;
@@ -18,7 +18,7 @@ enum Overflow {
 }
 
 #[derive(Clone, Copy)]
-enum Action {
+enum FieldAction {
     Get,
     Set(i64),
     Add(i64),
@@ -28,7 +28,7 @@ struct Field {
     is_signed: bool,
     width: usize,
     offset: usize,
-    action: Action,
+    action: FieldAction,
     overflow: Overflow,
 }
 
@@ -47,7 +47,7 @@ impl Field {
         let offset = at
             .strip_prefix(b"#")
             .map_or_else(|| parse_offset(at, 1), |it| parse_offset(it, width))?;
-        Ok(Self { is_signed, width, offset, action: Action::Get, overflow })
+        Ok(Self { is_signed, width, offset, action: FieldAction::Get, overflow })
     }
 
     /// Returns the lowest value and the number of values.
@@ -69,10 +69,10 @@ impl Field {
     fn apply(&self, value: &mut [u8]) -> Option<i128> {
         let (old, (min, count)) = (self.read(value), self.value_range());
         let wanted = match self.action {
-            Action::Get => return Some(old),
-            Action::Set(new) if self.is_signed => new.into(),
-            Action::Set(new) => new.cast_unsigned().into(),
-            Action::Add(more) => old + i128::from(more),
+            FieldAction::Get => return Some(old),
+            FieldAction::Set(new) if self.is_signed => new.into(),
+            FieldAction::Set(new) => new.cast_unsigned().into(),
+            FieldAction::Add(more) => old + i128::from(more),
         };
         let new = match self.overflow {
             Overflow::Wrap => self.wrap(wanted),
@@ -83,11 +83,11 @@ impl Field {
             let mask = 0x80 >> (at % 8);
             value[at / 8] = value[at / 8] & !mask | if new >> shift & 1 == 1 { mask } else { 0 };
         }
-        Some(if matches!(self.action, Action::Set(_)) { old } else { new })
+        Some(if matches!(self.action, FieldAction::Set(_)) { old } else { new })
     }
 }
 
-fn parse(mut args: Args<'_>) -> Result<Vec<Field>, Refusal> {
+fn parse_fields(mut args: Args<'_>) -> Result<Vec<Field>, Refusal> {
     let (mut fields, mut overflow) = (Vec::new(), Overflow::Wrap);
     while !args.is_empty() {
         args = match args {
@@ -99,8 +99,11 @@ fn parse(mut args: Args<'_>) -> Result<Vec<Field>, Refusal> {
                 if is_option(verb, "set") || is_option(verb, "incrby") =>
             {
                 let (field, number) = (Field::parse(kind, at, overflow)?, parse_integer(number)?);
-                let action =
-                    if is_option(verb, "set") { Action::Set(number) } else { Action::Add(number) };
+                let action = if is_option(verb, "set") {
+                    FieldAction::Set(number)
+                } else {
+                    FieldAction::Add(number)
+                };
                 fields.push(Field { action, ..field });
                 rest
             }
@@ -113,7 +116,7 @@ fn parse(mut args: Args<'_>) -> Result<Vec<Field>, Refusal> {
                 };
                 rest
             }
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         };
     }
     Ok(fields)
@@ -125,8 +128,8 @@ fn integer_or_null(number: Option<i128>) -> Reply {
 
 impl Database {
     pub(super) fn read_fields(&self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
-        let fields = parse(args)?;
-        if !fields.iter().all(|field| matches!(field.action, Action::Get)) {
+        let fields = parse_fields(args)?;
+        if !fields.iter().all(|field| matches!(field.action, FieldAction::Get)) {
             return Err(command_error("BITFIELD_RO only supports the GET subcommand"));
         }
         let value = self.string_value(key)?.unwrap_or_default();
@@ -136,8 +139,8 @@ impl Database {
     }
 
     pub(super) fn write_fields(&mut self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
-        let (fields, old) = (parse(args)?, self.string_value(key)?.unwrap_or_default());
-        let written = fields.iter().filter(|field| !matches!(field.action, Action::Get));
+        let (fields, old) = (parse_fields(args)?, self.string_value(key)?.unwrap_or_default());
+        let written = fields.iter().filter(|field| !matches!(field.action, FieldAction::Get));
         let length = written.map(|field| (field.offset + field.width).div_ceil(8)).max();
         // The fields are applied to a copy of only the bytes that they cover.
         let (mut bytes, mut replies) = (BTreeMap::new(), Vec::new());

@@ -5,7 +5,7 @@ use std::ops::Range;
 use squall_node::Refusal;
 
 use super::super::super::{Database, VALUE_BYTES_MAX, command_error};
-use super::super::{Args, SYNTAX, bool_reply, count_reply, parse_integer};
+use super::super::{Args, SYNTAX_ERROR, bool_reply, count_reply, parse_integer};
 use super::is_option;
 use crate::operations::{Expiry, Reply};
 
@@ -32,7 +32,7 @@ fn parse_bit_range(value: &[u8], range: Args<'_>) -> Result<Range<usize>, Refusa
         [] => 8,
         [unit] if is_option(unit, "byte") => 8,
         [unit] if is_option(unit, "bit") => 1,
-        _ => return Err(command_error(SYNTAX)),
+        _ => return Err(command_error(SYNTAX_ERROR)),
     };
     let count = value.len() * 8 / unit;
     let place = |at: i64| {
@@ -74,7 +74,7 @@ impl Database {
     pub(super) fn count_bits(&self, key: &[u8], range: Args<'_>) -> Result<Reply, Refusal> {
         let Some(value) = self.string_value(key)? else { return Ok(bool_reply(false)) };
         if range.len() == 1 {
-            return Err(command_error(SYNTAX));
+            return Err(command_error(SYNTAX_ERROR));
         }
         let bits = parse_bit_range(value, range)?;
         if let [first, last, ..] = range
@@ -126,7 +126,7 @@ impl Database {
             b"not" => {
                 return Err(command_error("BITOP NOT must be called with a single source key."));
             }
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         };
         let values =
             sources.iter().map(|source| self.string_value(source).map(Option::unwrap_or_default));

@@ -8,7 +8,8 @@ use squall_node::Refusal;
 use super::super::super::{Database, command_error, not_a_request_error};
 use super::super::sorted::{ScoredMember, member_from_key};
 use super::super::{
-    Args, CollectionMeta, SYNTAX, count_reply, elements, parse_float, parse_integer, wrong_type,
+    Args, CollectionMeta, SYNTAX_ERROR, count_reply, elements, parse_float, parse_integer,
+    wrong_type_error,
 };
 use super::{is_option, parse_at_least};
 use crate::operations::{Reply, Score};
@@ -22,13 +23,13 @@ const fn nan_to_zero(number: f64) -> f64 {
     if number.is_nan() { 0.0 } else { number }
 }
 
-struct Options {
+struct CombineOptions {
     weights: Vec<f64>,
     aggregate: fn(f64, f64) -> f64,
     with_scores: bool,
 }
 
-impl Options {
+impl CombineOptions {
     fn parse(name: &str, count: usize, mut args: Args<'_>) -> Result<Self, Refusal> {
         let sum = |a: f64, b: f64| nan_to_zero(a + b);
         let mut options = Self { weights: vec![1.0; count], aggregate: sum, with_scores: false };
@@ -49,7 +50,7 @@ impl Options {
                         b"sum" => sum,
                         b"min" => f64::min,
                         b"max" => f64::max,
-                        _ => return Err(command_error(SYNTAX)),
+                        _ => return Err(command_error(SYNTAX_ERROR)),
                     };
                     rest
                 }
@@ -59,7 +60,7 @@ impl Options {
                     options.with_scores = true;
                     rest
                 }
-                _ => return Err(command_error(SYNTAX)),
+                _ => return Err(command_error(SYNTAX_ERROR)),
             };
         }
         Ok(options)
@@ -83,16 +84,16 @@ impl Database {
             false => (
                 parse_integer(count)
                     .map(|_| format!("at least 1 input key is needed for '{name}' command"))?,
-                SYNTAX,
+                SYNTAX_ERROR,
             ),
         };
         let split = rest.split_at_checked(parse_at_least(1, count, &too_few)?);
         let (keys, rest) = split.ok_or_else(|| command_error(too_many))?;
-        let head = |key: &Vec<u8>| match self.kind(key) {
+        let head = |key: &Vec<u8>| match self.value_type(key) {
             None => Ok(None),
             Some(ValueType::Set) => Ok(self.collections.metadata(key)),
             Some(ValueType::SortedSet) if !is_plain => Ok(self.collections.metadata(key)),
-            Some(_) => Err(wrong_type()),
+            Some(_) => Err(wrong_type_error()),
         };
         let heads = keys.iter().map(head).collect::<Result<Vec<_>, _>>()?;
         if heads.iter().flatten().map(|head| head.count).sum::<u64>() > MEMBERS_MAX {
@@ -131,7 +132,8 @@ impl Database {
         args: Args<'_>,
     ) -> Result<(Vec<ScoredMember>, bool), Refusal> {
         let (heads, rest) = self.parse_operands(name, args)?;
-        let Options { weights, aggregate, with_scores } = Options::parse(name, heads.len(), rest)?;
+        let CombineOptions { weights, aggregate, with_scores } =
+            CombineOptions::parse(name, heads.len(), rest)?;
         let mut operands: Vec<_> = heads.into_iter().zip(weights).collect();
         if !name.starts_with("zdiff") {
             // Sums depend on their order, and Redis starts with the smallest set.
@@ -178,7 +180,7 @@ impl Database {
             [option, limit] if is_option(option, "limit") => {
                 parse_at_least(0, limit, "LIMIT can't be negative")?
             }
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         };
         heads.sort_by_key(|head| head.map_or(0, |head| head.count));
         let is_common = |member: &&[u8]| {
@@ -205,7 +207,7 @@ impl Database {
         args: Args<'_>,
     ) -> Result<Vec<ScoredMember>, Refusal> {
         if args.iter().skip(2).any(|option| is_option(option, "withscores")) {
-            return Err(command_error(SYNTAX));
+            return Err(command_error(SYNTAX_ERROR));
         }
         let Reply::List(members) = self.execute_range("zrange", key, args)? else {
             return Err(not_a_request_error());

@@ -4,7 +4,7 @@ use squall_node::Refusal;
 use squall_wire::resp::{Reply as Resp, write_reply};
 
 use super::super::super::{Database, command_error};
-use super::super::{Args, SYNTAX, count_reply, parse_integer};
+use super::super::{Args, SYNTAX_ERROR, count_reply, parse_integer};
 use super::is_option;
 use crate::operations::Reply;
 
@@ -79,11 +79,12 @@ impl Database {
         let (mut length_min, mut rest) = (0, options.iter());
         while let Some(option) = rest.next() {
             if is_option(option, "minmatchlen") {
-                length_min = parse_integer(rest.next().ok_or_else(|| command_error(SYNTAX))?)?
-                    .try_into()
-                    .unwrap_or(0);
+                length_min =
+                    parse_integer(rest.next().ok_or_else(|| command_error(SYNTAX_ERROR))?)?
+                        .try_into()
+                        .unwrap_or(0);
             } else if !["idx", "len", "withmatchlen"].iter().any(|known| is_option(option, known)) {
-                return Err(command_error(SYNTAX));
+                return Err(command_error(SYNTAX_ERROR));
             }
         }
         let has = |wanted: &str| options.iter().any(|option| is_option(option, wanted));

@@ -9,105 +9,105 @@ use squall_node::Refusal;
 use squall_replica::not_yet;
 
 use super::super::{Database, command_error, not_a_request_error};
-use super::blocking::blocking_pop;
+use super::blocking::pop_wait_condition;
 use super::elements::{Row, element_name};
 use super::lists::is_left;
 use super::random::{REPEATS_MAX, sample};
 use super::sorted::{decode_scored_member, member_from_key};
-use super::{Args, SYNTAX, bool_reply, check_size, parse_integer};
-use crate::commands::{CommandSpec, KeyPositions, with_seed_and_protocol};
+use super::{Args, SYNTAX_ERROR, bool_reply, check_size, parse_integer};
+use crate::commands::{CommandSpec, KeyPositions, call_with_seed_and_protocol};
 use crate::operations::Reply;
 use crate::store::ValueType;
 use crate::store::databases::parse_copy;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::query("bitcount", -2, Database::execute_level1_read).level(1),
-    CommandSpec::update("bitfield", -2, Database::execute_level1_write).level(1),
-    CommandSpec::query("bitfield_ro", -2, Database::execute_level1_read).level(1),
+    CommandSpec::query("bitcount", -2, Database::execute_level1_read).with_level(1),
+    CommandSpec::update("bitfield", -2, Database::execute_level1_write).with_level(1),
+    CommandSpec::query("bitfield_ro", -2, Database::execute_level1_read).with_level(1),
     CommandSpec::update("bitop", -4, Database::execute_level1_write)
         .keys(KeyPositions::FROM_SECOND)
-        .is_copy_command()
-        .level(1),
-    CommandSpec::query("bitpos", -3, Database::execute_level1_read).level(1),
+        .copies_data()
+        .with_level(1),
+    CommandSpec::query("bitpos", -3, Database::execute_level1_read).with_level(1),
     CommandSpec::update("blmpop", -5, Database::execute_level1_write)
         .keys(KeyPositions::NONE)
         .counted_keys(2)
         .frees_space()
-        .blocks(blocking_pop)
-        .level(1),
+        .with_blocking(pop_wait_condition)
+        .with_level(1),
     CommandSpec::update("bzmpop", -5, Database::execute_level1_write)
         .keys(KeyPositions::NONE)
         .counted_keys(2)
         .frees_space()
-        .blocks(blocking_pop)
-        .level(1),
+        .with_blocking(pop_wait_condition)
+        .with_level(1),
     CommandSpec::update("copy", -3, Database::execute_level1_write)
         .keys(KeyPositions::TWO)
-        .is_copy_command()
+        .copies_data()
         .parsed_by(parse_copy)
-        .level(1),
-    CommandSpec::query("getbit", 3, Database::execute_level1_read).level(1),
+        .with_level(1),
+    CommandSpec::query("getbit", 3, Database::execute_level1_read).with_level(1),
     CommandSpec::query("hrandfield", -2, Database::execute_level1_read)
-        .parsed_by(with_seed_and_protocol)
-        .level(1),
+        .parsed_by(call_with_seed_and_protocol)
+        .with_level(1),
     CommandSpec::query("lcs", -3, Database::execute_level1_read)
         .keys(KeyPositions::TWO)
-        .parsed_by(with_seed_and_protocol)
-        .level(1),
+        .parsed_by(call_with_seed_and_protocol)
+        .with_level(1),
     CommandSpec::update("lmpop", -4, Database::execute_level1_write)
         .keys(KeyPositions::NONE)
         .counted_keys(1)
         .frees_space()
-        .level(1),
-    CommandSpec::update("setbit", 4, Database::execute_level1_write).level(1),
+        .with_level(1),
+    CommandSpec::update("setbit", 4, Database::execute_level1_write).with_level(1),
     CommandSpec::query("sintercard", -3, Database::execute_level1_read)
         .keys(KeyPositions::NONE)
         .counted_keys(1)
-        .level(1),
+        .with_level(1),
     CommandSpec::query("zdiff", -3, Database::execute_level1_read)
         .keys(KeyPositions::NONE)
         .counted_keys(1)
-        .level(1),
+        .with_level(1),
     CommandSpec::update("zdiffstore", -4, Database::execute_level1_write)
         .counted_keys(2)
-        .is_copy_command()
-        .level(1),
+        .copies_data()
+        .with_level(1),
     CommandSpec::query("zinter", -3, Database::execute_level1_read)
         .keys(KeyPositions::NONE)
         .counted_keys(1)
-        .level(1),
+        .with_level(1),
     CommandSpec::query("zintercard", -3, Database::execute_level1_read)
         .keys(KeyPositions::NONE)
         .counted_keys(1)
-        .level(1),
+        .with_level(1),
     CommandSpec::update("zinterstore", -4, Database::execute_level1_write)
         .counted_keys(2)
-        .is_copy_command()
-        .level(1),
+        .copies_data()
+        .with_level(1),
     CommandSpec::update("zmpop", -4, Database::execute_level1_write)
         .keys(KeyPositions::NONE)
         .counted_keys(1)
         .frees_space()
-        .level(1),
+        .with_level(1),
     CommandSpec::query("zrandmember", -2, Database::execute_level1_read)
-        .parsed_by(with_seed_and_protocol)
-        .level(1),
+        .parsed_by(call_with_seed_and_protocol)
+        .with_level(1),
     CommandSpec::update("zrangestore", -5, Database::execute_level1_write)
         .keys(KeyPositions::TWO)
-        .is_copy_command()
-        .level(1),
+        .copies_data()
+        .with_level(1),
     CommandSpec::query("zunion", -3, Database::execute_level1_read)
         .keys(KeyPositions::NONE)
         .counted_keys(1)
-        .level(1),
+        .with_level(1),
     CommandSpec::update("zunionstore", -4, Database::execute_level1_write)
         .counted_keys(2)
-        .is_copy_command()
-        .level(1),
+        .copies_data()
+        .with_level(1),
 ];
 
-fn is_option(word: &[u8], option: &str) -> bool {
-    word.eq_ignore_ascii_case(option.as_bytes())
+fn is_option(arg: &[u8], option: &str) -> bool {
+    arg.eq_ignore_ascii_case(option.as_bytes())
 }
 
 /// Parses a number that must be at least `min`.
@@ -131,12 +131,12 @@ impl<'a> MultiPop<'a> {
         let (count, rest) = args.split_first().ok_or_else(not_a_request_error)?;
         let count = parse_at_least(1, count, "numkeys should be greater than 0")?;
         let Some((keys, [end, options @ ..])) = rest.split_at_checked(count) else {
-            return Err(command_error(SYNTAX));
+            return Err(command_error(SYNTAX_ERROR));
         };
         let (kind, command) = match is_sorted {
             true if is_option(end, "min") => (ValueType::SortedSet, "zpopmin"),
             true if is_option(end, "max") => (ValueType::SortedSet, "zpopmax"),
-            true => return Err(command_error(SYNTAX)),
+            true => return Err(command_error(SYNTAX_ERROR)),
             false => (ValueType::List, if is_left(end)? { "lpop" } else { "rpop" }),
         };
         let count = match options {
@@ -144,7 +144,7 @@ impl<'a> MultiPop<'a> {
             [option, count] if is_option(option, "count") => {
                 parse_at_least(1, count, "count should be greater than 0")?
             }
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         };
         Ok(Self { keys, kind, command, count })
     }
@@ -250,7 +250,7 @@ impl Database {
                 [option, _, ..] if is_option(option, "db") => {
                     return Err(command_error("DB index is out of range"));
                 }
-                _ => return Err(command_error(SYNTAX)),
+                _ => return Err(command_error(SYNTAX_ERROR)),
             };
         }
         if key == to {
@@ -283,7 +283,7 @@ impl Database {
             {
                 true
             }
-            _ => return Err(command_error(SYNTAX)),
+            _ => return Err(command_error(SYNTAX_ERROR)),
         };
         let found = match self.collection(key, kind)? {
             None => Vec::new(),

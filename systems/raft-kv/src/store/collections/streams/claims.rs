@@ -3,19 +3,21 @@
 use squall_node::Refusal;
 
 use super::id::Id;
-use super::storage::{Group, Pending, entry_reply, pending_prefix, row_id};
-use super::{LEVEL, is_option, no_key_or_group, quoted, split_time};
-use crate::commands::{Args, CommandSpec, with_time};
+use super::storage::{Group, PendingEntry, entry_reply, pending_prefix, row_id};
+use super::{STREAMS_LEVEL, is_option, no_key_or_group_error, quote_arg, split_time};
+use crate::commands::{Args, CommandSpec, call_with_time};
 use crate::operations::Reply;
-use crate::store::collections::{CollectionMeta, SYNTAX, check_size};
+use crate::store::collections::{CollectionMeta, SYNTAX_ERROR, check_size};
 use crate::store::{Database, command_error, not_a_request_error, parse_i64};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("xautoclaim", -6, Database::xautoclaim).frees_space().level(LEVEL),
-    CommandSpec::update("xclaim", -6, Database::xclaim)
-        .parsed_by(with_time)
+    CommandSpec::update("xautoclaim", -6, Database::xautoclaim)
         .frees_space()
-        .level(LEVEL),
+        .with_level(STREAMS_LEVEL),
+    CommandSpec::update("xclaim", -6, Database::xclaim)
+        .parsed_by(call_with_time)
+        .frees_space()
+        .with_level(STREAMS_LEVEL),
 ];
 
 /// `XAUTOCLAIM` examines at most this many pending entries for each that it may return.
@@ -23,7 +25,7 @@ const ATTEMPTS_PER_ENTRY: usize = 10;
 const DEFAULT_COUNT: usize = 100;
 
 /// The terms on which a consumer claims entries.
-struct Claim<'a> {
+struct ClaimOptions<'a> {
     key: &'a [u8],
     group: &'a [u8],
     consumer: &'a [u8],
@@ -41,7 +43,7 @@ fn parse_number(text: &[u8], what: &str, command: &str) -> Result<i64, Refusal> 
     parse_i64(text).ok_or_else(|| command_error(&format!("Invalid {what} argument for {command}")))
 }
 
-impl<'a> Claim<'a> {
+impl<'a> ClaimOptions<'a> {
     /// Parses `key group consumer min-idle-time`.
     fn parse(args: Args<'a>, command: &str) -> Result<(Self, Args<'a>), Refusal> {
         let [key, group, consumer, min_idle, rest @ ..] = args else {
@@ -80,7 +82,7 @@ impl<'a> Claim<'a> {
                 _ => {
                     return Err(command_error(&format!(
                         "Unrecognized XCLAIM option {}",
-                        quoted(name)
+                        quote_arg(name)
                     )));
                 }
             }
@@ -102,7 +104,7 @@ impl Database {
         let found = self
             .stream(key)?
             .and_then(|it| Some((it.head, self.collections.group(it.head, name)?)));
-        found.ok_or_else(|| no_key_or_group(key, name, ""))
+        found.ok_or_else(|| no_key_or_group_error(key, name, ""))
     }
 
     fn xclaim(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
@@ -110,7 +112,7 @@ impl Database {
             return Err(not_a_request_error());
         };
         let (head, group) = self.stream_group(key, name)?;
-        let (mut claim, rest) = Claim::parse(args, "XCLAIM")?;
+        let (mut claim, rest) = ClaimOptions::parse(args, "XCLAIM")?;
         let ids: Vec<Id> = rest.iter().map_while(|id| Id::parse(id).ok()).collect();
         claim.parse_options(&rest[ids.len()..], unix_ms)?;
         self.check_claim_size(head, &claim, &ids)?;
@@ -120,7 +122,7 @@ impl Database {
     }
 
     fn xautoclaim(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let (mut claim, [start, options @ ..]) = Claim::parse(args, "XAUTOCLAIM")? else {
+        let (mut claim, [start, options @ ..]) = ClaimOptions::parse(args, "XAUTOCLAIM")? else {
             return Err(not_a_request_error());
         };
         let (start, mut options, mut count) = (Id::parse_start(start)?, options, DEFAULT_COUNT);
@@ -137,7 +139,7 @@ impl Database {
                     claim.only_ids = true;
                     rest
                 }
-                _ => return Err(command_error(SYNTAX)),
+                _ => return Err(command_error(SYNTAX_ERROR)),
             };
         }
         let (head, _) = self.stream_group(claim.key, claim.group)?;
@@ -147,8 +149,9 @@ impl Database {
             .map(row_id);
         let is_deleted = |id: &Id| self.collections.entry(head, *id).is_none();
         let attempts = pending.by_ref().take(count.saturating_mul(ATTEMPTS_PER_ENTRY));
-        let found =
-            attempts.filter(|id| is_deleted(id) || self.claimable(head, &claim, *id).is_some());
+        let found = attempts.filter(|id| {
+            is_deleted(id) || self.deliveries_if_claimable(head, &claim, *id).is_some()
+        });
         let (deleted, claimed): (Vec<_>, Vec<_>) = found.take(count).partition(is_deleted);
         let cursor = pending.next().unwrap_or(Id::ZERO);
         self.check_claim_size(head, &claim, &claimed)?;
@@ -157,16 +160,16 @@ impl Database {
         }
         let claimed = claimed.into_iter().filter_map(|id| self.claim(head, &claim, id)).collect();
         Ok(Reply::List(vec![
-            cursor.reply(),
+            cursor.to_reply(),
             Reply::List(claimed),
-            Reply::List(deleted.into_iter().map(Id::reply).collect()),
+            Reply::List(deleted.into_iter().map(Id::to_reply).collect()),
         ]))
     }
 
     fn check_claim_size(
         &self,
         head: CollectionMeta,
-        claim: &Claim<'_>,
+        claim: &ClaimOptions<'_>,
         ids: &[Id],
     ) -> Result<(), Refusal> {
         check_size(
@@ -177,8 +180,13 @@ impl Database {
     }
 
     /// Returns the number of deliveries so far, if an entry may be claimed.
-    fn claimable(&self, head: CollectionMeta, claim: &Claim<'_>, id: Id) -> Option<u64> {
-        match self.collections.pending(head, claim.group, id) {
+    fn deliveries_if_claimable(
+        &self,
+        head: CollectionMeta,
+        claim: &ClaimOptions<'_>,
+        id: Id,
+    ) -> Option<u64> {
+        match self.collections.pending_entry(head, claim.group, id) {
             Some(pending) => (self.now_ms() - pending.delivered_ms >= claim.min_idle_ms)
                 .then_some(pending.deliveries),
             None => claim.is_forced.then_some(1),
@@ -186,14 +194,15 @@ impl Database {
     }
 
     /// Claims an entry if the terms allow it. One that was deleted stops being pending instead.
-    fn claim(&mut self, head: CollectionMeta, claim: &Claim<'_>, id: Id) -> Option<Reply> {
+    fn claim(&mut self, head: CollectionMeta, claim: &ClaimOptions<'_>, id: Id) -> Option<Reply> {
         let Some(value) = self.collections.entry(head, id) else {
             self.collections.remove_pending(head, claim.group, id);
             return None;
         };
-        let deliveries =
-            self.claimable(head, claim, id)?.saturating_add(u64::from(!claim.only_ids));
-        let reply = if claim.only_ids { id.reply() } else { entry_reply(id, value) };
+        let deliveries = self
+            .deliveries_if_claimable(head, claim, id)?
+            .saturating_add(u64::from(!claim.only_ids));
+        let reply = if claim.only_ids { id.to_reply() } else { entry_reply(id, value) };
         let (delivered_ms, deliveries) =
             (self.now_ms() - claim.idle_ms, claim.deliveries.unwrap_or(deliveries));
         self.touch_consumer(claim.key, head, claim.group, claim.consumer);
@@ -201,7 +210,7 @@ impl Database {
             head,
             claim.group,
             id,
-            &Pending { consumer: claim.consumer.into(), delivered_ms, deliveries },
+            &PendingEntry { consumer: claim.consumer.into(), delivered_ms, deliveries },
         );
         Some(reply)
     }

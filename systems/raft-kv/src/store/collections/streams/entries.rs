@@ -3,22 +3,24 @@
 use squall_node::Refusal;
 use squall_node::binary::put_bytes;
 
-use super::id::{Id, parse_half};
-use super::storage::{BLOCKS, Block, ENTRIES, Stream, entry_reply, row_id, with_id};
+use super::id::{Id, parse_id_part};
+use super::storage::{BLOCKS_TAG, Block, ENTRIES_TAG, Stream, entry_reply, row_id, with_id};
 use super::trim::TrimOptions;
-use super::{LEVEL, count_reply, is_option, parse_count, split_time};
-use crate::commands::{Args, CommandSpec, with_time};
+use super::{STREAMS_LEVEL, count_reply, is_option, parse_count, split_time};
+use crate::commands::{Args, CommandSpec, call_with_time};
 use crate::operations::Reply;
-use crate::store::collections::{SYNTAX, check_size, parse_integer};
+use crate::store::collections::{SYNTAX_ERROR, check_size, parse_integer};
 use crate::store::{Database, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("xadd", -5, Database::xadd).parsed_by(with_time).level(LEVEL),
-    CommandSpec::update("xdel", -3, Database::xdel).frees_space().level(LEVEL),
-    CommandSpec::query("xlen", 2, Database::xlen).level(LEVEL),
-    CommandSpec::query("xrange", -4, Database::xrange).level(LEVEL),
-    CommandSpec::query("xrevrange", -4, Database::xrange).level(LEVEL),
-    CommandSpec::update("xsetid", -3, Database::xsetid).level(LEVEL),
+    CommandSpec::update("xadd", -5, Database::xadd)
+        .parsed_by(call_with_time)
+        .with_level(STREAMS_LEVEL),
+    CommandSpec::update("xdel", -3, Database::xdel).frees_space().with_level(STREAMS_LEVEL),
+    CommandSpec::query("xlen", 2, Database::xlen).with_level(STREAMS_LEVEL),
+    CommandSpec::query("xrange", -4, Database::xrange).with_level(STREAMS_LEVEL),
+    CommandSpec::query("xrevrange", -4, Database::xrange).with_level(STREAMS_LEVEL),
+    CommandSpec::update("xsetid", -3, Database::xsetid).with_level(STREAMS_LEVEL),
 ];
 
 /// A block ends at this many entries or bytes, which are the defaults of Redis.
@@ -31,25 +33,25 @@ const ENTRY_OVERHEAD_BYTES: u64 = 10;
 #[derive(Clone, Copy)]
 enum NewId {
     Automatic,
-    InMillisecond(u64),
+    AutoSequence(u64),
     Explicit(Id),
 }
 
 impl NewId {
     fn parse(text: &[u8]) -> Result<Self, Refusal> {
         match text.strip_suffix(b"-*") {
-            Some(ms) => parse_half(ms).map(Self::InMillisecond),
+            Some(ms) => parse_id_part(ms).map(Self::AutoSequence),
             None if text == b"*" => Ok(Self::Automatic),
             None => Id::parse(text).map(Self::Explicit),
         }
     }
 
-    fn after(self, last: Id, unix_ms: i64) -> Result<Id, Refusal> {
+    fn resolve_after(self, last: Id, unix_ms: i64) -> Result<Id, Refusal> {
         let exhausted = "The stream has exhausted the last possible ID, unable to add more items";
         let next = last.next().ok_or_else(|| command_error(exhausted))?;
         let id = match self {
             Self::Automatic => Some(next.max(Id::new(unix_ms.unsigned_abs(), 0))),
-            Self::InMillisecond(ms) => Some(next.max(Id::new(ms, 0))).filter(|id| id.ms() == ms),
+            Self::AutoSequence(ms) => Some(next.max(Id::new(ms, 0))).filter(|id| id.ms() == ms),
             Self::Explicit(id) => Some(id).filter(|id| *id > last),
         };
         id.ok_or_else(|| {
@@ -80,20 +82,20 @@ impl Database {
             None if options.only_existing => return Ok(Reply::Nothing),
             None => self.new_stream(key)?,
         };
-        let id = id.after(stream.last_id, unix_ms)?;
+        let id = id.resolve_after(stream.last_id, unix_ms)?;
         self.append_entry(&mut stream, id, fields);
         let trimmed = self.trim(&mut stream, &options);
         self.save_stream(key, stream, "xadd");
         if trimmed > 0 {
             self.notify_stream("xtrim", key);
         }
-        Ok(id.reply())
+        Ok(id.to_reply())
     }
 
     fn append_entry(&mut self, stream: &mut Stream, id: Id, fields: Args<'_>) {
         let mut value = Vec::new();
         fields.iter().for_each(|field| put_bytes(&mut value, field));
-        self.collections.put(stream.head, &with_id(ENTRIES, id), &value);
+        self.collections.put(stream.head, &with_id(ENTRIES_TAG, id), &value);
         let bytes: u64 = fields.iter().skip(1).step_by(2).map(|it| it.len() as u64 + 2).sum();
         let has_room = |block: &Block| {
             block.entries < BLOCK_ENTRIES_MAX && block.bytes + bytes < BLOCK_BYTES_MAX
@@ -123,14 +125,14 @@ impl Database {
         for option in options.chunks(2) {
             match option {
                 [name, value] if is_option(name, "count") => count = parse_count(value)?,
-                _ => return Err(command_error(SYNTAX)),
+                _ => return Err(command_error(SYNTAX_ERROR)),
             }
         }
         let Some(stream) = self.stream(key)? else { return Ok(Reply::List(Vec::new())) };
         if count == 0 {
             return Ok(Reply::NoList);
         }
-        let mut rows = self.collections.id_range(stream.head, ENTRIES, first, last);
+        let mut rows = self.collections.id_range(stream.head, ENTRIES_TAG, first, last);
         let rows: Vec<_> =
             std::iter::from_fn(|| if is_reversed { rows.next_back() } else { rows.next() })
                 .take(count)
@@ -149,10 +151,10 @@ impl Database {
             }
             (deleted, stream.max_deleted_id) = (deleted + 1, stream.max_deleted_id.max(id));
             let is_empty = |it: &Block| {
-                self.collections.id_range(head, ENTRIES, it.first, it.last).next().is_none()
+                self.collections.id_range(head, ENTRIES_TAG, it.first, it.last).next().is_none()
             };
             if let Some(block) = self.collections.block_at(head, id).filter(is_empty) {
-                self.collections.remove(head, &with_id(BLOCKS, block.first));
+                self.collections.remove(head, &with_id(BLOCKS_TAG, block.first));
             }
         }
         if deleted > 0 {
@@ -181,13 +183,13 @@ impl Database {
                         return Err(too_small("ID", "provided max_deleted_entry_id"));
                     }
                 }
-                _ => return Err(command_error(SYNTAX)),
+                _ => return Err(command_error(SYNTAX_ERROR)),
             }
         }
         let mut stream = self.stream(key)?.ok_or_else(|| command_error("no such key"))?;
         if self
             .collections
-            .all_ids(stream.head, ENTRIES)
+            .rows_with_ids(stream.head, ENTRIES_TAG)
             .next_back()
             .is_some_and(|row| id < row_id(row))
         {

@@ -4,34 +4,36 @@ use squall_node::Refusal;
 
 use super::id::Id;
 use super::storage::{Group, Stream, consumers_prefix};
-use super::{LEVEL, bad_subcommand, check_subcommand, count_reply, is_option, no_group};
-use crate::commands::{Args, CommandSpec, KeyPositions, Parsed, Request};
+use super::{
+    STREAMS_LEVEL, bad_subcommand_error, check_subcommand, count_reply, is_option, no_group_error,
+};
+use crate::commands::{Args, CommandSpec, KeyPositions, ParseResult, Request};
 use crate::operations::Reply;
 use crate::store::collections::{CollectionMeta, bool_reply, parse_integer};
 use crate::store::{Database, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("xack", -4, Database::xack).frees_space().level(LEVEL),
+    CommandSpec::update("xack", -4, Database::xack).frees_space().with_level(STREAMS_LEVEL),
     CommandSpec::update("xgroup", -2, Database::xgroup)
         .parsed_by(parse_xgroup)
         .keys(KeyPositions::SECOND)
-        .level(LEVEL),
+        .with_level(STREAMS_LEVEL),
 ];
 
-fn parse_xgroup(request: &Request<'_>) -> Parsed {
+fn parse_xgroup(request: &Request<'_>) -> ParseResult {
     let known =
         [("create", -5), ("createconsumer", 5), ("delconsumer", 5), ("destroy", 4), ("setid", -5)];
-    check_subcommand(request, &known).map(|()| request.call([]))
+    check_subcommand(request, &known).map(|()| request.to_call([]))
 }
 
 /// The options of `XGROUP CREATE` and `XGROUP SETID`.
 #[derive(Default)]
-struct Options {
+struct GroupOptions {
     creates_stream: bool,
     entries_read: Option<u64>,
 }
 
-impl Options {
+impl GroupOptions {
     fn parse(subcommand: &[u8], mut args: Args<'_>) -> Result<Self, Refusal> {
         let mut options = Self::default();
         while !args.is_empty() {
@@ -50,7 +52,7 @@ impl Options {
                     options.entries_read = u64::try_from(count).ok();
                     rest
                 }
-                _ => return Err(bad_subcommand("XGROUP", subcommand)),
+                _ => return Err(bad_subcommand_error("XGROUP", subcommand)),
             };
         }
         Ok(options)
@@ -60,7 +62,7 @@ impl Options {
 impl Database {
     fn xgroup(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let [subcommand, key, name, rest @ ..] = args else { return Err(not_a_request_error()) };
-        let options = Options::parse(subcommand, rest.get(1..).unwrap_or_default())?;
+        let options = GroupOptions::parse(subcommand, rest.get(1..).unwrap_or_default())?;
         let stream = self.stream(key)?;
         if stream.is_none() && !options.creates_stream {
             return Err(command_error(
@@ -81,7 +83,7 @@ impl Database {
                 Ok(bool_reply(exists))
             }
             (b"setid" | b"createconsumer" | b"delconsumer", ..) if !exists => {
-                Err(no_group(key, name))
+                Err(no_group_error(key, name))
             }
             (b"setid", Some(stream), [id] | [id, _, _]) => {
                 let last_delivered =
@@ -108,7 +110,7 @@ impl Database {
             (b"delconsumer", Some(stream), [consumer]) => {
                 Ok(count_reply(self.delete_consumer(key, stream.head, name, consumer)))
             }
-            _ => Err(bad_subcommand("XGROUP", subcommand)),
+            _ => Err(bad_subcommand_error("XGROUP", subcommand)),
         }
     }
 
@@ -117,7 +119,7 @@ impl Database {
         key: &[u8],
         name: &[u8],
         id: &[u8],
-        options: &Options,
+        options: &GroupOptions,
     ) -> Result<Reply, Refusal> {
         let existing = self.stream(key)?;
         let last_delivered =
@@ -192,7 +194,7 @@ impl Database {
         let entries_read = match group.entries_read {
             Some(read) if !self.has_gaps_from(stream, id) => Some(read.saturating_add(1)),
             known if stream.entries_added == 0 => known,
-            _ => self.entries_up_to(stream, id),
+            _ => self.count_entries_up_to(stream, id),
         };
         Group { last_delivered: id, entries_read }
     }
@@ -206,7 +208,7 @@ impl Database {
             {
                 read
             }
-            _ => self.entries_up_to(stream, group.last_delivered)?,
+            _ => self.count_entries_up_to(stream, group.last_delivered)?,
         };
         Some(stream.entries_added.wrapping_sub(read).cast_signed())
     }
@@ -221,7 +223,7 @@ impl Database {
     }
 
     /// Returns the number of entries ever added up to `id`, if the stream's ends determine it.
-    fn entries_up_to(&self, stream: Stream, id: Id) -> Option<u64> {
+    fn count_entries_up_to(&self, stream: Stream, id: Id) -> Option<u64> {
         let Stream { head, last_id, max_deleted_id, entries_added } = stream;
         if entries_added == 0 || id == last_id || head.count == 0 && id < last_id {
             return Some(entries_added);

@@ -11,15 +11,15 @@ use crate::store::command_error;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Id(u128);
 
-fn invalid_expire_time() -> Refusal {
+fn invalid_id_error() -> Refusal {
     command_error("Invalid stream ID specified as stream command argument")
 }
 
-pub(super) fn parse_half(text: &[u8]) -> Result<u64, Refusal> {
+pub(super) fn parse_id_part(text: &[u8]) -> Result<u64, Refusal> {
     std::str::from_utf8(text.trim_ascii_start())
         .ok()
         .and_then(|it| it.parse().ok())
-        .ok_or_else(invalid_expire_time)
+        .ok_or_else(invalid_id_error)
 }
 
 impl Id {
@@ -46,8 +46,10 @@ impl Id {
 
     fn parse_or(text: &[u8], sequence: u64) -> Result<Self, Refusal> {
         match text.iter().position(|byte| *byte == b'-') {
-            Some(dash) => Ok(Self::new(parse_half(&text[..dash])?, parse_half(&text[dash + 1..])?)),
-            None => Ok(Self::new(parse_half(text)?, sequence)),
+            Some(dash) => {
+                Ok(Self::new(parse_id_part(&text[..dash])?, parse_id_part(&text[dash + 1..])?))
+            }
+            None => Ok(Self::new(parse_id_part(text)?, sequence)),
         }
     }
 
@@ -83,7 +85,7 @@ impl Id {
         Self(bytes.last_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes)))
     }
 
-    pub(super) fn reply(self) -> Reply {
+    pub(super) fn to_reply(self) -> Reply {
         Reply::Value(self.to_string().into())
     }
 }

@@ -4,54 +4,54 @@ use squall_node::Refusal;
 
 use super::id::Id;
 use super::storage::{
-    BLOCKS, ENTRIES, GROUPS, Group, Pending, Stream, consumers_prefix, entry_reply, pending_prefix,
-    row_id,
+    BLOCKS_TAG, ENTRIES_TAG, GROUPS_TAG, Group, PendingEntry, Stream, consumers_prefix,
+    entry_reply, pending_prefix, row_id,
 };
 use super::{
-    LEVEL, bad_subcommand, check_subcommand, count_reply, is_option, no_group, parse_count,
-    split_time,
+    STREAMS_LEVEL, bad_subcommand_error, check_subcommand, count_reply, is_option, no_group_error,
+    parse_count, split_time,
 };
-use crate::commands::{Args, CommandSpec, KeyPositions, Parsed, Request, with_time};
+use crate::commands::{Args, CommandSpec, KeyPositions, ParseResult, Request, call_with_time};
 use crate::operations::Reply;
-use crate::operations::level1::MAP;
-use crate::store::collections::{CollectionMeta, SYNTAX, check_size, parse_integer};
-use crate::store::queries::{ANSWER_BYTES_MAX, reply_too_long_error};
+use crate::operations::level1::MAP_CURSOR;
+use crate::store::collections::{CollectionMeta, SYNTAX_ERROR, check_size, parse_integer};
+use crate::store::queries::{RESPONSE_BYTES_MAX, reply_too_long_error};
 use crate::store::{Database, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("xinfo", -2, |database, _, args| limit_listing(database.xinfo(args)?))
+    CommandSpec::update("xinfo", -2, |database, _, args| check_reply_size(database.xinfo(args)?))
         .parsed_by(parse_xinfo)
         .keys(KeyPositions::SECOND)
         .readonly()
-        .level(LEVEL),
+        .with_level(STREAMS_LEVEL),
     CommandSpec::update("xpending", -3, |database, _, args| {
-        limit_listing(database.xpending(args)?)
+        check_reply_size(database.xpending(args)?)
     })
     .readonly()
-    .level(LEVEL),
+    .with_level(STREAMS_LEVEL),
 ];
 
 /// The number of entries in each list of `XINFO STREAM FULL`, unless the client chooses one.
 const DEFAULT_COUNT: usize = 10;
 /// A list with more pending entries would exceed the size limit of a reply, so it is not built.
-const LISTED_MAX: usize = ANSWER_BYTES_MAX / 24;
+const LISTED_MAX: usize = RESPONSE_BYTES_MAX / 24;
 
-fn parse_xinfo(request: &Request<'_>) -> Parsed {
+fn parse_xinfo(request: &Request<'_>) -> ParseResult {
     check_subcommand(request, &[("consumers", 4), ("groups", 3), ("stream", -3)])?;
-    with_time(request)
+    call_with_time(request)
 }
 
-fn limit_listing(reply: Reply) -> Result<Reply, Refusal> {
-    if reply.size() > ANSWER_BYTES_MAX { Err(reply_too_long_error()) } else { Ok(reply) }
+fn check_reply_size(reply: Reply) -> Result<Reply, Refusal> {
+    if reply.size() > RESPONSE_BYTES_MAX { Err(reply_too_long_error()) } else { Ok(reply) }
 }
 
-fn seen_ms(value: &[u8]) -> i64 {
+fn decode_seen_ms(value: &[u8]) -> i64 {
     value.first_chunk().map_or(0, |bytes| i64::from_le_bytes(*bytes))
 }
 
 /// The parameters of `XINFO STREAM FULL`.
 #[derive(Clone, Copy)]
-struct Listing {
+struct FullInfoOptions {
     count: usize,
     /// The Unix time minus the time on the group clock.
     clock_offset_ms: i64,
@@ -62,29 +62,31 @@ impl Database {
         let [key, group, rest @ ..] = args else { return Err(not_a_request_error()) };
         let (min_idle_ms, rest) = match rest {
             [] => return Ok(self.pending_summary(self.stream_group(key, group)?.0, group)),
-            _ if !(3..=6).contains(&rest.len()) => return Err(command_error(SYNTAX)),
+            _ if !(3..=6).contains(&rest.len()) => return Err(command_error(SYNTAX_ERROR)),
             [name, value, rest @ ..] if is_option(name, "idle") => (parse_integer(value)?, rest),
             rest => (0, rest),
         };
-        let [start, end, count, consumer @ ..] = rest else { return Err(command_error(SYNTAX)) };
+        let [start, end, count, consumer @ ..] = rest else {
+            return Err(command_error(SYNTAX_ERROR));
+        };
         let (count, range) = (parse_count(count)?, [Id::parse_start(start)?, Id::parse_end(end)?]);
         let (head, _) = self.stream_group(key, group)?;
-        let idle_ms = |pending: &Pending| self.now_ms() - pending.delivered_ms;
+        let idle_ms = |pending: &PendingEntry| self.now_ms() - pending.delivered_ms;
         let found =
             self.collections.pending_range(head, group, consumer.first().map(Vec::as_slice), range);
         let found = found
             .filter(|(_, pending)| idle_ms(pending) >= min_idle_ms)
             .take(count.min(LISTED_MAX));
-        let row = |(id, pending): (Id, Pending)| {
+        let row = |(id, pending): (Id, PendingEntry)| {
             let (idle, deliveries) =
                 (Reply::Number(idle_ms(&pending)), count_reply(pending.deliveries));
-            Reply::List(vec![id.reply(), Reply::Value(pending.consumer), idle, deliveries])
+            Reply::List(vec![id.to_reply(), Reply::Value(pending.consumer), idle, deliveries])
         };
         Ok(Reply::List(found.map(row).collect()))
     }
 
     fn pending_summary(&self, head: CollectionMeta, group: &[u8]) -> Reply {
-        let rows = self.collections.all_ids(head, &pending_prefix(group, None));
+        let rows = self.collections.rows_with_ids(head, &pending_prefix(group, None));
         let Some((first, last)) = rows.clone().next().zip(rows.clone().next_back()) else {
             return Reply::List(vec![
                 count_reply(0),
@@ -102,8 +104,8 @@ impl Database {
         });
         Reply::List(vec![
             count_reply(rows.count() as u64),
-            row_id(first).reply(),
-            row_id(last).reply(),
+            row_id(first).to_reply(),
+            row_id(last).to_reply(),
             Reply::List(consumers.collect()),
         ])
     }
@@ -113,13 +115,15 @@ impl Database {
             return Err(not_a_request_error());
         };
         let stream = self.stream(key)?.ok_or_else(|| command_error("no such key"))?;
-        let listing = |count| Listing {
+        let listing = |count| FullInfoOptions {
             count: if count == 0 { usize::MAX } else { count },
             clock_offset_ms: unix_ms - self.now_ms(),
         };
         match (&subcommand.to_ascii_lowercase()[..], rest) {
             (b"consumers", [group]) => {
-                self.collections.group(stream.head, group).ok_or_else(|| no_group(key, group))?;
+                self.collections
+                    .group(stream.head, group)
+                    .ok_or_else(|| no_group_error(key, group))?;
                 Ok(self.describe_consumers(stream.head, group))
             }
             (b"groups", []) => Ok(Reply::List(
@@ -139,27 +143,27 @@ impl Database {
                     listing(usize::try_from(parse_integer(count)?).unwrap_or(DEFAULT_COUNT)),
                 )
             }
-            _ => Err(bad_subcommand("XINFO", subcommand)),
+            _ => Err(bad_subcommand_error("XINFO", subcommand)),
         }
     }
 
     fn groups(&self, stream: Stream) -> impl Iterator<Item = (&[u8], Group)> {
         self.collections
-            .named_rows(stream.head, GROUPS)
+            .named_rows(stream.head, GROUPS_TAG)
             .map(|(name, value)| (name, Group::decode(value)))
     }
 
     fn describe_consumers(&self, head: CollectionMeta, group: &[u8]) -> Reply {
         let describe = |(name, seen): (&[u8], &[u8])| {
             Reply::map(
-                MAP,
+                MAP_CURSOR,
                 [
                     ("name", Reply::Value(name.into())),
                     (
                         "pending",
                         count_reply(self.collections.pending_count(head, group, Some(name))),
                     ),
-                    ("idle", Reply::Number(self.now_ms() - seen_ms(seen))),
+                    ("idle", Reply::Number(self.now_ms() - decode_seen_ms(seen))),
                 ],
             )
         };
@@ -170,7 +174,7 @@ impl Database {
 
     fn group_position(&self, stream: Stream, group: Group) -> [(&'static str, Reply); 3] {
         [
-            ("last-delivered-id", group.last_delivered.reply()),
+            ("last-delivered-id", group.last_delivered.to_reply()),
             ("entries-read", group.entries_read.map_or(Reply::Nothing, count_reply)),
             ("lag", self.lag(stream, group).map_or(Reply::Nothing, Reply::Number)),
         ]
@@ -183,7 +187,7 @@ impl Database {
             ("consumers", count_reply(consumers as u64)),
             ("pending", count_reply(self.collections.pending_count(stream.head, name, None))),
         ];
-        Reply::map(MAP, fields.into_iter().chain(self.group_position(stream, group)))
+        Reply::map(MAP_CURSOR, fields.into_iter().chain(self.group_position(stream, group)))
     }
 
     /// Returns the fields that both forms of `XINFO STREAM` start with.
@@ -191,26 +195,26 @@ impl Database {
         &self,
         stream: Stream,
     ) -> impl Iterator<Item = (&'static str, Reply)> + use<> {
-        let blocks = self.collections.all_ids(stream.head, BLOCKS).count() as u64;
+        let blocks = self.collections.rows_with_ids(stream.head, BLOCKS_TAG).count() as u64;
         [
             ("length", count_reply(stream.head.count)),
             ("radix-tree-keys", count_reply(blocks)),
             ("radix-tree-nodes", count_reply(blocks + 1)),
-            ("last-generated-id", stream.last_id.reply()),
-            ("max-deleted-entry-id", stream.max_deleted_id.reply()),
+            ("last-generated-id", stream.last_id.to_reply()),
+            ("max-deleted-entry-id", stream.max_deleted_id.to_reply()),
             ("entries-added", count_reply(stream.entries_added)),
-            ("recorded-first-entry-id", self.collections.first_id(stream.head).reply()),
+            ("recorded-first-entry-id", self.collections.first_id(stream.head).to_reply()),
         ]
         .into_iter()
     }
 
     fn describe_stream(&self, stream: Stream) -> Reply {
-        let rows = self.collections.all_ids(stream.head, ENTRIES);
+        let rows = self.collections.rows_with_ids(stream.head, ENTRIES_TAG);
         let [first, last] = [rows.clone().next(), rows.clone().next_back()]
             .map(|row| row.map_or(Reply::Nothing, |row| entry_reply(row_id(row), &row.1)));
         let groups = count_reply(self.groups(stream).count() as u64);
         Reply::map(
-            MAP,
+            MAP_CURSOR,
             self.stream_counters(stream).chain([
                 ("groups", groups),
                 ("first-entry", first),
@@ -219,8 +223,8 @@ impl Database {
         )
     }
 
-    fn dump_stream(&self, stream: Stream, listing: Listing) -> Result<Reply, Refusal> {
-        let rows = self.collections.all_ids(stream.head, ENTRIES).take(listing.count);
+    fn dump_stream(&self, stream: Stream, listing: FullInfoOptions) -> Result<Reply, Refusal> {
+        let rows = self.collections.rows_with_ids(stream.head, ENTRIES_TAG).take(listing.count);
         check_size(rows.clone().map(|(_, value)| &**value))?;
         let entries = Reply::List(rows.map(|row| entry_reply(row_id(row), &row.1)).collect());
         let groups = self.groups(stream).map(|(name, group)| {
@@ -229,10 +233,13 @@ impl Database {
                 self.collections.named_rows(stream.head, &prefix).map(|(consumer, seen)| {
                     let fields = [
                         ("name", Reply::Value(consumer.into())),
-                        ("seen-time", Reply::Number(seen_ms(seen) + listing.clock_offset_ms)),
+                        (
+                            "seen-time",
+                            Reply::Number(decode_seen_ms(seen) + listing.clock_offset_ms),
+                        ),
                     ];
                     Reply::map(
-                        MAP,
+                        MAP_CURSOR,
                         fields.into_iter().chain(self.dump_pending(
                             stream.head,
                             name,
@@ -245,10 +252,10 @@ impl Database {
                 .into_iter()
                 .chain(self.group_position(stream, group));
             let fields = fields.chain(self.dump_pending(stream.head, name, None, listing));
-            Reply::map(MAP, fields.chain([("consumers", Reply::List(consumers.collect()))]))
+            Reply::map(MAP_CURSOR, fields.chain([("consumers", Reply::List(consumers.collect()))]))
         });
         Ok(Reply::map(
-            MAP,
+            MAP_CURSOR,
             self.stream_counters(stream)
                 .chain([("entries", entries), ("groups", Reply::List(groups.collect()))]),
         ))
@@ -259,15 +266,15 @@ impl Database {
         head: CollectionMeta,
         group: &[u8],
         consumer: Option<&[u8]>,
-        listing: Listing,
+        listing: FullInfoOptions,
     ) -> [(&'static str, Reply); 2] {
-        let row = |(id, pending): (Id, Pending)| {
+        let row = |(id, pending): (Id, PendingEntry)| {
             let owner = consumer.is_none().then_some(Reply::Value(pending.consumer));
             let delivery = [
                 Reply::Number(pending.delivered_ms + listing.clock_offset_ms),
                 count_reply(pending.deliveries),
             ];
-            Reply::List([id.reply()].into_iter().chain(owner).chain(delivery).collect())
+            Reply::List([id.to_reply()].into_iter().chain(owner).chain(delivery).collect())
         };
         let rows = self
             .collections

@@ -16,7 +16,7 @@ use squall_node::Refusal;
 #[cfg(feature = "doors")]
 pub(crate) use self::read::resolve_request;
 use super::{Args, parse_integer};
-use crate::commands::{CommandSpec, Request, wrong_arity};
+use crate::commands::{CommandSpec, Request, arity_error};
 use crate::operations::Reply;
 use crate::store::{command_error, not_a_request_error};
 
@@ -30,10 +30,10 @@ pub(super) const COMMAND_TABLES: [&[CommandSpec]; 6] = [
 ];
 
 /// The feature level of all stream commands.
-const LEVEL: u32 = 3;
+const STREAMS_LEVEL: u32 = 3;
 
-fn is_option(word: &[u8], option: &str) -> bool {
-    word.eq_ignore_ascii_case(option.as_bytes())
+fn is_option(arg: &[u8], option: &str) -> bool {
+    arg.eq_ignore_ascii_case(option.as_bytes())
 }
 
 fn count_reply(count: u64) -> Reply {
@@ -52,30 +52,30 @@ fn split_time(args: Args<'_>) -> Result<(Args<'_>, i64), Refusal> {
 }
 
 /// Returns a client's text for an error message.
-fn quoted(text: &[u8]) -> String {
+fn quote_arg(text: &[u8]) -> String {
     format!("'{}'", String::from_utf8_lossy(&text[..text.len().min(128)]))
 }
 
-fn no_key_or_group(key: &[u8], group: &[u8], context: &str) -> Refusal {
+fn no_key_or_group_error(key: &[u8], group: &[u8], context: &str) -> Refusal {
     command_error(&format!(
         "NOGROUP No such key {} or consumer group {}{context}",
-        quoted(key),
-        quoted(group)
+        quote_arg(key),
+        quote_arg(group)
     ))
 }
 
-fn no_group(key: &[u8], group: &[u8]) -> Refusal {
+fn no_group_error(key: &[u8], group: &[u8]) -> Refusal {
     command_error(&format!(
         "NOGROUP No such consumer group {} for key name {}",
-        quoted(group),
-        quoted(key)
+        quote_arg(group),
+        quote_arg(key)
     ))
 }
 
-fn bad_subcommand(command: &str, subcommand: &[u8]) -> Refusal {
+fn bad_subcommand_error(command: &str, subcommand: &[u8]) -> Refusal {
     command_error(&format!(
         "unknown subcommand or wrong number of arguments for {}. Try {command} HELP.",
-        quoted(subcommand)
+        quote_arg(subcommand)
     ))
 }
 
@@ -85,10 +85,10 @@ fn check_subcommand(request: &Request<'_>, known: &[(&str, i64)]) -> Result<(), 
     let Some(&(name, arity)) = known.iter().find(|(name, _)| is_option(given, name)) else {
         return Err(format!(
             "ERR unknown subcommand {}. Try {} HELP.",
-            quoted(given),
+            quote_arg(given),
             command.name.to_uppercase()
         ));
     };
-    let is_valid = CommandSpec { arity, ..*command }.accepts(request.args.len());
-    if is_valid { Ok(()) } else { Err(wrong_arity(&format!("{}|{name}", command.name))) }
+    let is_valid = CommandSpec { arity, ..*command }.accepts_arg_count(request.args.len());
+    if is_valid { Ok(()) } else { Err(arity_error(&format!("{}|{name}", command.name))) }
 }

@@ -6,31 +6,33 @@ use squall_node::{Refusal, hash_bytes, mix};
 use squall_replica::not_yet;
 
 use super::id::Id;
-use super::storage::{ENTRIES, GROUPS, Pending, Stream, entry_reply, row_id};
-use super::{LEVEL, is_option, no_key_or_group, parse_count};
-use crate::commands::{Args, Blocking, CommandSpec, KeyPositions};
+use super::storage::{ENTRIES_TAG, GROUPS_TAG, PendingEntry, Stream, entry_reply, row_id};
+use super::{STREAMS_LEVEL, is_option, no_key_or_group_error, parse_count};
+use crate::commands::{Args, BlockCondition, CommandSpec, KeyPositions};
 use crate::operations::Reply;
-use crate::operations::level1::PAIRS;
-use crate::store::collections::{SYNTAX, topic};
-use crate::store::queries::ANSWER_BYTES_MAX;
+use crate::operations::level1::PAIRS_CURSOR;
+use crate::store::collections::{SYNTAX_ERROR, topic};
+use crate::store::queries::RESPONSE_BYTES_MAX;
 use crate::store::{Database, Store, ValueType, command_error, parse_i64};
 
 /// Takes the arguments of `XREAD`, and returns that call with each `$` replaced by an ID.
-const RESOLVE: &str = "sq.resolve";
+const RESOLVE_COMMAND: &str = "sq.resolve";
 
-const STREAM_KEYS: KeyPositions = KeyPositions::found_by(key_range);
+const STREAM_KEYS: KeyPositions = KeyPositions::from_fn(key_range);
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::query("xread", -4, Database::xread)
         .keys(STREAM_KEYS)
-        .blocks(blocking_read)
-        .level(LEVEL),
+        .with_blocking(read_wait_condition)
+        .with_level(STREAMS_LEVEL),
     CommandSpec::update("xreadgroup", -7, Database::xreadgroup)
         .keys(STREAM_KEYS)
-        .blocks(blocking_read)
+        .with_blocking(read_wait_condition)
         .frees_space()
-        .level(LEVEL),
-    CommandSpec::query(RESOLVE, -4, Database::resolve).keys(STREAM_KEYS).level(LEVEL),
+        .with_level(STREAMS_LEVEL),
+    CommandSpec::query(RESOLVE_COMMAND, -4, Database::resolve_last_ids)
+        .keys(STREAM_KEYS)
+        .with_level(STREAMS_LEVEL),
 ];
 
 /// The size of an entry in a reply beyond its stored value, as an upper bound.
@@ -38,7 +40,7 @@ const REPLY_OVERHEAD_BYTES: usize = 64;
 
 /// The arguments of a read.
 #[derive(Default)]
-struct Read<'a> {
+struct ReadArgs<'a> {
     /// The names of the group and the consumer.
     group: Option<(&'a [u8], &'a [u8])>,
     /// The maximum number of entries per stream, or 0 for no maximum.
@@ -49,7 +51,7 @@ struct Read<'a> {
     ids: Args<'a>,
 }
 
-impl<'a> Read<'a> {
+impl<'a> ReadArgs<'a> {
     fn parse(mut args: Args<'a>, is_grouped: bool) -> Result<Self, Refusal> {
         let mut read = Self::default();
         let only_grouped = |option: &str| {
@@ -94,7 +96,7 @@ impl<'a> Read<'a> {
                         is_grouped.then_some(true).ok_or_else(|| only_grouped("NOACK"))?;
                     rest
                 }
-                _ => return Err(command_error(SYNTAX)),
+                _ => return Err(command_error(SYNTAX_ERROR)),
             };
         }
         if is_grouped && read.group.is_none() {
@@ -107,9 +109,9 @@ impl<'a> Read<'a> {
         if self.count == 0 { usize::MAX } else { self.count }
     }
 
-    fn reply(&self, streams: Vec<(Vec<u8>, Reply)>) -> Result<Reply, Refusal> {
+    fn build_reply(&self, streams: Vec<(Vec<u8>, Reply)>) -> Result<Reply, Refusal> {
         match self.timeout_ms {
-            _ if !streams.is_empty() => Ok(Reply::map(PAIRS, streams)),
+            _ if !streams.is_empty() => Ok(Reply::map(PAIRS_CURSOR, streams)),
             Some(_) => Err(not_yet()),
             None => Ok(Reply::NoList),
         }
@@ -117,21 +119,21 @@ impl<'a> Read<'a> {
 }
 
 /// The room that is left in a reply. A read that exhausts it returns fewer entries.
-struct Budget(usize);
+struct ReplyBudget(usize);
 
-impl Budget {
+impl ReplyBudget {
     /// Returns whether an entry fits. The first always does.
-    const fn admits(&mut self, value: &[u8]) -> bool {
+    const fn try_reserve(&mut self, value: &[u8]) -> bool {
         // A field takes one byte more in a reply than its length takes in the stored value.
         let size = value.len() + value.len() / 4 + REPLY_OVERHEAD_BYTES;
-        let fits = size <= self.0 || self.0 == ANSWER_BYTES_MAX;
+        let fits = size <= self.0 || self.0 == RESPONSE_BYTES_MAX;
         self.0 = self.0.saturating_sub(size);
         fits
     }
 }
 
 fn key_range(args: Args<'_>) -> Range<usize> {
-    let read = Read::parse(args, true).or_else(|_| Read::parse(args, false));
+    let read = ReadArgs::parse(args, true).or_else(|_| ReadArgs::parse(args, false));
     let count = read.map_or(0, |read| read.keys.len());
     args.len() - 2 * count..args.len() - count
 }
@@ -141,13 +143,13 @@ fn group_topic(key: &[u8], group: &[u8]) -> u64 {
     mix(topic(key, ValueType::Stream)) ^ hash_bytes(group)
 }
 
-fn blocking_read(name: &str, args: Args<'_>) -> Result<Option<Blocking>, Refusal> {
-    let read = Read::parse(args, name == "xreadgroup")?;
+fn read_wait_condition(name: &str, args: Args<'_>) -> Result<Option<BlockCondition>, Refusal> {
+    let read = ReadArgs::parse(args, name == "xreadgroup")?;
     let topic_of = |key: &Vec<u8>| {
         read.group
             .map_or_else(|| topic(key, ValueType::Stream), |(group, _)| group_topic(key, group))
     };
-    Ok(read.timeout_ms.map(|ms| Blocking {
+    Ok(read.timeout_ms.map(|ms| BlockCondition {
         topics: read.keys.iter().map(topic_of).collect(),
         timeout_ms: if ms == 0 { u32::MAX.into() } else { ms.min(u32::MAX.into()) },
     }))
@@ -160,9 +162,9 @@ pub(crate) fn resolve_request(request: &mut crate::message::Command) -> bool {
     use crate::operations::Query;
     let crate::message::Command::Ask(Query::Call(words)) = request else { return false };
     let is_needed =
-        Read::parse(&words[1..], false).is_ok_and(|read| read.ids.iter().any(|id| id == b"$"));
+        ReadArgs::parse(&words[1..], false).is_ok_and(|read| read.ids.iter().any(|id| id == b"$"));
     if is_needed {
-        words[0] = RESOLVE.into();
+        words[0] = RESOLVE_COMMAND.into();
     }
     is_needed
 }
@@ -190,7 +192,9 @@ impl Database {
             self.collections.metadata(key).filter(|head| head.kind == ValueType::Stream)
         {
             self.woken.extend(
-                self.collections.named_rows(head, GROUPS).map(|(group, _)| group_topic(key, group)),
+                self.collections
+                    .named_rows(head, GROUPS_TAG)
+                    .map(|(group, _)| group_topic(key, group)),
             );
         }
     }
@@ -200,7 +204,7 @@ impl Database {
     }
 
     /// Returns each stream of an `XREAD`, and the ID after which it is read.
-    fn read_positions(&self, read: &Read<'_>) -> Result<Vec<(Option<Stream>, Id)>, Refusal> {
+    fn read_positions(&self, read: &ReadArgs<'_>) -> Result<Vec<(Option<Stream>, Id)>, Refusal> {
         let position = |(key, id): (&Vec<u8>, &Vec<u8>)| {
             let stream = self.stream(key)?;
             Ok((
@@ -220,8 +224,8 @@ impl Database {
         read.keys.iter().zip(read.ids).map(position).collect()
     }
 
-    fn resolve(&self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let positions = self.read_positions(&Read::parse(args, false)?)?;
+    fn resolve_last_ids(&self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let positions = self.read_positions(&ReadArgs::parse(args, false)?)?;
         let mut words = [&[b"xread".to_vec()], &args[..args.len() - positions.len()]].concat();
         words.extend(positions.iter().map(|(_, id)| id.to_string().into_bytes()));
         Ok(Reply::Page(0, words))
@@ -232,20 +236,20 @@ impl Database {
         &self,
         stream: Stream,
         after: Id,
-        read: &Read<'_>,
-        budget: &mut Budget,
+        read: &ReadArgs<'_>,
+        budget: &mut ReplyBudget,
     ) -> Vec<(Id, Reply)> {
         let rows = after
             .next()
             .into_iter()
-            .flat_map(|first| self.collections.id_range(stream.head, ENTRIES, first, Id::MAX));
-        let rows = rows.take(read.limit()).take_while(|(_, value)| budget.admits(value));
+            .flat_map(|first| self.collections.id_range(stream.head, ENTRIES_TAG, first, Id::MAX));
+        let rows = rows.take(read.limit()).take_while(|(_, value)| budget.try_reserve(value));
         rows.map(|row| (row_id(row), entry_reply(row_id(row), &row.1))).collect()
     }
 
     fn xread(&self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (read, mut budget, mut streams) =
-            (Read::parse(args, false)?, Budget(ANSWER_BYTES_MAX), Vec::new());
+            (ReadArgs::parse(args, false)?, ReplyBudget(RESPONSE_BYTES_MAX), Vec::new());
         for (key, (stream, after)) in read.keys.iter().zip(self.read_positions(&read)?) {
             let entries = stream
                 .map_or_else(Vec::new, |it| self.entries_after(it, after, &read, &mut budget));
@@ -256,17 +260,18 @@ impl Database {
                 ));
             }
         }
-        read.reply(streams)
+        read.build_reply(streams)
     }
 
     fn xreadgroup(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let read = Read::parse(args, true)?;
+        let read = ReadArgs::parse(args, true)?;
         let (group, consumer) = read.group.unwrap_or_default();
         let position = |(key, id): (&Vec<u8>, &Vec<u8>)| {
             let stream =
                 self.stream(key)?.filter(|it| self.collections.group(it.head, group).is_some());
-            let stream = stream
-                .ok_or_else(|| no_key_or_group(key, group, " in XREADGROUP with GROUP option"))?;
+            let stream = stream.ok_or_else(|| {
+                no_key_or_group_error(key, group, " in XREADGROUP with GROUP option")
+            })?;
             Ok((
                 stream,
                 match &id[..] {
@@ -285,7 +290,7 @@ impl Database {
         };
         let positions: Vec<_> =
             read.keys.iter().zip(read.ids).map(position).collect::<Result<_, _>>()?;
-        let (mut budget, mut streams) = (Budget(ANSWER_BYTES_MAX), Vec::new());
+        let (mut budget, mut streams) = (ReplyBudget(RESPONSE_BYTES_MAX), Vec::new());
         for (key, (stream, after)) in read.keys.iter().zip(positions) {
             let entries = match after.next() {
                 Some(first) => self.deliver_again(stream, first, &read, &mut budget),
@@ -296,7 +301,7 @@ impl Database {
                 streams.push((key.clone(), Reply::List(entries)));
             }
         }
-        read.reply(streams)
+        read.build_reply(streams)
     }
 
     /// Delivers the entries that the group has not seen.
@@ -304,14 +309,14 @@ impl Database {
         &mut self,
         key: &[u8],
         stream: Stream,
-        read: &Read<'_>,
-        budget: &mut Budget,
+        read: &ReadArgs<'_>,
+        budget: &mut ReplyBudget,
     ) -> Vec<Reply> {
         let (name, consumer) = read.group.unwrap_or_default();
         let Some(mut group) = self.collections.group(stream.head, name) else { return Vec::new() };
         let entries = self.entries_after(stream, group.last_delivered, read, budget);
         let pending =
-            Pending { consumer: consumer.into(), delivered_ms: self.now_ms(), deliveries: 1 };
+            PendingEntry { consumer: consumer.into(), delivered_ms: self.now_ms(), deliveries: 1 };
         for &(id, _) in &entries {
             group = self.advance_group(stream, group, id);
             if !read.no_ack {
@@ -332,8 +337,8 @@ impl Database {
         &mut self,
         stream: Stream,
         first: Id,
-        read: &Read<'_>,
-        budget: &mut Budget,
+        read: &ReadArgs<'_>,
+        budget: &mut ReplyBudget,
     ) -> Vec<Reply> {
         let ((group, consumer), head) = (read.group.unwrap_or_default(), stream.head);
         let all = self
@@ -342,20 +347,20 @@ impl Database {
             .take(read.limit());
         let all: Vec<_> = all
             .take_while(|(id, _)| {
-                budget.admits(self.collections.entry(head, *id).unwrap_or_default())
+                budget.try_reserve(self.collections.entry(head, *id).unwrap_or_default())
             })
             .collect();
-        let deliver = |(id, pending): (Id, Pending)| {
+        let deliver = |(id, pending): (Id, PendingEntry)| {
             let Some(reply) = self.collections.entry(head, id).map(|value| entry_reply(id, value))
             else {
-                return Reply::List(vec![id.reply(), Reply::NoList]);
+                return Reply::List(vec![id.to_reply(), Reply::NoList]);
             };
             let (delivered_ms, deliveries) = (self.now_ms(), pending.deliveries.saturating_add(1));
             self.collections.put_pending(
                 head,
                 group,
                 id,
-                &Pending { delivered_ms, deliveries, ..pending },
+                &PendingEntry { delivered_ms, deliveries, ..pending },
             );
             reply
         };

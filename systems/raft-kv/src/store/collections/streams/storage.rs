@@ -7,7 +7,7 @@
 //! | `b` ID | the [`Block`] that starts at this ID |
 //! | `g` group | the [`Group`] |
 //! | `c` group consumer | when the consumer was last seen |
-//! | `p` group ID | the [`Pending`] entry |
+//! | `p` group ID | the [`PendingEntry`] entry |
 //! | `o` group consumer ID | nothing; it lists the pending entries of one consumer |
 //!
 //! A group or consumer that something follows is prefixed with its length.
@@ -21,10 +21,10 @@ use super::id::Id;
 use crate::operations::Reply;
 use crate::store::{Database, ValueType};
 
-const METADATA: &[u8] = b"m";
-pub(super) const ENTRIES: &[u8] = b"e";
-pub(super) const BLOCKS: &[u8] = b"b";
-pub(super) const GROUPS: &[u8] = b"g";
+const METADATA_TAG: &[u8] = b"m";
+pub(super) const ENTRIES_TAG: &[u8] = b"e";
+pub(super) const BLOCKS_TAG: &[u8] = b"b";
+pub(super) const GROUPS_TAG: &[u8] = b"g";
 
 /// A stream's metadata. `head.count` is its number of entries.
 #[derive(Clone, Copy, Debug)]
@@ -55,7 +55,7 @@ pub(super) struct Group {
 
 /// An entry that was delivered but has not been acknowledged.
 #[derive(Clone, Debug)]
-pub(super) struct Pending {
+pub(super) struct PendingEntry {
     pub(super) consumer: Vec<u8>,
     /// The time of the last delivery on the group clock. A client can set it to before the clock
     /// began.
@@ -64,19 +64,22 @@ pub(super) struct Pending {
 }
 
 /// Returns the prefix of the elements with this tag that belong to a group or a consumer.
-fn scope(tag: u8, owners: &[&[u8]]) -> Vec<u8> {
+fn scoped_prefix(tag: u8, owners: &[&[u8]]) -> Vec<u8> {
     let mut prefix = vec![tag];
     owners.iter().for_each(|owner| put_bytes(&mut prefix, owner));
     prefix
 }
 
 pub(super) fn consumers_prefix(group: &[u8]) -> Vec<u8> {
-    scope(b'c', &[group])
+    scoped_prefix(b'c', &[group])
 }
 
 /// Returns the prefix of the pending entries of a group, or of one of its consumers.
 pub(super) fn pending_prefix(group: &[u8], consumer: Option<&[u8]>) -> Vec<u8> {
-    consumer.map_or_else(|| scope(b'p', &[group]), |consumer| scope(b'o', &[group, consumer]))
+    consumer.map_or_else(
+        || scoped_prefix(b'p', &[group]),
+        |consumer| scoped_prefix(b'o', &[group, consumer]),
+    )
 }
 
 pub(super) fn with_id(prefix: &[u8], id: Id) -> Vec<u8> {
@@ -101,7 +104,7 @@ pub(super) fn entry_reply(id: Id, value: &[u8]) -> Reply {
     let mut from = Reader::new(value);
     let fields = std::iter::from_fn(|| (!from.rest().is_empty()).then(|| from.bytes().ok())?);
     Reply::List(vec![
-        id.reply(),
+        id.to_reply(),
         Reply::List(fields.map(|field| Reply::Value(field.into())).collect()),
     ])
 }
@@ -140,7 +143,7 @@ impl Collections {
         self.rows_between(head, &with_id(prefix, first), &[prefix, &last.to_bytes(), &[0]].concat())
     }
 
-    pub(super) fn all_ids(&self, head: CollectionMeta, prefix: &[u8]) -> Rows<'_> {
+    pub(super) fn rows_with_ids(&self, head: CollectionMeta, prefix: &[u8]) -> Rows<'_> {
         self.id_range(head, prefix, Id::ZERO, Id::MAX)
     }
 
@@ -169,7 +172,7 @@ impl Collections {
         last: Id,
         count: u64,
     ) -> u64 {
-        let rows = self.id_range(stream.head, ENTRIES, first, last).zip(0..count);
+        let rows = self.id_range(stream.head, ENTRIES_TAG, first, last).zip(0..count);
         let names: Vec<_> = rows.map(|((key, _), _)| element_name(key).to_vec()).collect();
         names.iter().for_each(|name| drop(self.remove(stream.head, name)));
         stream.head.count -= names.len() as u64;
@@ -177,27 +180,27 @@ impl Collections {
     }
 
     pub(super) fn entry(&self, head: CollectionMeta, id: Id) -> Option<&[u8]> {
-        self.get(head, &with_id(ENTRIES, id))
+        self.get(head, &with_id(ENTRIES_TAG, id))
     }
 
     /// Returns the ID of the first entry, or zero if there is none.
     pub(super) fn first_id(&self, head: CollectionMeta) -> Id {
-        self.all_ids(head, ENTRIES).next().map_or(Id::ZERO, row_id)
+        self.rows_with_ids(head, ENTRIES_TAG).next().map_or(Id::ZERO, row_id)
     }
 
     /// Returns the last block that starts at or before `id`.
     pub(super) fn block_at(&self, head: CollectionMeta, id: Id) -> Option<Block> {
-        self.id_range(head, BLOCKS, Id::ZERO, id).next_back().map(Block::decode)
+        self.id_range(head, BLOCKS_TAG, Id::ZERO, id).next_back().map(Block::decode)
     }
 
     pub(super) fn put_block(&mut self, head: CollectionMeta, block: Block) {
         let value =
             [&block.last.to_bytes()[..], &block.entries.to_le_bytes(), &block.bytes.to_le_bytes()];
-        self.put(head, &with_id(BLOCKS, block.first), &value.concat());
+        self.put(head, &with_id(BLOCKS_TAG, block.first), &value.concat());
     }
 
     pub(super) fn group(&self, head: CollectionMeta, group: &[u8]) -> Option<Group> {
-        self.get(head, &[GROUPS, group].concat()).map(Group::decode)
+        self.get(head, &[GROUPS_TAG, group].concat()).map(Group::decode)
     }
 
     pub(super) fn put_group(&mut self, head: CollectionMeta, name: &[u8], group: Group) {
@@ -205,22 +208,27 @@ impl Collections {
             &group.last_delivered.to_bytes()[..],
             &group.entries_read.unwrap_or(u64::MAX).to_le_bytes(),
         ];
-        self.put(head, &[GROUPS, name].concat(), &value.concat());
+        self.put(head, &[GROUPS_TAG, name].concat(), &value.concat());
     }
 
     /// Removes a group with its consumers and pending entries. Returns whether it existed.
     pub(super) fn remove_group(&mut self, head: CollectionMeta, group: &[u8]) -> bool {
         for tag in *b"cpo" {
-            self.remove_prefix(head, &scope(tag, &[group]));
+            self.remove_prefix(head, &scoped_prefix(tag, &[group]));
         }
-        self.remove(head, &[GROUPS, group].concat()).is_some()
+        self.remove(head, &[GROUPS_TAG, group].concat()).is_some()
     }
 
-    pub(super) fn pending(&self, head: CollectionMeta, group: &[u8], id: Id) -> Option<Pending> {
+    pub(super) fn pending_entry(
+        &self,
+        head: CollectionMeta,
+        group: &[u8],
+        id: Id,
+    ) -> Option<PendingEntry> {
         let mut from = Reader::new(self.get(head, &with_id(&pending_prefix(group, None), id))?);
         let (delivered_ms, deliveries) =
             (read_number(&mut from).cast_signed(), read_number(&mut from));
-        Some(Pending { consumer: from.rest().to_vec(), delivered_ms, deliveries })
+        Some(PendingEntry { consumer: from.rest().to_vec(), delivered_ms, deliveries })
     }
 
     /// Iterates over the pending entries of a group, or of one of its consumers, from `first` to
@@ -231,9 +239,9 @@ impl Collections {
         group: &'s [u8],
         consumer: Option<&[u8]>,
         [first, last]: [Id; 2],
-    ) -> impl Iterator<Item = (Id, Pending)> + use<'s> {
+    ) -> impl Iterator<Item = (Id, PendingEntry)> + use<'s> {
         let ids = self.id_range(head, &pending_prefix(group, consumer), first, last).map(row_id);
-        ids.filter_map(move |id| Some((id, self.pending(head, group, id)?)))
+        ids.filter_map(move |id| Some((id, self.pending_entry(head, group, id)?)))
     }
 
     pub(super) fn pending_count(
@@ -242,7 +250,7 @@ impl Collections {
         group: &[u8],
         consumer: Option<&[u8]>,
     ) -> u64 {
-        self.all_ids(head, &pending_prefix(group, consumer)).count() as u64
+        self.rows_with_ids(head, &pending_prefix(group, consumer)).count() as u64
     }
 
     /// Records a delivery, which takes the entry from any other consumer.
@@ -251,7 +259,7 @@ impl Collections {
         head: CollectionMeta,
         group: &[u8],
         id: Id,
-        pending: &Pending,
+        pending: &PendingEntry,
     ) {
         self.remove_pending(head, group, id);
         let value = [
@@ -265,7 +273,7 @@ impl Collections {
 
     /// Returns whether the entry was pending.
     pub(super) fn remove_pending(&mut self, head: CollectionMeta, group: &[u8], id: Id) -> bool {
-        let Some(pending) = self.pending(head, group, id) else { return false };
+        let Some(pending) = self.pending_entry(head, group, id) else { return false };
         for consumer in [None, Some(&pending.consumer[..])] {
             self.remove(head, &with_id(&pending_prefix(group, consumer), id));
         }
@@ -278,7 +286,7 @@ impl Database {
     pub(super) fn stream(&self, key: &[u8]) -> Result<Option<Stream>, Refusal> {
         Ok(self.collection(key, ValueType::Stream)?.map(|head| {
             let (last_id, from) =
-                split_id(self.collections.get(head, METADATA).expect("a stream has metadata"));
+                split_id(self.collections.get(head, METADATA_TAG).expect("a stream has metadata"));
             let (max_deleted_id, mut from) = split_id(from.rest());
             Stream { head, last_id, max_deleted_id, entries_added: read_number(&mut from) }
         }))
@@ -295,7 +303,7 @@ impl Database {
         let Stream { head, last_id, max_deleted_id, entries_added } = stream;
         let value =
             [&last_id.to_bytes()[..], &max_deleted_id.to_bytes(), &entries_added.to_le_bytes()];
-        self.collections.put(head, METADATA, &value.concat());
+        self.collections.put(head, METADATA_TAG, &value.concat());
         self.store_collection(key, head);
         self.events.forget_changes();
         self.notify_stream(event, key);

@@ -4,15 +4,15 @@ use squall_node::Refusal;
 
 use super::entries::BLOCK_ENTRIES_MAX;
 use super::id::Id;
-use super::storage::{BLOCKS, Block, ENTRIES, Stream, row_id, with_id};
-use super::{LEVEL, count_reply, is_option};
+use super::storage::{BLOCKS_TAG, Block, ENTRIES_TAG, Stream, row_id, with_id};
+use super::{STREAMS_LEVEL, count_reply, is_option};
 use crate::commands::{Args, CommandSpec};
 use crate::operations::Reply;
-use crate::store::collections::{SYNTAX, parse_integer};
+use crate::store::collections::{SYNTAX_ERROR, parse_integer};
 use crate::store::{Database, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] =
-    &[CommandSpec::update("xtrim", -4, Database::xtrim).frees_space().level(LEVEL)];
+    &[CommandSpec::update("xtrim", -4, Database::xtrim).frees_space().with_level(STREAMS_LEVEL)];
 
 /// Approximate trimming removes at most this many entries, unless the client sets a limit.
 const DEFAULT_LIMIT: u64 = 100 * BLOCK_ENTRIES_MAX;
@@ -73,7 +73,7 @@ impl TrimOptions {
                     options.only_existing = true;
                     rest
                 }
-                [_, ..] if !is_xadd => return Err(command_error(SYNTAX)),
+                [_, ..] if !is_xadd => return Err(command_error(SYNTAX_ERROR)),
                 rest => return Ok((options, rest)),
             };
         }
@@ -125,11 +125,11 @@ impl Database {
         let limit = options.limit.unwrap_or(if options.is_approximate { DEFAULT_LIMIT } else { 0 });
         let mut removed = 0;
         while let Some(Block { first, last, .. }) =
-            self.collections.all_ids(head, BLOCKS).next().map(Block::decode)
+            self.collections.rows_with_ids(head, BLOCKS_TAG).next().map(Block::decode)
         {
-            let rows = self.collections.id_range(head, ENTRIES, first, last);
+            let rows = self.collections.id_range(head, ENTRIES_TAG, first, last);
             let entries = rows.clone().count() as u64;
-            let (excess, is_whole) = match threshold {
+            let (excess, is_full_block) = match threshold {
                 Threshold::MaxLength(length) if stream.head.count <= length => break,
                 Threshold::MaxLength(length) => {
                     (stream.head.count - length, stream.head.count - entries >= length)
@@ -138,14 +138,14 @@ impl Database {
                     (rows.take_while(|row| row_id(row) < id).count() as u64, last < id)
                 }
             };
-            if limit > 0 && removed + entries > limit || options.is_approximate && !is_whole {
+            if limit > 0 && removed + entries > limit || options.is_approximate && !is_full_block {
                 break;
             }
             removed += self.collections.remove_entries(stream, first, last, excess);
-            if !is_whole {
+            if !is_full_block {
                 break;
             }
-            self.collections.remove(head, &with_id(BLOCKS, first));
+            self.collections.remove(head, &with_id(BLOCKS_TAG, first));
         }
         removed
     }
