@@ -6,7 +6,7 @@ Each group has three replicas, so with five members some subscribers' members do
 import sys
 import time
 
-from redis import Redis, ResponseError
+from redis import Redis, RedisCluster, ResponseError
 
 CHANNEL = "news"
 TIMEOUT_S = 30
@@ -88,6 +88,8 @@ def main():
             for method in (alone, in_pipeline, in_transaction, in_script):
                 publish(method, at, key)
         publish(in_pipeline, at, None, PIPELINE_MESSAGES)
+    RedisCluster("127.0.0.1", int(sys.argv[1])).publish(CHANNEL, "from a cluster client")
+    sent.append("from a cluster client")
     for number, subscriber in enumerate(subscribers):
         received = receive_until(subscriber, sent[-1])
         for actual, expected in zip(received, sent):

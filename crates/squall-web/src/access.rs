@@ -14,10 +14,10 @@ use axum::response::{IntoResponse, Response};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::pem::{self, PemObject};
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::{self, ServerConfig};
 use tokio_rustls::server::TlsStream;
 
 use crate::Error;
@@ -74,13 +74,24 @@ impl Tls {
         };
         let chain = CertificateDer::pem_file_iter(certificates).and_then(Iterator::collect);
         let chain: Vec<_> = chain.map_err(|error| wrong(certificates, &error))?;
-        let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(key, &error))?;
+        if chain.is_empty() {
+            return Err(wrong(certificates, &"no certificate found"));
+        }
+        let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| match error {
+            pem::Error::NoItemsFound => wrong(key, &"no private key found"),
+            error => wrong(key, &error),
+        })?;
         let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
             .map_err(|error| wrong(certificates, &error))?
             .with_no_client_auth()
             .with_single_cert(chain, secret)
-            .map_err(|error| wrong(certificates, &error))?;
+            .map_err(|error| match error {
+                rustls::Error::InconsistentKeys(_) => {
+                    wrong(key, &format!("this key does not match {}", certificates.display()))
+                }
+                error => wrong(certificates, &error),
+            })?;
         Ok(Self(TlsAcceptor::from(Arc::new(config))))
     }
 

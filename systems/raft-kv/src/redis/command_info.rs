@@ -3,6 +3,7 @@
 use squall_wire::resp::{Reply, write_reply};
 
 use crate::commands::{self, CommandSpec, command_keys};
+use crate::operations::level1::PUBLISH;
 
 /// Handles `COMMAND` and those of its subcommands that clients need.
 pub(super) fn command_info_reply(args: &[&[u8]], is_resp3: bool) -> Vec<u8> {
@@ -38,12 +39,14 @@ pub(super) fn command_info_reply(args: &[&[u8]], is_resp3: bool) -> Vec<u8> {
         emit(Reply::Array(10));
         emit(Reply::Bulk(name.as_bytes()));
         emit(Reply::Integer(*arity));
-        let is_movable = keys.is_movable();
-        emit(Reply::Array(1 + usize::from(is_movable)));
-        emit(Reply::Simple(if *is_write { "write" } else { "readonly" }));
-        if is_movable {
-            emit(Reply::Simple("movablekeys"));
-        }
+        let flags = [
+            Some(if *is_write { "write" } else { "readonly" }),
+            keys.is_movable().then_some("movablekeys"),
+            // Cluster clients route such a command by its channel.
+            (*name == PUBLISH).then_some("pubsub"),
+        ];
+        emit(Reply::Array(flags.iter().flatten().count()));
+        flags.into_iter().flatten().for_each(|flag| emit(Reply::Simple(flag)));
         [keys.first, keys.last, keys.step].into_iter().for_each(|it| emit(Reply::Integer(it)));
         // ACL categories, tips, key specifications and subcommands.
         emit(Reply::Array(0));
