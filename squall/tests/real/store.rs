@@ -351,3 +351,17 @@ fn member_recovers_its_groups_after_losing_its_files() {
         assert_eq!(cluster.call(1, &[b"GET", &[b'a', key]]), RedisReply::Value(Some(vec![key])));
     }
 }
+
+/// Its node does not start until it has joined the others, but clients can already connect.
+#[test]
+fn recovering_member_refuses_requests_while_it_is_alone() {
+    let mut cluster = Cluster::for_system("store", 3);
+    cluster.start(0, "--recover n0");
+    let mut client = None;
+    wait_until("it listens", || {
+        client = Client::connect(cluster.members[0].clients, TIMEOUT).ok();
+        client.is_some()
+    });
+    let reply = client.unwrap().call(&[b"GET", b"k"]).unwrap();
+    assert!(matches!(&reply, RedisReply::Error(it) if it.starts_with("CLUSTERDOWN")), "{reply:?}");
+}

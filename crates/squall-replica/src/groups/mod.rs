@@ -363,7 +363,8 @@ impl<S: ShardedService> Groups<S> {
 
     /// Returns whether this step has already routed a request to the local replica of `group`.
     fn has_requests_for(&self, group: u16) -> bool {
-        !self.inboxes[usize::from(group)].is_empty()
+        // A recovering member gets requests before it has started, and has no inboxes yet.
+        self.inboxes.get(usize::from(group)).is_some_and(|inbox| !inbox.is_empty())
     }
 
     /// Gives each local group its requests, in one step.
