@@ -123,7 +123,9 @@ fn clock_skew_applies_to_the_timer_service() {
     run(&shell, "replay plan.json").assert_stdout_contains("clock-skew 1");
     let trace = read_trace(&shell);
     let slept = |node: &'static str| {
-        let asked = trace.iter().filter(move |it| {
+        // On a busy machine, the last request may be handled after the skew has ended.
+        let skewed = trace.iter().take_while(|it| it["k"] != "fault" || it["do"] != "end");
+        let asked = skewed.filter(move |it| {
             it["k"] == "send" && it["a"] == node && it["body"]["msg_id"].as_u64() >= Some(100)
         });
         asked.map(|it| it["body"]["ms"].as_u64().unwrap()).collect::<Vec<_>>()

@@ -56,7 +56,7 @@ fn first_response_completes_a_call_and_later_ones_are_late() {
     assert_eq!(rig.deliver_response(N1, 1, ("ok", 5)), ["late @1 re=1"]);
     assert!(rig.fire_timer(1).is_empty(), "the time-out is off");
     assert_eq!(rig.driver.calls_count(), 0);
-    assert_eq!(rig.take_inputs()[2], r#"Reply "question" Ok((@1, Word("ok", 5)))"#);
+    assert_eq!(rig.take_inputs()[2], r#"Reply "question" Ok((@1, TestMessage("ok", 5)))"#);
 }
 
 #[test]
