@@ -68,11 +68,11 @@ for protocol in (2, 3):
             raise AssertionError("a watched key has changed")
     assert b.get("n") == "3" and "n" in list(b.scan_iter("[m-o]")) and b.delete("n")
     try:
-        a.xadd("stream", {"a": 1})
+        a.pfadd("visitors", "ada")
     except redis.ResponseError as error:
         assert "unknown command" in str(error)
     else:
-        raise AssertionError("there are no streams")
+        raise AssertionError("HyperLogLog is not supported")
 print("done")
 "#;
 

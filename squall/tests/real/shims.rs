@@ -19,7 +19,7 @@ fn run_mode(shell: &Shell, line: &str, program: &str, mode: &str) -> CommandOutp
 
 const ECHO: &str = "test echo --node-count 3 --time-limit 2 --rate 2 --seed 1 --clock virtual";
 
-fn assert_seeds_repeat(program: &str) {
+fn seeds_repeat(program: &str) {
     let shell = Shell::new();
     let line = "test broadcast --node-count 3 --time-limit 4 --nemesis partition --clock virtual";
     run_mode(&shell, &format!("{line} --seeds 0..4 --double"), program, "correct")
@@ -30,7 +30,7 @@ fn assert_seeds_repeat(program: &str) {
     run(&shell, "replay latest --node n1").assert_code(0).assert_stdout_contains("n1 → n0");
 }
 
-fn assert_hunts_find_bugs(program: &str) {
+fn hunts_find_the_bugs(program: &str) {
     let shell = Shell::new();
     for (workload, bug) in [("unique-ids", "race"), ("broadcast", "no-retry")] {
         let hunt = format!("hunt {workload} --runs 40 --seed 1 --no-shrink");
@@ -40,7 +40,7 @@ fn assert_hunts_find_bugs(program: &str) {
     run_mode(&shell, "hunt unique-ids --runs 6 --seed 1", program, "correct").assert_code(0);
 }
 
-fn assert_time_passes(program: &str) {
+fn time_passes(program: &str) {
     let shell = Shell::new();
     run_mode(&shell, ECHO, program, "polling").assert_code(0);
     let ping_pong = "test echo --node-count 2 --time-limit 1 --rate 2 --seed 1 --clock virtual";
@@ -50,7 +50,7 @@ fn assert_time_passes(program: &str) {
         .assert_code(0);
 }
 
-fn assert_wall_clock_skews(program: &str) {
+fn clock_skew_reaches_the_wall_clock(program: &str) {
     let readings = |faults: &str| -> Vec<i64> {
         let shell = Shell::new();
         let line = "test echo --node-count 1 --time-limit 20 --rate 5 --seed 2 --clock virtual";
@@ -66,7 +66,7 @@ fn assert_wall_clock_skews(program: &str) {
     assert!(!skewed.iter().all(is_in_run), "{skewed:?}");
 }
 
-fn assert_escapes_reported(program: &str) {
+fn escapes_are_named(program: &str) {
     let shell = Shell::new();
     for (mode, cause) in [("socket", "socket"), ("subprocess", "subprocess"), ("busy-loop", "busy")]
     {
@@ -90,11 +90,11 @@ fn assert_refused(ended: &CommandOutput, cause: &str) {
 macro_rules! tests {
     ($module:ident, $program:literal $(, $ignore:meta)?) => {
         mod $module {
-            tests!(@ $program $(, $ignore)?; assert_seeds_repeat);
-            tests!(@ $program $(, $ignore)?; assert_hunts_find_bugs);
-            tests!(@ $program $(, $ignore)?; assert_time_passes);
-            tests!(@ $program $(, $ignore)?; assert_wall_clock_skews);
-            tests!(@ $program $(, $ignore)?; assert_escapes_reported);
+            tests!(@ $program $(, $ignore)?; seeds_repeat);
+            tests!(@ $program $(, $ignore)?; hunts_find_the_bugs);
+            tests!(@ $program $(, $ignore)?; time_passes);
+            tests!(@ $program $(, $ignore)?; clock_skew_reaches_the_wall_clock);
+            tests!(@ $program $(, $ignore)?; escapes_are_named);
         }
     };
     (@ $program:literal $(, $ignore:meta)?; $name:ident) => {
@@ -112,8 +112,8 @@ tests!(go, "go", ignore = "needs Go 1.22");
 
 #[test]
 fn python_asyncio_repeats_and_its_bugs_are_found() {
-    assert_seeds_repeat("tasks.py");
-    assert_hunts_find_bugs("tasks.py");
+    seeds_repeat("tasks.py");
+    hunts_find_the_bugs("tasks.py");
 }
 
 fn install_program(shell: &Shell, name: &str, text: &str) {
