@@ -15,7 +15,8 @@ pub(crate) const RULES: Rules = &[
         "<nested>",
         &[
             "MULTI ; <plain> ; <plain> ; <plain> ; EXEC",
-            "WATCH <key> ; @ <add> ; MULTI ; XLEN s1 ; EXEC",
+            // A watched key that has just expired aborts a transaction, so this one must exist.
+            "XGROUP CREATE s1 g1 0 MKSTREAM ; WATCH s1 ; @ <add> ; MULTI ; XLEN s1 ; EXEC",
             "EVAL <call> 0 <plain>",
             "EVAL <call> 0 <plain>",
             "EVAL <pcall> 0 <plain>",

@@ -67,6 +67,24 @@ impl CombineOptions {
     }
 }
 
+/// Parses `numkeys key…`, and returns the keys and the remaining arguments.
+fn split_operands<'a>(name: &str, args: Args<'a>) -> Result<(Args<'a>, Args<'a>), Refusal> {
+    let (count, rest) = args.split_first().ok_or_else(not_a_request_error)?;
+    let (too_few, too_many) = match name == "sintercard" {
+        true => (
+            "numkeys should be greater than 0".to_owned(),
+            "Number of keys can't be greater than number of args",
+        ),
+        false => (
+            parse_integer(count)
+                .map(|_| format!("at least 1 input key is needed for '{name}' command"))?,
+            SYNTAX_ERROR,
+        ),
+    };
+    let split = rest.split_at_checked(parse_at_least(1, count, &too_few)?);
+    split.ok_or_else(|| command_error(too_many))
+}
+
 impl Database {
     /// Parses `numkeys key…`, and returns those sets and the remaining arguments.
     fn parse_operands<'a>(
@@ -74,21 +92,8 @@ impl Database {
         name: &str,
         args: Args<'a>,
     ) -> Result<(Vec<Option<CollectionMeta>>, Args<'a>), Refusal> {
-        let (count, rest) = args.split_first().ok_or_else(not_a_request_error)?;
+        let (keys, rest) = split_operands(name, args)?;
         let is_plain = name == "sintercard";
-        let (too_few, too_many) = match is_plain {
-            true => (
-                "numkeys should be greater than 0".to_owned(),
-                "Number of keys can't be greater than number of args",
-            ),
-            false => (
-                parse_integer(count)
-                    .map(|_| format!("at least 1 input key is needed for '{name}' command"))?,
-                SYNTAX_ERROR,
-            ),
-        };
-        let split = rest.split_at_checked(parse_at_least(1, count, &too_few)?);
-        let (keys, rest) = split.ok_or_else(|| command_error(too_many))?;
         let head = |key: &Vec<u8>| match self.value_type(key) {
             None => Ok(None),
             Some(ValueType::Set) => Ok(self.collections.metadata(key)),
@@ -174,14 +179,19 @@ impl Database {
 
     /// Executes `SINTERCARD` or `ZINTERCARD`.
     pub(super) fn count_intersection(&self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let (mut heads, rest) = self.parse_operands(name, args)?;
-        let limit = match rest {
-            [] => 0,
+        let parse_limit = |rest: Args<'_>| match rest {
+            [] => Ok(0),
             [option, limit] if is_option(option, "limit") => {
-                parse_at_least(0, limit, "LIMIT can't be negative")?
+                parse_at_least(0, limit, "LIMIT can't be negative")
             }
-            _ => return Err(command_error(SYNTAX_ERROR)),
+            _ => Err(command_error(SYNTAX_ERROR)),
         };
+        // Redis checks the options of `SINTERCARD` before the types of its keys.
+        if name == "sintercard" {
+            parse_limit(split_operands(name, args)?.1)?;
+        }
+        let (mut heads, rest) = self.parse_operands(name, args)?;
+        let limit = parse_limit(rest)?;
         heads.sort_by_key(|head| head.map_or(0, |head| head.count));
         let is_common = |member: &&[u8]| {
             heads[1..].iter().all(|head| self.member_score(*head, member).is_some())
