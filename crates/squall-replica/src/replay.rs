@@ -13,10 +13,10 @@ use crate::sessions::Sessions;
 use crate::state::{SnapshotSource, State};
 
 /// Applies a stopped member's snapshot and log, including uncommitted entries. `prefix` is as for
-/// [`archive::decode_response`].
+/// [`archive::read`].
 ///
 /// # Errors
-/// Fails as [`archive::decode_response`] does, or if the data does not belong to this service.
+/// Fails as [`archive::read`] does, or if the data does not belong to this service.
 pub fn replay<S: Service>(disk: &mut dyn Disk, prefix: &str) -> Result<S::State, DiskError> {
     let (mut index, mut snapshot, mut commands) = (Index::ZERO, Vec::new(), Vec::new());
     archive::read(disk, prefix, &mut |piece| match piece {
