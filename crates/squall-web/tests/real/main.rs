@@ -190,7 +190,7 @@ fn truncated_request_writes_nothing() {
     let mut stream = service.connect();
     stream.write_all(half).unwrap();
     drop(stream);
-    assert!(service.send_raw(b"\x16\x03\x01 this is no HTTP\r\n\r\n").starts_with("HTTP/1.1 400"));
+    assert!(service.send_raw(b"\x16\x03\x01 not HTTP\r\n\r\n").starts_with("HTTP/1.1 400"));
     assert_eq!(service.request("GET /key/half", "", "").0, 404);
 }
 
