@@ -12,82 +12,82 @@ use squall_history::formats::{edn, etcd_log};
 use squall_history::{History, Kind, Operation, Value};
 use todc_utils::linearizability::WGLChecker;
 
-use crate::registers::{Op, Theirs, Timed, actions, operations};
+use crate::registers::{Op, RegisterModel, TimedOp, actions, operations};
 
 /// The minimum number of runs per history, and their minimum total duration. Only the fastest run
 /// counts, because the others include noise or warm-up.
-const RUNS: usize = 7;
-const LASTS: Duration = Duration::from_millis(50);
+const RUNS_MIN: usize = 7;
+const DURATION_MIN: Duration = Duration::from_millis(50);
 
 /// The size limit for key-value histories, in bytes. porcupine-rs does not finish the invalid
 /// 50-client history (318 kB) within ten minutes, so the scorecard measures it without peers.
-const TEXTS_MAX: u64 = 100_000;
+const KV_BYTES_MAX: u64 = 100_000;
 
 /// Returns the best time in milliseconds and the checker's result.
-fn timed<T>(judge: impl Fn() -> T) -> (f64, T) {
-    let mut least = Duration::MAX;
-    let begun = Instant::now();
+fn timed<T>(check: impl Fn() -> T) -> (f64, T) {
+    let mut fastest = Duration::MAX;
+    let start = Instant::now();
     for run in 1.. {
-        let from = Instant::now();
-        let said = judge();
-        least = least.min(from.elapsed());
-        if run >= RUNS && begun.elapsed() >= LASTS {
-            return (least.as_secs_f64() * 1_000.0, said);
+        let run_start = Instant::now();
+        let result = check();
+        fastest = fastest.min(run_start.elapsed());
+        if run >= RUNS_MIN && start.elapsed() >= DURATION_MIN {
+            return (fastest.as_secs_f64() * 1_000.0, result);
         }
     }
     unreachable!("the range of runs is unbounded")
 }
 
-/// Calls `register` or `texts` on each history file, which prints a line of JSON. Exits with 1 if
+/// Calls `register` or `kv` on each history file, which prints a line of JSON. Exits with 1 if
 /// the checkers disagree.
 pub(crate) fn run(
-    folder: &str,
+    directory: &str,
     register: fn(&Path, &History, &Options) -> bool,
-    texts: fn(&Path, &History) -> bool,
+    kv: fn(&Path, &History) -> bool,
 ) -> ExitCode {
-    let folder = Path::new(folder);
+    let directory = Path::new(directory);
     let observed = Options {
         nil_read: NilRead::Initial,
         failed_cas: FailedCas::Observe,
         ..Options::register()
     };
     let mut all_agree = true;
-    for path in files(&folder.join("etcd-register"), "log") {
+    for path in files(&directory.join("etcd-register"), "log") {
         let history = etcd_log::read(&read(&path)).expect("the etcd log is valid").history;
         all_agree &= register(&path, &history, &observed);
     }
     for kind in ["good", "bad"] {
-        for path in files(&folder.join("cas-register").join(kind), "edn") {
+        for path in files(&directory.join("cas-register").join(kind), "edn") {
             let history = edn::read(&read(&path)).expect("the history is valid").history;
             all_agree &= register(&path, &history, &Options::register());
         }
     }
-    let is_short = |path: &PathBuf| path.metadata().is_ok_and(|file| file.len() <= TEXTS_MAX);
-    for path in files(&folder.join("kv"), "txt").into_iter().filter(is_short) {
+    let is_small = |path: &PathBuf| path.metadata().is_ok_and(|file| file.len() <= KV_BYTES_MAX);
+    for path in files(&directory.join("kv"), "txt").into_iter().filter(is_small) {
         let history = edn::read(&read(&path)).expect("the history is valid").history;
-        all_agree &= texts(&path, &history);
+        all_agree &= kv(&path, &history);
     }
     if all_agree { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Prints how long adya takes to read and check a list-append history.
-pub(crate) fn large(file: &str) -> ExitCode {
-    let begun = Instant::now();
+pub(crate) fn time_adya(file: &str) -> ExitCode {
+    let start = Instant::now();
     let text = std::fs::read_to_string(file).expect("the file can be opened");
     // Skip the first line, which is squall's header for the run.
     let text = text.split_once('\n').map_or("", |(_, events)| events);
     let history = adya::History::from_json(text).expect("the history is valid");
     let report = adya::check(&history, adya::Workload::ListAppend, &adya::Opts::default());
-    let (seconds, valid) = (begun.elapsed().as_secs_f64(), report.valid);
+    let (seconds, valid) = (start.elapsed().as_secs_f64(), report.valid);
     println!("{{\"peer\":\"adya\",\"seconds\":{seconds:.2},\"valid\":\"{valid:?}\"}}");
     ExitCode::SUCCESS
 }
 
-fn files(folder: &Path, end: &str) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).expect("the history directory is readable");
+fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).expect("the history directory is readable");
     let paths = entries.map(|entry| entry.expect("the directory entry is readable").path());
     let mut paths: Vec<PathBuf> =
-        paths.filter(|path| path.extension().is_some_and(|e| e == end)).collect();
+        paths.filter(|path| path.extension().is_some_and(|e| e == extension)).collect();
     paths.sort();
     paths
 }
@@ -96,38 +96,42 @@ fn read(path: &Path) -> Vec<u8> {
     std::fs::read(path).expect("the file can be opened")
 }
 
-fn tell(path: &Path, ours: (f64, Outcome), theirs: &[(&str, (f64, bool))]) -> bool {
-    let (ms, outcome) = ours;
+fn report_timings(
+    path: &Path,
+    squall_result: (f64, Outcome),
+    peer_results: &[(&str, (f64, bool))],
+) -> bool {
+    let (ms, outcome) = squall_result;
     let name = path.file_name().unwrap_or_default().display();
     let is_linearizable = outcome.verdict != Verdict::Broken;
-    let times = theirs.iter().map(|(who, (ms, _))| format!("\"{who}\":{ms:.4}"));
+    let times = peer_results.iter().map(|(peer, (ms, _))| format!("\"{peer}\":{ms:.4}"));
     let times = times.collect::<Vec<_>>().join(",");
     println!("{{\"file\":\"{name}\",\"squall\":{ms:.4},{times}}}");
-    theirs.iter().all(|(who, (_, said))| {
-        if *said != is_linearizable {
-            println!("{name}: squall {}, {who} {said}", outcome.verdict.as_str());
+    peer_results.iter().all(|(peer, (_, result))| {
+        if *result != is_linearizable {
+            println!("{name}: squall {}, {peer} {result}", outcome.verdict.as_str());
         }
-        *said == is_linearizable
+        *result == is_linearizable
     })
 }
 
 pub(crate) fn time_register(path: &Path, history: &History, options: &Options) -> bool {
     // Disable explanations, because the other checkers only return a boolean.
-    let briefly = Options { explains: false, ..options.clone() };
-    let ours = timed(|| linear::check(history, &briefly));
+    let verdict_only = Options { explains: false, ..options.clone() };
+    let squall_result = timed(|| linear::check(history, &verdict_only));
     let ops = ops(history, options);
     let porcupine = operations(&ops);
     let todc = actions(&ops);
-    let theirs = [
+    let peer_results = [
         ("porcupine-rs", timed(|| porcupine_rs::check_operations(&porcupine))),
-        ("todc-utils", timed(|| WGLChecker::<Theirs>::is_linearizable(todc.clone()))),
+        ("todc-utils", timed(|| WGLChecker::<RegisterModel>::is_linearizable(todc.clone()))),
     ];
-    tell(path, ours, &theirs)
+    report_timings(path, squall_result, &peer_results)
 }
 
 /// Returns the relevant operations, with values mapped to integers. The initial value, nil, maps to
 /// 0.
-fn ops(history: &History, options: &Options) -> Vec<Timed> {
+fn ops(history: &History, options: &Options) -> Vec<TimedOp> {
     let mut known: BTreeMap<Value, i64> = BTreeMap::from([(Value::Nil, 0)]);
     let mut id = |value: &Value| {
         let next = i64::try_from(known.len()).unwrap_or(0);
@@ -143,8 +147,8 @@ fn ops(history: &History, options: &Options) -> Vec<Timed> {
             ("write", Kind::Ok | Kind::Info) => Op::Write(id(value)),
             ("cas", _) if kind != Kind::Fail || options.failed_cas == FailedCas::Observe => {
                 let (from, to) = value.as_pair().expect("a cas value is a pair");
-                let was = (kind != Kind::Info).then_some(kind == Kind::Ok);
-                Op::Cas(id(from), id(to), was)
+                let succeeded = (kind != Kind::Info).then_some(kind == Kind::Ok);
+                Op::Cas(id(from), id(to), succeeded)
             }
             _ => continue,
         };
@@ -154,55 +158,55 @@ fn ops(history: &History, options: &Options) -> Vec<Timed> {
 }
 
 /// An operation that never completed is treated as ending after all others.
-fn span(number: usize, operation: &Operation<'_>, history: &History, op: Op) -> Timed {
+fn span(number: usize, operation: &Operation<'_>, history: &History, op: Op) -> TimedOp {
     let end = operation.end.unwrap_or(history.events.len() + number);
-    Timed { process: number, begin: operation.start, end, op }
+    TimedOp { process: number, begin: operation.start, end, op }
 }
 
 /// The model of a single key in a store of strings.
 #[derive(Clone)]
-struct Text;
+struct KvModel;
 
 /// An operation on one key. `Get` holds the value that was read.
 #[derive(Clone, Debug)]
-enum Edit {
+enum KvOp {
     Get(String),
     Put(String),
     Append(String),
 }
 
-impl porcupine_rs::Model for Text {
+impl porcupine_rs::Model for KvModel {
     type State = String;
-    type Op = Edit;
+    type Op = KvOp;
     type Metadata = ();
 
     fn init() -> String {
         String::new()
     }
 
-    fn step(state: &String, op: &Edit) -> (bool, String) {
+    fn step(state: &String, op: &KvOp) -> (bool, String) {
         match op {
-            Edit::Get(text) => (state == text, state.clone()),
-            Edit::Put(text) => (true, text.clone()),
-            Edit::Append(text) => (true, format!("{state}{text}")),
+            KvOp::Get(text) => (state == text, state.clone()),
+            KvOp::Put(text) => (true, text.clone()),
+            KvOp::Append(text) => (true, format!("{state}{text}")),
         }
     }
 }
 
-pub(crate) fn time_texts(path: &Path, history: &History) -> bool {
+pub(crate) fn time_kv(path: &Path, history: &History) -> bool {
     let spec = linear::find_spec("kv").expect("the kv model exists");
-    let briefly = Options { explains: false, ..Options::register() };
-    let ours = timed(|| spec.check(history, &briefly));
-    let mut by_key: BTreeMap<Value, Vec<porcupine_rs::Operation<Text>>> = BTreeMap::new();
+    let verdict_only = Options { explains: false, ..Options::register() };
+    let squall_result = timed(|| spec.check(history, &verdict_only));
+    let mut by_key: BTreeMap<Value, Vec<porcupine_rs::Operation<KvModel>>> = BTreeMap::new();
     for (number, operation) in (0_u32..).zip(&history.operations().list) {
         let (key, text) = operation.value().as_pair().expect("the value is a key and a string");
         let text = text.as_text().unwrap_or_default().to_owned();
         let op = match operation.f() {
-            "get" => Edit::Get(text),
-            "put" => Edit::Put(text),
-            _ => Edit::Append(text),
+            "get" => KvOp::Get(text),
+            "put" => KvOp::Put(text),
+            _ => KvOp::Append(text),
         };
-        let time = |place: usize| i64::try_from(place).unwrap_or(i64::MAX);
+        let time = |index: usize| i64::try_from(index).unwrap_or(i64::MAX);
         by_key.entry(key.clone()).or_default().push(porcupine_rs::Operation {
             client_id: Some(number),
             call_time: time(operation.start),
@@ -212,12 +216,12 @@ pub(crate) fn time_texts(path: &Path, history: &History) -> bool {
         });
     }
     let porcupine = || by_key.values().all(|ops| porcupine_rs::check_operations(ops));
-    tell(path, ours, &[("porcupine-rs", timed(porcupine))])
+    report_timings(path, squall_result, &[("porcupine-rs", timed(porcupine))])
 }
 
 pub(crate) fn print_register(path: &Path, history: &History, options: &Options) -> bool {
     let verdict = linear::check(history, options).verdict;
-    let operations = ops(history, options).into_iter().map(|Timed { begin, end, op, .. }| {
+    let operations = ops(history, options).into_iter().map(|TimedOp { begin, end, op, .. }| {
         let number = |value: i64| Value::Int(value);
         let mut fields = span_fields(begin, end);
         fields.extend(match op {
@@ -225,11 +229,11 @@ pub(crate) fn print_register(path: &Path, history: &History, options: &Options) 
                 vec![("f", "read".into()), ("value", number(value.unwrap_or_default()))]
             }
             Op::Write(value) => vec![("f", "write".into()), ("value", number(value))],
-            Op::Cas(from, to, was) => vec![
+            Op::Cas(from, to, succeeded) => vec![
                 ("f", "cas".into()),
                 ("value", number(from)),
                 ("new", number(to)),
-                ("was", was.map_or(Value::Nil, Value::Bool)),
+                ("was", succeeded.map_or(Value::Nil, Value::Bool)),
             ],
         });
         Value::record(fields)
@@ -237,7 +241,7 @@ pub(crate) fn print_register(path: &Path, history: &History, options: &Options) 
     print(path, verdict, operations.collect())
 }
 
-pub(crate) fn print_texts(path: &Path, history: &History) -> bool {
+pub(crate) fn print_kv(path: &Path, history: &History) -> bool {
     let spec = linear::find_spec("kv").expect("the kv model exists");
     let verdict = spec.check(history, &Options::register()).verdict;
     let list = history.operations().list;

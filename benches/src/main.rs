@@ -28,11 +28,11 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["files", folder] => return files::run(folder, files::time_register, files::time_texts),
-        ["operations", folder] => {
-            return files::run(folder, files::print_register, files::print_texts);
+        ["files", directory] => return files::run(directory, files::time_register, files::time_kv),
+        ["operations", directory] => {
+            return files::run(directory, files::print_register, files::print_kv);
         }
-        ["large", file] => return files::large(file),
+        ["large", file] => return files::time_adya(file),
         ["replication"] => return replication::run(),
         ["simulators"] => return simulators::run(),
         _ => {}
@@ -47,7 +47,7 @@ fn main() -> ExitCode {
         Some("registers") => registers::run(histories),
         _ => return usage(),
     };
-    tally.tell();
+    tally.print_report();
     if tally.is_explained() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

@@ -25,17 +25,20 @@ fn step(state: i64, op: Op) -> (bool, i64) {
     match op {
         Op::Read(value) => (value == Some(state), state),
         Op::Write(value) => (true, value),
-        Op::Cas(expected, new, was) => {
-            let is_so = state == expected;
-            (was.is_none_or(|was| was == is_so), if is_so { new } else { state })
+        Op::Cas(expected, new, succeeded) => {
+            let is_match = state == expected;
+            (
+                succeeded.is_none_or(|succeeded| succeeded == is_match),
+                if is_match { new } else { state },
+            )
         }
     }
 }
 
 #[derive(Clone)]
-pub(crate) struct Theirs;
+pub(crate) struct RegisterModel;
 
-impl Model for Theirs {
+impl Model for RegisterModel {
     type State = i64;
     type Op = Op;
     type Metadata = ();
@@ -49,7 +52,7 @@ impl Model for Theirs {
     }
 }
 
-impl Specification for Theirs {
+impl Specification for RegisterModel {
     type State = i64;
     type Operation = Op;
 
@@ -64,7 +67,7 @@ impl Specification for Theirs {
 
 /// An operation with its start and end times.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Timed {
+pub(crate) struct TimedOp {
     pub(crate) process: usize,
     pub(crate) begin: usize,
     pub(crate) end: usize,
@@ -76,22 +79,22 @@ pub(crate) fn run(histories: u64) -> Tally {
     for seed in 0..histories {
         let ops = random(seed);
         tally.histories += 1;
-        let ours = linear::check(&history(&ops), &options()).verdict;
-        let judged = [
+        let verdict = linear::check(&history(&ops), &options()).verdict;
+        let peer_results = [
             ("porcupine-rs", porcupine_rs::check_operations(&operations(&ops))),
-            ("todc-utils", WGLChecker::<Theirs>::is_linearizable(actions(&ops))),
+            ("todc-utils", WGLChecker::<RegisterModel>::is_linearizable(actions(&ops))),
         ];
-        for (who, is_linearizable) in judged {
-            let is_same = match ours {
+        for (peer, is_linearizable) in peer_results {
+            let verdicts_agree = match verdict {
                 Verdict::Held | Verdict::NotExercised => is_linearizable,
                 Verdict::Broken => !is_linearizable,
                 Verdict::Unknown => false,
             };
-            if is_same {
-                tally.agree(!is_linearizable);
+            if verdicts_agree {
+                tally.record_agreement(!is_linearizable);
             } else {
-                let what = format!("squall {}, {who} {is_linearizable}", ours.as_str());
-                tally.differ(what, format!("seed {seed}: {ops:?}"), None);
+                let description = format!("squall {}, {peer} {is_linearizable}", verdict.as_str());
+                tally.record_disagreement(description, format!("seed {seed}: {ops:?}"), None);
             }
         }
     }
@@ -120,18 +123,18 @@ impl Random {
 
 /// Generates operations that each take effect at a random point during their execution. For odd
 /// seeds, one operation is then corrupted.
-fn random(seed: u64) -> Vec<Timed> {
+fn random(seed: u64) -> Vec<TimedOp> {
     let random = &mut Random(seed);
     let count = 4 + random.below(16);
     let processes = 2 + random.below(4);
     let mut pending: Vec<Option<(usize, Op, bool)>> = vec![None; processes];
-    let (mut done, mut state, mut time, mut begun) = (Vec::new(), 0, 0, 0);
-    while done.len() < count {
+    let (mut completed, mut state, mut time, mut started) = (Vec::new(), 0, 0, 0);
+    while completed.len() < count {
         let process = random.below(processes);
         time += 1;
         match pending[process] {
-            None if begun < count => {
-                begun += 1;
+            None if started < count => {
+                started += 1;
                 let op = match random.below(4) {
                     0 => Op::Write(random.value()),
                     1 => Op::Cas(random.value(), random.value(), None),
@@ -150,25 +153,27 @@ fn random(seed: u64) -> Vec<Timed> {
             }
             Some((begin, op, true)) => {
                 pending[process] = None;
-                done.push(Timed { process, begin, end: time, op });
+                completed.push(TimedOp { process, begin, end: time, op });
             }
             None => {}
         }
     }
     if seed % 2 == 1 {
-        let at = random.below(done.len());
+        let at = random.below(completed.len());
         let other = random.value();
-        done[at].op = match done[at].op {
+        completed[at].op = match completed[at].op {
             Op::Read(_) => Op::Read(Some(other)),
             Op::Write(_) => Op::Write(other),
-            Op::Cas(expected, new, was) => Op::Cas(expected, new, was.map(|was| !was)),
+            Op::Cas(expected, new, succeeded) => {
+                Op::Cas(expected, new, succeeded.map(|succeeded| !succeeded))
+            }
         };
     }
-    done
+    completed
 }
 
-pub(crate) fn operations(ops: &[Timed]) -> Vec<Operation<Theirs>> {
-    let operation = |op: &Timed| Operation {
+pub(crate) fn operations(ops: &[TimedOp]) -> Vec<Operation<RegisterModel>> {
+    let operation = |op: &TimedOp| Operation {
         client_id: u32::try_from(op.process).ok(),
         call_time: i64::try_from(op.begin).unwrap_or(0),
         return_time: i64::try_from(op.end).unwrap_or(0),
@@ -179,27 +184,27 @@ pub(crate) fn operations(ops: &[Timed]) -> Vec<Operation<Theirs>> {
 }
 
 /// Returns the invocations and completions in chronological order.
-fn in_order(ops: &[Timed]) -> Vec<(usize, &Timed, bool)> {
+fn sorted_events(ops: &[TimedOp]) -> Vec<(usize, &TimedOp, bool)> {
     let ends = |op| [(op, false), (op, true)];
-    let mut all: Vec<(usize, &Timed, bool)> = Vec::new();
+    let mut events: Vec<(usize, &TimedOp, bool)> = Vec::new();
     for (op, is_end) in ops.iter().flat_map(ends) {
-        all.push((if is_end { op.end } else { op.begin }, op, is_end));
+        events.push((if is_end { op.end } else { op.begin }, op, is_end));
     }
-    all.sort_by_key(|&(time, ..)| time);
-    all
+    events.sort_by_key(|&(time, ..)| time);
+    events
 }
 
-pub(crate) fn actions(ops: &[Timed]) -> Actions<Op> {
-    let action = |(_, op, is_end): (usize, &Timed, bool)| {
+pub(crate) fn actions(ops: &[TimedOp]) -> Actions<Op> {
+    let action = |(_, op, is_end): (usize, &TimedOp, bool)| {
         let action = if is_end { Action::Response(op.op) } else { Action::Call(op.op) };
         (op.process, action)
     };
-    Actions::from_actions(in_order(ops).into_iter().map(action).collect())
+    Actions::from_actions(sorted_events(ops).into_iter().map(action).collect())
 }
 
 /// Converts operations to a squall history. It starts with a write of 0, because squall's register
 /// is initially nil while the peers' is 0.
-fn history(ops: &[Timed]) -> History {
+fn history(ops: &[TimedOp]) -> History {
     let mut history = History::default();
     let mut push = |kind, process: usize, f: &'static str, value: Value| {
         let process = Process::Client(i64::try_from(process).unwrap_or(0));
@@ -207,20 +212,20 @@ fn history(ops: &[Timed]) -> History {
     };
     push(Kind::Invoke, 99, "write", 0.into());
     push(Kind::Ok, 99, "write", 0.into());
-    for (_, op, is_end) in in_order(ops) {
-        let (f, asked, kind, answered) = match op.op {
+    for (_, op, is_end) in sorted_events(ops) {
+        let (f, input, kind, output) = match op.op {
             Op::Read(value) => ("read", Value::Nil, Kind::Ok, value.map_or(Value::Nil, Value::Int)),
             Op::Write(value) => ("write", value.into(), Kind::Ok, value.into()),
-            Op::Cas(expected, new, was) => {
+            Op::Cas(expected, new, succeeded) => {
                 let pair = Value::list([expected.into(), new.into()]);
-                let kind = if was == Some(true) { Kind::Ok } else { Kind::Fail };
+                let kind = if succeeded == Some(true) { Kind::Ok } else { Kind::Fail };
                 ("cas", pair.clone(), kind, pair)
             }
         };
         if is_end {
-            push(kind, op.process, f, answered);
+            push(kind, op.process, f, output);
         } else {
-            push(Kind::Invoke, op.process, f, asked);
+            push(Kind::Invoke, op.process, f, input);
         }
     }
     history

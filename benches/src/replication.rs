@@ -21,7 +21,7 @@ const COMMAND: [u8; 100] = [b'x'; 100];
 const ENTRIES: usize = 100_000;
 const PAIRS: usize = 15;
 /// The batch sizes: how many proposals are waiting at the start of the leader's turn.
-const TOGETHER: [usize; 3] = [1, 16, 256];
+const BATCH_SIZES: [usize; 3] = [1, 16, 256];
 
 /// A group member in either implementation. The first member is the leader.
 trait Member {
@@ -30,13 +30,13 @@ trait Member {
 
     fn new(me: usize) -> Self;
     /// Starts an election.
-    fn stand(&mut self);
+    fn campaign(&mut self);
     /// Sends a heartbeat, which carries the commit index.
-    fn beat(&mut self);
+    fn heartbeat(&mut self);
     fn propose(&mut self, count: usize);
-    fn receive(&mut self, from: usize, letter: &Self::Packet);
+    fn receive(&mut self, from: usize, packet: &Self::Packet);
     /// Ends the turn: persists all writes and collects the outgoing messages.
-    fn finish(&mut self, out: &mut Vec<(usize, Self::Packet)>);
+    fn end_turn(&mut self, out: &mut Vec<(usize, Self::Packet)>);
     /// Returns the number of commands applied.
     fn applied(&self) -> usize;
 }
@@ -52,60 +52,65 @@ impl<M: Member> Group<M> {
         let members = std::array::from_fn(M::new);
         let inboxes = std::array::from_fn(|_| VecDeque::new());
         let mut group = Self { members, inboxes, out: Vec::new() };
-        group.members[0].stand();
-        group.settle();
+        group.members[0].campaign();
+        group.run_until_idle();
         group
     }
 
     /// Runs turns until no messages are in flight.
-    fn settle(&mut self) {
+    fn run_until_idle(&mut self) {
         let mut is_first = true;
         while is_first || self.inboxes.iter().any(|inbox| !inbox.is_empty()) {
             is_first = false;
             for me in 0..MEMBERS {
-                while let Some((from, letter)) = self.inboxes[me].pop_front() {
-                    self.members[me].receive(from, &letter);
+                while let Some((from, packet)) = self.inboxes[me].pop_front() {
+                    self.members[me].receive(from, &packet);
                 }
-                self.members[me].finish(&mut self.out);
-                for (to, letter) in self.out.drain(..) {
-                    self.inboxes[to].push_back((me, letter));
+                self.members[me].end_turn(&mut self.out);
+                for (to, packet) in self.out.drain(..) {
+                    self.inboxes[to].push_back((me, packet));
                 }
             }
         }
     }
 }
 
-/// Returns the CPU time per entry in microseconds, for batches of `together` proposals.
-fn cost<M: Member>(together: usize) -> f64 {
+/// Returns the CPU time per entry in microseconds, for batches of `batch_size` proposals.
+fn cpu_time_per_entry<M: Member>(batch_size: usize) -> f64 {
     let mut group = Group::<M>::new();
-    let rounds = ENTRIES / together;
-    let begun = ProcessTime::now();
+    let rounds = ENTRIES / batch_size;
+    let start = ProcessTime::now();
     for _ in 0..rounds {
-        group.members[0].propose(together);
-        group.settle();
+        group.members[0].propose(batch_size);
+        group.run_until_idle();
     }
-    group.members[0].beat();
-    group.settle();
-    let spent = begun.elapsed();
+    group.members[0].heartbeat();
+    group.run_until_idle();
+    let elapsed = start.elapsed();
     for member in &group.members {
-        assert_eq!(member.applied(), rounds * together, "every member has applied every entry");
+        assert_eq!(member.applied(), rounds * batch_size, "every member has applied every entry");
     }
-    spent.as_secs_f64() * 1e6 / (rounds * together) as f64
+    elapsed.as_secs_f64() * 1e6 / (rounds * batch_size) as f64
 }
 
 /// Prints the cost of both implementations and the median ratio between them.
 pub(crate) fn run() -> ExitCode {
-    let mut all = Vec::new();
-    for together in TOGETHER {
-        let pair = |_| (cost::<ours::Replica>(together), cost::<theirs::Replica>(together));
+    let mut results = Vec::new();
+    for batch_size in BATCH_SIZES {
+        let pair = |_| {
+            (
+                cpu_time_per_entry::<ours::Replica>(batch_size),
+                cpu_time_per_entry::<theirs::Replica>(batch_size),
+            )
+        };
         let mut pairs: Vec<_> = (0..PAIRS).map(pair).collect();
         pairs.sort_by(|a, b| (a.0 / a.1).total_cmp(&(b.0 / b.1)));
-        let (ours, theirs) = pairs[PAIRS / 2];
-        all.push(format!(
-            "\"{together}\":{{\"ours\":{ours:.3},\"raft\":{theirs:.3},\"ratio\":{:.3}}}",
-            ours / theirs
+        let (squall_us, tikv_us) = pairs[PAIRS / 2];
+        results.push(format!(
+            "\"{batch_size}\":{{\"ours\":{squall_us:.3},\"raft\":{tikv_us:.3},\"ratio\":{:.3}}}",
+            squall_us / tikv_us
         ));
     }
-    println!("{{{}}}", all.join(","));
+    println!("{{{}}}", results.join(","));
     ExitCode::SUCCESS
 }

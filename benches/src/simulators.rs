@@ -9,6 +9,6 @@ pub(crate) fn run() -> ExitCode {
     cargo.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/simulators"));
     // Either variable would override the flags in that directory's Cargo configuration.
     cargo.env_remove("RUSTFLAGS").env_remove("CARGO_ENCODED_RUSTFLAGS");
-    let ended = cargo.status().expect("cargo runs");
-    if ended.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let status = cargo.status().expect("cargo runs");
+    if status.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 pub(crate) struct Tally {
     /// The number of histories checked. Each can yield several verdicts.
     pub(crate) histories: u64,
-    judgements: u64,
+    comparisons: u64,
     /// The number of comparisons in which both checkers found a violation.
-    broken: u64,
+    both_broken: u64,
     /// The count, an example and any known reason for each kind of disagreement.
-    apart: BTreeMap<String, Disagreement>,
+    disagreements: BTreeMap<String, Disagreement>,
 }
 
 #[derive(Debug)]
@@ -23,37 +23,44 @@ struct Disagreement {
 
 impl Tally {
     /// Records that both checkers reached the same verdict.
-    pub(crate) fn agree(&mut self, is_broken: bool) {
-        self.judgements += 1;
-        self.broken += u64::from(is_broken);
+    pub(crate) fn record_agreement(&mut self, is_broken: bool) {
+        self.comparisons += 1;
+        self.both_broken += u64::from(is_broken);
     }
 
     /// Records a disagreement with its kind, an example and the reason, if known.
-    pub(crate) fn differ(&mut self, kind: String, example: String, reason: Option<&'static str>) {
-        self.judgements += 1;
-        let apart = self.apart.entry(kind).or_insert(Disagreement { count: 0, example, reason });
-        apart.count += 1;
+    pub(crate) fn record_disagreement(
+        &mut self,
+        kind: String,
+        example: String,
+        reason: Option<&'static str>,
+    ) {
+        self.comparisons += 1;
+        let disagreement =
+            self.disagreements.entry(kind).or_insert(Disagreement { count: 0, example, reason });
+        disagreement.count += 1;
     }
 
     /// Returns whether every disagreement has a known reason.
     pub(crate) fn is_explained(&self) -> bool {
-        self.apart.values().all(|apart| apart.reason.is_some())
+        self.disagreements.values().all(|disagreement| disagreement.reason.is_some())
     }
 
     /// Prints the disagreements, followed by a JSON summary.
-    pub(crate) fn tell(&self) {
-        for (kind, apart) in &self.apart {
-            println!("{:>7} times: {kind}", apart.count);
-            println!("        first at {}", apart.example);
-            println!("        {}", apart.reason.unwrap_or("NOT EXPLAINED"));
+    pub(crate) fn print_report(&self) {
+        for (kind, disagreement) in &self.disagreements {
+            println!("{:>7} times: {kind}", disagreement.count);
+            println!("        first at {}", disagreement.example);
+            println!("        {}", disagreement.reason.unwrap_or("NOT EXPLAINED"));
         }
-        let apart: u64 = self.apart.values().map(|apart| apart.count).sum();
-        let unexplained = self.apart.values().filter(|apart| apart.reason.is_none());
-        let unexplained: u64 = unexplained.map(|apart| apart.count).sum();
+        let total: u64 = self.disagreements.values().map(|disagreement| disagreement.count).sum();
+        let unexplained =
+            self.disagreements.values().filter(|disagreement| disagreement.reason.is_none());
+        let unexplained: u64 = unexplained.map(|disagreement| disagreement.count).sum();
         println!(
-            "{{\"histories\":{},\"judgements\":{},\"both_broken\":{},\"differ\":{apart},\
+            "{{\"histories\":{},\"judgements\":{},\"both_broken\":{},\"differ\":{total},\
              \"unexplained\":{unexplained}}}",
-            self.histories, self.judgements, self.broken
+            self.histories, self.comparisons, self.both_broken
         );
     }
 }

@@ -44,15 +44,19 @@ pub(crate) fn run(histories: u64) -> Tally {
             ..SimOpts::default()
         };
         let text = adya::sim::run(&options);
-        let Ok(theirs) = adya::History::from_json(&text) else { continue };
-        let Ok(ours) = jsonl::read(text.as_bytes()) else {
-            tally.differ("a history that squall cannot read".into(), number.to_string(), None);
+        let Ok(adya_history) = adya::History::from_json(&text) else { continue };
+        let Ok(parsed) = jsonl::read(text.as_bytes()) else {
+            tally.record_disagreement(
+                "a history that squall cannot read".into(),
+                number.to_string(),
+                None,
+            );
             continue;
         };
         tally.histories += 1;
         for model in MODELS {
-            let place = format!("{level:?}, {kind:?}, seed {number}, checked against {model}");
-            compare(&mut tally, (&theirs, &ours.history), kind, model, place);
+            let example = format!("{level:?}, {kind:?}, seed {number}, checked against {model}");
+            compare(&mut tally, (&adya_history, &parsed.history), kind, model, example);
         }
     }
     tally
@@ -60,10 +64,10 @@ pub(crate) fn run(histories: u64) -> Tally {
 
 fn compare(
     tally: &mut Tally,
-    (theirs, history): (&adya::History, &History),
+    (adya_history, history): (&adya::History, &History),
     kind: Kind,
     model: &str,
-    place: String,
+    example: String,
 ) {
     let workload = match kind {
         Kind::ListAppend => Workload::ListAppend,
@@ -77,49 +81,50 @@ fn compare(
         linearizable_keys: model == "strict-serializable",
         ..Opts::default()
     };
-    let report = adya::check(theirs, workload, &options);
-    let outcome = judge(history, kind, model);
-    let words = (report.valid, outcome.verdict);
-    let is_same = matches!(
-        words,
+    let report = adya::check(adya_history, workload, &options);
+    let outcome = check_with_squall(history, kind, model);
+    let verdicts = (report.valid, outcome.verdict);
+    let verdicts_agree = matches!(
+        verdicts,
         (Valid::True, Verdict::Held | Verdict::NotExercised)
             | (Valid::False, Verdict::Broken)
             | (Valid::Unknown, Verdict::Unknown)
     );
-    if is_same {
-        return tally.agree(outcome.verdict == Verdict::Broken);
+    if verdicts_agree {
+        return tally.record_agreement(outcome.verdict == Verdict::Broken);
     }
-    let ours: Vec<&str> = outcome.anomalies.iter().map(|found| found.class.name).collect();
-    let mut ours: Vec<&str> = ours;
-    ours.dedup();
-    let what = format!(
-        "{kind:?} for {model}: squall {} {ours:?}, adya {:?} {:?}",
+    let classes: Vec<&str> = outcome.anomalies.iter().map(|anomaly| anomaly.class.name).collect();
+    let mut classes: Vec<&str> = classes;
+    classes.dedup();
+    let description = format!(
+        "{kind:?} for {model}: squall {} {classes:?}, adya {:?} {:?}",
         outcome.verdict.as_str(),
         report.valid,
         report.anomaly_types,
     );
     // If the reads of a key contradict each other, that key has no version order.
-    let all = judge(history, kind, "strict-serializable");
-    let has_no_order = all.anomalies.iter().any(|found| found.class.name == "incompatible-order");
+    let strict_outcome = check_with_squall(history, kind, "strict-serializable");
+    let has_no_order =
+        strict_outcome.anomalies.iter().any(|anomaly| anomaly.class.name == "incompatible-order");
     let is_g0 = report.anomaly_types.iter().all(|name| name == "G0");
     let is_g0 = is_g0 && model == "read-uncommitted";
     let torn = torn_reads(history);
-    let is_torn = |found: &Anomaly| found.ops.iter().any(|op| torn.contains(&op.index));
-    let is_open =
-        |found: &Anomaly| found.ops.iter().any(|op| op.outcome == squall_history::Kind::Info);
-    let is_without_order = |found: &Anomaly| found.class.name == "not-linearizable";
+    let is_torn = |anomaly: &Anomaly| anomaly.ops.iter().any(|op| torn.contains(&op.index));
+    let is_indeterminate =
+        |anomaly: &Anomaly| anomaly.ops.iter().any(|op| op.outcome == squall_history::Kind::Info);
+    let is_not_linearizable = |anomaly: &Anomaly| anomaly.class.name == "not-linearizable";
     let reason = if has_no_order && is_g0 {
-        Some(CONTRADICTED)
+        Some(INCOMPATIBLE_ORDER)
     } else if report.valid == Valid::True && outcome.anomalies.iter().all(is_torn) {
-        Some(READ_ONCE)
-    } else if report.valid == Valid::True && outcome.anomalies.iter().all(is_open) {
-        Some(READ_ALL_THE_SAME)
-    } else if report.valid == Valid::True && outcome.anomalies.iter().all(is_without_order) {
-        Some(SEARCHED)
+        Some(FIRST_READ_ONLY)
+    } else if report.valid == Valid::True && outcome.anomalies.iter().all(is_indeterminate) {
+        Some(INDETERMINATE_WRITE_READ)
+    } else if report.valid == Valid::True && outcome.anomalies.iter().all(is_not_linearizable) {
+        Some(EXHAUSTIVE_SEARCH)
     } else {
         None
     };
-    tally.differ(what, place, reason);
+    tally.record_disagreement(description, example, reason);
 }
 
 /// Returns the completion indices of transactions that read two different values from one register,
@@ -138,32 +143,35 @@ fn torn_reads(history: &History) -> BTreeSet<u64> {
             !written.contains(&(key, value)) && *seen.entry(key).or_insert(value) != value
         })
     };
-    let done = history.events.iter().filter(|event| event.kind == squall_history::Kind::Ok);
-    done.filter(is_torn).map(|event| event.index).collect()
+    let committed = history.events.iter().filter(|event| event.kind == squall_history::Kind::Ok);
+    committed.filter(is_torn).map(|event| event.index).collect()
 }
 
 /// Explains why squall finds a cycle where adya finds none.
-const READ_ONCE: &str = "adya infers dependencies only from a transaction's first read of a \
+const FIRST_READ_ONLY: &str = "adya infers dependencies only from a transaction's first read of a \
      register; squall also uses later reads of other transactions' writes, and a transaction \
      that reads two versions both misses and observes the same write";
 
 /// Explains why adya misses a cycle that involves a transaction with an unknown outcome.
-const READ_ALL_THE_SAME: &str = "adya orders a version only if the transaction that wrote it is \
+const INDETERMINATE_WRITE_READ: &str = "\
+     adya orders a version only if the transaction that wrote it is \
      known to have committed; squall also does so if the version was read, which proves that the \
      write took effect";
 
 /// Explains why squall finds no valid order for a history that adya accepts as strictly
 /// serializable.
-const SEARCHED: &str = "adya looks for cycles among the dependencies that reads reveal; when \
+const EXHAUSTIVE_SEARCH: &str = "\
+     adya looks for cycles among the dependencies that reads reveal; when \
      these leave some writes unordered, squall tries every order of a small history, and none is \
      valid here";
 
 /// Explains why adya finds a write cycle where squall finds none or returns `unknown`.
-const CONTRADICTED: &str = "adya takes the longest read of a key as its version order even if \
+const INCOMPATIBLE_ORDER: &str = "\
+     adya takes the longest read of a key as its version order even if \
      another read contradicts it (incompatible-order in squall's report); such an uncertain \
      order can neither prove nor rule out a write cycle";
 
-fn judge(history: &History, kind: Kind, model: &str) -> Outcome {
+fn check_with_squall(history: &History, kind: Kind, model: &str) -> Outcome {
     let model = Model::from_name(model).expect("both checkers support the model");
     let options = isolation::Options::models([model]);
     match kind {

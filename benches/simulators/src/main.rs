@@ -13,9 +13,9 @@ use cpu_time::ProcessTime;
 /// The one-way latency between nodes.
 const LATENCY: Duration = Duration::from_millis(1);
 /// The interval between a node's heartbeats.
-const PERIOD: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of nodes that send heartbeats.
-const CLUSTER: u8 = 5;
+const CLUSTER_SIZE: u8 = 5;
 /// The total number of requests and responses per measurement.
 const MESSAGES: u64 = 512_000;
 /// The number of measurements of each load on each simulator.
@@ -70,24 +70,25 @@ impl Load {
         rounds.sort_by(|a, b| a.0.total_cmp(&b.0));
         let (ratio, rates) = rounds[ROUNDS / 2];
         let rates = self.simulators.iter().zip(rates);
-        let rates: String = rates.map(|((who, _), rate)| format!("\"{who}\":{rate:.0},")).collect();
+        let rates: String =
+            rates.map(|((name, _), rate)| format!("\"{name}\":{rate:.0},")).collect();
         format!("\"{}\":{{{rates}\"ratio\":{ratio:.2}}}", self.name)
     }
 }
 
 /// Runs `work` and returns `count` divided by its CPU time in seconds.
 fn rate(count: u64, work: impl FnOnce()) -> f64 {
-    let begun = ProcessTime::now();
+    let start = ProcessTime::now();
     work();
-    count as f64 / begun.elapsed().as_secs_f64()
+    count as f64 / start.elapsed().as_secs_f64()
 }
 
 /// The size of a message in bytes.
-const BYTES: usize = 32;
+const MESSAGE_BYTES: usize = 32;
 
 /// Encodes a number as a message.
-fn encode(number: u64) -> [u8; BYTES] {
-    let mut bytes = [7; BYTES];
+fn encode(number: u64) -> [u8; MESSAGE_BYTES] {
+    let mut bytes = [7; MESSAGE_BYTES];
     bytes[..8].copy_from_slice(&number.to_le_bytes());
     bytes
 }
@@ -99,9 +100,9 @@ fn decode(bytes: &[u8]) -> Option<u64> {
 
 /// Panics unless each node has received a heartbeat every second, give or take one.
 fn check_heartbeats(received: u64, seconds: u64) {
-    let expected = u64::from(CLUSTER) * seconds;
+    let expected = u64::from(CLUSTER_SIZE) * seconds;
     assert!(
-        received.abs_diff(expected) <= u64::from(CLUSTER),
+        received.abs_diff(expected) <= u64::from(CLUSTER_SIZE),
         "received {received} heartbeats, expected {expected}"
     );
 }
@@ -113,7 +114,7 @@ fn main() -> ExitCode {
         [load, simulator] => {
             let load = LOADS.iter().find(|known| known.name == load);
             let mut simulators = load.iter().flat_map(|load| load.simulators);
-            let Some((_, measure)) = simulators.find(|(who, _)| who == simulator) else {
+            let Some((_, measure)) = simulators.find(|(name, _)| name == simulator) else {
                 return usage();
             };
             println!("{:.0}", measure());

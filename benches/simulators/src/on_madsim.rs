@@ -12,7 +12,9 @@ use madsim::runtime::{NodeHandle, Runtime};
 use madsim::time::{interval, sleep};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, Result};
 
-use super::{BYTES, CLUSTER, LATENCY, MESSAGES, PERIOD, decode, encode, rate};
+use super::{
+    CLUSTER_SIZE, HEARTBEAT_INTERVAL, LATENCY, MESSAGE_BYTES, MESSAGES, decode, encode, rate,
+};
 
 /// The simulated seconds per measurement of `idle`.
 const SECONDS: u64 = 50_000;
@@ -41,25 +43,25 @@ async fn send(stream: &mut TcpStream, number: u64) -> Result<()> {
 }
 
 async fn receive(stream: &mut TcpStream) -> Result<u64> {
-    let mut bytes = [0; BYTES];
+    let mut bytes = [0; MESSAGE_BYTES];
     stream.read_exact(&mut bytes).await?;
     Ok(decode(&bytes).expect("the message is complete"))
 }
 
-/// Sends a number and waits for its successor, `times` times.
-async fn ask(times: u64) -> Result<()> {
+/// Sends a number and waits for its successor, `requests` times.
+async fn run_client(requests: u64) -> Result<()> {
     let mut stream = TcpStream::connect(address(1)).await?;
     let mut number = 0;
-    for _ in 0..times {
+    for _ in 0..requests {
         send(&mut stream, number).await?;
         number = receive(&mut stream).await? + 1;
     }
-    assert_eq!(number, 2 * times, "every request gets a response");
+    assert_eq!(number, 2 * requests, "every request gets a response");
     Ok(())
 }
 
 /// Responds to each number with its successor until the peer disconnects.
-async fn answer(mut stream: TcpStream) -> Result<()> {
+async fn serve(mut stream: TcpStream) -> Result<()> {
     loop {
         let number = receive(&mut stream).await?;
         send(&mut stream, number + 1).await?;
@@ -69,16 +71,16 @@ async fn answer(mut stream: TcpStream) -> Result<()> {
 /// Returns the messages per second. Each request in flight uses its own connection.
 pub(crate) fn ping(window: u64) -> f64 {
     let runtime = runtime();
-    let (asks, _) = node(&runtime, 0);
-    let (answers, listener) = node(&runtime, 1);
-    answers.spawn(async move {
+    let (client, _) = node(&runtime, 0);
+    let (server, listener) = node(&runtime, 1);
+    server.spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            madsim::task::spawn(answer(stream));
+            madsim::task::spawn(serve(stream));
         }
     });
     let run = |messages| {
-        let times = messages / 2 / window;
-        let tasks: Vec<_> = (0..window).map(|_| asks.spawn(ask(times))).collect();
+        let requests = messages / 2 / window;
+        let tasks: Vec<_> = (0..window).map(|_| client.spawn(run_client(requests))).collect();
         runtime.block_on(async {
             for task in tasks {
                 task.await.expect("the task completes").expect("the connection stays open");
@@ -93,7 +95,7 @@ pub(crate) fn ping(window: u64) -> f64 {
 pub(crate) fn idle() -> f64 {
     let received = Arc::new(AtomicU64::new(0));
     let runtime = runtime();
-    let nodes: Vec<_> = (0..CLUSTER).map(|me| node(&runtime, me)).collect();
+    let nodes: Vec<_> = (0..CLUSTER_SIZE).map(|me| node(&runtime, me)).collect();
     for (me, (node, listener)) in (0..).zip(nodes) {
         let received = Arc::clone(&received);
         node.spawn(async move {
@@ -103,10 +105,10 @@ pub(crate) fn idle() -> f64 {
             }
         });
         node.spawn(async move {
-            let mut stream = TcpStream::connect(address((me + 1) % CLUSTER)).await?;
-            let mut beat = interval(PERIOD);
+            let mut stream = TcpStream::connect(address((me + 1) % CLUSTER_SIZE)).await?;
+            let mut heartbeat = interval(HEARTBEAT_INTERVAL);
             for number in 0.. {
-                beat.tick().await;
+                heartbeat.tick().await;
                 send(&mut stream, number).await?;
             }
             Result::Ok(())

@@ -12,7 +12,7 @@ use squall_world::{
     Shape, World,
 };
 
-use super::{CLUSTER, LATENCY, MESSAGES, PERIOD, decode, encode, rate};
+use super::{CLUSTER_SIZE, HEARTBEAT_INTERVAL, LATENCY, MESSAGES, decode, encode, rate};
 
 /// The simulated seconds per measurement of `idle`.
 const SECONDS: u64 = 200_000;
@@ -63,26 +63,26 @@ impl Node for Pinger {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Beat;
+struct Heartbeat;
 
 /// Sends a heartbeat to the next node every second.
-struct Idler {
+struct HeartbeatNode {
     sent: u64,
     received: Arc<AtomicU64>,
 }
 
-impl Node for Idler {
+impl Node for HeartbeatNode {
     type Message = Number;
-    type Timer = Beat;
+    type Timer = Heartbeat;
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            Input::Start | Input::Timer(Beat) => {
-                let next = (ctx.me().0 + 1) % u32::from(CLUSTER);
+            Input::Start | Input::Timer(Heartbeat) => {
+                let next = (ctx.me().0 + 1) % u32::from(CLUSTER_SIZE);
                 ctx.send(ActorId(next), &Number(self.sent));
                 self.sent += 1;
-                ctx.arm(Duration::from_secs(PERIOD.as_secs()), Beat);
+                ctx.arm(Duration::from_secs(HEARTBEAT_INTERVAL.as_secs()), Heartbeat);
             }
             Input::Message { .. } => {
                 self.received.fetch_add(1, Ordering::Relaxed);
@@ -153,8 +153,10 @@ pub(crate) fn ping(window: u64) -> f64 {
 pub(crate) fn idle() -> f64 {
     let received = Arc::new(AtomicU64::new(0));
     let counter = Arc::clone(&received);
-    let mut world =
-        world(u32::from(CLUSTER), move || Idler { sent: 0, received: Arc::clone(&counter) });
+    let mut world = world(u32::from(CLUSTER_SIZE), move || HeartbeatNode {
+        sent: 0,
+        received: Arc::clone(&counter),
+    });
     let mut run_until = |seconds| world.run_until(seconds * 1_000_000_000);
     run_until(SECONDS / 8);
     let rate = rate(SECONDS, || run_until(SECONDS / 8 + SECONDS));

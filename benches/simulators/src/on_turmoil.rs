@@ -9,7 +9,9 @@ use tokio::time::interval;
 use turmoil::net::UdpSocket;
 use turmoil::{Builder, Sim};
 
-use super::{BYTES, CLUSTER, LATENCY, MESSAGES, PERIOD, decode, encode, rate};
+use super::{
+    CLUSTER_SIZE, HEARTBEAT_INTERVAL, LATENCY, MESSAGE_BYTES, MESSAGES, decode, encode, rate,
+};
 
 const PORT: u16 = 1;
 /// The simulated seconds per measurement of `idle`.
@@ -29,8 +31,8 @@ async fn socket() -> UdpSocket {
 }
 
 /// Responds to each number with its successor, forever.
-async fn answer(socket: &UdpSocket, received: &Cell<u64>) -> turmoil::Result {
-    let mut bytes = [0; BYTES];
+async fn serve(socket: &UdpSocket, received: &Cell<u64>) -> turmoil::Result {
+    let mut bytes = [0; MESSAGE_BYTES];
     loop {
         let (_, from) = socket.recv_from(&mut bytes).await?;
         received.set(received.get() + 1);
@@ -46,7 +48,7 @@ pub(crate) fn ping(window: u64) -> f64 {
     let counter = Rc::clone(&received);
     simulation.host("answers", move || {
         let counter = Rc::clone(&counter);
-        async move { answer(&socket().await, &counter).await }
+        async move { serve(&socket().await, &counter).await }
     });
     let counter = Rc::clone(&received);
     simulation.host("asks", move || {
@@ -57,7 +59,7 @@ pub(crate) fn ping(window: u64) -> f64 {
             for number in 0..window {
                 socket.send_to(&encode(number), (peer, PORT)).await?;
             }
-            answer(&socket, &counter).await
+            serve(&socket, &counter).await
         }
     });
     let mut run_until = |count| {
@@ -73,23 +75,23 @@ pub(crate) fn ping(window: u64) -> f64 {
 pub(crate) fn idle() -> f64 {
     let received = Rc::new(Cell::new(0));
     let mut simulation = simulation();
-    for me in 0..CLUSTER {
+    for me in 0..CLUSTER_SIZE {
         let received = Rc::clone(&received);
         simulation.host(format!("n{me}"), move || {
             let received = Rc::clone(&received);
             async move {
                 let socket = Rc::new(socket().await);
-                let hears = Rc::clone(&socket);
+                let receiver = Rc::clone(&socket);
                 tokio::task::spawn_local(async move {
-                    let mut bytes = [0; BYTES];
-                    while hears.recv_from(&mut bytes).await.is_ok() {
+                    let mut bytes = [0; MESSAGE_BYTES];
+                    while receiver.recv_from(&mut bytes).await.is_ok() {
                         received.set(received.get() + 1);
                     }
                 });
-                let peer = turmoil::lookup(format!("n{}", (me + 1) % CLUSTER));
-                let mut beat = interval(PERIOD);
+                let peer = turmoil::lookup(format!("n{}", (me + 1) % CLUSTER_SIZE));
+                let mut heartbeat = interval(HEARTBEAT_INTERVAL);
                 for number in 0.. {
-                    beat.tick().await;
+                    heartbeat.tick().await;
                     socket.send_to(&encode(number), (peer, PORT)).await?;
                 }
                 Ok(())

@@ -60,19 +60,19 @@ impl Wire for Request {
 /// A state machine that counts the applied commands.
 struct Counter {
     raft: Option<Raft>,
-    upto: Index,
+    applied_index: Index,
     applied: usize,
 }
 
 impl Counter {
     fn apply(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(raft) = &mut self.raft else { return };
-        while self.upto < raft.commit_index() {
+        while self.applied_index < raft.commit_index() {
             let entries = raft
-                .entries(ctx, self.upto.next(), 1 << 20)
+                .entries(ctx, self.applied_index.next(), 1 << 20)
                 .expect("committed entries are readable");
             for entry in entries {
-                self.upto = entry.id.index;
+                self.applied_index = entry.id.index;
                 self.applied += usize::from(entry.kind == EntryKind::Command);
             }
         }
@@ -87,8 +87,8 @@ impl Node for Counter {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let Some(raft) = &mut self.raft else {
-            let everybody: Vec<_> = ctx.members().to_vec();
-            let (me, members) = (ctx.me(), Members::from_voters(&everybody));
+            let voters: Vec<_> = ctx.members().to_vec();
+            let (me, members) = (ctx.me(), Members::from_voters(&voters));
             let raft = Raft::open(ctx, me, Config::standard(), &members);
             self.raft = Some(raft.expect("an empty disk can be opened"));
             return;
@@ -113,11 +113,11 @@ impl Node for Counter {
 /// A disk that discards all writes. It is never read, because a member caches its newest entries in
 /// memory, much as the `raft` crate keeps all of them in `MemStorage`.
 #[derive(Default)]
-struct Nothing {
+struct NullDisk {
     records: u64,
 }
 
-impl Disk for Nothing {
+impl Disk for NullDisk {
     fn put(&mut self, _: &str, _: &[u8]) -> Result<(), DiskError> {
         Ok(())
     }
@@ -161,7 +161,7 @@ impl Disk for Nothing {
 
 pub(super) struct Replica {
     driver: Driver<Counter>,
-    disk: Nothing,
+    disk: NullDisk,
     fx: Effects,
     timers: Vec<(String, Token)>,
     now: Instant,
@@ -177,7 +177,7 @@ impl Replica {
     }
 
     /// Fires the timer whose name starts with `name`.
-    fn ring(&mut self, name: &str) {
+    fn fire_timer(&mut self, name: &str) {
         self.now.0 += 10_000_000_000;
         let timer = self.timers.iter().rposition(|(armed, _)| armed.starts_with(name));
         let (_, token) = self.timers.remove(timer.expect("the timer is armed"));
@@ -196,37 +196,37 @@ impl Member for Replica {
         }
         let members = (0..MEMBERS).map(id).collect();
         let identity = Identity { me: id(me), roster: Arc::new(roster), members, incarnation: 0 };
-        let counter = Counter { raft: None, upto: Index::ZERO, applied: 0 };
-        let mut seat = Self {
+        let counter = Counter { raft: None, applied_index: Index::ZERO, applied: 0 };
+        let mut replica = Self {
             driver: Driver::new(counter, identity, Rules::default()),
-            disk: Nothing::default(),
+            disk: NullDisk::default(),
             fx: Effects { observing: me == 0, ..Effects::default() },
             timers: Vec::new(),
             now: Instant(0),
             steps: 0,
         };
-        seat.step(DriverInput::Start);
-        seat.finish(&mut Vec::new());
-        seat
+        replica.step(DriverInput::Start);
+        replica.end_turn(&mut Vec::new());
+        replica
     }
 
-    fn stand(&mut self) {
-        self.ring("Election");
+    fn campaign(&mut self) {
+        self.fire_timer("Election");
     }
 
-    fn beat(&mut self) {
+    fn heartbeat(&mut self) {
         // The first heartbeat is suppressed if entries were sent since the last one, so fire the
         // timer twice.
         self.fx.observing = true;
-        self.ring("Beat");
-        self.finish(&mut Vec::new());
-        self.ring("Beat");
+        self.fire_timer("Beat");
+        self.end_turn(&mut Vec::new());
+        self.fire_timer("Beat");
     }
 
     fn propose(&mut self, count: usize) {
         // The leader's timer names are known by now, so turn off observation, as in production.
         self.fx.observing = false;
-        let arrival = IncomingMessage {
+        let incoming = IncomingMessage {
             from: ActorId(MEMBERS as u32),
             msg_id: None,
             in_reply_to: None,
@@ -234,28 +234,28 @@ impl Member for Replica {
             form: Form::Binary,
             body: &count.to_le_bytes(),
         };
-        self.step(DriverInput::Message(arrival));
+        self.step(DriverInput::Message(incoming));
     }
 
-    fn receive(&mut self, from: usize, letter: &Outgoing) {
-        let arrival = IncomingMessage {
+    fn receive(&mut self, from: usize, packet: &Outgoing) {
+        let incoming = IncomingMessage {
             from: ActorId(u32::try_from(from).expect("there are only three members")),
             msg_id: None,
             in_reply_to: None,
-            name: &letter.name,
-            form: letter.form,
-            body: &letter.body,
+            name: &packet.name,
+            form: packet.form,
+            body: &packet.body,
         };
-        self.step(DriverInput::Message(arrival));
+        self.step(DriverInput::Message(incoming));
     }
 
-    fn finish(&mut self, out: &mut Vec<(usize, Outgoing)>) {
+    fn end_turn(&mut self, out: &mut Vec<(usize, Outgoing)>) {
         self.driver.flush(&mut self.fx);
         while !self.fx.list.is_empty() {
             let mut synced = None;
             for effect in self.fx.list.drain(..) {
                 match effect {
-                    Effect::Send(letter) => out.push((letter.to.0 as usize, letter)),
+                    Effect::Send(packet) => out.push((packet.to.0 as usize, packet)),
                     Effect::Sync { upto, .. } => synced = Some(upto),
                     Effect::Arm { token, name, .. } => {
                         self.timers.push((name.unwrap_or_default(), token));

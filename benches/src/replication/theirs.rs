@@ -48,11 +48,11 @@ impl Member for Replica {
         Self { raft, applied: 0 }
     }
 
-    fn stand(&mut self) {
+    fn campaign(&mut self) {
         self.raft.campaign().expect("a voter can campaign");
     }
 
-    fn beat(&mut self) {
+    fn heartbeat(&mut self) {
         self.raft.ping();
     }
 
@@ -64,12 +64,12 @@ impl Member for Replica {
         self.raft.step(message).expect("this member is the leader");
     }
 
-    fn receive(&mut self, _from: usize, letter: &Vec<u8>) {
-        let message = Message::parse_from_bytes(letter).expect("a peer encoded the message");
+    fn receive(&mut self, _from: usize, packet: &Vec<u8>) {
+        let message = Message::parse_from_bytes(packet).expect("a peer encoded the message");
         self.raft.step(message).expect("the message is from a member");
     }
 
-    fn finish(&mut self, out: &mut Vec<(usize, Vec<u8>)>) {
+    fn end_turn(&mut self, out: &mut Vec<(usize, Vec<u8>)>) {
         let mut send = |messages: Vec<Message>| {
             for message in messages {
                 let to = usize::try_from(message.to - 1).expect("there are only three members");

@@ -13,7 +13,7 @@ use maelstrom::{Node, Result, Runtime, done};
 use serde_json::{Value, json};
 
 const STALE_EVERY: u64 = 10_000;
-const FORGOTTEN: u64 = 42;
+const DROPPED_MESSAGE: u64 = 42;
 
 fn main() -> Result<()> {
     Runtime::init(async { Runtime::new().with_handler(Arc::new(Service::default())).run().await })
@@ -33,19 +33,19 @@ struct State {
 
 impl State {
     fn read(&mut self, key: &str) -> Value {
-        let Some((value, before)) = self.keys.get(key) else {
+        let Some((value, previous)) = self.keys.get(key) else {
             return error(20, "key does not exist");
         };
         self.reads += 1;
         // A stale read is only possible once the key has a previous value.
-        let is_stale = self.reads / STALE_EVERY > self.stale_reads && before != value;
+        let is_stale = self.reads / STALE_EVERY > self.stale_reads && previous != value;
         self.stale_reads += u64::from(is_stale);
-        json!({ "type": "read_ok", "value": if is_stale { before } else { value } })
+        json!({ "type": "read_ok", "value": if is_stale { previous } else { value } })
     }
 
     fn write(&mut self, key: String, value: Value) {
-        let before = self.keys.get(&key).map_or(Value::Null, |(value, _)| value.clone());
-        self.keys.insert(key, (value, before));
+        let previous = self.keys.get(&key).map_or(Value::Null, |(value, _)| value.clone());
+        self.keys.insert(key, (value, previous));
     }
 
     fn cas(&mut self, key: String, from: &Value, to: Value) -> Value {
@@ -69,7 +69,7 @@ impl Node for Service {
     async fn process(&self, runtime: Runtime, request: Message) -> Result<()> {
         let field = |name: &str| request.body.extra.get(name).cloned().unwrap_or_default();
         let key = field("key").to_string();
-        let answer = {
+        let response = {
             let mut state = self.0.lock().expect("the lock is not poisoned");
             match request.get_type() {
                 "read" if request.body.extra.contains_key("key") => state.read(&key),
@@ -80,7 +80,7 @@ impl Node for Service {
                 }
                 "cas" => state.cas(key, &field("from"), field("to")),
                 "broadcast" => {
-                    if field("message") != FORGOTTEN {
+                    if field("message") != DROPPED_MESSAGE {
                         state.messages.push(field("message"));
                     }
                     json!({ "type": "broadcast_ok" })
@@ -89,6 +89,6 @@ impl Node for Service {
                 _ => return done(runtime, request),
             }
         };
-        runtime.reply(request, answer).await
+        runtime.reply(request, response).await
     }
 }

@@ -56,21 +56,21 @@ const MODELS: &[&str] = &["", "read-committed", "snapshot-isolation", "serializa
 fuzz_target!(|bytes: &[u8]| {
     let mut source = Unstructured::new(bytes);
     // The input is never too short, because missing bytes are read as zeros.
-    let Ok(reading) = reading(&mut source) else { return };
+    let Ok(settings) = settings(&mut source) else { return };
     let Ok(checker) = source.choose(CHECKERS) else { return };
     let Ok(history) = history(&mut source) else { return };
 
-    let mut outcome = (checker.check)(&history, &reading);
-    checker.find_cores(&history, &reading, &mut outcome);
+    let mut outcome = (checker.check)(&history, &settings);
+    checker.find_cores(&history, &settings, &mut outcome);
     assert_eq!(outcome.result.get("valid?"), Some(&outcome.verdict.valid()), "{outcome:?}");
-    let is_open = matches!(outcome.verdict, Verdict::Unknown | Verdict::NotExercised);
-    assert_eq!(is_open, outcome.reason.is_some(), "{outcome:?}");
-    let told = outcome.to_value(checker.name);
-    assert!(Value::from_json(told.to_json()).is_ok(), "{told:?}");
-    assert!(Value::from_edn(told.to_edn_pretty()).is_ok(), "{told:?}");
+    let is_inconclusive = matches!(outcome.verdict, Verdict::Unknown | Verdict::NotExercised);
+    assert_eq!(is_inconclusive, outcome.reason.is_some(), "{outcome:?}");
+    let report = outcome.to_value(checker.name);
+    assert!(Value::from_json(report.to_json()).is_ok(), "{report:?}");
+    assert!(Value::from_edn(report.to_edn_pretty()).is_ok(), "{report:?}");
 });
 
-fn reading(source: &mut Unstructured<'_>) -> Result<CheckSettings> {
+fn settings(source: &mut Unstructured<'_>) -> Result<CheckSettings> {
     let model = Model::from_name(source.choose(MODELS)?);
     let registers = Registers {
         sequential_keys: source.arbitrary()?,
@@ -92,18 +92,18 @@ fn reading(source: &mut Unstructured<'_>) -> Result<CheckSettings> {
 /// Generates a history of sequential clients whose operations mostly succeed.
 fn history(source: &mut Unstructured<'_>) -> Result<History> {
     let functions = [(); 3].map(|()| source.choose(FUNCTIONS));
-    let mut open = [const { None }; CLIENTS];
+    let mut pending = [const { None }; CLIENTS];
     let mut history = History::default();
     while !source.is_empty() && history.events.len() < EVENTS_MAX {
         let client = source.choose_index(CLIENTS)?;
-        let mut event = match open[client].take() {
-            Some(asked) => answer(source, asked)?,
+        let mut event = match pending[client].take() {
+            Some(invocation) => completion(source, invocation)?,
             None => {
                 let process =
                     Process::Client(i64::try_from(client).expect("the client count is small"));
                 let f = (*source.choose(&functions)?)?;
-                let asked = Event::new(Kind::Invoke, process, *f, value(source, 0)?);
-                open[client].insert(asked).clone()
+                let invocation = Event::new(Kind::Invoke, process, *f, value(source, 0)?);
+                pending[client].insert(invocation).clone()
             }
         };
         event.time = history.events.len() as u64;
@@ -113,7 +113,7 @@ fn history(source: &mut Unstructured<'_>) -> Result<History> {
 }
 
 /// Generates an operation's completion, with either the invocation's value or a different one.
-fn answer(source: &mut Unstructured<'_>, asked: Event) -> Result<Event> {
+fn completion(source: &mut Unstructured<'_>, invocation: Event) -> Result<Event> {
     let kind = match source.int_in_range(0..=9)? {
         0 => Kind::Fail,
         1 => Kind::Info,
@@ -121,9 +121,9 @@ fn answer(source: &mut Unstructured<'_>, asked: Event) -> Result<Event> {
         2 => Kind::Invoke,
         _ => Kind::Ok,
     };
-    let value = if source.arbitrary()? { asked.value } else { value(source, 0)? };
+    let value = if source.arbitrary()? { invocation.value } else { value(source, 0)? };
     let is_final = source.ratio(1, 4)?;
-    Ok(Event { kind, value, is_final, ..asked })
+    Ok(Event { kind, value, is_final, ..invocation })
 }
 
 /// Generates a value in a shape that some checker accepts. There are few distinct numbers and

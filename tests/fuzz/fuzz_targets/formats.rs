@@ -11,10 +11,10 @@ fuzz_target!(|text: &[u8]| {
         match (format.read)(text) {
             Ok(read) => {
                 drop(read.history.operations());
-                same(&read.history, jsonl::write, jsonl::read);
-                same(&read.history, edn::write, edn::read);
+                assert_round_trip(&read.history, jsonl::write, jsonl::read);
+                assert_round_trip(&read.history, edn::write, edn::read);
             }
-            Err(problem) => has_place(&problem),
+            Err(problem) => assert_has_location(&problem),
         }
     }
     if let Some(format) = detect(text) {
@@ -24,23 +24,23 @@ fuzz_target!(|text: &[u8]| {
 
 /// Checks a round trip by comparing the serialized text rather than the events, because formats
 /// preserve different details. For example, JSON has no keywords.
-fn same(
+fn assert_round_trip(
     history: &History,
     write: fn(&History) -> String,
     read: fn(&[u8]) -> Result<jsonl::ParsedHistory, Problem>,
 ) {
     let text = write(history);
-    let again = match read(text.as_bytes()) {
+    let reparsed = match read(text.as_bytes()) {
         Ok(read) => read.history,
         // JSON allows deeper nesting than EDN.
         Err(problem) if problem.hint.starts_with("nested more than") => return,
         Err(problem) => panic!("cannot parse the serialized history: {problem:?}"),
     };
-    assert_eq!(history.events.len(), again.events.len(), "{text}");
-    assert_eq!(text, write(&again));
+    assert_eq!(history.events.len(), reparsed.events.len(), "{text}");
+    assert_eq!(text, write(&reparsed));
 }
 
-fn has_place(problem: &Problem) {
+fn assert_has_location(problem: &Problem) {
     assert!(problem.line > 0 && problem.column > 0, "{problem:?}");
     assert!(problem.raw.len() <= 200, "{problem:?}");
     assert!(!problem.hint.is_empty(), "{problem:?}");

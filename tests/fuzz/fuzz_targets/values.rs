@@ -8,17 +8,25 @@ use squall_history::Value;
 
 fuzz_target!(|text: &[u8]| {
     if let Ok(value) = Value::from_json(text) {
-        same(&value, &value.to_json(), Value::from_json);
+        assert_round_trip(&value, &value.to_json(), Value::from_json);
     }
     if let Ok(value) = Value::from_edn(text) {
-        same(&value, &value.to_edn(), Value::from_edn);
-        same(&value, &value.to_edn_pretty(), Value::from_edn);
+        assert_round_trip(&value, &value.to_edn(), Value::from_edn);
+        assert_round_trip(&value, &value.to_edn_pretty(), Value::from_edn);
     }
 });
 
-fn same<E: std::fmt::Debug>(value: &Value, text: &str, read: fn(String) -> Result<Value, E>) {
-    let again = read(text.to_owned()).expect("a serialized value can be parsed");
-    assert_eq!(*value, again, "written as {text}");
+fn assert_round_trip<E: std::fmt::Debug>(
+    value: &Value,
+    text: &str,
+    read: fn(String) -> Result<Value, E>,
+) {
+    let reparsed = read(text.to_owned()).expect("a serialized value can be parsed");
+    assert_eq!(*value, reparsed, "written as {text}");
     let hasher = BuildHasherDefault::<DefaultHasher>::default();
-    assert_eq!(hasher.hash_one(value), hasher.hash_one(&again), "equal values have equal hashes");
+    assert_eq!(
+        hasher.hash_one(value),
+        hasher.hash_one(&reparsed),
+        "equal values have equal hashes"
+    );
 }
