@@ -7,23 +7,18 @@ ends share the first. The rounds alternate between the proxies. Prints one JSON 
 import json
 import re
 import signal
-import socket
 import statistics
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from http.client import HTTPResponse
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from harness import await_port, isolate, running
 
 BACKENDS = [9001, 9002, 9003]
 PORTS = {"squall": 8001, "peer": 8002}
-COLD_CLIENTS = 1000
 MILLISECONDS = {"us": 0.001, "ms": 1.0, "s": 1000.0}
 Process = subprocess.Popen[bytes]
 
@@ -57,11 +52,10 @@ def wrk(port: int, disturb: Callable[[], None] = lambda: None) -> dict[str, floa
             disturb()
         report = load.communicate()[0].decode()
     p99, unit = re.findall(r"99%\s+([\d.]+)(\w+)", report)[0]
-    errors = " ".join(re.findall(r"(?:Socket errors|3xx responses):(.*)", report))
+    assert "Non-2xx" not in report and "Socket errors" not in report, report
     return {
         "rate": float(re.findall(r"Requests/sec:\s+([\d.]+)", report)[0]),
         "p99": float(p99) * MILLISECONDS[unit],
-        "errors": sum(map(int, re.findall(r"\d+", errors))),
     }
 
 
@@ -79,30 +73,6 @@ def stall(backend: Process) -> None:
     backend.send_signal(signal.SIGCONT)
 
 
-def cold_fetches() -> int:
-    """Returns the number of origin fetches when many clients ask for a key at once."""
-    fetches, all_sent = [], threading.Event()
-
-    class Origin(BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            fetches.append(self.path)
-            all_sent.wait()
-            self.wfile.write(b"HTTP/1.1 200 OK\r\nCache-Control: max-age=60\r\n\r\nvalue")
-
-    origin = ThreadingHTTPServer(("127.0.0.1", 9010), Origin)
-    threading.Thread(target=origin.serve_forever, daemon=True).start()
-    with squall(8010, [9010], "--cache"):
-        clients = [socket.create_connection(("127.0.0.1", 8010)) for _ in range(COLD_CLIENTS)]
-        for client in clients:
-            client.sendall(b"GET /cold HTTP/1.1\r\nHost: site\r\nConnection: close\r\n\r\n")
-        time.sleep(0.5)
-        all_sent.set()
-        for response in map(HTTPResponse, clients):
-            response.begin()
-            assert response.read() == b"value"
-    return len(fetches)
-
-
 def main() -> None:
     with ExitStack() as stack:
         reply = "http-request return status 200 content-type text/plain string hello"
@@ -114,8 +84,6 @@ def main() -> None:
         results = {
             "rate": compare("rate"),
             "p99": compare("p99", lambda: stall(backends[0])),
-            "failed": {"squall": wrk(PORTS["squall"], backends[0].kill)["errors"]},
-            "fetches": {"squall": cold_fetches()},
         }
     print(json.dumps(results))
 

@@ -18,7 +18,9 @@ from pathlib import Path
 from harness import await_port, isolate, running
 from s3 import BUCKET, Endpoint, squall
 
-SMALL, LARGE_MIB, CONNECTIONS = 4096, 64, 4
+# Garage stores objects below 3 KiB inline, with their metadata.
+SMALL_KIB = [2, 4, 256]
+LARGE_MIB, CONNECTIONS = 64, 4
 GARAGE_KEY, GARAGE_SECRET = "GK" + "1" * 24, "2" * 64
 GARAGE_CONFIG = """
 metadata_dir = "{home}/meta"
@@ -70,12 +72,17 @@ def transfer(commands: list[list[str]]) -> float:
 
 
 def measure(server: Endpoint, prefix: str, files: list[Path]) -> dict[str, float]:
+    results = {}
+    for kib in SMALL_KIB:
+        os.sync()
+        keys = [f"{prefix}/{kib}/{number}" for number in range(4000)]
+        urls = [server.url("put_object", key) for key in keys]
+        results[f"put-{kib}"] = server.wrk("PUT", kib << 10, urls)
+        for key in keys[:100]:
+            server.s3.put_object(Bucket=BUCKET, Key=key, Body=os.urandom(kib << 10))
+        urls = [server.url("get_object", key) for key in keys[:100]]
+        results[f"get-{kib}"] = server.wrk("GET", 0, urls)
     os.sync()
-    small = [f"{prefix}/{number}" for number in range(4000)]
-    results = {"small-put": server.wrk("PUT", SMALL, [server.url("put_object", k) for k in small])}
-    for key in small[:100]:
-        server.s3.put_object(Bucket=BUCKET, Key=key, Body=os.urandom(SMALL))
-    results["small-get"] = server.wrk("GET", 0, [server.url("get_object", k) for k in small[:100]])
     large = {f"{prefix}/{file.name}": str(file) for file in files}
     results["large-put"] = transfer([["-T", large[k], server.url("put_object", k)] for k in large])
     results["large-get"] = transfer([[server.url("get_object", key)] for key in large])

@@ -29,7 +29,7 @@ use squall_workload::decode;
 use squall_workload::rules::{Rule, Rules};
 
 /// How long the hub batches values before it pushes them. With 25 nodes a push costs 48 messages,
-/// including acknowledgments; the scorecard shows the savings.
+/// including acknowledgments.
 const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// Initial timeout for a push.
 const ACK_TIMEOUT_MIN: Duration = Duration::from_millis(600);

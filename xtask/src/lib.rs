@@ -8,7 +8,7 @@
 //! - [`fuzz`]: short fuzzing runs.
 //! - [`lessons`]: tests of the course.
 //! - [`soak`]: long-running tests under faults.
-//! - [`scorecard`]: benchmarks for every performance claim.
+//! - [`scorecard`]: the benchmarks behind `docs/scorecard.md`.
 //! - [`servers`]: the examples of `squall new cluster`.
 //! - [`measure`]: helpers shared by the benchmarks, such as running a program.
 

@@ -225,7 +225,8 @@ pub fn build_debug_binary() -> Result<PathBuf, Error> {
 /// # Errors
 /// Fails if the build fails.
 pub fn build_benchmark(name: &str) -> Result<PathBuf, Error> {
-    build(&["--release", "--package", "squall-benchmarks", "--bin", name])
+    // Selecting squall too gives the dependencies the same features, so that its build is reused.
+    build(&["--release", "--package", "squall", "--package", "squall-benchmarks", "--bin", name])
 }
 
 /// Runs `cargo build` and returns the path of the resulting executable.

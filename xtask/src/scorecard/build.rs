@@ -1,31 +1,32 @@
-//! Measures build and test times in a clean clone.
+//! The time to install squall from source.
 
-use std::thread;
-
-use super::{Effort, Figure};
+use super::benchmark::absolute;
+use super::topics::{Topic, row};
+use super::{Effort, Figure, Target};
 use crate::measure::{Program, ScratchDir};
 use crate::{Error, root};
 
-/// Times `cargo build --release` in a clean clone, excluding downloads.
-pub(super) fn cold_release_build_time(_effort: Effort) -> Result<Figure, Error> {
-    time_cold_cargo(&["build", "--release", "--locked"])
-}
+pub(super) const TOPIC: Topic = Topic {
+    name: "build",
+    title: "Installation",
+    method: "`cargo install --locked --git` compiles the last commit from scratch, with the crates \
+             already downloaded. The installed binary must then find a bug in a hunt.",
+    rows: &[row("time to install from source", Target::less_than(4.0, "min"), install_time)],
+};
 
-/// Times `cargo test --workspace` in a clean clone, excluding downloads.
-pub(super) fn cold_test_time(_effort: Effort) -> Result<Figure, Error> {
-    time_cold_cargo(&["test", "--workspace", "--locked"])
-}
-
-/// Times a `cargo` command with an empty target directory, in minutes.
-fn time_cold_cargo(arguments: &[&str]) -> Result<Figure, Error> {
-    let scratch = ScratchDir::new(arguments[0])?;
-    let (clone, target) = (scratch.path().join("clone"), scratch.path().join("target"));
-    let from_here = [root().as_os_str(), clone.as_os_str()].map(ToOwned::to_owned);
-    Program::new("git").args(["clone", "--quiet"]).args(from_here).run_checked()?;
-    let cargo = || Program::new("cargo").current_dir(&clone).env("CARGO_TARGET_DIR", &target);
-    cargo().args(["fetch", "--locked"]).run_checked()?;
-    let ran = cargo().args(arguments).run_checked()?;
-    let cores = thread::available_parallelism().map_or(1, usize::from);
-    let note = format!("`cargo {}`, {cores} cores, crates already downloaded", arguments.join(" "));
-    Ok(Figure { value: ran.wall.as_secs_f64() / 60.0, note })
+fn install_time(_: Effort) -> Result<Figure, Error> {
+    let scratch = ScratchDir::new("install")?;
+    let dir = scratch.path();
+    Program::new("cargo").args(["fetch", "--locked"]).run_checked()?;
+    let install = Program::new("cargo").args(["install", "squall", "--locked", "--root", "."]);
+    let install = install.args(["--git", &format!("file://{}", root().display())]);
+    let wall =
+        install.current_dir(dir).env("CARGO_TARGET_DIR", dir.join("target")).run_checked()?.wall;
+    let hunt = "hunt lin-kv --impl abd -- --no-write-back";
+    let output =
+        Program::new(dir.join("bin/squall")).args(hunt.split(' ')).current_dir(dir).run()?;
+    if output.code != Some(1) {
+        return Err(Error::Answer(format!("`squall {hunt}` found no bug: {}", output.stderr)));
+    }
+    Ok(absolute(wall.as_secs_f64() / 60.0))
 }

@@ -1,46 +1,31 @@
-//! Benchmarks for every figure claimed in the README or a design decision, each with its target.
+//! The figures that a user would choose squall by, each with its benchmark and target.
 //!
-//! To add a row, add an entry to [`ROWS`] and a function to its topic's file. A new topic also
-//! needs a description in `topics.rs`. All claimed figures are measured here.
+//! Each topic lists its method and rows in one constant, which `topics.rs` places on the page. A
+//! check that can only pass or fail belongs in a test instead.
 
-mod broadcast;
+mod benchmark;
 mod build;
-mod chat;
 mod checkers;
-mod comparison;
-mod engine;
-mod languages;
-mod logs;
+mod hunts;
 mod machine;
-mod members;
 mod peers;
-mod processes;
-mod queue;
-mod quickstart;
-mod release;
 mod report;
-mod rows;
-mod rpc;
-mod seeds;
 mod services;
-mod simulators;
-mod store;
+mod simulation;
 mod systems;
 #[cfg(test)]
 mod tests;
 mod topics;
-mod transactions;
-mod trial;
-mod virtual_time;
-mod workbench;
 
 use std::fmt;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use crate::{Error, print_line, print_progress};
+use crate::measure::{describe_load_average, workspace_command};
+use crate::{Error, print_line, print_progress, root};
 
-pub use rows::ROWS;
+pub use topics::ROWS;
+use topics::Replacement;
 
 /// A benchmark and its target.
 #[derive(Clone, Copy, Debug)]
@@ -71,7 +56,7 @@ pub enum Effort {
 pub struct Figure {
     /// The measured value, in the target's unit.
     pub value: f64,
-    /// Details for the terminal, such as counts, individual samples and the machine's load.
+    /// The details beside the result, such as the two absolute figures of a ratio.
     pub note: String,
 }
 
@@ -190,22 +175,43 @@ enum Outcome {
 ///
 /// # Errors
 /// Fails if the topic is unknown or the results cannot be written.
-pub fn run(rows: &[Row], order: &Options) -> Result<bool, Error> {
-    if let Some(topic) = &order.topic {
-        check_topic(rows, topic)?;
+pub fn run(rows: &[Row], options: &Options) -> Result<bool, Error> {
+    if let Some(topic) = &options.topic
+        && let Err(unknown) = check_topic(rows, topic)
+    {
+        let replacement = topics::replacement(topic).ok_or(unknown)?;
+        return run_replacement(rows, options, replacement);
     }
     let mut outcomes = vec![Outcome::NotRun; rows.len()];
-    for (at, row) in rows.iter().enumerate().filter(|(_, row)| order.is_selected(row)) {
-        outcomes[at] = measure_row(row, order);
-        // A full run takes over an hour, so save after each row in case it is interrupted.
-        if let Some(path) = &order.out {
+    for (at, row) in rows.iter().enumerate().filter(|(_, row)| options.is_selected(row)) {
+        outcomes[at] = measure_row(row, options);
+        // A full run takes most of an hour, so save after each row in case it is interrupted.
+        if let Some(path) = &options.out {
             report::write_page(path, rows, &outcomes)?;
         }
     }
-    let selected = rows.iter().zip(&outcomes).filter(|(row, _)| order.is_selected(row));
+    let selected = rows.iter().zip(&outcomes).filter(|(row, _)| options.is_selected(row));
     print_line(&report::render_table(selected))?;
     let is_short = |outcome: &Outcome| matches!(outcome, Outcome::Missed(_) | Outcome::Failed(_));
     Ok(!outcomes.iter().any(is_short))
+}
+
+fn run_replacement(
+    rows: &[Row],
+    options: &Options,
+    replacement: Replacement,
+) -> Result<bool, Error> {
+    match replacement {
+        Replacement::Topic(topic) => {
+            print_progress(&format!("this topic is deprecated; measuring {topic} instead"));
+            run(rows, &Options { topic: Some(topic.into()), ..options.clone() })
+        }
+        Replacement::CiStep(step) => {
+            print_progress(&format!("this topic is deprecated; running `.ci/run {step}` instead"));
+            let status = workspace_command(root().join(".ci/run")).arg(step).status();
+            Ok(status.map_err(|error| Error::Io(".ci/run".into(), error))?.success())
+        }
+    }
 }
 
 fn check_topic(rows: &[Row], topic: &str) -> Result<(), Error> {
@@ -218,22 +224,23 @@ fn check_topic(rows: &[Row], topic: &str) -> Result<(), Error> {
     Err(Error::Usage(format!("unknown topic {topic:?}; the topics are {known}")))
 }
 
-fn measure_row(row: &Row, order: &Options) -> Outcome {
-    if order.effort == Effort::Quick && row.quick.is_none() {
+fn measure_row(row: &Row, options: &Options) -> Outcome {
+    if options.effort == Effort::Quick && row.quick.is_none() {
         return Outcome::NotRun;
     }
-    print_progress(&format!("{}: {} …", row.topic, row.figure));
+    print_progress(&format!("{}: {} ({}) …", row.topic, row.figure, describe_load_average()));
     let started = Instant::now();
-    let measured = (row.measure)(order.effort);
+    let measured = (row.measure)(options.effort);
     let spent = started.elapsed();
     match measured {
-        Ok(mut figure) => {
-            if let (Effort::Quick, Some(budget)) = (order.effort, row.quick)
+        Ok(figure) => {
+            if let (Effort::Quick, Some(budget)) = (options.effort, row.quick)
                 && spent > budget
             {
                 let (spent, budget) = (spent.as_secs(), budget.as_secs());
-                figure.note +=
-                    &format!("; took {spent} s, exceeding its --quick budget of {budget} s");
+                print_progress(&format!(
+                    "took {spent} s, exceeding its --quick budget of {budget} s"
+                ));
             }
             let held = row.target.is_met_by(figure.value);
             if held { Outcome::Met(figure) } else { Outcome::Missed(figure) }

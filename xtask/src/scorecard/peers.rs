@@ -3,21 +3,35 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use serde_json::Value;
 
+use super::benchmark::ratio;
 use super::checkers::write_transactions;
-use super::{Effort, Figure};
-use crate::measure::{self, Program, ScratchDir, describe_load_average, histories_dir, number_at};
+use super::topics::{Topic, row};
+use super::{Effort, Figure, Target};
+use crate::measure::{self, Program, ScratchDir, histories_dir, number_at};
 use crate::{Error, root};
 
-/// Histories that take the fastest peer at least this many milliseconds are compared individually.
-/// The times of the others are summed.
+pub(super) const TOPIC: Topic = Topic {
+    name: "peers",
+    title: "Other checkers",
+    method: "The real histories in `$HISTORIES_DIR` are each checked by squall and by the fastest \
+             of adya, porcupine-rs and todc-utils. The few that take that peer 1 ms or more are \
+             left out, because they would dominate the sum in squall's favor. Porcupine itself \
+             takes part if `$PORCUPINE` names a checkout of it. The second row includes reading \
+             the file.",
+    rows: &[
+        row("time for short real histories", Target::at_most(0.333, "x"), short_histories_time),
+        row("time for 1 M list-append transactions", Target::at_most(0.333, "x"), large_file_time),
+    ],
+};
+
+/// Histories that take the fastest peer at least this many milliseconds are left out.
 const LONG_FILE_MS: f64 = 1.0;
 
 /// Builds the `versus` program and returns its path.
-pub(super) fn build_versus() -> Result<PathBuf, Error> {
+fn build_versus() -> Result<PathBuf, Error> {
     let dir = root().join("benches");
     let target = dir.join("target");
     let build = Program::new("cargo").args(["build", "--release", "--locked"]);
@@ -56,103 +70,30 @@ fn porcupine_times(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
     ran.json_lines()?.iter().map(time).collect()
 }
 
-/// The cached times of squall and of the fastest peer for each file, in milliseconds.
-static CACHED_TIMES: Mutex<Option<Vec<(String, f64, f64)>>> = Mutex::new(None);
-
-fn measure_timings() -> Result<Vec<(String, f64, f64)>, Error> {
-    let mut known = CACHED_TIMES
-        .lock()
-        .map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
-    if let Some(known) = &*known {
-        return Ok(known.clone());
-    }
+fn short_histories_time(_: Effort) -> Result<Figure, Error> {
     let versus = build_versus()?;
     let porcupine = porcupine_times(&versus)?;
-    let ran = Program::new(versus).args(["files"]).args([&histories_dir()?]).run_checked()?;
-    let mut times = ran.json_lines()?.iter().map(parse_timing).collect::<Result<Vec<_>, _>>()?;
-    for (file, _, best) in &mut times {
-        *best = porcupine.get(file).map_or(*best, |ms| ms.min(*best));
+    let output = Program::new(versus).args(["files"]).args([&histories_dir()?]).run_checked()?;
+    let (mut ours, mut theirs) = (0.0, 0.0);
+    for line in output.json_lines()? {
+        let fields = line.as_object().into_iter().flatten();
+        let peers = fields.filter(|(name, _)| *name != "squall").filter_map(|(_, ms)| ms.as_f64());
+        let file = line["file"].as_str().unwrap_or_default();
+        let fastest = peers.chain(porcupine.get(file).copied()).fold(f64::INFINITY, f64::min);
+        if fastest < LONG_FILE_MS {
+            ours += number_at(&line, "/squall")?;
+            theirs += fastest;
+        }
     }
-    Ok(known.insert(times).clone())
+    Ok(ratio(ours, theirs, "fastest peer", "ms"))
 }
 
-fn parse_timing(line: &Value) -> Result<(String, f64, f64), Error> {
-    let wrong = || Error::Answer(format!("expected the timings of a file, but got: {line}"));
-    let members = line.as_object().ok_or_else(wrong)?;
-    let others = members.iter().filter(|(name, _)| !["file", "squall"].contains(&name.as_str()));
-    let best = others.filter_map(|(_, ms)| ms.as_f64()).fold(f64::INFINITY, f64::min);
-    let file = members.get("file").and_then(Value::as_str).ok_or_else(wrong)?;
-    Ok((file.to_owned(), number_at(line, "/squall")?, best))
-}
-
-/// Describes how the times were measured.
-fn describe_method() -> &'static str {
-    if std::env::var_os(PORCUPINE_VAR).is_some() {
-        "`versus files`, including Porcupine"
-    } else {
-        "`versus files`, without $PORCUPINE"
-    }
-}
-
-/// Returns squall's worst time relative to the fastest peer, among the files that reach
-/// [`LONG_FILE_MS`].
-pub(super) fn long_files_time_ratio(_: Effort) -> Result<Figure, Error> {
-    let times = measure_timings()?;
-    let long: Vec<_> = times.iter().filter(|(.., best)| *best >= LONG_FILE_MS).collect();
-    let value = long.iter().map(|(_, ours, best)| ours / best).fold(f64::NAN, f64::max);
-    let each = long.iter().map(|(file, ours, best)| format!("{file} {ours:.3} vs. {best:.3} ms"));
-    let each = each.collect::<Vec<_>>().join(", ");
-    Ok(Figure {
-        value,
-        note: format!("{}: {each}; {}", describe_method(), describe_load_average()),
-    })
-}
-
-/// Returns squall's total time relative to the fastest peer, for the files below [`LONG_FILE_MS`].
-pub(super) fn short_files_time_ratio(_: Effort) -> Result<Figure, Error> {
-    let times = measure_timings()?;
-    let short = || times.iter().filter(|(.., best)| *best < LONG_FILE_MS);
-    let ours: f64 = short().map(|(_, ours, _)| ours).sum();
-    let best: f64 = short().map(|(.., best)| best).sum();
-    let count = short().count();
-    let note = format!(
-        "{}: {count} files, {ours:.2} vs. {best:.2} ms; {}",
-        describe_method(),
-        describe_load_average()
-    );
-    Ok(Figure { value: ours / best, note })
-}
-
-/// Counts the verdicts on which squall and a peer disagree for no known reason.
-pub(super) fn count_unexplained_disagreements<const TRANSACTIONS: bool>(
-    _: Effort,
-) -> Result<Figure, Error> {
-    let what = if TRANSACTIONS { "transactions" } else { "registers" };
-    // `versus` exits with 1 if it finds any, so the exit code is not checked.
-    let ran = Program::new(build_versus()?).args([what, "10000"]).run()?;
-    let last = ran.stdout.lines().last().unwrap_or_default();
-    let line: Value = serde_json::from_str(last)
-        .map_err(|_| Error::Answer(format!("unexpected output from versus {what}: {last:?}")))?;
-    let note = format!("`versus {what} 10000`: {last}");
-    Ok(Figure { value: number_at(&line, "/unexplained")?, note })
-}
-
-/// Returns squall's time relative to adya for a file of a million transactions.
-pub(super) fn large_file_time_ratio(_: Effort) -> Result<Figure, Error> {
+fn large_file_time(_: Effort) -> Result<Figure, Error> {
     let scratch = ScratchDir::new("transactions")?;
     let path = scratch.path().join("history.jsonl");
     write_transactions(&path)?;
-    let ours = Program::new(measure::build_release_binary()?)
-        .args(["check"])
-        .args([&path])
-        .run_checked()?;
-    let theirs = Program::new(build_versus()?).args(["large"]).args([&path]).run_checked()?;
-    let (seconds, other) = (ours.wall.as_secs_f64(), theirs.wall.as_secs_f64());
-    let gigabytes = |bytes: Option<u64>| bytes.unwrap_or(0) as f64 / 1e9;
-    let note = format!(
-        "`squall check FILE` {seconds:.1} s, {:.2} GB; `versus large FILE` {other:.1} s, {:.2} GB",
-        gigabytes(ours.resident_bytes_max),
-        gigabytes(theirs.resident_bytes_max)
-    );
-    Ok(Figure { value: seconds / other, note })
+    let seconds = |program: Program| Ok(program.args([&path]).run_checked()?.wall.as_secs_f64());
+    let ours = seconds(Program::new(measure::build_release_binary()?).args(["check"]))?;
+    let theirs = seconds(Program::new(build_versus()?).args(["large"]))?;
+    Ok(ratio(ours, theirs, "adya", "s"))
 }

@@ -10,13 +10,11 @@ use crate::{Error, root};
 const INTRODUCTION: &str = "\
 # Scorecard
 
-This page lists every performance figure that squall claims, with its target and method.
-`cargo xtask scorecard --out docs/scorecard.md` generates it, so do not edit it by hand. Add a topic
-to that command to measure only its rows; the others keep their result and commit. The terminal
-output also shows the individual samples and the machine's load. The machine named below ran the
-last update; this page's git history names the machine behind each older row.
+These are squall's performance figures, each with its method and target. A result in `x` is squall's figure divided by that of
+another program in the same run; both are in the details. Ratios vary by about 10% between runs on this shared machine.
 
-Numbered challenges, such as 3d, are those of [Gossip Glomers](maelstrom.md).
+`cargo xtask scorecard --out docs/scorecard.md` [generates this page](../CONTRIBUTING.md#add-a-benchmark). With a topic, it
+measures only those rows, and the others keep their result and commit.
 ";
 
 /// The content of a cell that has no value.
@@ -32,6 +30,7 @@ type Cells = [String; 6];
 struct Entry {
     metric: String,
     result: String,
+    details: String,
     target: String,
     status: String,
     commit: String,
@@ -155,14 +154,15 @@ fn page_entry(
     commit: &str,
     previous: &BTreeMap<String, Entry>,
 ) -> Entry {
-    let [_, metric, result, target, status, _] =
-        row_cells(row, outcome).map(|cell| cell.replace('|', "/"));
+    let [_, metric, result, target, status, details] =
+        row_cells(row, outcome).map(|cell| cell.replace('|', "/").replace('\n', " "));
+    let entry = Entry { metric, result, details, target, status, commit: commit.into() };
     if !matches!(outcome, Outcome::NotRun) {
-        return Entry { metric, result, target, status, commit: commit.into() };
+        return entry;
     }
     // A previous status is only valid if the target has not changed.
-    let old_entry = previous.get(&metric).filter(|old_entry| old_entry.target == target).cloned();
-    old_entry.unwrap_or_else(|| Entry { metric, result, target, status, commit: EMPTY_CELL.into() })
+    let old_entry = previous.get(&entry.metric).filter(|old| old.target == entry.target).cloned();
+    old_entry.unwrap_or_else(|| Entry { commit: EMPTY_CELL.into(), ..entry })
 }
 
 /// Renders the summary of all rows that missed their target or could not be measured.
@@ -186,23 +186,21 @@ fn render_missed_targets(entries: &[(&str, Entry)]) -> String {
 /// Renders a topic's heading, method and results.
 fn render_section(topic: &str, entries: &[(&str, Entry)]) -> String {
     let mut text = format!("\n## {}\n\n", topic_title(topic));
-    if let Some(method) = topics::topic_doc(topic) {
-        text += method.text;
+    if let Some(topic) = topics::find(topic) {
+        text += topic.method;
         text += "\n\n";
     }
     text += &format!("Command: `cargo xtask scorecard {topic}`\n\n");
-    text += "| metric | result | target | status | commit |\n|---|---:|---:|---|---|\n";
-    for (_, Entry { metric, result, target, status, commit }) in entries {
-        text += &format!("| {metric} | {result} | {target} | {status} | {commit} |\n");
+    text +=
+        "| metric | result | details | target | status | commit |\n|---|---:|---|---:|---|---|\n";
+    for (_, Entry { metric, result, details, target, status, commit }) in entries {
+        text += &format!("| {metric} | {result} | {details} | {target} | {status} | {commit} |\n");
     }
     text
 }
 
 fn topic_title(topic: &str) -> &str {
-    match topics::topic_doc(topic) {
-        Some(method) => method.title,
-        None => topic,
-    }
+    topics::find(topic).map_or(topic, |topic| topic.title)
 }
 
 /// Returns a page's entries by metric. The summary of missed targets has only four columns, so its
@@ -212,8 +210,11 @@ fn parse_page(page: &str) -> BTreeMap<String, Entry> {
     let mut entries = BTreeMap::new();
     for line in lines {
         let cells: Vec<String> = line.split(" | ").map(String::from).collect();
-        if let Ok([metric, result, target, status, commit]) = <[String; 5]>::try_from(cells) {
-            entries.insert(metric.clone(), Entry { metric, result, target, status, commit });
+        if let Ok([metric, result, details, target, status, commit]) =
+            <[String; 6]>::try_from(cells)
+        {
+            entries
+                .insert(metric.clone(), Entry { metric, result, details, target, status, commit });
         }
     }
     entries

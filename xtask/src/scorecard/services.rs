@@ -1,149 +1,112 @@
-//! Compares RPC, the gossip agents, the balancer and file storage with their peers in `benches/`.
-
-use std::sync::OnceLock;
+//! Compares file storage, the balancer, the gossip agents and RPC with their peers.
 
 use serde_json::Value;
 
-use super::rows::{ZERO, row};
-use super::{Effort, Figure, Row, Target, rpc};
-use crate::measure::{Program, build_release_binary, describe_load_average, number_at};
-use crate::{Error, root};
+use super::benchmark::{Benchmark, ratio, run_script, standalone_program};
+use super::topics::{Topic, row};
+use super::{Effort, Figure, Target};
+use crate::Error;
 
-const PARITY_TARGET: Target = Target::at_least(1.0, "x");
+const PARITY: Target = Target::at_least(1.0, "x");
 
-pub(super) const ROWS: &[Row] = &[
-    row("rpc", "calls per second relative to tarpc", PARITY_TARGET, rpc::call_rate_vs_tarpc),
-    row(
-        "gossip",
-        "time to detect a crash, relative to serf",
-        Target::at_most(1.2, "x"),
-        failure_detection_time,
-    ),
-    row(
-        "gossip",
-        "memory of an agent, relative to serf",
-        Target::less_than(0.5, "x"),
-        gossip_memory,
-    ),
-    row(
-        "balancer",
-        "throughput relative to HAProxy",
-        Target::at_least(0.8, "x"),
-        balancer_throughput,
-    ),
-    row(
-        "balancer",
-        "p99 latency with a stalling back end, relative to HAProxy",
-        Target::at_most(1.0, "x"),
-        balancer_tail_latency,
-    ),
-    row("balancer", "requests that fail when a back end is killed", ZERO, balancer_failed_requests),
-    row(
-        "balancer",
-        "origin fetches for 1,000 clients on a cold key",
-        Target::exactly(1.0, ""),
-        cold_fetches,
-    ),
-    row(
-        "balancer",
-        "tests of `http-cache-tests` that pass",
-        Target::informational(""),
-        cache_tests_passed,
-    ),
-    row("files", "4 KiB PUT, relative to Garage", PARITY_TARGET, |_| {
-        FILES.ratio_to_peer("small-put")
-    }),
-    row("files", "4 KiB GET, relative to Garage", PARITY_TARGET, |_| {
-        FILES.ratio_to_peer("small-get")
-    }),
-    row("files", "64 MiB PUT, relative to Garage", PARITY_TARGET, |_| {
-        FILES.ratio_to_peer("large-put")
-    }),
-    row("files", "64 MiB GET, relative to Garage", PARITY_TARGET, |_| {
-        FILES.ratio_to_peer("large-get")
-    }),
-    row(
-        "files",
-        "peak memory of a member during a 5 GB upload",
-        Target::less_than(200.0, "MB"),
-        |_| UPLOAD.absolute_result("megabytes"),
-    ),
-    row(
-        "files",
-        "time to list a page of 1,000,000 keys, relative to 100,000",
-        Target::at_most(1.2, "x"),
-        |_| LISTING.ratio_to_peer("milliseconds"),
-    ),
-];
+pub(super) const FILES: Topic = Topic {
+    name: "files",
+    title: "File storage",
+    method: "Three members and three Garage nodes share the machine and its disk with the client. \
+             Garage keeps two copies, syncs both data and metadata, and does not compress. It \
+             stores objects below 3 KiB with their metadata, and larger ones in separate files, \
+             so its speed changes sharply there. Objects up to 256 KiB use `wrk` with 32 \
+             connections for 3 s, and the largest four `curl` processes, all with presigned URLs. \
+             Results are medians of 3 alternating rounds.",
+    rows: &[
+        row("`PUT` throughput, 2 KiB", PARITY, |effort| {
+            versus_garage(effort, "put-2", "requests/s")
+        }),
+        row("`PUT` throughput, 4 KiB", PARITY, |effort| {
+            versus_garage(effort, "put-4", "requests/s")
+        }),
+        row("`PUT` throughput, 256 KiB", PARITY, |effort| {
+            versus_garage(effort, "put-256", "requests/s")
+        }),
+        row("`PUT` throughput, 64 MiB", PARITY, |effort| {
+            versus_garage(effort, "large-put", "MiB/s")
+        }),
+        row("`GET` throughput, 2 KiB", PARITY, |effort| {
+            versus_garage(effort, "get-2", "requests/s")
+        }),
+        row("`GET` throughput, 4 KiB", PARITY, |effort| {
+            versus_garage(effort, "get-4", "requests/s")
+        }),
+        row("`GET` throughput, 256 KiB", PARITY, |effort| {
+            versus_garage(effort, "get-256", "requests/s")
+        }),
+        row("`GET` throughput, 64 MiB", PARITY, |effort| {
+            versus_garage(effort, "large-get", "MiB/s")
+        }),
+    ],
+};
 
-/// A script that runs once, and whose rows share its output.
-struct Script {
-    name: &'static str,
-    argument: &'static str,
-    output: OnceLock<(Value, String)>,
+static OBJECTS: Benchmark = Benchmark::new(|_| run_script("files.py", "3"));
+
+fn versus_garage(effort: Effort, load: &str, unit: &str) -> Result<Figure, Error> {
+    OBJECTS.ratio(effort, [&format!("/{load}/squall"), &format!("/{load}/peer")], "Garage", unit)
 }
 
-static GOSSIP: Script = Script::new("gossip.py", "15");
-static BALANCER: Script = Script::new("balancer.py", "5");
-static CACHE: Script = Script::new("cache.py", "0.4.5");
-static FILES: Script = Script::new("files.py", "3");
-static UPLOAD: Script = Script::new("upload.py", "5000000000");
-static LISTING: Script = Script::new("listing.py", "1000000");
+pub(super) const BALANCER: Topic = Topic {
+    name: "balancer",
+    title: "Load balancer",
+    method: "`wrk` keeps 64 connections busy, and shares one core with three back ends. Each proxy \
+             has one thread on the other core; HAProxy uses `leastconn` and reuses connections. \
+             Results are medians of 5 alternating rounds of 3 s. The stalling back end stops for \
+             100 ms twice per second. nginx's count is the one published in `http-cache-tests` 0.4.5.",
+    rows: &[
+        row("proxy throughput", Target::at_least(0.8, "x"), |effort| {
+            PROXIES.ratio(effort, ["/rate/squall", "/rate/peer"], "HAProxy", "requests/s")
+        }),
+        row("p99 latency with a stalling back end", Target::at_most(1.0, "x"), |effort| {
+            PROXIES.ratio(effort, ["/p99/squall", "/p99/peer"], "HAProxy", "ms")
+        }),
+        row("tests of `http-cache-tests` that pass", Target::informational(""), |effort| {
+            let note = format!("nginx {}", CACHE.number(effort, "/passed/peer")?);
+            Ok(Figure { value: CACHE.number(effort, "/passed/squall")?, note })
+        }),
+    ],
+};
 
-impl Script {
-    const fn new(name: &'static str, argument: &'static str) -> Self {
-        Self { name, argument, output: OnceLock::new() }
-    }
+static PROXIES: Benchmark = Benchmark::new(|_| run_script("balancer.py", "5"));
+static CACHE: Benchmark = Benchmark::new(|_| run_script("cache.py", "0.4.5"));
 
-    /// Returns squall's result.
-    fn absolute_result(&self, metric: &str) -> Result<Figure, Error> {
-        let (results, load) = match self.output.get() {
-            Some(output) => output,
-            None => {
-                let path = root().join("benches/services").join(self.name);
-                let run =
-                    Program::new("python3").args(["-B"]).args([path, build_release_binary()?]);
-                let mut lines = run.args([self.argument]).run_checked()?.json_lines()?;
-                self.output
-                    .get_or_init(|| (lines.pop().unwrap_or_default(), describe_load_average()))
-            }
-        };
-        let value = number_at(&results[metric], "/squall")?;
-        Ok(Figure { value, note: format!("{metric}: {}; {load}", results[metric]) })
-    }
+pub(super) const GOSSIP: Topic = Topic {
+    name: "gossip",
+    title: "Gossip membership",
+    method: "Ten agents run beside ten of Serf, with the same timers. Detection is the median of \
+             15 kills, until the first agent declares the death. Memory is the median resident size.",
+    rows: &[
+        row("time to detect a crash", Target::at_most(1.2, "x"), |effort| {
+            AGENTS.ratio(effort, ["/seconds/squall", "/seconds/peer"], "Serf", "s")
+        }),
+        row("memory of an agent", Target::less_than(0.5, "x"), |effort| {
+            AGENTS.ratio(effort, ["/kib/squall", "/kib/peer"], "Serf", "KiB")
+        }),
+    ],
+};
 
-    /// Returns squall's result relative to the peer's.
-    fn ratio_to_peer(&self, metric: &str) -> Result<Figure, Error> {
-        let Figure { value, note } = self.absolute_result(metric)?;
-        let results = self.output.get().map_or(&Value::Null, |(results, _)| &results[metric]);
-        Ok(Figure { value: value / number_at(results, "/peer")?, note })
-    }
-}
+static AGENTS: Benchmark = Benchmark::new(|_| run_script("gossip.py", "15"));
 
-fn failure_detection_time(_: Effort) -> Result<Figure, Error> {
-    GOSSIP.ratio_to_peer("seconds")
-}
+pub(super) const RPC: Topic = Topic {
+    name: "rpc",
+    title: "RPC",
+    method: "A client calls an idempotent method that returns a short string, with JSON over one \
+             loopback TCP connection. Client and server share a thread. The result is the median \
+             of 7 rounds, with 1 or 64 calls in flight, whichever is worse for squall.",
+    rows: &[row("call throughput", PARITY, call_throughput)],
+};
 
-fn gossip_memory(_: Effort) -> Result<Figure, Error> {
-    GOSSIP.ratio_to_peer("kib")
-}
-
-fn balancer_throughput(_: Effort) -> Result<Figure, Error> {
-    BALANCER.ratio_to_peer("rate")
-}
-
-fn balancer_tail_latency(_: Effort) -> Result<Figure, Error> {
-    BALANCER.ratio_to_peer("p99")
-}
-
-fn balancer_failed_requests(_: Effort) -> Result<Figure, Error> {
-    BALANCER.absolute_result("failed")
-}
-
-fn cold_fetches(_: Effort) -> Result<Figure, Error> {
-    BALANCER.absolute_result("fetches")
-}
-
-fn cache_tests_passed(_: Effort) -> Result<Figure, Error> {
-    CACHE.absolute_result("passed")
+fn call_throughput(_: Effort) -> Result<Figure, Error> {
+    let compare = |line: &Value| {
+        Some(ratio(line["squall"].as_f64()?, line["tarpc"].as_f64()?, "tarpc", "calls/s"))
+    };
+    let lines = standalone_program("benches/rpc").run_checked()?.json_lines()?;
+    let worst = lines.iter().filter_map(compare).min_by(|a, b| a.value.total_cmp(&b.value));
+    worst.ok_or_else(|| Error::Answer("benches/rpc printed no results".into()))
 }

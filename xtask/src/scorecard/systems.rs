@@ -1,201 +1,147 @@
-//! The benchmarks of the replicated systems, and their targets.
+//! Compares the replicated systems with Redis, beanstalkd and chat servers.
 
-use super::rows::{ZERO, row};
-use super::{Row, Target, chat, members, queue, store};
+use super::benchmark::{Benchmark, absolute, run_program};
+use super::topics::{Topic, row};
+use super::{Effort, Figure, Target};
+use crate::Error;
 
-/// The speed and memory targets, relative to Redis.
-const SPEED_TARGET: Target = Target::at_least(1.0, "x");
-const MEMORY_TARGET: Target = Target::at_most(1.2, "x");
+const PARITY: Target = Target::at_least(1.0, "x");
+const FAILOVER: Target = Target::less_than(1_000.0, "ms");
 
-pub(super) const ROWS: &[Row] = &[
-    row(
-        "members",
-        "write throughput relative to Redis, 50 clients",
-        Target::at_least(1.0, "x"),
-        members::throughput_vs_redis,
-    )
-    .with_quick_budget(90),
-    row(
-        "members",
-        "failover, from `kill -9` of the leader to the next write",
-        Target::less_than(1_000.0, "ms"),
-        members::failover_time,
-    )
-    .with_quick_budget(10),
-    row(
-        "members",
-        "write throughput with the cluster page open, relative to closed",
-        Target::at_least(0.95, "x"),
-        members::throughput_with_page_open,
-    )
-    .with_quick_budget(50),
-    row(
-        "members",
-        "log throughput relative to plain `write` and `fdatasync`",
-        Target::at_least(0.9, "x"),
-        members::log_append_throughput,
-    )
-    .with_quick_budget(30),
-    row(
-        "members",
-        "CPU time per entry relative to TiKV's `raft` crate",
-        Target::at_most(0.5, ""),
-        members::cpu_time_vs_raft_crate,
-    ),
-    row(
-        "queue",
-        "throughput relative to beanstalkd, one member, 64 clients",
-        Target::at_least(4.0, "x"),
-        queue::single_member_throughput,
-    )
-    .with_quick_budget(15),
-    row(
-        "queue",
-        "throughput relative to beanstalkd, one member, one client",
-        Target::at_least(0.6, "x"),
-        queue::single_client_throughput,
-    )
-    .with_quick_budget(15),
-    row(
-        "queue",
-        "throughput relative to beanstalkd, three members, 64 clients",
-        Target::at_least(1.5, "x"),
-        queue::three_member_throughput,
-    )
-    .with_quick_budget(15),
-    row(
-        "queue",
-        "memory for 1 M waiting jobs relative to beanstalkd",
-        Target::at_most(1.0, "x"),
-        queue::memory_vs_beanstalkd,
-    ),
-    row(
-        "queue",
-        "throughput with 1 M waiting jobs, relative to 100,000",
-        Target::at_least(0.8, "x"),
-        queue::large_backlog_throughput,
-    ),
-    row(
-        "chat",
-        "delivery throughput relative to ngircd, room of 100",
-        Target::at_least(1.0, "x"),
-        chat::throughput_vs_ngircd,
-    ),
-    row(
-        "chat",
-        "delivery throughput relative to nats-server, room of 100",
-        Target::informational("x"),
-        chat::throughput_vs_nats,
-    ),
-    row(
-        "chat",
-        "delivery throughput relative to ngircd, room of 1,000",
-        Target::at_least(1.0, "x"),
-        chat::large_room_throughput_vs_ngircd,
-    ),
-    row(
-        "chat",
-        "p99 delivery latency, room of 1,000",
-        Target::informational("ms"),
-        chat::delivery_latency,
-    ),
-    row(
-        "chat",
-        "p99 delivery latency, room of 10,000",
-        Target::informational("ms"),
-        chat::large_room_delivery_latency,
-    ),
-    row(
-        "chat",
-        "memory per idle connection, room of 10,000",
-        Target::at_most(10.0, "kB"),
-        chat::idle_connection_memory,
-    ),
-    row(
-        "chat",
-        "failover, from `kill -9` of a member until all its clients resume",
-        Target::at_most(5.0, "s"),
-        chat::failover_time,
-    ),
-    row(
-        "store",
-        "SET throughput relative to Redis, one member",
-        SPEED_TARGET,
-        store::throughput_vs_redis::<0>,
-    ),
-    row(
-        "store",
-        "GET throughput relative to Redis, one member",
-        SPEED_TARGET,
-        store::throughput_vs_redis::<1>,
-    ),
-    row(
-        "store",
-        "pipelined SET throughput relative to Redis",
-        SPEED_TARGET,
-        store::throughput_vs_redis::<2>,
-    ),
-    row(
-        "store",
-        "pipelined GET throughput relative to Redis",
-        SPEED_TARGET,
-        store::throughput_vs_redis::<3>,
-    ),
-    row(
-        "store",
-        "write throughput relative to Redis with `WAIT 1`, three members",
-        Target::at_least(1.2, "x"),
-        store::three_member_throughput,
-    ),
-    row(
-        "store",
-        "failover, from `kill -9` to the next write",
-        Target::less_than(1_000.0, "ms"),
-        store::failover_time,
-    ),
-    row("store", "acknowledged writes lost during failover", ZERO, store::lost_writes),
-    row("store", "1 M keys: memory relative to Redis", MEMORY_TARGET, store::memory_per_key::<0>),
-    row(
-        "store",
-        "1 M keys: pipelined SET throughput relative to Redis",
-        Target::informational("x"),
-        store::random_write_throughput::<0>,
-    ),
-    row(
-        "store",
-        "1 M keys: restart time relative to Redis",
-        Target::informational("x"),
-        store::restart_time::<0>,
-    ),
-    row(
-        "store",
-        "1 M keys: snapshot time relative to `redis-cli --rdb`",
-        Target::at_most(3.0, "x"),
-        store::snapshot_time,
-    ),
-    row(
-        "store",
-        "1 M keys: backup under load, plus restore",
-        Target::informational("s"),
-        store::backup_restore_time::<0>,
-    ),
-    row("store", "10 M keys: memory relative to Redis", MEMORY_TARGET, store::memory_per_key::<1>),
-    row(
-        "store",
-        "10 M keys: pipelined SET throughput relative to Redis",
-        Target::informational("x"),
-        store::random_write_throughput::<1>,
-    ),
-    row(
-        "store",
-        "10 M keys: restart time relative to Redis",
-        Target::informational("x"),
-        store::restart_time::<1>,
-    ),
-    row(
-        "store",
-        "10 M keys: backup under load, plus restore",
-        Target::informational("s"),
-        store::backup_restore_time::<1>,
-    ),
-];
+pub(super) const STORE: Topic = Topic {
+    name: "store",
+    title: "Sharded store",
+    method: "Redis syncs before every response, as the store does. There are 50 clients and \
+             100-byte values, and all members share the machine. With one member, the client is \
+             `redis-benchmark`; with three, Redis has two replicas and each write waits for one. \
+             Throughput is the median of 5 alternating runs. Failover is the median time from \
+             `kill -9` of a leader to the next write, over 5 kills; Redis Cluster has a node \
+             timeout of 2 s.",
+    rows: &[
+        row("`SET` throughput", PARITY, |effort| store_throughput(effort, "set_1")),
+        row("`GET` throughput", PARITY, |effort| store_throughput(effort, "get_1")),
+        row("`SET` throughput, pipelines of 16", PARITY, |effort| {
+            store_throughput(effort, "set_16")
+        }),
+        row("`GET` throughput, pipelines of 16", PARITY, |effort| {
+            store_throughput(effort, "get_16")
+        }),
+        row("write throughput, three members", Target::at_least(1.2, "x"), |effort| {
+            store_throughput(effort, "three")
+        }),
+        row("failover of a shard", FAILOVER, store_failover),
+        row("memory per key, 1 M keys", Target::at_most(1.2, "x"), |effort| {
+            MILLION_KEYS.ratio(effort, ["/memory/ours", "/memory/redis"], "Redis", "bytes")
+        }),
+        row("restart time, 1 M keys", Target::at_most(1.0, "x"), |effort| {
+            MILLION_KEYS.ratio(effort, ["/restart/ours", "/restart/redis"], "Redis", "ms")
+        }),
+    ],
+};
+
+static STORE_SPEED: Benchmark = Benchmark::new(|_| run_program("beside", &["speed"]));
+static STORE_KILLS: Benchmark = Benchmark::new(|_| run_program("beside", &["fail-over"]));
+static MILLION_KEYS: Benchmark = Benchmark::new(|_| run_program("beside", &["1000000"]));
+
+fn store_throughput(effort: Effort, load: &str) -> Result<Figure, Error> {
+    let pointers: [&str; 2] = [&format!("/{load}/ours"), &format!("/{load}/redis")];
+    STORE_SPEED.ratio(effort, pointers, "Redis", "requests/s")
+}
+
+fn store_failover(effort: Effort) -> Result<Figure, Error> {
+    let number = |pointer| STORE_KILLS.number(effort, pointer);
+    if number("/ours/lost")? > 0.0 {
+        return Err(Error::Answer("acknowledged writes were lost".into()));
+    }
+    let note = format!("Redis Cluster {:.0} ms", number("/redis/ms")?);
+    Ok(Figure { value: number("/ours/ms")?, note })
+}
+
+pub(super) const RAFT_KV: Topic = Topic {
+    name: "members",
+    title: "Replicated store",
+    method: "Three `raft-kv` members run beside Redis with two replicas, `WAIT 1` and a sync on \
+             every write. Throughput is the median of 5 alternating runs, and failover of 15 kills.",
+    rows: &[
+        row("write throughput, 50 clients", PARITY, |effort| {
+            MEMBERS.ratio(effort, ["/ours", "/redis"], "Redis", "requests/s")
+        })
+        .with_quick_budget(90),
+        row("failover of the leader", FAILOVER, |effort| MEMBERS.figure(effort, "/fail_over_ms"))
+            .with_quick_budget(10),
+    ],
+};
+
+static MEMBERS: Benchmark = Benchmark::new(|effort| run_program("members", &[seconds(effort)]));
+
+/// Returns the length of one measurement of throughput.
+const fn seconds(effort: Effort) -> &'static str {
+    match effort {
+        Effort::Quick => "1",
+        Effort::Full => "2",
+    }
+}
+
+pub(super) const QUEUE: Topic = Topic {
+    name: "queue",
+    title: "Work queue",
+    method: "One beanstalkd syncs every write (once a second in the last row). A cycle puts, \
+             reserves and deletes a 100-byte job. Throughput is the median of 5 alternating runs.",
+    rows: &[
+        row("throughput, one member, 64 clients", Target::at_least(4.0, "x"), |effort| {
+            versus_beanstalkd(effort, "alone", "cycles/s")
+        }),
+        row("throughput, one member, one client", Target::at_least(0.6, "x"), |effort| {
+            versus_beanstalkd(effort, "alone_one_client", "cycles/s")
+        }),
+        row("throughput, three members, 64 clients", Target::at_least(1.5, "x"), |effort| {
+            versus_beanstalkd(effort, "three", "cycles/s")
+        }),
+        row("memory per job, 1 M waiting jobs", Target::at_most(1.0, "x"), |effort| {
+            versus_beanstalkd(effort, "memory", "bytes")
+        }),
+    ],
+};
+
+static CYCLES: Benchmark = Benchmark::new(|effort| run_program("cycles", &[seconds(effort)]));
+
+fn versus_beanstalkd(effort: Effort, metric: &str, unit: &str) -> Result<Figure, Error> {
+    CYCLES.ratio(effort, [&format!("/{metric}/1"), &format!("/{metric}/2")], "beanstalkd", unit)
+}
+
+pub(super) const CHAT: Topic = Topic {
+    name: "chat",
+    title: "Chat server",
+    method: "Throughput is the median of 3 alternating rounds in a room of 100, and latency is \
+             measured at 20 messages/s. Failover is the time from `kill -9` of one of three \
+             members until its clients, out of 1,000, receive messages again.",
+    rows: &[
+        row("delivery throughput beside an IRC server", PARITY, |effort| {
+            let pointers = ["/hundred/deliveries/0", "/hundred/deliveries/1"];
+            CROWD.ratio(effort, pointers, "ngircd", "messages/s")
+        }),
+        row("delivery throughput beside NATS", Target::informational("x"), |effort| {
+            let pointers = ["/hundred/deliveries/0", "/hundred/deliveries/2"];
+            CROWD.ratio(effort, pointers, "nats-server", "messages/s")
+        }),
+        row("p99 delivery latency, room of 1,000", Target::informational("x"), |effort| {
+            CROWD.ratio(effort, ["/thousand/p99_ms/0", "/thousand/p99_ms/2"], "nats-server", "ms")
+        }),
+        row("memory per idle connection, room of 10,000", Target::at_most(10.0, "kB"), |effort| {
+            Ok(absolute(CROWD.number(effort, "/idle/thousand")? / 1e3))
+        }),
+        row("failover of a chat member", Target::at_most(5.0, "s"), chat_failover),
+    ],
+};
+
+static CROWD: Benchmark = Benchmark::new(|effort| run_program("crowd", &[seconds(effort)]));
+
+fn chat_failover(effort: Effort) -> Result<Figure, Error> {
+    let resumed = &CROWD.output(effort)?["resume"];
+    for report in [&resumed["hundred"], &resumed["thousand"]] {
+        if report["gaps"] != 0 || report["repeats"] != 0 || report["all_have_all"] != true {
+            return Err(Error::Answer(format!("messages were lost or duplicated: {report}")));
+        }
+    }
+    CROWD.figure(effort, "/resume/hundred/seconds")
+}

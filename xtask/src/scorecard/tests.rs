@@ -117,16 +117,19 @@ fn a_row_that_was_not_run_keeps_its_previous_result() {
     let rows = [MET_ROW, SLOW_ROW];
     let full = measure_rows(&rows, &options(None, Effort::Full));
     let first = render_page(&rows, &full, &run_metadata("first"), "");
-    let old_line = "| slow | 2 s | ≤ 2 s | met | first |";
+    let old_line = "| slow | 2 s | 2 of 2 / all | ≤ 2 s | met | first |";
     assert!(first.contains(old_line), "{first}");
     assert!(first.contains("## Missed targets\n\nNone.\n"), "{first}");
     let quick = measure_rows(&rows, &options(None, Effort::Quick));
     let second = render_page(&rows, &quick, &run_metadata("second"), &first);
-    assert!(second.contains("| held | 2 min | < 4 min | met | second |"), "{second}");
+    assert!(
+        second.contains("| held | 2 min | 2 of 2 / all | < 4 min | met | second |"),
+        "{second}"
+    );
     assert!(second.contains(old_line), "{second}");
     let stricter = [Row { target: Target::less_than(1.0, "s"), ..SLOW_ROW }];
     let third = render_page(&stricter, &[Outcome::NotRun], &run_metadata("third"), &first);
-    assert!(third.contains("| slow | – | < 1 s | not run | – |"), "{third}");
+    assert!(third.contains("| slow | – |  | < 1 s | not run | – |"), "{third}");
 }
 
 #[test]
@@ -155,8 +158,15 @@ fn the_published_page_matches_the_generator() {
 }
 
 #[test]
-fn every_topic_has_a_method() {
-    for row in ROWS.iter() {
-        assert!(topics::topic_doc(row.topic).is_some(), "{} is missing from topics.rs", row.topic);
-    }
+fn a_ratio_shows_both_figures() {
+    let figure = benchmark::ratio(3_000.0, 1_500.0, "Redis", "requests/s");
+    assert_eq!(format_quantity(figure.value, "x"), "2 x");
+    assert_eq!(figure.note, "squall 3,000 requests/s; Redis 1,500 requests/s");
+}
+
+#[test]
+fn a_deprecated_topic_runs_its_replacement() {
+    let rows = [MET_ROW, Row { topic: "check", ..MISSED_ROW }];
+    let met = run(&rows, &options(Some("checkers"), Effort::Full)).expect("the topic is accepted");
+    assert!(!met);
 }

@@ -1,5 +1,5 @@
 //! Measures how many `--without` mistakes `squall hunt` finds on one core, given only the flags of
-//! the workload, beside a sweep with `--nemesis partition,kill`.
+//! the workload, beside a sweep with `--nemesis partition,kill`. The last line is a JSON summary.
 //!
 //! ```console
 //! cargo run -p squall-benchmarks --bin hunts -- SQUALL [COUNT] [SECONDS] [hunt|sweep]
@@ -9,9 +9,11 @@
 use std::error::Error;
 use std::path::Path;
 use std::process::{Command, Output};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
 use std::time::Instant;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use squall_node::Random;
 use squall_workbench::nodes::rules;
 
@@ -41,19 +43,32 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("{} of {} mistakes", mistakes.len().min(count), mistakes.len());
     mistakes.truncate(count);
     let searches: [(&str, SearchFn); 2] = [("hunt", run_hunt), ("sweep", run_sweep)];
+    let mut counts = json!({ "mistakes": mistakes.len() });
     for (name, search) in searches.iter().filter(|it| args.get(3).is_none_or(|only| only == it.0)) {
-        let mut found = 0;
-        for mistake in &mistakes {
-            let begun = Instant::now();
-            let result = search(squall, mistake, seconds)?;
-            found += usize::from(result.is_some());
-            let InjectedBug { workload, node, rule, .. } = mistake;
-            let (took, result) =
-                (begun.elapsed().as_secs_f64(), result.unwrap_or("not found".into()));
-            println!("{name} {workload} {node} {rule}: {took:.1} s, {result}");
-        }
+        let (next, found) = (AtomicUsize::new(0), AtomicUsize::new(0));
+        let work = || -> Result<(), String> {
+            while let Some(mistake) = mistakes.get(next.fetch_add(1, Ordering::Relaxed)) {
+                let start = Instant::now();
+                let result = search(squall, mistake, seconds).map_err(|error| error.to_string())?;
+                found.fetch_add(usize::from(result.is_some()), Ordering::Relaxed);
+                let InjectedBug { workload, node, rule, .. } = mistake;
+                let (took, result) =
+                    (start.elapsed().as_secs_f64(), result.unwrap_or("not found".into()));
+                println!("{name} {workload} {node} {rule}: {took:.1} s, {result}");
+            }
+            Ok(())
+        };
+        // Each search has one job, so one can run on each core.
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        thread::scope(|scope| {
+            let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
+            workers.into_iter().try_for_each(|worker| worker.join().expect("no search panics"))
+        })?;
+        let found = found.into_inner();
         println!("{name}: {found} of {} found within {seconds} s each", mistakes.len());
+        counts[name] = found.into();
     }
+    println!("{counts}");
     Ok(())
 }
 
