@@ -29,9 +29,9 @@ impl Replica {
         self.replay(payload);
     }
 
-    #[deprecated = "use `read_response`"]
+    #[deprecated = "use `response_for_read`"]
     pub fn held(&self, key: &str) -> Message {
-        self.read_response(key)
+        self.response_for_read(key)
     }
 
     #[deprecated = "use `is_newer`"]

@@ -15,7 +15,7 @@ use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
 use crate::systems::{RESCUE_READERS, SYSTEMS};
 
 /// Writes the backup under a temporary name, and renames it once it is complete and durable.
-pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
+pub(crate) fn run_backup(args: &BackupArgs) -> Result<u8, Failure> {
     let name = args.file.display().to_string();
     let name = shell_quote(&name);
     if args.file.exists() {
@@ -51,16 +51,22 @@ fn write_backup(args: &BackupArgs, path: &Path) -> Result<(String, &'static str)
         ([], security @ Some(_)) => {
             operations::save(SYSTEMS, Session::connect(at, security)?, path)?
         }
-        _ if passwords.is_some() || *tls || tls_ca.is_some() => return export(args, at, path),
+        _ if passwords.is_some() || *tls || tls_ca.is_some() => {
+            return export_store(args, at, path);
+        }
         _ => match Session::open(at, None) {
             Ok(session) => operations::save(SYSTEMS, session, path)?,
-            Err(_) => return export(args, at, path),
+            Err(_) => return export_store(args, at, path),
         },
     };
     Ok((format!("a snapshot of {system} ({} bytes)", format_thousands(bytes)), "--data DIR"))
 }
 
-fn export(args: &BackupArgs, at: &str, path: &Path) -> Result<(String, &'static str), Failure> {
+fn export_store(
+    args: &BackupArgs,
+    at: &str,
+    path: &Path,
+) -> Result<(String, &'static str), Failure> {
     let mut store = connect(at, &args.store)?;
     let failed = |error| Failure::cannot_create(format!("{}: {error}", args.file.display()));
     let mut out = BufWriter::new(File::create(path).map_err(failed)?);
@@ -77,7 +83,7 @@ fn format_key_count(count: u64) -> String {
 }
 
 /// Validates the whole file, and then restores it.
-pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
+pub(crate) fn run_restore(args: &RestoreArgs) -> Result<u8, Failure> {
     let name = args.file.display().to_string();
     let name = shell_quote(&name);
     if operations::is_snapshot(&args.file) {

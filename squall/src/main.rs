@@ -24,7 +24,7 @@ use crate::cli::{Cli, CliCommand};
 
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(panic::report_panic));
-    squall_workbench::set_guard_factory(test::spawn_guard);
+    squall_workbench::set_guard_factory(test::spawn_cleanup_guard);
     squall_workbench::interrupt_programs_on(squall_terminal::stop::flag());
     squall_raft_kv::script::isolate("__scripts");
     let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));
@@ -62,8 +62,8 @@ fn main() -> ExitCode {
         Some(CliCommand::Run(command)) => command.run(),
         Some(CliCommand::Service { name }) => squall_hosted::serve_service(&name),
         Some(CliCommand::Member(args)) => squall_cluster::operations::member(&args),
-        Some(CliCommand::Backup(args)) => backup::save(&args),
-        Some(CliCommand::Restore(args)) => backup::restore(&args),
+        Some(CliCommand::Backup(args)) => backup::run_backup(&args),
+        Some(CliCommand::Restore(args)) => backup::run_restore(&args),
         Some(CliCommand::Serve(args)) => serve::run(&args),
         Some(CliCommand::View(args)) => view::run(&args),
         Some(CliCommand::Doc(args)) => doc::run(&args),

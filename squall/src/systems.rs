@@ -13,7 +13,8 @@ pub(crate) static SYSTEMS: &[&Descriptor] = &[
 ];
 
 /// The systems that keep data outside their replicated state, and how to read it from survivors.
-pub(crate) static RESCUE_READERS: &[(&str, RescueContents)] = &[("files", squall_files::rescue)];
+pub(crate) static RESCUE_READERS: &[(&str, RescueContents)] =
+    &[("files", squall_files::export_from_survivors)];
 
 /// The systems without replicated state, each with its own flags.
 #[derive(Debug, clap::Subcommand)]

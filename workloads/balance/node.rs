@@ -118,7 +118,7 @@ impl Balancer {
         let (servers, candidates): (Vec<ActorId>, Vec<_>) =
             open.map(|(server, &load)| (server, Candidate { id: server.0.into(), load })).unzip();
         let Some(server) = self.picker.pick(&candidates, key).map(|at| servers[at]) else {
-            return self.refuse(ctx, key, "all servers are busy");
+            return self.refuse_waiting_clients(ctx, key, "all servers are busy");
         };
         *self.in_flight.entry(server).or_default() += 1;
         let request = Json(json!({ "type": "fetch", "key": key }));
@@ -137,7 +137,7 @@ impl Balancer {
         }
     }
 
-    fn refuse(&mut self, ctx: &mut Ctx<'_, Self>, key: u64, why: &str) {
+    fn refuse_waiting_clients(&mut self, ctx: &mut Ctx<'_, Self>, key: u64, why: &str) {
         for client in self.waiting.remove(&key).unwrap_or_default() {
             ctx.refuse(client, code::TEMPORARILY_UNAVAILABLE, why);
         }
@@ -168,7 +168,9 @@ impl Node for Balancer {
                     Err(_) if self.can_retry(attempt) => {
                         self.fetch(ctx, attempt.key, attempt.number + 1);
                     }
-                    Err(_) => self.refuse(ctx, attempt.key, "no server responded in time"),
+                    Err(_) => {
+                        self.refuse_waiting_clients(ctx, attempt.key, "no server responded in time")
+                    }
                 }
             }
             _ => {}

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     /// Checks a transfer of 5 from account 0 to account 1, followed by a final read.
-    fn is_rejected(outcome: Kind, balances: &str) -> bool {
+    fn has_anomaly(outcome: Kind, balances: &str) -> bool {
         let mut history = History::default();
         let transfer = r#"{"from":0,"to":1,"amount":5}"#;
         let events = [(Kind::Invoke, transfer), (outcome, transfer)].map(|it| (0, "transfer", it));
@@ -76,8 +76,8 @@ mod tests {
     #[test]
     fn final_balances_reflect_committed_transfers_and_may_reflect_unknown_ones() {
         let (before, after) = (r#"{"0":100,"1":100}"#, r#"{"0":95,"1":105}"#);
-        assert!(is_rejected(Kind::Ok, before) && !is_rejected(Kind::Ok, after));
-        assert!(!is_rejected(Kind::Fail, before) && is_rejected(Kind::Fail, after));
-        assert!(!is_rejected(Kind::Info, before) && !is_rejected(Kind::Info, after));
+        assert!(has_anomaly(Kind::Ok, before) && !has_anomaly(Kind::Ok, after));
+        assert!(!has_anomaly(Kind::Fail, before) && has_anomaly(Kind::Fail, after));
+        assert!(!has_anomaly(Kind::Info, before) && !has_anomaly(Kind::Info, after));
     }
 }

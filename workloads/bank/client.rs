@@ -2,7 +2,9 @@
 
 use serde_json::{Map, Value, json};
 use squall_node::Random;
-use squall_workload::{Body, Function, Machine, Probes, Request, Turn, Workload, typed_field};
+use squall_workload::{
+    Body, Function, Machine, ProbeRequests, Request, Turn, Workload, typed_field,
+};
 
 use super::{ACCOUNTS, OPENING_BALANCE};
 
@@ -72,11 +74,11 @@ impl Machine for BankClients {
         f == "transfer" && matches!(error, "precondition-failed" | "txn-conflict" | "abort")
     }
 
-    fn probes(&self) -> Option<Probes> {
+    fn probes(&self) -> Option<ProbeRequests> {
         let has_data = |reply: &Value| {
             reply["balances"].as_array().into_iter().flatten().any(|it| *it != OPENING_BALANCE)
         };
-        Some(Probes::new([Request::without_fields("read")], has_data, |key| {
+        Some(ProbeRequests::new([Request::without_fields("read")], has_data, |key| {
             transfer_request(key, key + 1, 1)
         }))
     }

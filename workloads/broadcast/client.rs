@@ -132,7 +132,7 @@ impl Machine for SetClients {
         Ok(all)
     }
 
-    fn probes(&self) -> Option<squall_workload::Probes> {
+    fn probes(&self) -> Option<squall_workload::ProbeRequests> {
         let SetProtocol { add, element, .. } = *self.protocol;
         let add = |value: u64| Request {
             f: add,
@@ -141,7 +141,7 @@ impl Machine for SetClients {
         };
         let has_data =
             |it: &serde_json::Value| !it["value"][0].is_null() || !it["messages"][0].is_null();
-        Some(squall_workload::Probes::new([READ], has_data, add))
+        Some(squall_workload::ProbeRequests::new([READ], has_data, add))
     }
 
     fn copy(&self) -> Box<dyn Machine> {

@@ -12,7 +12,7 @@ use squall_world::Plan;
 
 use squall_workload::Body;
 use squall_workload::{
-    Function, Machine, Probes, Request, Turn, Workload, field, truncate_for_display,
+    Function, Machine, ProbeRequests, Request, Turn, Workload, field, truncate_for_display,
 };
 
 /// The `chat` workload.
@@ -98,7 +98,7 @@ impl ChatClients {
     }
 
     /// Queues the worker's last post for resending if it was not acknowledged.
-    fn handle_unfinished(&mut self, at: Turn) {
+    fn requeue_unacknowledged_post(&mut self, at: Turn) {
         let is_mine = |(_, (worker, _)): &(&i64, &(usize, Request))| *worker == at.worker;
         let unfinished = self.pending.iter().find(is_mine).map(|(process, _)| *process);
         if let Some((_, request)) = unfinished.and_then(|process| self.pending.remove(&process))
@@ -119,7 +119,7 @@ impl Machine for ChatClients {
         if at.is_down {
             return None;
         }
-        self.handle_unfinished(at);
+        self.requeue_unacknowledged_post(at);
         if let Some(request) = self.to_resend.remove(&at.worker) {
             return Some(self.track_request(at, request));
         }
@@ -140,7 +140,7 @@ impl Machine for ChatClients {
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
-        self.handle_unfinished(at);
+        self.requeue_unacknowledged_post(at);
         ROOMS.iter().enumerate().for_each(|(room, _)| {
             self.cursors.insert((at.worker, room), 0);
         });
@@ -148,7 +148,7 @@ impl Machine for ChatClients {
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        self.handle_unfinished(at);
+        self.requeue_unacknowledged_post(at);
         let rooms = if self.has_servers { ROOMS.len() } else { 2 };
         let end = self.final_reads.entry(at.worker).or_default();
         let mut pause = Duration::ZERO;
@@ -169,12 +169,12 @@ impl Machine for ChatClients {
         self.final_reads.get(&at.worker).is_some_and(|end| end.has_progressed)
     }
 
-    fn probes(&self) -> Option<Probes> {
+    fn probes(&self) -> Option<ProbeRequests> {
         let post = |id: u64| {
             let room = ROOMS[usize::try_from(id).unwrap_or(0) % ROOMS.len()];
             post_request(room, "user-0", &json!(id), &format!("m{id}"))
         };
-        Some(Probes::new(
+        Some(ProbeRequests::new(
             [history_request(ROOMS[0], 0)],
             |reply| !reply["messages"][0].is_null(),
             post,

@@ -118,33 +118,33 @@ impl NaiveConsensus {
         }
         let (since, clients, votes) = (ctx.now(), Vec::from_iter(client), [ctx.me()].into());
         self.undecided.insert(key, UndecidedKey { value, since, clients, attempts: 0, votes });
-        self.advance(ctx, key);
+        self.advance_proposal(ctx, key);
     }
 
     /// Takes the protocol's next step for an open key.
-    fn advance(&mut self, ctx: &mut Ctx<'_, Self>, key: u64) {
+    fn advance_proposal(&mut self, ctx: &mut Ctx<'_, Self>, key: u64) {
         let leader = self.leader(ctx);
         let Some(open) = self.undecided.get_mut(&key) else { return };
         let (value, is_late) = (open.value.clone(), ctx.now().since(open.since) >= TIMEOUT);
         let has_all_votes = open.votes.len() == ctx.members().len();
         open.attempts += 1;
         match self.protocol {
-            Protocol::TwoGenerals if is_late => self.choose(ctx, key, value),
+            Protocol::TwoGenerals if is_late => self.decide(ctx, key, value),
             Protocol::TwoGenerals if open.attempts > SEND_COUNT => {}
             Protocol::TwoGenerals => Self::broadcast(ctx, &Message::Offer { key, value }),
-            _ if is_late && !self.rules.is_enabled(&BLOCK) => self.choose(ctx, key, value),
+            _ if is_late && !self.rules.is_enabled(&BLOCK) => self.decide(ctx, key, value),
             _ if leader != ctx.me() => ctx.send(leader, &Message::Offer { key, value }),
             Protocol::TwoPhaseCommit if !has_all_votes => {
                 Self::broadcast(ctx, &Message::Prepare { key });
             }
             Protocol::LowestId | Protocol::TwoPhaseCommit => {
                 Self::broadcast(ctx, &Message::Commit { key, value: value.clone() });
-                self.choose(ctx, key, value);
+                self.decide(ctx, key, value);
             }
         }
     }
 
-    fn choose(&mut self, ctx: &mut Ctx<'_, Self>, key: u64, value: Value) {
+    fn decide(&mut self, ctx: &mut Ctx<'_, Self>, key: u64, value: Value) {
         if self.chosen.contains_key(&key) {
             return;
         }
@@ -170,10 +170,10 @@ impl NaiveConsensus {
             Message::Vote { key } => {
                 let Some(open) = self.undecided.get_mut(&key) else { return };
                 if open.votes.insert(from.actor) && open.votes.len() == ctx.members().len() {
-                    self.advance(ctx, key);
+                    self.advance_proposal(ctx, key);
                 }
             }
-            Message::Commit { key, value } => self.choose(ctx, key, value),
+            Message::Commit { key, value } => self.decide(ctx, key, value),
             Message::ProposeOk { .. } => {}
         }
     }
@@ -185,7 +185,7 @@ impl NaiveConsensus {
         }
         self.is_leader = self.leader(ctx) == ctx.me();
         let keys: Vec<u64> = self.undecided.keys().copied().collect();
-        keys.into_iter().for_each(|key| self.advance(ctx, key));
+        keys.into_iter().for_each(|key| self.advance_proposal(ctx, key));
     }
 }
 

@@ -6,7 +6,7 @@ use squall_check::{Anomaly, Class, Outcome};
 use squall_history::Kind;
 use squall_workload::{CheckerInput, from_history_value, truncate_for_display};
 
-use super::web::{PAGES, ROBOTS, Web, delay_ms, is_allowed, split_url};
+use super::web::{PAGES, ROBOTS, Web, is_allowed_by_robots, min_request_interval_ms, split_url};
 use super::{Crawl, Visit};
 
 /// Timers and key expiry have a resolution of a millisecond, so they may end slightly early.
@@ -55,7 +55,7 @@ static WRONG_SYNONYMS: Class = Class::new(
     "Take the trimmed text of each item in the list of synonyms, exactly once.",
 );
 
-type Problem = Option<(&'static Class, String)>;
+type MaybeViolation = Option<(&'static Class, String)>;
 
 pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
@@ -78,8 +78,8 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
         .with_metric("crawl-seconds", span_us.div_ceil(1_000_000))
 }
 
-fn check_politeness(visits: &[Visit]) -> Problem {
-    if let Some((_, url, _)) = visits.iter().find(|(_, url, _)| !is_allowed(url)) {
+fn check_politeness(visits: &[Visit]) -> MaybeViolation {
+    if let Some((_, url, _)) = visits.iter().find(|(_, url, _)| !is_allowed_by_robots(url)) {
         let title = format!(
             "the crawler requested {}, which robots.txt disallows",
             truncate_for_display(url)
@@ -90,7 +90,8 @@ fn check_politeness(visits: &[Visit]) -> Problem {
     visits.iter().find_map(|(time_us, url, _)| {
         let (host, path) = Some(split_url(url)).filter(|(_, path)| *path != ROBOTS)?;
         let (before_us, earlier) = latest.insert(host, (time_us, path))?;
-        let (gap_us, delay_ms) = (time_us.saturating_sub(*before_us), delay_ms(host));
+        let (gap_us, delay_ms) =
+            (time_us.saturating_sub(*before_us), min_request_interval_ms(host));
         (gap_us + TOLERANCE_US < delay_ms * 1_000).then(|| {
             let [host, path, earlier] = [host, path, earlier].map(truncate_for_display);
             let title = format!(
@@ -103,7 +104,11 @@ fn check_politeness(visits: &[Visit]) -> Problem {
     })
 }
 
-fn check_completeness(web: &Web, visits: &[Visit], fetches: &BTreeMap<String, u64>) -> Problem {
+fn check_completeness(
+    web: &Web,
+    visits: &[Visit],
+    fetches: &BTreeMap<String, u64>,
+) -> MaybeViolation {
     if visits.len() > web.requests_max() {
         let title = format!("the crawler made {} requests for {PAGES} pages", visits.len());
         return Some((&ENDLESS_CRAWL, title));
@@ -116,7 +121,7 @@ fn check_completeness(web: &Web, visits: &[Visit], fetches: &BTreeMap<String, u6
     Some((&PAGE_NOT_FETCHED, format!("{count} of {PAGES} pages were not fetched; {url} {what}")))
 }
 
-fn compare_graph(web: &Web, graph: &[(String, Vec<String>)]) -> Problem {
+fn compare_graph(web: &Web, graph: &[(String, Vec<String>)]) -> MaybeViolation {
     let mut graph: BTreeMap<_, _> = graph.iter().map(|(word, list)| (word, list)).collect();
     for page in &web.pages {
         let Some(synonyms) = graph.remove(&page.word) else {

@@ -107,7 +107,7 @@ impl Web {
         }
         let mut web = Self { resources: BTreeMap::new(), pages };
         (0..web.pages.len()).for_each(|number| web.add_word_page(number, &mut random));
-        web.add_obstacles();
+        web.add_crawler_traps();
         web
     }
 
@@ -179,7 +179,7 @@ impl Web {
         }
     }
 
-    fn add_obstacles(&mut self) {
+    fn add_crawler_traps(&mut self) {
         let first = self.pages[0].url();
         let decoy = "<h1 class=\"word\">decoy</h1><ul class=\"synonyms\"><li>trap</li></ul>";
         for (host, delay_ms) in HOSTS {
@@ -224,12 +224,12 @@ fn crawl_delay_ms(host: &str) -> Option<u64> {
 }
 
 /// Returns the minimum time between two requests to a host.
-pub(super) fn delay_ms(host: &str) -> u64 {
+pub(super) fn min_request_interval_ms(host: &str) -> u64 {
     crawl_delay_ms(host).unwrap_or(DEFAULT_DELAY_MS)
 }
 
 /// Returns whether the host's `robots.txt` allows a URL.
-pub(super) fn is_allowed(url: &str) -> bool {
+pub(super) fn is_allowed_by_robots(url: &str) -> bool {
     let (host, path) = split_url(url);
     let is_listed = path.starts_with("/private/") || path.starts_with("/calendar/");
     !is_listed || path.starts_with("/private/open/") || crawl_delay_ms(host).is_none()

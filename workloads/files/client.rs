@@ -93,7 +93,7 @@ impl Clients {
         }
     }
 
-    fn due_damage(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
+    fn next_damage_request(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         let (interval_ns, victim) = match self.has_faults {
             true => (REPEAT_INTERVAL_NS, 0),
             false => (DAMAGE_INTERVAL_NS, self.damage_count % self.nodes as u64),
@@ -126,7 +126,7 @@ impl Machine for Clients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         if at.is_down {
             return None;
-        } else if let Some(damage) = self.due_damage(at, random) {
+        } else if let Some(damage) = self.next_damage_request(at, random) {
             return Some(damage);
         }
         let (key, tag) = (at.slot / SLOTS_PER_KEY + random.below(2), at.slot + 1);

@@ -26,7 +26,7 @@ impl Shards {
         ctx.disk().read_all(LOG, |record| {
             let mut rest = record.payload;
             if let Ok(name) = decode(&mut rest) {
-                shards.apply(name, Bytes::copy_from_slice(rest));
+                shards.apply_write(name, Bytes::copy_from_slice(rest));
             }
         })?;
         Ok(shards)
@@ -40,7 +40,7 @@ impl Shards {
         self.stored.values().map(Bytes::len).sum()
     }
 
-    pub(super) fn serve<N: Node>(
+    pub(super) fn handle_request<N: Node>(
         &mut self,
         ctx: &mut Ctx<'_, N>,
         request: ShardRequest,
@@ -64,7 +64,7 @@ impl Shards {
     }
 
     /// Removes every shard, or flips a bit in each.
-    pub(super) fn damage<N: Node>(
+    pub(super) fn wipe_or_corrupt<N: Node>(
         &mut self,
         ctx: &mut Ctx<'_, N>,
         wipes: bool,
@@ -101,11 +101,11 @@ impl Shards {
                 ShardError::Failed
             });
         }
-        self.apply(name, shard);
+        self.apply_write(name, shard);
         Ok(())
     }
 
-    fn apply(&mut self, name: ShardName, shard: Bytes) {
+    fn apply_write(&mut self, name: ShardName, shard: Bytes) {
         match shard.is_empty() {
             true => self.stored.remove(&name),
             false => self.stored.insert(name, shard),

@@ -113,7 +113,7 @@ impl RunningMember {
     fn handle_request(&mut self, ctx: &mut Cx<'_>, from: Sender, request: Json) {
         let response = match request.kind() {
             "usage" => json!({ "type": "usage_ok", "bytes": self.shards.total_bytes() }),
-            "damage" if self.shards.damage(ctx, request["how"] == "wipe").is_ok() => {
+            "damage" if self.shards.wipe_or_corrupt(ctx, request["how"] == "wipe").is_ok() => {
                 json!({ "type": "damage_ok" })
             }
             "damage" => return ctx.refuse(from, code::CRASH, "the disk has failed"),
@@ -131,11 +131,11 @@ impl RunningMember {
     fn handle_message(&mut self, ctx: &mut Cx<'_>, from: Sender, message: member::Message) {
         match message {
             member::Message::Raft(carried) => {
-                ctx.deliver_to_inner(&mut self.index, carried.to_arrival(from.actor));
+                ctx.deliver_to_inner(&mut self.index, carried.to_incoming(from.actor));
             }
             // The response leaves only once the shard is synced.
             member::Message::Shard(address, request, bytes) => {
-                let result = self.shards.serve(ctx, request, bytes);
+                let result = self.shards.handle_request(ctx, request, bytes);
                 ctx.send(from.actor, &Message::Member(member::Message::Stored(address, result)));
             }
             member::Message::Stored((_, number), result) => {
@@ -146,7 +146,7 @@ impl RunningMember {
     }
 
     /// Runs the tasks and carries out their actions, until all wait for something else.
-    fn advance(&mut self, ctx: &mut Cx<'_>) {
+    fn run_until_idle(&mut self, ctx: &mut Cx<'_>) {
         self.host.now_ns.store(ctx.now().0, Relaxed);
         loop {
             self.index
@@ -182,13 +182,17 @@ impl RunningMember {
                     && !self.host.rules.is_enabled(&FRESH_READS);
                 let wrap = if is_local { Replica::Anyway } else { Replica::Client };
                 let from = Sender { actor: ctx.me(), msg_id: Some(self.last_id) };
-                ctx.request_inner(&mut self.index, from, wrap(IndexMessage::Request(request)));
+                ctx.deliver_request_to_inner(
+                    &mut self.index,
+                    from,
+                    wrap(IndexMessage::Request(request)),
+                );
             }
             // Only a write has to wait for the disk.
             Action::Shard(member, request, bytes, reply)
                 if member == self.store.config().me && !matches!(request, ShardRequest::Put(_)) =>
             {
-                reply.send(self.shards.serve(ctx, request, bytes)).ok();
+                reply.send(self.shards.handle_request(ctx, request, bytes)).ok();
             }
             Action::Shard(member, request, bytes, reply) => {
                 self.shard_replies.insert(self.last_id, reply);
@@ -246,7 +250,7 @@ impl Node for Member {
             }
             _ => {}
         }
-        node.advance(ctx);
+        node.run_until_idle(ctx);
     }
 
     fn view(&self, out: &mut View) {

@@ -13,7 +13,7 @@ use squall_check::checkers::CheckSettings;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
-use crate::txn_list_append::client::Keys;
+use crate::txn_list_append::client::ActiveKeys;
 use squall_workload::Body;
 use squall_workload::slot_random;
 use squall_workload::{
@@ -60,7 +60,7 @@ type Offsets = BTreeMap<String, u64>;
 struct KafkaClients {
     seed: u64,
     next_slot: u64,
-    keys: Keys,
+    keys: ActiveKeys,
     /// The probability that a slot is a crash, as a numerator over [`CRASH_EVERY_NS`].
     crash_weight: u64,
     /// The offsets that each client polls next.
@@ -88,7 +88,7 @@ impl KafkaClients {
         Self {
             seed: plan.seed,
             next_slot: plan.ops.from,
-            keys: Keys::new(plan),
+            keys: ActiveKeys::new(plan),
             crash_weight: (plan.ops.gap_max_ns / 2).saturating_mul(workers),
             positions: BTreeMap::new(),
             pending_positions: BTreeMap::new(),
@@ -195,10 +195,10 @@ impl Machine for KafkaClients {
         self.clients_with_new_messages.contains(&at.process)
     }
 
-    fn probes(&self) -> Option<squall_workload::Probes> {
+    fn probes(&self) -> Option<squall_workload::ProbeRequests> {
         let send =
             |key: u64| Request::from_map("send", &json!({ "key": key.to_string(), "msg": 1 }));
-        Some(squall_workload::Probes::new([], |_| false, send))
+        Some(squall_workload::ProbeRequests::new([], |_| false, send))
     }
 
     fn name_of(&self, f: &'static str) -> &'static str {

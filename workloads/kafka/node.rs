@@ -239,7 +239,7 @@ impl Kafka {
             parts.into_iter().partition(|(owner, _)| *owner == ctx.me());
         // The local part always exists, even if empty, and determines the type of the response.
         let own = own.into_iter().map(|(_, part)| part).next();
-        let Some(response) = own.and_then(|part| self.serve(ctx, part)) else {
+        let Some(response) = own.and_then(|part| self.serve_owned_keys(ctx, part)) else {
             return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
         };
         if others.is_empty() {
@@ -277,7 +277,7 @@ impl Kafka {
     }
 
     /// Serves a request for keys that this node owns. Returns `None` if the disk is full.
-    fn serve(&mut self, ctx: &mut Ctx<'_, Self>, part: Message) -> Option<Message> {
+    fn serve_owned_keys(&mut self, ctx: &mut Ctx<'_, Self>, part: Message) -> Option<Message> {
         Some(match part {
             Message::Poll { offsets } => {
                 let found = offsets.into_iter().filter_map(|(key, from)| {
@@ -332,7 +332,7 @@ impl Kafka {
             Pending::Whole(client) => {
                 return match outcome {
                     Ok((_, response)) => ctx.reply_after(Position(0), client, &response),
-                    Err(error) => refuse(ctx, client, error),
+                    Err(error) => reply_with_error(ctx, client, error),
                 };
             }
             Pending::Part(number) => number,
@@ -348,7 +348,7 @@ impl Kafka {
             (Err(error), _) => {
                 let client = gather.client;
                 self.partial_responses.remove(&number);
-                return refuse(ctx, client, error);
+                return reply_with_error(ctx, client, error);
             }
         }
         gather.missing -= 1;
@@ -361,7 +361,7 @@ impl Kafka {
     }
 }
 
-fn refuse(ctx: &mut Ctx<'_, Kafka>, client: Sender, error: CallError) {
+fn reply_with_error(ctx: &mut Ctx<'_, Kafka>, client: Sender, error: CallError) {
     match error {
         CallError::Refused(refusal) => ctx.refuse(client, refusal.code, refusal.text),
         CallError::Timeout => ctx.refuse(client, code::TIMEOUT, "no answer of the key's owner"),

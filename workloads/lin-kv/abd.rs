@@ -170,7 +170,7 @@ impl Replica {
 
     /// Returns the value and tag of a key.
     #[must_use]
-    pub fn read_response(&self, key: &str) -> Message {
+    pub fn response_for_read(&self, key: &str) -> Message {
         let held = self.values.get(key).cloned();
         let (tag, value) = held.unwrap_or_else(|| (Tag::default(), "null".to_owned()));
         Message::Held { tag, value }
@@ -197,7 +197,7 @@ impl Replica {
             _ => None,
         };
         let answers = answers.iter().filter_map(|(_, answer)| held(answer));
-        answers.chain(held(&self.read_response(key))).max().unwrap_or_default()
+        answers.chain(held(&self.response_for_read(key))).max().unwrap_or_default()
     }
 
     /// Returns whether any response has a different tag, which means that a write is in progress or
@@ -284,7 +284,7 @@ impl Abd {
     }
 
     /// Stores a value if it is newer. The write is durable before any reply is sent.
-    fn store(&mut self, ctx: &mut Ctx<'_, Self>, message: &Message) -> bool {
+    fn persist_if_newer(&mut self, ctx: &mut Ctx<'_, Self>, message: &Message) -> bool {
         let Message::Store { key, tag, value } = message else { return false };
         if !self.replica.is_newer(key, *tag) {
             return true;
@@ -317,10 +317,10 @@ impl Abd {
                 ctx.refuse(from, code::NOT_SUPPORTED, "this register can read and write only");
             }
             // Another node is querying this replica.
-            Message::Query { key } => ctx.reply(from, &self.replica.read_response(&key)),
+            Message::Query { key } => ctx.reply(from, &self.replica.response_for_read(&key)),
             // Another node is replicating a value.
             Message::Store { .. } => {
-                if self.store(ctx, &body) {
+                if self.persist_if_newer(ctx, &body) {
                     ctx.reply(from, &Message::Stored);
                 } else {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
@@ -370,7 +370,7 @@ impl Abd {
         store: Message,
         (client, answer): (Sender, kv::Message),
     ) {
-        if self.store(ctx, &store) {
+        if self.persist_if_newer(ctx, &store) {
             Self::start_round(ctx, &store, Round::Stored(client, answer));
         } else {
             ctx.refuse(client, code::TEMPORARILY_UNAVAILABLE, "the disk is full");

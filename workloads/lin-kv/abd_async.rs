@@ -109,7 +109,7 @@ impl AsyncNode for Abd {
             Message::Kv(_) => {
                 Err(RequestError(code::NOT_SUPPORTED, "this register can read and write only"))
             }
-            Message::Query { key } => Ok(cx.with(|abd| abd.replica.read_response(&key))),
+            Message::Query { key } => Ok(cx.with(|abd| abd.replica.response_for_read(&key))),
             Message::Store { .. } => store(&cx, &body).await.map(|()| Message::Stored),
             Message::Held { .. } | Message::Stored => return,
         };

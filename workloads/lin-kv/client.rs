@@ -14,7 +14,9 @@ use squall_node::{Duration, Random};
 use squall_world::Plan;
 
 use squall_workload::Body;
-use squall_workload::{CheckerInput, Function, Machine, Probes, Request, Turn, Workload, field};
+use squall_workload::{
+    CheckerInput, Function, Machine, ProbeRequests, Request, Turn, Workload, field,
+};
 
 /// The `lin-kv` workload.
 pub(crate) static LIN_KV: Workload = Workload {
@@ -51,9 +53,9 @@ fn check(seen: &CheckerInput<'_>) -> Outcome {
 }
 
 /// Returns the probes of a workload that reads and writes integers by key.
-pub(crate) fn probes() -> Probes {
+pub(crate) fn probes() -> ProbeRequests {
     // Some servers return 0 for a missing key.
-    Probes::new(
+    ProbeRequests::new(
         (0..8).map(read_request),
         |reply| reply["value"].as_u64() > Some(0),
         |key| write_request(key, 1),
@@ -74,13 +76,13 @@ struct LinKv {
     nodes: usize,
     has_cas: bool,
     next_key: u64,
-    groups: BTreeMap<usize, Group>,
+    groups: BTreeMap<usize, KeyGroup>,
     /// For real servers, the number of keys that each worker has read back in the final phase.
     read_back: Option<BTreeMap<usize, u64>>,
 }
 
 #[derive(Clone)]
-struct Group {
+struct KeyGroup {
     key: u64,
     processes: BTreeSet<i64>,
     operations: u64,
@@ -108,14 +110,14 @@ impl LinKv {
         let limit = size.max(20);
         let group = self.groups.entry(at.worker / size).or_insert_with(|| {
             self.next_key += 1;
-            Group { key: self.next_key - 1, processes: BTreeSet::new(), operations: 0 }
+            KeyGroup { key: self.next_key - 1, processes: BTreeSet::new(), operations: 0 }
         });
         group.processes.insert(at.process);
         group.operations += u64::from(self.read_back.is_some());
         if group.processes.len() > limit
             || group.operations > OPERATIONS_PER_KEY.max(4 * size as u64)
         {
-            *group = Group { key: self.next_key, processes: [at.process].into(), operations: 0 };
+            *group = KeyGroup { key: self.next_key, processes: [at.process].into(), operations: 0 };
             self.next_key += 1;
         }
         group.key
@@ -168,7 +170,7 @@ impl Machine for LinKv {
         self.read_back.is_some()
     }
 
-    fn probes(&self) -> Option<Probes> {
+    fn probes(&self) -> Option<ProbeRequests> {
         Some(probes())
     }
 

@@ -145,7 +145,7 @@ impl Registers {
 
 /// A command that has not been executed yet.
 #[derive(Clone, Debug)]
-pub(crate) struct Pending {
+pub(crate) struct PendingCommand {
     pub(crate) command: Command,
     /// The time since which this client has been waiting without any response.
     pub(crate) since: Instant,
@@ -155,27 +155,27 @@ pub(crate) struct Pending {
 
 /// The pending commands, at most one per client.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PendingCommands(BTreeMap<String, Pending>);
+pub(crate) struct PendingCommands(BTreeMap<String, PendingCommand>);
 
 impl PendingCommands {
     pub(crate) fn add(&mut self, command: Command, client: Option<Sender>, now: Instant) {
-        let fresh = Pending { command: command.clone(), since: now, client };
+        let fresh = PendingCommand { command: command.clone(), since: now, client };
         let known = self.0.entry(command.client.clone()).or_insert(fresh);
         if (command.id, client.is_some()) > (known.command.id, known.client.is_some()) {
             (known.command, known.client) = (command, client);
         }
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Pending> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &PendingCommand> {
         self.0.values()
     }
 
     /// Responds to the commands that have been executed, and removes them.
-    pub(crate) fn respond<P, N>(&mut self, ctx: &mut Ctx<'_, N>, registers: &Registers)
+    pub(crate) fn respond_to_executed<P, N>(&mut self, ctx: &mut Ctx<'_, N>, registers: &Registers)
     where
         N: Node<Message = NodeMessage<P>>,
     {
-        self.0.retain(|name, Pending { command, client, .. }| {
+        self.0.retain(|name, PendingCommand { command, client, .. }| {
             if let (Some((id, response)), Some(client)) = (registers.latest.get(name), *client)
                 && *id == command.id
             {

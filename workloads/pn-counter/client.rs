@@ -5,7 +5,8 @@ use squall_node::Random;
 
 use squall_workload::Body;
 use squall_workload::{
-    Function, Machine, Probes, Request, Turn, Workload, field, is_integer, truncate_for_display,
+    Function, Machine, ProbeRequests, Request, Turn, Workload, field, is_integer,
+    truncate_for_display,
 };
 
 /// A counter that can increase and decrease.
@@ -75,9 +76,13 @@ impl Machine for CounterClients {
         Ok(value.to_owned())
     }
 
-    fn probes(&self) -> Option<Probes> {
+    fn probes(&self) -> Option<ProbeRequests> {
         let add = |_| Request { f: "add", value: "1".to_owned(), fields: "\"delta\":1".to_owned() };
-        Some(Probes::new([READ], |reply| reply["value"].as_i64().is_some_and(|it| it != 0), add))
+        Some(ProbeRequests::new(
+            [READ],
+            |reply| reply["value"].as_i64().is_some_and(|it| it != 0),
+            add,
+        ))
     }
 
     fn may_repeat(&self, f: &str) -> bool {

@@ -13,7 +13,7 @@ use squall_world::Plan;
 
 use squall_workload::Body;
 use squall_workload::{
-    CRASH, Function, Machine, Probes, Request, Turn, Workload, field, is_integer,
+    CRASH, Function, Machine, ProbeRequests, Request, Turn, Workload, field, is_integer,
     truncate_for_display,
 };
 
@@ -148,7 +148,7 @@ impl QueueClients {
     }
 
     /// Builds a `complete`, `fail` or `heartbeat` request for the job that `process` holds.
-    fn report_request(&mut self, process: i64, f: &'static str) -> Option<Request> {
+    fn leased_job_request(&mut self, process: i64, f: &'static str) -> Option<Request> {
         let held = self.leases.get_mut(&process)?;
         held.report_count += 1;
         let value = json!({ "job": held.job, "id": held.id, "token": held.token }).to_string();
@@ -258,7 +258,7 @@ impl Machine for QueueClients {
                 }
             };
             let f = if self.omitted.contains(&f) { "complete" } else { f };
-            let request = self.report_request(at.process, f)?;
+            let request = self.leased_job_request(at.process, f)?;
             return Some(self.track_request(at, request));
         }
         let puts = random.below(2) == 0;
@@ -276,7 +276,7 @@ impl Machine for QueueClients {
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
         self.handle_unfinished_request(at);
         if self.leases.contains_key(&at.process) {
-            let request = self.report_request(at.process, "complete")?;
+            let request = self.leased_job_request(at.process, "complete")?;
             return Some((Duration::ZERO, self.track_request(at, request)));
         }
         if self.just_completed.remove(&at.process) {
@@ -376,10 +376,14 @@ impl Machine for QueueClients {
         f != "dequeue" && f != "fail" && (f != "enqueue" || !self.omitted.contains(&"key"))
     }
 
-    fn probes(&self) -> Option<Probes> {
+    fn probes(&self) -> Option<ProbeRequests> {
         let enqueue =
             |job| build_request("enqueue", &enqueue_fields(&json!(job), 0, 0), &self.omitted);
-        Some(Probes::new([self.next_dequeue_request()], |reply| !reply["job"].is_null(), enqueue))
+        Some(ProbeRequests::new(
+            [self.next_dequeue_request()],
+            |reply| !reply["job"].is_null(),
+            enqueue,
+        ))
     }
 
     fn assumed_response(&self, f: &str) -> Option<&'static str> {

@@ -137,7 +137,11 @@ impl Bracha {
     }
 
     /// Handles another node's vote, or a client's request if the vote is this node's own.
-    fn apply(&mut self, ctx: &mut Ctx<'_, Self>, (from, step, payload): (String, Phase, Payload)) {
+    fn apply_vote(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        (from, step, payload): (String, Phase, Payload),
+    ) {
         match ctx.actor(&from) {
             Some(from) if from == ctx.me() => self.broadcast(ctx, step, &payload),
             Some(from) => self.record_vote(ctx, from, step, &payload),
@@ -162,7 +166,7 @@ impl Bracha {
             Message::SendOk {} | Message::DeliveredOk { .. } | Message::Ack {} => return,
         };
         persist(ctx, &vote);
-        self.apply(ctx, vote);
+        self.apply_vote(ctx, vote);
         ctx.reply(from, &reply);
     }
 
@@ -180,7 +184,7 @@ impl Node for Bracha {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            Input::Start => recover(ctx).into_iter().for_each(|vote| self.apply(ctx, vote)),
+            Input::Start => recover(ctx).into_iter().for_each(|vote| self.apply_vote(ctx, vote)),
             Input::Message { from, body } => self.receive(ctx, from, body),
             _ => {}
         }

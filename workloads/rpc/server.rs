@@ -110,7 +110,7 @@ struct Connection {
 }
 
 impl Connection {
-    fn deliver(&mut self, ctx: &mut Ctx<'_, Socket>) {
+    fn complete_pending_read(&mut self, ctx: &mut Ctx<'_, Socket>) {
         let Some(reader) = self.reader.take_if(|_| !self.output.is_empty()) else { return };
         let count = usize::try_from(1 + ctx.random().below(READ_BYTES_MAX)).unwrap_or(1);
         let bytes: Vec<u8> = self.output.drain(..count.min(self.output.len())).collect();
@@ -139,12 +139,12 @@ impl Socket {
             "read" if connection.reader.is_some() => return Err("a read is in progress".into()),
             "read" => {
                 connection.reader = Some(from);
-                connection.deliver(ctx);
+                connection.complete_pending_read(ctx);
             }
             "write" => {
                 let bytes = frames::from_hex(&body["hex"]).ok_or("hex must be hexadecimal")?;
                 connection.input.extend(bytes);
-                self.run_calls(ctx, from.actor).inspect_err(|_| {
+                self.execute_buffered_calls(ctx, from.actor).inspect_err(|_| {
                     self.connections.remove(&from.actor);
                 })?;
                 ctx.reply(from, &Json(json!({ "type": "write_ok" })));
@@ -154,7 +154,11 @@ impl Socket {
         Ok(())
     }
 
-    fn run_calls(&mut self, ctx: &mut Ctx<'_, Self>, node: ActorId) -> Result<(), String> {
+    fn execute_buffered_calls(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        node: ActorId,
+    ) -> Result<(), String> {
         let Some(connection) = self.connections.get_mut(&node) else { return Ok(()) };
         let mut random = ctx.random();
         while let Some(length) = frames::peek_frame_length(&connection.input) {
@@ -201,7 +205,7 @@ impl Node for Socket {
                     connection
                         .output
                         .extend(connection.running.remove(&number).unwrap_or_default());
-                    connection.deliver(ctx);
+                    connection.complete_pending_read(ctx);
                 }
             }
             _ => {}

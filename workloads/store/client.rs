@@ -13,7 +13,7 @@ use squall_world::Plan;
 
 use squall_workload::{Body, ConsistencyLevel};
 use squall_workload::{
-    CheckerInput, Function, Machine, Probes, Request, Turn, Workload, add_note, field,
+    CheckerInput, Function, Machine, ProbeRequests, Request, Turn, Workload, add_note, field,
 };
 
 use super::siblings::{self, SiblingClients};
@@ -187,7 +187,7 @@ impl Machine for StoreClients {
         self.has_servers
     }
 
-    fn probes(&self) -> Option<Probes> {
+    fn probes(&self) -> Option<ProbeRequests> {
         Some(crate::lin_kv::client::probes())
     }
 

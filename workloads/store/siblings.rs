@@ -92,7 +92,7 @@ impl Machine for SiblingClients {
         self.inner.has_progressed(at)
     }
 
-    fn probes(&self) -> Option<squall_workload::Probes> {
+    fn probes(&self) -> Option<squall_workload::ProbeRequests> {
         // A write needs the context of a read, which a probe cannot wait for.
         let mut probes = self.inner.probes()?;
         probes.writes.clear();

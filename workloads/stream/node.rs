@@ -118,7 +118,7 @@ impl Stream {
         ctx.reply(client, &Message::EventOk { status });
     }
 
-    fn poll(&self, ctx: &mut Ctx<'_, Self>) {
+    fn poll_sources(&self, ctx: &mut Ctx<'_, Self>) {
         // The node polls its own log with a message too. Messages wait for the disk, so a
         // checkpoint never includes a record that a power failure could still remove from the log.
         for (member, position) in ctx.members().to_vec().into_iter().zip(&self.operator.sources) {
@@ -156,7 +156,7 @@ impl Stream {
         }
     }
 
-    fn checkpoint(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn take_checkpoint(&mut self, ctx: &mut Ctx<'_, Self>) {
         self.saved.clone_from(&self.operator);
         self.save_checkpoint(ctx);
         ctx.arm(CHECKPOINT_INTERVAL, Timer::Checkpoint);
@@ -177,8 +177,8 @@ impl Node for Stream {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Timer(Timer::Poll) => self.poll(ctx),
-            Input::Timer(Timer::Checkpoint) => self.checkpoint(ctx),
+            Input::Timer(Timer::Poll) => self.poll_sources(ctx),
+            Input::Timer(Timer::Checkpoint) => self.take_checkpoint(ctx),
             Input::Message { from, body } => match body {
                 Message::Event { time, amount } => self.ingest(ctx, from, time, amount),
                 Message::Windows { from: first } => {

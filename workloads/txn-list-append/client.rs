@@ -17,7 +17,7 @@ use squall_world::Plan;
 use squall_workload::Body;
 use squall_workload::slot_random;
 use squall_workload::{
-    CheckerInput, Function, Machine, Probes, Request, Turn, Workload, add_note, field,
+    CheckerInput, Function, Machine, ProbeRequests, Request, Turn, Workload, add_note, field,
     truncate_for_display,
 };
 
@@ -74,7 +74,7 @@ pub(crate) struct Transactions {
     seed: u64,
     write: &'static str,
     next_slot: u64,
-    keys: Keys,
+    keys: ActiveKeys,
     length_max: u64,
     /// Number of reads of 0 in each client's last transaction, if there were any.
     zero_reads: BTreeMap<i64, usize>,
@@ -87,7 +87,7 @@ impl Transactions {
     pub(crate) fn new(plan: &Plan, write: &'static str) -> Self {
         let length_max = plan.number_knob("max_txn_length").unwrap_or(4).max(1);
         let (seed, next_slot) = (plan.seed, plan.ops.from);
-        let (keys, zero_reads) = (Keys::new(plan), BTreeMap::new());
+        let (keys, zero_reads) = (ActiveKeys::new(plan), BTreeMap::new());
         let (read_back, nodes) = (plan.has_servers().then(BTreeMap::new), plan.nodes.len());
         Self { seed, write, next_slot, keys, length_max, zero_reads, read_back, nodes }
     }
@@ -124,12 +124,12 @@ impl Transactions {
 
 /// The active keys, each with its number of writes.
 #[derive(Clone, Debug)]
-pub(crate) struct Keys {
+pub(crate) struct ActiveKeys {
     keys: Vec<(u64, u64)>,
     writes_max: u64,
 }
 
-impl Keys {
+impl ActiveKeys {
     pub(crate) fn new(plan: &Plan) -> Self {
         let knob = |name: &str, usual: u64| plan.number_knob(name).unwrap_or(usual).max(1);
         let keys = (0..knob("key_count", 10)).map(|key| (key, 0)).collect();
@@ -195,13 +195,13 @@ impl Machine for Transactions {
         !steps.is_empty() && steps.iter().all(|step| step[0] == "r")
     }
 
-    fn probes(&self) -> Option<Probes> {
+    fn probes(&self) -> Option<ProbeRequests> {
         let has_data = |reply: &Value| {
             let mut steps = reply["txn"].as_array().into_iter().flatten();
             steps.any(|step| step[2].as_u64() > Some(0) || !step[2][0].is_null())
         };
         let write = |key| txn_request(&json!([[self.write, key, 1]]));
-        Some(Probes::new([read_request(0..KEYS_PER_READ_BACK)], has_data, write))
+        Some(ProbeRequests::new([read_request(0..KEYS_PER_READ_BACK)], has_data, write))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {

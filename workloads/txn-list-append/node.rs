@@ -222,7 +222,7 @@ async fn run_txn(cx: &Cx<Txn>, steps: &[Step]) -> Result<Vec<Step>, Refusal> {
 }
 
 /// Runs each step as a separate transaction.
-async fn run_in_steps(cx: &Cx<Txn>, steps: &[Step]) -> Result<Vec<Step>, Refusal> {
+async fn run_steps_separately(cx: &Cx<Txn>, steps: &[Step]) -> Result<Vec<Step>, Refusal> {
     let mut done = Vec::new();
     for step in steps {
         done.extend(run_txn(cx, std::slice::from_ref(step)).await?);
@@ -259,7 +259,7 @@ impl AsyncNode for Txn {
         let done = if cx.with(|node| node.rules.is_enabled(&ATOMIC_TXN)) {
             run_txn(&cx, &steps).await
         } else {
-            run_in_steps(&cx, &steps).await
+            run_steps_separately(&cx, &steps).await
         };
         match done {
             Ok(done) => cx.reply(client, Message::TxnOk(done)),

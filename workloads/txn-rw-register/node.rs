@@ -121,7 +121,7 @@ impl LocalTxn {
         }
         for writes in records {
             match writes {
-                Ok(writes) => writes.into_iter().for_each(|write| self.set(write)),
+                Ok(writes) => writes.into_iter().for_each(|write| self.set_if_newer(write)),
                 Err(error) => return ctx.halt(format!("a record of the log of writes: {error}")),
             }
         }
@@ -135,7 +135,7 @@ impl LocalTxn {
     }
 
     /// Sets a register, unless it already holds a later write.
-    fn set(&mut self, written: VersionedRegister) {
+    fn set_if_newer(&mut self, written: VersionedRegister) {
         self.clock = self.clock.max(written.stamp.0);
         let place = written.key.to_string();
         let is_later = self.registers.get(&place).is_none_or(|it| it.stamp < written.stamp);
@@ -150,7 +150,11 @@ impl LocalTxn {
     }
 
     /// Runs a transaction atomically on the local registers.
-    fn run(&mut self, ctx: &mut Ctx<'_, Self>, steps: &[Step]) -> Result<Vec<Step>, (u64, String)> {
+    fn run_transaction(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        steps: &[Step],
+    ) -> Result<Vec<Step>, (u64, String)> {
         let touched = steps.iter().map(|[_, key, _]| key.to_string());
         let mut keys = touched
             .filter_map(|key| Some((key.clone(), self.registers.get(&key)?.value.clone())))
@@ -173,7 +177,7 @@ impl LocalTxn {
             }
             for write in writes {
                 self.add_to_outbox(write.key.to_string());
-                self.set(write);
+                self.set_if_newer(write);
             }
             self.schedule_replication(ctx);
         }
@@ -225,13 +229,13 @@ impl LocalTxn {
 
     fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         match body {
-            Message::Txn(steps) => match self.run(ctx, &steps) {
+            Message::Txn(steps) => match self.run_transaction(ctx, &steps) {
                 Ok(done) => ctx.reply(from, &Message::TxnOk(done)),
                 Err((code, text)) => ctx.refuse(from, code, &text),
             },
             Message::Tell(writes) => {
                 if persist_writes(ctx, &writes) {
-                    writes.into_iter().for_each(|write| self.set(write));
+                    writes.into_iter().for_each(|write| self.set_if_newer(write));
                     ctx.reply(from, &Message::TellOk);
                 } else {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");

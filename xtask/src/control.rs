@@ -25,7 +25,7 @@ const CONCURRENT_RUNS: usize = 5;
 /// Fails if the control program or squall cannot be built or started.
 pub fn run() -> Result<bool, Error> {
     let (squall, scratch) = (build_release_binary()?, ScratchDir::new("control")?);
-    let program = build(&scratch)?;
+    let program = build_control_program(&scratch)?;
     let mut is_good = true;
     for flags in RUNS {
         let test = |seed: usize| {
@@ -51,7 +51,7 @@ pub fn run() -> Result<bool, Error> {
 
 /// Builds the control program outside this workspace, so that the workspace's settings do not apply
 /// to it.
-fn build(scratch: &ScratchDir) -> Result<PathBuf, Error> {
+fn build_control_program(scratch: &ScratchDir) -> Result<PathBuf, Error> {
     let (from, to) = (root().join("tests/control"), scratch.path().join("program"));
     let failed = |error| Error::Io(to.display().to_string(), error);
     fs::create_dir_all(to.join("src")).map_err(failed)?;

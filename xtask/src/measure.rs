@@ -96,7 +96,7 @@ impl Program {
         let child = self.command.spawn().map_err(failed)?;
         let (id, ended) = (child.id(), AtomicBool::new(false));
         let (output, wall, [resident_bytes_max, threads_max]) = thread::scope(|scope| {
-            let looking = scope.spawn(|| sample_until_exit(id, &ended));
+            let looking = scope.spawn(|| measure_peak_usage(id, &ended));
             let output = child.wait_with_output();
             let wall = started.elapsed();
             ended.store(true, Ordering::Relaxed);
@@ -209,7 +209,7 @@ pub fn describe_load_average() -> String {
 /// # Errors
 /// Fails if the build fails.
 pub fn build_release_binary() -> Result<PathBuf, Error> {
-    build(&["--release", "--package", "squall"])
+    build_executable(&["--release", "--package", "squall"])
 }
 
 /// Builds the debug binary if necessary and returns its path.
@@ -217,7 +217,7 @@ pub fn build_release_binary() -> Result<PathBuf, Error> {
 /// # Errors
 /// Fails if the build fails.
 pub fn build_debug_binary() -> Result<PathBuf, Error> {
-    build(&["--package", "squall"])
+    build_executable(&["--package", "squall"])
 }
 
 /// Builds a program of `benches/benchmarks` in release mode, and returns its path.
@@ -226,11 +226,19 @@ pub fn build_debug_binary() -> Result<PathBuf, Error> {
 /// Fails if the build fails.
 pub fn build_benchmark(name: &str) -> Result<PathBuf, Error> {
     // Selecting squall too gives the dependencies the same features, so that its build is reused.
-    build(&["--release", "--package", "squall", "--package", "squall-benchmarks", "--bin", name])
+    build_executable(&[
+        "--release",
+        "--package",
+        "squall",
+        "--package",
+        "squall-benchmarks",
+        "--bin",
+        name,
+    ])
 }
 
 /// Runs `cargo build` and returns the path of the resulting executable.
-fn build(what: &[&str]) -> Result<PathBuf, Error> {
+fn build_executable(what: &[&str]) -> Result<PathBuf, Error> {
     let build = Program::new("cargo").args(["build", "--message-format=json", "--locked"]);
     let built = build.args(what).run_checked()?;
     let artifacts = built.json_lines()?;
@@ -311,7 +319,7 @@ impl Drop for ScratchDir {
 
 /// Samples a process until it exits, and returns its peak memory in bytes and its peak thread
 /// count.
-fn sample_until_exit(process: u32, ended: &AtomicBool) -> [Option<u64>; 2] {
+fn measure_peak_usage(process: u32, ended: &AtomicBool) -> [Option<u64>; 2] {
     let path = format!("/proc/{process}/status");
     let (mut memory, mut threads) = (None, None);
     while !ended.load(Ordering::Relaxed) {

@@ -49,9 +49,9 @@ pub trait Supervised: Send + 'static {
 }
 
 /// A replicated system's member, with the names of all members.
-pub(crate) struct Replica(pub(crate) Handle, pub(crate) Vec<String>);
+pub(crate) struct SupervisedReplica(pub(crate) Handle, pub(crate) Vec<String>);
 
-impl Supervised for Replica {
+impl Supervised for SupervisedReplica {
     fn status(&self) -> Option<String> {
         Some(format_status(&self.0.status()?, &self.1))
     }

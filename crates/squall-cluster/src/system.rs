@@ -38,7 +38,7 @@ pub struct Descriptor {
     /// Runs a worker, given its name and the members' URLs. `None` if the system has no workers.
     pub worker: Option<fn(&str, &[String]) -> !>,
     /// Validates the values of `--level`. `None` if the system has no consistency levels.
-    pub check_levels: Option<CheckLevels>,
+    pub check_levels: Option<LevelValidator>,
     /// Whether the system advertises its members' addresses to clients.
     pub announces: bool,
     /// The groups of a sharded system, which also accepts `--founders`. `None` for a single group.
@@ -53,7 +53,7 @@ pub struct Descriptor {
     pub accepts_tokens: bool,
 }
 
-type CheckLevels = fn(&[String]) -> Result<(), Failure>;
+type LevelValidator = fn(&[String]) -> Result<(), Failure>;
 
 impl Descriptor {
     /// Describes a system with a single group, whose clients are external programs.

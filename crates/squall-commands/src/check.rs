@@ -36,17 +36,17 @@ use squall_terminal::out::{
     shell_quote,
 };
 
-use counterexample::{header_settings, write_core};
+use counterexample::{header_settings, write_counterexample};
 pub(crate) use flags::parse_models;
 use flags::{
     EventOrder, FAILED_CAS_VALUES, NIL_READ_VALUES, ORDER_VALUES, THIN_AIR_VALUES, find_flag_value,
     parse_flag_value, parse_number, parse_register_options, parse_version_orders,
 };
 use notes::{
-    alternative_verdict_notes, ambiguity_question, contradictory_responses_note,
-    find_success_with_error, key_question, multiple_objects_note, order_note, status_question,
-    unknown_functions_advice, unparsed_transaction_error, verdict_notes, violation_ambiguity,
-    workload_checker,
+    alternative_verdict_notes, ambiguity_question, ambiguous_key_message, ambiguous_status_message,
+    ambiguous_violation_message, contradictory_responses_note, find_success_with_error,
+    multiple_objects_note, timestamp_order_note, unknown_functions_advice,
+    unparsed_transaction_error, verdict_notes, workload_checker,
 };
 
 /// The file name that denotes standard input.
@@ -337,7 +337,7 @@ impl<'a> CheckRequest<'a> {
 
     /// Returns how to interpret the history, using the format's conventions unless a flag overrides
     /// them.
-    fn check_settings(&self, facts: FormatConventions) -> CheckSettings {
+    fn to_check_settings(&self, facts: FormatConventions) -> CheckSettings {
         let is_initial = |is_initial| if is_initial { NilRead::Initial } else { NilRead::Any };
         let is_seen = |is_seen| if is_seen { FailedCas::Observe } else { FailedCas::Drop };
         CheckSettings {
@@ -459,7 +459,7 @@ impl<'a> CheckRequest<'a> {
     /// Reads a history, normalizes its function names, and sorts it in the requested order.
     fn load_history(&self, file: &str) -> Result<(&'static Format, jsonl::ParsedHistory), Failure> {
         let (format, mut read) = self.read_history(file)?;
-        refuse_empty(&read, &shell_quote(file))?;
+        reject_empty_history(&read, &shell_quote(file))?;
         checkers::rename_functions(&mut read.history);
         if self.order == Some(EventOrder::Time) {
             read.sort_by_time();
@@ -488,7 +488,7 @@ impl<'a> CheckRequest<'a> {
         read.problems.extend(history.reindex_by_position());
         read.problems.extend(find_success_with_error(history));
         checker.normalize_with_keys(history, request.is_keyed);
-        let reading = request.check_settings(format.facts).infer_from(history);
+        let reading = request.to_check_settings(format.facts).infer_from(history);
         self.reject_inapplicable_flags(checker, format, &reading, &file_name)?;
         if self.reuses_processes {
             history.rename_reused_processes();
@@ -501,14 +501,14 @@ impl<'a> CheckRequest<'a> {
         let keys = check_ambiguity(checker, history, &reading, (verdict, guessed), &file_name)?;
         let marker =
             ignored_fields::ignored_field_note(checker, history, &reading, (&outcome, &file_name))?;
-        suggest_edn(&mut outcome, checker, format);
+        suggest_edn_history(&mut outcome, checker, format);
         let initial = checker.infer_initial_value(history, &reading, &outcome);
         let mut notes = verdict_notes(history, &outcome, initial.as_ref());
         notes.extend(keys.into_iter().chain(marker));
         notes.extend(notes::set_or_counter_note(checker, history, guessed));
         notes.extend(alternative_verdict_notes(checker, history, &reading, &outcome, guessed));
         if self.order.is_none() {
-            notes.extend(order_note(checker, history, &reading, outcome.verdict));
+            notes.extend(timestamp_order_note(checker, history, &reading, outcome.verdict));
         }
         notes.extend(complete.and_then(|it| contradictory_responses_note(it, &reading, verdict)));
         checker.find_cores(history, &reading, &mut outcome);
@@ -516,9 +516,9 @@ impl<'a> CheckRequest<'a> {
         read.lines.locate(history, &mut outcome.problems);
         if let Some(to) = self.core {
             let settings = header_settings(checker, &reading, is_keyed, &history.header.check);
-            write_core(to, history, settings, &outcome)?;
+            write_counterexample(to, history, settings, &outcome)?;
         }
-        let has_unknown_reads = has_unknown_reads(history, &reading, &outcome);
+        let has_unknown_reads = has_only_ignored_reads(history, &reading, &outcome);
         let (counts, processes_count) = count_operations(history);
         let models = if checker.has_models { reading.models() } else { Vec::new() };
         let nodes = notes::anomaly_nodes(history, &outcome);
@@ -555,7 +555,7 @@ fn missing_functions_error(file_name: &str) -> Failure {
     ))
 }
 
-fn refuse_empty(read: &jsonl::ParsedHistory, file_name: &str) -> Result<(), Failure> {
+fn reject_empty_history(read: &jsonl::ParsedHistory, file_name: &str) -> Result<(), Failure> {
     if !read.history.events.is_empty() || read.lines_skipped == 0 {
         return Ok(());
     }
@@ -572,7 +572,7 @@ fn run_checker(checker: &Checker, history: &mut History, reading: &CheckSettings
 }
 
 /// Returns whether there was nothing to check because nil reads were ignored.
-fn has_unknown_reads(history: &History, reading: &CheckSettings, outcome: &Outcome) -> bool {
+fn has_only_ignored_reads(history: &History, reading: &CheckSettings, outcome: &Outcome) -> bool {
     let is_empty = outcome.reason.as_ref().is_some_and(|why| why.code == ReasonCode::Empty);
     is_empty && reading.nil_read == NilRead::Any && has_reads(history)
 }
@@ -593,10 +593,10 @@ fn check_ambiguity(
         return Err(Failure::data(ambiguity_question(checker, doubt, file_name)));
     }
     if let Some((field, value)) = checker.find_unknown_status(history, reading, verdict) {
-        return Err(Failure::data(status_question(field, value, file_name)));
+        return Err(Failure::data(ambiguous_status_message(field, value, file_name)));
     }
     if verdict == Verdict::Broken
-        && let Some(question) = violation_ambiguity(checker, history, reading, guessed)
+        && let Some(question) = ambiguous_violation_message(checker, history, reading, guessed)
     {
         return Err(Failure::data(format!("{file_name}: {question}")));
     }
@@ -611,14 +611,14 @@ fn check_ambiguity(
     let reading = CheckSettings { is_keyed: Some(true), ..reading.clone() };
     let is_broken = checker.check_history(&history, &reading).verdict == Verdict::Broken;
     if is_broken != (verdict == Verdict::Broken) {
-        return Err(Failure::data(key_question(&field, file_name)));
+        return Err(Failure::data(ambiguous_key_message(&field, file_name)));
     }
     Ok(is_broken.then(|| multiple_objects_note(&field)))
 }
 
 /// Suggests `history.edn` if the checker needs timestamps or final-read markers, which
 /// `history.txt` lacks.
-fn suggest_edn(outcome: &mut Outcome, checker: &Checker, format: &Format) {
+fn suggest_edn_history(outcome: &mut Outcome, checker: &Checker, format: &Format) {
     let is_timed = checker.needs_times();
     let reason = outcome.reason.as_mut().filter(|_| format.name == "history-txt");
     let reason = reason.filter(|reason| {

@@ -21,8 +21,8 @@ use crate::cli::ReplayArgs;
 use crate::minimal_plan::MinimalPlan;
 use crate::runs;
 use crate::test::{
-    ClockChoice, LogOptions, ReportData, check_memory, execute_plan, find_program, now, report,
-    run_dir_name, run_in_virtual_time,
+    ClockChoice, LogOptions, ReportData, check_nodes_fit_in_memory, execute_plan, find_program,
+    now, report, run_dir_name, run_in_virtual_time,
 };
 use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
 use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout};
@@ -107,7 +107,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
 /// Reads a plan from a file, and points it at the programs to use on this machine.
 fn prepare_plan(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Failure> {
     let mut plan = read_plan(file)?;
-    check_memory(plan.nodes.len())?;
+    check_nodes_fit_in_memory(plan.nodes.len())?;
     if args.bin.is_some() && plan.has_servers() {
         return Err(Failure::usage("--bin does not apply to real servers; edit the cluster file"));
     }
@@ -116,7 +116,7 @@ fn prepare_plan(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan,
         let replaced = ["bin", "bins", "impl", "functions", "progress", "vouched"];
         plan.knobs.retain(|name, _| !replaced.contains(&name.as_str()));
     }
-    for path in relocate::relocate(&mut plan, file, is_of_run) {
+    for path in relocate::relocate_plan_paths(&mut plan, file, is_of_run) {
         print_stderr(&format!("squall: using {}", escape_for_display(&path.to_string_lossy())));
     }
     if let Some(program) =

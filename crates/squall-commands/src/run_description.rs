@@ -11,7 +11,7 @@ pub(crate) fn workload_wording(header: &Header) -> Wording {
 }
 
 /// Adds the layout of the table and the request form to a run's description.
-pub(crate) fn with_layout(mut about: Value) -> Value {
+pub(crate) fn with_page_layout(mut about: Value) -> Value {
     if let Some(known) = about["workload"].as_str().and_then(descriptor) {
         about["table"] = known.table.into();
         about["keyed"] =

@@ -19,7 +19,7 @@ pub(crate) struct RunEntry {
 /// Resolves `run` to the directory of a saved run, or to a file.
 pub fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
     match run.parse::<i64>() {
-        Ok(back) if back < 0 => nth_newest(store, back.unsigned_abs()),
+        Ok(back) if back < 0 => nth_newest_run(store, back.unsigned_abs()),
         _ if run == "latest" => Ok(store.join("latest")),
         _ => Ok(PathBuf::from(run)),
     }
@@ -60,7 +60,7 @@ impl RunEntry {
     }
 }
 
-fn nth_newest(store: &Path, n: u64) -> Result<PathBuf, Failure> {
+fn nth_newest_run(store: &Path, n: u64) -> Result<PathBuf, Failure> {
     let mut runs = list_runs(store);
     runs.retain(|run| run.path.join("plan.json").is_file());
     let at = usize::try_from(n).ok().and_then(|n| runs.len().checked_sub(n));

@@ -41,7 +41,7 @@ impl LoadedRun {
             results.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
         let plan = read_plan(&dir.join("plan.json"));
         let cluster = plan.as_ref().map(describe_cluster).unwrap_or_default();
-        let about = crate::run_description::with_layout(json!({
+        let about = crate::run_description::with_page_layout(json!({
             "kind": "view",
             "workload": header.workload,
             "cluster": cluster,

@@ -8,7 +8,7 @@ use yaml_rust2::Yaml;
 use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::scanner::TScalarStyle;
 
-use crate::{Entry, Error, Item};
+use crate::{Entry, EntryValue, Error};
 
 /// Maximum number of values, counting each copy that an alias makes. A larger file is rejected.
 const VALUES_MAX: usize = 200_000;
@@ -51,13 +51,15 @@ impl YamlReader<'_> {
                 (entry.item.clone(), 0)
             }
             Event::Scalar(text, style, anchor, _) => {
-                (Item::Scalar(parse_scalar(text, style)), anchor)
+                (EntryValue::Scalar(parse_scalar(text, style)), anchor)
             }
             Event::SequenceStart(anchor, _) => {
                 let elements = std::iter::from_fn(|| self.read_value(key, depth + 1).transpose());
-                (Item::List(elements.collect::<Result<_, _>>()?), anchor)
+                (EntryValue::List(elements.collect::<Result<_, _>>()?), anchor)
             }
-            Event::MappingStart(anchor, _) => (Item::Table(self.read_table(depth + 1)?), anchor),
+            Event::MappingStart(anchor, _) => {
+                (EntryValue::Table(self.read_table(depth + 1)?), anchor)
+            }
             _ => return Ok(None),
         };
         let entry = Entry { key: key.to_owned(), line, item };

@@ -40,17 +40,17 @@ pub struct Entry {
     pub key: String,
     /// The line, starting at 1, or 0 for an entry that is in no file.
     pub line: usize,
-    item: Item,
+    item: EntryValue,
 }
 
 #[derive(Clone, Debug)]
-enum Item {
+enum EntryValue {
     Scalar(Value),
     List(Vec<Entry>),
     Table(Vec<Entry>),
 }
 
-impl Default for Item {
+impl Default for EntryValue {
     fn default() -> Self {
         Self::Table(Vec::new())
     }
@@ -80,9 +80,9 @@ impl Entry {
 
     fn type_error(&self, what: &str) -> Error {
         let found = match &self.item {
-            Item::Scalar(value) => value.to_string(),
-            Item::List(_) => "a list".to_owned(),
-            Item::Table(_) => "a table".to_owned(),
+            EntryValue::Scalar(value) => value.to_string(),
+            EntryValue::List(_) => "a list".to_owned(),
+            EntryValue::Table(_) => "a table".to_owned(),
         };
         self.error(format!("{} must be {what}, not {found}", self.key))
     }
@@ -90,7 +90,7 @@ impl Entry {
     /// Returns whether this entry is a table.
     #[must_use]
     pub const fn is_table(&self) -> bool {
-        matches!(self.item, Item::Table(_))
+        matches!(self.item, EntryValue::Table(_))
     }
 
     /// Returns the entries of a table, in the order of the file.
@@ -99,7 +99,7 @@ impl Entry {
     /// Fails if this entry is not a table.
     pub fn table(&self) -> Result<&[Self], Error> {
         match &self.item {
-            Item::Table(entries) => Ok(entries),
+            EntryValue::Table(entries) => Ok(entries),
             _ => Err(self.type_error("a table")),
         }
     }
@@ -134,7 +134,7 @@ impl Entry {
     #[must_use]
     pub fn list(&self) -> &[Self] {
         match &self.item {
-            Item::List(entries) => entries,
+            EntryValue::List(entries) => entries,
             _ => std::slice::from_ref(self),
         }
     }
@@ -145,8 +145,8 @@ impl Entry {
     /// Fails for any other value.
     pub fn text(&self) -> Result<String, Error> {
         match &self.item {
-            Item::Scalar(Value::String(text)) => Ok(text.clone()),
-            Item::Scalar(value) if !value.is_null() => Ok(value.to_string()),
+            EntryValue::Scalar(Value::String(text)) => Ok(text.clone()),
+            EntryValue::Scalar(value) if !value.is_null() => Ok(value.to_string()),
             _ => Err(self.type_error("a string")),
         }
     }
@@ -167,7 +167,7 @@ impl Entry {
     /// Fails for any other value.
     pub fn flag(&self) -> Result<bool, Error> {
         match self.item {
-            Item::Scalar(Value::Bool(flag)) => Ok(flag),
+            EntryValue::Scalar(Value::Bool(flag)) => Ok(flag),
             _ => Err(self.type_error("true or false")),
         }
     }
@@ -184,9 +184,11 @@ impl Entry {
     #[must_use]
     pub fn json(&self) -> Value {
         match &self.item {
-            Item::Scalar(value) => value.clone(),
-            Item::List(entries) => entries.iter().map(Self::json).collect(),
-            Item::Table(entries) => entries.iter().map(|it| (it.key.clone(), it.json())).collect(),
+            EntryValue::Scalar(value) => value.clone(),
+            EntryValue::List(entries) => entries.iter().map(Self::json).collect(),
+            EntryValue::Table(entries) => {
+                entries.iter().map(|it| (it.key.clone(), it.json())).collect()
+            }
         }
     }
 }

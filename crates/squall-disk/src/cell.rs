@@ -66,7 +66,7 @@ impl Cell {
         let mut claims = RecoveryEvidence::default();
         for file_name in device.names()? {
             if let Some(class) = parse_size_class(&file_name, name) {
-                cell.scan(device, &file_name, class, &mut claims)?;
+                cell.scan_file(device, &file_name, class, &mut claims)?;
             }
         }
         claims.check_no_data_loss(&cell)?;
@@ -79,7 +79,7 @@ impl Cell {
             // restarts.
             cell.durable_generation = mark.max(claims.durable).min(cell.newest_generation);
             if cell.newest_generation > cell.durable_generation {
-                cell.rewrite(device, &claims.newest_copy)?;
+                cell.rewrite_newest_generation(device, &claims.newest_copy)?;
             }
         }
         Ok(cell)
@@ -87,7 +87,11 @@ impl Cell {
 
     /// Rewrites the newest generation in place. The bytes are identical, so a torn write is
     /// harmless.
-    fn rewrite<D: Device>(&self, device: &mut D, copy: &[u8]) -> Result<(), DiskError> {
+    fn rewrite_newest_generation<D: Device>(
+        &self,
+        device: &mut D,
+        copy: &[u8],
+    ) -> Result<(), DiskError> {
         let slot = self.slots.iter().find(|slot| slot.generation == self.newest_generation);
         let Some(&GenerationSlot { size_class, number, file, .. }) = slot else { return Ok(()) };
         let stride = 1_u64 << size_class;
@@ -105,7 +109,7 @@ impl Cell {
         Ok(self)
     }
 
-    fn scan<D: Device>(
+    fn scan_file<D: Device>(
         &mut self,
         device: &mut D,
         file_name: &str,

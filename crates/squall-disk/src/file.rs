@@ -122,7 +122,7 @@ impl FileDevice {
         journal::replay(directory)
             .map_err(|error| io_error(&directory.join(journal::FILE_NAME), &error))?;
         device.needs_initial_sync = !device.names()?.is_empty();
-        device.allocate_spare();
+        device.allocate_spare_file();
         Ok(device)
     }
 
@@ -169,11 +169,11 @@ impl FileDevice {
     }
 
     /// Allocates the spare file, if there is enough space.
-    fn allocate_spare(&mut self) {
+    fn allocate_spare_file(&mut self) {
         let path = self.directory.join(SPARE_FILE);
         let take = || -> io::Result<()> {
             let file = OpenOptions::new().write(true).create(true).truncate(false).open(&path)?;
-            reserve(&file, 0, SPARE_BYTES, false)
+            preallocate_range(&file, 0, SPARE_BYTES, false)
         };
         self.has_spare = take().is_ok();
         if !self.has_spare {
@@ -182,7 +182,7 @@ impl FileDevice {
     }
 
     /// Preallocates a file up to `end`.
-    fn reserve(&mut self, file: FileId, end: u64, is_short: bool) -> Result<(), DiskError> {
+    fn preallocate(&mut self, file: FileId, end: u64, is_short: bool) -> Result<(), DiskError> {
         let handle = &mut self.files[file.index()];
         if end <= handle.reserved {
             return Ok(());
@@ -194,7 +194,7 @@ impl FileDevice {
         let grows = handle.is_log;
         let mut to = |step: u64| {
             let upto = end.next_multiple_of(step);
-            reserve(&file, handle.reserved, upto, grows).map(|()| handle.reserved = upto)
+            preallocate_range(&file, handle.reserved, upto, grows).map(|()| handle.reserved = upto)
         };
         let mut outcome = to(RESERVE_BYTES);
         if outcome.as_ref().is_err_and(is_full) {
@@ -256,7 +256,7 @@ impl FileDevice {
         if logs_count >= JOURNALED_LOGS_MIN
             && !inherited
             && std::mem::take(&mut self.may_begin_journal)
-            && let Some(zeros) = self.begin_journal()
+            && let Some(zeros) = self.create_journal()
         {
             files.push(zeros);
             has_names = true;
@@ -268,15 +268,15 @@ impl FileDevice {
             path: self.directory.clone(),
             must_fail,
             is_write_only: self.skips_fsync,
-            removed: self.removals.take_waiting(),
+            removed: self.removals.take_next_batch(),
         }
     }
 
     /// Creates the journal if there is space, and returns the write that initializes it.
-    fn begin_journal(&mut self) -> Option<FileWrites> {
+    fn create_journal(&mut self) -> Option<FileWrites> {
         let path = self.directory.join(journal::FILE_NAME);
         let file = File::create(&path).and_then(|file| {
-            reserve(&file, 0, journal::FILE_BYTES as u64, true)?;
+            preallocate_range(&file, 0, journal::FILE_BYTES as u64, true)?;
             Ok(file)
         });
         let Ok(file) = file else {
@@ -371,7 +371,7 @@ impl Device for FileDevice {
         (handle.pending_writes, handle.journaled) = (Vec::new(), Vec::new());
         self.names_changed = true;
         if !self.has_spare {
-            self.allocate_spare();
+            self.allocate_spare_file();
         }
         Ok(())
     }
@@ -405,7 +405,7 @@ impl Device for FileDevice {
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         let end = offset + bytes.len() as u64;
-        self.reserve(file, end, bytes.len() <= SMALL_WRITE_BYTES_MAX)?;
+        self.preallocate(file, end, bytes.len() <= SMALL_WRITE_BYTES_MAX)?;
         let handle = &mut self.files[file.index()];
         handle.length = handle.length.max(end);
         push_pending_write(&mut handle.pending_writes, offset, bytes);
@@ -449,7 +449,7 @@ impl Device for FileDevice {
 
     fn is_nearly_full(&mut self) -> bool {
         if !self.has_spare {
-            self.allocate_spare();
+            self.allocate_spare_file();
         }
         !self.has_spare
     }
@@ -545,7 +545,7 @@ pub(crate) fn io_error(path: &Path, error: &io::Error) -> DiskError {
 /// The file's length changes only if `grows` is set. Logs set it because they may end in zeros, and
 /// a sync is a third faster if the length is unchanged.
 #[cfg(target_os = "linux")]
-fn reserve(file: &File, from: u64, upto: u64, grows: bool) -> io::Result<()> {
+fn preallocate_range(file: &File, from: u64, upto: u64, grows: bool) -> io::Result<()> {
     use rustix::fs::{FallocateFlags, fallocate};
     let flags = if grows { FallocateFlags::empty() } else { FallocateFlags::KEEP_SIZE };
     match fallocate(file, flags, from, upto - from) {

@@ -41,7 +41,7 @@ impl RemovalQueue {
     }
 
     /// Takes the files to remove with the next sync.
-    pub(crate) fn take_waiting(&mut self) -> Vec<Arc<PendingRemoval>> {
+    pub(crate) fn take_next_batch(&mut self) -> Vec<Arc<PendingRemoval>> {
         self.waiting.drain(..self.waiting.len().min(REMOVALS_PER_SYNC)).collect()
     }
 

@@ -105,14 +105,14 @@ impl SourceMap {
 
 #[doc(hidden)]
 impl<'h> Operation<'h> {
-    #[deprecated = "use `shape_problem`"]
+    #[deprecated = "use `malformed_value_problem`"]
     pub fn misfit(&self, hint: &str) -> Problem {
-        self.shape_problem(hint)
+        self.malformed_value_problem(hint)
     }
 
-    #[deprecated = "use `omission_problem`"]
+    #[deprecated = "use `hidden_operations_problem`"]
     pub fn left_out(&self, hint: &str) -> Problem {
-        self.omission_problem(hint)
+        self.hidden_operations_problem(hint)
     }
 }
 

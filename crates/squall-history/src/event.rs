@@ -344,7 +344,7 @@ impl History {
     }
 
     /// Sets each event's index to its position.
-    pub(crate) fn number_events(&mut self) {
+    pub(crate) fn assign_event_indices(&mut self) {
         for (place, event) in self.events.iter_mut().enumerate() {
             event.index = place as u64;
         }
@@ -356,7 +356,7 @@ impl History {
     pub fn reindex_by_position(&mut self) -> Option<Problem> {
         let is_late = |pair: &[Event]| pair[1].index <= pair[0].index;
         let place = self.events.windows(2).position(is_late)? + 1;
-        self.number_events();
+        self.assign_event_indices();
         let event = &self.events[place];
         let hint = "`index` contradicts the order of the lines; the line order was used, and the \
              events were renumbered from 0";

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, Visitor};
 
-use crate::edn::{is_tag, parse_unix_nanos};
+use crate::edn::{is_tag_entry, parse_unix_nanos};
 use crate::event::{Event, Header, Kind, Name, Process, shorten, to_name};
 use crate::event_text;
 use crate::fields::{arguments, spans};
@@ -152,7 +152,7 @@ impl EventFields {
             return Ok(fields);
         };
         fields = Self::default();
-        for (key, part) in JsonFragment::after_fast_error(text, &error)?.members()? {
+        for (key, part) in JsonFragment::from_failed_fast_parse(text, &error)?.members()? {
             fields.set(FieldKey::parse(&key), part.parse_value(parser)?);
         }
         Ok(fields)
@@ -233,7 +233,7 @@ impl EventFields {
         {
             self.process = self.other.remove(at).1;
         }
-        self.unnest_input();
+        self.flatten_porcupine_input();
         if self.seen & FieldKey::F.bit() == 0 {
             self.infer_function();
         }
@@ -300,7 +300,7 @@ impl EventFields {
 
     /// Flattens a `porcupine.Operation`, whose key and value are members of `Input`. Its function
     /// is either another member, or a field beside `Input`.
-    fn unnest_input(&mut self) {
+    fn flatten_porcupine_input(&mut self) {
         let members = |object: &Value| -> Option<Vec<(Name, Value)>> {
             let Value::Map(pairs) = object else { return None };
             let member = |(name, value): &(Value, Value)| {
@@ -468,7 +468,7 @@ impl<'de> Visitor<'de> for FieldsVisitor<'_> {
                 }
                 key => {
                     members.next_value_seed(FastVisitor { memory: self.parser })?;
-                    self.fields.set(key, self.parser.pop());
+                    self.fields.set(key, self.parser.pop_value());
                 }
             }
         }
@@ -503,7 +503,7 @@ impl<T, F: FnOnce(&str) -> T> Visitor<'_> for StrVisitor<F> {
 pub(crate) fn event_from_map(map: &Value) -> Result<Event, Cow<'static, str>> {
     let Value::Map(pairs) = map else { return Err("an event must be a map".into()) };
     let mut fields = EventFields::default();
-    for (key, value) in pairs.iter().filter(|pair| !is_tag(pair)) {
+    for (key, value) in pairs.iter().filter(|pair| !is_tag_entry(pair)) {
         if let Some(key) = key.as_text() {
             fields.set(FieldKey::parse(key), value.clone());
         }

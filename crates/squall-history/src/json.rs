@@ -238,18 +238,18 @@ impl ParserState {
         self.stack.clear();
         match self.parse_value_fast(text) {
             Ok(value) => Ok(value),
-            Err(error) => JsonFragment::after_fast_error(text, &error)?.parse_value(self),
+            Err(error) => JsonFragment::from_failed_fast_parse(text, &error)?.parse_value(self),
         }
     }
 
     /// Parses a value on the fast path.
     fn parse_value_fast(&mut self, text: &str) -> Result<Value, serde_json::Error> {
         parse_fast(text, FastVisitor { memory: self })?;
-        Ok(self.pop())
+        Ok(self.pop_value())
     }
 
     /// Removes and returns the last parsed value.
-    pub(crate) fn pop(&mut self) -> Value {
+    pub(crate) fn pop_value(&mut self) -> Value {
         self.stack.pop().unwrap_or_default()
     }
 
@@ -262,7 +262,7 @@ impl ParserState {
             word[..chunk.len()].copy_from_slice(chunk);
             u64::from_le_bytes(word)
         });
-        let place = slot_index(words.fold(0, mix_word), self.strings.len());
+        let place = slot_index(words.fold(0, hash_word), self.strings.len());
         if !matches!(&self.strings[place], Value::Str(known) if **known == *text) {
             self.strings[place] = Value::str(text);
         }
@@ -281,7 +281,7 @@ impl ParserState {
     fn pop_list(&mut self, start: usize) -> Value {
         let items = &self.stack[start..];
         let is_short = items.len() <= INTERNED_ITEMS_MAX && !self.lists.is_empty();
-        let hash = if is_short { items.iter().try_fold(0, mix_value) } else { None };
+        let hash = if is_short { items.iter().try_fold(0, hash_value) } else { None };
         let Some(hash) = hash else { return Value::list(self.stack.drain(start..)) };
         let is_step = matches!(items, [Value::Str(_), _, _] | [Value::List(_), ..]);
         let places = if is_step { INTERNED_STEPS_MAX } else { INTERNED_MAX };
@@ -309,22 +309,22 @@ impl ParserState {
 }
 
 /// Mixes a value into a hash. Returns `None` if lists that contain it are not interned.
-fn mix_value(hash: u64, value: &Value) -> Option<u64> {
+fn hash_value(hash: u64, value: &Value) -> Option<u64> {
     match value {
-        Value::Nil => Some(mix_word(hash, 0)),
-        Value::Int(int) => Some(mix_word(hash, int.cast_unsigned())),
+        Value::Nil => Some(hash_word(hash, 0)),
+        Value::Int(int) => Some(hash_word(hash, int.cast_unsigned())),
         // Interned strings and lists can be hashed by address.
         Value::Str(text) if text.len() <= INTERNED_BYTES_MAX => {
-            Some(mix_word(hash, text.as_ptr() as u64))
+            Some(hash_word(hash, text.as_ptr() as u64))
         }
         Value::List(items) if items.len() <= INTERNED_ITEMS_MAX => {
-            Some(mix_word(hash, items.as_ptr() as u64))
+            Some(hash_word(hash, items.as_ptr() as u64))
         }
         _ => None,
     }
 }
 
-fn mix_word(hash: u64, word: u64) -> u64 {
+fn hash_word(hash: u64, word: u64) -> u64 {
     (hash.rotate_left(23) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
@@ -403,7 +403,7 @@ impl<'de> Visitor<'de> for FastVisitor<'_> {
         let mut pairs = Vec::new();
         while let Some(CowStr(key)) = members.next_key()? {
             members.next_value_seed(FastVisitor { memory: self.memory })?;
-            let value = self.memory.pop();
+            let value = self.memory.pop_value();
             pairs.push((self.memory.intern_string(&key), value));
         }
         let map = self.memory.build_map(pairs);
@@ -426,7 +426,7 @@ pub(crate) struct JsonFragment<'a> {
 
 impl<'a> JsonFragment<'a> {
     /// Wraps the whole input after the fast path has failed with `error`.
-    pub(crate) fn after_fast_error(
+    pub(crate) fn from_failed_fast_parse(
         text: &'a str,
         error: &serde_json::Error,
     ) -> Result<Self, ParseError> {

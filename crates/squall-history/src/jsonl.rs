@@ -384,11 +384,11 @@ fn pair_with_key_field(event: &mut Event) -> bool {
     // If the field is repeated, the last one wins.
     let (_, key) = event.other.remove(at);
     event.other.retain(|field| !is_key(field));
-    pair_value_with(event, key)
+    pair_value_with_key(event, key)
 }
 
 /// Pairs an event's value with `key` unless the key is nil. Returns whether it did.
-pub(crate) fn pair_value_with(event: &mut Event, key: Value) -> bool {
+pub(crate) fn pair_value_with_key(event: &mut Event, key: Value) -> bool {
     let has_key = !key.is_nil();
     if has_key {
         event.value = Value::list([key, std::mem::take(&mut event.value)]);

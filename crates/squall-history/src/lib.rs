@@ -73,8 +73,8 @@ pub use encoding::decoding_reader;
 pub use event::{Event, Header, History, Kind, Name, Process, keywordize_error, shorten, to_name};
 pub use fields::{
     FailureField, LoggedOutcome, downgrade_ok_on_error, indicates_error, is_known_field,
-    keyed_by_any_field, keyed_by_common_field, normalize_name, returns_argument_and_result,
-    unused_result,
+    keyed_by_any_field, keyed_by_common_field, leftover_result_field, normalize_name,
+    returns_argument_and_result,
 };
 pub use json::{JSON_DEPTH_MAX, JsonReader};
 pub use lines::SourceMap;
@@ -82,7 +82,7 @@ pub use merge::merge;
 pub use number::{Number, ParsedNumber};
 pub use operation::{Operation, Operations, PROBLEMS_MAX, PackedOperations};
 pub use problem::{ParseError, Problem, ProblemCode};
-pub use time_order::{sorted_by_time, with_concurrent_ties, with_early_releases};
+pub use time_order::{sorted_by_time, with_concurrent_ties, with_early_lock_releases};
 pub use timed_call::TimedCall;
 pub use value::Value;
 
@@ -94,8 +94,8 @@ pub use self::{
     TimedCall as Called, decoding_reader as decoded, downgrade_ok_on_error as doubt_success,
     escape_for_display as plain, format_thousands as grouped, indicates_error as says_error,
     keyed_by_any_field as by_other_field, keyed_by_common_field as by_usual_field,
-    keywordize_error as named_error, normalize_name as letters,
-    returns_argument_and_result as returns_beside_argument, sorted_by_time as in_order_of_time,
-    to_name as name, unused_result as unread_answer, with_concurrent_ties as overlapping,
-    with_early_releases as released_early, wrap_text as wrapped,
+    keywordize_error as named_error, leftover_result_field as unread_answer,
+    normalize_name as letters, returns_argument_and_result as returns_beside_argument,
+    sorted_by_time as in_order_of_time, to_name as name, with_concurrent_ties as overlapping,
+    with_early_lock_releases as released_early, wrap_text as wrapped,
 };

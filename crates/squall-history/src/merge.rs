@@ -37,7 +37,7 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
     let (mut written, mut begin) = (0, None);
     // Messages in flight, by sender and timestamp.
     let mut in_flight: BTreeMap<(String, Stamp), u64> = BTreeMap::new();
-    while let Some(at) = earliest_trace(&parts) {
+    while let Some(at) = earliest_trace_index(&parts) {
         let part = &mut parts[at];
         let wrong = |error: &dyn ToString| trace_error(at, part.merged_numbers.len() + 1, error);
         let mut line: Line<'_> =
@@ -64,7 +64,7 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
 }
 
 /// Returns the index of the part whose next line is earliest.
-fn earliest_trace(parts: &[MemberTrace]) -> Option<usize> {
+fn earliest_trace_index(parts: &[MemberTrace]) -> Option<usize> {
     let next = parts.iter().enumerate().filter_map(|(at, part)| Some((part.next_stamp?, at)));
     next.min().map(|(_, at)| at)
 }

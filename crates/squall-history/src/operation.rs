@@ -69,16 +69,16 @@ impl<'h> Operation<'h> {
 
     /// Returns a problem (E05) for a value that does not have the shape that a checker needs.
     #[must_use]
-    pub fn shape_problem(&self, hint: &str) -> Problem {
+    pub fn malformed_value_problem(&self, hint: &str) -> Problem {
         let event = self.last_event();
         Problem::for_event(ProblemCode::E05, event.index, &event.summary(), hint)
     }
 
-    /// Like [`Operation::shape_problem`], for an operation that may have affected others; see
+    /// Like [`Operation::malformed_value_problem`], for an operation that may have affected others; see
     /// [`Problem::hides_operations`].
     #[must_use]
-    pub fn omission_problem(&self, hint: &str) -> Problem {
-        Problem { hides_operations: true, ..self.shape_problem(hint) }
+    pub fn hidden_operations_problem(&self, hint: &str) -> Problem {
+        Problem { hides_operations: true, ..self.malformed_value_problem(hint) }
     }
 
     /// Returns the completion, or the invocation if there is none.
@@ -218,7 +218,7 @@ impl History {
                 pairing.handle_completion(client, place, event);
             }
         }
-        pairing.shift_for_unpaired();
+        pairing.shift_for_missing_invocations();
         pairing.paired
     }
 }
@@ -298,7 +298,7 @@ impl<'h> PairingState<'h> {
             };
         }
         let invocation = |at: usize| &self.paired.events[self.paired.list[at].invocation as usize];
-        let fits = |at: &usize| may_complete(invocation(*at), event);
+        let fits = |at: &usize| can_pair_events(invocation(*at), event);
         let mut others = (0..client.left_open.len()).filter(|&at| fits(&client.left_open[at]));
         match (open.filter(fits), others.next(), others.next()) {
             (Some(own), None, _) => return CompletionMatch::Last(own),
@@ -350,7 +350,7 @@ impl<'h> PairingState<'h> {
 
     /// Shifts positions to make room for the missing invocations. Each is inserted before the event
     /// at its operation's provisional start.
-    fn shift_for_unpaired(&mut self) {
+    fn shift_for_missing_invocations(&mut self) {
         let list = &mut self.paired.list;
         self.unpaired.sort_by_key(|&at| list[at].start);
         let begins: Vec<u32> = self.unpaired.iter().map(|&at| list[at].start).collect();
@@ -374,19 +374,19 @@ impl<'h> PairingState<'h> {
 
 /// Returns whether a completion may belong to an invocation: the function and any echoed argument
 /// must match.
-fn may_complete(request: &Event, answer: &Event) -> bool {
-    request.f == answer.f && is_compatible_echo(&request.value, &answer.value)
+fn can_pair_events(request: &Event, answer: &Event) -> bool {
+    request.f == answer.f && are_values_compatible(&request.value, &answer.value)
 }
 
 /// Returns whether `answered` is compatible with `sent`. Values of different kinds always are,
 /// since one is not an echo of the other. That includes nil, which is a placeholder or a missing
 /// result.
-fn is_compatible_echo(sent: &Value, answered: &Value) -> bool {
+fn are_values_compatible(sent: &Value, answered: &Value) -> bool {
     match (sent, answered) {
         (Value::List(sent), Value::List(answered)) => sent
             .iter()
             .zip(answered.iter())
-            .all(|(sent, answered)| is_compatible_echo(sent, answered)),
+            .all(|(sent, answered)| are_values_compatible(sent, answered)),
         _ => sent == answered || discriminant(sent) != discriminant(answered),
     }
 }

@@ -66,7 +66,7 @@ pub fn sorted_by_time(history: &History) -> Option<History> {
     let mut events = history.events.clone();
     events.sort_by_key(|event| event.time);
     let mut sorted = History { header: history.header.clone(), events };
-    sorted.number_events();
+    sorted.assign_event_indices();
     Some(sorted)
 }
 
@@ -103,14 +103,14 @@ pub fn with_concurrent_ties(history: &History) -> Option<History> {
         events.append(&mut named);
     }
     let mut other = History { header: history.header.clone(), events };
-    other.number_events();
+    other.assign_event_indices();
     has_changed.then_some(other)
 }
 
 /// Returns a variant of a time-sorted history in which events with equal timestamps are ordered to
 /// free locks as early as possible: releases come first, and lasting acquisitions last.
 #[must_use]
-pub fn with_early_releases(history: &History) -> Option<History> {
+pub fn with_early_lock_releases(history: &History) -> Option<History> {
     history.header.check.get(ORDER_KEY)?;
     let mut events = Vec::with_capacity(history.events.len());
     for moment in history.events.chunk_by(|a, b| a.time == b.time) {
@@ -135,7 +135,7 @@ pub fn with_early_releases(history: &History) -> Option<History> {
         events.extend(clients.into_iter().flat_map(|(_, own)| own).cloned());
     }
     let mut other = History { header: history.header.clone(), events };
-    other.number_events();
+    other.assign_event_indices();
     Some(other)
 }
 
@@ -163,7 +163,7 @@ impl ParsedHistory {
             self.history.events.push(event);
         }
         self.lines = lines;
-        self.history.number_events();
+        self.history.assign_event_indices();
         self.problems.retain(|problem| !problem.hint.starts_with(ORDER_CONFLICT_HINT));
         self.history.mark_sorted_by_time();
     }

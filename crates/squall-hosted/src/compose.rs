@@ -32,7 +32,11 @@ fn format_mount(source: &Path, target: &str) -> String {
 }
 
 /// Returns the text of the Compose file.
-pub(crate) fn render_file(program: &Program, count: u16, port: u16) -> Result<String, Failure> {
+pub(crate) fn render_compose_file(
+    program: &Program,
+    count: u16,
+    port: u16,
+) -> Result<String, Failure> {
     let script = |path: &Path| {
         let is_script =
             |ends: &[&str]| ends.iter().any(|it| path.extension() == Some(OsStr::new(it)));

@@ -68,7 +68,8 @@ pub fn run(bin: &str, args: &RunArgs) -> Result<u8, Failure> {
     }
     match &args.me {
         _ if args.print_compose => {
-            print_stdout(&compose::render_file(&program, args.node_count, port)?).map(|()| 0)
+            print_stdout(&compose::render_compose_file(&program, args.node_count, port)?)
+                .map(|()| 0)
         }
         Some(me) => member::run(&program, args, me),
         None => local::run(&program, args, port),

@@ -44,7 +44,7 @@ pub(crate) fn spawn(
     let pipes = child.stdin.take().zip(child.stdout.take());
     let (stdin, stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
     let ((outbox, lines), switch) = (sync_channel(BACKLOG_MAX), Arc::clone(switch));
-    switch.connect(name, outbox);
+    switch.add_route(name, outbox);
     thread::spawn(move || write_lines(stdin, lines));
     thread::spawn(move || route_lines(&switch, stdout, None));
     Ok(child)

@@ -104,11 +104,11 @@ pub(crate) fn run(program: &Program, args: &RunArgs, me: &str) -> Result<u8, Fai
 
     let switch = Arc::new(MessageRouter::new(names.clone()));
     for (name, address) in members.iter().filter(|(name, _)| *name != me) {
-        switch.connect(name, links::dial(&switch, (*address).to_owned()));
+        switch.add_route(name, links::dial(&switch, (*address).to_owned()));
     }
     if let Some(address) = &args.services {
         let outbox = links::dial(&switch, address.clone());
-        STANDALONE.iter().for_each(|(name, _)| switch.connect(name, outbox.clone()));
+        STANDALONE.iter().for_each(|(name, _)| switch.add_route(name, outbox.clone()));
     }
     let mut command = Command::new(&program.path);
     command.args(&program.args).current_dir(&data).env("SQUALL_DATA", std::path::absolute(&data)?);

@@ -47,7 +47,7 @@ impl MessageRouter {
     }
 
     /// Sends all future messages for `name` to `outbox`.
-    pub(crate) fn connect(&self, name: &str, outbox: Outbox) {
+    pub(crate) fn add_route(&self, name: &str, outbox: Outbox) {
         self.lock_state().routes.insert(name.to_owned(), outbox);
     }
 

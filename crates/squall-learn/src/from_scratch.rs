@@ -37,7 +37,7 @@ pub(crate) struct ExerciseCommands {
 }
 
 /// Returns the stages that share a directory with `lesson`, or nothing if it has no specification.
-pub(crate) fn stages(lesson: &Lesson) -> Vec<&'static Lesson> {
+pub(crate) fn exercise_stages(lesson: &Lesson) -> Vec<&'static Lesson> {
     let all = lessons().chain(sessions()).filter(|it| it.file(SPEC_FILE).is_some());
     let stages: Vec<_> = all.filter(|it| dir_name(it) == dir_name(lesson)).collect();
     if stages.iter().any(|it| it.name == lesson.name) { stages } else { Vec::new() }
@@ -53,7 +53,7 @@ pub(crate) fn is_exercise_dir(dir: &Path) -> bool {
 
 /// `squall learn start --from-scratch`: writes the specifications up to this stage.
 pub(crate) fn start(lesson: &Lesson, dir: &Path, args: &StartArgs) -> Result<u8, Failure> {
-    let stages = stages(lesson);
+    let stages = exercise_stages(lesson);
     let Some(position) = stages.iter().position(|it| it.name == lesson.name) else {
         return Err(Failure::usage(
             "--from-scratch is for the sessions s1 to s10, and for the simulated Raft of lessons \
@@ -108,7 +108,7 @@ pub(crate) fn start(lesson: &Lesson, dir: &Path, args: &StartArgs) -> Result<u8,
 
 /// Returns the directory for `squall learn start`, if the exercise is one from scratch.
 pub(crate) fn exercise_dir(lesson: &Lesson, args: &StartArgs) -> Result<Option<PathBuf>, Failure> {
-    let (here, stages) = (working_dir()?, stages(lesson));
+    let (here, stages) = (working_dir()?, exercise_stages(lesson));
     let is_own = |dir: &Path| {
         let current = read_current_lesson(dir).filter(|_| is_exercise_dir(dir));
         current.is_some_and(|it| stages.iter().any(|stage| stage.name == it.name))

@@ -9,11 +9,11 @@ pub(crate) struct LearningPath {
     /// The steps. Without any, the path consists of the project sessions.
     steps: &'static [Step],
     /// A schedule for a study group, if there is one.
-    pub(crate) meetings: &'static [Meeting],
+    pub(crate) meetings: &'static [StudyGroupMeeting],
 }
 
 /// A two-hour meeting of a study group.
-pub(crate) struct Meeting {
+pub(crate) struct StudyGroupMeeting {
     pub(crate) title: &'static str,
     /// The lessons to read beforehand, and those to solve together.
     pub(crate) agenda: &'static str,
@@ -25,33 +25,33 @@ pub(crate) const MEETING_FORMAT: &str = "Compare your predictions (15 min), solv
     pairs (80 min), run the challenges against each other's programs (10 min), and discuss the \
         question (15 min).";
 
-const MEETINGS: &[Meeting] = &[
-    Meeting {
+const MEETINGS: &[StudyGroupMeeting] = &[
+    StudyGroupMeeting {
         title: "Messages (challenge 1)",
         agenda: "Read lessons 0 to 2 beforehand, and solve 1 and 2.",
         question: "What can a sender conclude from a timeout?",
     },
-    Meeting {
+    StudyGroupMeeting {
         title: "Unique ids and gossip (challenges 2, 3a, 3b)",
         agenda: "Read lessons 5 and 6 beforehand, and solve both.",
         question: "Which problems can nodes solve without any coordination?",
     },
-    Meeting {
+    StudyGroupMeeting {
         title: "Partitions and cost (challenges 3c to 3e)",
         agenda: "Read lessons 7 and 8 beforehand, and solve both.",
         question: "How much latency would you accept to halve the number of messages?",
     },
-    Meeting {
+    StudyGroupMeeting {
         title: "Counters (challenge 4)",
         agenda: "Read lesson 10 beforehand, and solve it.",
         question: "Could a bank balance be a conflict-free counter?",
     },
-    Meeting {
+    StudyGroupMeeting {
         title: "Logs (challenge 5)",
         agenda: "Read lessons 11 to 13 beforehand, and solve 13.",
         question: "Which operations of a log must be linearizable, and which may be stale?",
     },
-    Meeting {
+    StudyGroupMeeting {
         title: "Transactions (challenge 6)",
         agenda: "Read lessons 22 to 26 beforehand, and solve 26.",
         question: "Which anomalies would you accept to stay available during a partition?",

@@ -56,7 +56,7 @@ use squall_terminal::out::{Painter, print_stdout};
 
 /// Dispatches the subcommand.
 pub fn run(args: &LearnArgs) -> Result<u8, Failure> {
-    args.path.as_deref().map_or(Ok(()), overview::select_path)?;
+    args.path.as_deref().map_or(Ok(()), overview::select_learning_path)?;
     match &args.verb {
         Some(LearnCommand::Start(args)) => start::run(args),
         Some(LearnCommand::Check(args)) => check::run(args),

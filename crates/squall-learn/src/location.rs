@@ -62,8 +62,11 @@ pub(crate) fn find_course_dir(here: &Path) -> PathBuf {
 
 /// Returns whether `dir` is the place for `lesson`, perhaps among others.
 pub(crate) fn is_dir_for_lesson(dir: &Path, lesson: &Lesson) -> bool {
-    let stages =
-        || from_scratch::stages(lesson).into_iter().filter(|_| from_scratch::is_exercise_dir(dir));
+    let stages = || {
+        from_scratch::exercise_stages(lesson)
+            .into_iter()
+            .filter(|_| from_scratch::is_exercise_dir(dir))
+    };
     detect_lesson(dir).is_some_and(|current| {
         current.dir_name() == lesson.dir_name() || stages().any(|it| it.name == current.name)
     })

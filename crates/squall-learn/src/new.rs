@@ -229,7 +229,9 @@ fn cargo_manifest() -> String {
 
 /// Writes a starter and prints the next steps.
 pub fn run(args: &NewArgs) -> Result<u8, Failure> {
-    if let Some(done) = clusters::run(args).or_else(|| programs::run(args)) {
+    if let Some(done) =
+        clusters::create_if_requested(args).or_else(|| programs::create_if_requested(args))
+    {
         return done;
     }
     let language = LANGUAGES
@@ -244,7 +246,7 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
             &args.workload,
             starters()
                 .map(|it| it.workload)
-                .chain(programs::names())
+                .chain(programs::template_names())
                 .chain([clusters::ADAPTER_ARG]),
         )
     })?;

@@ -13,7 +13,7 @@ use squall_terminal::suggestions::unknown_name_message;
 const WHOLE_COURSE: &str = "all";
 
 /// Saves the chosen path for later commands in this directory.
-pub(crate) fn select_path(name: &str) -> Result<(), Failure> {
+pub(crate) fn select_learning_path(name: &str) -> Result<(), Failure> {
     let name = name.to_lowercase();
     let known: Vec<_> = PATHS.iter().map(|path| path.name).chain([WHOLE_COURSE]).collect();
     if !known.contains(&name.as_str()) {
@@ -28,7 +28,7 @@ pub(crate) fn select_path(name: &str) -> Result<(), Failure> {
 }
 
 /// Returns the chosen path, if there is one.
-pub(crate) fn selected_path(progress: &Progress) -> Option<&'static LearningPath> {
+pub(crate) fn selected_learning_path(progress: &Progress) -> Option<&'static LearningPath> {
     PATHS.iter().find(|path| Some(path.name) == progress.learning_path.as_deref())
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn sections(progress: &Progress) -> Vec<Section> {
     };
     let all =
         || PARTS.iter().map(of_part).chain(PROJECTS.iter().map(Section::from_project)).collect();
-    let mut sections = selected_path(progress).map_or_else(all, LearningPath::sections);
+    let mut sections = selected_learning_path(progress).map_or_else(all, LearningPath::sections);
     sections.retain(|section| !section.lessons.is_empty());
     sections
 }
@@ -50,7 +50,7 @@ pub(crate) fn sections(progress: &Progress) -> Vec<Section> {
 pub(crate) fn run() -> Result<u8, Failure> {
     let progress = Progress::read(&find_course_dir(&working_dir()?))?;
     let (mut text, sections) = (String::new(), sections(&progress));
-    if let Some(path) = selected_path(&progress) {
+    if let Some(path) = selected_learning_path(&progress) {
         text.push('\n');
         write_paragraph(2, path.description, &mut text);
     }
@@ -61,8 +61,8 @@ pub(crate) fn run() -> Result<u8, Failure> {
             write_paragraph(11, &format!("squall test {}", section.command), &mut text);
         }
     }
-    selected_path(&progress).inspect(|path| write_meetings(path, &mut text));
-    if let Some(LearningPath { name, .. }) = selected_path(&progress) {
+    selected_learning_path(&progress).inspect(|path| write_meetings(path, &mut text));
+    if let Some(LearningPath { name, .. }) = selected_learning_path(&progress) {
         text.push_str(&format!(
             "\n  You are on the {name} path. To list all lessons: squall learn --path \
              {WHOLE_COURSE}\n"

@@ -53,7 +53,7 @@ pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
     }
     let path = place.dir.join(PLAN_FILE);
     let earlier = if path.exists() { ", replacing the previous file" } else { "" };
-    fs::write(&path, without_node(&plan).to_json())
+    fs::write(&path, without_node_settings(&plan).to_json())
         .map_err(|why| Failure::input_output(format!("cannot write {}: {why}", path.display())))?;
     let mut text = String::new();
     let message = format!(
@@ -85,7 +85,7 @@ fn rejection_reason(plan: &Plan, dir: &Path, workload: &str) -> Result<Option<St
          cut links or kill nodes instead"
     } else if plan.events.is_empty() {
         "it has no faults"
-    } else if verdict_for(without_node(plan))? != RunVerdict::Held {
+    } else if verdict_for(without_node_settings(plan))? != RunVerdict::Held {
         "even correct nodes do not survive it"
     } else {
         return Ok(None);
@@ -94,7 +94,7 @@ fn rejection_reason(plan: &Plan, dir: &Path, workload: &str) -> Result<Option<St
 }
 
 /// Removes the buggy node from a plan, along with the edits, which refer to that node's messages.
-fn without_node(plan: &Plan) -> Plan {
+fn without_node_settings(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
     plan.knobs.retain(|name, _| !NODE_KNOBS.contains(&name.as_str()));
     Plan { clock: ClockKind::Virtual, edits: Vec::new(), expect: None, ..plan }

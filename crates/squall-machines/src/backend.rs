@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::{Identity, Role};
+use crate::protocol::{HolderRole, NamespaceConfig};
 use crate::{compose, switch};
 
 /// A way to run machines and connect them.
@@ -49,7 +49,7 @@ impl Backend {
     /// Fails if it does not work on this computer.
     pub fn check(self) -> Result<(), Unavailable> {
         match self {
-            Self::Namespaces => try_namespaces(false)
+            Self::Namespaces => probe_namespaces(false)
                 .map_err(|why| Unavailable { why, remedy: namespace_setup_hint() }),
             Self::Compose => compose::find_compose_command().map(drop).map_err(|why| Unavailable {
                 why,
@@ -66,7 +66,7 @@ impl Backend {
     ///
     /// # Errors
     /// Fails if this back end or this computer has none.
-    pub fn check_power_loss(self) -> Result<(), Unavailable> {
+    pub fn check_supports_power_loss(self) -> Result<(), Unavailable> {
         if self != Self::Namespaces {
             let why = format!("the {} back end cannot discard unsynced writes", self.name());
             return Err(Unavailable {
@@ -75,7 +75,7 @@ impl Backend {
             });
         }
         let remedy = "enable FUSE: sudo modprobe fuse; in a container, add --device /dev/fuse";
-        try_namespaces(true).map_err(|why| Unavailable { why, remedy })
+        probe_namespaces(true).map_err(|why| Unavailable { why, remedy })
     }
 }
 
@@ -98,11 +98,12 @@ fn namespace_setup_hint() -> &'static str {
 }
 
 /// Starts a holder that exits as soon as it has set up its machine.
-fn try_namespaces(can_lose_power: bool) -> Result<(), String> {
+fn probe_namespaces(can_lose_power: bool) -> Result<(), String> {
     let (name, hosts, dir) = ("probe".to_owned(), String::new(), unused_dir_path());
     let (addresses, connection) = (vec![switch::machine_address(0)], switch::machine_address(1).ip);
-    let identity = Identity { name, addresses, guest: connection, hosts, dir, can_lose_power };
-    let command = Role::Isolate(identity).command();
+    let identity =
+        NamespaceConfig { name, addresses, guest: connection, hosts, dir, can_lose_power };
+    let command = HolderRole::Isolate(identity).command();
     let output = command.and_then(|mut it| it.stdin(Stdio::null()).output());
     let stderr = output.map_err(|error| error.to_string())?.stderr;
     match String::from_utf8_lossy(&stderr).trim() {

@@ -9,9 +9,9 @@ use crate::{Backend, Change, ComposeStep, LaunchSpec, Links, Machines, Stream, U
 
 #[doc(hidden)]
 impl Backend {
-    #[deprecated = "use `check_power_loss`"]
+    #[deprecated = "use `check_supports_power_loss`"]
     pub fn check_power(self) -> Result<(), Unavailable> {
-        self.check_power_loss()
+        self.check_supports_power_loss()
     }
 }
 

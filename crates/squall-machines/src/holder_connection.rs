@@ -176,7 +176,7 @@ impl HolderConnection {
     }
 
     /// Blocks until the holder has exited.
-    pub(crate) fn wait(&self) {
+    pub(crate) fn wait_for_exit(&self) {
         self.child.borrow_mut().wait().ok();
     }
 }

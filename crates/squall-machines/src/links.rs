@@ -113,7 +113,7 @@ impl Links {
     }
 
     /// Decides the fate of a packet. Traffic to and from clients is never affected.
-    pub(crate) fn decide_outcome(
+    pub(crate) fn decide_packet_outcome(
         &self,
         src: usize,
         dest: usize,

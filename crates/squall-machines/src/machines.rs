@@ -13,7 +13,7 @@ use tokio::task::{spawn_blocking, spawn_local};
 use crate::backend::unused_dir_path;
 use crate::compose::{ComposeStep, Project};
 use crate::holder_connection::HolderConnection;
-use crate::protocol::{ControlMessage, Identity, Port, Role};
+use crate::protocol::{ControlMessage, HolderRole, NamespaceConfig, Port};
 use crate::proxies::{self, Proxies};
 use crate::switch::{self, Address, Switch};
 use crate::{
@@ -96,11 +96,11 @@ impl Machines {
         Ok(Rc::new(machines))
     }
 
-    fn holder_role(&self, index: usize, can_lose_power: bool) -> Role {
+    fn holder_role(&self, index: usize, can_lose_power: bool) -> HolderRole {
         let node = self.nodes.get(index);
         let dir = node.map_or(&self.scratch_dir, |node| &node.dir).clone();
         if !self.is_client_machine_on_switch {
-            return Role::Plain(dir);
+            return HolderRole::Plain(dir);
         }
         let hosts =
             self.hosts.iter().map(|(name, node)| format!("{} {name}\n", self.nodes[*node].ip));
@@ -108,7 +108,7 @@ impl Machines {
         let hosts =
             format!("127.0.0.1 localhost\n{}{connection} squall\n", hosts.collect::<String>());
         let name = node.map_or("squall", |node| &node.machine.name).to_owned();
-        Role::Isolate(Identity {
+        HolderRole::Isolate(NamespaceConfig {
             name,
             addresses: self.addresses[index].clone(),
             guest: connection,
@@ -331,7 +331,7 @@ impl Drop for Machines {
     fn drop(&mut self) {
         (0..self.nodes.len()).for_each(|node| self.save_log(node));
         self.holders.iter().for_each(|holder| holder.shutdown());
-        self.holders.iter().for_each(|holder| holder.wait());
+        self.holders.iter().for_each(|holder| holder.wait_for_exit());
     }
 }
 

@@ -19,11 +19,11 @@ pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 
 /// The job of a helper process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Role {
+pub(crate) enum HolderRole {
     /// Creates the namespaces, and starts `Init` in them.
-    Isolate(Identity),
+    Isolate(NamespaceConfig),
     /// Holds a machine, as process 1 of its namespaces.
-    Init(Identity),
+    Init(NamespaceConfig),
     /// Holds a machine that shares the host's network, and owns this directory.
     Plain(PathBuf),
     /// Holds the network of a container.
@@ -38,7 +38,7 @@ pub(crate) enum Role {
 
 /// The identity of a machine in namespaces.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Identity {
+pub(crate) struct NamespaceConfig {
     pub(crate) name: String,
     pub(crate) addresses: Vec<Address>,
     /// The guest's address, which the machine can reach even without power.

@@ -115,7 +115,7 @@ impl Proxies {
     ) -> io::Result<()> {
         // A handshake needs both directions.
         if self.links.check_blocked(src, dest) {
-            self.links.decide_outcome(src, dest, false);
+            self.links.decide_packet_outcome(src, dest, false);
         }
         while self.links.check_blocked(src, dest) || self.links.check_blocked(dest, src) {
             sleep(HEAL_POLL_INTERVAL).await;
@@ -188,7 +188,7 @@ async fn forward(
         // The empty chunk at the end makes the close wait for the link, too.
         let count = from.read(&mut buffer).await.unwrap_or(0);
         links.record_http_message(src, dest, &buffer[..count]);
-        let fate = links.decide_outcome(src, dest, false);
+        let fate = links.decide_packet_outcome(src, dest, false);
         let due = Instant::now() + fate.delay + RETRANSMIT_DELAY * u32::from(fate.is_lost);
         if sender.send((due, buffer[..count].to_vec())).await.is_err() || count == 0 {
             return;

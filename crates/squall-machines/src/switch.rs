@@ -79,7 +79,7 @@ impl Switch {
         let ip = packet.get(16..20).and_then(|bytes| <[u8; 4]>::try_from(bytes).ok());
         let owner = ip.filter(|_| is_ipv4).and_then(|ip| self.owners.get(&ip.into()));
         let Some(&dest) = owner else { return };
-        let fate = self.links.decide_outcome(src, dest, true);
+        let fate = self.links.decide_packet_outcome(src, dest, true);
         if fate.is_lost {
             return;
         }

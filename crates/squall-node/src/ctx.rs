@@ -97,12 +97,12 @@ impl<N: Node> Ctx<'_, N> {
 
     /// Arms `timer` to fire after the given delay, replacing an equal timer that is already armed.
     pub fn arm(&mut self, after: Duration, timer: N::Timer) {
-        self.core.arm(after, timer, self.fx);
+        self.core.arm_timer(after, timer, self.fx);
     }
 
     /// Cancels a timer. This only saves work; correctness never depends on it.
     pub fn disarm(&mut self, timer: N::Timer) {
-        self.core.disarm(timer);
+        self.core.disarm_timer(timer);
     }
 }
 

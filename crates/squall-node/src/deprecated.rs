@@ -49,9 +49,9 @@ impl<O: NestingHost> Ctx<'_, O> {
         self.deliver_to_inner(inner, arrival);
     }
 
-    #[deprecated = "use `request_inner`"]
+    #[deprecated = "use `deliver_request_to_inner`"]
     pub fn ask_inner<N: Node>(&mut self, inner: &mut Nested<N>, from: Sender, body: N::Message) {
-        self.request_inner(inner, from, body);
+        self.deliver_request_to_inner(inner, from, body);
     }
 
     #[deprecated = "use `fire_inner_timer`"]

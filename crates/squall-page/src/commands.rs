@@ -229,7 +229,7 @@ impl Action {
             "resume" | "continue" => one(Self::Resume),
             "isolate" if rest.len() > 1 => all(Self::Isolate),
             "isolate" => one(|node| Self::Isolate(vec![node])),
-            "cut" => parse_cut(rest, node),
+            "cut" => parse_cut_command(rest, node),
             "heal" if rest.len() <= 2 => all(Self::Heal),
             "drop" => parse_message_action(MessageAction::Drop, rest),
             "hold" => parse_message_action(MessageAction::Hold, rest),
@@ -261,7 +261,7 @@ impl Action {
 }
 
 /// Parses the arguments of `cut n1 n3` or `cut n1>n3`.
-fn parse_cut(
+fn parse_cut_command(
     rest: &[&str],
     node: impl Fn(&str) -> Result<String, String>,
 ) -> Result<Action, String> {

@@ -6,7 +6,7 @@ use squall_node::{ActorId, Bytes, Disk, DiskError, Instant, QuorumRequirement};
 
 use crate::archive::Importer;
 use crate::{
-    Config, Cx, Entry, FreeSpace, Index, Members, Raft, RejectReason, SnapshotProducer,
+    Config, Cx, DiskSpaceStatus, Entry, Index, Members, Raft, RejectReason, SnapshotProducer,
     SnapshotProgress, Term,
 };
 
@@ -55,7 +55,7 @@ impl Raft {
     }
 
     #[deprecated = "use `free_space`"]
-    pub fn room(&self) -> FreeSpace {
+    pub fn room(&self) -> DiskSpaceStatus {
         self.free_space()
     }
 

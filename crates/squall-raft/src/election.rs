@@ -22,7 +22,7 @@ impl Raft {
 
     /// Starts an election at once if this member is the only voter, since it has no leader to wait
     /// for.
-    pub fn campaign_if_alone(&mut self, cx: &mut dyn Cx) {
+    pub fn campaign_if_sole_voter(&mut self, cx: &mut dyn Cx) {
         if self.recovery.is_none() && self.other_voters().next().is_none() && self.can_campaign() {
             self.election_timeout = squall_node::Duration::ZERO;
             cx.arm(self.election_timeout, Timer::Election);

@@ -7,7 +7,7 @@ use squall_node::{ActorId as NodeId, DiskError};
 
 use crate::cx::Cx;
 use crate::entry::{Entry, EntryId, Index, Term};
-use crate::message::{Append, AppendOutcome, Body, SnapshotPart};
+use crate::message::{Append, AppendOutcome, Body, SnapshotChunk};
 use crate::raft::{Raft, Role};
 use crate::rules::Rule;
 use crate::snapshot::ReceiveOutcome;
@@ -80,7 +80,7 @@ impl Raft {
                 {
                     cx.mark("raft: duplicate entries arrive");
                 }
-                None if index <= self.log.base().index => {
+                None if index <= self.log.last_compacted().index => {
                     cx.mark("raft: entries arrive that a snapshot already covers");
                 }
                 has => {
@@ -136,7 +136,7 @@ impl Raft {
     }
 
     /// Handles a snapshot part from the leader.
-    pub(crate) fn on_snapshot(&mut self, cx: &mut dyn Cx, from: NodeId, part: &SnapshotPart) {
+    pub(crate) fn on_snapshot(&mut self, cx: &mut dyn Cx, from: NodeId, part: &SnapshotChunk) {
         self.accept_leader(cx, from);
         if part.last.index <= self.commit && self.is_rule_enabled(Rule::SnapshotForward) {
             // The snapshot is stale: this member has already committed everything in it.
@@ -145,7 +145,7 @@ impl Raft {
             self.send_when_durable(cx, from, Body::AppendReply { outcome, round: 0 });
             return;
         }
-        match self.snapshots.receive(cx.disk(), part) {
+        match self.snapshots.receive_part(cx.disk(), part) {
             Ok(ReceiveOutcome::NeedPart(want)) => {
                 self.send_when_durable(cx, from, Body::SnapshotReply { last: part.last, want });
             }

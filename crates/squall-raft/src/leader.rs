@@ -71,12 +71,12 @@ pub(crate) struct FollowerProgress {
     /// Number of heartbeats for which entries have gone unacknowledged.
     stalled_heartbeats: u8,
     /// The free disk space that the follower last reported.
-    free_space: FreeSpace,
+    free_space: DiskSpaceStatus,
 }
 
 /// The amount of free space on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FreeSpace {
+pub enum DiskSpaceStatus {
     /// The disk is full.
     None,
     /// Only the reserve is left, so only short entries fit.
@@ -120,7 +120,7 @@ impl FollowerProgress {
             missed_quorum_checks: 0,
             sent_since_heartbeat: false,
             stalled_heartbeats: 0,
-            free_space: FreeSpace::Enough,
+            free_space: DiskSpaceStatus::Enough,
         }
     }
 
@@ -439,7 +439,7 @@ impl Raft {
             AppendOutcome::Upto(index) => {
                 let (last, before) = (self.log.last().index, follower.match_index);
                 follower.set_match_index(if is_credited { last } else { index.min(last) });
-                follower.free_space = FreeSpace::Enough;
+                follower.free_space = DiskSpaceStatus::Enough;
                 if before < leader.urgent_commit_index
                     && leader.urgent_commit_index <= follower.match_index
                 {
@@ -450,7 +450,8 @@ impl Raft {
             AppendOutcome::Full(index) => {
                 cx.mark("raft: a follower's disk is full");
                 let has_all = index >= self.log.last().index;
-                follower.free_space = if has_all { FreeSpace::Reserve } else { FreeSpace::None };
+                follower.free_space =
+                    if has_all { DiskSpaceStatus::Reserve } else { DiskSpaceStatus::None };
                 follower.set_match_index(index.min(self.log.last().index));
                 follower.restart_probe(index.next());
                 follower.mode = ReplicationMode::Probe { waits: true };
@@ -467,18 +468,18 @@ impl Raft {
 
     /// Returns the free disk space that a majority has, as far as the leader knows.
     #[must_use]
-    pub fn free_space(&self) -> FreeSpace {
-        let Role::Leader(leader) = &self.role else { return FreeSpace::Enough };
-        if leader.followers.values().all(|it| it.free_space == FreeSpace::Enough) {
-            return FreeSpace::Enough;
+    pub fn free_space(&self) -> DiskSpaceStatus {
+        let Role::Leader(leader) = &self.role else { return DiskSpaceStatus::Enough };
+        if leader.followers.values().all(|it| it.free_space == DiskSpaceStatus::Enough) {
+            return DiskSpaceStatus::Enough;
         }
         let room = |node: NodeId| match leader.followers.get(&node) {
-            None => FreeSpace::Enough,
+            None => DiskSpaceStatus::Enough,
             // Treat an unresponsive follower as having no space.
-            Some(follower) if follower.missed_quorum_checks > 1 => FreeSpace::None,
+            Some(follower) if follower.missed_quorum_checks > 1 => DiskSpaceStatus::None,
             Some(follower) => follower.free_space,
         };
-        self.quorum_members().quorum_value(room).unwrap_or(FreeSpace::Enough)
+        self.quorum_members().quorum_value(room).unwrap_or(DiskSpaceStatus::Enough)
     }
 
     /// Handles a follower's rejection of the entries after `prev`. `has` holds the conflicting term

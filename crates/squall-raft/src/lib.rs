@@ -121,9 +121,9 @@ mod snapshotting;
 pub use config::Config;
 pub use cx::{Cx, Timer};
 pub use entry::{Entry, EntryId, EntryKind, Index, Term};
-pub use leader::FreeSpace;
+pub use leader::DiskSpaceStatus;
 pub use members::Members;
-pub use message::{Append, AppendOutcome, Body, Message, SnapshotPart};
+pub use message::{Append, AppendOutcome, Body, Message, SnapshotChunk};
 pub use raft::{Input, ProposalId, Raft, RejectReason, Status};
 pub use rules::{RULES, Rule, RuleInfo};
 pub use snapshot::{SnapshotMeta, SnapshotProducer};
@@ -133,7 +133,7 @@ pub use snapshotting::SnapshotProgress;
 #[doc(hidden)]
 #[deprecated]
 pub use self::{
-    AppendOutcome as Appended, EntryKind as Kind, FreeSpace as Room, ProposalId as Placed,
-    RejectReason as Denied, RuleInfo as Known, SnapshotMeta as Meta, SnapshotPart as Part,
+    AppendOutcome as Appended, DiskSpaceStatus as Room, EntryKind as Kind, ProposalId as Placed,
+    RejectReason as Denied, RuleInfo as Known, SnapshotChunk as Part, SnapshotMeta as Meta,
     SnapshotProducer as Fill, SnapshotProgress as Draft,
 };

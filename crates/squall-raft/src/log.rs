@@ -131,7 +131,7 @@ impl Log {
     }
 
     /// Returns the last compacted entry.
-    pub(crate) const fn base(&self) -> EntryId {
+    pub(crate) const fn last_compacted(&self) -> EntryId {
         self.base
     }
 

@@ -6,7 +6,7 @@ use squall_node::{ActorId as NodeId, Bytes};
 
 use crate::cx::{Cx, Timer};
 use crate::entry::EntryKind;
-use crate::leader::{FollowerProgress, FreeSpace};
+use crate::leader::{DiskSpaceStatus, FollowerProgress};
 use crate::members::Members;
 use crate::message::Body;
 use crate::raft::{ProposalId, Raft, RejectReason, Role};
@@ -150,7 +150,7 @@ impl Raft {
     pub(crate) fn maybe_send_timeout_now(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &self.role else { return };
         let Some(transfer_target) = leader.transfer_target else { return };
-        let is_stuck = self.free_space() == FreeSpace::None;
+        let is_stuck = self.free_space() == DiskSpaceStatus::None;
         let last = if is_stuck { self.commit } else { self.log.last().index };
         let has_all =
             leader.followers.get(&transfer_target).is_some_and(|it| it.match_index >= last);

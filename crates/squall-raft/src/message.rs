@@ -68,7 +68,7 @@ pub enum Body {
         round: u64,
     },
     /// A snapshot part, for a member that needs compacted entries (`InstallSnapshot`, R §7).
-    Snapshot(SnapshotPart),
+    Snapshot(SnapshotChunk),
     /// Requests the next snapshot part.
     SnapshotReply {
         /// The last entry that the snapshot covers.
@@ -131,7 +131,7 @@ pub enum AppendOutcome {
 
 /// One chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SnapshotPart {
+pub struct SnapshotChunk {
     /// The last entry that the snapshot covers.
     pub last: EntryId,
     /// The part number, starting at 0. Part 0 holds the membership.
@@ -166,7 +166,7 @@ impl fmt::Display for Message {
                 AppendOutcome::Conflict { prev, .. } => write!(f, ", conflict at entry {}", prev.0),
             },
             Body::Beat { commit, .. } => write!(f, ", committed up to {}", commit.0),
-            Body::Snapshot(SnapshotPart { last, number, .. }) => {
+            Body::Snapshot(SnapshotChunk { last, number, .. }) => {
                 write!(f, ", part {number} up to entry {}", last.index.0)
             }
             Body::SnapshotReply { want, .. } => write!(f, ", requests part {want}"),
@@ -226,7 +226,7 @@ impl Wire for Message {
                 put_u64(out, *round);
             }
             Body::BeatReply { round } => put_u64(out, *round),
-            Body::Snapshot(SnapshotPart { last, number, is_last, data }) => {
+            Body::Snapshot(SnapshotChunk { last, number, is_last, data }) => {
                 put_entry_id(out, *last);
                 put_u32(out, *number);
                 out.push(u8::from(*is_last));
@@ -263,7 +263,7 @@ impl Wire for Message {
             }
             "beat" => Body::Beat { commit: Index(from.u64()?), round: from.u64()? },
             "beat-reply" => Body::BeatReply { round: from.u64()? },
-            "snapshot" => Body::Snapshot(SnapshotPart {
+            "snapshot" => Body::Snapshot(SnapshotChunk {
                 last: read_entry_id(from)?,
                 number: from.u32()?,
                 is_last: read_bool(from)?,

@@ -221,7 +221,7 @@ impl Raft {
     /// request that would disrupt a healthy leader.
     fn on_message(&mut self, cx: &mut dyn Cx, from: NodeId, Message { term, body }: Message) {
         match body {
-            Body::Recover { nonce } => return self.on_recover(cx, from, nonce),
+            Body::Recover { nonce } => return self.on_recover_request(cx, from, nonce),
             Body::RecoverReply { nonce } => {
                 return self.on_recover_reply(cx, from, nonce, Some(term));
             }

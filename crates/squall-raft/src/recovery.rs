@@ -96,7 +96,7 @@ impl Raft {
 
     /// Responds to a recovery request with this member's durable term. A member that is itself
     /// recovering sends `RecoverToo` while it collects terms, and then nothing until it is done.
-    pub(crate) fn on_recover(&self, cx: &mut dyn Cx, from: NodeId, nonce: u64) {
+    pub(crate) fn on_recover_request(&self, cx: &mut dyn Cx, from: NodeId, nonce: u64) {
         match &self.recovery {
             None => self.send_when_durable(cx, from, Body::RecoverReply { nonce }),
             Some(ours) if ours.is_collecting_terms() => {

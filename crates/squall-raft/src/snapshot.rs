@@ -12,7 +12,7 @@ use squall_node::{Bounds, Bytes, DiskError, Files, Position, Record, WireError};
 
 use crate::entry::{EntryId, Index};
 use crate::members::Members;
-use crate::message::{SnapshotPart, put_entry_id, read_entry_id};
+use crate::message::{SnapshotChunk, put_entry_id, read_entry_id};
 
 /// The name of the snapshot log on disk.
 pub(crate) const FILE_NAME: &str = "snapshot";
@@ -131,7 +131,7 @@ impl SnapshotStore {
     }
 
     /// Begins writing a snapshot in parts of `part_bytes` bytes, capped at [`PART_BYTES_MAX`].
-    pub(crate) fn begin(
+    pub(crate) fn begin_draft(
         &mut self,
         mut disk: Files<'_>,
         meta: SnapshotMeta,
@@ -150,7 +150,7 @@ impl SnapshotStore {
     }
 
     /// Appends bytes to the draft. On error, the draft is discarded.
-    pub(crate) fn extend(
+    pub(crate) fn append_to_draft(
         &mut self,
         disk: &mut Files<'_>,
         mut bytes: &[u8],
@@ -171,7 +171,7 @@ impl SnapshotStore {
     }
 
     /// Completes the draft, which becomes current once it is durable.
-    pub(crate) fn finish(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
+    pub(crate) fn finish_draft(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         if let Some(draft) = &mut self.draft {
             let written = draft.write_part(disk, LAST_PART);
             written.or_else(|error| self.drop_draft(disk).and(Err(error)))?;
@@ -189,10 +189,10 @@ impl SnapshotStore {
     }
 
     /// Stores a part from the leader if it is the next one expected, and ignores it otherwise.
-    pub(crate) fn receive(
+    pub(crate) fn receive_part(
         &mut self,
         mut disk: Files<'_>,
-        part: &SnapshotPart,
+        part: &SnapshotChunk,
     ) -> Result<ReceiveOutcome, DiskError> {
         let is_same = |stored: &StoredSnapshot| stored.meta.last == part.last;
         if self.incoming.as_ref().is_some_and(|it| !is_same(it)) && part.number == 0 {
@@ -267,7 +267,7 @@ impl SnapshotStore {
         &self,
         mut disk: Files<'_>,
         number: u32,
-    ) -> Result<Option<SnapshotPart>, DiskError> {
+    ) -> Result<Option<SnapshotChunk>, DiskError> {
         let StoredSnapshot { meta, first, end } = &self.current;
         let index = first + u64::from(number);
         if index >= *end {
@@ -276,7 +276,8 @@ impl SnapshotStore {
         let mut found = None;
         disk.read(FILE_NAME, index, index + 1, |record| {
             let (last, is_last) = (meta.last, record.kind == LAST_PART);
-            found = Some(SnapshotPart { last, number, is_last, data: Bytes::from(record.payload) });
+            found =
+                Some(SnapshotChunk { last, number, is_last, data: Bytes::from(record.payload) });
         })?;
         Ok(found)
     }

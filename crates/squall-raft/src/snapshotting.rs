@@ -50,8 +50,8 @@ impl Raft {
         }
         let members = self.log.members_at(applied).clone();
         let meta = SnapshotMeta { last: EntryId { term, index: applied }, members };
-        let begun = self.snapshots.begin(cx.disk(), meta, self.config.append_bytes);
-        self.check_snapshot_write(cx, begun)
+        let begun = self.snapshots.begin_draft(cx.disk(), meta, self.config.append_bytes);
+        self.handle_snapshot_write_result(cx, begun)
     }
 
     /// Changes [`Config::catch_up_bytes`](crate::Config::catch_up_bytes) for later snapshots.
@@ -72,8 +72,8 @@ impl Raft {
 
     /// Appends bytes to the snapshot being written. Does nothing if it was abandoned.
     pub fn extend_snapshot(&mut self, cx: &mut dyn Cx, bytes: &[u8]) {
-        let written = self.snapshots.extend(&mut cx.disk(), bytes);
-        self.check_snapshot_write(cx, written);
+        let written = self.snapshots.append_to_draft(&mut cx.disk(), bytes);
+        self.handle_snapshot_write_result(cx, written);
     }
 
     /// Finishes the snapshot being written. Once it is durable, the entries that it covers can be
@@ -82,8 +82,8 @@ impl Raft {
         if self.snapshots.draft_position().is_none() {
             return false;
         }
-        let written = self.snapshots.finish(&mut cx.disk());
-        if !self.check_snapshot_write(cx, written) {
+        let written = self.snapshots.finish_draft(&mut cx.disk());
+        if !self.handle_snapshot_write_result(cx, written) {
             return false;
         }
         if self.is_rule_enabled(Rule::SnapshotFirst) {
@@ -94,7 +94,11 @@ impl Raft {
         true
     }
 
-    fn check_snapshot_write(&mut self, cx: &mut dyn Cx, outcome: Result<(), DiskError>) -> bool {
+    fn handle_snapshot_write_result(
+        &mut self,
+        cx: &mut dyn Cx,
+        outcome: Result<(), DiskError>,
+    ) -> bool {
         match &outcome {
             Ok(()) => {}
             // The disk is full, so keep the log and the previous snapshot.

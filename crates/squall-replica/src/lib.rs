@@ -56,7 +56,7 @@
 //! - A command that replicas could not repeat identically, such as a Lua script, is evaluated by
 //!   the leader, and only its effects are logged (`node/evaluation.rs`).
 //! - Requests that need a higher *feature level* than some member has are adapted or refused
-//!   (`Service::adapt_to_level`). Their log entries are also marked, so that an older
+//!   (`Service::adapt_to_feature_level`). Their log entries are also marked, so that an older
 //!   member stops instead of diverging.
 //! - The commands that reach a leader in one step share a log entry if the state allows it
 //!   (`node/batch.rs`). No command waits for a later step.

@@ -234,7 +234,7 @@ impl Event {
 }
 
 /// Marks the record that follows, so that members at feature level 0 stop at it.
-pub(crate) fn put_guard(out: &mut Vec<u8>) {
+pub(crate) fn put_feature_level_guard(out: &mut Vec<u8>) {
     put_u32(out, TAGGED_RECORD);
     out.push(GUARDED);
 }
@@ -257,7 +257,7 @@ pub(crate) fn put_command<M>(
 }
 
 /// Iterates over the records of an entry. The caller must stop at the first error.
-pub(crate) fn records(entry: &[u8]) -> impl Iterator<Item = Result<Record<'_>, WireError>> {
+pub(crate) fn decode_records(entry: &[u8]) -> impl Iterator<Item = Result<Record<'_>, WireError>> {
     let batch = entry.strip_prefix(&BATCH_HEADER);
     let (mut single, mut from) =
         (batch.is_none().then_some(entry), Reader::new(batch.unwrap_or(&[])));

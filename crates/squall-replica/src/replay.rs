@@ -7,7 +7,7 @@ use squall_node::{Bytes, Disk, DiskError, WireError};
 use squall_raft::Index;
 use squall_raft::archive::{self, ArchiveItem};
 
-use crate::record::records;
+use crate::record::decode_records;
 use crate::service::Service;
 use crate::sessions::Sessions;
 use crate::state::{SnapshotSource, State};
@@ -37,7 +37,7 @@ pub fn replay<S: Service>(disk: &mut dyn Disk, prefix: &str) -> Result<S::State,
         sessions.state = S::State::restore(&mut from).map_err(corrupt)?;
     }
     for (index, command) in commands {
-        for record in records(&command) {
+        for record in decode_records(&command) {
             record.and_then(|record| sessions.apply(index, &record)).map_err(corrupt)?;
         }
     }

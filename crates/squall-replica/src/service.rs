@@ -32,7 +32,7 @@ pub trait Service {
     fn prefetch(_state: &Self::State, _requests: &mut dyn Iterator<Item = &Self::Message>) {}
 
     /// Returns the error for a blocked request that a change to `state` has made fail.
-    fn unblocked_error(
+    fn blocked_request_error(
         _state: &Self::State,
         _request: &Self::Message,
         refusal: Refusal,
@@ -78,7 +78,7 @@ pub trait Service {
     ///
     /// # Errors
     /// Returns a refusal for the client if those members support no equivalent request.
-    fn adapt_to_level(request: &mut Self::Message, level: u32) -> Result<(), Refusal> {
+    fn adapt_to_feature_level(request: &mut Self::Message, level: u32) -> Result<(), Refusal> {
         if level == 0 { Self::adapt_to_older_members(request) } else { Ok(()) }
     }
 

@@ -12,8 +12,8 @@ use squall_raft::{Index, Rule};
 use crate::presence::ClientPresence;
 use crate::recent::RecentClients;
 use crate::record::{
-    CommandRecord, Departure, Event, Origin, Record, RequestMode, put_named_message,
-    read_named_message, records,
+    CommandRecord, Departure, Event, Origin, Record, RequestMode, decode_records,
+    put_named_message, read_named_message,
 };
 use crate::state::{ApplyContext, Owner, SnapshotSource, State};
 
@@ -83,7 +83,7 @@ impl<S: State> Sessions<S> {
         Self { state, time_ms: 0, clients, blocking, presence, member_list, disabled_rule, owner }
     }
 
-    /// Returns a copy for [`Sessions::apply_ahead`]. It starts without sessions, which would be
+    /// Returns a copy for [`Sessions::apply_speculatively`]. It starts without sessions, which would be
     /// expensive to copy.
     pub(crate) fn fork(&self) -> Option<Self> {
         let (time_ms, presence) = (self.time_ms, self.presence.clone());
@@ -92,13 +92,13 @@ impl<S: State> Sessions<S> {
 
     /// Applies an entry to a fork of `base`, which must not have applied any entry that the fork
     /// has not.
-    pub(crate) fn apply_ahead(
+    pub(crate) fn apply_speculatively(
         &mut self,
         base: &Self,
         index: Index,
         entry: &[u8],
     ) -> Result<(), WireError> {
-        for record in records(entry) {
+        for record in decode_records(entry) {
             let record = record?;
             if let Record::Command(CommandRecord { client, .. }) = record {
                 self.clients.copy_if_absent(&base.clients, client);
@@ -171,7 +171,7 @@ impl<S: State> Sessions<S> {
                 (self.clients, self.blocking) = (RecentClients::new(), RecentClients::new());
                 self.member_list = (0, Vec::new());
             }
-            Event::Resumed(unix_us) => self.state.resume(at, *unix_us),
+            Event::Resumed(unix_us) => self.state.on_backup_restored(at, *unix_us),
         }
     }
 
@@ -198,7 +198,7 @@ impl<S: State> Sessions<S> {
             }
             let answer = self.execute(at, record)?;
             // `not_yet` is cached only for the final attempt, since a retry may succeed.
-            if is_last || !is_not_yet(&answer) {
+            if is_last || !is_not_yet_refusal(&answer) {
                 self.cache_blocking_response(
                     (at.index, client),
                     last_request_id,
@@ -217,7 +217,7 @@ impl<S: State> Sessions<S> {
             }
         }
         let answer = self.execute(at, record)?;
-        if !is_not_yet(&answer) {
+        if !is_not_yet_refusal(&answer) {
             self.clients.put(
                 client,
                 at.index,
@@ -380,7 +380,7 @@ fn restore_blocking_sessions<S: State>(
 }
 
 /// Returns whether the response is `not_yet`: the request had no effect, but may succeed later.
-fn is_not_yet<A>(answer: &Result<A, Refusal>) -> bool {
+fn is_not_yet_refusal<A>(answer: &Result<A, Refusal>) -> bool {
     matches!(answer, Err(refusal) if refusal.code == code::NOT_YET)
 }
 

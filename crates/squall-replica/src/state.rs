@@ -11,7 +11,7 @@ use squall_raft::Index;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ApplyContext {
     /// The command's log index. It is unique, unless the command
-    /// [may share an entry](State::can_share_entry).
+    /// [may share an entry](State::can_batch).
     pub index: Index,
     /// The group clock in milliseconds. It runs only while there is a leader, is monotonic, and is
     /// independent of the machines' wall clocks.
@@ -134,7 +134,7 @@ pub trait State: Sized {
 
     /// Returns whether a command may be logged in one entry with others that arrive at the same
     /// time, which is much cheaper. They then have the same [`ApplyContext::index`].
-    fn can_share_entry(_command: &Self::Command) -> bool {
+    fn can_batch(_command: &Self::Command) -> bool {
         false
     }
 
@@ -216,7 +216,7 @@ pub trait State: Sized {
     /// Called at least once after a restore from a backup, before any command or query, with the
     /// leader's wall clock in microseconds since the Unix epoch. The group clock has stood still
     /// since the backup, and the original group may have used any later log index.
-    fn resume(&mut self, _at: ApplyContext, _unix_us: u64) {}
+    fn on_backup_restored(&mut self, _at: ApplyContext, _unix_us: u64) {}
 
     /// Called when a client that sent commands has disconnected, or its member has been silent for
     /// too long. It may be called twice for one client, and not at all for single-request clients
@@ -329,7 +329,7 @@ impl<'p> SnapshotSource<'p> {
     }
 
     /// Returns the unread remainder of the current piece.
-    pub(crate) fn into_rest(self) -> Bytes {
+    pub(crate) fn into_remainder(self) -> Bytes {
         self.chunk.slice(self.offset, self.chunk.len())
     }
 

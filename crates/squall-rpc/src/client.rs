@@ -268,7 +268,7 @@ impl Client {
         let (mut overdue, mut is_paid) = (OverdueAttempts::default(), false);
         let result = loop {
             let sent = self.transport.now();
-            let error = match self.attempt(call, timeout, &mut overdue).await {
+            let error = match self.send_attempt(call, timeout, &mut overdue).await {
                 Err(error) if matches!(error.code, Error::NO_RESPONSE | Error::IN_PROGRESS) => {
                     error
                 }
@@ -284,7 +284,7 @@ impl Client {
                 self.refund_retry_budget(100);
             }
             is_paid = !is_poll;
-            if !(is_safe && left.as_millis() > 0 && (is_poll || self.spend_retry())) {
+            if !(is_safe && left.as_millis() > 0 && (is_poll || self.try_spend_retry_budget())) {
                 break overdue.wait_for_any().await.map_or(Err(error), message::parse_response);
             } else if call.token.is_none() && now.since(sent) >= timeout {
                 timeout = timeout.saturating_mul(2);
@@ -303,7 +303,7 @@ impl Client {
     }
 
     /// Sends the request, and waits for `patience`.
-    async fn attempt<'a>(
+    async fn send_attempt<'a>(
         &'a self,
         call: &Call<'_>,
         patience: Duration,
@@ -359,7 +359,7 @@ impl Client {
     }
 
     /// Takes one retry from the budget. Returns false if it is used up.
-    fn spend_retry(&self) -> bool {
+    fn try_spend_retry_budget(&self) -> bool {
         let mut state = lock(&self.state);
         let is_available =
             state.spent_retry_budget + 100 <= u64::from(self.policy.retry_burst) * 100;

@@ -69,7 +69,7 @@ impl Error {
 
     /// Returns the error that a server sends when its handler returns this one. The error of a
     /// nested call is wrapped, since its code says nothing about the outer call's effects.
-    pub(crate) fn for_caller(self) -> Self {
+    pub(crate) fn wrap_if_nested(self) -> Self {
         if !self.is_from_call {
             return self;
         }

@@ -9,7 +9,7 @@ use std::task::Poll;
 use serde_json::Value;
 
 use crate::message::{Request, build_response, invalid_request};
-use crate::tokens::{ClaimOutcome, OPEN_SESSION, TokenTable};
+use crate::tokens::{ClaimOutcome, IdempotencyTable, OPEN_SESSION};
 use crate::{Context, Dispatcher, Error, Instant, Params, lock};
 
 /// Maximum number of requests in a batch. A larger one is rejected as a whole.
@@ -20,7 +20,7 @@ const BATCH_MAX: usize = 1_000;
 #[derive(Clone)]
 pub struct Server {
     dispatcher: Arc<dyn Dispatcher>,
-    tokens: Arc<Mutex<TokenTable>>,
+    tokens: Arc<Mutex<IdempotencyTable>>,
 }
 
 impl fmt::Debug for Server {
@@ -35,7 +35,7 @@ impl Server {
     pub fn new(dispatcher: impl Dispatcher, epoch: u64) -> Self {
         Self {
             dispatcher: Arc::new(dispatcher),
-            tokens: Arc::new(Mutex::new(TokenTable::new(epoch))),
+            tokens: Arc::new(Mutex::new(IdempotencyTable::new(epoch))),
         }
     }
 
@@ -88,6 +88,6 @@ impl Server {
         let result = poll_fn(|task| {
             catch_unwind(AssertUnwindSafe(|| call.as_mut().poll(task))).unwrap_or_else(panicked)
         });
-        result.await.map_err(Error::for_caller)
+        result.await.map_err(Error::wrap_if_nested)
     }
 }

@@ -18,11 +18,11 @@ use crate::{BoxFuture, Duration, Instant, Server, Transport, TransportError, loc
 /// One node's server, clients and tasks, for one incarnation.
 pub struct Endpoint {
     server: Option<Server>,
-    shared: Arc<Mutex<Shared>>,
+    shared: Arc<Mutex<SharedState>>,
     tasks: Vec<BoxFuture<'static, ()>>,
 }
 
-struct Shared {
+struct SharedState {
     now: Instant,
     random: Random,
     outbox: Vec<(ActorId, Value)>,
@@ -53,8 +53,13 @@ impl Endpoint {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let (outbox, responses) = Default::default();
-        let shared =
-            Shared { now: Instant(0), random: Random::new(seed), outbox, responses, wake_at: None };
+        let shared = SharedState {
+            now: Instant(0),
+            random: Random::new(seed),
+            outbox,
+            responses,
+            wake_at: None,
+        };
         Self { server: None, shared: Arc::new(Mutex::new(shared)), tasks: Vec::new() }
     }
 
@@ -103,13 +108,13 @@ impl Endpoint {
 
 struct Link {
     to: ActorId,
-    shared: Arc<Mutex<Shared>>,
+    shared: Arc<Mutex<SharedState>>,
 }
 
 /// Forgets a request even if its future is dropped.
-struct Registration<'a>(&'a Mutex<Shared>, u64);
+struct PendingCallGuard<'a>(&'a Mutex<SharedState>, u64);
 
-impl Drop for Registration<'_> {
+impl Drop for PendingCallGuard<'_> {
     fn drop(&mut self) {
         lock(self.0).responses.remove(&self.1);
     }
@@ -118,7 +123,7 @@ impl Drop for Registration<'_> {
 impl Link {
     /// Waits until `until`, or until the request `id` has a response.
     async fn wait(&self, until: Instant, id: Option<u64>) {
-        let is_ready = |shared: &Shared| {
+        let is_ready = |shared: &SharedState| {
             shared.now >= until
                 || id.is_some_and(|id| matches!(shared.responses.get(&id), Some(Some(_))))
         };
@@ -150,7 +155,7 @@ impl Transport for Link {
                 shared.outbox.push((self.to, request));
                 (id, own)
             };
-            let _registration = Registration(&self.shared, id);
+            let _registration = PendingCallGuard(&self.shared, id);
             self.wait(self.now() + timeout, Some(id)).await;
             let response = lock(&self.shared).responses.remove(&id).flatten();
             let mut response = response.ok_or_else(|| {

@@ -26,7 +26,7 @@ const CALL_OVERHEAD_BYTES: usize = 128;
 pub(crate) type CallKey = (u64, u64);
 
 #[derive(Debug)]
-pub(crate) struct TokenTable {
+pub(crate) struct IdempotencyTable {
     epoch: u64,
     last_session: u64,
     /// The floor of each session.
@@ -46,7 +46,7 @@ pub(crate) enum ClaimOutcome {
     Replay(Result<Value, Error>),
 }
 
-impl TokenTable {
+impl IdempotencyTable {
     pub(crate) fn new(epoch: u64) -> Self {
         let (low_watermarks, calls, order) = Default::default();
         Self { epoch, last_session: 0, low_watermarks, calls, order, bytes: 0 }
@@ -80,7 +80,7 @@ impl TokenTable {
             None if self.low_watermarks.get(&key.0).is_some_and(|floor| key.1 >= *floor) => {
                 self.calls.insert(key, Vec::new());
                 self.order.push_back(key);
-                self.account_bytes(CALL_OVERHEAD_BYTES);
+                self.add_bytes_and_evict(CALL_OVERHEAD_BYTES);
                 ClaimOutcome::Run(key)
             }
             None => unknown(),
@@ -91,10 +91,10 @@ impl TokenTable {
         let Some(response) = self.calls.get_mut(&key) else { return };
         Encoding::Json.encode(&message::build_response(Value::Null, result.clone()), response);
         let bytes = response.len();
-        self.account_bytes(bytes);
+        self.add_bytes_and_evict(bytes);
     }
 
-    fn account_bytes(&mut self, bytes: usize) {
+    fn add_bytes_and_evict(&mut self, bytes: usize) {
         self.bytes += bytes;
         while self.bytes > BYTES_MAX
             && let Some(key) = self.order.pop_front()

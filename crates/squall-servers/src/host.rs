@@ -28,11 +28,11 @@ pub(crate) struct Mailbox {
 }
 
 impl Mailbox {
-    pub(crate) fn connect(&self, bell: LoopWaker, place: usize) {
+    pub(crate) fn set_waker(&self, bell: LoopWaker, place: usize) {
         self.doorbell.get_or_init(|| (bell, place));
     }
 
-    pub(crate) fn put(&self, incarnation: Option<u32>, output: Output) {
+    pub(crate) fn push_output(&self, incarnation: Option<u32>, output: Output) {
         self.outputs.lock().unwrap_or_else(PoisonError::into_inner).push((incarnation, output));
         self.wake();
     }

@@ -156,7 +156,7 @@ impl Servers {
         };
         let started =
             outcome.recv().map_err(|_| Failure::environment("the servers did not start"))??;
-        record_abilities(plan, workload, &started.abilities);
+        record_capabilities(plan, workload, &started.abilities);
         if !started.followers.is_empty() {
             plan.knobs.insert(real::FOLLOWERS_KNOB.to_owned(), started.followers.into());
         }
@@ -180,7 +180,7 @@ impl Servers {
     pub fn attach_to_world(&self, world: &mut World) {
         for node in 0..self.mailboxes.len() {
             let actor = ActorId(u32::try_from(node).expect("the number of nodes is limited"));
-            self.mailboxes[node].connect(world.doorbell(), world.next_host_index());
+            self.mailboxes[node].set_waker(world.doorbell(), world.next_host_index());
             world.assign_host(actor, Box::new(ServerHost::new(self, actor)));
         }
         world.attach(Box::new(Network {
@@ -192,7 +192,7 @@ impl Servers {
     }
 
     /// Records in a plan which nodes its faults hit, if they were aimed at the leader.
-    pub fn record_targets(&self, plan: &mut Plan) {
+    pub fn record_fault_targets(&self, plan: &mut Plan) {
         plan.events.iter_mut().for_each(|event| *event = self.leader.with_actual_targets(event));
     }
 
@@ -224,7 +224,7 @@ impl Drop for Servers {
 }
 
 /// Records the client's abilities in the knobs that workloads read.
-fn record_abilities(plan: &mut Plan, workload: &Workload, abilities: &Capabilities) {
+fn record_capabilities(plan: &mut Plan, workload: &Workload, abilities: &Capabilities) {
     let all = workload.functions.iter().map(|function| function.name);
     let supports =
         |name: &&str| abilities.functions.as_ref().is_none_or(|it| it.iter().any(|f| f == name));

@@ -47,7 +47,7 @@ impl Logs {
         Self { files, mailboxes, load_started_at: Cell::new(None) }
     }
 
-    pub(crate) fn begin_load(&self) {
+    pub(crate) fn mark_load_start(&self) {
         for file in &self.files {
             let mut file = file.borrow_mut();
             file.offset = file.path.metadata().map_or(0, |it| it.len());
@@ -73,15 +73,15 @@ impl Logs {
         {
             let Some(left) = file.line_budget.checked_sub(1) else { break };
             file.line_budget = left;
-            self.trace_line(node, line);
+            self.add_line_to_trace(node, line);
         }
     }
 
     /// Adds a line about a node to the trace.
-    pub(crate) fn trace_line(&self, node: usize, text: &str) {
+    pub(crate) fn add_line_to_trace(&self, node: usize, text: &str) {
         let text = text.chars().take(LINE_CHARS_MAX).collect();
         let line = Line { actor: actor_id(node), text, finding: None };
-        self.mailboxes[node].put(None, Output::Line(line));
+        self.mailboxes[node].push_output(None, Output::Line(line));
     }
 
     /// Appends a marker to a node's log.
@@ -109,14 +109,14 @@ impl LogTailer {
         // A log that grows too large is emptied.
         let start = if length < self.offset { 0 } else { self.offset };
         let start = start.max(length.saturating_sub(CHUNK_BYTES));
-        let bytes = read_from(&self.path, start, CHUNK_BYTES)?;
+        let bytes = read_file_range(&self.path, start, CHUNK_BYTES)?;
         let complete = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
         (self.offset, self.is_mid_line) = (start + complete as u64, complete < bytes.len());
         Some(String::from_utf8_lossy(&bytes[..complete]).into_owned())
     }
 }
 
-fn read_from(path: &Path, offset: u64, count: u64) -> Option<Vec<u8>> {
+fn read_file_range(path: &Path, offset: u64, count: u64) -> Option<Vec<u8>> {
     let (mut file, mut bytes) = (File::open(path).ok()?, Vec::new());
     file.seek(SeekFrom::Start(offset)).ok()?;
     file.take(count).read_to_end(&mut bytes).ok().map(|_| bytes)
@@ -125,7 +125,8 @@ fn read_from(path: &Path, offset: u64, count: u64) -> Option<Vec<u8>> {
 /// Returns the last lines of a log.
 pub(crate) fn tail(path: &Path) -> String {
     let length = path.metadata().map_or(0, |log| log.len());
-    let bytes = read_from(path, length.saturating_sub(TAIL_BYTES), TAIL_BYTES).unwrap_or_default();
+    let bytes =
+        read_file_range(path, length.saturating_sub(TAIL_BYTES), TAIL_BYTES).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")

@@ -9,7 +9,7 @@ use serde_json::Value;
 use squall_clients::{SendOutcome, Session};
 use squall_node::{Refusal, code};
 use squall_terminal::stop;
-use squall_workload::{Probes, Request};
+use squall_workload::{ProbeRequests, Request};
 use squall_world::Finding;
 use squall_world::real::{FOLLOWER_DOWN, REFUSES_WRITES};
 use tokio::time::{Instant, sleep, timeout};
@@ -72,7 +72,7 @@ impl Connector {
         let (file, mut served_at) = (&self.config.file, None);
         let grace = FOLLOWER_GRACE.min(self.config.timeout("init_timeout_ms") / 2);
         loop {
-            for node in self.targets() {
+            for node in self.client_facing_nodes() {
                 if !matches!(states.borrow().get(&node), Some(Readiness::Serving(_))) {
                     let state = self.probe_readiness(node, request).await;
                     states.borrow_mut().insert(node, state);
@@ -101,7 +101,7 @@ impl Connector {
         &self,
         node: usize,
         first: Value,
-        probes: &Probes,
+        probes: &ProbeRequests,
     ) -> Option<Value> {
         let mut responses = vec![first];
         for read in &probes.reads {
@@ -115,7 +115,7 @@ impl Connector {
     /// # Errors
     /// Fails with a finding if one is still refused after the start-up timeout.
     pub(crate) async fn retry_final_writes(&self, writes: &[Request]) -> Result<u64, Finding> {
-        let (targets, mut turn) = (self.targets(), 0);
+        let (targets, mut turn) = (self.client_facing_nodes(), 0);
         for write in writes {
             let deadline = Instant::now() + self.config.timeout("init_timeout_ms");
             loop {
@@ -143,7 +143,11 @@ impl Connector {
     /// Checks that a node is back, in a cluster whose followers cannot show that by serving a read.
     pub(crate) async fn find_closed_port(&self) -> Option<Finding> {
         let plan = &self.config.plan;
-        for node in self.targets().into_iter().filter(|it| !plan.may_lose_node(&plan.nodes[*it])) {
+        for node in self
+            .client_facing_nodes()
+            .into_iter()
+            .filter(|it| !plan.may_lose_node(&plan.nodes[*it]))
+        {
             if timeout(self.config.timeout("init_timeout_ms"), self.wait_for_port(node))
                 .await
                 .is_err()

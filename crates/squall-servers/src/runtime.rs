@@ -201,8 +201,14 @@ impl Cluster {
     async fn enter_phase(&mut self, phase: Phase) {
         match phase {
             Phase::Main => {
-                self.nemesis.logs.begin_load();
-                spawn_local(self.connector.config.leader.clone().track(self.connector.clone()));
+                self.nemesis.logs.mark_load_start();
+                spawn_local(
+                    self.connector
+                        .config
+                        .leader
+                        .clone()
+                        .find_leader_before_faults(self.connector.clone()),
+                );
                 let Connector { config, mailboxes, .. } = &self.connector;
                 let has_port = |node: &usize| config.file.nodes[*node].machine.port.is_some();
                 for node in (0..mailboxes.len()).filter(has_port) {
@@ -214,7 +220,7 @@ impl Cluster {
             Phase::Heal => self.nemesis.logs.append_marker_to_all("the load and the faults end"),
             Phase::Final => {
                 for node in 0..self.connector.mailboxes.len() {
-                    self.connector.wait_for_changes(node).await;
+                    self.connector.wait_for_pending_changes(node).await;
                 }
                 self.nemesis.logs.append_marker_to_all("the final requests begin");
                 self.sessions.begin_final_phase();
@@ -261,7 +267,7 @@ impl Cluster {
         if self.nemesis.damaged.borrow().contains(&exit.node) {
             let text =
                 format!("the server exited, as a corrupted or removed one may ({})", exit.status);
-            return self.nemesis.logs.trace_line(exit.node, &text);
+            return self.nemesis.logs.add_line_to_trace(exit.node, &text);
         }
         let what = format!("the server exited unexpectedly: {}", exit.status);
         // Such a run has no end at which to report it, and its clients see only closed connections.
@@ -274,8 +280,8 @@ impl Cluster {
         let help = "read the end of its log above; the rest is in node-logs";
         let found = new_finding("SQ06", node.machine.name.clone(), what, log, help);
         let (actor, status) = (actor_id(exit.node), exit.status.to_string());
-        mailbox.put(Some(exit.incarnation), finding_output(exit.node, found));
-        mailbox.put(Some(exit.incarnation), Output::Exit { actor, status });
+        mailbox.push_output(Some(exit.incarnation), finding_output(exit.node, found));
+        mailbox.push_output(Some(exit.incarnation), Output::Exit { actor, status });
     }
 }
 

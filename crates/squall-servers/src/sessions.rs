@@ -77,7 +77,7 @@ impl Sessions {
             let deadline = Instant::now() + connector.config.timeout("rpc_timeout_ms");
             let queue = self.queues.entry((client.clone(), node)).or_insert_with(|| {
                 let (queue, requests) = unbounded_channel();
-                spawn_local(connector.serve(node, client, requests));
+                spawn_local(connector.run_client_session(node, client, requests));
                 queue
             });
             queue.send((request, deadline)).ok();
@@ -120,7 +120,7 @@ impl Connector {
     }
 
     /// Returns the nodes that serve clients.
-    pub(crate) fn targets(&self) -> Vec<usize> {
+    pub(crate) fn client_facing_nodes(&self) -> Vec<usize> {
         let nodes = self.machines.nodes();
         (0..nodes.len()).filter(|node| nodes[*node].machine.port.is_some()).collect()
     }
@@ -147,7 +147,7 @@ impl Connector {
     }
 
     /// Waits until all earlier changes to a node have taken effect.
-    pub(crate) async fn wait_for_changes(&self, node: usize) {
+    pub(crate) async fn wait_for_pending_changes(&self, node: usize) {
         self.queues.drain(node).await;
         self.machines.wait_for_changes(node).await;
     }
@@ -155,7 +155,7 @@ impl Connector {
     /// Waits until a node accepts connections. A node without a port is always ready.
     pub(crate) async fn wait_for_port(&self, node: usize) {
         // Until a kill has taken effect, the previous server still has the port open.
-        self.wait_for_changes(node).await;
+        self.wait_for_pending_changes(node).await;
         let Some(port) = self.machines.nodes()[node].machine.port else { return };
         while self.machines.connect(node, port).await.is_err() {
             sleep(PORT_POLL_INTERVAL).await;
@@ -163,7 +163,7 @@ impl Connector {
     }
 
     /// Sends one client's requests in order.
-    async fn serve(
+    async fn run_client_session(
         self: Rc<Self>,
         node: usize,
         client: String,
@@ -225,6 +225,6 @@ impl Connector {
             body: Bytes::from(body.to_string().as_bytes()),
             line_no: 0,
         };
-        self.mailboxes[node].put(None, Output::Spoken(response));
+        self.mailboxes[node].push_output(None, Output::Spoken(response));
     }
 }

@@ -17,7 +17,7 @@ use squall_machines::{Change, ComposeStep, Exit, LaunchSpec, Machines, MachinesC
 use squall_terminal::exit::Failure;
 use squall_terminal::out::escape_for_display;
 use squall_terminal::stop;
-use squall_workload::{Machine, Probes, Turn};
+use squall_workload::{Machine, ProbeRequests, Turn};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -29,7 +29,7 @@ use crate::probes::Readiness;
 use crate::queues::JobQueues;
 use crate::runtime::{Cluster, RuntimeConfig, finding_output, is_expected_exit};
 use crate::sessions::{Connector, PORT_POLL_INTERVAL, Sessions};
-use crate::{new_finding, record_abilities};
+use crate::{new_finding, record_capabilities};
 
 /// Maximum number of characters shown from a line of a log.
 const LINE_CHARS_MAX: usize = 240;
@@ -129,7 +129,7 @@ impl Startup<'_> {
             let late = || startup_error(config.file.nodes[node].line, text, &placed.log);
             self.wait_for_step(connector.wait_for_port(node), late).await?;
         }
-        self.await_back_ends().await?;
+        self.await_internal_nodes().await?;
         for script in &config.file.setup {
             self.run_script(
                 script,
@@ -144,10 +144,10 @@ impl Startup<'_> {
             ClientChoice::Adapter(command) => self.start_adapters(command).await?,
         };
         let mut plan = config.plan.clone();
-        record_abilities(&mut plan, config.workload, &abilities);
+        record_capabilities(&mut plan, config.workload, &abilities);
         let mut workload = (config.workload.machine)(&plan);
         let probes = workload.probes();
-        let followers = self.probe(&mut *workload, probes.as_ref()).await?;
+        let followers = self.await_ready_and_empty(&mut *workload, probes.as_ref()).await?;
         self.await_leader().await?;
         machines.sync().await;
         let cluster = Cluster {
@@ -162,7 +162,7 @@ impl Startup<'_> {
 
     /// Waits for the nodes that only other nodes connect to. Their port may be a UDP port, so the
     /// test starts anyway if one does not open in time.
-    async fn await_back_ends(&mut self) -> Result<(), StartupError> {
+    async fn await_internal_nodes(&mut self) -> Result<(), StartupError> {
         let machines = Rc::clone(&self.connector.machines);
         let all_open = async {
             for (node, placed) in machines.nodes().iter().enumerate() {
@@ -294,13 +294,13 @@ impl Startup<'_> {
     async fn start_adapters(&mut self, command: &Script) -> Result<Capabilities, StartupError> {
         let Connector { config, machines, mailboxes, .. } = self.connector.clone();
         let (mut addresses, mut abilities) = (BTreeMap::new(), Capabilities::default());
-        for node in self.connector.targets() {
+        for node in self.connector.client_facing_nodes() {
             addresses.insert(
                 &machines.nodes()[node].machine.name,
                 self.address_for_adapter(node).await?,
             );
         }
-        for node in self.connector.targets() {
+        for node in self.connector.client_facing_nodes() {
             let name = &machines.nodes()[node].machine.name;
             let log = config.logs.join(format!("{name}-adapter.log"));
             let failed =
@@ -312,7 +312,7 @@ impl Startup<'_> {
             let on_failure = move |why: &str| {
                 let help = "an adapter must keep running, and print only responses to stdout";
                 let found = new_finding("SQ06", context.0, why.to_owned(), tail(&context.1), help);
-                mailboxes[node].put(None, finding_output(node, found));
+                mailboxes[node].push_output(None, finding_output(node, found));
             };
             let adapter =
                 Adapter::new(name, stream.map_err(|error| failed(&error))?, Box::new(on_failure));
@@ -354,10 +354,10 @@ impl Startup<'_> {
 
     /// Waits until the nodes serve a harmless request, and checks that they have no data. Returns
     /// the followers that refuse it.
-    async fn probe(
+    async fn await_ready_and_empty(
         &mut self,
         workload: &mut dyn Machine,
-        probes: Option<&Probes>,
+        probes: Option<&ProbeRequests>,
     ) -> Result<Vec<String>, StartupError> {
         // The first final request changes nothing in a cluster that has no data yet.
         let request = workload.last(Turn { slot: 0, worker: 0, process: 0, is_down: false });
@@ -377,7 +377,7 @@ impl Startup<'_> {
                 None => Some((node, "no response".to_owned())),
             };
             let (node, why) =
-                connector.targets().into_iter().find_map(unserved).unwrap_or_default();
+                connector.client_facing_nodes().into_iter().find_map(unserved).unwrap_or_default();
             last_error.replace(Some(why));
             blame(node, format!("served no {}", request.as_ref().map_or("request", |it| it.f)))
         };
@@ -418,8 +418,9 @@ impl Startup<'_> {
         let is_needed = plan.events.iter().any(|event| plan.targets_leader(event));
         let claimants = std::cell::Cell::new(0);
         // Such a command cannot tell the leader from the followers.
-        let is_undiscerning =
-            || file.leader.is_some() && claimants.get() == connector.targets().len().max(2);
+        let is_undiscerning = || {
+            file.leader.is_some() && claimants.get() == connector.client_facing_nodes().len().max(2)
+        };
         let found = async {
             while is_needed && (claimants.get() == 0 || is_undiscerning()) {
                 sleep(2 * PORT_POLL_INTERVAL).await;

@@ -154,7 +154,7 @@ impl<'n> Process<'n> {
             }
             self.execute_effects(outside);
             let Some(upto) = self.pending_sync.take() else { break };
-            self.warn_once(outside);
+            self.warn_once_if_not_durable(outside);
             match self.disk.sync() {
                 Ok(()) => self.step(outside, DriverInput::Synced(upto)),
                 Err(error) => {
@@ -179,7 +179,7 @@ impl<'n> Process<'n> {
             (Some(incarnation), true) => {
                 let name = incarnation.name.clone();
                 let text = "this node has been initialised".to_owned();
-                self.refuse(&name, line, Refusal { code: code::PRECONDITION_FAILED, text });
+                self.send_refusal(&name, line, Refusal { code: code::PRECONDITION_FAILED, text });
             }
             (Some(_), false) => self.deliver(outside, line),
         }
@@ -187,12 +187,12 @@ impl<'n> Process<'n> {
 
     /// Creates the node from the `init` message.
     fn init(&mut self, outside: &mut dyn ProcessIo, line: &Line<'_>) {
-        let init: Init<'_> = match serde_json::from_str(line.body) {
+        let init: InitBody<'_> = match serde_json::from_str(line.body) {
             Ok(init) => init,
             Err(error) => {
                 let refusal =
                     Refusal { code: code::MALFORMED_REQUEST, text: format!("init: {error}") };
-                return self.refuse(&line.dest, line, refusal);
+                return self.send_refusal(&line.dest, line, refusal);
             }
         };
         match self.start_node(&init) {
@@ -212,7 +212,7 @@ impl<'n> Process<'n> {
         }
     }
 
-    fn start_node(&mut self, init: &Init<'_>) -> Result<RunningNode<'n>, DiskError> {
+    fn start_node(&mut self, init: &InitBody<'_>) -> Result<RunningNode<'n>, DiskError> {
         // With an in-memory disk, there is never a previous incarnation.
         let incarnation = if self.is_durable { self.disk.next_incarnation()? } else { 0 };
         let mut roster = Roster::new();
@@ -258,7 +258,7 @@ impl<'n> Process<'n> {
     }
 
     /// Sends an error reply on the node's behalf.
-    fn refuse(&mut self, name: &str, line: &Line<'_>, refusal: Refusal) {
+    fn send_refusal(&mut self, name: &str, line: &Line<'_>, refusal: Refusal) {
         let Some(reply_to) = line.head.msg_id.number() else { return };
         let mut error = Vec::new();
         write_error_body(&refusal, &mut error);
@@ -318,7 +318,7 @@ impl<'n> Process<'n> {
         }
     }
 
-    fn warn_once(&mut self, outside: &mut dyn ProcessIo) {
+    fn warn_once_if_not_durable(&mut self, outside: &mut dyn ProcessIo) {
         if !self.is_durable && !std::mem::replace(&mut self.has_warned, true) {
             outside
                 .remark("SQUALL_DATA is not set: written data will be lost when the process exits");
@@ -344,7 +344,7 @@ impl RunningNode<'_> {
 
 /// The body of `init`.
 #[derive(Deserialize)]
-struct Init<'a> {
+struct InitBody<'a> {
     #[serde(borrow)]
     node_id: Cow<'a, str>,
     #[serde(borrow)]

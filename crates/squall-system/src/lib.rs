@@ -57,7 +57,7 @@ pub use squall_web::{Error, Json};
 
 pub use self::descriptor::descriptor;
 pub use self::group::Group;
-pub use self::server::{serve, serve_web, serve_web_with_public};
+pub use self::server::{serve, serve_web, serve_web_with_public_routes};
 
 /// Rejects a command with HTTP status 409 and the given message.
 ///

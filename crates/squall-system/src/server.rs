@@ -45,7 +45,7 @@ pub fn serve_web<N: Node, D: Protocol<Message = N::Message>>(
     stop: &AtomicBool,
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
-    serve_web_with_public(member, address, (routes, Router::new()), entry, stop, ready)
+    serve_web_with_public_routes(member, address, (routes, Router::new()), entry, stop, ready)
 }
 
 /// Like [`serve_web`], with a second router that needs no password, such as
@@ -53,7 +53,7 @@ pub fn serve_web<N: Node, D: Protocol<Message = N::Message>>(
 ///
 /// # Errors
 /// See [`serve`].
-pub fn serve_web_with_public<N: Node, D: Protocol<Message = N::Message>>(
+pub fn serve_web_with_public_routes<N: Node, D: Protocol<Message = N::Message>>(
     member: Member<N, D>,
     address: SocketAddr,
     routers: (Router, Router),

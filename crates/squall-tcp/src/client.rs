@@ -27,7 +27,7 @@ const SLACK_BYTES_MAX: usize = 16 << 10;
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) actor: ActorId,
-    pub(crate) stage: Stage,
+    pub(crate) stage: ConnectionStage,
     /// Whether reading is paused by flow control and must be resumed later.
     pub(crate) is_paused: bool,
     /// Whether the next request is large and must wait for other requests to complete.
@@ -62,7 +62,7 @@ struct OutstandingRequest {
 
 /// The lifecycle stage of a client connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub(crate) enum ConnectionStage {
     /// The client is sending requests and receiving responses.
     Open,
     /// The client has closed its sending side. Outstanding requests are still answered.
@@ -79,7 +79,7 @@ impl Client {
     pub(crate) fn new(actor: ActorId, last_request_id: u64) -> Self {
         Self {
             actor,
-            stage: Stage::Open,
+            stage: ConnectionStage::Open,
             is_paused: false,
             is_deferred: false,
             is_half_closed: false,
@@ -106,7 +106,7 @@ impl Client {
     }
 
     /// Returns whether the client's requests are paused because it is not reading its responses.
-    pub(crate) fn is_backed_up(&self, connection: &Connection) -> bool {
+    pub(crate) fn is_under_backpressure(&self, connection: &Connection) -> bool {
         connection.unsent_bytes() > 0 && self.unsent_bytes(connection) >= UNSENT_BYTES_MAX
     }
 
@@ -195,7 +195,7 @@ impl Client {
     pub(crate) fn abort_requests(&mut self) {
         self.outstanding.clear();
         (self.request_bytes, self.response_bytes, self.early) = (0, 0, Vec::new());
-        self.stage = Stage::Closing;
+        self.stage = ConnectionStage::Closing;
     }
 
     /// Moves finished responses to the connection's output buffer, in request order.

@@ -9,7 +9,7 @@ use rustls::Connection as Tls;
 const ENCRYPTED_BYTES: usize = 64 << 10;
 /// Maximum number of bytes read from one connection before the others get their turn.
 const TURN_BYTES_MAX: usize = 128 << 10;
-/// The capacity above which [`Connection::compact`] shrinks the output buffer.
+/// The capacity above which [`Connection::compact_output`] shrinks the output buffer.
 const IDLE_OUTPUT_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of bytes per read call.
 pub(crate) const READ_BYTES: usize = 64 << 10;
@@ -109,7 +109,7 @@ impl Connection {
     }
 
     /// Returns the input that has not been consumed yet.
-    pub(crate) fn unread(&self) -> &[u8] {
+    pub(crate) fn unread_input(&self) -> &[u8] {
         &self.input[self.consumed..]
     }
 
@@ -130,7 +130,7 @@ impl Connection {
     }
 
     /// Frees the part of a large output buffer that has been sent.
-    pub(crate) fn compact(&mut self) {
+    pub(crate) fn compact_output(&mut self) {
         if self.output.capacity() > IDLE_OUTPUT_BYTES_MAX && 2 * self.written >= self.output.len() {
             self.output = self.output[std::mem::take(&mut self.written)..].to_vec();
         }

@@ -23,9 +23,9 @@ impl Handle {
         self.enable_tls(security);
     }
 
-    #[deprecated = "use `accept_operators`"]
+    #[deprecated = "use `accept_operator_connections`"]
     pub fn operators(&self) -> Receiver<Channel> {
-        self.accept_operators()
+        self.accept_operator_connections()
     }
 
     #[deprecated = "use `adopt_member_list`"]

@@ -140,7 +140,7 @@ impl DirectoryIdentity {
         let mut store = Store::new(FileDevice::open(&options.data)?);
         let owner = store.get(IDENTITY_CELL)?;
         if let Some(system) = system {
-            check_system(&mut store, system, owner.is_none(), options)?;
+            claim_or_verify_system(&mut store, system, owner.is_none(), options)?;
         }
         let has_member_list = stored.list.is_some();
         let is_named = |count: &usize| {
@@ -149,7 +149,8 @@ impl DirectoryIdentity {
         };
         let named_count = (founders..=names.len()).find(is_named).filter(|_| has_member_list);
         let named_count = named_count.unwrap_or(names.len());
-        let known = check_member(&mut store, owner, (&names[..named_count], founders), options)?;
+        let known =
+            claim_or_verify_member(&mut store, owner, (&names[..named_count], founders), options)?;
         let mut group = decode_u64s(store.get(GROUP_CELL)?).into_iter();
         let (number, directory_ids) = (group.next().unwrap_or(0), group.by_ref().take(known));
         let mut directory_ids: Vec<u64> = directory_ids.collect();
@@ -189,7 +190,7 @@ impl DirectoryIdentity {
         directory.begin_incarnation(&mut store)?;
         let is_ungrouped = directory.group == 0;
         if is_ungrouped {
-            directory.await_group(stored.disk, options.recovers)?;
+            directory.init_ungrouped(stored.disk, options.recovers)?;
         }
         if is_ungrouped || known < named_count {
             directory.persist_ids(&mut store)?;
@@ -213,7 +214,7 @@ impl DirectoryIdentity {
     }
 
     /// Prepares a directory that has no group. `chosen` is its ID if it has already announced one.
-    fn await_group(&mut self, chosen: u64, recovers: bool) -> Result<(), ServeError> {
+    fn init_ungrouped(&mut self, chosen: u64, recovers: bool) -> Result<(), ServeError> {
         if self.id == 0 {
             self.id = if chosen == 0 { new_disk_id() } else { chosen };
         }
@@ -398,7 +399,7 @@ impl DirectoryIdentity {
 
 /// Checks that the directory belongs to this member, or claims it if it is new. Returns the number
 /// of members at the previous start, since more may have been added.
-fn check_member(
+fn claim_or_verify_member(
     store: &mut Store<FileDevice>,
     owner: Option<Vec<u8>>,
     (names, founders): (&[String], usize),
@@ -455,7 +456,7 @@ pub(crate) fn new_disk_id() -> u64 {
 }
 
 /// Checks that the directory belongs to this system, or claims it if it is new.
-fn check_system(
+fn claim_or_verify_system(
     store: &mut Store<FileDevice>,
     system: &str,
     is_new: bool,

@@ -76,7 +76,7 @@ pub(crate) struct HandleReceiver {
     pub(crate) blocked_peers: BTreeSet<ActorId>,
     /// See [`Handle::enable_tls`].
     pub(crate) security: Option<TlsConfig>,
-    /// See [`Handle::accept_operators`].
+    /// See [`Handle::accept_operator_connections`].
     pub(crate) operators: Option<SyncSender<Channel>>,
 }
 
@@ -143,13 +143,13 @@ impl Handle {
 
     /// Limits the total size of the announcements that subscribers have not read yet. Above it,
     /// those with the largest backlog are disconnected.
-    pub fn limit_backlog(&self, bytes: usize) {
+    pub fn limit_subscriber_backlog(&self, bytes: usize) {
         // Ignore failure: a stopped member has no subscribers.
         self.send_request(Request::LimitBacklog(bytes));
     }
 
     /// Sets a small value that the member's heartbeats carry to the others.
-    pub fn publish(&self, value: serde_json::Value) {
+    pub fn set_heartbeat_payload(&self, value: serde_json::Value) {
         // Ignore failure: a stopped member sends no heartbeats.
         self.send_request(Request::Publish(value));
     }
@@ -165,7 +165,7 @@ impl Handle {
     /// Accepts operators' connections, and returns the queue in which they arrive. A connection is
     /// closed if that queue is full.
     #[must_use]
-    pub fn accept_operators(&self) -> Receiver<Channel> {
+    pub fn accept_operator_connections(&self) -> Receiver<Channel> {
         let (accepted, operators) = mpsc::sync_channel(REQUESTS_MAX);
         // On failure, the queue is already closed.
         self.send_request(Request::AcceptOperators(accepted));

@@ -275,7 +275,7 @@ impl Link {
         // The peer sends nothing on this connection, except possibly a rejection before closing it.
         let filled = connection.fill_input(&mut [0; 2 << 10]);
         let is_open = matches!(filled, Ok(ReadStatus::Drained));
-        let received = frame::parse_frame(connection.unread()).ok().flatten();
+        let received = frame::parse_frame(connection.unread_input()).ok().flatten();
         let refusal = received.and_then(|(received, _)| frame::decode_refusal(received));
         if refusal.is_none() && is_open && self.write().is_ok() {
             return None;

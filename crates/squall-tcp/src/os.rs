@@ -25,7 +25,7 @@ pub(crate) fn listen(poll: &Poll, at: &str, token: Token) -> Result<TcpListener,
 }
 
 /// Raises the open-file limit as far as possible, and returns the number of clients that it allows.
-pub(crate) fn raise_client_limit() -> usize {
+pub(crate) fn raise_open_file_limit() -> usize {
     let bounds = getrlimit(Resource::Nofile);
     let lifted = Rlimit { current: bounds.maximum, maximum: bounds.maximum };
     setrlimit(Resource::Nofile, lifted).ok();

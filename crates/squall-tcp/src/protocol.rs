@@ -31,7 +31,7 @@ pub trait Protocol {
 
     /// Returns whether the node may need a long time for a direct request. Other direct requests
     /// are delivered in batches, and the member notices the time only between those.
-    fn is_slow(&self, _request: &Self::Message) -> bool {
+    fn is_slow_request(&self, _request: &Self::Message) -> bool {
         false
     }
 
@@ -54,7 +54,7 @@ pub trait Protocol {
 
     /// Like [`Protocol::answer`], but translates the response without decoding it. Returns `false`,
     /// without any effect, if the response should be decoded and passed to that method.
-    fn transcode(
+    fn try_transcode_response(
         &self,
         _client: &mut Self::Client,
         _number: u64,

@@ -72,7 +72,7 @@ fn is_hangup_ignored() -> bool {
 
 /// Installs the Ctrl-C handler that stops runs.
 pub fn install_handler() {
-    HANDLER_INSTALLED.call_once(set_handler);
+    HANDLER_INSTALLED.call_once(register_signals);
 }
 
 /// Returns whether Ctrl-C requests a stop, rather than ending this process.
@@ -80,7 +80,7 @@ pub fn is_handler_installed() -> bool {
     HANDLER_INSTALLED.is_completed()
 }
 
-fn set_handler() {
+fn register_signals() {
     let hangup = (!is_hangup_ignored()).then_some(SIGHUP);
     let mut signals = match Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup)) {
         Ok(signals) => signals,

@@ -27,9 +27,9 @@ impl Scene {
         self.common_prefix_len(other)
     }
 
-    #[deprecated = "use `add_sentence`"]
+    #[deprecated = "use `add_narration`"]
     pub fn say(&mut self, t: u64, tone: SentenceKind, text: &str) {
-        self.add_sentence(t, tone, text);
+        self.add_narration(t, tone, text);
     }
 
     #[deprecated = "use `add_message_count`"]

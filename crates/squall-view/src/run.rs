@@ -158,7 +158,7 @@ impl<'h> Run<'h> {
         let mut run = Self::new(history, header);
         while next(&mut text)? > 0 {
             number += 1;
-            if is_drawn(&text) {
+            if is_drawable_event(&text) {
                 let line = serde_json::from_slice(&text);
                 run.add_line(&line.map_err(|error| ReadError::Line(number, error))?);
                 if run.between.len() > PAGE_MESSAGES_MAX {
@@ -303,7 +303,7 @@ impl<'h> Run<'h> {
 
 /// Returns whether a line is of a kind that is drawn, so that most of a long trace need not be
 /// parsed. Only numbers precede the kind, so the first match is the right one.
-fn is_drawn(line: &[u8]) -> bool {
+fn is_drawable_event(line: &[u8]) -> bool {
     let key = br#""k":""#;
     let Some(at) = line.windows(key.len()).position(|part| part == key) else { return true };
     let kind = &line[at + key.len()..];

@@ -44,7 +44,7 @@ pub fn write_binary(
 /// # Errors
 /// Fails if a key is missing or the bytes are not valid base64.
 pub fn decode_binary(body: &[u8]) -> Result<(Cow<'_, str>, Vec<u8>), BinaryError> {
-    let wrapper: Wrapper<'_> =
+    let wrapper: BinaryEnvelope<'_> =
         serde_json::from_slice(body).map_err(|error| BinaryError(error.to_string()))?;
     let bytes = STANDARD
         .decode(wrapper.b.as_bytes())
@@ -65,7 +65,7 @@ impl fmt::Display for BinaryError {
 impl std::error::Error for BinaryError {}
 
 #[derive(Deserialize)]
-struct Wrapper<'a> {
+struct BinaryEnvelope<'a> {
     #[serde(borrow)]
     name: Cow<'a, str>,
     #[serde(borrow)]

@@ -90,7 +90,7 @@ impl<'de> Visitor<'de> for HeadVisitor {
 
     fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<Head<'de>, M::Error> {
         let mut head = Head::default();
-        while let Some(Text(key)) = map.next_key()? {
+        while let Some(CowStr(key)) = map.next_key()? {
             match &*key {
                 "type" => head.name = parse_string(map.next_value()?),
                 "msg_id" => head.msg_id = Id::from_raw(map.next_value()?),
@@ -115,17 +115,17 @@ pub(crate) fn parse_string(raw: &RawValue) -> Option<Cow<'_, str>> {
 }
 
 /// A string, borrowed unless it has escapes.
-pub(crate) struct Text<'a>(pub(crate) Cow<'a, str>);
+pub(crate) struct CowStr<'a>(pub(crate) Cow<'a, str>);
 
-impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
+impl<'de: 'a, 'a> Deserialize<'de> for CowStr<'a> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_str(TextVisitor).map(Text)
+        from.deserialize_str(CowStrVisitor).map(CowStr)
     }
 }
 
-struct TextVisitor;
+struct CowStrVisitor;
 
-impl<'de> Visitor<'de> for TextVisitor {
+impl<'de> Visitor<'de> for CowStrVisitor {
     type Value = Cow<'de, str>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use crate::head::{Head, Text, parse_string};
+use crate::head::{CowStr, Head, parse_string};
 use crate::{LineError, LineErrorKind};
 
 /// Maximum nesting depth of a body, counting the body itself. This is the recursion limit of
@@ -115,7 +115,7 @@ impl<'de> Visitor<'de> for EnvelopeVisitor {
 
     fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<Envelope<'de>, M::Error> {
         let mut envelope = Envelope::default();
-        while let Some(Text(key)) = map.next_key()? {
+        while let Some(CowStr(key)) = map.next_key()? {
             let value = map.next_value()?;
             match &*key {
                 "src" => envelope.src = Some(value),

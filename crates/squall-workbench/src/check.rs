@@ -264,12 +264,12 @@ fn apply_assertions(
 /// Checks a finished run and returns its verdict and results.
 #[must_use]
 pub fn check_run(plan: &Plan, report: Report) -> CheckedRun {
-    check_record(plan, RunRecord::from_report(plan, report), CounterexampleSearch::Find)
+    check_run_record(plan, RunRecord::from_report(plan, report), CounterexampleSearch::Find)
 }
 
 /// Like [`check_run`], but does not minimize counterexamples. For runs that produce no report.
 pub(crate) fn check_run_without_minimizing(plan: &Plan, report: Report) -> CheckedRun {
-    check_record(plan, RunRecord::from_report(plan, report), CounterexampleSearch::Skip)
+    check_run_record(plan, RunRecord::from_report(plan, report), CounterexampleSearch::Skip)
 }
 
 /// Whether to search for minimal counterexamples.
@@ -284,13 +284,13 @@ enum CounterexampleSearch {
 /// # Errors
 /// If one of the run's files is missing or corrupt.
 pub fn check_saved_run(plan: &Plan, dir: &Path) -> Result<CheckedRun, SavedRunError> {
-    Ok(check_record(plan, RunRecord::read(plan, dir)?, CounterexampleSearch::Find))
+    Ok(check_run_record(plan, RunRecord::read(plan, dir)?, CounterexampleSearch::Find))
 }
 
-fn check_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch) -> CheckedRun {
+fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch) -> CheckedRun {
     let mut promised = run_checkers(plan, &run, cores);
     if recovery::may_need_more_recovery(&promised.guarantees, &run)
-        && let Some(reason) = recovery::too_short_reason(plan, &run)
+        && let Some(reason) = recovery::short_recovery_reason(plan, &run)
     {
         let early = recovery::without_final_reads(&run.history);
         let whole = std::mem::replace(&mut run.history, early);
@@ -376,7 +376,7 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
             run.has_explained_failure(node)
         });
         requests::explain_not_exercised(&refused, &mut outcome);
-        requests::withdraw_poll_anomalies(&requests, &mut outcome);
+        requests::remove_unseen_anomalies(&requests, &mut outcome);
         guarantees.push((workload.promise, outcome));
         let options = response_check_options(plan, workload, &requests, faults.clone());
         let mut outcome = answers::check(&requests, &options);

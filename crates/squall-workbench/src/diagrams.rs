@@ -38,7 +38,7 @@ impl SavedRunDir {
     /// Fails with the list of files that could not be written.
     pub fn write_diagrams(&self, checked: &CheckedRun) -> Result<(), DiagramErrors> {
         let (run, mut missing) = self.load_run(checked);
-        missing.extend(self.draw_all(&run));
+        missing.extend(self.write_standard_diagrams(&run));
         let mut put = |file: String, bytes: Result<Vec<u8>, String>| {
             let done = bytes.and_then(|bytes| self.write_file(&file, &bytes));
             missing.extend(done.err().map(|why| (file, why)));
@@ -112,7 +112,7 @@ impl SavedRunDir {
     }
 
     /// Draws the standard diagrams on two threads. Returns those that failed, with the reasons.
-    fn draw_all(&self, run: &Result<Run<'_>, String>) -> Vec<(String, String)> {
+    fn write_standard_diagrams(&self, run: &Result<Run<'_>, String>) -> Vec<(String, String)> {
         let next = AtomicUsize::new(0);
         let draw = || {
             let mut missing = Vec::new();

@@ -10,7 +10,7 @@ use squall_view::{Conflict, LogDiagram, LogLine};
 
 use crate::check::CheckedRun;
 use crate::conflicts::conflict_diagram;
-use crate::kafka_plots::file_name;
+use crate::kafka_plots::key_file_name;
 
 const INCOMPATIBLE_ORDER: &str = "incompatible-order";
 
@@ -42,7 +42,7 @@ pub(crate) fn incompatible_order_diagrams(checked: &CheckedRun) -> BTreeMap<Stri
         // Some anomalies concern two elements rather than two reads.
         let lists: Option<Vec<&[Value]>> = lists.iter().map(Value::as_list).collect();
         let (Some(lists), Some(key)) = (lists, anomaly.details.get("key")) else { continue };
-        let Some(name) = file_name(key) else { continue };
+        let Some(name) = key_file_name(key) else { continue };
         let log = orders.entry(format!("elle/{INCOMPATIBLE_ORDER}/{name}.svg")).or_default();
         log.title = format!("key {}: elements read, by position", key.to_edn());
         let longest = lists.iter().map(|list| list.len() as u64).max().unwrap_or(0);

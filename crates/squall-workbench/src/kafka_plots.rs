@@ -71,7 +71,7 @@ pub(crate) fn poll_counts_edn(course: &DeliveryStats) -> String {
 pub(crate) fn log_diagrams(checked: &CheckedRun) -> Vec<(String, LogDiagram)> {
     let suspects = checked.promises.iter().flat_map(|(_, outcome)| kafka::anomalous_keys(outcome));
     let picture = |(key, log): (Value, kafka::Log)| {
-        let name = file_name(&key)?;
+        let name = key_file_name(&key)?;
         let lines = log.seen.into_iter().map(|(op, seen)| LogLine {
             name: format!("{} process {} {}", op.invoke, op.process.to_edn(), op.f),
             seen: seen.into_iter().map(|it| (it.place, it.value.to_edn(), it.is_sent)).collect(),
@@ -85,7 +85,7 @@ pub(crate) fn log_diagrams(checked: &CheckedRun) -> Vec<(String, LogDiagram)> {
 
 /// Returns the file name for a key. Keys come from clients, so only short alphanumeric ones are
 /// accepted.
-pub(crate) fn file_name(key: &Value) -> Option<String> {
+pub(crate) fn key_file_name(key: &Value) -> Option<String> {
     let name = key.as_text().map_or_else(|| key.to_edn(), str::to_owned);
     let is_plain = name.chars().all(|char| char.is_ascii_alphanumeric()) && name.len() < 64;
     is_plain.then_some(name)

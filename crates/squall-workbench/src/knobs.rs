@@ -48,7 +48,7 @@ struct Knobs {
     topology: Option<String>,
     concurrency: Option<u64>,
     #[serde(rename = "nil_read")]
-    _nil_read: Option<NilRead>,
+    _nil_read: Option<NilReadPolicy>,
     lww_replicas: Option<u64>,
     #[serde(rename = "init_timeout_ms")]
     _init_timeout_ms: Option<u64>,
@@ -111,7 +111,7 @@ struct Knobs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum NilRead {
+enum NilReadPolicy {
     Initial,
     Any,
 }
@@ -151,7 +151,7 @@ pub(crate) fn check_knobs(plan: &Plan, workload: &Workload) -> Result<(), RunErr
         return Err(wrong("bins", name, &known));
     }
     if let Some(list) = &knobs.consistency_models
-        && let Some((name, known)) = unknown_model(workload, list)
+        && let Some((name, known)) = find_unknown_model(workload, list)
     {
         return Err(wrong("consistency_models", name, &known));
     }
@@ -171,7 +171,7 @@ pub(crate) fn check_knobs(plan: &Plan, workload: &Workload) -> Result<(), RunErr
             .map_err(|why| RunError::Plan(format!("invalid knob asserts in the plan: {why}")))?;
     }
     ManualActions::from_plan(plan)
-        .and_then(|by_hand| by_hand.check(plan))
+        .and_then(|by_hand| by_hand.validate(plan))
         .map_err(RunError::Plan)?;
     for event in &plan.events {
         check_trigger(plan, event)?;
@@ -217,7 +217,10 @@ fn check_limits(plan: &Plan, knobs: &Knobs) -> Result<(), RunError> {
 
 /// Returns the first name in `list` that is not a consistency model of the workload, with the valid
 /// names.
-fn unknown_model<'l>(workload: &Workload, list: &'l str) -> Option<(&'l str, Vec<&'static str>)> {
+fn find_unknown_model<'l>(
+    workload: &Workload,
+    list: &'l str,
+) -> Option<(&'l str, Vec<&'static str>)> {
     if let Some(keys) = descriptor(workload.name).filter(|it| !it.levels.is_empty()) {
         let known = keys.levels.iter().map(|level| level.name);
         return keys.level(list).is_none().then(|| (list, known.collect()));

@@ -88,7 +88,7 @@ pub use recovery::{required_recovery_secs, sufficient_recovery_secs};
 pub use results::RunVerdict;
 pub use run::{
     LAW_BREAKERS, ProcessEnvironment, RunError, WorldBuilder, build, build_processes,
-    build_with_recording, check_plan, has_program, process_spec, run, timer_service_env_var,
+    build_with_input_logs, check_plan, has_program, process_spec, run, timer_service_env_var,
     trace_header,
 };
 pub use run_record::SavedRunError;

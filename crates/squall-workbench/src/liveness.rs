@@ -52,7 +52,7 @@ pub(crate) fn find_outages(plan: &Plan, recorded: &[HistoryRecord]) -> Vec<Outag
     let outage = |&(event, _, end_ns): &(usize, bool, u64)| {
         let &(.., begin_ns) = faults.iter().find(|(begun, ..)| *begun == event)?;
         let act = plan.events[event].to_action(&|name| node_id(&plan.nodes, name)).ok()?;
-        let [node] = act.disabled_nodes(plan.nodes.len())[..] else { return None };
+        let [node] = act.unavailable_nodes(plan.nodes.len())[..] else { return None };
         let node = plan.nodes[node.index()].clone();
         Some(Outage { node, span: FaultSpan { begin_ns, end_ns } })
     };

@@ -63,7 +63,7 @@ pub(crate) fn deduplicates_requests(plan: &squall_world::Plan) -> bool {
 }
 
 /// Returns whether the clients of a built-in node wait for f + 1 matching replies.
-pub(crate) fn has_matching_replies(workload: &str, node: &str) -> bool {
+pub(crate) fn requires_matching_replies(workload: &str, node: &str) -> bool {
     crate::workloads::descriptor(workload).is_some_and(|it| it.byzantine_tolerant.contains(&node))
 }
 

@@ -48,7 +48,7 @@ pub fn sufficient_recovery_secs(main_ms: u64) -> u64 {
 }
 
 /// Returns a reason if the run ended so early that missing data may still have been in transit.
-pub(crate) fn too_short_reason(plan: &Plan, run: &RunRecord) -> Option<Reason> {
+pub(crate) fn short_recovery_reason(plan: &Plan, run: &RunRecord) -> Option<Reason> {
     if plan.has_servers() && plan.nodes.len() == 1 {
         // A single server has no peer to get its data from.
         return None;

@@ -393,7 +393,7 @@ pub(crate) fn explain_not_exercised(refused: &[RefusedFunction], outcome: &mut O
 
 /// Withdraws "never polled" anomalies if no commit was ever answered. A poll completes only once
 /// its offsets are committed, so none could have completed.
-pub(crate) fn withdraw_poll_anomalies(requests: &History, outcome: &mut Outcome) {
+pub(crate) fn remove_unseen_anomalies(requests: &History, outcome: &mut Outcome) {
     const COMMIT: &str = "commit_offsets";
     const UNSEEN: &str = "unseen";
     let is_unseen = |anomaly: &Anomaly| anomaly.class.name == UNSEEN;

@@ -155,7 +155,7 @@ impl WorldBuilder {
     pub fn new(plan: &Arc<Plan>, bounds: Bounds) -> Result<Self, RunError> {
         let workload = check_plan(plan)?;
         let members = actor_roles(plan);
-        let mut world = World::new(shim::with_latency(plan), &members, bounds)?;
+        let mut world = World::new(shim::with_minimum_latency(plan), &members, bounds)?;
         world.describe_bodies(squall_replica::describe);
         world.stop_on_message_storm();
         let actor = |at: usize| ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
@@ -282,14 +282,14 @@ pub fn build_processes(
     plan: &Arc<Plan>,
     habitat: ProcessEnvironment,
 ) -> Result<(World, Processes), RunError> {
-    build_with_recording(plan, habitat, None)
+    build_with_input_logs(plan, habitat, None)
 }
 
 /// Like [`build_processes`], but also writes the input of each program to a file in `inputs`.
 ///
 /// # Errors
 /// If the plan refers to something that does not exist, or a process cannot be set up.
-pub fn build_with_recording(
+pub fn build_with_input_logs(
     plan: &Arc<Plan>,
     habitat: ProcessEnvironment,
     inputs: Option<&Path>,
@@ -430,7 +430,7 @@ fn process_spec_with_env(
         seed: plan.seed,
         env: env.iter().cloned().chain(own).chain(hunt).chain(hash_seed).collect(),
     };
-    Ok(Some(shim::prepare(spec, LaunchMode::from_plan(plan))?))
+    Ok(Some(shim::prepare_launch(spec, LaunchMode::from_plan(plan))?))
 }
 
 /// The knob that fixes the seed of Python's string hashes, which otherwise follows the plan's seed.

@@ -45,7 +45,7 @@ impl Runner {
             let data = dir.path().join("data");
             let result =
                 drive(add_pooled_nodes(WorldBuilder::new(plan, bounds)?, plan, pool, &data)?);
-            if !pool.take_abandoned() {
+            if !pool.take_abandoned_flag() {
                 return Ok(result);
             }
         }

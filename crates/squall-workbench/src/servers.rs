@@ -66,7 +66,8 @@ pub(crate) fn check_guarantees(
     let mut promises = Vec::new();
     if run.history.is_complete() {
         let how = "find the cause in node-logs, or allow more time with --recovery";
-        let reason = describe_unserved(plan, workload, run).or_else(|| found(FOLLOWER_DOWN));
+        let reason =
+            describe_failed_final_reads(plan, workload, run).or_else(|| found(FOLLOWER_DOWN));
         let is_complete = !plan.nodes.iter().any(|node| plan.may_lose_node(node));
         let name = if is_complete { ALL_NODES_SERVE } else { INTACT_NODES_SERVE };
         promises.push((name, outcome_from_reason(reason.map(|text| (text, how)))));
@@ -96,7 +97,11 @@ pub(crate) fn is_read_only(
 }
 
 /// Describes the nodes that served no final request, or else a final read that never succeeded.
-fn describe_unserved(plan: &Plan, workload: &Workload, run: &RunRecord) -> Option<String> {
+fn describe_failed_final_reads(
+    plan: &Plan,
+    workload: &Workload,
+    run: &RunRecord,
+) -> Option<String> {
     let (machine, operations) = ((workload.machine)(plan), run.history.operations());
     let is_served = |op: &&Operation<'_>| {
         let is_result = |(_, name, _)| {

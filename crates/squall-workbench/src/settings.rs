@@ -155,7 +155,7 @@ impl Settings {
     pub fn rpc_timeout(&self) -> u64 {
         let usual = self.workload.timeout_ms.map_or(5_000, |timeout| timeout(self.latency_ms));
         let is_replicated =
-            |node: &BuiltInNode| nodes::has_matching_replies(node.workload, node.name);
+            |node: &BuiltInNode| nodes::requires_matching_replies(node.workload, node.name);
         let has_matching = self.options.iter().any(|(name, _)| *name == MATCHING_REPLIES)
             || matches!(self.node, NodeChoice::Embedded(node) if is_replicated(node));
         // Such a client waits out a view change, instead of trying another node.

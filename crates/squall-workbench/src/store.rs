@@ -191,7 +191,7 @@ fn replace_link(link: &Path, target: &Path) -> io::Result<()> {
     let mut fresh = link.as_os_str().to_owned();
     fresh.push(format!(".{}", std::process::id()));
     let fresh = PathBuf::from(fresh);
-    move_copy_aside(link)?;
+    rename_dir_at_link_path(link)?;
     std::os::unix::fs::symlink(target, &fresh)?;
     fs::rename(&fresh, link).inspect_err(|_| {
         fs::remove_file(&fresh).ok();
@@ -201,7 +201,7 @@ fn replace_link(link: &Path, target: &Path) -> io::Result<()> {
 /// Archives and CI artifacts turn a link into a copy of its run. It is renamed rather than removed,
 /// since it may be the only copy.
 #[cfg(unix)]
-fn move_copy_aside(link: &Path) -> io::Result<()> {
+fn rename_dir_at_link_path(link: &Path) -> io::Result<()> {
     if !link.symlink_metadata().is_ok_and(|data| data.is_dir()) {
         return Ok(());
     }

@@ -62,7 +62,7 @@ struct Request {
 }
 
 impl Request {
-    fn arrival(&self) -> IncomingMessage<'_> {
+    fn as_incoming_message(&self) -> IncomingMessage<'_> {
         let Self { from: Sender { actor: from, msg_id }, name, form, body } = self;
         IncomingMessage { from: *from, msg_id: *msg_id, in_reply_to: None, name, form: *form, body }
     }
@@ -82,7 +82,7 @@ impl<D: Dialect> Gateway<D> {
         let request = match request {
             Ok(request) => request,
             Err(error) => {
-                reject(at, &arrival, error, fx);
+                send_error_reply(at, &arrival, error, fx);
                 return StepOutcome::Taken;
             }
         };
@@ -92,7 +92,12 @@ impl<D: Dialect> Gateway<D> {
         if self.batch.is_empty() {
             if at.now >= self.busy_until {
                 self.busy_until = at.now + TURN_DURATION;
-                return self.node.step(at, DriverInput::Message(request.arrival()), disk, fx);
+                return self.node.step(
+                    at,
+                    DriverInput::Message(request.as_incoming_message()),
+                    disk,
+                    fx,
+                );
             }
             let (token, after) = (END_OF_TURN, self.busy_until.since(at.now));
             let name = fx.observing.then(|| "Turn".to_owned());
@@ -108,7 +113,12 @@ impl<D: Dialect> Gateway<D> {
         }
         self.busy_until = at.now + TURN_DURATION;
         let batch = std::mem::take(&mut self.batch);
-        self.node.step_batch(at, &batch.iter().map(Request::arrival).collect::<Vec<_>>(), disk, fx);
+        self.node.step_batch(
+            at,
+            &batch.iter().map(Request::as_incoming_message).collect::<Vec<_>>(),
+            disk,
+            fx,
+        );
         StepOutcome::Taken
     }
 
@@ -186,7 +196,7 @@ impl<D: Dialect> DynDriver for Gateway<D> {
 }
 
 /// Answers a message that is not a request with a definite error, as a driver does.
-fn reject(at: Moment, arrival: &IncomingMessage<'_>, error: WireError, fx: &mut Effects) {
+fn send_error_reply(at: Moment, arrival: &IncomingMessage<'_>, error: WireError, fx: &mut Effects) {
     if arrival.msg_id.is_some() {
         let code = match error {
             WireError::UnknownName => code::NOT_SUPPORTED,

@@ -35,7 +35,7 @@ pub use built_in::{
 pub use descriptor::{Consistency, ConsistencyLevel, Descriptor, Starter};
 pub use gateway::{Dialect, gateway};
 pub use machine::{CRASH, DOMAIN_SLOT, Machine, Request, Turn, slot_random};
-pub use probes::Probes;
+pub use probes::ProbeRequests;
 pub use rules::Rule;
 pub use squall_node::Launcher;
 pub use squall_view::wording;

@@ -4,7 +4,7 @@
 use squall_history::Value;
 use squall_node::{Duration, Random, draw_key};
 
-use crate::{Body, Probes};
+use crate::{Body, ProbeRequests};
 
 /// The domain of all random draws about operation slots.
 pub const DOMAIN_SLOT: u64 = 0x736c_6f74_0000_0001;
@@ -109,7 +109,7 @@ pub trait Machine {
     }
 
     /// Returns the probes for real servers, if the workload stores data.
-    fn probes(&self) -> Option<Probes> {
+    fn probes(&self) -> Option<ProbeRequests> {
         None
     }
 

@@ -7,7 +7,7 @@ use crate::Request;
 /// Requests that are not part of the history.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Probes {
+pub struct ProbeRequests {
     /// Requests that would find the data of an earlier run, and otherwise change nothing.
     pub reads: Vec<Request>,
     /// Returns whether the fields of a response to one of them contain data.
@@ -16,7 +16,7 @@ pub struct Probes {
     pub writes: Vec<Request>,
 }
 
-impl Probes {
+impl ProbeRequests {
     /// Creates probes from functions of a key. No run uses the keys that `write` receives.
     #[must_use]
     pub fn new(

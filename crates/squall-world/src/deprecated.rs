@@ -21,9 +21,9 @@ impl FaultAction {
         self.affects_any_node()
     }
 
-    #[deprecated = "use `disabled_nodes`"]
+    #[deprecated = "use `unavailable_nodes`"]
     pub fn disabled(&self, cluster_size: usize) -> Vec<ActorId> {
-        self.disabled_nodes(cluster_size)
+        self.unavailable_nodes(cluster_size)
     }
 }
 

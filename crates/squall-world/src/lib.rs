@@ -73,8 +73,8 @@ pub use edit::{Edit, MessageDelay, MessageSelector, TimedMessageRef};
 pub use envelope::{Envelope, SYMBOLS_MAX, Symbol};
 pub use host::{
     DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX,
-    OWN_TIME, Probe, ProcessHost, ProcessPool, ProcessSpec, Processes, SHIM_VARIABLE, SpawnError,
-    SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
+    OWN_TIME, ProbeResult, ProcessHost, ProcessPool, ProcessSpec, Processes, SHIM_VARIABLE,
+    SpawnError, SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
     interrupt_programs_on,
 };
 pub use host::{

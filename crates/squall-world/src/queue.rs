@@ -52,12 +52,12 @@ impl<E> EventQueue<E> {
     /// Reserves sequence numbers after all of the plan's events have been scheduled. Events added
     /// to the plan later use them, so that ties are broken as if those events had been in the plan
     /// from the start.
-    pub(crate) fn reserve_sequences(&mut self) {
+    pub(crate) fn reserve_sequence_numbers(&mut self) {
         self.reserved_sequences = Some((self.scheduled, self.scheduled + RESERVED_SEQUENCES - 1));
         self.scheduled += RESERVED_SEQUENCES;
     }
 
-    /// Schedules an event from the plan, either before or after [`EventQueue::reserve_sequences`].
+    /// Schedules an event from the plan, either before or after [`EventQueue::reserve_sequence_numbers`].
     pub(crate) fn push_planned(&mut self, time_ns: u64, event: E) {
         let Some((next, last)) = self.reserved_sequences else { return self.push(time_ns, event) };
         self.reserved_sequences = Some(((next + 1).min(last), last));

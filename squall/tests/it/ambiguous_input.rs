@@ -18,7 +18,7 @@ fn check_history(operations: &[&str], flags: &str) -> CommandOutput {
 
 /// Asserts that the command asked for clarification instead of giving a verdict.
 #[track_caller]
-fn assert_needs_clarification(ended: &CommandOutput, text: &str) {
+fn assert_rejected_as_ambiguous(ended: &CommandOutput, text: &str) {
     ended.assert_code(65);
     assert!(ended.stderr.contains(text), "{text:?} is not in {ended:#?}");
 }
@@ -28,7 +28,7 @@ fn unknown_status_needs_clarification() {
     let put = "'client':'b','op':'write','value':2,'status':'gnarled'";
     let [first, read] = ["write", "read"].map(|f| format!("'client':'a','op':'{f}','value':1"));
     let asked = "whether a request with `status` \"gnarled\" succeeded";
-    assert_needs_clarification(&check_history(&[&first, put, &read], ""), asked);
+    assert_rejected_as_ambiguous(&check_history(&[&first, put, &read], ""), asked);
     check_history(&[&first, &format!("{put},'type':'fail'"), &read], "").assert_code(0);
     // If the written value was read, the status is irrelevant.
     let read = read.replace("'value':1", "'value':2");
@@ -42,7 +42,7 @@ fn an_ignored_field_does_not_silently_cause_a_violation() {
     let read = "'client':'a','op':'read','value':1";
     check_history(&[write, &stale("'Unknown':true"), read], "").assert_code(0);
     for field in ["'gaveUp':true", "'why':'socket went away'"] {
-        assert_needs_clarification(
+        assert_rejected_as_ambiguous(
             &check_history(&[write, &stale(field), read], ""),
             "whether the requests with `",
         );
@@ -73,7 +73,7 @@ fn any_field_may_identify_the_object() {
         of("b", "read", "u2", 2),
     ];
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-    assert_needs_clarification(
+    assert_rejected_as_ambiguous(
         &check_history(&lines, ""),
         "whether `userId` identifies the object",
     );
@@ -96,14 +96,14 @@ fn item_with_a_value_may_identify_the_object() {
         of("b", "get", "apples", 2),
     ];
     let asked = "whether `item` identifies the object";
-    assert_needs_clarification(&check_history(&right.each_ref().map(String::as_str), ""), asked);
+    assert_rejected_as_ambiguous(&check_history(&right.each_ref().map(String::as_str), ""), asked);
     let keys = right.each_ref().map(|line| line.replace("item", "key"));
     check_history(&keys.each_ref().map(String::as_str), "").assert_code(0);
     // This history is valid for one shared register, but not for one register per item.
     let mixed = [of("a", "set", "pears", 1), right[1].clone(), of("a", "get", "pears", 2)];
     let again = of("b", "get", "apples", 2);
     let mixed = mixed.each_ref().map(String::as_str);
-    assert_needs_clarification(&check_history(&[&mixed[..], &[&*again]].concat(), ""), asked);
+    assert_rejected_as_ambiguous(&check_history(&[&mixed[..], &[&*again]].concat(), ""), asked);
     let stale = [of("a", "set", "pears", 1), of("b", "set", "pears", 2), right[2].clone()];
     let stale = stale.each_ref().map(String::as_str);
     check_history(&stale, "").assert_code(1).assert_stdout_contains("read 1, but the value was 2");
@@ -153,14 +153,14 @@ fn ambiguous_semantics_need_clarification_if_they_matter() {
     };
     let locks = [lease("a", 1), lease("b", 2)];
     let locks = locks.each_ref().map(String::as_str);
-    assert_needs_clarification(&check_history(&locks, ""), "when a lock expired");
+    assert_rejected_as_ambiguous(&check_history(&locks, ""), "when a lock expired");
     let of = |f: &str, item: u32| format!("'client':'a','queue':'jobs','op':'{f}','item':{item}");
     let jobs = [of("put", 1), of("put", 2), of("get", 1), of("get", 2)];
     let jobs = jobs.each_ref().map(String::as_str);
-    assert_needs_clarification(&check_history(&jobs, ""), "operate on a store or a queue");
+    assert_rejected_as_ambiguous(&check_history(&jobs, ""), "operate on a store or a queue");
     let of = |f: &str, value: u32| format!("'client':'a','key':'x','op':'{f}','value':{value}");
     let pairs = [of("get", 0), of("put", 4)];
-    assert_needs_clarification(
+    assert_rejected_as_ambiguous(
         &check_history(&pairs.each_ref().map(String::as_str), ""),
         "whether 0 means that a key",
     );

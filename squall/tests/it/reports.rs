@@ -34,13 +34,13 @@ fn broken_runs_are_reported() {
         let is_long = |line: &&str| line.replace('⚡', "  ").chars().count() > COLUMNS;
         assert_eq!(ended.stdout.lines().find(is_long), None, "{}", script.display());
         assert!(!ended.stdout.contains('\x1b'), "{}", script.display());
-        follow_suggestions(&shell, next, story);
+        assert_suggestions_work(&shell, next, story);
     }
 }
 
 /// Follows the suggestions at the end of a report. The replay must print the same report, the
 /// minimal plan must also fail, and every listed file must exist.
-fn follow_suggestions(shell: &Shell, next: &str, story: &str) {
+fn assert_suggestions_work(shell: &Shell, next: &str, story: &str) {
     let commands = next.lines().filter_map(|line| Some(line.split_once(" squall ")?.1));
     let commands: Vec<CommandOutput> = commands.map(|command| shell.run(command)).collect();
     let [again, needed] = &commands[..] else { panic!("{next}") };

@@ -121,7 +121,7 @@ fn usage_errors_print_one_line_and_the_right_exit_code() {
         let ended = shell.run(line);
         ended.assert_code(*code);
         assert_eq!(ended.stdout, "", "{ended:#?}");
-        assert_one_line(&ended);
+        assert_single_line_error(&ended);
         assert!(ended.stderr.matches("try").count() <= 1, "one hint: {ended:#?}");
         let missing = words.iter().filter(|word| !ended.stderr.contains(**word));
         wrong.extend(missing.map(|word| format!("{line}: {word:?} is not in {}", ended.stderr)));
@@ -145,7 +145,7 @@ fn node_names_cannot_point_to_other_directories() {
         let mut command = shell.command("test -w echo --bin ./node --time-limit 1 --recovery 0 -n");
         let ended = CommandOutput::from_output(name, command.arg(name).output().unwrap());
         ended.assert_code(64);
-        assert_one_line(&ended);
+        assert_single_line_error(&ended);
     }
     let long = "n".repeat(300);
     for name in [long.as_str(), "n\n1", "n\u{1b}[2J"] {
@@ -161,7 +161,7 @@ fn node_names_cannot_point_to_other_directories() {
 
 /// Asserts that standard error is a single line that starts with the program name.
 #[track_caller]
-fn assert_one_line(ended: &CommandOutput) {
+fn assert_single_line_error(ended: &CommandOutput) {
     assert!(ended.stderr.starts_with("squall: "), "{ended:#?}");
     assert_eq!(ended.stderr.trim_end().lines().count(), 1, "{ended:#?}");
 }
@@ -182,7 +182,7 @@ fn bin_with_arguments_suggests_the_correct_syntax() {
         command.arg("python3 node.py --fast").output().unwrap(),
     );
     ended.assert_code(69);
-    assert_one_line(&ended);
+    assert_single_line_error(&ended);
     let right = "; try: squall test -w echo --bin python3 -- node.py --fast\n";
     assert!(ended.stderr.ends_with(right), "{ended:#?}");
 }
@@ -214,7 +214,7 @@ fn pasted_en_dash_is_accepted_in_a_flag() {
     let ended =
         shell.run("test -w broadcast \u{2013}-nemesis partition --time-limit 30 --seed 1 --json");
     ended.assert_code(0);
-    assert_one_line(&ended);
+    assert_single_line_error(&ended);
     assert!(ended.stderr.contains("--nemesis"), "{ended:#?}");
     assert!(ended.verdict()["faults"]["partition"].as_u64() > Some(0), "{ended:#?}");
 }
@@ -224,7 +224,7 @@ fn space_separated_faults_are_rejected() {
     let shell = Shell::new();
     let ended = shell.run("test echo --bin cat --nemesis partition kill --time-limit 1");
     ended.assert_code(64);
-    assert_one_line(&ended);
+    assert_single_line_error(&ended);
     assert!(ended.stderr.contains("--nemesis partition,kill"), "{ended:#?}");
 }
 
@@ -260,7 +260,7 @@ fn consistency_models_are_validated_and_can_be_combined() {
     let test = "test -w txn-list-append --time-limit 2 --rate 20 --seed 1 --consistency-models";
     let ended = shell.run(&format!("{test} serial"));
     ended.assert_code(64);
-    assert_one_line(&ended);
+    assert_single_line_error(&ended);
     shell.run(&format!("{test} read-committed,serializable")).assert_code(0);
     assert!(shell.read("store/latest/plan.json").contains("read-committed,serializable"));
 }

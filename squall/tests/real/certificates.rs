@@ -6,7 +6,7 @@ use std::process::Stdio;
 use crate::members::{free_port, wait_until};
 use crate::queue::{ChildGuard, create_certificates};
 use crate::shell::Shell;
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 /// A client that sets a key with strict certificate verification, the default in Python 3.13.
 const STRICT_CLIENT: &str = r#"
@@ -27,7 +27,7 @@ fn members_with_server_only_certificates_use_a_second_one_for_peers() {
     create_certificates(&shell.path("public"));
     let for_servers = "set -e; for n in n1 n2; do echo extendedKeyUsage=serverAuth >> $n.txt; \
         openssl x509 -req -in $n.csr -CA ca.pem -CAkey ca.key -extfile $n.txt -out $n.pem; done";
-    assert!(try_command(for_servers, &shell.path("public")));
+    assert!(run_shell_command(for_servers, &shell.path("public")));
     let members = [1, 2].map(|n| format!("n{n}=127.0.0.{n}:{}", free_port())).join(",");
     let port = free_port();
     let _members = [1, 2].map(|n| {
@@ -39,7 +39,9 @@ fn members_with_server_only_certificates_use_a_second_one_for_peers() {
         ChildGuard(shell.command(&line).stderr(Stdio::null()).spawn().unwrap())
     });
     fs::write(shell.path("strict.py"), STRICT_CLIENT).unwrap();
-    wait_until("a write", || try_command(&format!("python3 strict.py {port}"), &shell.path("")));
+    wait_until("a write", || {
+        run_shell_command(&format!("python3 strict.py {port}"), &shell.path(""))
+    });
 
     let at = format!("keys.resp --at 127.0.0.1:{port} --tls-ca");
     shell.run(&format!("backup {at} public/ca.pem")).assert_code(0).assert_stdout_contains("1 key");

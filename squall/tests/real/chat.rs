@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::members::{Cluster, free_port, wait_until};
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 /// A Python client that sends messages through one member and resumes on another.
 const PYTHON_CLIENT: &str = r#"
@@ -111,22 +111,22 @@ fn third_party_clients_can_chat_through_any_member() {
     let dir = cluster.shell.path("");
     let [first, second, third] = cluster.addresses()[..] else { panic!("three members") };
     let messages = format!("curl -sf 'http://{third}/rooms/lobby/messages'");
-    wait_until("the chat answers", || try_command(&messages, &dir));
+    wait_until("the chat answers", || run_shell_command(&messages, &dir));
     fs::write(dir.join("chat.py"), PYTHON_CLIENT).unwrap();
-    assert!(try_command(&format!("python3 chat.py ws://{first}/ws ws://{second}/"), &dir));
-    assert!(try_command(&format!("{messages} | grep '\"sequence\":2'"), &dir));
+    assert!(run_shell_command(&format!("python3 chat.py ws://{first}/ws ws://{second}/"), &dir));
+    assert!(run_shell_command(&format!("{messages} | grep '\"sequence\":2'"), &dir));
     // The name is now registered, and this request cannot supply its token.
     let address = format!("http://{first}/rooms/lobby/messages");
     let (status, error) = curl(&[&address, "-d", r#"{"sender": "ada", "content": "hi"}"#]);
     assert_eq!(status, "403", "{error}");
     fs::write(dir.join("away.py"), RECONNECT_SCRIPT).unwrap();
     assert_eq!(curl(&[&format!("{address}/1"), "-X", "DELETE"]).0, "403");
-    assert!(try_command(&format!("python3 away.py ws://{first}/ws ws://{second}/ws"), &dir));
+    assert!(run_shell_command(&format!("python3 away.py ws://{first}/ws ws://{second}/ws"), &dir));
     fs::write(dir.join("chat.cjs"), NODE_JS_CLIENT).unwrap();
-    assert!(try_command(&format!("node chat.cjs ws://{third}/ws"), &dir));
+    assert!(run_shell_command(&format!("node chat.cjs ws://{third}/ws"), &dir));
     let other =
         format!("curl -s -o /dev/null -w '%{{http_code}}' -H 'Origin: http://evil' {first}");
-    assert!(try_command(&format!("test $({other}) = 403"), &dir));
+    assert!(run_shell_command(&format!("test $({other}) = 403"), &dir));
 }
 
 /// Runs `curl` with `arguments`, and returns the response status and body.
@@ -194,10 +194,10 @@ fn member_announces_its_client_address() {
     cluster.start(0, &format!("--announce 127.0.0.1:{announced}"));
     let (dir, address) = (cluster.shell.path(""), cluster.addresses()[0]);
     let page = |port| format!("curl -sif -H 'Origin: http://localhost:{port}' http://{address}/");
-    wait_until("its other pages may ask", || try_command(&page(announced), &dir));
+    wait_until("its other pages may ask", || run_shell_command(&page(announced), &dir));
     let policy = format!("connect-src.* ws://127.0.0.1:{announced}");
-    assert!(try_command(&format!("{} | grep '{policy}'", page(announced)), &dir));
-    assert!(!try_command(&page(foreign), &dir));
+    assert!(run_shell_command(&format!("{} | grep '{policy}'", page(announced)), &dir));
+    assert!(!run_shell_command(&page(foreign), &dir));
     let compose = cluster.shell.run("run chat --print-compose").assert_code(0).stdout.clone();
     for port in 8081..=8083 {
         assert!(compose.contains(&format!("\"--announce\", \"127.0.0.1:{port}\"")), "{compose}");
@@ -303,10 +303,10 @@ fn clients_from_every_course_step_work() {
     let dir = cluster.shell.path("");
     let address = cluster.addresses()[0];
     wait_until("the chat answers", || {
-        try_command(&format!("curl -sf 'http://{address}/rooms'"), &dir)
+        run_shell_command(&format!("curl -sf 'http://{address}/rooms'"), &dir)
     });
     fs::write(dir.join("steps.py"), COURSE_CLIENTS).unwrap();
-    assert!(try_command(&format!("python3 steps.py ws://{address}/"), &dir));
+    assert!(run_shell_command(&format!("python3 steps.py ws://{address}/"), &dir));
 }
 
 /// Sends invalid input on fresh connections while another client keeps chatting. Uses raw bytes for
@@ -414,10 +414,10 @@ fn invalid_input_is_rejected_without_affecting_other_clients() {
     let dir = cluster.shell.path("");
     let address = cluster.addresses()[0];
     let rooms = format!("curl -sf 'http://{address}/rooms'");
-    wait_until("the chat answers", || try_command(&rooms, &dir));
+    wait_until("the chat answers", || run_shell_command(&rooms, &dir));
     fs::write(dir.join("nonsense.py"), INVALID_INPUT_SCRIPT).unwrap();
-    assert!(try_command(&format!("python3 nonsense.py {address}"), &dir));
-    assert!(try_command(&format!("{rooms} | grep '\"sequence\":302'"), &dir));
+    assert!(run_shell_command(&format!("python3 nonsense.py {address}"), &dir));
+    assert!(run_shell_command(&format!("{rooms} | grep '\"sequence\":302'"), &dir));
 }
 
 /// The server crashes between two lines of input. Each line must be stored exactly once.
@@ -432,7 +432,10 @@ fn bundled_clients_fail_over_to_another_server() {
     let servers = servers.join(",");
     let has = |count: usize| {
         let messages = format!("curl -sf 'http://{}/rooms/lobby/messages'", addresses[2]);
-        try_command(&format!("test $({messages} | grep -o '\"sequence\"' | wc -l) = {count}"), &dir)
+        run_shell_command(
+            &format!("test $({messages} | grep -o '\"sequence\"' | wc -l) = {count}"),
+            &dir,
+        )
     };
     wait_until("the chat answers", || has(0));
     let mut said = 0;
@@ -446,7 +449,7 @@ fn bundled_clients_fail_over_to_another_server() {
         ),
     ] {
         cluster.shell.run(&format!("new {language} chat-client --dir {language}")).assert_code(0);
-        assert!(try_command(&prepare, &dir), "{prepare}");
+        assert!(run_shell_command(&prepare, &dir), "{prepare}");
         let mut client = Command::new("sh")
             .args(["-c", &format!("exec {program} {language}")])
             .current_dir(&dir)
@@ -519,7 +522,7 @@ fn member_without_a_quorum_completes_requests_later() {
     let dir = cluster.shell.path("");
     let address = cluster.addresses()[0];
     wait_until("the chat answers", || {
-        try_command(&format!("curl -sf 'http://{address}/rooms'"), &dir)
+        run_shell_command(&format!("curl -sf 'http://{address}/rooms'"), &dir)
     });
     fs::write(dir.join("alone.py"), NO_QUORUM_SCRIPT).unwrap();
     let client = Command::new("python3")

@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::members::{Cluster, wait_until};
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 const CLIENT: &str = r#"
 import json, sys, time, urllib.error, urllib.request
@@ -80,8 +80,8 @@ fn signed_tokens_admit_users_and_let_administrators_delete() {
     (0..3).for_each(|at| cluster.start(at, flags));
     for address in cluster.addresses() {
         let rooms = format!("curl -sf --oauth2-bearer correct-horse-battery {address}/rooms");
-        wait_until("the chat answers", || try_command(&rooms, &dir));
+        wait_until("the chat answers", || run_shell_command(&rooms, &dir));
     }
     let [first, second, _] = cluster.addresses()[..] else { panic!("three members") };
-    assert!(try_command(&format!("python3 client.py {first} {second}"), &dir));
+    assert!(run_shell_command(&format!("python3 client.py {first} {second}"), &dir));
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::shell::{SQUALL, Shell};
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 const PAGE: &str = include_str!("../../../docs/testing.md");
 
@@ -18,7 +18,7 @@ pub(crate) fn find_code_block<'p>(page: &'p str, language: &str, word: &str) -> 
 /// Runs a shell command with `squall` on the `PATH`.
 fn run_with_squall_on_path(command: &str, shell: &Shell) -> bool {
     let dir = Path::new(SQUALL).parent().unwrap().display();
-    try_command(&format!("PATH='{dir}':$PATH; {command}"), &shell.path(""))
+    run_shell_command(&format!("PATH='{dir}':$PATH; {command}"), &shell.path(""))
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn documented_python_tests_and_ci_job_work() {
     shell.run("new python broadcast --dir .").assert_code(0);
     fs::write(shell.path("test_node.py"), find_code_block(PAGE, "python", "test_alone")).unwrap();
     // Use pytest if it is installed. The fallback calls the same functions.
-    let runner = if try_command("pytest --version", &shell.path("")) {
+    let runner = if run_shell_command("pytest --version", &shell.path("")) {
         "pytest -q"
     } else {
         "python3 -c 'import test_node as t; t.test_alone(); \

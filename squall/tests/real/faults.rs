@@ -14,7 +14,7 @@ use squall_node::{Random, draw_key};
 use squall_raft_kv::client::{Client, RedisReply};
 use squall_raft_kv::workload::Load;
 
-use crate::members::{Cluster, assert_held, free_port, round_count, wait_until};
+use crate::members::{Cluster, assert_history_holds, free_port, round_count, wait_until};
 use crate::process::signal;
 use crate::proxy::TcpProxy;
 use crate::shell::Shell;
@@ -286,7 +286,7 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
         errors.len()
     );
     assert_eq!(endless, 0, "{errors:?}");
-    assert_held(&history);
+    assert_history_holds(&history);
     println!("lost writes: 0");
 }
 

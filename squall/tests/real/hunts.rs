@@ -8,7 +8,7 @@ use std::process::Stdio;
 use crate::languages::{Language, test_each_language};
 use crate::process::{RunningCommand, python_bin_flag, run};
 use crate::shell::{CommandOutput, Shell, repo_path};
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 /// Writes a Python echo node with this code before its main loop.
 fn install_echo_node(code: &str) -> Shell {
@@ -98,14 +98,14 @@ fn no_state_leaks_between_runs() {
          open('file', 'w').close()",
     );
     fs::write(shell.path("helper.py"), "starts = []\n").unwrap();
-    assert_clean(&run(
+    assert_no_failed_runs(&run(
         &shell,
         "hunt echo --bin ./node.py --runs 10 --nemesis pause --jobs 1 --json",
     ));
 }
 
 /// Asserts that no run failed, even one that a fresh process would not have reproduced.
-fn assert_clean(ended: &CommandOutput) {
+fn assert_no_failed_runs(ended: &CommandOutput) {
     assert_eq!(ended.assert_code(0).verdict()["not_reproduced"], 0);
     assert_eq!(ended.stderr, "");
 }
@@ -122,7 +122,7 @@ fn no_state_leaks_between_javascript_runs() {
         node.run();";
     fs::write(shell.path("mine/node.js"), shell.read("mine/node.js").replace("node.run();", leaky))
         .unwrap();
-    assert_clean(&run(&shell, "hunt echo --bin mine/node.js --runs 10 --jobs 1 --json"));
+    assert_no_failed_runs(&run(&shell, "hunt echo --bin mine/node.js --runs 10 --jobs 1 --json"));
     assert!(shell.path("mine/launched").exists(), "the runs did not use a launcher");
 }
 
@@ -179,7 +179,10 @@ fn assertions_work_in_every_language(language: &Language) {
         let (path, timer) = (format!("mine/{source}"), timer.replace("CALL", &call));
         let text = shell.read(&path).replace(run_call, &format!("{timer}; {run_call}"));
         fs::write(shell.path(&path), text).unwrap();
-        assert!(build.is_empty() || try_command(build, &shell.path("mine")), "{name}: {call}");
+        assert!(
+            build.is_empty() || run_shell_command(build, &shell.path("mine")),
+            "{name}: {call}"
+        );
         run(
             &shell,
             &format!("test echo --bin mine/{program} --node-count 2 --time-limit 3 --seed 1"),

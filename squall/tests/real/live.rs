@@ -90,7 +90,7 @@ impl LiveCluster {
         (head.lines().next().unwrap().to_owned(), body.to_owned())
     }
 
-    fn click(&self, words: &str) -> (String, String) {
+    fn post_action(&self, words: &str) -> (String, String) {
         let headers = format!("x-squall-key: {}\r\norigin: http://{}\r\n", self.key, self.page);
         self.http_request("POST /act", &headers, &format!("{{\"at\":null,\"words\":\"{words}\"}}"))
     }
@@ -124,11 +124,11 @@ fn killing_the_leader_from_the_page_loses_no_writes() {
     live.type_line("load 100");
     live.wait_for_writes();
     // Opening a page has no effect on a load that is already running.
-    assert_eq!(live.click("load while watched").1, "");
+    assert_eq!(live.post_action("load while watched").1, "");
     let (leader, follower) = (live.leader.clone(), live.follower());
     let killed = format!("{leader} was killed.");
     assert_eq!(
-        live.click(&format!("kill {leader}")),
+        live.post_action(&format!("kill {leader}")),
         ("HTTP/1.1 200 OK".to_owned(), killed.clone())
     );
     assert_eq!(live.wait_for_line("was killed"), killed);
@@ -173,7 +173,7 @@ fn opening_the_page_starts_a_load_that_leaves_other_keys_alone() {
     let at = live.leader.clone();
     live.type_line(&format!("set load:3 mine at {at}"));
     live.wait_for_line("You wrote");
-    let said = live.click("load while watched").1;
+    let said = live.post_action("load while watched").1;
     assert_eq!(said, "The background load is 12 requests per second while a page is open.");
     assert_eq!(live.wait_for_line("The background load"), said);
     let acknowledged = || live.fetch_rows()["verdict"]["counts"]["acknowledged"].as_u64();

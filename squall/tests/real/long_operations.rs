@@ -131,7 +131,7 @@ fn a_backup_syncs_its_directory_after_the_rename() {
     fill_keys(&cluster, 1);
     let (squall, at) = (crate::shell::SQUALL, cluster.members[0].clients);
     let line = format!("strace -fyo calls -e trace=fsync,/^rename {squall} backup b --at {at}");
-    assert!(crate::starters::try_command(&line, &cluster.shell.path("")));
+    assert!(crate::starters::run_shell_command(&line, &cluster.shell.path("")));
     let (calls, directory) = (cluster.shell.read("calls"), cluster.shell.path(""));
     let directory = format!("<{}>)", directory.canonicalize().unwrap().display());
     assert!(calls.split_once("rename").unwrap().1.contains(&directory), "{calls}");

@@ -154,7 +154,7 @@ fn check_history(history: &History) -> Outcome {
 }
 
 #[track_caller]
-pub(crate) fn assert_held(history: &History) {
+pub(crate) fn assert_history_holds(history: &History) {
     let outcome = check_history(history);
     assert_eq!(outcome.verdict, Verdict::Held, "{}", outcome.explain());
 }
@@ -176,7 +176,7 @@ fn members_killed_under_load_lose_nothing() {
     }
     let before = load.writes();
     wait_until("writes go on", || load.writes() > before + 30);
-    assert_held(&load.stop());
+    assert_history_holds(&load.stop());
 }
 
 /// Negative control: the load generator and the checker detect the loss of acknowledged writes.
@@ -202,7 +202,7 @@ fn nothing_is_acknowledged_after_a_failed_sync() {
         wait_until("it ends", || child.try_wait().unwrap().is_some());
         assert_eq!(child.wait().unwrap().code(), Some(74), "sync {number}");
         cluster.start(0, "");
-        assert_held(&load.stop());
+        assert_history_holds(&load.stop());
     }
 }
 
@@ -221,7 +221,7 @@ fn member_exits_and_rejoins_after_a_disk_failure() {
         wait_until("the others go on", || load.writes() > before + 10);
     }
     cluster.start(2, "");
-    assert_held(&load.stop());
+    assert_history_holds(&load.stop());
 }
 
 /// A system call made by a member, as recorded by strace.

@@ -44,7 +44,7 @@ fn run_script(script: &str) -> String {
             said.push_str(&format!("{line}\n"));
         } else if let Some(command) = line.strip_prefix("$ ") {
             said.push_str(&format!("{line}\n"));
-            set_up(&shell, command);
+            run_setup_command(&shell, command);
         } else if let Some(command) = line.strip_prefix("> squall ") {
             let ended = run_args(&shell, &split_args(command));
             said.push_str(&format!("{line}\n{}", normalize_output(&ended.stderr, false)));
@@ -55,7 +55,7 @@ fn run_script(script: &str) -> String {
     said
 }
 
-fn set_up(shell: &Shell, command: &str) {
+fn run_setup_command(shell: &Shell, command: &str) {
     let dir = Path::new(SQUALL).parent().unwrap().display();
     let command = format!("PATH='{dir}':$PATH; {command}");
     let mut sh = Command::new("sh");
@@ -82,11 +82,11 @@ fn split_args(command: &str) -> Vec<String> {
 fn normalize_output(text: &str, is_report: bool) -> String {
     let text = match text.split_once("\n  operations ") {
         Some((story, end)) if is_report => {
-            format!("{}{}", without_story(story), report_ending(end))
+            format!("{}{}", strip_counterexample(story), report_ending(end))
         }
         _ => text.to_owned(),
     };
-    let text = without_workloads(&text);
+    let text = mask_workload_list(&text);
     let mut lines = String::new();
     for line in text.trim_end().lines() {
         // With external programs, the result of shrinking depends on timing.
@@ -96,13 +96,13 @@ fn normalize_output(text: &str, is_report: bool) -> String {
         if is_report {
             assert!(line.chars().count() <= COLUMNS, "too long: {line}");
         }
-        lines.push_str(&format!("{}\n", without_counts(line)));
+        lines.push_str(&format!("{}\n", mask_counts(line)));
     }
     lines
 }
 
 /// Replaces the list of workloads, so that adding one does not change the golden files.
-fn without_workloads(text: &str) -> String {
+fn mask_workload_list(text: &str) -> String {
     let mut names: Vec<_> = WORKLOADS.iter().map(|workload| workload.name).collect();
     let text = text.replace(&names.join(", "), "WORKLOADS");
     names.retain(|name| *name != "lin-kv");
@@ -110,7 +110,7 @@ fn without_workloads(text: &str) -> String {
 }
 
 /// Removes the counterexample's operations from a report, because they vary between runs.
-fn without_story(story: &str) -> String {
+fn strip_counterexample(story: &str) -> String {
     let paragraphs: Vec<&str> = story.split("\n\n").collect();
     let is_picture = |paragraph: &&str| paragraph.starts_with("   1  ");
     let Some(picture) = paragraphs.iter().position(is_picture) else {
@@ -141,7 +141,7 @@ fn report_ending(end: &str) -> String {
 }
 
 /// Replaces the count in `(27 times)`, and every number in a request between nodes, with `N`.
-fn without_counts(line: &str) -> String {
+fn mask_counts(line: &str) -> String {
     if line.starts_with("  needed     ") {
         return MINIMAL_PLAN_MARKER.trim_end().to_owned();
     }

@@ -4,14 +4,14 @@ use squall_workbench::workloads::WORKLOADS;
 
 use crate::process::run;
 use crate::shell::{HELD, Shell, repo_path};
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 /// Builds a program with `build` and runs a workload on it.
 fn assert_workload_holds(build: &str, load: &str) {
     let shell = Shell::new();
     let nodes = repo_path("tests/nodes").canonicalize().unwrap();
     let build = build.replace("NODES", &nodes.display().to_string());
-    assert!(try_command(&build, &shell.path("")), "{build}");
+    assert!(run_shell_command(&build, &shell.path("")), "{build}");
     run(&shell, &format!("test {load} --bin ./node")).assert_code(0).assert_last_line(HELD);
 }
 

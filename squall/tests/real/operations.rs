@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::members::{Cluster, free_port, wait_until};
 use crate::process::for_each_parallel;
 use crate::shell::{SQUALL, Shell};
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/operations/drill.py");
 
@@ -17,7 +17,7 @@ const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/operations/dr
 fn every_system_is_resized_and_restored_under_load() {
     for_each_parallel(&["raft-kv chat queue", "store", "files"].map(str::to_owned), |systems| {
         let line = format!("python3 '{DRILL}' --bin '{SQUALL}' {systems}");
-        assert!(try_command(&line, &Shell::new().path("")));
+        assert!(run_shell_command(&line, &Shell::new().path("")));
     });
 }
 
@@ -33,7 +33,7 @@ fn documented_commands_work() {
     let (shell, dir) = (Shell::new(), Path::new(SQUALL).parent().unwrap().display());
     let prelude = format!("PATH='{dir}':$PATH\ntrap 'kill $(jobs -p) || true' EXIT\n");
     fs::write(shell.path("walkthrough.sh"), prelude + &script).unwrap();
-    assert!(try_command("timeout 300 bash -ex walkthrough.sh", &shell.path("")));
+    assert!(run_shell_command("timeout 300 bash -ex walkthrough.sh", &shell.path("")));
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn waiting_tasks_are_listed_in_pages() {
     let mut cluster = Cluster::for_system("queue", 1);
     cluster.start(0, "");
     let (address, dir) = (cluster.members[0].clients, cluster.shell.path(""));
-    let curl = |rest: &str| try_command(&format!("curl -sf -o body {address}{rest}"), &dir);
+    let curl = |rest: &str| run_shell_command(&format!("curl -sf -o body {address}{rest}"), &dir);
     wait_until("the queue answers", || curl("/pending"));
     for payload in ["a", "b", "c"] {
         assert!(curl(&format!("/task -d '{{\"type\": \"t\", \"payload\": \"{payload}\"}}'")));

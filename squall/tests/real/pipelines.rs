@@ -34,7 +34,7 @@ struct KeyState {
 }
 
 #[derive(Default)]
-struct Counts {
+struct ReadCounters {
     reads: AtomicU64,
     errors: AtomicU64,
     stale: AtomicU64,
@@ -45,7 +45,7 @@ struct Writer<'a> {
     /// Whether the writer acts like a cluster client, which sends `READONLY` first and routes each
     /// key to its leader.
     is_cluster_aware: bool,
-    counts: &'a Counts,
+    counts: &'a ReadCounters,
     keys: BTreeMap<String, KeyState>,
     connections: BTreeMap<SocketAddr, Client>,
     /// The member to which each key was last routed.
@@ -157,7 +157,7 @@ fn pipelining_clients_see_no_stale_reads() {
     (0..5).for_each(|at| cluster.start(at, FLAGS));
     wait_until("all members lead", || groups_per_leader(&cluster, 0).len() == 5);
     let (members, is_over) = (cluster.addresses(), AtomicBool::new(false));
-    let counts: [Counts; 2] = Default::default();
+    let counts: [ReadCounters; 2] = Default::default();
     let progress = || {
         let goals = counts.each_ref().map(|it| it.reads.load(Relaxed) + 3 * PAIRS);
         wait_until("reads", || {
@@ -190,7 +190,9 @@ fn pipelining_clients_see_no_stale_reads() {
             wait_until("it leads again", || groups_per_leader(&cluster, victim).len() == count);
         }
     });
-    for (kind, Counts { reads, errors, stale }) in ["plain", "cluster-aware"].iter().zip(&counts) {
+    for (kind, ReadCounters { reads, errors, stale }) in
+        ["plain", "cluster-aware"].iter().zip(&counts)
+    {
         println!("{kind}: {reads:?} reads, {errors:?} errors, {stale:?} stale; {kills} kills");
     }
     assert_eq!(counts.map(|it| it.stale.into_inner()), [0, 0]);

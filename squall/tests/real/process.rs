@@ -81,7 +81,7 @@ impl<'a> RunningCommand<'a> {
             thread::sleep(POLL_INTERVAL);
         };
         let elapsed = self.started.elapsed();
-        self.assert_nothing_left();
+        self.assert_no_processes_left();
         let output = CommandOutput {
             command_line: self.line.clone(),
             code: status.code(),
@@ -94,7 +94,7 @@ impl<'a> RunningCommand<'a> {
     /// Waits until at least `count` processes carry this command's marker.
     #[track_caller]
     pub(crate) fn wait_for_processes(&self, count: usize) {
-        wait_for(&format!("{count} processes"), || marked_pids(&self.marker).len() >= count);
+        wait_for(&format!("{count} processes"), || pids_with_marker(&self.marker).len() >= count);
     }
 
     /// Waits until one of this command's processes has been paused.
@@ -104,7 +104,7 @@ impl<'a> RunningCommand<'a> {
             fs::read_to_string(format!("/proc/{pid}/status"))
                 .is_ok_and(|it| it.contains("(stopped)"))
         };
-        wait_for("a paused process", || marked_pids(&self.marker).iter().any(is_paused));
+        wait_for("a paused process", || pids_with_marker(&self.marker).iter().any(is_paused));
     }
 
     /// Waits until a subdirectory of `dir` contains a non-empty file called `name`.
@@ -118,8 +118,8 @@ impl<'a> RunningCommand<'a> {
     }
 
     #[track_caller]
-    pub(crate) fn assert_nothing_left(&self) {
-        wait_for("the end of all processes", || marked_pids(&self.marker).is_empty());
+    pub(crate) fn assert_no_processes_left(&self) {
+        wait_for("the end of all processes", || pids_with_marker(&self.marker).is_empty());
     }
 
     /// Sends a signal to the squall process only, not to its children.
@@ -182,7 +182,7 @@ pub(crate) fn python_bin_flag(program: &str) -> String {
 
 /// Returns the ids of the processes that carry `mark`. Zombies have no environment, so they are
 /// excluded.
-fn marked_pids(mark: &str) -> Vec<String> {
+fn pids_with_marker(mark: &str) -> Vec<String> {
     let entry = format!("STORM_MARK={mark}");
     let is_marked = |pid: &String| {
         let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();

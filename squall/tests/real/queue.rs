@@ -17,7 +17,7 @@ use crate::doc_examples::find_code_block;
 use crate::http_requests::send;
 use crate::members::{free_port, wait_until};
 use crate::shell::Shell;
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -143,7 +143,7 @@ fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
         queue.follower()
     );
     let dir = queue.shell.path("");
-    let posting = thread::spawn(move || try_command(&post, &dir));
+    let posting = thread::spawn(move || run_shell_command(&post, &dir));
     wait_until("worker-1 has a task", || queue.counter("processing") == 1);
     workers.extend([start(2), start(3)]);
     wait_until("others work", || queue.counter("completed") > 10);
@@ -201,7 +201,7 @@ fn node_and_python_need_only_their_standard_library() {
          throw new Error(JSON.stringify(task));"
     );
     fs::write(queue.shell.path("fetch.mjs"), script).unwrap();
-    assert!(try_command("node fetch.mjs", &queue.shell.path("")));
+    assert!(run_shell_command("node fetch.mjs", &queue.shell.path("")));
     let script = format!(
         "import json, urllib.request\ndef post(url, body):\n    data = \
          json.dumps(body).encode()\n    return json.load(urllib.request.urlopen(url, \
@@ -211,7 +211,7 @@ fn node_and_python_need_only_their_standard_library() {
          error='no'))['retries'] == 1\n"
     );
     fs::write(queue.shell.path("post.py"), script).unwrap();
-    assert!(try_command("python3 post.py", &queue.shell.path("")));
+    assert!(run_shell_command("python3 post.py", &queue.shell.path("")));
 }
 
 /// Jobs from beanstalk clients have no retry backoff. One that always fails must not starve the
@@ -251,7 +251,7 @@ fn beanstalkd_clients_see_the_same_tasks() {
          client.stats_job(put)['state'] == 'delayed'\n"
     );
     fs::write(queue.shell.path("client.py"), script).unwrap();
-    assert!(try_command("python3 client.py", &queue.shell.path("")));
+    assert!(run_shell_command("python3 client.py", &queue.shell.path("")));
     let script = format!(
         "const Jackd = require('jackd');\n(async () => {{\n  const client = new (Jackd.default \
          ?? Jackd)();\n  await client.connect({{ host: '127.0.0.1', port: {port} }});\n  \
@@ -260,7 +260,7 @@ fn beanstalkd_clients_see_the_same_tasks() {
          client.delete(job.id);\n  await client.quit();\n}})();"
     );
     fs::write(queue.shell.path("client.cjs"), script).unwrap();
-    assert!(try_command("node client.cjs", &queue.shell.path("")));
+    assert!(run_shell_command("node client.cjs", &queue.shell.path("")));
 }
 
 #[test]
@@ -340,7 +340,7 @@ impl SecuredMember {
         let certificate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 \
                            -nodes -days 2 -subj /CN=localhost -addext \
                            subjectAltName=DNS:localhost -keyout key.pem -out cert.pem";
-        assert!(try_command(certificate, &shell.path("")));
+        assert!(run_shell_command(certificate, &shell.path("")));
         fs::write(shell.path("passwords"), format!("another one, for nobody\n{PASSWORD}\n"))
             .unwrap();
         let (peers, port) = (free_port(), free_port());
@@ -419,7 +419,7 @@ pub(crate) fn create_certificates(dir: &Path) {
     let manual = include_str!("../../../docs/queue.md");
     let lines = find_code_block(manual, "sh", "openssl").replace("=10.0.0.", "=127.0.0.");
     fs::create_dir(dir).unwrap();
-    assert!(try_command(&format!("set -e\n{lines}"), dir));
+    assert!(run_shell_command(&format!("set -e\n{lines}"), dir));
 }
 
 #[test]
@@ -442,7 +442,7 @@ fn members_accept_only_peers_with_a_trusted_certificate() {
     let adds = || {
         let task = "-H 'Content-Type: application/json' -d '{\"type\":\"email\",\"payload\":1}'";
         let url = format!("https://127.0.0.1:{}/task", ports[0]);
-        try_command(&format!("curl -sf --cacert own/ca.pem {task} {url}"), &shell.path(""))
+        run_shell_command(&format!("curl -sf --cacert own/ca.pem {task} {url}"), &shell.path(""))
     };
     wait_until("they know each other", adds);
     // The third member restarts with a certificate from another CA, and is rejected.

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::process::run;
 use crate::shell::Shell;
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 const ECHO: &str = r#"#!/usr/bin/env python3
 from squall import Node
@@ -22,7 +22,7 @@ fn copied_plan_runs_the_adjacent_program_unless_overridden() {
     let tested = shell.command(test).current_dir(shell.path("first")).output().unwrap();
     assert_eq!(tested.status.code(), Some(1));
     let copy = "cp first/store/latest/plan.json first/bug.json && cp -r first second";
-    assert!(try_command(copy, &shell.path("")));
+    assert!(run_shell_command(copy, &shell.path("")));
     fs::write(shell.path("second/node.py"), ECHO.replace("ANSWER", "msg['echo']")).unwrap();
     run(&shell, "replay first/bug.json").assert_code(1);
     run(&shell, "replay second/bug.json").assert_code(0);

@@ -92,7 +92,7 @@ fn replay_over_stdio(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
         let init = json!({ "type": "init", "node_id": format!("n{node}"), "node_ids": NAMES });
         assert_eq!(ask(node, &init)["type"], "init_ok");
     }
-    wait_until("there is a leader", || ask(0, &missing_key_read())["type"] == "read_ok");
+    wait_until("there is a leader", || ask(0, &missing_key_request())["type"] == "read_ok");
     let answer = |it: &Exchange| {
         let response = ask(it.node, &it.request);
         Exchange { node: it.node, request: it.request.clone(), response }
@@ -107,7 +107,7 @@ fn replay_over_stdio(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
 
 const NAMES: [&str; 3] = ["n0", "n1", "n2"];
 
-fn missing_key_read() -> Value {
+fn missing_key_request() -> Value {
     json!({ "type": "read", "key": "a key of nobody" })
 }
 
@@ -169,7 +169,7 @@ fn replay_over_tcp(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
             nodes[node].read_line(&mut line).unwrap();
             serde_json::from_str(&line).unwrap()
         };
-        wait_until("there is a leader", || ask(0, &missing_key_read())["type"] == "read_ok");
+        wait_until("there is a leader", || ask(0, &missing_key_request())["type"] == "read_ok");
         let answer = |it: &Exchange| {
             let response = ask(it.node, &it.request);
             Exchange { node: it.node, request: it.request.clone(), response }
@@ -178,7 +178,7 @@ fn replay_over_tcp(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
         stop.store(true, Ordering::Relaxed);
         // Members check the stop flag only on an event, so wake them up.
         nodes.iter_mut().for_each(|node| {
-            node.get_mut().write_all(format!("{}\n", missing_key_read()).as_bytes()).unwrap();
+            node.get_mut().write_all(format!("{}\n", missing_key_request()).as_bytes()).unwrap();
         });
         answers
     })

@@ -12,49 +12,53 @@ fn run(shell: &Shell, line: &str) -> CommandOutput {
 }
 
 /// Runs `line` with a program from `tests/shims`, in one of its modes.
-fn run_mode(shell: &Shell, line: &str, program: &str, mode: &str) -> CommandOutput {
+fn run_program_in_mode(shell: &Shell, line: &str, program: &str, mode: &str) -> CommandOutput {
     let path = repo_path("tests/shims").join(program);
     run(shell, &format!("{line} --bin {} -- {mode}", path.display()))
 }
 
 const ECHO: &str = "test echo --node-count 3 --time-limit 2 --rate 2 --seed 1 --clock virtual";
 
-fn seeds_repeat(program: &str) {
+fn assert_deterministic(program: &str) {
     let shell = Shell::new();
     let line = "test broadcast --node-count 3 --time-limit 4 --nemesis partition --clock virtual";
-    run_mode(&shell, &format!("{line} --seeds 0..4 --double"), program, "correct")
+    run_program_in_mode(&shell, &format!("{line} --seeds 0..4 --double"), program, "correct")
         .assert_code(0)
         .assert_stdout_contains("0 of 4 seeds differed");
-    run_mode(&shell, &format!("{line} --seed 1"), program, "correct").assert_code(0);
+    run_program_in_mode(&shell, &format!("{line} --seed 1"), program, "correct").assert_code(0);
     run(&shell, "replay latest").assert_code(0).assert_stdout_contains("✓ identical run");
     run(&shell, "replay latest --node n1").assert_code(0).assert_stdout_contains("n1 → n0");
 }
 
-fn hunts_find_the_bugs(program: &str) {
+fn assert_hunts_find_bugs(program: &str) {
     let shell = Shell::new();
     for (workload, bug) in [("unique-ids", "race"), ("broadcast", "no-retry")] {
         let hunt = format!("hunt {workload} --runs 40 --seed 1 --no-shrink");
-        run_mode(&shell, &hunt, program, bug).assert_code(1).assert_stdout_contains("virtual time");
+        run_program_in_mode(&shell, &hunt, program, bug)
+            .assert_code(1)
+            .assert_stdout_contains("virtual time");
         run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
     }
-    run_mode(&shell, "hunt unique-ids --runs 6 --seed 1", program, "correct").assert_code(0);
-}
-
-fn time_passes(program: &str) {
-    let shell = Shell::new();
-    run_mode(&shell, ECHO, program, "polling").assert_code(0);
-    let ping_pong = "test echo --node-count 2 --time-limit 1 --rate 2 --seed 1 --clock virtual";
-    run_mode(&shell, &format!("{ping_pong} --recovery 0"), program, "ping-pong").assert_code(0);
-    let ids = "test unique-ids --node-count 1 --time-limit 0.2 --rate 5000 --concurrency 20";
-    run_mode(&shell, &format!("{ids} --seed 1 --clock virtual"), program, "timestamps")
+    run_program_in_mode(&shell, "hunt unique-ids --runs 6 --seed 1", program, "correct")
         .assert_code(0);
 }
 
-fn clock_skew_reaches_the_wall_clock(program: &str) {
+fn assert_virtual_time_advances(program: &str) {
+    let shell = Shell::new();
+    run_program_in_mode(&shell, ECHO, program, "polling").assert_code(0);
+    let ping_pong = "test echo --node-count 2 --time-limit 1 --rate 2 --seed 1 --clock virtual";
+    run_program_in_mode(&shell, &format!("{ping_pong} --recovery 0"), program, "ping-pong")
+        .assert_code(0);
+    let ids = "test unique-ids --node-count 1 --time-limit 0.2 --rate 5000 --concurrency 20";
+    run_program_in_mode(&shell, &format!("{ids} --seed 1 --clock virtual"), program, "timestamps")
+        .assert_code(0);
+}
+
+fn assert_skew_affects_wall_clock(program: &str) {
     let readings = |faults: &str| -> Vec<i64> {
         let shell = Shell::new();
         let line = "test echo --node-count 1 --time-limit 20 --rate 5 --seed 2 --clock virtual";
-        run_mode(&shell, &format!("{line} {faults}"), program, "clock").assert_code(0);
+        run_program_in_mode(&shell, &format!("{line} {faults}"), program, "clock").assert_code(0);
         let log = shell.read("store/latest/node-logs/n0.log");
         let times = log.lines().filter_map(|line| line.split_once("wall clock ")?.1.parse().ok());
         times.map(|time: i64| time - 1_767_225_600_000).collect()
@@ -66,15 +70,15 @@ fn clock_skew_reaches_the_wall_clock(program: &str) {
     assert!(!skewed.iter().all(is_in_run), "{skewed:?}");
 }
 
-fn escapes_are_named(program: &str) {
+fn assert_escapes_reported(program: &str) {
     let shell = Shell::new();
     for (mode, cause) in [("socket", "socket"), ("subprocess", "subprocess"), ("busy-loop", "busy")]
     {
-        let ended = run_mode(&shell, ECHO, program, mode);
+        let ended = run_program_in_mode(&shell, ECHO, program, mode);
         assert_refused(&ended, cause);
     }
     let hunt = "hunt echo --budget 1 --time-limit 1 --recovery 0";
-    let ended = run_mode(&shell, hunt, program, "subprocess");
+    let ended = run_program_in_mode(&shell, hunt, program, "subprocess");
     assert!(
         ended.assert_stdout_contains("real time").stderr.contains("it starts a subprocess"),
         "{ended:?}"
@@ -90,11 +94,11 @@ fn assert_refused(ended: &CommandOutput, cause: &str) {
 macro_rules! tests {
     ($module:ident, $program:literal $(, $ignore:meta)?) => {
         mod $module {
-            tests!(@ $program $(, $ignore)?; seeds_repeat);
-            tests!(@ $program $(, $ignore)?; hunts_find_the_bugs);
-            tests!(@ $program $(, $ignore)?; time_passes);
-            tests!(@ $program $(, $ignore)?; clock_skew_reaches_the_wall_clock);
-            tests!(@ $program $(, $ignore)?; escapes_are_named);
+            tests!(@ $program $(, $ignore)?; assert_deterministic);
+            tests!(@ $program $(, $ignore)?; assert_hunts_find_bugs);
+            tests!(@ $program $(, $ignore)?; assert_virtual_time_advances);
+            tests!(@ $program $(, $ignore)?; assert_skew_affects_wall_clock);
+            tests!(@ $program $(, $ignore)?; assert_escapes_reported);
         }
     };
     (@ $program:literal $(, $ignore:meta)?; $name:ident) => {
@@ -112,8 +116,8 @@ tests!(go, "go", ignore = "needs Go 1.22");
 
 #[test]
 fn python_asyncio_repeats_and_its_bugs_are_found() {
-    seeds_repeat("tasks.py");
-    hunts_find_the_bugs("tasks.py");
+    assert_deterministic("tasks.py");
+    assert_hunts_find_bugs("tasks.py");
 }
 
 fn install_program(shell: &Shell, name: &str, text: &str) {
@@ -194,7 +198,7 @@ fn ctrl_c_ends_a_turn_that_never_does() {
 #[test]
 #[ignore = "needs Go 1.22"]
 fn go_data_races_are_found_in_real_time() {
-    let ended = run_mode(&Shell::new(), "hunt unique-ids --budget 3", "go", "data-race");
+    let ended = run_program_in_mode(&Shell::new(), "hunt unique-ids --budget 3", "go", "data-race");
     ended.assert_stdout_contains("SQ20").assert_stdout_contains("at main.go:").assert_code(76);
 }
 
@@ -202,7 +206,7 @@ fn go_data_races_are_found_in_real_time() {
 #[ignore = "needs Go 1.22"]
 fn go_collects_garbage_without_changing_the_run() {
     let line = "test echo --node-count 2 --time-limit 10 --rate 20 --seeds 0..3 --double";
-    run_mode(&Shell::new(), line, "go", "garbage")
+    run_program_in_mode(&Shell::new(), line, "go", "garbage")
         .assert_code(0)
         .assert_stdout_contains("0 of 3 seeds");
 }

@@ -16,13 +16,13 @@ const LOAD: &str = "--node-count 1 --rate 200 --time-limit 0.6 --recovery 0.1";
 
 /// Returns the load flags for a workload. `presence` needs longer to detect departures, which is
 /// cheap in virtual time.
-fn load_flags(workload: &str) -> &'static str {
+fn flags_for_workload(workload: &str) -> &'static str {
     let is_long = workload == "presence";
     if is_long { "--node-count 1 --concurrency 4 --rate 20 --time-limit 30" } else { LOAD }
 }
 
 /// Runs a shell command and returns whether it succeeded. Prints its output on failure.
-pub(crate) fn try_command(command: &str, dir: &Path) -> bool {
+pub(crate) fn run_shell_command(command: &str, dir: &Path) -> bool {
     let output = Command::new("sh")
         .args(["-c", command])
         .env("PATH", &*crate::shell::PATH)
@@ -45,8 +45,11 @@ fn every_starter_passes_unmodified(language: &Language) {
         let Language { name, build, program } = language;
         let shell = Shell::new();
         shell.run(&format!("new {name} {workload} --dir mine")).assert_code(0);
-        assert!(build.is_empty() || try_command(build, &shell.path("mine")), "{name} {workload}");
-        let load = load_flags(workload);
+        assert!(
+            build.is_empty() || run_shell_command(build, &shell.path("mine")),
+            "{name} {workload}"
+        );
+        let load = flags_for_workload(workload);
         let ended =
             run(&shell, &format!("test -w {workload} --bin mine/{program} {load} --seed 1"));
         ended.assert_code(0).assert_last_line(HELD);
@@ -63,7 +66,7 @@ fn missing_field_is_reported_with_its_source_line(language: &Language) {
     let path = format!("mine/{main}");
     let node = shell.read(&path).replace("\"message\"", "\"mesage\"");
     fs::write(shell.path(&path), &node).unwrap();
-    assert!(build.is_empty() || try_command(build, &shell.path("mine")), "{name}");
+    assert!(build.is_empty() || run_shell_command(build, &shell.path("mine")), "{name}");
     run(&shell, &format!("test -w broadcast --bin mine/{program} {LOAD}"));
     let line = node.lines().position(|line| line.contains("mesage")).unwrap() + 1;
     let place = format!(" ({main}, line {line})");
@@ -112,14 +115,14 @@ fn every_typescript_starter_compiles_and_runs() {
     let node = node.replace("import { Node }", imports) + "log(hostname());\n";
     fs::write(shell.path("kafka/node.ts"), node).unwrap();
     let install = "npm install --silent --fetch-retries=0 --fetch-timeout=10000";
-    assert!(try_command(install, &shell.path("kafka")));
-    assert!(try_command("npm run build", &shell.path("kafka")));
+    assert!(run_shell_command(install, &shell.path("kafka")));
+    assert!(run_shell_command("npm run build", &shell.path("kafka")));
     let ended = run(&shell, &format!("test -w kafka --bin kafka/node.js {LOAD}"));
     ended.assert_code(0).assert_last_line(HELD);
     let flags = "--noEmit --strict --noImplicitAny false --target es2022 --module nodenext";
     let types = "--types node --typeRoots kafka/node_modules/@types";
     let all = format!("kafka/node_modules/.bin/tsc {flags} {types} */node.ts");
-    assert!(try_command(&all, &shell.path("")));
+    assert!(run_shell_command(&all, &shell.path("")));
 }
 
 /// Node 22.18 and later run TypeScript directly. For older versions, the error gives the command
@@ -150,7 +153,7 @@ fn every_rust_starter_passes_unmodified() {
     assert!(program.exists(), "build the starters first: cargo build --example starter");
     for_each_parallel(&workloads_with_starters(), |workload| {
         let (name, program) = (workload.name, program.display());
-        let line = format!("test -w {name} --bin {program} {} -- {name}", load_flags(name));
+        let line = format!("test -w {name} --bin {program} {} -- {name}", flags_for_workload(name));
         run(&Shell::new(), &line).assert_code(0).assert_last_line(HELD);
     });
 }
@@ -165,5 +168,5 @@ fn rust_starter_dependencies_resolve() {
     fs::copy(lock, shell.path("mine/Cargo.lock")).unwrap();
     let resolve = "cargo metadata --offline --format-version 1 \
                    --filter-platform \"$(rustc --print host-tuple)\" > /dev/null";
-    assert!(try_command(resolve, &shell.path("mine")));
+    assert!(run_shell_command(resolve, &shell.path("mine")));
 }

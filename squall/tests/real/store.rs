@@ -8,7 +8,7 @@ use std::time::Duration;
 use squall_raft_kv::client::{Client, RedisReply};
 use squall_raft_kv::workload::Load;
 
-use crate::members::{Cluster, assert_held, wait_until};
+use crate::members::{Cluster, assert_history_holds, wait_until};
 use crate::shell::CommandOutput;
 
 /// Timeout for a request to a member.
@@ -137,7 +137,7 @@ fn members_join_and_leave_while_clients_write() {
     cluster.kill(0);
     let before = load.writes();
     wait_until("writes go on", || load.writes() > before + 100);
-    assert_held(&load.stop());
+    assert_history_holds(&load.stop());
 }
 
 #[test]
@@ -308,7 +308,7 @@ fn backup_restores_all_keys_into_another_store() {
         .run(&format!("backup keys.resp --at {from}"))
         .assert_code(0)
         .assert_stdout_contains("keys.");
-    assert_held(&load.stop());
+    assert_history_holds(&load.stop());
     let file = old.shell.path("keys.resp");
     let restore = format!("restore {} --at {to}", file.display());
     old.shell.run(&restore).assert_code(0).assert_stdout_contains("keys were restored");

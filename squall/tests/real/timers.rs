@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::languages::{Language, test_each_language};
 use crate::process::{latest_results, python_bin_flag, run};
 use crate::shell::{HELD, SQUALL, Shell, repo_path};
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 const NODE: &str = "tests/nodes/sleeper.py";
 /// The message id of the node's 1.5 s `sleep` request.
@@ -144,7 +144,7 @@ fn timer_program(shell: &Shell, language: &Language) -> String {
     }
     shell.run("new go echo --dir go").assert_code(0);
     let build = format!("cp {nodes}/patience.go main.go && {}", language.build);
-    assert!(try_command(&build, &shell.path("go")), "{build}");
+    assert!(run_shell_command(&build, &shell.path("go")), "{build}");
     "go/node".to_owned()
 }
 

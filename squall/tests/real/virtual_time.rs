@@ -9,14 +9,14 @@ use serde_json::json;
 use crate::languages::{GO, JAVASCRIPT, Language, PYTHON, test_each_language};
 use crate::process::{for_each_parallel, latest_results, python_bin_flag, run};
 use crate::shell::{CommandOutput, HELD, Shell};
-use crate::starters::try_command;
+use crate::starters::run_shell_command;
 
 /// Generates and builds a starter in the given language.
 fn build_starter(language: &Language, workload: &str) -> Shell {
     let Language { name, build, .. } = language;
     let shell = Shell::new();
     shell.run(&format!("new {name} {workload} --dir mine")).assert_code(0);
-    assert!(build.is_empty() || try_command(build, &shell.path("mine")), "{name} {workload}");
+    assert!(build.is_empty() || run_shell_command(build, &shell.path("mine")), "{name} {workload}");
     shell
 }
 
@@ -180,7 +180,7 @@ fn background_timer_is_detected() {
         shell.run(&format!("new {} echo --dir .", language.name)).assert_code(0);
         let node = shell.read(file).replace(line, &format!("{change}{line}"));
         fs::write(shell.path(file), node).unwrap();
-        assert!(language.build.is_empty() || try_command(language.build, &shell.path(".")));
+        assert!(language.build.is_empty() || run_shell_command(language.build, &shell.path(".")));
         let load = "--node-count 1 --rate 10 --time-limit 1 --recovery 0";
         let ended = run(&shell, &format!("test -w echo --bin ./{} {load}", language.program));
         ended.assert_code(0).assert_last_line(HELD).assert_stdout_contains(says);
@@ -224,7 +224,7 @@ fn version_manager_shim_is_resolved_once() {
 }
 
 /// Patches the echo node to start its own thread on the fourth request.
-fn add_late_thread(shell: &Shell) {
+fn patch_node_to_spawn_thread(shell: &Shell) {
     let late = "import threading\nreply, seen = node.reply, []\n\
                 def late(*a):\n    seen.append(a)\n    \
                 if len(seen) == 4:\n        threading.Timer(0.5, list).start()\n    reply(*a)\n\
@@ -240,7 +240,7 @@ fn late_thread_does_not_change_the_verdict() {
     run(&shell, &format!("{test} --rate 20 --seed 1"))
         .assert_code(0)
         .assert_stdout_contains("virtual time");
-    add_late_thread(&shell);
+    patch_node_to_spawn_thread(&shell);
     // A replay gives the thread a shim.
     run(&shell, "replay latest").assert_code(0).assert_stdout_contains("virtual time");
 

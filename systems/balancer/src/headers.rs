@@ -24,7 +24,7 @@ fn is_hop_by_hop(name: &HeaderName) -> bool {
 }
 
 /// Returns the elements of a comma-separated header.
-pub(crate) fn list_elements<'h>(
+pub(crate) fn split_header_list<'h>(
     headers: &'h HeaderMap,
     name: &HeaderName,
 ) -> impl Iterator<Item = &'h str> + use<'h> {
@@ -42,7 +42,8 @@ pub(crate) fn is_event_stream(headers: &HeaderMap) -> bool {
 
 /// Returns how long a back end says that it keeps an idle connection open.
 pub(crate) fn keep_alive_timeout(headers: &HeaderMap) -> Option<Duration> {
-    let mut parameters = list_elements(headers, &KEEP_ALIVE).filter_map(|it| it.split_once('='));
+    let mut parameters =
+        split_header_list(headers, &KEEP_ALIVE).filter_map(|it| it.split_once('='));
     let (_, seconds) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("timeout"))?;
     seconds.trim_matches([' ', '"']).parse().ok().map(Duration::from_secs)
 }
@@ -52,7 +53,7 @@ pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
     if !headers.keys().any(is_hop_by_hop) {
         return;
     }
-    let named = list_elements(headers, &CONNECTION).filter(|name| headers.contains_key(*name));
+    let named = split_header_list(headers, &CONNECTION).filter(|name| headers.contains_key(*name));
     let named = named.filter_map(|name| name.parse().ok()).filter(|name| name != HOST);
     let mut names: Vec<HeaderName> = named.collect();
     names.extend(headers.keys().filter(|name| is_hop_by_hop(name)).cloned());
@@ -64,7 +65,7 @@ pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
 }
 
 /// Marks a message as part of a WebSocket handshake.
-pub(crate) fn add_upgrade(headers: &mut HeaderMap) {
+pub(crate) fn add_websocket_upgrade(headers: &mut HeaderMap) {
     headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
     headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
 }
@@ -81,7 +82,7 @@ pub(crate) fn prepare_request(
         return Err((StatusCode::NOT_IMPLEMENTED, "CONNECT is not supported"));
     } else if hosts > 1 || hosts == 0 && head.version == Version::HTTP_11 {
         return Err((StatusCode::BAD_REQUEST, "A request needs exactly one Host header"));
-    } else if list_elements(headers, &TRANSFER_ENCODING)
+    } else if split_header_list(headers, &TRANSFER_ENCODING)
         .any(|it| !it.eq_ignore_ascii_case("chunked"))
     {
         return Err((StatusCode::NOT_IMPLEMENTED, "The only supported transfer coding is chunked"));
@@ -92,10 +93,10 @@ pub(crate) fn prepare_request(
         head.uri = head.uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
     }
     let is_websocket =
-        list_elements(headers, &UPGRADE).any(|it| it.eq_ignore_ascii_case("websocket"));
+        split_header_list(headers, &UPGRADE).any(|it| it.eq_ignore_ascii_case("websocket"));
     remove_hop_by_hop(headers);
     if is_websocket {
-        add_upgrade(headers);
+        add_websocket_upgrade(headers);
     }
     if head.version != Version::HTTP_11 {
         headers.remove(EXPECT);

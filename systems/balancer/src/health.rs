@@ -37,7 +37,7 @@ pub(crate) async fn run_health_checks(proxy: Arc<Proxy>, path: Option<PathAndQue
 async fn update_health(backend: Arc<Backend>, path: Option<PathAndQuery>) {
     let mut why = String::new();
     for _ in 0..FAILURES_MAX {
-        why = match timeout(CHECK_TIMEOUT, check(&backend.endpoint, path.as_ref())).await {
+        why = match timeout(CHECK_TIMEOUT, probe_endpoint(&backend.endpoint, path.as_ref())).await {
             Ok(Ok(())) => return backend.mark_up(),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the health check timed out".to_owned(),
@@ -46,7 +46,7 @@ async fn update_health(backend: Arc<Backend>, path: Option<PathAndQuery>) {
     backend.mark_down(&why);
 }
 
-async fn check(endpoint: &Endpoint, path: Option<&PathAndQuery>) -> Result<(), BoxError> {
+async fn probe_endpoint(endpoint: &Endpoint, path: Option<&PathAndQuery>) -> Result<(), BoxError> {
     let mut upstream = Upstream::connect(&endpoint.addresses).await?;
     let Some(path) = path else { return Ok(()) };
     let host = &endpoint.target.address;

@@ -46,7 +46,7 @@ impl Pool {
         let new = endpoints.into_iter().map(backend).collect();
         let mut state = lock(&self.0);
         state.backends = new;
-        state.apply_drains();
+        state.update_draining_flags();
     }
 
     pub(crate) fn backends(&self) -> Vec<Arc<Backend>> {
@@ -69,7 +69,7 @@ impl Pool {
                 state.drained.retain(|drained| drained != key && drained != label);
             }
         }
-        state.apply_drains();
+        state.update_draining_flags();
         (was_drained || !named.is_empty()).then_some(named)
     }
 
@@ -107,13 +107,13 @@ impl Pool {
     }
 
     /// Pays for one retry. Returns false if the budget is used up.
-    pub(crate) fn try_acquire_retry(&self) -> bool {
+    pub(crate) fn try_spend_retry_budget(&self) -> bool {
         lock(&self.0).budget.withdraw()
     }
 }
 
 impl State {
-    fn apply_drains(&self) {
+    fn update_draining_flags(&self) {
         for backend in &self.backends {
             let Endpoint { target, label, .. } = &backend.endpoint;
             let is_drained = self.drained.contains(&target.name) || self.drained.contains(label);

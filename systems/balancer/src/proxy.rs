@@ -30,7 +30,7 @@ use crate::pool::Pool;
 use crate::server::Client;
 use crate::stall::StallTimer;
 use crate::upload::{Upload, UploadProgress};
-use crate::upstream::{Download, Upstream};
+use crate::upstream::{Upstream, UpstreamBody};
 
 /// Bodies of a known length up to this size are buffered, so that their requests can be retried.
 const BUFFERED_BYTES_MAX: u64 = 64 << 10;
@@ -135,7 +135,7 @@ impl Proxy {
         for _ in 0..ATTEMPTS_MAX {
             let Some(lease) = self.pool.pick(key, &tried) else { break };
             let backend = Arc::clone(&lease.backend);
-            match self.attempt(request, lease).await {
+            match self.try_backend(request, lease).await {
                 Ok(response) => return response,
                 Err(AttemptError::ClientAborted(status)) => {
                     return error_response(status, "The body is incomplete", true);
@@ -154,7 +154,7 @@ impl Proxy {
                     was_sent = true;
                     // Its other idle connections are probably broken too.
                     squall_cluster::lock(&backend.idle).clear();
-                    if !request.is_retryable() || !self.pool.try_acquire_retry() {
+                    if !request.is_retryable() || !self.pool.try_spend_retry_budget() {
                         break;
                     }
                     tried.extend((!was_idle).then_some(backend));
@@ -172,13 +172,13 @@ impl Proxy {
         error_response(StatusCode::SERVICE_UNAVAILABLE, "No back end is available", false)
     }
 
-    async fn attempt(
+    async fn try_backend(
         &self,
         request: &mut OutboundRequest<'_>,
         lease: Lease,
     ) -> Result<Response<Body>, AttemptError> {
         let endpoint = &lease.backend.endpoint;
-        let (upstream, was_idle) = match Upstream::reuse(&lease.backend) {
+        let (upstream, was_idle) = match Upstream::take_idle(&lease.backend) {
             Some(upstream) => (upstream, true),
             None => match Box::pin(Upstream::connect(&endpoint.addresses)).await {
                 Ok(upstream) => (upstream, false),
@@ -190,7 +190,7 @@ impl Proxy {
         };
         let message = request.build_request(&endpoint.target.address);
         let progress = request.progress.clone();
-        let mut exchange = pin!(self.exchange(request, message, (upstream, lease)));
+        let mut exchange = pin!(self.send_upstream(request, message, (upstream, lease)));
         loop {
             return match (timeout(self.timeout, &mut exchange).await, progress.as_deref()) {
                 (Ok(Ok(response)), _) => Ok(response),
@@ -211,7 +211,7 @@ impl Proxy {
     }
 
     /// Sends a request, and returns the response for the client unless the connection breaks.
-    async fn exchange(
+    async fn send_upstream(
         &self,
         request: &mut OutboundRequest<'_>,
         message: Request<Body>,
@@ -239,7 +239,7 @@ impl Proxy {
                 drop((lease, slot));
                 Some(())
             });
-            headers::add_upgrade(&mut head.headers);
+            headers::add_websocket_upgrade(&mut head.headers);
             Body::default()
         } else if fits_in_buffer(&body) {
             let body = upstream.drive(body.collect()).await?.to_bytes();
@@ -251,7 +251,7 @@ impl Proxy {
             let has_timeout = !headers::is_event_stream(&head.headers);
             let stall = has_timeout.then(|| StallTimer::new(self.timeout));
             let source = Some((upstream, lease));
-            Body::from_stream(Download { body, source, stall, request: request.summary() })
+            Body::from_stream(UpstreamBody { body, source, stall, request: request.summary() })
         };
         Ok(Response::from_parts(head, body))
     }

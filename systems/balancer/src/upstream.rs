@@ -63,7 +63,7 @@ impl Upstream {
     }
 
     /// Takes one of a back end's idle connections.
-    pub(crate) fn reuse(backend: &Backend) -> Option<Self> {
+    pub(crate) fn take_idle(backend: &Backend) -> Option<Self> {
         std::iter::from_fn(|| lock(&backend.idle).pop())
             .find_map(|mut it| it.is_idle().then_some(it))
     }
@@ -117,7 +117,7 @@ impl Upstream {
 
 /// A response body that is passed on while it arrives.
 #[derive(Debug)]
-pub(crate) struct Download {
+pub(crate) struct UpstreamBody {
     pub(crate) body: Incoming,
     /// `None` once the body is complete.
     pub(crate) source: Option<(Upstream, Lease)>,
@@ -127,7 +127,7 @@ pub(crate) struct Download {
     pub(crate) request: String,
 }
 
-impl HttpBody for Download {
+impl HttpBody for UpstreamBody {
     type Data = Bytes;
     type Error = BoxError;
 

@@ -82,7 +82,7 @@ impl NameRegistry {
         self.guests.insert(Arc::clone(name), now_ms);
     }
 
-    pub(crate) fn deadline(&self) -> Option<u64> {
+    pub(crate) fn next_expiry_scan_ms(&self) -> Option<u64> {
         (!self.guests.is_empty()).then_some(self.next_scan_ms)
     }
 
@@ -92,7 +92,7 @@ impl NameRegistry {
         now_ms: u64,
         is_here: impl Fn(&str) -> bool,
     ) -> Vec<Arc<str>> {
-        if self.deadline().is_none_or(|look_ms| now_ms < look_ms) {
+        if self.next_expiry_scan_ms().is_none_or(|look_ms| now_ms < look_ms) {
             return Vec::new();
         }
         self.next_scan_ms = now_ms + SCAN_INTERVAL_MS;

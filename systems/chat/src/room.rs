@@ -146,7 +146,7 @@ impl Room {
     }
 
     /// Rebuilds the deduplication index with the key format of `behavior`.
-    pub(crate) fn rebuild_ids(&mut self, behavior: RoomSettings) {
+    pub(crate) fn rebuild_dedup_index(&mut self, behavior: RoomSettings) {
         self.ids = Table::default();
         for (_, message) in self.messages.iter().filter(|(_, message)| !message.id.is_empty()) {
             self.ids
@@ -317,7 +317,7 @@ impl RoomSnapshot {
         for message in messages {
             room.insert_message(message.sequence, message);
         }
-        room.rebuild_ids(behavior);
+        room.rebuild_dedup_index(behavior);
         (name, room)
     }
 }

@@ -185,7 +185,7 @@ impl Chat {
                 if before == 0 {
                     room.creator = room.messages.get(&1).map(|(_, first)| Arc::clone(&first.user));
                 }
-                room.rebuild_ids(behavior);
+                room.rebuild_dedup_index(behavior);
             };
             self.with_room(&name, adopt).expect("the room exists");
         }
@@ -199,7 +199,7 @@ impl Chat {
     }
 
     /// Evicts old messages if there is no space for a new one.
-    fn make_space(&mut self, bytes: u64) {
+    fn evict_messages_to_fit(&mut self, bytes: u64) {
         if self.behavior.edition == 0 || self.bytes + bytes <= HISTORY_BYTES_MAX {
             return;
         }
@@ -219,7 +219,7 @@ impl Chat {
         if behavior.edition > 0 && receiver.is_some_and(|name| self.names.secret(name).is_none()) {
             return Err(refusal(code::KEY_DOES_NOT_EXIST, "no such user"));
         }
-        self.make_space(message_size(&post.content, &post.id));
+        self.evict_messages_to_fit(message_size(&post.content, &post.id));
         let others =
             if behavior.disabled_rule == Some(Rule::OwnCount) { self.shared_sequence } else { 0 };
         let (sequence, is_new) = self.with_room(&post.room, |room| {
@@ -381,13 +381,13 @@ impl State for Chat {
         }
     }
 
-    fn can_share_entry(_: &Command) -> bool {
+    fn can_batch(_: &Command) -> bool {
         true
     }
 
     fn deadline(&self) -> Option<u64> {
         let servers = self.servers.values().map(|server| server.until_ms);
-        servers.chain(self.names.deadline()).min()
+        servers.chain(self.names.next_expiry_scan_ms()).min()
     }
 
     fn tick(&mut self, at: ApplyContext) {

@@ -79,7 +79,7 @@ pub(crate) fn restore(
 ///
 /// # Errors
 /// Fails if `out` does, or if the index is unreadable.
-pub fn rescue(
+pub fn export_from_survivors(
     survivors: SurvivingMembers<'_>,
     out: &mut dyn FnMut(&[u8]) -> io::Result<()>,
 ) -> io::Result<Vec<String>> {

@@ -31,7 +31,7 @@ use squall_tcp::{Handle, Member, MemberList, NoProtocol};
 use tokio::runtime;
 use tokio::sync::mpsc;
 
-pub use self::contents::rescue;
+pub use self::contents::export_from_survivors;
 use self::disk::Disk;
 use self::host::RealHost;
 use self::node::{FilesNode, IncomingShardRequest};
@@ -83,7 +83,7 @@ fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failur
     let (address, data, log) = (options.clients, options.data.clone(), options.remark);
     let had_index = disk::has_index(&data);
     if !options.recovers {
-        disk::check_index(&data)?;
+        disk::check_index_exists(&data)?;
     }
     let expects_shards = had_index || options.recovers;
     let ((requests, incoming), shards) = (mpsc::channel(REQUESTS_MAX), Arc::new(OnceLock::new()));
@@ -98,7 +98,7 @@ fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failur
     shards.get_or_init(|| Arc::clone(&disk));
     let founders = || Membership { active: (0..members).collect(), retired: Vec::new() };
     let list = MemberList::load(&data).map_err(serve_failure)?;
-    let membership = list.as_ref().map_or_else(founders, supervisor::membership);
+    let membership = list.as_ref().map_or_else(founders, supervisor::shard_membership);
     let (facts, handle) = (Arc::new(MemberStatus::new(membership, &disk)), member.handle());
     let host = RealHost::new(config.me, Arc::clone(&facts), handle.clone(), Arc::clone(&disk), log);
     let store = Store::new(host.clone(), config);

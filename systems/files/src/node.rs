@@ -67,7 +67,7 @@ impl FilesNode {
         match message {
             Message::Index(request) => {
                 self.index.iter_mut().for_each(|it| {
-                    ctx.request_inner(it, from, Replica::Client((*request).clone()));
+                    ctx.deliver_request_to_inner(it, from, Replica::Client((*request).clone()));
                 });
             }
             Message::Shard((member, _), request, bytes) => {
@@ -103,7 +103,7 @@ impl FilesNode {
             Message::Raft(carried) => {
                 self.index
                     .iter_mut()
-                    .for_each(|index| ctx.deliver_to_inner(index, carried.to_arrival(from)));
+                    .for_each(|index| ctx.deliver_to_inner(index, carried.to_incoming(from)));
             }
             Message::Shard((_, number), request, bytes) => {
                 if self.disk.try_send(((member, number), request, bytes)).is_err() {

@@ -15,7 +15,7 @@ use squall_shards::{Membership, Store};
 use squall_tcp::{ClusterOverview, Handle, MemberEntry, MemberList, MembershipState};
 use tokio::runtime;
 
-use crate::disk::{Disk, Owner};
+use crate::disk::{Disk, DiskOwner};
 use crate::expiry::abort_expired_uploads;
 use crate::node::snapshot_index;
 
@@ -43,7 +43,7 @@ pub(crate) struct MemberStatus {
 }
 
 /// Returns the members that store shards. A new member counts once it has joined.
-pub(crate) fn membership(list: &MemberList) -> Membership {
+pub(crate) fn shard_membership(list: &MemberList) -> Membership {
     let positions = |is_meant: fn(&MemberEntry) -> bool| {
         let members = (0..=u8::MAX).zip(&list.members);
         members.filter(|(_, member)| is_meant(member)).map(|(at, _)| at).collect()
@@ -112,7 +112,7 @@ impl Supervisor {
         loop {
             thread::sleep(INTERVAL);
             self.disk.check_health();
-            let applied = snapshot_index(&self.handle)?.map_or(0, |index| index.applied());
+            let applied = snapshot_index(&self.handle)?.map_or(0, |index| index.last_applied());
             if applied > owner.applied && !self.disk.has_failed() {
                 owner.applied = applied;
                 self.disk.set_owner(owner);
@@ -121,7 +121,7 @@ impl Supervisor {
     }
 
     /// Waits until the index is known to match the shards. Stops the member if it does not.
-    fn verify_disk_owner(&self) -> Option<Owner> {
+    fn verify_disk_owner(&self) -> Option<DiskOwner> {
         let recorded = self.disk.owner();
         let cluster = loop {
             match self.handle.cluster_health()?.cluster {
@@ -130,7 +130,7 @@ impl Supervisor {
             }
         };
         if recorded.is_some_and(|owner| owner.cluster != cluster) {
-            return self.fail("belong to another cluster than its index");
+            return self.record_index_mismatch("belong to another cluster than its index");
         }
         self.status.may_be_foreign.store(false, Relaxed);
         let applied = loop {
@@ -138,16 +138,20 @@ impl Supervisor {
             // nothing.
             let leads = self.is_leader()?;
             let response = self.runtime.block_on(self.store.query(Query::Layouts(Vec::new())));
-            match snapshot_index(&self.handle)?.filter(|_| response.is_ok()).map(|it| it.applied())
+            match snapshot_index(&self.handle)?
+                .filter(|_| response.is_ok())
+                .map(|it| it.last_applied())
             {
                 Some(applied) if recorded.is_none_or(|it| it.applied <= applied) => break applied,
                 Some(_) if leads && self.is_leader()? => {
-                    return self.fail("are newer than its index, which must be an old copy");
+                    return self.record_index_mismatch(
+                        "are newer than its index, which must be an old copy",
+                    );
                 }
                 _ => thread::sleep(INTERVAL),
             }
         };
-        Some(Owner { cluster, applied })
+        Some(DiskOwner { cluster, applied })
     }
 
     fn is_leader(&self) -> Option<bool> {
@@ -156,7 +160,7 @@ impl Supervisor {
         Some(fields.iter().any(|(name, field)| name == "role" && *field == leader))
     }
 
-    fn fail(&self, problem: &str) -> Option<Owner> {
+    fn record_index_mismatch(&self, problem: &str) -> Option<DiskOwner> {
         self.status.failure.get_or_init(|| {
             format!(
                 "the shards in {} {problem}. None were deleted. Put the matching index back, or \
@@ -172,7 +176,7 @@ impl Supervisor {
 fn watch_members(handle: &Handle, facts: &MemberStatus) {
     while let Some(overview) = handle.overview() {
         if overview.list.version > 0 {
-            *lock(&facts.membership) = membership(&overview.list);
+            *lock(&facts.membership) = shard_membership(&overview.list);
         }
         let is_leaving =
             overview.list.members.iter().any(|it| it.standing == MembershipState::Leaving);

@@ -31,12 +31,12 @@ const PROFILE: Profile = Profile {
         name: "views",
         script: include_str!("../panel/panel.js"),
         style: include_str!("../panel/panel.css"),
-        fetch: fetch_views,
+        fetch: fetch_member_lists,
     }),
 };
 
 /// Returns each agent's `/members`, or null if it does not respond.
-fn fetch_views(any: &mut Client) -> Option<Value> {
+fn fetch_member_lists(any: &mut Client) -> Option<Value> {
     let view = |url: &String| {
         let reply = Client::new(vec![url.clone()]).request("/members", None, VIEW_TIMEOUT);
         reply.map_or(Value::Null, |mut reply| reply.body["members"].take())

@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use squall_node::Node;
 use squall_replica::Replicated;
-use squall_system::serve_web_with_public;
+use squall_system::serve_web_with_public_routes;
 use squall_tcp::{Handle, Member, NoProtocol, Options, Protocol, ServeError};
 use squall_web::AccessControl;
 
@@ -81,5 +81,5 @@ fn run<D: Protocol<Message = <Replicated<QueueService> as Node>::Message>>(
 ) -> Result<(), ServeError> {
     let routes = routes(member.requests(), http.settings);
     let routers = (routes, squall_cluster::health_routes(member.handle()));
-    serve_web_with_public(member, http.address, routers, http.entry, stop, ready)
+    serve_web_with_public_routes(member, http.address, routers, http.entry, stop, ready)
 }

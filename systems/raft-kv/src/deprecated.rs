@@ -63,9 +63,9 @@ impl crate::redis::Dialect {
         self.is_subscribed()
     }
 
-    #[deprecated = "use `run_exclusively`"]
+    #[deprecated = "use `try_run_exclusively`"]
     pub const fn serialize(&mut self) -> bool {
-        self.run_exclusively()
+        self.try_run_exclusively()
     }
 
     #[deprecated = "use `pending_watch_keys`"]

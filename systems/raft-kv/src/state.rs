@@ -5,7 +5,7 @@ use squall_replica::{ApplyContext, Service, SnapshotSource, State, StateOperatio
 
 use crate::commands::BlockCondition;
 use crate::message::Command;
-use crate::operations::databases::encode_query;
+use crate::operations::databases::wrap_database_query;
 use crate::operations::{Change, Query};
 use crate::store::{is_removal_only, not_a_request_error, topic_in_database};
 
@@ -46,16 +46,18 @@ impl Service for Kv {
                 Command::Ask(query) => StateOperation::Follow {
                     topics,
                     wait_ms,
-                    query: encode_query(database, query.clone()),
+                    query: wrap_database_query(database, query.clone()),
                 },
                 _ => StateOperation::Wait { topics, wait_ms, command: request.clone() },
             });
         }
         match inner {
             Command::Get(key) => {
-                Ok(StateOperation::Read(encode_query(database, Query::Get(key.clone()))))
+                Ok(StateOperation::Read(wrap_database_query(database, Query::Get(key.clone()))))
             }
-            Command::Ask(query) => Ok(StateOperation::Read(encode_query(database, query.clone()))),
+            Command::Ask(query) => {
+                Ok(StateOperation::Read(wrap_database_query(database, query.clone())))
+            }
             Command::Set { .. }
             | Command::Del(_)
             | Command::Cas { .. }
@@ -92,7 +94,7 @@ impl Service for Kv {
         }));
     }
 
-    fn unblocked_error(state: &Store, request: &Command, refusal: Refusal) -> Refusal {
+    fn blocked_request_error(state: &Store, request: &Command, refusal: Refusal) -> Refusal {
         let (database, request) = request.split_database();
         match request.as_call("xreadgroup") {
             Some(args) => state.unblock_consumer(database, args, refusal),
@@ -113,16 +115,16 @@ impl Service for Kv {
     }
 
     fn adapt_to_older_members(request: &mut Command) -> Result<(), Refusal> {
-        Self::adapt_to_level(request, 0)
+        Self::adapt_to_feature_level(request, 0)
     }
 
-    fn adapt_to_level(request: &mut Command, level: u32) -> Result<(), Refusal> {
+    fn adapt_to_feature_level(request: &mut Command, level: u32) -> Result<(), Refusal> {
         #[cfg(feature = "doors")]
         if level == 0 {
             crate::redis::replace_lock_scripts(request);
         }
         if level < 3 {
-            request.widen_flush();
+            request.replace_flushdb_with_flushall();
         }
         if request.feature_level() > level { Err(needs_upgrade()) } else { Ok(()) }
     }

@@ -21,8 +21,8 @@ pub(crate) fn accessed_keys(command: &Command) -> AccessedKeys<'_> {
         | Command::Swap { key, .. }
         | Command::DelIfEq { key, .. } => AccessedKeys::Keys(vec![key]),
         Command::Del(keys) => AccessedKeys::Keys(keys.iter().map(Vec::as_slice).collect()),
-        Command::Ask(question) => query_keys(question),
-        Command::Change(change) => change_keys(change),
+        Command::Ask(question) => keys_of_query(question),
+        Command::Change(change) => keys_of_change(change),
         Command::Exec(transaction) => {
             let watched = transaction.watched.iter().map(|(key, _)| key.as_slice());
             let mut keys: Vec<_> = watched.collect();
@@ -39,7 +39,7 @@ pub(crate) fn accessed_keys(command: &Command) -> AccessedKeys<'_> {
     }
 }
 
-fn query_keys(question: &Query) -> AccessedKeys<'_> {
+fn keys_of_query(question: &Query) -> AccessedKeys<'_> {
     match question {
         Query::Get(key)
         | Query::StrLen(key)
@@ -55,7 +55,7 @@ fn query_keys(question: &Query) -> AccessedKeys<'_> {
     }
 }
 
-fn change_keys(change: &Change) -> AccessedKeys<'_> {
+fn keys_of_change(change: &Change) -> AccessedKeys<'_> {
     match change {
         Change::Set { key, .. }
         | Change::IncrBy { key, .. }

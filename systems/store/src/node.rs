@@ -56,11 +56,11 @@ impl Service for ShardRouter {
         Kv::adapt_to_older_members(request)
     }
 
-    fn adapt_to_level(request: &mut Command, level: u32) -> Result<(), Refusal> {
-        if level < PUBLISH_LEVEL && request.publishes() {
+    fn adapt_to_feature_level(request: &mut Command, level: u32) -> Result<(), Refusal> {
+        if level < PUBLISH_LEVEL && request.has_publish() {
             return Err(needs_upgrade());
         }
-        Kv::adapt_to_level(request, level)
+        Kv::adapt_to_feature_level(request, level)
     }
 
     fn as_command(request: &Command) -> Option<&Command> {
@@ -183,7 +183,7 @@ impl ShardedService for ShardRouter {
 
     /// As in Redis Cluster, published messages reach every member, but keyspace notifications do
     /// not.
-    fn split_announcement(announcement: &mut Command) -> Option<Command> {
+    fn split_off_broadcast(announcement: &mut Command) -> Option<Command> {
         let Command::Values(messages) = announcement else { return None };
         let is_local = |channel: &[u8]| {
             channel.starts_with(b"__keyspace@0__:") || channel.starts_with(b"__keyevent@0__:")

@@ -31,8 +31,10 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
                 // Commands on all groups take several routes, so they run alone.
                 // A message must not overtake the writes that it announces, in other groups.
                 let starts_publishing =
-                    command.is_plain() && command.publishes() && !client.has_just_published();
-                if (accesses_all_keys(&command) || starts_publishing) && !client.run_exclusively() {
+                    command.is_plain() && command.has_publish() && !client.has_just_published();
+                if (accesses_all_keys(&command) || starts_publishing)
+                    && !client.try_run_exclusively()
+                {
                     return DecodeStep::Say { used: 0, bytes: Vec::new() };
                 }
                 DecodeStep::Ask {
@@ -67,18 +69,18 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
         matches!(request, Message::Client(word) | Message::At(_, word) if word.is_plain())
     }
 
-    fn is_slow(&self, request: &Message<Command>) -> bool {
+    fn is_slow_request(&self, request: &Message<Command>) -> bool {
         matches!(request, Message::Client(word) | Message::At(_, word) if word.is_slow_read())
     }
 
-    fn transcode(
+    fn try_transcode_response(
         &self,
         client: &mut Dialect,
         number: u64,
         response: &Outgoing,
         out: &mut Vec<u8>,
     ) -> bool {
-        self.inner.transcode(client, number, response, out)
+        self.inner.try_transcode_response(client, number, response, out)
     }
 
     fn shared_version(&self) -> u64 {

@@ -139,7 +139,7 @@ impl MultiPaxos {
         }
         let Some(command) = Command::from_request(ctx, from, body) else { return };
         self.waiting.add(command.clone(), Some(from), ctx.now());
-        self.waiting.respond(ctx, &self.registers);
+        self.waiting.respond_to_executed(ctx, &self.registers);
         if let Some(leader) = self.leader {
             self.send(ctx, leader, Message::Forward { command });
         }
@@ -163,7 +163,7 @@ impl MultiPaxos {
             Message::Rejected { promised } => self.observe_ballot(ctx, promised, None),
             Message::Chosen { first, entries } => {
                 (first..).zip(entries).for_each(|(slot, entry)| self.learn(ctx, slot, entry));
-                self.waiting.respond(ctx, &self.registers);
+                self.waiting.respond_to_executed(ctx, &self.registers);
             }
             Message::Heartbeat { ballot, .. } if ballot < self.highest_ballot => {
                 self.send(ctx, from, Message::Rejected { promised: self.highest_ballot });

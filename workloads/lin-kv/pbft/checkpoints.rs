@@ -55,12 +55,12 @@ impl Pbft {
         if self.record_vote(from, topic) >= self.quorum_size()
             && let Some(state) = self.unstable.get(&seq).filter(|it| digest(it) == reported)
         {
-            self.record(ctx, Record::Stable(Checkpoint { seq, state: state.clone() }));
+            self.persist_and_apply(ctx, Record::Stable(Checkpoint { seq, state: state.clone() }));
         }
     }
 
     /// Makes a checkpoint the stable one, and discards everything that it covers.
-    pub(super) fn truncate(&mut self, checkpoint: Checkpoint) {
+    pub(super) fn install_stable_checkpoint(&mut self, checkpoint: Checkpoint) {
         let seq = checkpoint.seq;
         if self.executed < seq {
             (self.executed, self.registers) = (seq, checkpoint.state.clone());

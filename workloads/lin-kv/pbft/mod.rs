@@ -130,12 +130,12 @@ impl Pbft {
         ctx.peers().into_iter().for_each(|peer| ctx.send(peer, &message));
     }
 
-    fn record(&mut self, ctx: &mut Ctx<'_, Self>, record: Record) {
+    fn persist_and_apply(&mut self, ctx: &mut Ctx<'_, Self>, record: Record) {
         persist(ctx, &record);
-        self.apply(record);
+        self.apply_record(record);
     }
 
-    fn apply(&mut self, record: Record) {
+    fn apply_record(&mut self, record: Record) {
         match record {
             Record::Accepted(proposal) => self.accept(proposal),
             Record::Prepared(proposal) => {
@@ -145,7 +145,7 @@ impl Pbft {
             Record::Committed(seq, entry) => {
                 self.slots.entry(seq).or_default().committed = Some(entry);
             }
-            Record::Stable(checkpoint) => self.truncate(checkpoint),
+            Record::Stable(checkpoint) => self.install_stable_checkpoint(checkpoint),
             Record::ViewChange(view) => (self.view, self.is_changing_view) = (view, true),
             Record::NewView(view, reports) => self.install_view(view, reports),
         }
@@ -154,14 +154,14 @@ impl Pbft {
     fn receive(&mut self, ctx: &mut Ctx<'_, Self>, from: ActorId, message: Message) {
         match message {
             Message::Forward { command } => self.waiting.add(command, None, ctx.now()),
-            Message::PrePrepare { proposal } => self.pre_prepare(ctx, from, proposal),
+            Message::PrePrepare { proposal } => self.handle_pre_prepare(ctx, from, proposal),
             Message::Prepare { view, seq, digest } => {
                 self.record_vote(from, VoteKey { seq, view, phase: Phase::Prepare, digest });
-                self.advance(ctx, seq);
+                self.advance_slot(ctx, seq);
             }
             Message::Commit { view, seq, digest } => {
                 self.record_vote(from, VoteKey { seq, view, phase: Phase::Commit, digest });
-                self.advance(ctx, seq);
+                self.advance_slot(ctx, seq);
             }
             Message::Checkpoint { seq, digest } => self.handle_checkpoint(ctx, from, seq, digest),
             Message::ViewChange { view, report } => {
@@ -175,7 +175,7 @@ impl Pbft {
             Message::Committed { seq, entry } => self.commit(ctx, seq, entry),
             Message::Stable { checkpoint } if checkpoint.seq > self.stable.seq => {
                 ctx.sometimes(checkpoint.seq > self.executed, "a replica fetched a checkpoint");
-                self.record(ctx, Record::Stable(checkpoint));
+                self.persist_and_apply(ctx, Record::Stable(checkpoint));
             }
             Message::Stable { .. } => {}
         }
@@ -184,10 +184,10 @@ impl Pbft {
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         (self.members, self.me, self.since) = (ctx.members().to_vec(), ctx.me(), ctx.now());
         if self.rules.is_enabled(&DURABLE) {
-            recover(ctx).into_iter().for_each(|record| self.apply(record));
+            recover(ctx).into_iter().for_each(|record| self.apply_record(record));
         }
         let open: Vec<u64> = self.slots.keys().copied().collect();
-        open.into_iter().for_each(|seq| self.advance(ctx, seq));
+        open.into_iter().for_each(|seq| self.advance_slot(ctx, seq));
         ctx.arm(TICK, ());
     }
 }
@@ -215,9 +215,9 @@ impl Node for Pbft {
             }
             _ => return,
         }
-        self.execute(ctx);
+        self.execute_committed(ctx);
         self.assign_sequence_numbers(ctx);
-        self.execute(ctx);
+        self.execute_committed(ctx);
         self.report_commits(ctx);
     }
 

@@ -90,13 +90,13 @@ impl Pbft {
                 return;
             }
             let proposal = Proposal { view: self.view, seq, entry: Some(command) };
-            self.record(ctx, Record::Accepted(proposal.clone()));
+            self.persist_and_apply(ctx, Record::Accepted(proposal.clone()));
             Self::broadcast(ctx, Message::PrePrepare { proposal });
-            self.advance(ctx, seq);
+            self.advance_slot(ctx, seq);
         }
     }
 
-    pub(super) fn pre_prepare(
+    pub(super) fn handle_pre_prepare(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
@@ -115,8 +115,8 @@ impl Pbft {
             }
         }
         Self::broadcast(ctx, Message::Prepare { view, seq, digest: digest(&proposal.entry) });
-        self.record(ctx, Record::Accepted(proposal));
-        self.advance(ctx, seq);
+        self.persist_and_apply(ctx, Record::Accepted(proposal));
+        self.advance_slot(ctx, seq);
     }
 
     pub(super) fn accept(&mut self, proposal: Proposal) {
@@ -126,7 +126,7 @@ impl Pbft {
     }
 
     /// Prepares and commits the accepted proposal, as far as the votes allow.
-    pub(super) fn advance(&mut self, ctx: &mut Ctx<'_, Self>, seq: u64) {
+    pub(super) fn advance_slot(&mut self, ctx: &mut Ctx<'_, Self>, seq: u64) {
         let Some(Slot { accepted: Some(proposal), prepared, .. }) = self.slots.get(&seq) else {
             return;
         };
@@ -142,7 +142,7 @@ impl Pbft {
             if self.record_vote(self.me, topic) < self.quorum_size() {
                 return;
             }
-            self.record(ctx, Record::Prepared(proposal.clone()));
+            self.persist_and_apply(ctx, Record::Prepared(proposal.clone()));
             Self::broadcast(ctx, Message::Commit { view, seq, digest });
         }
         let commits =
@@ -155,7 +155,7 @@ impl Pbft {
     pub(super) fn commit(&mut self, ctx: &mut Ctx<'_, Self>, seq: u64, entry: Entry) {
         self.unreported.push((ctx.position(), seq, digest(&entry)));
         if seq > self.stable.seq && self.slots.get(&seq).is_none_or(|it| it.committed.is_none()) {
-            self.record(ctx, Record::Committed(seq, entry));
+            self.persist_and_apply(ctx, Record::Committed(seq, entry));
         }
     }
 
@@ -171,7 +171,7 @@ impl Pbft {
     }
 
     /// Executes the committed entries in order, and responds to their clients.
-    pub(super) fn execute(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn execute_committed(&mut self, ctx: &mut Ctx<'_, Self>) {
         while let Some(Slot { committed: Some(entry), .. }) = self.slots.get(&(self.executed + 1)) {
             self.registers.execute(entry);
             self.executed += 1;
@@ -182,6 +182,6 @@ impl Pbft {
                 self.take_checkpoint(ctx);
             }
         }
-        self.waiting.respond(ctx, &self.registers);
+        self.waiting.respond_to_executed(ctx, &self.registers);
     }
 }

@@ -51,7 +51,7 @@ impl Pbft {
     }
 
     fn start_view_change(&mut self, ctx: &mut Ctx<'_, Self>, view: u64) {
-        self.record(ctx, Record::ViewChange(view));
+        self.persist_and_apply(ctx, Record::ViewChange(view));
         (self.since, self.failures) = (ctx.now(), self.failures + 1);
         self.send_view_change(ctx);
     }
@@ -109,7 +109,7 @@ impl Pbft {
         if !is_new || reports.len() < self.quorum_size() {
             return;
         }
-        self.record(ctx, Record::NewView(view, reports));
+        self.persist_and_apply(ctx, Record::NewView(view, reports));
         self.since = ctx.now();
         ctx.sometimes(self.inherited > self.executed, "a new view took over unfinished requests");
         let accepted = self.slots.values().filter_map(|slot| slot.accepted.as_ref());
@@ -118,7 +118,7 @@ impl Pbft {
             if self.primary(view) != self.me {
                 Self::broadcast(ctx, Message::Prepare { view, seq, digest });
             }
-            self.advance(ctx, seq);
+            self.advance_slot(ctx, seq);
         }
     }
 

@@ -30,7 +30,7 @@ impl Write {
     }
 
     /// Returns the write's position in the last-write-wins order.
-    pub(super) fn rank(&self) -> (u64, &str) {
+    pub(super) fn lww_order(&self) -> (u64, &str) {
         (self.time, &self.origin)
     }
 }
@@ -54,7 +54,7 @@ impl Log {
         self.seen_count(origin) + 1
     }
 
-    pub(super) fn has_dependencies(&self, write: &Write) -> bool {
+    pub(super) fn has_seen_dependencies(&self, write: &Write) -> bool {
         write.dependencies.iter().all(|(origin, &count)| self.seen_count(origin) >= count)
     }
 
@@ -71,7 +71,7 @@ impl Log {
     }
 
     pub(super) fn winning_write(&self, key: &str) -> Option<&Write> {
-        self.siblings(key).iter().max_by_key(|write| write.rank())
+        self.siblings(key).iter().max_by_key(|write| write.lww_order())
     }
 
     /// Returns up to `limit` of the writes that are missing from `seen`, oldest first.

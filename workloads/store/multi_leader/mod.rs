@@ -111,12 +111,12 @@ impl MultiLeader {
         Ok(Self { rules: Rules::parse(args, rules)?, reads, ..Self::default() })
     }
 
-    fn record(&mut self, ctx: &mut Ctx<'_, Self>, record: Record) {
+    fn persist_and_apply(&mut self, ctx: &mut Ctx<'_, Self>, record: Record) {
         persist(ctx, &record);
-        self.apply(record);
+        self.apply_record(record);
     }
 
-    fn apply(&mut self, record: Record) {
+    fn apply_record(&mut self, record: Record) {
         let (Record::Applied(write) | Record::Returned(write)) = &record;
         self.time = self.time.max(write.time);
         let is_floor = match (&record, self.reads) {
@@ -152,15 +152,16 @@ impl MultiLeader {
             context: context.unwrap_or_else(|| self.log.seen.clone()),
         };
         let push = Message::Replicate { writes: vec![write.clone()] };
-        self.record(ctx, Record::Applied(write));
+        self.persist_and_apply(ctx, Record::Applied(write));
         ctx.peers().into_iter().for_each(|peer| ctx.send(peer, &push));
     }
 
     /// Applies another leader's write, unless it is a duplicate or has arrived too early.
     fn apply_remote_write(&mut self, ctx: &mut Ctx<'_, Self>, write: Write) {
-        let is_ready = self.log.has_dependencies(&write) || !self.rules.is_enabled(&DEPENDENCIES);
+        let is_ready =
+            self.log.has_seen_dependencies(&write) || !self.rules.is_enabled(&DEPENDENCIES);
         if is_ready && write.counter == self.log.next_counter(&write.origin) {
-            self.record(ctx, Record::Applied(write));
+            self.persist_and_apply(ctx, Record::Applied(write));
         }
     }
 
@@ -193,10 +194,10 @@ impl MultiLeader {
         found: Option<Write>,
     ) {
         let candidates = found.iter().chain(self.oldest_readable.get(key));
-        let newest = candidates.max_by_key(|write| write.rank()).cloned();
+        let newest = candidates.max_by_key(|write| write.lww_order()).cloned();
         let value = newest.as_ref().map_or(Value::Null, |write| write.value.clone());
         if let Some(write) = newest.filter(|_| self.reads != ReadSource::Local) {
-            self.record(ctx, Record::Returned(write));
+            self.persist_and_apply(ctx, Record::Returned(write));
         }
         ctx.reply(client, &Message::ReadOk { value });
     }
@@ -251,7 +252,7 @@ impl Node for MultiLeader {
         match input {
             Input::Start => {
                 ctx.name(ctx.me()).unwrap_or_default().clone_into(&mut self.name);
-                recover(ctx).into_iter().for_each(|record| self.apply(record));
+                recover(ctx).into_iter().for_each(|record| self.apply_record(record));
                 self.rounds = ctx.me().index();
                 ctx.arm(ANTI_ENTROPY_INTERVAL, ());
             }

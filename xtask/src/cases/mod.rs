@@ -30,17 +30,17 @@ struct Case {
 }
 
 /// A group of cases that can be selected on the command line.
-struct Topic {
+struct CaseGroup {
     name: &'static str,
     cases: &'static [Case],
     run: fn(&Sandbox, &Case) -> Result<ProgramOutput, Error>,
 }
 
-const TOPICS: &[Topic] = &[
-    Topic { name: "check", cases: files::CASES, run: Sandbox::run_squall },
-    Topic { name: "nodes", cases: programs::CASES, run: Sandbox::run_squall },
-    Topic { name: "new", cases: programs::SHELL_CASES, run: Sandbox::run_shell },
-    Topic { name: "raft-kv", cases: members::CASES, run: members::run },
+const TOPICS: &[CaseGroup] = &[
+    CaseGroup { name: "check", cases: files::CASES, run: Sandbox::run_squall },
+    CaseGroup { name: "nodes", cases: programs::CASES, run: Sandbox::run_squall },
+    CaseGroup { name: "new", cases: programs::SHELL_CASES, run: Sandbox::run_shell },
+    CaseGroup { name: "raft-kv", cases: members::CASES, run: members::run },
 ];
 
 /// The topic names that the command line accepts.

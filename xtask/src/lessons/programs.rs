@@ -39,7 +39,7 @@ pub(super) fn program_checks<'a>(
             continue;
         }
         for part in ["starter", "solution"] {
-            let tried = Candidate { sandbox, lesson, language, name: part };
+            let tried = ProgramUnderTest { sandbox, lesson, language, name: part };
             let run = move || {
                 let source = lesson.dir.join(part).join(language).join(base_name(file));
                 let stars = lesson.table_array("star").into_iter().zip(1..);
@@ -59,7 +59,7 @@ pub(super) fn program_checks<'a>(
 }
 
 /// A program under test.
-pub(super) struct Candidate<'a> {
+pub(super) struct ProgramUnderTest<'a> {
     pub(super) sandbox: &'a Sandbox,
     pub(super) lesson: &'a Lesson,
     pub(super) language: &'a str,
@@ -67,7 +67,7 @@ pub(super) struct Candidate<'a> {
     pub(super) name: &'a str,
 }
 
-impl Candidate<'_> {
+impl ProgramUnderTest<'_> {
     /// Checks `program` as the learner's solution at the given stars. Each star expects `held`,
     /// [`REFUSED`], or the symptom for which the learner must get a hint.
     pub(super) fn check_stars(
@@ -88,7 +88,7 @@ impl Candidate<'_> {
         let file = LANGUAGES.iter().find(|(name, _)| name == language).map_or("", |(_, file)| file);
         // Take the lock before writing the program, because cargo only rebuilds files that are
         // newer than its last build.
-        let _turn = (*language == "rust").then(|| share_target_dir(&dir)).transpose()?;
+        let _turn = (*language == "rust").then(|| lock_shared_target_dir(&dir)).transpose()?;
         let path = dir.join(file);
         fs::write(&path, program).map_err(|error| Error::Io(path.display().to_string(), error))?;
         if *language == "typescript"
@@ -158,7 +158,7 @@ fn base_name(file: &str) -> &str {
 
 /// Makes all Rust programs share one target directory. The returned lock serializes their builds,
 /// because every binary is named `node`.
-fn share_target_dir(dir: &Path) -> Result<MutexGuard<'static, ()>, Error> {
+fn lock_shared_target_dir(dir: &Path) -> Result<MutexGuard<'static, ()>, Error> {
     static BUILD_LOCK: Mutex<()> = Mutex::new(());
     let shared = root().join("target/lessons/rust");
     fs::create_dir_all(&shared)

@@ -2,7 +2,7 @@
 
 use toml::{Table, Value};
 
-use super::programs::{Candidate, REFUSED, read_solution, string_field};
+use super::programs::{ProgramUnderTest, REFUSED, read_solution, string_field};
 use super::{Check, CheckFailure, Lesson, Sandbox, parse_table, read_file};
 use crate::{Error, root};
 
@@ -76,7 +76,7 @@ fn check_variant(
             string_field(entry, "hint"),
         )]
     };
-    Candidate { sandbox, lesson, language, name: string_field(entry, "name") }
+    ProgramUnderTest { sandbox, lesson, language, name: string_field(entry, "name") }
         .check_stars(&program, &stars)
 }
 
@@ -94,6 +94,6 @@ fn check_lazy_node(
         return Ok(Some(format!("the solution does not contain {RUN_LINE}")));
     };
     program.insert_str(end, &read_file(&root().join(format!("tests/lazy/{kind}.py")))?);
-    Candidate { sandbox, lesson, language: "python", name: kind }
+    ProgramUnderTest { sandbox, lesson, language: "python", name: kind }
         .check_stars(&program, &[(star, REFUSED)])
 }

@@ -65,7 +65,7 @@ fn rules_have_names_of_their_own() {
 
 /// Returns the rule's findings for the tidy sample tree overlaid with the files in `sample`.
 fn findings_for_sample(rule: &Rule, sample: &[(&str, &str)]) -> Vec<Finding> {
-    let mut tree = Tree::tidy_sample();
+    let mut tree = Tree::valid_sample();
     for (path, text) in sample {
         tree.write(path, text);
     }

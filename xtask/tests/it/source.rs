@@ -49,7 +49,7 @@ impl Source {
     /// Scans a file for comments, strings and test items.
     pub(crate) fn new(path: &str, text: &str) -> Self {
         let (uncommented, code) = strip_comments_and_strings(text);
-        let tests = test_items(&code);
+        let tests = test_item_spans(&code);
         // The top-level `tests` and `benches` directories hold ordinary programs.
         let is_test =
             path.split('/').skip(1).any(|part| matches!(part, "tests" | "tests.rs" | "benches"));
@@ -131,7 +131,7 @@ pub(crate) fn find_word<'s>(text: &'s str, word: &'s str) -> impl Iterator<Item 
 }
 
 /// Returns the span of each `#[cfg(test)]` or `#[test]` item, starting at the attribute.
-fn test_items(code: &str) -> Vec<Range<usize>> {
+fn test_item_spans(code: &str) -> Vec<Range<usize>> {
     let mut items = Vec::new();
     for attribute in ["#[cfg(test)]", "#[cfg(all(test", "#[test]"] {
         for (start, _) in code.match_indices(attribute) {

@@ -137,7 +137,7 @@ impl Client {
 }
 
 /// Returns the cycles per second.
-fn measure_writes(address: SocketAddr, clients: usize, length: Duration) -> f64 {
+fn measure_cycle_rate(address: SocketAddr, clients: usize, length: Duration) -> f64 {
     let stop = AtomicBool::new(false);
     let count: u32 = thread::scope(|scope| {
         let work = || {
@@ -185,8 +185,9 @@ fn measure_large_backlog([few, many]: [Servers; 2], length: Duration) -> (f64, f
     let before = resident_bytes(&many.children[0]);
     fill_queue(few.address, BACKLOG_JOBS / 10);
     fill_queue(many.address, BACKLOG_JOBS);
-    let pair =
-        |_| measure_writes(many.address, 64, length) / measure_writes(few.address, 64, length);
+    let pair = |_| {
+        measure_cycle_rate(many.address, 64, length) / measure_cycle_rate(few.address, 64, length)
+    };
     let rate = median((0..PAIRS).map(pair).collect());
     ((resident_bytes(&many.children[0]) - before) / BACKLOG_JOBS as f64, rate)
 }
@@ -231,8 +232,8 @@ fn main() {
         let length = Duration::from_secs(seconds);
         let pair = |_| {
             (
-                measure_writes(ours.address, clients, length),
-                measure_writes(peer.address, clients, length),
+                measure_cycle_rate(ours.address, clients, length),
+                measure_cycle_rate(peer.address, clients, length),
             )
         };
         let pairs: Vec<_> = (0..PAIRS).map(pair).collect();

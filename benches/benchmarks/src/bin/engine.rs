@@ -67,10 +67,10 @@ impl Wire for Ping {
             }
             Form::Json => {
                 #[derive(serde::Deserialize)]
-                struct Fields {
+                struct PingBody {
                     n: u64,
                 }
-                let Fields { n } = serde_json::from_slice(body).map_err(|_| malformed())?;
+                let PingBody { n } = serde_json::from_slice(body).map_err(|_| malformed())?;
                 Ok(Self::Json(n))
             }
         }
@@ -173,7 +173,11 @@ fn trace_header() -> Header {
 }
 
 /// Returns the messages per second of wall time under full load.
-fn measure_saturated(is_json: bool, messages: u64, trace: Option<Box<dyn std::io::Write>>) -> f64 {
+fn measure_peak_throughput(
+    is_json: bool,
+    messages: u64,
+    trace: Option<Box<dyn std::io::Write>>,
+) -> f64 {
     let node = Pinger { is_json, window: WINDOW, tick: None };
     let mut world = build_world(&node, 500);
     if let Some(sink) = trace {
@@ -272,14 +276,14 @@ fn main() {
         let sink = || Some(Box::new(std::io::sink()) as Box<dyn std::io::Write>);
         let rate = match load.as_str() {
             "heap" => measure_heap_loop(messages),
-            "traced" => measure_saturated(false, messages, sink()),
+            "traced" => measure_peak_throughput(false, messages, sink()),
             "file" => {
                 let path = std::env::args().nth(3).expect("the file load requires a path");
                 let file = std::fs::File::create(path).expect("the file can be opened");
-                measure_saturated(false, messages, Some(Box::new(file)))
+                measure_peak_throughput(false, messages, Some(Box::new(file)))
             }
-            "json" => measure_saturated(true, messages, None),
-            _ => measure_saturated(false, messages, None),
+            "json" => measure_peak_throughput(true, messages, None),
+            _ => measure_peak_throughput(false, messages, None),
         };
         println!("{rate:.0}");
         return;
@@ -288,7 +292,7 @@ fn main() {
     let messages = if is_quick { 400_000 } else { 3_000_000 };
     // Alternate the baseline and the engine, so that both run under the same machine load.
     let mut pairs: Vec<(f64, f64)> = (0..5)
-        .map(|_| (measure_heap_loop(messages), measure_saturated(false, messages, None)))
+        .map(|_| (measure_heap_loop(messages), measure_peak_throughput(false, messages, None)))
         .collect();
     pairs.sort_by(|a, b| (a.1 / a.0).total_cmp(&(b.1 / b.0)));
     let (bare, engine) = pairs[pairs.len() / 2];
@@ -296,9 +300,9 @@ fn main() {
     let path = scratch.path().join("files");
     let traced = median(|| {
         let file = std::fs::File::create(&path).expect("a temporary file");
-        measure_saturated(false, messages / 2, Some(Box::new(BufWriter::new(file))))
+        measure_peak_throughput(false, messages / 2, Some(Box::new(BufWriter::new(file))))
     });
-    let json = median(|| measure_saturated(true, messages / 2, None));
+    let json = median(|| measure_peak_throughput(true, messages / 2, None));
     let idle = median(|| measure_idle_speed(if is_quick { 20_000 } else { 200_000 }));
     println!(
         "{{\"bare_heap\":{bare:.0},\"engine\":{engine:.0},\"ratio\":{:.3},\"traced\":{traced:.0},\

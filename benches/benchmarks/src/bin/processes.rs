@@ -30,7 +30,9 @@ fn main() {
         Some("guard") => guard_main(io::stdin().lock()),
         Some("routed") => measure_routing(),
         Some("echo") => measure_echo_overhead(),
-        Some("late") => measure_lateness(words.get(1).and_then(|n| n.parse().ok()).unwrap_or(25)),
+        Some("late") => {
+            measure_delivery_lateness(words.get(1).and_then(|n| n.parse().ok()).unwrap_or(25))
+        }
         _ => println!("usage: processes routed|echo|late [N]"),
     }
 }
@@ -55,7 +57,7 @@ fn measure_echo_overhead() {
 
 /// Compares the lateness of deliveries with that of a plain sleep. Each node keeps four messages in
 /// flight, with latencies of up to 20 ms.
-fn measure_lateness(nodes: usize) {
+fn measure_delivery_lateness(nodes: usize) {
     let mut slept = Vec::new();
     for _ in 0..200 {
         let begin = Instant::now();

@@ -81,7 +81,7 @@ impl Drop for Cluster {
 }
 
 /// Returns the writes per second and the number of times that the page was polled.
-fn measure_writes(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
+fn measure_cycle_rate(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
     let stop = AtomicBool::new(false);
     let is_over = || stop.load(Ordering::Relaxed);
     thread::scope(|scope| {
@@ -132,12 +132,14 @@ fn main() {
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data = scratch.path().join("files");
     let cluster = Cluster::start(squall, &data.display().to_string());
-    measure_writes(&cluster, true, length);
+    measure_cycle_rate(&cluster, true, length);
     let pair = |number: usize| {
         // Alternate the order, because the second run benefits from warm caches.
         let first = number.is_multiple_of(2);
-        let (one, other) =
-            (measure_writes(&cluster, first, length), measure_writes(&cluster, !first, length));
+        let (one, other) = (
+            measure_cycle_rate(&cluster, first, length),
+            measure_cycle_rate(&cluster, !first, length),
+        );
         if first { (one, other) } else { (other, one) }
     };
     let pairs: Vec<_> = (0..PAIRS).map(pair).collect();

@@ -631,11 +631,11 @@ pub(crate) struct Anomalies {
 impl Anomalies {
     /// Adds an anomaly. `build` is called only if the anomaly will be kept.
     pub(crate) fn add(&mut self, class: &'static Class, build: impl FnOnce() -> Anomaly) {
-        self.add_counted(1, class, build);
+        self.add_with_count(1, class, build);
     }
 
     /// Adds an anomaly that counts as `number` occurrences.
-    pub(crate) fn add_counted(
+    pub(crate) fn add_with_count(
         &mut self,
         number: u64,
         class: &'static Class,

@@ -7,7 +7,7 @@ use crate::base::anomaly::{Anomalies, Anomaly, OpRef, REQUEST_MISMATCH, format_c
 
 /// Finds successful operations whose completion does not match their invocation. `fs` lists the
 /// functions that return no result.
-pub(crate) fn find_mismatches(operations: &[Operation<'_>], fs: &[&str]) -> Anomalies {
+pub(crate) fn find_request_mismatches(operations: &[Operation<'_>], fs: &[&str]) -> Anomalies {
     let mut found = Anomalies::default();
     let relevant = operations.iter().filter(|operation| fs.contains(&operation.f()));
     for operation in relevant.filter(|operation| operation.outcome() == Kind::Ok) {

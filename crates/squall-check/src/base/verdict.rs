@@ -97,12 +97,12 @@ impl Outcome {
     /// Adds a metric to the result.
     #[must_use]
     pub fn with_metric(mut self, name: &str, value: u64) -> Self {
-        self.add_entry(name, Value::uint(value));
+        self.add_result_field(name, Value::uint(value));
         self
     }
 
     /// Adds an entry to the result map.
-    pub(crate) fn add_entry(&mut self, key: &str, value: Value) {
+    pub(crate) fn add_result_field(&mut self, key: &str, value: Value) {
         let Value::Map(pairs) = &self.result else { return };
         self.result = Value::map(pairs.iter().cloned().chain([(Value::keyword(key), value)]));
     }
@@ -113,7 +113,7 @@ impl Outcome {
             Some(before) => format!("{before}; {text}"),
             None => text,
         };
-        self.add_entry("note", text.into());
+        self.add_result_field("note", text.into());
     }
 
     /// Adds the history's problems. If any of them could affect the verdict, *held* becomes

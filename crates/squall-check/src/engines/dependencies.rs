@@ -39,18 +39,18 @@ pub(crate) enum SequenceRole {
 }
 
 impl DataFlow {
-    pub(crate) fn produce(&mut self, key: &Value, value: &Value) {
+    pub(crate) fn add_produced_value(&mut self, key: &Value, value: &Value) {
         self.puts.push(Value::list([key.clone(), value.clone()]));
     }
 
-    pub(crate) fn observe(&mut self, key: &Value, value: &Value) {
+    pub(crate) fn add_observed_value(&mut self, key: &Value, value: &Value) {
         self.observes.push(Value::list([key.clone(), value.clone()]));
     }
 
     /// Ties the operation to all others that share this value, so that they are removed together.
     pub(crate) fn link_by_value(&mut self, key: &Value, value: &Value) {
-        self.produce(key, value);
-        self.observe(key, value);
+        self.add_produced_value(key, value);
+        self.add_observed_value(key, value);
     }
 
     pub(crate) fn mark_as_source(&mut self, key: &Value, value: &Value) {
@@ -255,7 +255,7 @@ impl Dependencies {
 
     /// Returns `ops` and the transitive producers of the values they observe, in order. Omits any
     /// that also depend on operations outside this set.
-    pub(crate) fn with_dependencies(&self, ops: &[usize]) -> Vec<usize> {
+    pub(crate) fn dependency_closure(&self, ops: &[usize]) -> Vec<usize> {
         let mut is_in = vec![false; self.puts.len()];
         // For each name, the time up to which its putters have been added.
         let mut reached = vec![0; self.producers.len()];
@@ -314,7 +314,7 @@ pub(crate) fn object_data_flow(
         let (key, _) = split_key(&operation.invocation.value, rules.is_keyed);
         let mut traffic = DataFlow { span: effect_interval(operation), ..DataFlow::default() };
         match operation.f() {
-            "read" | "get" => traffic.observe(key, &Value::Nil),
+            "read" | "get" => traffic.add_observed_value(key, &Value::Nil),
             _ if operation.outcome() == Kind::Fail => {}
             f => {
                 traffic.link_by_value(key, &Value::Nil);
@@ -339,11 +339,11 @@ pub(crate) fn store_data_flow(
             DataFlow { span: effect_interval(operation), key: key.clone(), ..DataFlow::default() };
         match (operation.f(), operation.outcome()) {
             ("read", Kind::Ok) => {
-                traffic.observe(key, split_key(operation.value(), rules.is_keyed).1);
+                traffic.add_observed_value(key, split_key(operation.value(), rules.is_keyed).1);
             }
             ("read", _) => {}
-            ("delete", _) => traffic.produce(key, &Value::Nil),
-            _ => traffic.produce(key, written),
+            ("delete", _) => traffic.add_produced_value(key, &Value::Nil),
+            _ => traffic.add_produced_value(key, written),
         }
         traffic
     };
@@ -385,7 +385,7 @@ pub(crate) fn string_data_flow(
         let mut traffic = DataFlow { span: effect_interval(operation), ..DataFlow::default() };
         let (key, text) = key_and_text(operation.value(), rules);
         if !appends && operation.f() == "get" {
-            traffic.observe(key, &text.into());
+            traffic.add_observed_value(key, &text.into());
             if operation.outcome() == Kind::Ok && !text.is_empty() {
                 traffic.require_source(key, &text.into());
             }
@@ -393,10 +393,10 @@ pub(crate) fn string_data_flow(
             let starts = 0..text.len();
             let pieces = starts.flat_map(|start| lens.iter().map(move |len| start..start + len));
             let found = pieces.filter_map(|piece| words.get_key_value(text.get(piece)?));
-            found.for_each(|(&word, ())| traffic.observe(key, &word.into()));
+            found.for_each(|(&word, ())| traffic.add_observed_value(key, &word.into()));
         } else if operation.outcome() != Kind::Fail {
             let word = key_and_text(&operation.invocation.value, rules).1.into();
-            traffic.produce(key, &word);
+            traffic.add_produced_value(key, &word);
             traffic.is_reset = operation.f() == "put";
             if !appends {
                 traffic.mark_as_source(key, &word);
@@ -438,7 +438,7 @@ pub(crate) fn register_data_flow(
         if let Some(new) = new {
             traffic.mark_as_source(key, new);
             if outcome != Kind::Fail {
-                traffic.produce(key, new);
+                traffic.add_produced_value(key, new);
                 // Any change of the value may explain a failed compare-and-set.
                 traffic.puts.extend(rules.has_refusals.then(|| key.clone()));
             }
@@ -458,7 +458,7 @@ pub(crate) fn register_data_flow(
             _ => None,
         };
         if let Some(found) = found {
-            traffic.observe(key, found);
+            traffic.add_observed_value(key, found);
             if outcome == Kind::Ok && !found.is_nil() {
                 traffic.require_source(key, found);
             }
@@ -480,7 +480,7 @@ pub(crate) fn queue_data_flow(
         let (key, value) = split_key(operation.value(), rules.is_keyed);
         match operation.f() {
             "enqueue" => traffic.link_by_value(key, value),
-            "peek" if outcome == Kind::Ok => traffic.observe(key, value),
+            "peek" if outcome == Kind::Ok => traffic.add_observed_value(key, value),
             "dequeue" if outcome == Kind::Ok && !value.is_nil() => {
                 traffic.link_by_value(key, value);
             }
@@ -507,7 +507,7 @@ pub(crate) fn set_data_flow(
         match (operation.f(), value) {
             ("read", Value::List(found) | Value::Set(found)) if rules.is_about_sources => {
                 for element in found.iter() {
-                    traffic.observe(key, element);
+                    traffic.add_observed_value(key, element);
                     traffic.require_source(key, element);
                 }
             }
@@ -518,7 +518,7 @@ pub(crate) fn set_data_flow(
             _ if rules.is_about_sources => {
                 traffic.mark_as_source(key, added());
                 if operation.outcome() != Kind::Fail {
-                    traffic.produce(key, added());
+                    traffic.add_produced_value(key, added());
                 }
             }
             _ => traffic.link_by_value(key, added()),
@@ -540,10 +540,12 @@ pub(crate) fn transaction_data_flow(
         for MicroOperation { function, key, value, .. } in steps {
             match (function, value) {
                 (MicroOpKind::Read, Value::List(items) | Value::Set(items)) => {
-                    items.iter().for_each(|item| traffic.observe(key, item));
+                    items.iter().for_each(|item| traffic.add_observed_value(key, item));
                 }
-                (MicroOpKind::Read, found) => traffic.observe(key, found),
-                (MicroOpKind::Write | MicroOpKind::Append, value) => traffic.produce(key, value),
+                (MicroOpKind::Read, found) => traffic.add_observed_value(key, found),
+                (MicroOpKind::Write | MicroOpKind::Append, value) => {
+                    traffic.add_produced_value(key, value)
+                }
             }
         }
         traffic

@@ -81,7 +81,7 @@ impl<'h> NumericResponses<'h> {
         let mut counted: BTreeMap<&str, ResponseStats> = BTreeMap::new();
         let mut arguments: BTreeMap<&Process, &Value> = BTreeMap::new();
         for event in &history.events {
-            let inner = unwrap_value(&event.value);
+            let inner = strip_key(&event.value);
             if event.kind == Kind::Invoke {
                 all.has_string_arguments |= inner.as_text().is_some();
                 let length_max = ResponseStats::max_count(&event.f, is_sum);
@@ -149,7 +149,7 @@ pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
                 _ if response_kind != ResponseKind::Count => true,
                 "add" if is_sum => true,
                 f if counting_functions.contains(f) => true,
-                _ => has_string_arguments && unwrap_value(argument).as_text().is_some(),
+                _ => has_string_arguments && strip_key(argument).as_text().is_some(),
             };
             let is_reported =
                 response_kind != ResponseKind::Empty || reporting_success.contains(&*event.f);
@@ -176,14 +176,14 @@ fn ambiguous_response_error() -> Value {
 /// Rewrites a completion's kind and value to match the meaning of its response.
 fn rewrite_completion(event: &mut Event, response_kind: ResponseKind, argument: &Value) {
     let response_kind =
-        match (response_kind, unwrap_value(argument).as_pair().or_else(|| argument.as_pair())) {
+        match (response_kind, strip_key(argument).as_pair().or_else(|| argument.as_pair())) {
             (ResponseKind::FoundValue, Some((expected, _)))
-                if unwrap_value(&event.value) == expected =>
+                if strip_key(&event.value) == expected =>
             {
                 ResponseKind::Done
             }
             // The response could be either the old value or the new one.
-            (ResponseKind::FoundValue, Some((_, new))) if unwrap_value(&event.value) == new => {
+            (ResponseKind::FoundValue, Some((_, new))) if strip_key(&event.value) == new => {
                 ResponseKind::Ambiguous
             }
             (ResponseKind::FoundValue, _) => ResponseKind::Refused,
@@ -207,7 +207,7 @@ fn rewrite_completion(event: &mut Event, response_kind: ResponseKind, argument: 
     }
 }
 
-fn unwrap_value(value: &Value) -> &Value {
+fn strip_key(value: &Value) -> &Value {
     value.as_pair().map_or(value, |(_, inner)| inner)
 }
 
@@ -217,7 +217,7 @@ fn response_kind(event: &Event) -> Option<ResponseKind> {
         return None;
     }
     let no = if is_tried { ResponseKind::Refused } else { ResponseKind::Ambiguous };
-    match unwrap_value(&event.value) {
+    match strip_key(&event.value) {
         Value::Nil if is_tried && event.f != "release" => Some(ResponseKind::Empty),
         Value::Bool(true) => Some(ResponseKind::Done),
         Value::Bool(false) => Some(no),

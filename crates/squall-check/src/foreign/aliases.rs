@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_history::{Event, History, Kind, Process, Value, normalize_name, unused_result};
+use squall_history::{Event, History, Kind, Process, Value, leftover_result_field, normalize_name};
 
 use super::checker::Checker;
 use super::registry::CHECKERS;
@@ -31,7 +31,7 @@ pub fn with_checkable_results(
         let Some(&begun) = begun else { continue };
         let argument = &history.events[begun].value;
         let pair = |answer: &Value| Value::list([argument.clone(), answer.clone()]);
-        let answer = unused_result(event).unwrap_or(&event.value);
+        let answer = leftover_result_field(event).unwrap_or(&event.value);
         match (&*event.f, answer) {
             ("add", Value::Int(_)) if is_counter => {
                 differs |= answer != argument;

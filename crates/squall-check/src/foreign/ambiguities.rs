@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{
     Event, History, Kind, LoggedOutcome, Name, Process, Value, normalize_name,
-    with_concurrent_ties, with_early_releases,
+    with_concurrent_ties, with_early_lock_releases,
 };
 
 use super::checker::Checker;
@@ -115,7 +115,7 @@ impl Checker {
     #[must_use]
     pub fn depends_on_timestamp_ties(&self, history: &History, reading: &CheckSettings) -> bool {
         let other = if self.has_owners {
-            with_early_releases(history)
+            with_early_lock_releases(history)
         } else {
             with_concurrent_ties(history)
         };

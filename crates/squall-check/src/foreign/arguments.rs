@@ -47,7 +47,7 @@ pub(crate) fn copy_from_completions(history: &mut History) {
 }
 
 /// Nests the expected and the new value of each `cas` under its key.
-pub(crate) fn nest_cas(history: &mut History) {
+pub(crate) fn nest_cas_arguments(history: &mut History) {
     let is_triple = |event: &Event| event.value.as_list().is_some_and(|list| list.len() == 3);
     let mut invocations =
         history.events.iter().filter(|it| it.f == "cas" && it.kind == Kind::Invoke);

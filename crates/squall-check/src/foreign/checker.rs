@@ -83,13 +83,13 @@ impl Checker {
     pub fn check_history(&self, history: &History, reading: &CheckSettings) -> Outcome {
         let outcome = (self.check)(history, reading);
         let is_strange = |event: &Event| event.process.is_client() && !self.supports_event(event);
-        if self.handles_unsupported() || !parallel::any_event(&history.events, is_strange) {
+        if self.handles_unsupported_ops() || !parallel::any_event(&history.events, is_strange) {
             return outcome;
         }
         let operations = history.operations();
         let strange = operations.list.iter().filter(|op| is_strange(op.invocation));
         let problem = |op: &Operation<'_>| {
-            op.omission_problem(&format!(
+            op.hidden_operations_problem(&format!(
                 "{} does not support the function `{}`",
                 self.name,
                 op.f()
@@ -106,7 +106,7 @@ impl Checker {
 
     /// Returns whether the checker handles unsupported operations itself, as those with a
     /// sequential specification do. Locks are excluded because they have additional rules.
-    fn handles_unsupported(&self) -> bool {
+    fn handles_unsupported_ops(&self) -> bool {
         linear::find_spec(self.name).is_some() && !self.traits.is_lock
     }
 
@@ -140,7 +140,9 @@ impl Checker {
         if self.traits.is_register {
             normalize::rename_register_functions(history);
         }
-        self.functions.contains(&"cas").then(|| crate::foreign::arguments::nest_cas(history));
+        self.functions
+            .contains(&"cas")
+            .then(|| crate::foreign::arguments::nest_cas_arguments(history));
         crate::foreign::arguments::copy_from_completions(history);
         outcomes::downgrade_errored_successes(history);
         normalize::unify_numbers(history);

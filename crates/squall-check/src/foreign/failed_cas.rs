@@ -21,7 +21,7 @@ use crate::foreign::settings::CheckSettings;
 const BUDGET_DIVISOR: u64 = 100;
 
 /// Returns whether any failed compare-and-set is checked, even though they are ignored by default.
-pub(crate) fn has_checked_failures(history: &History) -> bool {
+pub(crate) fn should_check_failed_cas(history: &History) -> bool {
     !are_failures_ignored(history) && history.events.iter().any(reports_failed_precondition)
 }
 

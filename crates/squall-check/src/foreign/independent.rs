@@ -52,7 +52,7 @@ pub(crate) fn check_by_key(history: &History, check: impl Fn(&History) -> Outcom
             // Take the count from the first anomaly of each class only.
             let class = anomaly.class;
             let is_next = class_last.replace(class) == Some(class);
-            anomalies.add_counted(if is_next { 0 } else { anomaly.count }, class, || {
+            anomalies.add_with_count(if is_next { 0 } else { anomaly.count }, class, || {
                 let title = format!("key {}: {}", key.to_edn(), anomaly.title);
                 Anomaly { title, ..anomaly }
             });

@@ -101,7 +101,7 @@ pub(crate) enum ResponseShape {
 /// Converts every value to a `[key value]` pair if the history has keys. It does if `is_known` is
 /// set, or if every read has an argument and every other operation has a pair.
 pub(crate) fn pair_with_keys(history: &mut History, is_known: bool, answers: ResponseShape) {
-    if !needs_pairing(history, is_known) || !is_known && !has_keyed_invocations(history) {
+    if !needs_key_pairing(history, is_known) || !is_known && !has_keyed_invocations(history) {
         return;
     }
     let written = WrittenPairs::from_history(history);
@@ -137,7 +137,7 @@ pub(crate) fn pair_with_keys(history: &mut History, is_known: bool, answers: Res
 }
 
 /// Returns whether any value is not already an unambiguous `[key value]` pair.
-fn needs_pairing(history: &History, is_known: bool) -> bool {
+fn needs_key_pairing(history: &History, is_known: bool) -> bool {
     history.events.iter().filter(|event| event.process.is_client()).any(|event| {
         match event.value.as_pair() {
             None => !event.value.is_nil() || is_known && is_client_invocation(event),
@@ -376,7 +376,7 @@ pub(crate) fn pair_with_arguments(history: &mut History) {
             pending.insert(event.process.clone(), event.value.clone());
         } else if event.kind == Kind::Ok
             && let Some(argument) = pending.get(&event.process)
-            && let Some(value) = with_argument(argument, &event.value)
+            && let Some(value) = pair_with_argument(argument, &event.value)
         {
             event.value = value;
         }
@@ -385,14 +385,14 @@ pub(crate) fn pair_with_arguments(history: &mut History) {
 
 /// Pairs `argument` with `answer`. Returns `None` if the answer is already such a pair or carries
 /// no result.
-fn with_argument(argument: &Value, answer: &Value) -> Option<Value> {
+fn pair_with_argument(argument: &Value, answer: &Value) -> Option<Value> {
     if answer.is_nil() || answer == argument {
         return None;
     }
     match (argument.as_pair(), answer.as_pair()) {
         (_, Some((repeated, _))) if repeated == argument => None,
         (Some((key, argument)), Some((own, answer))) if own == key => {
-            Some(Value::list([key.clone(), with_argument(argument, answer)?]))
+            Some(Value::list([key.clone(), pair_with_argument(argument, answer)?]))
         }
         _ => Some(Value::list([argument.clone(), answer.clone()])),
     }
@@ -471,20 +471,21 @@ pub(crate) fn convert_empty_queue_errors(history: &mut History) {
 /// Converts whole numbers to integers, so that `1.0` equals `1`. Many programs store all numbers as
 /// floating point.
 pub(crate) fn unify_numbers(history: &mut History) {
-    if parallel::any_event(&history.events, |event| has_fraction(&event.value)) {
-        for event in history.events.iter_mut().filter(|event| has_fraction(&event.value)) {
+    if parallel::any_event(&history.events, |event| has_non_integer_number(&event.value)) {
+        for event in history.events.iter_mut().filter(|event| has_non_integer_number(&event.value))
+        {
             event.value = with_unified_numbers(&event.value);
         }
     }
 }
 
-fn has_fraction(value: &Value) -> bool {
+fn has_non_integer_number(value: &Value) -> bool {
     match value {
         Value::Number(number) => !number.is_integer(),
-        Value::List(parts) | Value::Set(parts) => parts.iter().any(has_fraction),
-        Value::Map(pairs) => {
-            pairs.iter().any(|(key, value)| has_fraction(key) || has_fraction(value))
-        }
+        Value::List(parts) | Value::Set(parts) => parts.iter().any(has_non_integer_number),
+        Value::Map(pairs) => pairs
+            .iter()
+            .any(|(key, value)| has_non_integer_number(key) || has_non_integer_number(value)),
         _ => false,
     }
 }

@@ -78,7 +78,8 @@ impl CheckerProperties {
         restore: |_| false,
     };
 
-    pub(super) const LOCK: Self = Self { is_lock: true, pair: pair_lock_values, ..Self::PLAIN };
+    pub(super) const LOCK: Self =
+        Self { is_lock: true, pair: normalize_lock_values, ..Self::PLAIN };
 
     pub(super) const SUM: Self = Self {
         is_sum: true,
@@ -103,37 +104,37 @@ pub(super) fn fits_register(sight: &HistorySummary<'_>, details: ValueDetails) -
 
 /// Pairs keys with responses that are single values.
 pub(super) fn pair_value_responses(history: &mut History, is_keyed: Option<bool>) {
-    pair_responses(history, is_keyed, ResponseShape::Values);
+    pair_responses_with_keys(history, is_keyed, ResponseShape::Values);
 }
 
 /// Pairs keys with responses that are collections.
 pub(super) fn pair_collection_responses(history: &mut History, is_keyed: Option<bool>) {
-    pair_responses(history, is_keyed, ResponseShape::Collections);
+    pair_responses_with_keys(history, is_keyed, ResponseShape::Collections);
 }
 
-fn pair_responses(history: &mut History, is_keyed: Option<bool>, answers: ResponseShape) {
+fn pair_responses_with_keys(history: &mut History, is_keyed: Option<bool>, answers: ResponseShape) {
     if is_keyed != Some(false) {
         normalize::pair_with_keys(history, is_keyed == Some(true), answers);
     }
 }
 
 /// Pairs every value with a key, inventing one if the history has none.
-pub(super) fn pair_map_values(history: &mut History, _: Option<bool>) {
+pub(super) fn normalize_map_values(history: &mut History, _: Option<bool>) {
     if normalize::has_no_keys(history) {
         normalize::assign_nil_key(history);
     }
     normalize::pair_with_keys(history, true, ResponseShape::Values);
 }
 
-/// Like [`pair_map_values`], and normalizes the responses for missing keys.
-pub(super) fn pair_map_values_with_deletes(history: &mut History, is_keyed: Option<bool>) {
-    pair_map_values(history, is_keyed);
+/// Like [`normalize_map_values`], and normalizes the responses for missing keys.
+pub(super) fn normalize_map_values_with_deletes(history: &mut History, is_keyed: Option<bool>) {
+    normalize_map_values(history, is_keyed);
     normalize::treat_nil_as_missing(history);
     arguments::treat_empty_as_missing(history);
 }
 
 /// Separates lock names from client names and tokens.
-fn pair_lock_values(history: &mut History, is_keyed: Option<bool>) {
+fn normalize_lock_values(history: &mut History, is_keyed: Option<bool>) {
     match is_keyed {
         Some(true) => normalize::infer_released_locks(history),
         None => independent::drop_client_names(history),

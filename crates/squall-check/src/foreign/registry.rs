@@ -66,7 +66,7 @@ pub static CHECKERS: &[Checker] = &[
         },
         traits: CheckerProperties {
             is_map: true,
-            pair: properties::pair_map_values,
+            pair: properties::normalize_map_values,
             fits_override: |_, details| details.has_revisions.then_some(false),
             ..CheckerProperties::PLAIN
         },
@@ -89,7 +89,7 @@ pub static CHECKERS: &[Checker] = &[
             is_map: true,
             has_missing_keys: true,
             normalize: normalize::convert_missing_key_errors,
-            pair: properties::pair_map_values_with_deletes,
+            pair: properties::normalize_map_values_with_deletes,
             fits_override: |sight, details| {
                 let finds_nothing = details.finds_nothing && sight.uses_only(&["get"]);
                 details.has_revisions.then_some(false).or(finds_nothing.then_some(true))

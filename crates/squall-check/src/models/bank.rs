@@ -51,20 +51,22 @@ pub fn check(history: &History, options: &Options) -> Outcome {
             continue;
         }
         let Some(balances) = operation.value().as_pairs() else {
-            problems
-                .push(operation.shape_problem("a read must return a map from account to balance"));
+            problems.push(
+                operation
+                    .malformed_value_problem("a read must return a map from account to balance"),
+            );
             continue;
         };
         let is_odd =
             |(_, balance): &(&Value, &Value)| !balance.is_nil() && balance.as_int().is_none();
         if balances.iter().any(is_odd) {
-            problems.push(operation.shape_problem("a balance must be a 64-bit integer"));
+            problems.push(operation.malformed_value_problem("a balance must be a 64-bit integer"));
             continue;
         }
         read_count += 1;
         let known = accounts.get_or_insert_with(|| {
             let read = balances.iter().map(|(key, _)| *key);
-            read.chain(transfer_accounts(&operations.list)).collect()
+            read.chain(accounts_in_transfers(&operations.list)).collect()
         });
         let sum = balances.iter().filter_map(|(_, value)| value.as_int()).map(i128::from).sum();
         let total = *total.get_or_insert(sum);
@@ -99,13 +101,13 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let mut outcome = Outcome::new(verdict, pairs);
     outcome.anomalies = anomalies.into_vec();
     outcome.reason = reason;
-    let mismatches = requests::find_mismatches(&operations.list, &["transfer"]);
+    let mismatches = requests::find_request_mismatches(&operations.list, &["transfer"]);
     problems.extend(operations.problems);
     outcome.with_anomalies(mismatches).with_problems(problems)
 }
 
 /// Returns the accounts that transfers mention, since a transfer may create an account.
-fn transfer_accounts<'h>(operations: &[Operation<'h>]) -> impl Iterator<Item = &'h Value> {
+fn accounts_in_transfers<'h>(operations: &[Operation<'h>]) -> impl Iterator<Item = &'h Value> {
     let transfers = operations.iter().filter(|operation| operation.f() == "transfer");
     let requests = transfers.map(|operation| &operation.invocation.value);
     requests.flat_map(|value| ["from", "to"].into_iter().filter_map(|side| value.get(side)))

@@ -87,12 +87,12 @@ fn find_anomalies(history: &History) -> Outcome {
             _ => Some(()),
         };
         if is_read.is_none() {
-            problems.push(op.shape_problem(FORMAT_HINT));
+            problems.push(op.malformed_value_problem(FORMAT_HINT));
         }
     }
     let (mut say_count, mut undecided) = (0_u64, 0_u64);
     for (name, room) in &rooms {
-        check_sources(name, room, &mut found);
+        check_message_integrity(name, room, &mut found);
         check_sequence_numbers(name, room, &mut found);
         check_acknowledgements(name, room, &mut found);
         check_order(name, room, &mut found);
@@ -216,7 +216,7 @@ fn record_read<'h>(
 }
 
 /// Finds messages that were never sent, have the wrong sender, or were read under two numbers.
-fn check_sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+fn check_message_integrity(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
     let mut places: BTreeMap<&Value, (i64, &ReceivedMessage<'_>)> = BTreeMap::new();
     for (&sequence, got) in &room.received {
         let text = got.text.to_edn();
@@ -292,7 +292,7 @@ fn check_acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) 
                 build_anomaly(&INCONSISTENT_OFFSETS, title, name, [op])
             });
         } else if let Some((second, again)) = numbered.find(|(sequence, _)| *sequence != first) {
-            // If both numbers were read, `check_sources` has already reported them.
+            // If both numbers were read, `check_message_integrity` has already reported them.
             let is_read = |sequence| room.received.contains_key(&sequence);
             if !is_read(first) || !is_read(second) {
                 found.add(&DUPLICATE, || {
@@ -383,7 +383,7 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
     let all = Value::Nil;
     let traffic = |op: &Operation<'_>| {
         let mut traffic = DataFlow::default();
-        traffic.observe(&all, &all);
+        traffic.add_observed_value(&all, &all);
         if let Some(text) = op.value().get("text") {
             traffic.link_by_value(&all, &Value::list([text.clone()]));
         }

@@ -138,14 +138,14 @@ fn find_anomalies(history: &History) -> Outcome {
     for (op, client) in operations.list.iter().zip(&clients) {
         let node = target_node(op).unwrap_or(client);
         let is_read = match op.f() {
-            "post" => record_post(op, node, &mut requests),
+            "post" => record_send_request(op, node, &mut requests),
             "diary" if op.outcome() == Kind::Ok => parse_entries(op)
                 .map(|entries| logs.insert(node, EventLog { op, entries }))
                 .is_some(),
             _ => true,
         };
         if !is_read {
-            problems.push(op.shape_problem(FORMAT_HINT));
+            problems.push(op.malformed_value_problem(FORMAT_HINT));
         }
     }
     let (nodes, logs): (Vec<_>, Vec<_>) = logs.into_iter().unzip();
@@ -241,7 +241,11 @@ pub(crate) fn format_name(value: &Value) -> String {
 }
 
 /// Records a `post` operation. Returns `false` if it is malformed.
-fn record_post<'h>(op: &'h Operation<'h>, from: &'h Value, posts: &mut SendRequests<'h>) -> bool {
+fn record_send_request<'h>(
+    op: &'h Operation<'h>,
+    from: &'h Value,
+    posts: &mut SendRequests<'h>,
+) -> bool {
     let request = &op.invocation.value;
     let (Some(to), Some(letter)) = (request.get("to"), request.get("letter")) else { return false };
     posts.entry(letter).or_default().push(SendRequest { op, from, to });
@@ -421,7 +425,10 @@ impl<'h> Execution<'h> {
     }
 
     /// Returns the first event of each node that is not in the causal `past`.
-    fn first_outside_past<'p>(&'p self, past: &'p [usize]) -> impl Iterator<Item = EventId> + 'p {
+    fn first_events_outside_past<'p>(
+        &'p self,
+        past: &'p [usize],
+    ) -> impl Iterator<Item = EventId> + 'p {
         let is_there = |&(node, at): &EventId| at < self.logs[node].entries.len();
         past.iter().copied().enumerate().filter(is_there)
     }
@@ -438,7 +445,7 @@ impl<'h> Execution<'h> {
                 stranger.0 != place.0
                     && self.entry(*stranger).stamp.is_less(&self.entry(place).stamp)
             };
-            for stranger in self.first_outside_past(past).filter(is_before) {
+            for stranger in self.first_events_outside_past(past).filter(is_before) {
                 found.add(&FALSE_ORDER, || {
                     let (one, other) = (self.describe_event(stranger), self.describe_event(place));
                     let title = format!(
@@ -462,7 +469,7 @@ impl<'h> Execution<'h> {
         let pairs = all.len() * all.len().saturating_sub(1) / 2;
         let mut samples = Vec::new();
         for place in self.event_ids().into_iter().filter(|place| self.entry(*place).is_sent) {
-            for other in self.first_outside_past(&causal_pasts[place.0][place.1]) {
+            for other in self.first_events_outside_past(&causal_pasts[place.0][place.1]) {
                 let knows = causal_pasts[other.0][other.1][place.0] > place.1;
                 if samples.len() < CONCURRENT_SAMPLES_MAX && place.0 < other.0 && !knows {
                     let entry = self.entry(other);
@@ -480,11 +487,11 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
     let traffic = |op: &Operation<'_>| {
         let mut traffic = DataFlow::default();
         if let Some(letter) = op.invocation.value.get("letter") {
-            traffic.produce(&Value::Nil, letter);
+            traffic.add_produced_value(&Value::Nil, letter);
         }
         for entry in op.value().as_list().unwrap_or_default() {
             if let Some([_, letter, _]) = entry.as_list() {
-                traffic.observe(&Value::Nil, letter);
+                traffic.add_observed_value(&Value::Nil, letter);
             }
         }
         traffic

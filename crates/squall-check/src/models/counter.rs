@@ -112,7 +112,8 @@ pub fn check(history: &History, options: &Options) -> Outcome {
         find_non_monotonic_reads(&adds, &reads, &mut anomalies);
         for add in adds.iter().filter(|add| add.delta < 0) {
             problems.push(
-                add.operation.shape_problem("a grow-only counter does not allow negative adds"),
+                add.operation
+                    .malformed_value_problem("a grow-only counter does not allow negative adds"),
             );
         }
         problems.truncate(squall_history::PROBLEMS_MAX);
@@ -142,7 +143,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let mut outcome = Outcome::new(verdict, pairs);
     outcome.anomalies = anomalies.into_vec();
     outcome.reason = reason;
-    let mismatches = requests::find_mismatches(&operations.list, &["add"]);
+    let mismatches = requests::find_request_mismatches(&operations.list, &["add"]);
     problems.extend(operations.problems.iter().cloned());
     outcome.with_anomalies(mismatches).with_problems(problems)
 }
@@ -204,15 +205,18 @@ fn split_operations<'h>(
             ("add", _) => match operation.value().as_int() {
                 Some(delta) => adds.push(Add { delta: delta.into(), operation }),
                 // The add could have been of any amount.
-                None => problems
-                    .push(operation.omission_problem("the value of an add must be an integer")),
+                None => problems.push(
+                    operation.hidden_operations_problem("the value of an add must be an integer"),
+                ),
             },
             ("read", Kind::Ok) => match operation.value().as_int() {
                 Some(value) => reads.push(Read { value: value.into(), operation }),
-                None => problems.push(operation.shape_problem("a read must return an integer")),
+                None => problems
+                    .push(operation.malformed_value_problem("a read must return an integer")),
             },
             ("read", _) => {}
-            _ => problems.push(operation.shape_problem("a counter supports only add and read")),
+            _ => problems
+                .push(operation.malformed_value_problem("a counter supports only add and read")),
         }
     }
     problems.truncate(squall_history::PROBLEMS_MAX);

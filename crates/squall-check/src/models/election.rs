@@ -61,7 +61,7 @@ fn find_anomalies(history: &History) -> Outcome {
                 let node = target_node(op).unwrap_or(client);
                 answers.push(LeaderResponse { op, node, term, leader });
             }
-            None => problems.push(op.shape_problem(FORMAT_HINT)),
+            None => problems.push(op.malformed_value_problem(FORMAT_HINT)),
         }
     }
     let mut found = Anomalies::default();

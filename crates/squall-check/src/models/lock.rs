@@ -152,7 +152,7 @@ fn find_unreadable_writes(operations: &Operations<'_>, options: &linear::Options
     let unread = operations.list.iter().filter(is_unread).take(PROBLEMS_MAX);
     let hint = "the value of a write must be [TOKEN VALUE], or [LOCK [TOKEN VALUE]] if there are \
          several locks";
-    unread.map(|op| op.shape_problem(hint)).collect()
+    unread.map(|op| op.malformed_value_problem(hint)).collect()
 }
 
 fn check_linearizable(kind: Kind, history: &History, options: &linear::Options) -> Outcome {

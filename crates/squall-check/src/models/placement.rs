@@ -48,7 +48,7 @@ fn find_anomalies(history: &History) -> Outcome {
     let (mut found, mut problems, mut compared) = (Anomalies::default(), Vec::new(), 0_usize);
     for op in operations.list.iter().filter(|op| op.f() == "place" && op.outcome() == Kind::Ok) {
         let Some((key, servers, server)) = parse_placement(op) else {
-            problems.push(op.shape_problem(FORMAT_HINT));
+            problems.push(op.malformed_value_problem(FORMAT_HINT));
             continue;
         };
         let (first, before) = *all.entry(servers).or_default().entry(key).or_insert((server, op));

@@ -77,7 +77,7 @@ fn find_anomalies(history: &History, options: &Options) -> Outcome {
         (BTreeMap::<&Value, Vec<Heartbeat<'_>>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| op.f() == "alive") {
         let Some(user) = op.invocation.value.get("user") else {
-            problems.push(op.shape_problem(FORMAT_HINT));
+            problems.push(op.malformed_value_problem(FORMAT_HINT));
             continue;
         };
         let end_ns = match op.outcome() {
@@ -91,7 +91,7 @@ fn find_anomalies(history: &History, options: &Options) -> Outcome {
             end_ns,
         });
     }
-    let mut tally = Tally::default();
+    let mut tally = PresenceChecker::default();
     let reads = operations.list.iter().filter(|op| op.f() == "online" && op.outcome() == Kind::Ok);
     for op in reads {
         match op.value().as_list() {
@@ -115,10 +115,10 @@ fn find_anomalies(history: &History, options: &Options) -> Outcome {
                     });
                 }
             }
-            None => problems.push(op.shape_problem(FORMAT_HINT)),
+            None => problems.push(op.malformed_value_problem(FORMAT_HINT)),
         }
     }
-    let Tally { found, online_checks, offline_checks } = tally;
+    let PresenceChecker { found, online_checks, offline_checks } = tally;
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
     } else if online_checks == 0 || offline_checks == 0 {
@@ -142,13 +142,13 @@ fn find_anomalies(history: &History, options: &Options) -> Outcome {
 
 /// The anomalies found, and the number of times that each rule was tested.
 #[derive(Default)]
-struct Tally {
+struct PresenceChecker {
     found: Anomalies,
     online_checks: u64,
     offline_checks: u64,
 }
 
-impl Tally {
+impl PresenceChecker {
     /// Checks a user's presence in one `online` response against that user's heartbeats.
     fn check_user<'h>(
         &mut self,
@@ -237,7 +237,7 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
             Some(user) => traffic.link_by_value(&Value::Nil, user),
             None => {
                 let online = op.value().as_list().unwrap_or_default();
-                online.iter().for_each(|user| traffic.observe(&Value::Nil, user));
+                online.iter().for_each(|user| traffic.add_observed_value(&Value::Nil, user));
             }
         }
         traffic

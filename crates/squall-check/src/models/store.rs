@@ -138,14 +138,14 @@ pub fn check(history: &History, promise: StoreGuarantee, options: &linear::Optio
             Some((key, _)) if op.f() == "delete" => keys.entry(key).or_default().add_write(op, NIL),
             Some((key, value)) => keys.entry(key).or_default().add_write(op, value),
             None if problems.len() < PROBLEMS_MAX => {
-                problems.push(op.shape_problem(EXPECTED_SHAPE));
+                problems.push(op.malformed_value_problem(EXPECTED_SHAPE));
             }
             None => {}
         }
     }
     let mut found = Anomalies::default();
     for (name, key) in &mut keys {
-        key.sort_acknowledged();
+        key.sort_acknowledged_writes();
         key.check(name, promise, &mut found);
     }
     let reads = || keys.values().flat_map(|key| &key.reads);
@@ -228,7 +228,7 @@ impl<'h> KeyOps<'h> {
         }
     }
 
-    fn sort_acknowledged(&mut self) {
+    fn sort_acknowledged_writes(&mut self) {
         sort::by_key(&mut self.acknowledged[..], |(end, _)| *end);
         for at in 1..self.acknowledged.len() {
             let before = self.acknowledged[at - 1].1;

@@ -45,7 +45,8 @@ pub fn check(history: &History, options: &Options) -> Outcome {
         if operation.outcome() == Kind::Ok && !operation.value().is_nil() {
             acknowledged.push((operation.value(), operation));
         } else if operation.outcome() == Kind::Ok && problems.len() < PROBLEMS_MAX {
-            problems.push(operation.shape_problem("a successful generate must return an id"));
+            problems
+                .push(operation.malformed_value_problem("a successful generate must return an id"));
         }
     }
     let mut anomalies = Anomalies::default();
@@ -56,7 +57,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     if options.is_dense {
         acknowledged.sort_by_key(|(id, _)| *id);
         let missed_count = attempted_count - acknowledged.len() as u64;
-        problems.extend(check_dense(&acknowledged, missed_count, &mut anomalies));
+        problems.extend(check_no_gaps(&acknowledged, missed_count, &mut anomalies));
     }
     let ids = || acknowledged.iter().map(|(id, _)| *id);
     let range = [ids().min(), ids().max()];
@@ -80,26 +81,28 @@ pub fn check(history: &History, options: &Options) -> Outcome {
             ("attempted-count", Value::uint(attempted_count)),
             ("acknowledged-count", Value::uint(acknowledged.len() as u64)),
             ("duplicated-count", Value::uint(duplicates.len() as u64)),
-            ("duplicated", most_duplicated(&duplicates)),
+            ("duplicated", most_duplicated_ids(&duplicates)),
             ("range", Value::list(range)),
         ],
     );
     outcome.anomalies = anomalies.into_vec();
     outcome.reason = reason;
-    if let Some(id) = find_shared_number(&acknowledged) {
+    if let Some(id) = find_duplicate_in_batches(&acknowledged) {
         let note = format!(
             "each list counts as one id; if the lists are batches of ids, {} was issued twice, so \
              record one event per id",
             id.to_edn()
         );
-        outcome.add_entry("note", note.into());
+        outcome.add_result_field("note", note.into());
     }
     outcome.with_problems(problems)
 }
 
 /// Returns a number that appears twice if all ids are lists of more than two numbers. Such lists
 /// may be batches, unlike `[node counter]` pairs.
-fn find_shared_number<'h>(acknowledged: &[(&'h Value, &Operation<'h>)]) -> Option<&'h Value> {
+fn find_duplicate_in_batches<'h>(
+    acknowledged: &[(&'h Value, &Operation<'h>)],
+) -> Option<&'h Value> {
     let mut seen = BTreeSet::new();
     for (id, _) in acknowledged {
         let numbers = id.as_list().filter(|list| list.len() > 2)?;
@@ -161,13 +164,13 @@ fn check_monotonic(given: &[(&Value, &Operation<'_>)], anomalies: &mut Anomalies
 
 /// Reports a gap if more ids are missing than there were unsuccessful requests. Returns a problem
 /// for the first id that is not an integer.
-fn check_dense(
+fn check_no_gaps(
     sorted: &[(&Value, &Operation<'_>)],
     missed_count: u64,
     anomalies: &mut Anomalies,
 ) -> Option<Problem> {
     let int = |&(id, operation): &(&Value, &Operation<'_>)| {
-        id.as_int().ok_or_else(|| operation.shape_problem("dense ids must be integers"))
+        id.as_int().ok_or_else(|| operation.malformed_value_problem("dense ids must be integers"))
     };
     let ids: Result<Vec<i64>, Problem> = sorted.iter().map(int).collect();
     let ids = match ids {
@@ -196,7 +199,7 @@ fn check_dense(
 }
 
 /// Returns the most frequently duplicated ids, with their counts.
-fn most_duplicated(duplicates: &BTreeMap<&Value, Vec<&Operation<'_>>>) -> Value {
+fn most_duplicated_ids(duplicates: &BTreeMap<&Value, Vec<&Operation<'_>>>) -> Value {
     let mut list: Vec<(&Value, usize)> =
         duplicates.iter().map(|(id, given)| (*id, given.len())).collect();
     sort::by_key(&mut list[..], |&(_, count)| Reverse(count));

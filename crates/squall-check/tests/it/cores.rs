@@ -21,7 +21,7 @@ type Case = (&'static str, fn(u64) -> History);
 
 fn cases() -> Vec<Case> {
     let more: [Case; 4] = [
-        ("kafka", commit_history),
+        ("kafka", offset_commit_history),
         ("kafka", embedded_commit_history),
         // Clients release only locks that they acquired.
         ("mutex", |seed| owner_mutex(1).generate_history(&mut SplitMix64(seed), 8, seed % 2 == 1)),
@@ -31,7 +31,7 @@ fn cases() -> Vec<Case> {
 }
 
 /// Generates a history in which clients commit offsets and list the committed offsets.
-fn commit_history(seed: u64) -> History {
+fn offset_commit_history(seed: u64) -> History {
     serial_history(seed, |chance, _, _| {
         let offset = i64::try_from(chance.random_below(4)).expect("small");
         let offsets = Value::map([("x".into(), offset.into())]);
@@ -42,9 +42,9 @@ fn commit_history(seed: u64) -> History {
     })
 }
 
-/// Like `commit_history`, but embeds the offsets in other operations, as the workload's clients do.
+/// Like `offset_commit_history`, but embeds the offsets in other operations, as the workload's clients do.
 fn embedded_commit_history(seed: u64) -> History {
-    let mut history = commit_history(seed);
+    let mut history = offset_commit_history(seed);
     for event in &mut history.events {
         let (is_commit, is_end) = (event.f == "commit_offsets", event.kind != Kind::Invoke);
         let offsets = std::mem::take(&mut event.value);

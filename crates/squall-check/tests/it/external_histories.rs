@@ -36,11 +36,11 @@ pub(crate) fn check_history(
     (format!("{} {} {found}", checker.name, outcome.verdict.as_str()).trim().to_owned(), outcome)
 }
 
-fn summarize(lines: &[&str]) -> String {
+fn check_lines(lines: &[&str]) -> String {
     check_history(None, parse_history(lines), CheckSettings::standard()).0
 }
 
-fn summarize_with_model(model: &str, lines: &[&str]) -> String {
+fn check_lines_with_model(model: &str, lines: &[&str]) -> String {
     check_history(Some(model), parse_history(lines), CheckSettings::standard()).0
 }
 
@@ -54,21 +54,21 @@ fn pending_add_may_take_effect_between_final_reads() {
         "1 invoke read! nil",
         "1 ok read! [7]",
     ];
-    assert_eq!(summarize(&lines), "set-full held");
+    assert_eq!(check_lines(&lines), "set-full held");
     // If the add was acknowledged earlier, the first read must contain the element.
     let [add, read, found, added, rest @ ..] = lines;
     let lost = [&[add, added, read, found][..], &rest].concat();
-    assert_eq!(summarize(&lost), "set-full broken not-converged");
+    assert_eq!(check_lines(&lost), "set-full broken not-converged");
     // An add abandoned before the final phase takes effect by then or never.
     let given_up = [&[add, "0 info add 7", read, found][..], &rest].concat();
-    assert_eq!(summarize(&given_up), "set-full broken not-converged");
+    assert_eq!(check_lines(&given_up), "set-full broken not-converged");
 }
 
 #[test]
 fn echo_may_be_bare_or_wrapped_in_a_body() {
-    assert_eq!(summarize(&["0 invoke echo \"hi\"", "0 ok echo \"hi\""]), "echo held");
-    assert_eq!(summarize(&["0 invoke echo \"hi\"", "0 ok echo {\"echo\" \"hi\"}"]), "echo held");
-    let other = summarize(&["0 invoke echo \"hi\"", "0 ok echo \"ho\""]);
+    assert_eq!(check_lines(&["0 invoke echo \"hi\"", "0 ok echo \"hi\""]), "echo held");
+    assert_eq!(check_lines(&["0 invoke echo \"hi\"", "0 ok echo {\"echo\" \"hi\"}"]), "echo held");
+    let other = check_lines(&["0 invoke echo \"hi\"", "0 ok echo \"ho\""]);
     assert_eq!(other, "echo broken request-mismatch");
 }
 
@@ -117,7 +117,7 @@ fn writes_with_a_token_belong_to_the_lock() {
         .into()
     };
     let says =
-        |lines: Vec<String>| summarize(&lines.iter().map(String::as_str).collect::<Vec<_>>());
+        |lines: Vec<String>| check_lines(&lines.iter().map(String::as_str).collect::<Vec<_>>());
     assert_eq!(says(lines(["L", "L"])), "fenced broken stale-write-accepted");
     // The token could belong to either of two locks.
     assert_eq!(says(lines(["L", "M"])), "fenced unknown");
@@ -133,7 +133,7 @@ fn value_comparison_on_a_missing_key_fails() {
     let asked = r#"[["value" "!=" "k" "a"]] [["put" "k" "b"]] []"#;
     let answered = |answer: &str| {
         let lines = [format!("0 invoke txn [{asked}]"), format!("0 ok txn [[{asked}] {answer}]")];
-        summarize_with_model("etcd-kv", &[&lines[0], &lines[1]])
+        check_lines_with_model("etcd-kv", &[&lines[0], &lines[1]])
     };
     assert_eq!(answered("[false 1 []]"), "etcd-kv held");
     assert_eq!(answered("[true 2 [nil]]"), "etcd-kv broken not-linearizable");
@@ -142,14 +142,14 @@ fn value_comparison_on_a_missing_key_fails() {
 #[test]
 fn counter_read_cannot_include_a_future_add() {
     let lines = ["1 invoke read! nil", "1 ok read! 5", "0 invoke add 5", "0 ok add 5"];
-    assert_eq!(summarize(&lines), "counter broken counter-out-of-bounds");
+    assert_eq!(check_lines(&lines), "counter broken counter-out-of-bounds");
 }
 
 #[test]
 fn duplicate_set_element_is_detected() {
     let lines = ["0 invoke add 1", "0 ok add 1", "1 invoke read nil", "1 ok read [1 1]"];
-    assert_eq!(summarize_with_model("set", &lines), "set unknown");
-    assert_eq!(summarize(&lines), "set-full broken duplicated");
+    assert_eq!(check_lines_with_model("set", &lines), "set unknown");
+    assert_eq!(check_lines(&lines), "set-full broken duplicated");
 }
 
 #[test]
@@ -163,13 +163,13 @@ fn keys_are_detected_in_alternative_read_formats() {
         ["1 invoke read [\"x\" nil]", "1 ok read [\"x\" 1]"],
     ];
     for read in reads {
-        assert_eq!(summarize(&[write, other, read].concat()), "register held", "{read:?}");
+        assert_eq!(check_lines(&[write, other, read].concat()), "register held", "{read:?}");
         let stale = [write, ["0 invoke write [\"x\" 3]", "0 ok write [\"x\" 3]"], read].concat();
-        assert!(summarize(&stale).starts_with("register broken"), "{read:?}");
+        assert!(check_lines(&stale).starts_with("register broken"), "{read:?}");
     }
     // If no read names a key, the pairs are plain values.
     let values = ["0 invoke write [1 2]", "0 ok write [1 2]", "1 invoke read nil", "1 ok read 1"];
-    assert_eq!(summarize(&values), "register broken thin-air-read");
+    assert_eq!(check_lines(&values), "register broken thin-air-read");
 }
 
 /// JSON object keys are always strings.
@@ -246,7 +246,7 @@ fn failed_append_may_be_retried_after_another() {
         |list: &str| ["1 invoke txn [[:r :k]]".to_owned(), format!("1 ok txn [[:r :k {list}]]")];
     let says = |list: &str| {
         let read = read(list);
-        summarize(&[&refused[..], &repeated, &[&read[0], &read[1]]].concat())
+        check_lines(&[&refused[..], &repeated, &[&read[0], &read[1]]].concat())
     };
     assert_eq!(says("[6 5]"), "list-append held");
     assert_eq!(says("[5 6]"), "list-append broken incompatible-order");
@@ -282,7 +282,7 @@ fn a_store_without_any_key_has_one_value() {
     let lines = |found: &str| {
         let found = format!("1 ok get {found}");
         let lines = ["0 invoke put 7", "0 ok put nil", "0 invoke delete nil", "0 ok delete true"];
-        summarize(&[&lines[..], &["1 invoke get nil", &found]].concat())
+        check_lines(&[&lines[..], &["1 invoke get nil", &found]].concat())
     };
     assert_eq!(lines("nil"), "kv-delete held");
     assert_eq!(lines("7"), "kv-delete broken not-linearizable");
@@ -295,9 +295,9 @@ fn append_may_return_a_length() {
         let (asked, said) = (format!("0 invoke append {asked}"), format!("0 ok append {said}"));
         let key = if asked.contains('x') { "\"x\"" } else { "nil" };
         let read = format!("0 invoke get {key}");
-        assert_eq!(summarize(&[&asked, &said, &read, "0 ok get \"a\""]), "kv held", "{said}");
+        assert_eq!(check_lines(&[&asked, &said, &read, "0 ok get \"a\""]), "kv held", "{said}");
         assert_eq!(
-            summarize(&[&asked, &said, &read, "0 ok get \"\""]),
+            check_lines(&[&asked, &said, &read, "0 ok get \"\""]),
             "kv broken not-linearizable"
         );
     }
@@ -336,7 +336,7 @@ fn format_calls(all: &[(&str, &str, &str)]) -> Vec<String> {
     lines.collect()
 }
 
-fn summarize_calls(model: Option<&str>, all: &[(&str, &str, &str)]) -> String {
+fn check_calls(model: Option<&str>, all: &[(&str, &str, &str)]) -> String {
     let lines = format_calls(all);
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     check_history(model, parse_history(&lines), CheckSettings::standard()).0
@@ -352,17 +352,17 @@ fn unknown_functions_are_not_silently_ignored() {
         ("counter", &[("increment", "1", "1"), ("read!", "nil", "1")]),
         ("owner-mutex", &[("acquire", "nil", "nil"), ("unlock", "nil", "nil")]),
     ] {
-        assert_eq!(summarize_calls(Some(model), all), format!("{model} unknown"), "{all:?}");
+        assert_eq!(check_calls(Some(model), all), format!("{model} unknown"), "{all:?}");
     }
     // A duplicate ID is a violation regardless of what the unrecognized operations did.
     let twice = [("generate", "nil", "1"), ("create", "nil", "7"), ("generate", "nil", "1")];
-    assert_eq!(summarize_calls(Some("unique-ids"), &twice), "unique-ids broken duplicate-id");
+    assert_eq!(check_calls(Some("unique-ids"), &twice), "unique-ids broken duplicate-id");
 }
 
 #[test]
 fn unparsable_amount_gives_unknown() {
     assert_eq!(
-        summarize_calls(None, &[("add", "\"5\"", "\"5\""), ("read!", "nil", "5")]),
+        check_calls(None, &[("add", "\"5\"", "\"5\""), ("read!", "nil", "5")]),
         "counter unknown"
     );
 }
@@ -398,28 +398,28 @@ fn server_result_is_not_a_request_mismatch() {
         // A numeric response could be a different element.
         (&[("add", "1", "2"), ("read!", "nil", "[1]")], "set-full broken request-mismatch"),
     ] {
-        assert_eq!(summarize_calls(None, all), said, "{all:?}");
+        assert_eq!(check_calls(None, all), said, "{all:?}");
     }
     let tried =
         ["0 invoke acquire nil", "0 ok acquire true", "1 invoke acquire nil", "1 ok acquire false"];
-    assert_eq!(summarize_with_model("owner-mutex", &tried), "owner-mutex held");
+    assert_eq!(check_lines_with_model("owner-mutex", &tried), "owner-mutex held");
 }
 
 #[test]
 fn nil_get_means_the_same_with_and_without_keys() {
     let bare = [("put", "7", "nil"), ("get", "nil", "nil")];
-    assert_eq!(summarize_calls(None, &bare), "kv-delete broken not-linearizable");
+    assert_eq!(check_calls(None, &bare), "kv-delete broken not-linearizable");
     let keyed = [("put", "[\"x\" 7]", "nil"), ("get", "[\"x\" nil]", "nil")];
-    assert_eq!(summarize_calls(None, &keyed), "kv-delete broken not-linearizable");
+    assert_eq!(check_calls(None, &keyed), "kv-delete broken not-linearizable");
     let before = [("get", "nil", "nil"), ("put", "7", "nil"), ("get", "nil", "7")];
-    assert_eq!(summarize_calls(None, &before), "kv-delete held");
+    assert_eq!(check_calls(None, &before), "kv-delete held");
 }
 
 #[test]
 fn unknown_bank_function_may_change_the_total() {
     let all = [("read", "nil", "{0 5 1 5}"), ("deposit", "3", "3"), ("read", "nil", "{0 5 1 8}")];
-    assert_eq!(summarize_calls(Some("bank"), &all), "bank unknown");
-    assert_eq!(summarize_calls(Some("bank"), &[all[0], all[2]]), "bank broken wrong-total");
+    assert_eq!(check_calls(Some("bank"), &all), "bank unknown");
+    assert_eq!(check_calls(Some("bank"), &[all[0], all[2]]), "bank broken wrong-total");
 }
 
 #[test]
@@ -458,10 +458,10 @@ fn request_is_shown_if_the_response_adds_nothing() {
 fn add_returning_false_may_or_may_not_be_present() {
     for found in ["[]", "[1]"] {
         let all = [("add", "1", "false"), ("add", "2", "2"), ("read!", "nil", found)];
-        assert!(summarize_calls(None, &all).starts_with("set-full broken"), "{found}");
+        assert!(check_calls(None, &all).starts_with("set-full broken"), "{found}");
         let found = found.replace(']', " 2]");
         let all = [("add", "1", "false"), ("add", "2", "2"), ("read!", "nil", &found)];
-        assert_eq!(summarize_calls(None, &all), "set-full held", "{found}");
+        assert_eq!(check_calls(None, &all), "set-full held", "{found}");
     }
 }
 
@@ -470,16 +470,16 @@ fn common_lock_refusals_are_recognised() {
     for no in ["\"busy\"", "\"DENIED\"", "false", "\"false\"", "nil"] {
         let lines = ["0 invoke acquire \"L\"", "0 ok acquire \"OK\"", "1 invoke acquire \"L\""];
         let refused = format!("1 ok acquire {no}");
-        assert_eq!(summarize(&[&lines[..], &[&refused]].concat()), "owner-mutex held", "{no}");
+        assert_eq!(check_lines(&[&lines[..], &[&refused]].concat()), "owner-mutex held", "{no}");
         let got = "1 ok acquire \"OK\"";
-        let found = summarize(&[&lines[..], &[got]].concat());
+        let found = check_lines(&[&lines[..], &[got]].concat());
         assert_eq!(found, "owner-mutex broken mutual-exclusion");
     }
     let cas = |answer: &str| {
         let second = format!("0 ok cas {answer}");
         let lines = ["0 invoke write 5", "0 ok write 5", "0 invoke cas [5 6]", "0 ok cas \"OK\""];
         let lines = [&lines[..], &["0 invoke cas [5 7]", &second]].concat();
-        summarize(&[&lines[..], &["0 invoke read nil", "0 ok read 6"]].concat())
+        check_lines(&[&lines[..], &["0 invoke read nil", "0 ok read 6"]].concat())
     };
     assert_eq!(cas("nil"), "register held");
     assert_eq!(cas("\"OK\""), "register broken double-cas");
@@ -488,22 +488,22 @@ fn common_lock_refusals_are_recognised() {
 #[test]
 fn total_or_length_is_not_a_request_mismatch() {
     let sum = [("add", "3", "3"), ("add", "4", "7"), ("read!", "nil", "7")];
-    assert_eq!(summarize_calls(None, &sum), "counter held");
+    assert_eq!(check_calls(None, &sum), "counter held");
     let lengths = [("enqueue", "10", "1"), ("enqueue", "20", "2"), ("dequeue", "nil", "10")];
-    assert_eq!(summarize_calls(None, &lengths), "fifo held");
+    assert_eq!(check_calls(None, &lengths), "fifo held");
     assert_eq!(
-        summarize_calls(None, &[lengths[0], lengths[1], ("dequeue", "nil", "20")]),
+        check_calls(None, &[lengths[0], lengths[1], ("dequeue", "nil", "20")]),
         "fifo broken order"
     );
     // The response is too large to be the queue's length.
     let other = [("enqueue", "10", "20"), ("dequeue", "nil", "10")];
-    assert_eq!(summarize_calls(None, &other), "fifo broken request-mismatch");
+    assert_eq!(check_calls(None, &other), "fifo broken request-mismatch");
 }
 
 #[test]
 fn response_may_omit_the_argument() {
     let all = [("add", "1", "1"), ("contains", "1", "true"), ("remove", "1", "true")];
-    let then = |answer| summarize_calls(None, &[&all[..], &[("contains", "1", answer)]].concat());
+    let then = |answer| check_calls(None, &[&all[..], &[("contains", "1", answer)]].concat());
     assert_eq!(then("false"), "set held");
     assert_eq!(then("true"), "set broken not-linearizable");
 }
@@ -544,17 +544,17 @@ fn transfers_may_open_accounts() {
         ("transfer", "{:from :a :to :b :amount 4}", "nil"),
         ("read", "nil", "{:a 6 :b 4}"),
     ];
-    assert_eq!(summarize_calls(None, &all), "bank held");
+    assert_eq!(check_calls(None, &all), "bank held");
     let other = ("read", "nil", "{:a 6 :c 4}");
-    assert_eq!(summarize_calls(None, &[all[0], all[1], other]), "bank broken unexpected-key");
+    assert_eq!(check_calls(None, &[all[0], all[1], other]), "bank broken unexpected-key");
 }
 
 #[test]
 fn cas_may_return_the_previous_value() {
     let all = [("write", "1", "nil"), ("cas", "[1 2]", "1"), ("read", "nil", "2")];
-    assert_eq!(summarize_calls(None, &all), "register held");
+    assert_eq!(check_calls(None, &all), "register held");
     let refused = [("write", "1", "nil"), ("cas", "[3 2]", "1"), ("read", "nil", "1")];
-    assert_eq!(summarize_calls(None, &refused), "register held");
+    assert_eq!(check_calls(None, &refused), "register held");
     let all = [("write", "1", "nil"), ("cas", "[1 2]", "1"), ("read", "nil", "1")];
-    assert!(summarize_calls(None, &all).starts_with("register broken"));
+    assert!(check_calls(None, &all).starts_with("register broken"));
 }

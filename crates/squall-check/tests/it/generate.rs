@@ -130,7 +130,7 @@ pub(crate) fn register_history(steps: &[Step], shape: HistoryParams) -> History 
                 wrong_value: step.b,
             };
             if step.luck % 2 == 1 {
-                op.invoked_effect = Some(apply(&mut state, &op));
+                op.invoked_effect = Some(apply_register_op(&mut state, &op));
             }
             let invoked = keyed(key, op.argument.clone());
             history.push(Event::new(Kind::Invoke, process, f, invoked));
@@ -141,7 +141,7 @@ pub(crate) fn register_history(steps: &[Step], shape: HistoryParams) -> History 
             Some(effect) => effect,
             // Half of the operations with an unknown outcome never take effect.
             None if step.outcome == 1 && step.luck < 4 => None,
-            None => apply(&mut state, &op),
+            None => apply_register_op(&mut state, &op),
         };
         let lies = shape.lies && op.roll < 3 && step.luck < 5;
         let (kind, value) = match (step.outcome, effect) {
@@ -163,7 +163,7 @@ pub(crate) fn register_history(steps: &[Step], shape: HistoryParams) -> History 
 }
 
 /// Returns a correct register's response, or `None` if a compare-and-set finds a different value.
-fn apply(state: &mut [Value], op: &PendingOp) -> Option<Value> {
+fn apply_register_op(state: &mut [Value], op: &PendingOp) -> Option<Value> {
     let state = &mut state[usize::try_from(op.key).expect("small")];
     match op.f {
         "read" => Some(state.clone()),

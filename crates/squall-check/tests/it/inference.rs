@@ -37,11 +37,11 @@ fn empty_outcome() -> Outcome {
     (echo.check)(&History::default(), &CheckSettings::standard())
 }
 
-fn summarize(lines: &[&str]) -> String {
+fn check_lines(lines: &[&str]) -> String {
     check_history(parse_history(lines), CheckSettings::standard()).0
 }
 
-fn summarize_keyed(is_keyed: bool, lines: &[&str]) -> String {
+fn check_lines_keyed(is_keyed: bool, lines: &[&str]) -> String {
     check_history(
         parse_history(lines),
         CheckSettings { is_keyed: Some(is_keyed), ..CheckSettings::standard() },
@@ -50,7 +50,7 @@ fn summarize_keyed(is_keyed: bool, lines: &[&str]) -> String {
 }
 
 /// Checks a history whose events have a separate key field.
-fn summarize_with_key_fields(lines: &[(&str, &str)]) -> String {
+fn check_lines_with_key_fields(lines: &[(&str, &str)]) -> String {
     let line = |(about, value): &(&str, &str)| {
         let [process, kind, f, key] = about.split(' ').collect::<Vec<_>>()[..] else {
             panic!("{about}");
@@ -76,14 +76,14 @@ fn response_equal_to_its_key_is_a_value() {
     for asked in ["[7 nil]", "7"] {
         let read = |value: u8| [format!("1 invoke read {asked}"), format!("1 ok read {value}")];
         let stale = [write(7), write(8), read(7)].concat();
-        assert_eq!(summarize(&stale.as_strs()), "register broken", "{asked}");
+        assert_eq!(check_lines(&stale.as_strs()), "register broken", "{asked}");
         let fresh = [write(8), write(7), read(7)].concat();
-        assert_eq!(summarize(&fresh.as_strs()), "register held", "{asked}");
+        assert_eq!(check_lines(&fresh.as_strs()), "register held", "{asked}");
     }
     // A delete returns a boolean, so a response that holds only the key just echoes the request.
     let deleted =
         ["0 invoke delete \"k\"", "0 ok delete \"k\"", "0 invoke get \"k\"", "0 ok get nil"];
-    assert_eq!(summarize(&deleted), "kv-delete held");
+    assert_eq!(check_lines(&deleted), "kv-delete held");
 }
 
 trait AsStrs {
@@ -106,9 +106,9 @@ fn ambiguous_pairs_prompt_only_if_the_verdict_depends_on_them() {
         "0 invoke cas [3 [3 4]]",
         "0 ok cas [3 [3 4]]",
     ];
-    assert_eq!(summarize(&swapped), "which keys?");
-    assert_eq!(summarize_keyed(true, &swapped), "register held");
-    assert_eq!(summarize_keyed(false, &swapped), "register broken");
+    assert_eq!(check_lines(&swapped), "which keys?");
+    assert_eq!(check_lines_keyed(true, &swapped), "register held");
+    assert_eq!(check_lines_keyed(false, &swapped), "register broken");
     let answered = [
         "0 invoke write [1 5]",
         "0 ok write [1 5]",
@@ -117,13 +117,13 @@ fn ambiguous_pairs_prompt_only_if_the_verdict_depends_on_them() {
         "1 invoke read nil",
         "1 ok read [1 5]",
     ];
-    assert_eq!(summarize(&answered), "which keys?");
-    assert_eq!(summarize_keyed(true, &answered), "register held");
-    assert_eq!(summarize_keyed(false, &answered), "register broken");
+    assert_eq!(check_lines(&answered), "which keys?");
+    assert_eq!(check_lines_keyed(true, &answered), "register held");
+    assert_eq!(check_lines_keyed(false, &answered), "register broken");
     // The user is not asked if both interpretations give the same verdict.
     let [one, ok, .., read, found] = answered;
-    assert_eq!(summarize(&[one, ok, read, found]), "register held");
-    assert_eq!(summarize(&[one, ok, read, "1 ok read [1 6]"]), "register broken");
+    assert_eq!(check_lines(&[one, ok, read, found]), "register held");
+    assert_eq!(check_lines(&[one, ok, read, "1 ok read [1 6]"]), "register broken");
 }
 
 /// A list that starts with the key may be either the value or a key-value pair.
@@ -131,15 +131,15 @@ fn ambiguous_pairs_prompt_only_if_the_verdict_depends_on_them() {
 fn responses_starting_with_the_key_prompt_only_if_it_matters() {
     let write = ["0 invoke write [1 [1 2]]", "0 ok write [1 2]"];
     let read = ["1 invoke read [1 nil]", "1 ok read [1 2]"];
-    assert_eq!(summarize(&[write, read].concat()), "which answers?");
+    assert_eq!(check_lines(&[write, read].concat()), "which answers?");
     let plain = ["0 invoke write [1 2]", "0 ok write 2"];
-    assert_eq!(summarize(&[plain, read].concat()), "register held");
+    assert_eq!(check_lines(&[plain, read].concat()), "register held");
     // Another response omits the key, so this response is assumed to omit it too.
     let bare = ["0 invoke write [1 9]", "0 ok write 9", "1 invoke read [1 nil]", "1 ok read 9"];
-    assert_eq!(summarize(&[&bare[..], &write, &read].concat()), "register held");
+    assert_eq!(check_lines(&[&bare[..], &write, &read].concat()), "register held");
     // A separate key field resolves the ambiguity.
     let field = |answer| {
-        summarize_with_key_fields(&[
+        check_lines_with_key_fields(&[
             ("0 invoke write 1", "[1,2]"),
             ("0 ok write 1", "[1,2]"),
             ("1 invoke read 1", "null"),
@@ -150,8 +150,8 @@ fn responses_starting_with_the_key_prompt_only_if_it_matters() {
     assert_eq!(field("2"), "register broken");
     // A key may itself be a list.
     let place = ["0 invoke write [[4 nil] 2]", "0 ok write 2", "1 invoke read [4 nil]"];
-    assert_eq!(summarize(&[&place[..], &["1 ok read 2"]].concat()), "register held");
-    assert_eq!(summarize(&[&place[..], &["1 ok read 3"]].concat()), "register broken");
+    assert_eq!(check_lines(&[&place[..], &["1 ok read 2"]].concat()), "register held");
+    assert_eq!(check_lines(&[&place[..], &["1 ok read 3"]].concat()), "register broken");
 }
 
 /// One key was never written, so its reads reveal nothing about the response format of the other
@@ -159,7 +159,7 @@ fn responses_starting_with_the_key_prompt_only_if_it_matters() {
 #[test]
 fn reads_of_unwritten_keys_do_not_affect_inference() {
     let answered = |answer| {
-        summarize_with_key_fields(&[
+        check_lines_with_key_fields(&[
             ("0 invoke write 4", "[4,8]"),
             ("0 ok write 4", "null"),
             ("1 invoke read 5", "null"),
@@ -189,14 +189,14 @@ fn completion_may_omit_the_key_field() {
 fn ambiguous_responses_prompt_even_if_keys_are_known() {
     let lines =
         ["0 invoke write [3 [3 6]]", "0 ok write nil", "1 invoke read 3", "1 ok read [3 6]"];
-    assert_eq!(summarize_keyed(true, &lines), "which answers?");
+    assert_eq!(check_lines_keyed(true, &lines), "which answers?");
 }
 
 #[test]
 fn nil_get_selects_the_kv_delete_model() {
     let lines = |found: &str| {
         let found = format!("0 ok get {found}");
-        summarize(&["0 invoke get \"k\"", &found, "0 invoke put [\"k\" \"v\"]", "0 ok put nil"])
+        check_lines(&["0 invoke get \"k\"", &found, "0 invoke put [\"k\" \"v\"]", "0 ok put nil"])
     };
     assert_eq!(lines("nil"), "kv-delete held");
     assert_eq!(lines("\"\""), "kv held");
@@ -248,7 +248,7 @@ fn key_field_works_for_every_object() {
     ];
     for (name, about, values) in held {
         let lines: Vec<_> = about.into_iter().zip(values).collect();
-        let said = summarize_with_key_fields(&lines);
+        let said = check_lines_with_key_fields(&lines);
         let verdict = if name == "bank" { "not exercised" } else { "held" };
         assert_eq!(said, format!("{name} {verdict}"));
     }
@@ -258,21 +258,21 @@ fn key_field_works_for_every_object() {
         ("1 invoke acquire 1", "null"),
         ("1 ok acquire 1", "2"),
     ];
-    assert_eq!(summarize_with_key_fields(&lock), "fenced broken");
+    assert_eq!(check_lines_with_key_fields(&lock), "fenced broken");
     let queue = [
         ("0 invoke enqueue 1", "[1,9]"),
         ("0 ok enqueue 1", "[1,9]"),
         ("1 invoke dequeue 1", "null"),
         ("1 ok dequeue 1", "9"),
     ];
-    assert_eq!(summarize_with_key_fields(&queue), "fifo broken");
+    assert_eq!(check_lines_with_key_fields(&queue), "fifo broken");
 }
 
 #[test]
 fn collection_reads_are_not_inferred_as_a_register() {
     let lines = |read: &str| {
         let read = format!("1 ok read {read}");
-        summarize(&["0 invoke write 7", "0 ok write 7", "1 invoke read nil", &read])
+        check_lines(&["0 invoke write 7", "0 ok write 7", "1 invoke read nil", &read])
     };
     assert_eq!(lines("#{7}"), "which model?");
     assert_eq!(lines("[7 7 7]"), "which model?");
@@ -286,7 +286,7 @@ fn collection_reads_are_not_inferred_as_a_register() {
         "1 invoke read nil",
         "1 ok read []",
     ];
-    assert_eq!(summarize(&odd), "register broken");
+    assert_eq!(check_lines(&odd), "register broken");
     let set = checkers::find("set-full").expect("a name");
     let history =
         parse_history(&["0 invoke write 7", "0 ok write 7", "1 invoke read nil", "1 ok read #{7}"]);
@@ -300,14 +300,14 @@ fn lock_ownership_prompts_only_if_it_matters() {
         |client: u8| [format!("{client} invoke release nil"), format!("{client} ok release nil")];
     let says = |client: u8| {
         let freed = freed(client);
-        summarize(&[taken[0], taken[1], &freed[0], &freed[1]])
+        check_lines(&[taken[0], taken[1], &freed[0], &freed[1]])
     };
     assert_eq!(says(0), "owner-mutex held");
     assert_eq!(says(1), "owner-mutex or mutex?");
     let twice = [taken, taken].concat();
-    assert_eq!(summarize(&twice), "owner-mutex or reentrant?");
+    assert_eq!(check_lines(&twice), "owner-mutex or reentrant?");
     let both = [taken, ["1 invoke acquire nil", "1 ok acquire nil"]].concat();
-    assert_eq!(summarize(&both), "owner-mutex broken");
+    assert_eq!(check_lines(&both), "owner-mutex broken");
 }
 
 /// A numeric argument may be either the lock's name or a lease duration.
@@ -321,10 +321,10 @@ fn numeric_acquire_arguments_prompt_only_if_it_matters() {
             })
             .collect()
     };
-    assert_eq!(summarize(&both("30", "60").as_strs()), "which locks?");
-    assert_eq!(summarize_keyed(true, &both("30", "60").as_strs()), "owner-mutex held");
-    assert_eq!(summarize_keyed(false, &both("30", "60").as_strs()), "owner-mutex broken");
-    assert_eq!(summarize(&both("30", "30").as_strs()), "owner-mutex broken");
+    assert_eq!(check_lines(&both("30", "60").as_strs()), "which locks?");
+    assert_eq!(check_lines_keyed(true, &both("30", "60").as_strs()), "owner-mutex held");
+    assert_eq!(check_lines_keyed(false, &both("30", "60").as_strs()), "owner-mutex broken");
+    assert_eq!(check_lines(&both("30", "30").as_strs()), "owner-mutex broken");
 }
 
 /// A string argument is ambiguous too. It is taken to be a lock name if several clients acquire it.
@@ -337,16 +337,16 @@ fn per_client_lock_names_prompt_only_if_it_matters() {
         [format!("{client} invoke release {name}"), format!("{client} ok release nil")]
     };
     let both = [acquire(0, "\"a\""), acquire(1, "\"b\"")].concat();
-    assert_eq!(summarize(&both.as_strs()), "which locks?");
-    assert_eq!(summarize_keyed(true, &both.as_strs()), "owner-mutex held");
-    assert_eq!(summarize_keyed(false, &both.as_strs()), "owner-mutex broken");
+    assert_eq!(check_lines(&both.as_strs()), "which locks?");
+    assert_eq!(check_lines_keyed(true, &both.as_strs()), "owner-mutex held");
+    assert_eq!(check_lines_keyed(false, &both.as_strs()), "owner-mutex broken");
     let shared = [acquire(2, "\"b\""), release(2, "\"b\"")].concat();
-    assert_eq!(summarize(&[shared, both].concat().as_strs()), "owner-mutex held");
+    assert_eq!(check_lines(&[shared, both].concat().as_strs()), "owner-mutex held");
     // Per-client names have no effect when they accompany a lock name.
     let pairs = |locks: [&str; 2]| {
         let [one, other] = locks;
         let all = [acquire(0, &format!("[{one} \"a\"]")), acquire(1, &format!("[{other} \"b\"]"))];
-        summarize(&all.concat().as_strs())
+        check_lines(&all.concat().as_strs())
     };
     assert_eq!(pairs(["1", "1"]), "owner-mutex broken");
 }
@@ -359,9 +359,9 @@ fn functions_unique_to_a_model_select_it() {
         "0 invoke append [\"k\" 2]",
         "0 info append nil",
     ];
-    assert!(summarize(&puts).starts_with("kv "), "{}", summarize(&puts));
-    assert!(summarize(&["0 invoke dequeue nil", "0 ok dequeue nil"]).starts_with("fifo"));
-    assert_eq!(summarize(&["0 invoke read nil", "0 ok read 1"]), "which model?");
+    assert!(check_lines(&puts).starts_with("kv "), "{}", check_lines(&puts));
+    assert!(check_lines(&["0 invoke dequeue nil", "0 ok dequeue nil"]).starts_with("fifo"));
+    assert_eq!(check_lines(&["0 invoke read nil", "0 ok read 1"]), "which model?");
 }
 
 #[test]
@@ -372,14 +372,14 @@ fn names_and_revisions_distinguish_store_models() {
         "1 invoke read [[:x nil] [:y nil]]",
         "1 ok read [[:x 1] [:y 2]]",
     ];
-    assert_eq!(summarize(&several), "multi-register held");
+    assert_eq!(check_lines(&several), "multi-register held");
     let etcd = [
         "0 invoke put [:k 1]",
         "0 ok put [[:k 1] 2]",
         "1 invoke get :k",
         "1 ok get [:k [1 2 2 1 2]]",
     ];
-    assert_eq!(summarize(&etcd), "etcd-kv held");
+    assert_eq!(check_lines(&etcd), "etcd-kv held");
 }
 
 /// The response holds the previous value, which may equal the value being written.
@@ -387,11 +387,11 @@ fn names_and_revisions_distinguish_store_models() {
 fn response_may_omit_the_argument() {
     let put = ["0 invoke put-if-absent [1 5]", "0 ok put-if-absent true"];
     let again = ["1 invoke put-if-absent [1 6]", "1 ok put-if-absent true"];
-    assert_eq!(summarize(&put), "kv-delete held");
-    assert_eq!(summarize(&[put, again].concat()), "kv-delete broken");
+    assert_eq!(check_lines(&put), "kv-delete held");
+    assert_eq!(check_lines(&[put, again].concat()), "kv-delete broken");
     let swap = |old: &str| {
         let old = format!("1 ok get-and-set {old}");
-        summarize(&[put[0], put[1], "1 invoke get-and-set [1 7]", &old])
+        check_lines(&[put[0], put[1], "1 invoke get-and-set [1 7]", &old])
     };
     assert_eq!(swap("5"), "kv-delete held");
     assert_eq!(swap("6"), "kv-delete broken");
@@ -419,7 +419,7 @@ fn response_may_be_a_plain_acknowledgement() {
                     format!("1 ok read [:k {found}]")
                 },
             ];
-            summarize(&lines.each_ref().map(String::as_str))
+            check_lines(&lines.each_ref().map(String::as_str))
         };
         for (done, found, verdict) in [
             ("true", 6, "held"),
@@ -431,7 +431,7 @@ fn response_may_be_a_plain_acknowledgement() {
         }
     }
     let other = ["0 invoke write 5", "0 ok write 7"];
-    assert_eq!(summarize(&other), "register broken");
+    assert_eq!(check_lines(&other), "register broken");
     for (model, add, read) in [
         ("set-full", "add 5", "read [5]"),
         ("fifo", "enqueue 5", "dequeue 5"),
@@ -447,7 +447,7 @@ fn response_may_be_a_plain_acknowledgement() {
             format!("1 invoke {g} {asked}"),
             format!("1 ok {read}"),
         ];
-        assert_eq!(summarize(&lines.each_ref().map(String::as_str)), format!("{model} held"));
+        assert_eq!(check_lines(&lines.each_ref().map(String::as_str)), format!("{model} held"));
     }
 }
 
@@ -461,7 +461,7 @@ fn equal_numbers_are_one_value_for_every_model() {
                 format!("1 invoke {g} nil"),
                 format!("1 ok {g} {read}"),
             ];
-            summarize(&lines.each_ref().map(String::as_str))
+            check_lines(&lines.each_ref().map(String::as_str))
         };
         assert_eq!(lines("write", "read", read), "register held", "{read}");
         assert_eq!(lines("add", "read", &format!("[{read}]")), "set-full held", "{read}");

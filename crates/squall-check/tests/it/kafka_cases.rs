@@ -7,14 +7,14 @@ use squall_check::{Outcome, Verdict};
 use squall_history::{Event, History, Kind, ProblemCode, Process, Value};
 
 /// An operation: its process, outcome, function, request and response.
-type Row<'t> = (i64, Kind, &'static str, &'t str, &'t str);
+type OperationRow<'t> = (i64, Kind, &'static str, &'t str, &'t str);
 
 fn parse_edn(text: &str) -> Value {
     Value::from_edn(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 /// Builds a history in which the operations run sequentially.
-fn serial_history(rows: &[Row<'_>]) -> History {
+fn serial_history(rows: &[OperationRow<'_>]) -> History {
     let mut history = History::default();
     for &(process, kind, f, asked, answered) in rows {
         history.push(Event::new(Kind::Invoke, Process::Client(process), f, parse_edn(asked)));
@@ -26,7 +26,7 @@ fn serial_history(rows: &[Row<'_>]) -> History {
     history
 }
 
-fn check_rows(rows: &[Row<'_>]) -> Outcome {
+fn check_rows(rows: &[OperationRow<'_>]) -> Outcome {
     check(&serial_history(rows), &Options::default())
 }
 
@@ -36,24 +36,24 @@ fn anomaly_names(outcome: &Outcome) -> Vec<&'static str> {
     names
 }
 
-const SENDS: [Row<'_>; 3] = [
+const SENDS: [OperationRow<'_>; 3] = [
     (0, Kind::Ok, "send", "[[:send :x 1]]", "[[:send :x [0 1]]]"),
     (0, Kind::Ok, "send", "[[:send :x 2]]", "[[:send :x [5 2]]]"),
     (0, Kind::Ok, "send", "[[:send :x 3]]", "[[:send :x [6 3]]]"),
 ];
 
-fn check_after_sends(more: &[Row<'_>]) -> Outcome {
+fn check_after_sends(more: &[OperationRow<'_>]) -> Outcome {
     check_rows(&[&SENDS[..], more].concat())
 }
 
-const fn poll_row(process: i64, answered: &'static str) -> Row<'static> {
+const fn poll_row(process: i64, answered: &'static str) -> OperationRow<'static> {
     (process, Kind::Ok, "poll", "[[:poll]]", answered)
 }
 
 const FULL_POLL: &str = "[[:poll {:x [[0 1] [5 2] [6 3]]}]]";
 
 /// The operations that follow three valid sends, with the expected anomaly class and title.
-type Case = (&'static [Row<'static>], &'static str, &'static str);
+type Case = (&'static [OperationRow<'static>], &'static str, &'static str);
 
 const CASES: &[Case] = &[
     (
@@ -357,7 +357,7 @@ fn commits_that_may_have_come_later_excuse_a_lower_offset() {
 #[test]
 fn the_last_commit_is_blamed() {
     let commits = ["{:x 9}", "{:x 2}", "{:x 6}"];
-    let mut rows: Vec<Row<'_>> = vec![poll_row(1, FULL_POLL)];
+    let mut rows: Vec<OperationRow<'_>> = vec![poll_row(1, FULL_POLL)];
     rows.extend(commits.map(|offset| (1, Kind::Ok, "commit_offsets", offset, offset)));
     rows.push((9, Kind::Ok, "list_committed_offsets", "[:x]", "{:x 2}"));
     let title = "client 1 committed offset 6 for key :x, but client 9 later got offset 2";

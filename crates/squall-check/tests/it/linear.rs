@@ -25,7 +25,7 @@ fn has_linearization(history: &History, options: &Options) -> bool {
             .list
             .iter()
             .filter(mine)
-            .filter(|op| is_relevant(op, options))
+            .filter(|op| affects_verdict(op, options))
             .copied()
             .collect();
         search_permutations(&ops, &mut vec![false; ops.len()], &Value::Nil, options)
@@ -36,7 +36,7 @@ fn operation_key<'h>(op: &Operation<'h>) -> &'h Value {
     op.invocation.value.as_pair().expect("keyed").0
 }
 
-fn is_relevant(op: &Operation<'_>, options: &Options) -> bool {
+fn affects_verdict(op: &Operation<'_>, options: &Options) -> bool {
     op.outcome() != Kind::Fail
         || is_missing_key_failure(op)
         || (op.f() == "cas" && options.failed_cas == FailedCas::Observe)

@@ -147,7 +147,7 @@ struct Client {
 }
 
 /// A simulated log, with the offset and value of each key's messages.
-struct Log<'c> {
+struct SimulatedLog<'c> {
     chance: &'c mut SplitMix64,
     keys: Vec<Vec<(i64, i64)>>,
     next_value: Vec<i64>,
@@ -159,7 +159,7 @@ struct Log<'c> {
 pub(crate) fn generate_valid_calls(chance: &mut SplitMix64, shape: HistoryParams) -> Vec<Call> {
     let mut clients: Vec<Client> =
         (0..3).map(|process| Client { process, ..Client::default() }).collect();
-    let mut log = Log {
+    let mut log = SimulatedLog {
         chance,
         keys: vec![Vec::new(); shape.keys],
         next_value: vec![1; shape.keys],
@@ -211,7 +211,7 @@ pub(crate) fn generate_valid_calls(chance: &mut SplitMix64, shape: HistoryParams
     log.calls
 }
 
-impl Log<'_> {
+impl SimulatedLog<'_> {
     fn begin_call(&mut self, client: &Client) -> Call {
         let key = |chance: &mut SplitMix64, keys: usize| {
             i64::try_from(chance.random_below(keys)).expect("few")

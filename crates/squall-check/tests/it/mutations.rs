@@ -44,13 +44,13 @@ fn assert_mutation_detected(class: &str, change: impl Fn(&mut History) -> Option
         let outcome = check(&history, &default_options());
         assert_eq!(outcome.verdict, Verdict::Broken, "{}", edn::write(&history));
         assert_eq!(outcome.anomalies[0].class.name, class);
-        assert_eq!(blocked_index(&outcome), index, "{}", edn::write(&history));
+        assert_eq!(violating_op_index(&outcome), index, "{}", edn::write(&history));
         changed.named += 1;
     }
     changed.assert_detection_rate(class);
 }
 
-fn blocked_index(outcome: &Outcome) -> u64 {
+fn violating_op_index(outcome: &Outcome) -> u64 {
     let op = outcome.result.get("op").expect("the operation");
     let index = op.get("index").and_then(Value::as_int).expect("an index");
     u64::try_from(index).expect("a place")

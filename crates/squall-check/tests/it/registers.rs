@@ -301,7 +301,7 @@ fn assert_sound(steps: &[ScheduleStep], is_right: bool) -> Result<bool, TestCase
 }
 
 /// Rewrites the steps so that every write follows a read of its key and no outcome is unknown.
-fn read_before_writes(steps: &[ScheduleStep]) -> Vec<ScheduleStep> {
+fn insert_reads_before_writes(steps: &[ScheduleStep]) -> Vec<ScheduleStep> {
     let careful = |step: &ScheduleStep| {
         let read_first =
             |&(writes, key, late): &(bool, i64, bool)| [(false, key, late), (writes, key, late)];
@@ -384,7 +384,7 @@ proptest! {
 
     #[test]
     fn checker_is_complete_when_all_versions_are_known(steps in steps_strategy(14)) {
-        let steps = read_before_writes(&steps);
+        let steps = insert_reads_before_writes(&steps);
         for is_right in [true, false] {
             let history = generate_history(Family::RwRegister, &steps, 5, is_right);
             // The reads of a transaction with an unknown outcome are not recorded.

@@ -179,7 +179,7 @@ fn initial_value_may_be_written_again() {
 }
 
 /// Maps the history onto three values, so that most are written more than once.
-fn with_few_values(history: &History) -> History {
+fn with_duplicate_values(history: &History) -> History {
     let few = |value: &Value| value.as_int().map_or_else(|| value.clone(), |int| (int % 3).into());
     let step = |step: &Value| {
         let parts = step.as_list().expect("a micro-operation");
@@ -203,7 +203,7 @@ proptest! {
     fn repeated_values_agree_with_brute_force(steps in steps_strategy(14), is_right: bool) {
         for family in Family::BOTH {
             let history = transactions::generate_history(family, &steps, 6, is_right);
-            let history = with_few_values(&history);
+            let history = with_duplicate_values(&history);
             let options = Options::strict_serializable();
             let outcome = match family {
                 Family::ListAppend => list_append(&history, &options),

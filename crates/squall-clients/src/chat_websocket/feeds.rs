@@ -29,7 +29,7 @@ pub(super) struct RoomFeed {
 
 impl RoomFeeds {
     /// Records a frame if it is a message in one of the rooms.
-    pub(super) fn record(&mut self, frame: &Value) {
+    pub(super) fn record_frame(&mut self, frame: &Value) {
         let message = &frame["data"];
         let room = message["room"].as_str().filter(|_| request_type(frame) == "message");
         let Some(feed) = room.and_then(|room| self.0.get_mut(room)) else { return };
@@ -98,11 +98,11 @@ mod tests {
 
     /// A client joins after message 2, and fetches the messages up to `fetched` from the history.
     /// Returns its next page, if only the first `early` pushes arrive before it skips them.
-    fn next_page(pushes: &[u64], early: usize, fetched: u64) -> Vec<u64> {
+    fn page_after_catch_up(pushes: &[u64], early: usize, fetched: u64) -> Vec<u64> {
         let push = |feeds: &mut RoomFeeds, sequences: &[u64]| {
             for sequence in sequences {
                 let data = json!({ "room": "garden", "sequence": sequence });
-                feeds.record(&json!({ "type": "message", "data": data }));
+                feeds.record_frame(&json!({ "type": "message", "data": data }));
             }
         };
         let mut feeds = RoomFeeds::default();
@@ -118,7 +118,11 @@ mod tests {
         for fetched in 2..=6 {
             for early in 0..=4 {
                 let expected: Vec<_> = (fetched + 1..=6).collect();
-                assert_eq!(next_page(&[3, 4, 5, 6], early, fetched), expected, "{early} early");
+                assert_eq!(
+                    page_after_catch_up(&[3, 4, 5, 6], early, fetched),
+                    expected,
+                    "{early} early"
+                );
             }
         }
     }
@@ -130,7 +134,7 @@ mod tests {
             pushes.insert(position, repeated);
             for fetched in 2..=6 {
                 for early in 0..=pushes.len() {
-                    let page = next_page(&pushes, early, fetched);
+                    let page = page_after_catch_up(&pushes, early, fetched);
                     let count = page.iter().filter(|it| **it == repeated).count();
                     let allowed = usize::from(repeated > fetched);
                     assert!(count > allowed, "{pushes:?}, {early} early, {fetched}: {page:?}");

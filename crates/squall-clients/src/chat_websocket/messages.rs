@@ -45,7 +45,7 @@ impl Subscriber {
     /// Returns the open connection, or a new one if it has ended.
     async fn take_or_connect(&mut self) -> Result<Connection, Refusal> {
         if let Some(mut idle) = self.idle_connection.take()
-            && idle.drain(&mut |frame| self.feeds.record(frame)).is_ok()
+            && idle.drain(&mut |frame| self.feeds.record_frame(frame)).is_ok()
         {
             return Ok(idle);
         }
@@ -71,7 +71,7 @@ impl Subscriber {
             }
         };
         let in_room = |data: &Value| data["room"] == room;
-        let record = &mut |frame: &Value| self.feeds.record(frame);
+        let record = &mut |frame: &Value| self.feeds.record_frame(frame);
         if let Some(last) = last {
             let resume = json!({ "type": "resume", "room": room, "last_seq": last });
             let resumed = connection.call(resume, ("resumed", &in_room), record).await?;
@@ -96,7 +96,7 @@ impl Subscriber {
     ) -> Result<bool, Refusal> {
         let arrival = async {
             while self.feeds.feed_mut(room).last_pushed < sequence {
-                self.feeds.record(&connection.receive().await?);
+                self.feeds.record_frame(&connection.receive().await?);
             }
             Ok(true)
         };
@@ -110,7 +110,9 @@ impl Subscriber {
         request: &Value,
     ) -> Result<Value, Refusal> {
         connection
-            .send_hello(&to_plain_text(&request["user"]), &mut |frame| self.feeds.record(frame))
+            .send_hello(&to_plain_text(&request["user"]), &mut |frame| {
+                self.feeds.record_frame(frame)
+            })
             .await?;
         self.subscribe(connection, room, None).await?;
         let id = &request["id"];
@@ -118,7 +120,7 @@ impl Subscriber {
             json!({ "room": room, "content": to_plain_text(&request["text"]), "clientMsgId": id });
         let message = json!({ "type": "message", "data": data });
         let is_mine = |ack: &Value| ack["clientMsgId"] == *id;
-        let record = &mut |frame: &Value| self.feeds.record(frame);
+        let record = &mut |frame: &Value| self.feeds.record_frame(frame);
         let ack = connection.call(message, ("ack", &is_mine), record).await;
         let ack = ack.map_err(|error| indeterminate_error(error.text))?;
         match self.await_push(connection, room, sequence_number(&ack)).await {
@@ -146,7 +148,7 @@ impl Subscriber {
         } else {
             let query = json!({ "type": "history", "room": room, "since": since });
             let in_room = |data: &Value| data["room"] == room;
-            let record = &mut |frame: &Value| self.feeds.record(frame);
+            let record = &mut |frame: &Value| self.feeds.record_frame(frame);
             history_messages(&connection.call(query, ("history", &in_room), record).await?).to_vec()
         };
         let messages = page.iter().take(limit).map(to_workload_message).collect::<Value>();

@@ -16,22 +16,28 @@ use crate::{Capabilities, Protocol, Session, Target};
 
 /// The workloads that can be mapped, and their request types.
 const WORKLOADS: &[(&str, &[RequestType])] = &[
-    ("lin-kv", &[READ, WRITE, optional("cas", &["key", "from", "to"], &[])]),
-    ("store", &[READ, WRITE, optional("delete", &["key"], &[])]),
-    ("g-set", &[required("add", &["element"], &[]), required("read", &[], &["value"])]),
+    ("lin-kv", &[READ, WRITE, optional_request_type("cas", &["key", "from", "to"], &[])]),
+    ("store", &[READ, WRITE, optional_request_type("delete", &["key"], &[])]),
+    (
+        "g-set",
+        &[
+            required_request_type("add", &["element"], &[]),
+            required_request_type("read", &[], &["value"]),
+        ],
+    ),
     ("g-counter", COUNTER_REQUESTS),
     ("pn-counter", COUNTER_REQUESTS),
     (
         "bank",
         &[
-            required("transfer", &["from", "to", "amount"], &[]),
-            required("read", &[], &["balances"]),
+            required_request_type("transfer", &["from", "to", "amount"], &[]),
+            required_request_type("read", &[], &["balances"]),
         ],
     ),
-    ("unique-ids", &[required("generate", &[], &["id"])]),
-    ("election", &[required("leader", &[], &["term", "leader"])]),
-    ("placement", &[required("place", &["key", "servers"], &["server"])]),
-    ("search", &[required("search", &["query", "mode", "limit"], &["results"])]),
+    ("unique-ids", &[required_request_type("generate", &[], &["id"])]),
+    ("election", &[required_request_type("leader", &[], &["term", "leader"])]),
+    ("placement", &[required_request_type("place", &["key", "servers"], &["server"])]),
+    ("search", &[required_request_type("search", &["query", "mode", "limit"], &["results"])]),
     ("txn-list-append", TXN_REQUESTS),
     ("txn-rw-register", TXN_REQUESTS),
     (
@@ -39,31 +45,42 @@ const WORKLOADS: &[(&str, &[RequestType])] = &[
         &[
             RequestType {
                 optional_inputs: &["priority", "delay_ms", "attempts", "key", "limit"],
-                ..required("enqueue", &["job"], &["id"])
+                ..required_request_type("enqueue", &["job"], &["id"])
             },
             RequestType {
                 optional_inputs: &["lease_ms"],
-                ..required("dequeue", &[], &["id", "job"])
+                ..required_request_type("dequeue", &[], &["id", "job"])
             },
-            RequestType { optional_inputs: &["token"], ..required("complete", &["id"], &[]) },
-            RequestType { optional_inputs: &["token"], ..optional("fail", &["id"], &[]) },
-            RequestType { optional_inputs: &["token"], ..optional("heartbeat", &["id"], &[]) },
-            optional("dead_letters", &[], &["jobs"]),
+            RequestType {
+                optional_inputs: &["token"],
+                ..required_request_type("complete", &["id"], &[])
+            },
+            RequestType {
+                optional_inputs: &["token"],
+                ..optional_request_type("fail", &["id"], &[])
+            },
+            RequestType {
+                optional_inputs: &["token"],
+                ..optional_request_type("heartbeat", &["id"], &[])
+            },
+            optional_request_type("dead_letters", &[], &["jobs"]),
         ],
     ),
     (
         "chat",
         &[
-            required("say", &["room", "user", "text", "id"], &["sequence"]),
-            required("history", &["room", "since", "limit"], &["messages"]),
+            required_request_type("say", &["room", "user", "text", "id"], &["sequence"]),
+            required_request_type("history", &["room", "since", "limit"], &["messages"]),
         ],
     ),
 ];
-const READ: RequestType = required("read", &["key"], &["value"]);
-const WRITE: RequestType = required("write", &["key", "value"], &[]);
-const COUNTER_REQUESTS: &[RequestType] =
-    &[required("add", &["delta"], &[]), required("read", &[], &["value"])];
-const TXN_REQUESTS: &[RequestType] = &[required("txn", &["txn"], &["txn"])];
+const READ: RequestType = required_request_type("read", &["key"], &["value"]);
+const WRITE: RequestType = required_request_type("write", &["key", "value"], &[]);
+const COUNTER_REQUESTS: &[RequestType] = &[
+    required_request_type("add", &["delta"], &[]),
+    required_request_type("read", &[], &["value"]),
+];
+const TXN_REQUESTS: &[RequestType] = &[required_request_type("txn", &["txn"], &["txn"])];
 
 /// A request type of a workload.
 pub(super) struct RequestType {
@@ -79,12 +96,20 @@ pub(super) struct RequestType {
 
 type FieldNames = &'static [&'static str];
 
-const fn required(name: &'static str, inputs: FieldNames, outputs: FieldNames) -> RequestType {
+const fn required_request_type(
+    name: &'static str,
+    inputs: FieldNames,
+    outputs: FieldNames,
+) -> RequestType {
     RequestType { name, is_required: true, inputs, optional_inputs: &[], outputs }
 }
 
-const fn optional(name: &'static str, inputs: FieldNames, outputs: FieldNames) -> RequestType {
-    RequestType { is_required: false, ..required(name, inputs, outputs) }
+const fn optional_request_type(
+    name: &'static str,
+    inputs: FieldNames,
+    outputs: FieldNames,
+) -> RequestType {
+    RequestType { is_required: false, ..required_request_type(name, inputs, outputs) }
 }
 
 /// The mapping of one request type.
@@ -92,12 +117,12 @@ pub(super) struct Route {
     pub(super) method: Method,
     pub(super) path: String,
     pub(super) headers: Vec<(HeaderName, String)>,
-    pub(super) body: Body,
+    pub(super) body: BodyTemplate,
     pub(super) statuses: BTreeMap<u16, Vec<StatusCase>>,
 }
 
 /// The template of a request body.
-pub(super) enum Body {
+pub(super) enum BodyTemplate {
     Text(String),
     Json(Value),
 }
@@ -160,7 +185,7 @@ fn parse_route(
         parts.filter(|(_, path)| path.starts_with('/') && !path.contains(' ')).ok_or_else(
             || request.error("ask must be a method and a path, such as \"GET /items/{key}\""),
         )?;
-    let (path, body) = (path.to_owned(), Body::Text(String::new()));
+    let (path, body) = (path.to_owned(), BodyTemplate::Text(String::new()));
     let mut route = Route { method, path, headers: Vec::new(), body, statuses: BTreeMap::new() };
     let mut used = BTreeSet::new();
     for part in entry.table()? {
@@ -170,8 +195,8 @@ fn parse_route(
                 continue;
             }
             ("ask", _) => {}
-            ("body", _) => route.body = Body::Json(part.json()),
-            ("text", _) => route.body = Body::Text(part.text()?),
+            ("body", _) => route.body = BodyTemplate::Json(part.json()),
+            ("text", _) => route.body = BodyTemplate::Text(part.text()?),
             ("headers", _) => {
                 for header in part.table()? {
                     let name =

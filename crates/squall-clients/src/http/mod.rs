@@ -43,12 +43,12 @@ impl HttpClient {
         head: Builder,
         body: String,
     ) -> Result<(u16, Value), Refusal> {
-        self.send_mapped(head, body, &|_| false).await
+        self.send_following_redirects(head, body, &|_| false).await
     }
 
     /// Sends a request, and repeats it wherever it is redirected, unless `is_mapped` gives the
     /// redirect's status another meaning.
-    async fn send_mapped(
+    async fn send_following_redirects(
         &mut self,
         head: Builder,
         body: String,

@@ -31,11 +31,11 @@ pub(super) enum StatusOutcome {
 
 /// One meaning of a status, and the conditions under which it applies.
 pub(super) struct StatusCase {
-    conditions: Vec<Condition>,
+    conditions: Vec<BodyCondition>,
     pub(super) outcome: StatusOutcome,
 }
 
-enum Condition {
+enum BodyCondition {
     /// The value at this JSON pointer equals the given one.
     Equals(String, Value),
     /// There is a value other than null at this JSON pointer.
@@ -48,11 +48,11 @@ impl StatusCase {
     pub(super) fn matches(&self, body: &Value) -> bool {
         self.conditions.iter().all(|condition| match condition {
             // Servers differ in whether they quote numbers.
-            Condition::Equals(at, value) => {
+            BodyCondition::Equals(at, value) => {
                 body.pointer(at).is_some_and(|it| to_plain_text(it) == to_plain_text(value))
             }
-            Condition::Exists(at) => body.pointer(at).is_some_and(|it| !it.is_null()),
-            Condition::Contains(text) => to_plain_text(body).contains(text),
+            BodyCondition::Exists(at) => body.pointer(at).is_some_and(|it| !it.is_null()),
+            BodyCondition::Contains(text) => to_plain_text(body).contains(text),
         })
     }
 }
@@ -71,14 +71,17 @@ pub(super) fn parse_cases(
         }
         let mut conditions = Vec::new();
         for test in entry.get("when").map(Entry::table).transpose()?.unwrap_or_default() {
-            conditions
-                .push(Condition::Equals(validate_pointer(test, test.key.clone())?, test.json()));
+            conditions.push(BodyCondition::Equals(
+                validate_pointer(test, test.key.clone())?,
+                test.json(),
+            ));
         }
         if let Some(has) = entry.get("has") {
-            conditions.push(Condition::Exists(validate_pointer(has, has.text()?)?));
+            conditions.push(BodyCondition::Exists(validate_pointer(has, has.text()?)?));
         }
-        conditions
-            .extend(entry.get("contains").map(Entry::text).transpose()?.map(Condition::Contains));
+        conditions.extend(
+            entry.get("contains").map(Entry::text).transpose()?.map(BodyCondition::Contains),
+        );
         cases
             .push(StatusCase { conditions, outcome: parse_outcome(entry, &status.key, function)? });
     }

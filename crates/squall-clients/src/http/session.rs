@@ -10,7 +10,7 @@ use squall_config::template;
 use squall_node::{Refusal, code};
 
 use super::HttpClient;
-use super::mapping::{Body, Route};
+use super::mapping::{BodyTemplate, Route};
 use super::response::StatusOutcome;
 use crate::{
     Pending, SendOutcome, Session, Target, indeterminate_error, refusal, request_type,
@@ -47,8 +47,10 @@ impl MappedSession {
         }
         let missing = |name| refusal(code::MALFORMED_REQUEST, format!("the request has no {name}"));
         let (head, body) = build_request(route, &fields).map_err(missing)?;
-        let (status, body) =
-            self.http.send_mapped(head, body, &|it| route.statuses.contains_key(&it)).await?;
+        let (status, body) = self
+            .http
+            .send_following_redirects(head, body, &|it| route.statuses.contains_key(&it))
+            .await?;
         let text = || format!("HTTP {status} {}", to_plain_text(&body));
         let mut cases = route.statuses.get(&status).into_iter().flatten();
         let pointers = match cases.find(|case| case.matches(&body)).map(|case| &case.outcome) {
@@ -97,8 +99,8 @@ fn build_request(
         head = head.header(name, render_text_template(text, &mut value)?);
     }
     let (body, media_type) = match &route.body {
-        Body::Text(text) => (render_text_template(text, &mut value)?, "text/plain"),
-        Body::Json(json) => {
+        BodyTemplate::Text(text) => (render_text_template(text, &mut value)?, "text/plain"),
+        BodyTemplate::Json(json) => {
             (render_json_template(json, &mut value)?.to_string(), "application/json")
         }
     };

@@ -266,7 +266,9 @@ impl Session for RedisSession {
                     topology::check_sentinels(&self.target, &sentinels, &password).await
                 }
                 Mode::Cluster => topology::check_cluster(self.ensure_connected().await?).await,
-                Mode::Single => topology::check_replica(self.ensure_connected().await?).await,
+                Mode::Single => {
+                    topology::check_replication_link(self.ensure_connected().await?).await
+                }
                 Mode::Squall => Ok(()),
             }
         })

@@ -107,7 +107,7 @@ pub(super) async fn check_sentinels(
 }
 
 /// Checks that a server is a master or a connected replica.
-pub(super) async fn check_replica(connection: &mut Connection) -> Result<(), Refusal> {
+pub(super) async fn check_replication_link(connection: &mut Connection) -> Result<(), Refusal> {
     let info = to_plain_text(&connection.call(&["INFO", "replication"]).await?);
     if info.contains("master_link_status:down") {
         return Err(unavailable_error("the replica is not connected to its master"));
@@ -120,5 +120,5 @@ pub(super) async fn check_cluster(connection: &mut Connection) -> Result<(), Ref
     if !to_plain_text(&connection.call(&["CLUSTER", "INFO"]).await?).contains("cluster_state:ok") {
         return Err(unavailable_error("CLUSTER INFO does not report cluster_state:ok"));
     }
-    check_replica(connection).await
+    check_replication_link(connection).await
 }

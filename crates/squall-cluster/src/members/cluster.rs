@@ -133,7 +133,7 @@ impl Member {
     }
 
     /// Returns the fields that changed since pages were last updated. Removed fields are null.
-    fn changed_fields(&self) -> Map<String, Value> {
+    fn changed_view_fields(&self) -> Map<String, Value> {
         let nothing = Map::new();
         let node = self.node_view().unwrap_or(&nothing);
         let gone = self.published_view.keys().filter(|name| !node.contains_key(*name));
@@ -152,7 +152,7 @@ impl Cluster {
 
     /// Adds a sentence to the event list and the terminal.
     pub fn report(&mut self, tone: SentenceKind, text: &str) {
-        self.event_log.add_message(tone, text);
+        self.event_log.add_sentence(tone, text);
     }
 
     /// Starts all members.
@@ -232,7 +232,7 @@ impl Cluster {
         process.set_paused(is_paused)?;
         let what = if is_paused { "pause" } else { "resume" };
         self.event_log.record_lifecycle(&self.names[at], member.incarnation_count - 1, what, None);
-        self.send_cuts();
+        self.send_blocked_peers();
         Ok(true)
     }
 
@@ -244,11 +244,11 @@ impl Cluster {
         for change in change(&mut self.cuts, &self.names) {
             self.event_log.record_cut(&change);
         }
-        self.send_cuts();
+        self.send_blocked_peers();
     }
 
     /// Sends each member the list of peers to ignore. A paused member receives it on resuming.
-    fn send_cuts(&mut self) {
+    fn send_blocked_peers(&mut self) {
         for Member { launch, process, .. } in &mut self.members {
             if let Some(process) = process.as_mut().filter(|process| !process.is_paused) {
                 process.write_line(&channel::block_peers_command(
@@ -342,7 +342,7 @@ impl Cluster {
     }
 
     /// Reports the distribution of leaders and any moved replicas, once a change has settled.
-    fn report_distribution(&mut self) {
+    fn report_rebalancing(&mut self) {
         let Some(shares) = self.describe_leader_distribution() else { return };
         let now = (shares, self.replica_counts());
         // Record the initial distribution early, since a new member may start before it is
@@ -362,7 +362,7 @@ impl Cluster {
                 "{shares}{}",
                 describe_replica_moves(&self.reported_replica_counts, &copies)
             );
-            self.event_log.add_message(SentenceKind::Phase, &text);
+            self.event_log.add_sentence(SentenceKind::Phase, &text);
             self.reported_replica_counts = copies;
         }
     }
@@ -376,11 +376,11 @@ impl Cluster {
         }
         self.members_polled_at = Some(Instant::now());
         self.maybe_compact_log();
-        self.report_distribution();
+        self.report_rebalancing();
         for worker in &mut self.workers {
             if let Some(status) = worker.take_exit_status() {
                 let text = format!("{} exited: {status}.", worker.name());
-                self.event_log.add_message(SentenceKind::Fault, &text);
+                self.event_log.add_sentence(SentenceKind::Fault, &text);
             }
         }
         for Member { process, is_status_pending, .. } in &mut self.members {
@@ -433,7 +433,7 @@ impl Cluster {
                 self.event_log.record_message_count(&self.names[at], to, new);
             }
         }
-        let news = member.changed_fields();
+        let news = member.changed_view_fields();
         let matters = |name: &String| is_watched || LEADER_FIELDS.contains(&name.as_str());
         if news.keys().any(matters) {
             self.event_log.record_view(&self.names[at], &news);

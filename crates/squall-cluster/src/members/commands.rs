@@ -71,7 +71,7 @@ impl Members {
             }
             Action::Finish => {
                 drop(cluster);
-                return self.finish().map(CommandOutput::Published);
+                return self.run_final_check().map(CommandOutput::Published);
             }
             Action::Wait(time) => {
                 drop(cluster);
@@ -131,7 +131,7 @@ impl Members {
             ),
         };
         let mut cluster = self.lock_cluster();
-        cluster.event_log.add_message(SentenceKind::Phase, &text);
+        cluster.event_log.add_sentence(SentenceKind::Phase, &text);
         if rate > 0 {
             cluster.finish_result = None;
         }
@@ -153,12 +153,12 @@ impl Members {
             1 => "Adding 1 task.".to_owned(),
             _ => format!("Adding {} tasks.", format_thousands(count)),
         };
-        self.lock_cluster().event_log.add_message(SentenceKind::Phase, &text);
+        self.lock_cluster().event_log.add_sentence(SentenceKind::Phase, &text);
         Ok(text)
     }
 
     /// Starts a light load that runs while a page is open, unless the user has already set a load.
-    pub(super) fn begin_page_load(&self) -> String {
+    pub(super) fn start_background_load(&self) -> String {
         let rate = self.clients.page_rate;
         if rate == 0 || self.load.get().is_some() {
             return String::new();
@@ -166,8 +166,8 @@ impl Members {
         let Ok(load) = self.load_generator() else { return String::new() };
         let text =
             format!("The background load is {rate} requests per second while a page is open.");
-        self.lock_cluster().event_log.add_message(SentenceKind::Phase, &text);
-        load.set_rate_while_watched(rate);
+        self.lock_cluster().event_log.add_sentence(SentenceKind::Phase, &text);
+        load.set_rate_while_page_open(rate);
         text
     }
 
@@ -180,7 +180,7 @@ impl Members {
     }
 
     /// Ends all faults and the load, then verifies that every member has every acknowledged write.
-    fn finish(&self) -> Result<String, String> {
+    fn run_final_check(&self) -> Result<String, String> {
         let load = self.load.get().ok_or("there is nothing to check yet; start with load 12")?;
         let mut cluster = self.lock_cluster();
         cluster.change_cuts(|cuts, nodes| cuts.heal(&[], nodes));
@@ -196,7 +196,7 @@ impl Members {
             begun.map_err(|error| format!("command failed: {error}"))?;
         }
         drop(cluster);
-        let is_complete = load.finish();
+        let is_complete = load.stop_and_verify();
         let mut cluster = self.lock_cluster();
         let count = |name: &str| cluster.verdict["counts"][name].as_u64().unwrap_or(0);
         let (acknowledged, lost) = (format_thousands(count("acknowledged")), count("lost"));
@@ -217,7 +217,7 @@ impl Members {
                 (SentenceKind::Broken, Verdict::Broken, text)
             }
         };
-        cluster.event_log.add_message(tone, &text);
+        cluster.event_log.add_sentence(tone, &text);
         cluster.finish_result = Some(json!({ "word": verdict.as_str(), "text": text }));
         Ok(text)
     }
@@ -235,7 +235,7 @@ impl Cluster {
         Some(match worker.execute(&action) {
             Ok(Ok(text)) => {
                 let breaks = matches!(action, Action::Kill(_) | Action::Pause(_));
-                self.event_log.add_message(
+                self.event_log.add_sentence(
                     if breaks { SentenceKind::Fault } else { SentenceKind::Heal },
                     &text,
                 );
@@ -289,13 +289,13 @@ impl Cluster {
         self.change_cuts(|cuts, nodes| {
             let changes: Vec<_> = match action {
                 Action::Isolate(names) => {
-                    cuts.cut(boundary_links(names, nodes), nodes).into_iter().collect()
+                    cuts.cut_links(boundary_links(names, nodes), nodes).into_iter().collect()
                 }
                 Action::Cut { from, to, is_one_way: true } => {
-                    cuts.cut([(from.clone(), to.clone())].into(), nodes).into_iter().collect()
+                    cuts.cut_links([(from.clone(), to.clone())].into(), nodes).into_iter().collect()
                 }
                 Action::Cut { from, to, .. } => {
-                    cuts.cut(both_directions(from, to).into(), nodes).into_iter().collect()
+                    cuts.cut_links(both_directions(from, to).into(), nodes).into_iter().collect()
                 }
                 Action::Heal(names) => cuts.heal(names, nodes),
                 _ => Vec::new(),

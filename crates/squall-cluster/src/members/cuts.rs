@@ -31,14 +31,18 @@ pub(super) struct CutChange {
 
 impl Cuts {
     /// Cuts those of `links` that are still intact. Returns `None` if all are already cut.
-    pub(super) fn cut(&mut self, links: BTreeSet<Link>, nodes: &[String]) -> Option<CutChange> {
+    pub(super) fn cut_links(
+        &mut self,
+        links: BTreeSet<Link>,
+        nodes: &[String],
+    ) -> Option<CutChange> {
         let known: BTreeSet<_> = self.cuts.iter().flat_map(|cut| &cut.links).cloned().collect();
         let links: BTreeSet<_> = links.difference(&known).cloned().collect();
         (!links.is_empty()).then(|| self.add_cut(links, nodes))
     }
 
     fn add_cut(&mut self, links: BTreeSet<Link>, nodes: &[String]) -> CutChange {
-        let (id, targets) = (self.next_id, trace_targets(&links, nodes));
+        let (id, targets) = (self.next_id, links_to_trace_json(&links, nodes));
         self.next_id += 1;
         self.cuts.push(Cut { id, links });
         CutChange { id, is_start: true, targets }
@@ -55,7 +59,11 @@ impl Cuts {
                 self.cuts.push(Cut { id, links });
                 continue;
             }
-            changes.push(CutChange { id, is_start: false, targets: trace_targets(&links, nodes) });
+            changes.push(CutChange {
+                id,
+                is_start: false,
+                targets: links_to_trace_json(&links, nodes),
+            });
             if !rest.is_empty() {
                 changes.push(self.add_cut(rest, nodes));
             }
@@ -74,7 +82,7 @@ impl Cuts {
         let begun = |cut: &Cut| CutChange {
             id: cut.id,
             is_start: true,
-            targets: trace_targets(&cut.links, nodes),
+            targets: links_to_trace_json(&cut.links, nodes),
         };
         self.cuts.iter().map(begun).collect()
     }
@@ -93,7 +101,7 @@ pub(super) fn both_directions(a: &str, b: &str) -> [Link; 2] {
 
 /// Describes the links for the trace: as two groups if one member is isolated, or else as each
 /// member's blocked senders.
-fn trace_targets(links: &BTreeSet<Link>, nodes: &[String]) -> Value {
+fn links_to_trace_json(links: &BTreeSet<Link>, nodes: &[String]) -> Value {
     if let Some(alone) =
         nodes.iter().find(|node| *links == boundary_links(std::slice::from_ref(node), nodes))
     {
@@ -120,10 +128,10 @@ mod tests {
         let name = |at: usize| nodes[at].clone();
         let mut cuts = Cuts::default();
         let alone = json!({"groups": [["n2"], ["n1", "n3"]]});
-        let isolated = cuts.cut(boundary_links(&["n2".to_owned()], &nodes), &nodes);
+        let isolated = cuts.cut_links(boundary_links(&["n2".to_owned()], &nodes), &nodes);
         assert_eq!(isolated, Some(CutChange { id: 0, is_start: true, targets: alone.clone() }));
         assert_eq!(
-            cuts.cut(both_directions("n1", "n2").into(), &nodes),
+            cuts.cut_links(both_directions("n1", "n2").into(), &nodes),
             None,
             "the link is already cut"
         );

@@ -97,8 +97,8 @@ impl EventLog {
     }
 
     /// Adds a sentence that has no corresponding trace line.
-    pub(super) fn add_message(&mut self, tone: SentenceKind, text: &str) {
-        self.scene.add_sentence(self.now_ns(), tone, text);
+    pub(super) fn add_sentence(&mut self, tone: SentenceKind, text: &str) {
+        self.scene.add_narration(self.now_ns(), tone, text);
         self.pending_messages.push(text.to_owned());
     }
 

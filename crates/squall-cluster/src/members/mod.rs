@@ -163,7 +163,7 @@ impl RunSource for Members {
 
     fn act(&mut self, _at: Option<u64>, words: &str) -> Result<String, String> {
         if words == PAGE_LOAD_COMMAND {
-            return Ok(self.begin_page_load());
+            return Ok(self.start_background_load());
         }
         let (members, words) = (self.clone(), words.to_owned());
         let (answer, done) = mpsc::channel();
@@ -175,7 +175,7 @@ impl RunSource for Members {
                 members
                     .lock_cluster()
                     .event_log
-                    .add_message(SentenceKind::Refused, &format!("{words}: {why}"));
+                    .add_sentence(SentenceKind::Refused, &format!("{words}: {why}"));
             }
         });
         match done.recv_timeout(PAGE_TIMEOUT) {

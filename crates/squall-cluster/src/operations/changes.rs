@@ -66,7 +66,7 @@ impl ClusterReport {
                 if list.members[at].standing != MembershipState::Active {
                     return Ok(None);
                 }
-                self.check_departure(at, members_min)?;
+                self.check_removal(at, members_min)?;
                 list.members[at].standing = MembershipState::Leaving;
             }
             MembershipChange::Remove { name } => {
@@ -77,7 +77,7 @@ impl ClusterReport {
                 }
             }
         }
-        self.check_members().map(|()| Some(list))
+        self.check_members_allow_change().map(|()| Some(list))
     }
 
     pub(super) fn member_index(&self, name: &str) -> Result<usize, Error> {
@@ -98,7 +98,7 @@ impl ClusterReport {
     }
 
     /// Checks that the present members allow any change.
-    fn check_members(&self) -> Result<(), Error> {
+    fn check_members_allow_change(&self) -> Result<(), Error> {
         for (at, MemberEntry { name, address, disk, .. }) in self.current_members() {
             if *disk != 0 && self.levels[at] == 0 {
                 return refuse(format!("{name} runs an older version; upgrade it first"));
@@ -138,14 +138,14 @@ impl ClusterReport {
     }
 
     /// Checks that the cluster stays available without a member.
-    fn check_departure(&self, leaving: usize, members_min: usize) -> Result<(), Error> {
+    fn check_removal(&self, leaving: usize, members_min: usize) -> Result<(), Error> {
         let MemberEntry { name, disk, .. } = &self.list.members[leaving];
         let stays = |(at, it): &(usize, &MemberEntry)| {
             *at != leaving && it.standing == MembershipState::Active && it.disk != 0
         };
         let rest: Vec<_> = self.current_members().filter(stays).collect();
         let absent = rest.iter().filter_map(|(at, member)| {
-            Some(format!("{} is {}", member.name, self.reason_not_to_vote(*at)?))
+            Some(format!("{} is {}", member.name, self.cannot_vote_reason(*at)?))
         });
         let absent: Vec<_> = absent.collect();
         let is_settling = self.groups.iter().all(|group| group.members.is_none())
@@ -168,7 +168,7 @@ impl ClusterReport {
         for (voters, _) in groups.filter(|(voters, _)| voters.contains(&leaving)) {
             let absent = voters.iter().filter_map(|&at| {
                 let name = &self.list.members.get(at)?.name;
-                Some(format!("{name} is {}", self.reason_not_to_vote(at)?))
+                Some(format!("{name} is {}", self.cannot_vote_reason(at)?))
             });
             let absent: Vec<_> = absent.collect();
             if self.groups.len() > 1 && 2 * absent.len() >= voters.len() {
@@ -186,7 +186,7 @@ impl ClusterReport {
     }
 
     /// Returns the reason why a member cannot vote now, if there is one.
-    fn reason_not_to_vote(&self, at: usize) -> Option<&'static str> {
+    fn cannot_vote_reason(&self, at: usize) -> Option<&'static str> {
         let mut memberships = self.groups.iter().filter_map(|group| group.members.as_ref());
         match self.problem(at) {
             _ if !self.is_connected[at] => Some("unreachable"),
@@ -203,7 +203,7 @@ impl ClusterReport {
 mod tests {
     use squall_node::FEATURE_LEVEL;
 
-    use super::super::protocol::Group;
+    use super::super::protocol::GroupReport;
     use super::*;
 
     fn sample_report(is_connected: [bool; 3]) -> ClusterReport {
@@ -215,7 +215,8 @@ mod tests {
         };
         let list = MemberList { version: 0, founders: 3, members: (1..=3).map(member).collect() };
         let (is_connected, levels) = (is_connected.to_vec(), vec![FEATURE_LEVEL; 3]);
-        let groups = vec![Group { leader: Some(0), members: Some((vec![0, 1, 2], Vec::new())) }];
+        let groups =
+            vec![GroupReport { leader: Some(0), members: Some((vec![0, 1, 2], Vec::new())) }];
         let (system, problems) = ("store".into(), vec![None; 3]);
         ClusterReport { system, list, me: 0, is_connected, levels, groups, cluster: 1, problems }
     }
@@ -263,7 +264,7 @@ mod tests {
     #[test]
     fn a_removal_needs_a_majority_in_each_group_of_the_member() {
         let mut report = sample_report([true, true, false]);
-        report.groups.push(Group { leader: None, members: Some((vec![1, 2], Vec::new())) });
+        report.groups.push(GroupReport { leader: None, members: Some((vec![1, 2], Vec::new())) });
         let text = refusal_message(&report, &MembershipChange::Leave { name: "n3".into() }, 1);
         assert_eq!(text, "a group of slots has no majority: n3 is unreachable");
     }

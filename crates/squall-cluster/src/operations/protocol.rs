@@ -55,7 +55,7 @@ pub(super) struct ClusterReport {
     pub(super) me: usize,
     pub(super) is_connected: Vec<bool>,
     pub(super) levels: Vec<u32>,
-    pub(super) groups: Vec<Group>,
+    pub(super) groups: Vec<GroupReport>,
     /// The cluster's ID, and each member's problem. Members below feature level 2 omit both.
     #[serde(default)]
     pub(super) cluster: u64,
@@ -96,7 +96,7 @@ impl ClusterReport {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Group {
+pub(super) struct GroupReport {
     pub(super) leader: Option<usize>,
     /// The voters and the learners, or `None` during a change.
     pub(super) members: Option<(Vec<usize>, Vec<usize>)>,

@@ -11,7 +11,8 @@ use squall_replica::control::{self, Control, GroupStatus, Response, Status};
 use squall_tcp::{Channel, ClusterOverview, DiskCondition, Handle, MemberList, PeerReport};
 
 use super::protocol::{
-    ClusterReport, Error, Group, MemberProblem, MembershipChange, Request, send_data, send_result,
+    ClusterReport, Error, GroupReport, MemberProblem, MembershipChange, Request, send_data,
+    send_result,
 };
 use crate::run::monitoring::inspector::ReplicaHealth;
 use crate::system::{Contents, Descriptor};
@@ -38,7 +39,7 @@ pub(crate) fn serve(
     handle: Handle,
     contents: Arc<OnceLock<Box<dyn Contents>>>,
 ) {
-    let operators = handle.accept_operators();
+    let operators = handle.accept_operator_connections();
     let server = Arc::new(Server { system: *system, handle, contents });
     thread::spawn(move || {
         for channel in operators.iter().filter(|_| Arc::strong_count(&server) <= CONNECTIONS_MAX) {
@@ -107,7 +108,7 @@ impl Server {
                 else {
                     return Err(not_running_error());
                 };
-                let result = self.export((group, number), channel);
+                let result = self.export_group((group, number), channel);
                 // This fails only if the export is already gone.
                 send_control_request(&self.handle, group, control::Request::EndExport(number)).ok();
                 result
@@ -128,7 +129,7 @@ impl Server {
         let overview = self.handle.overview().ok_or_else(not_running_error)?;
         let ClusterOverview { list, me, is_connected, levels } = overview;
         let positions = |ids: &[ActorId]| ids.iter().map(|id| id.index()).collect();
-        let group = |group: GroupStatus| Group {
+        let group = |group: GroupStatus| GroupReport {
             leader: group.leader.map(ActorId::index),
             members: group.members.map(|it| (positions(&it.voters), positions(&it.learners))),
         };
@@ -141,7 +142,7 @@ impl Server {
     }
 
     /// Returns the members that do not send anything from now on, although they are connected.
-    fn silent_members(&self) -> Result<Vec<usize>, Error> {
+    fn find_unresponsive_members(&self) -> Result<Vec<usize>, Error> {
         let begun = Instant::now();
         loop {
             let elapsed = begun.elapsed();
@@ -158,7 +159,7 @@ impl Server {
     /// Proposes the changed list until a list with that change is committed, and spreads it.
     fn change_membership(&self, change: &MembershipChange) -> Result<MemberList, Error> {
         let is_departure = matches!(change, MembershipChange::Leave { .. });
-        let silent = if is_departure { self.silent_members()? } else { Vec::new() };
+        let silent = if is_departure { self.find_unresponsive_members()? } else { Vec::new() };
         let mut proposed = 0;
         for _ in 0..POLLS_MAX {
             let status = query_status(&self.handle).ok_or_else(not_running_error)?;
@@ -197,7 +198,7 @@ impl Server {
     /// Checks that no group and no data depends on a member.
     fn check_removable(&self, report: &ClusterReport, name: &str) -> Result<(), Error> {
         let at = report.member_index(name)?;
-        let has_it = |group: &&Group| {
+        let has_it = |group: &&GroupReport| {
             let members = group.members.as_ref();
             members.is_none_or(|(voters, learners)| voters.contains(&at) || learners.contains(&at))
         };
@@ -212,7 +213,11 @@ impl Server {
         Err(Error::InProgress(text))
     }
 
-    fn export(&self, (group, number): (u16, u64), channel: &mut Channel) -> Result<Value, Error> {
+    fn export_group(
+        &self,
+        (group, number): (u16, u64),
+        channel: &mut Channel,
+    ) -> Result<Value, Error> {
         let (mut last, mut polls) = (control::EntryId::default(), 0..POLLS_MAX);
         loop {
             match send_control_request(&self.handle, group, control::Request::Export(number))? {

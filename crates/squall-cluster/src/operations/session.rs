@@ -89,7 +89,7 @@ impl Session {
     }
 
     /// Connects to the first known member, and updates the report.
-    fn refresh(&mut self) -> Result<Channel, Error> {
+    fn reconnect_and_refresh(&mut self) -> Result<Channel, Error> {
         for (_, member) in self.report.current_members() {
             if member.disk != 0 && !self.addresses.contains(&member.address) {
                 self.addresses.push(member.address.clone());
@@ -105,7 +105,7 @@ impl Session {
 
     /// Connects to the leader of a group.
     pub(super) fn connect_to_leader(&mut self, group: u16) -> Result<Channel, Error> {
-        let channel = self.refresh()?;
+        let channel = self.reconnect_and_refresh()?;
         let ClusterReport { groups, list, me, is_connected, levels, .. } = &self.report;
         let leader = groups.get(usize::from(group)).and_then(|group| group.leader);
         if leader == Some(*me) {
@@ -121,7 +121,7 @@ impl Session {
             leader.ok_or_else(|| Error::Unavailable("there is no leader".into()))?.address.clone();
         self.addresses.retain(|other| *other != address);
         self.addresses.insert(0, address);
-        self.refresh()
+        self.reconnect_and_refresh()
     }
 
     /// Describes why the cluster stayed unavailable.

@@ -106,11 +106,11 @@ static REQUIRED_CLAIMS: OnceLock<RequiredClaims> = OnceLock::new();
 impl RequiredClaims {
     /// Returns the claims for the member that runs in this process.
     #[must_use]
-    pub fn get() -> Self {
+    pub fn global() -> Self {
         REQUIRED_CLAIMS.get().cloned().unwrap_or_default()
     }
 
-    pub(super) fn set(args: &RunArgs) {
+    pub(super) fn init_global(args: &RunArgs) {
         let (audience, issuer) = (args.jwt_audience.clone(), args.jwt_issuer.clone());
         REQUIRED_CLAIMS.get_or_init(|| Self { audience, issuer });
     }

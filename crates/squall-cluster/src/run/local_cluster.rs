@@ -43,7 +43,7 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
         return Ok(code);
     }
     let mut text =
-        open_page(&members, profile, PageArgs { page: args.page, no_page: args.no_page })?;
+        start_page_server(&members, profile, PageArgs { page: args.page, no_page: args.no_page })?;
     watch.wait_for_leader(LEADER_TIMEOUT);
     let leader =
         members.describe_leaders().unwrap_or_else(|| "No leader has been elected yet.".to_owned());
@@ -70,7 +70,7 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
 }
 
 /// Starts the page if it is wanted, and returns a line with its address.
-pub(super) fn open_page(
+pub(super) fn start_page_server(
     members: &Members,
     profile: Profile,
     args: PageArgs,

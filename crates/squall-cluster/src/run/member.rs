@@ -41,7 +41,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     let open = system.doors.iter().zip(endpoints.iter().copied());
     let open: Vec<_> = open.chain(metrics.map(|address| (&METRICS_ENDPOINT, address))).collect();
     check_exposed_addresses(args, &entry, &open, own)?;
-    RequiredClaims::set(args);
+    RequiredClaims::init_global(args);
     let memory_limit = memory_limit(args, 1).filter(|bytes| *bytes > 0);
     let resources = MemberResources { data_dir: data.clone(), memory_limit };
     let listener = metrics.map(listen).transpose().map_err(serve_failure)?;
@@ -65,7 +65,10 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
             }
         }
         if args.with_parent {
-            channel::serve_parent_commands(Box::new(channel::Replica(handle, names.clone())));
+            channel::serve_parent_commands(Box::new(channel::SupervisedReplica(
+                handle,
+                names.clone(),
+            )));
         }
     };
     let (levels, jwt_secrets, contents) =

@@ -89,9 +89,9 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
         return Err(Failure::usage(format!("--jwt-secrets: {name} does not accept tokens")));
     }
     if let Some(founders) = args.founders {
-        check_founders(system, args, founders)?;
+        check_founder_count(system, args, founders)?;
     }
-    check_levels(systems, system, &args.level)?;
+    check_consistency_levels(systems, system, &args.level)?;
     for (name, count) in [("--port", args.port.len()), ("--listen", args.listen.len())] {
         if count > system.doors.len() {
             let known: Vec<_> = system.doors.iter().map(|endpoint| endpoint.protocol).collect();
@@ -115,7 +115,11 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     }
 }
 
-fn check_levels(systems: &[&System], system: &System, levels: &[String]) -> Result<(), Failure> {
+fn check_consistency_levels(
+    systems: &[&System],
+    system: &System,
+    levels: &[String],
+) -> Result<(), Failure> {
     match system.check_levels {
         Some(check) => check(levels),
         None if levels.is_empty() => Ok(()),
@@ -131,7 +135,7 @@ fn check_levels(systems: &[&System], system: &System, levels: &[String]) -> Resu
 }
 
 /// Validates the number of founding members.
-fn check_founders(system: &System, args: &RunArgs, founders: u16) -> Result<(), Failure> {
+fn check_founder_count(system: &System, args: &RunArgs, founders: u16) -> Result<(), Failure> {
     if system.layout.is_none() {
         let text = format!("--founders: to grow {}, use `squall member add`", system.name);
         return Err(Failure::usage(text));

@@ -9,7 +9,7 @@ use squall_terminal::out::print_stdout;
 use squall_terminal::stop;
 use tokio::net::TcpSocket;
 
-use super::local_cluster::{READY_TIMEOUT, open_page, spawn_command_reader};
+use super::local_cluster::{READY_TIMEOUT, spawn_command_reader, start_page_server};
 use crate::channel::{Supervised, serve_parent_commands};
 use crate::members::{Launch, Members};
 use crate::{ClientProfile, Panel};
@@ -103,7 +103,7 @@ pub fn supervise(
     if let Some(code) = watch.wait_until_reachable(READY_TIMEOUT) {
         return Ok(code);
     }
-    let (page, example) = (open_page(&members, profile, page)?, profile.clients.example);
+    let (page, example) = (start_page_server(&members, profile, page)?, profile.clients.example);
     print_stdout(&format!(
         "{page}\n{listing}\nType what to do: {example}, status.\nPress Ctrl-C to stop."
     ))?;

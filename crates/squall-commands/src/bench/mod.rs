@@ -27,7 +27,7 @@ use squall_terminal::stop;
 const COMBINATIONS_MAX: usize = 1_000;
 
 /// One combination of the varied values, and the test request that it produces.
-struct Combination {
+struct FlagCombination {
     values: Vec<String>,
     request: TestRequest,
 }
@@ -57,7 +57,7 @@ pub fn run(args: &BenchArgs, typed: &[OsString]) -> Result<u8, Failure> {
     let varied =
         args.vary.iter().map(|text| VariedFlag::parse(text)).collect::<Result<Vec<_>, _>>()?;
     // Validate all combinations before running the first one.
-    let combinations = combinations(&varied, typed)?;
+    let combinations = flag_combinations(&varied, typed)?;
     for text in args.test.upstream.warnings() {
         print_stderr(&format!("squall: {text}"));
     }
@@ -108,7 +108,10 @@ fn reject_multi_run_flags(args: &BenchArgs) -> Result<(), Failure> {
 }
 
 /// Returns the Cartesian product of the flags' values. The last flag varies fastest.
-fn combinations(varied: &[VariedFlag], typed: &[OsString]) -> Result<Vec<Combination>, Failure> {
+fn flag_combinations(
+    varied: &[VariedFlag],
+    typed: &[OsString],
+) -> Result<Vec<FlagCombination>, Failure> {
     let count = varied.iter().try_fold(1_usize, |count, it| count.checked_mul(it.values.len()));
     if count.is_none_or(|count| count > COMBINATIONS_MAX) {
         let text = format!("--vary: more than {COMBINATIONS_MAX} combinations");
@@ -124,7 +127,7 @@ fn combinations(varied: &[VariedFlag], typed: &[OsString]) -> Result<Vec<Combina
     }
     let one = |chosen: &Vec<(&VariedFlag, &str)>| {
         let values = chosen.iter().map(|(_, value)| (*value).to_owned()).collect();
-        Ok(Combination {
+        Ok(FlagCombination {
             values,
             request: TestRequest::from_args(&test_args_with_values(typed, chosen)?)?,
         })
@@ -158,9 +161,9 @@ impl RunResult {
 
 impl Bench {
     /// Runs the combinations sequentially, each as `squall test` would.
-    fn run_all(&mut self, combinations: &[Combination], seed: u64) -> Result<(), Failure> {
+    fn run_all(&mut self, combinations: &[FlagCombination], seed: u64) -> Result<(), Failure> {
         let mut status = StatusLine::new();
-        for (at, Combination { values, request }) in combinations.iter().enumerate() {
+        for (at, FlagCombination { values, request }) in combinations.iter().enumerate() {
             let what = self.format_combination(values);
             status.set(&format!("{} of {}: {what}", at + 1, combinations.len()));
             let plan = plan(&request.settings, request.seed.unwrap_or(seed));

@@ -58,7 +58,7 @@ pub(super) fn header_settings(
 
 /// Writes the minimal counterexample of the most severe anomaly that has one, along with the
 /// settings for checking it.
-pub(super) fn write_core(
+pub(super) fn write_counterexample(
     to: &str,
     history: &History,
     settings: Value,

@@ -67,7 +67,7 @@ impl SuspectField {
             .flat_map(|(begin, end)| {
                 ignored_fields(end).map(move |field| (field, begin.other == end.other))
             })
-            .filter(|(field, _)| is_exceptional(history, *field))
+            .filter(|(field, _)| is_distinguishing_field(history, *field))
             .take(MARKERS_MAX)
             .collect();
         let ((name, value), is_one_line) = candidates.into_iter().find(|(field, _)| {
@@ -103,7 +103,7 @@ impl SuspectField {
 
 /// Returns whether a field sets some operations apart: it is a flag, or most operations lack it or
 /// leave it empty. A field that every operation has, such as the name of a replica, does not.
-fn is_exceptional(history: &History, (name, value): (&str, &Value)) -> bool {
+fn is_distinguishing_field(history: &History, (name, value): (&str, &Value)) -> bool {
     let mut counts: BTreeMap<Option<&Value>, usize> = BTreeMap::new();
     for event in history.events.iter().filter(|event| event.kind == Kind::Ok) {
         let found = ignored_fields(event).find(|(other, _)| *other == name).map(|(_, value)| value);

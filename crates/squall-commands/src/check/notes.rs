@@ -139,7 +139,7 @@ pub(super) fn ambiguity_question(checker: &Checker, doubt: Ambiguity, file_name:
 }
 
 /// Returns the message that asks whether `field` identifies objects.
-pub(super) fn key_question(field: &str, file_name: &str) -> String {
+pub(super) fn ambiguous_key_message(field: &str, file_name: &str) -> String {
     format!(
         "{file_name}: the verdict depends on whether `{field}` identifies the object of a request; \
          if it does, rename the field to `key`; if not, add --no-independent"
@@ -156,7 +156,7 @@ pub(super) fn multiple_objects_note(field: &str) -> String {
 }
 
 /// Returns the message that asks whether a field's value means that the request succeeded.
-pub(super) fn status_question(field: &str, value: &Value, file_name: &str) -> String {
+pub(super) fn ambiguous_status_message(field: &str, value: &Value, file_name: &str) -> String {
     let value = shorten(value.to_edn(), FIELD_CHARS_MAX);
     format!(
         "{file_name}: the verdict depends on whether a request with `{field}` {value} succeeded; \
@@ -166,7 +166,7 @@ pub(super) fn status_question(field: &str, value: &Value, file_name: &str) -> St
 
 /// Returns a message about an ambiguity that the user must resolve before a violation can be
 /// trusted.
-pub(super) fn violation_ambiguity(
+pub(super) fn ambiguous_violation_message(
     checker: &Checker,
     history: &History,
     reading: &CheckSettings,
@@ -225,7 +225,7 @@ pub(super) fn contradictory_responses_note(
 }
 
 /// Returns a note if ordering the events by timestamp would change the verdict.
-pub(super) fn order_note(
+pub(super) fn timestamp_order_note(
     checker: &Checker,
     history: &History,
     reading: &CheckSettings,
@@ -356,7 +356,7 @@ pub(super) fn verdict_notes(
     notes.extend(outcome.result.get("note").and_then(Value::as_text).map(str::to_owned));
     notes.extend(ignored_fields_note(history));
     if let Some(value) = initial {
-        let (value, flag) = (value.to_edn(), initial_flag(value));
+        let (value, flag) = (value.to_edn(), format_initial_flag(value));
         notes.push(format!(
             "the history is valid if registers start with {value}; if they do, add{flag}"
         ));
@@ -384,7 +384,7 @@ pub(super) fn type_name(value: &Value) -> &'static str {
 }
 
 /// Returns the `--initial` flag for `value`, with a leading space.
-pub(super) fn initial_flag(value: &Value) -> String {
+pub(super) fn format_initial_flag(value: &Value) -> String {
     format!(" --initial {}", shell_quote(&value.to_edn()))
 }
 

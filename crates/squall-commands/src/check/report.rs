@@ -7,7 +7,7 @@ use squall_history::{Problem, ProblemCode, Value};
 
 use squall_terminal::out::{Painter, escape_for_display, format_thousands, shell_quote};
 
-use super::notes::initial_flag;
+use super::notes::format_initial_flag;
 use super::{CheckedHistory, STDIN, is_same_file, pluralize};
 
 impl CheckedHistory {
@@ -96,7 +96,7 @@ impl CheckedHistory {
         let mut next = Vec::new();
         if let Some(value) = &self.initial {
             next.push((
-                format!("{same}{}", initial_flag(value)),
+                format!("{same}{}", format_initial_flag(value)),
                 "if registers start with this value",
             ));
         }

@@ -202,7 +202,7 @@ fn check_procfs() -> CheckResult {
 /// Checks the back ends of `squall test --cluster`.
 fn check_backends() -> Vec<CheckResult> {
     let namespaces = Backend::Namespaces.check();
-    let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_power_loss());
+    let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_supports_power_loss());
     let checks = [
         (Backend::Namespaces.name(), namespaces, "--cluster can run any server"),
         ("power", power, "--cluster can discard unsynced writes"),

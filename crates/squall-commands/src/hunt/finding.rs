@@ -60,7 +60,7 @@ impl RunSize {
 
 /// How often a finding on real servers occurred when its plan was run again.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(super) struct RepeatStats {
+pub(super) struct ReproductionStats {
     pub(super) tried: u64,
     pub(super) failed: u64,
 }
@@ -68,14 +68,14 @@ pub(super) struct RepeatStats {
 /// The contents of [`FINDING_FILE`].
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct FindingMetadata {
-    /// See [`HuntRequest::describe_subject`].
+    /// See [`HuntRequest::describe_system_under_test`].
     subject: String,
     pub(super) origin: FindingOrigin,
     /// The size before shrinking, if the finding was shrunk.
     pub(super) original: Option<RunSize>,
     pub(super) size: RunSize,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) repeats: Option<RepeatStats>,
+    pub(super) repeats: Option<ReproductionStats>,
     pub(crate) sequence: EventSequence,
 }
 
@@ -163,18 +163,18 @@ pub(super) fn record_finding(
     origin: FindingOrigin,
     original: Option<RunSize>,
 ) -> Result<SavedFinding, Failure> {
-    record_repeated_finding(request, run, origin, (original, None))
+    record_finding_with_stats(request, run, origin, (original, None))
 }
 
-pub(super) fn record_repeated_finding(
+pub(super) fn record_finding_with_stats(
     request: &HuntRequest,
     (dir, plan, checked): (PathBuf, Arc<Plan>, CheckedRun),
     origin: FindingOrigin,
-    (original, repeats): (Option<RunSize>, Option<RepeatStats>),
+    (original, repeats): (Option<RunSize>, Option<ReproductionStats>),
 ) -> Result<SavedFinding, Failure> {
     let trace = BufReader::new(File::open(dir.join("trace.jsonl"))?);
     let metadata = FindingMetadata {
-        subject: request.describe_subject(),
+        subject: request.describe_system_under_test(),
         origin,
         original,
         size: RunSize::from_run(&plan, &checked),
@@ -211,7 +211,7 @@ pub(super) fn list_saved_findings(request: &HuntRequest) -> Vec<(String, Plan)> 
     let entries = entries.filter(|entry| entry.file_type().is_ok_and(|it| it.is_dir()));
     let mut dirs: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
     dirs.sort();
-    let (subject, mut found) = (request.describe_subject(), Vec::<(String, Plan)>::new());
+    let (subject, mut found) = (request.describe_system_under_test(), Vec::<(String, Plan)>::new());
     for dir in dirs.iter().rev() {
         if found.len() < SAVED_FINDINGS_MAX
             && FindingMetadata::read(dir).is_some_and(|it| it.subject == subject)

@@ -44,7 +44,7 @@ pub fn find_violation(words: &[String]) -> Result<Option<DecidingRun>, Failure> 
             Ok(outcome) => {
                 return Ok(outcome.finding.map(|found| {
                     let mut events = String::new();
-                    report::write_sequence(&found.metadata.sequence, &mut events);
+                    report::write_event_sequence(&found.metadata.sequence, &mut events);
                     DecidingRun::from_finding(found.plan, found.checked, found.dir, events)
                 }));
             }

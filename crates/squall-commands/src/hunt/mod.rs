@@ -70,7 +70,7 @@ fn hunt(args: &HuntArgs) -> Result<u8, Failure> {
     }
     let outcome = loop {
         let searched = match hunt.real_time_reason() {
-            _ if !hunt.is_virtual() => {
+            _ if !hunt.uses_virtual_time() => {
                 let why = timing.real_time_reason.as_deref().unwrap_or("--clock wall");
                 break real_time::search(&request, request.build_hunt(&timing)?, why)?;
             }
@@ -109,7 +109,7 @@ fn search_in_virtual_time(
     }
     let mut outcome = HuntOutcome::new(HuntScope::from_hunt(request, hunt));
     let found = recheck_saved_findings(request, hunt, &mut StatusLine::new())?;
-    let mut search = Search { next_run: request.runs.start, found, ..Search::default() };
+    let mut search = SearchState { next_run: request.runs.start, found, ..SearchState::default() };
     if let Some(budget) = request.budget.filter(|_| has_shims) {
         let pause = request.started_at + STRESS_AFTER.min(budget / 3);
         search.continue_until(Some(pause), request, hunt, &mut outcome.tally)?;
@@ -138,7 +138,7 @@ fn search_in_virtual_time(
 
 /// The state of a search in virtual time, which can be paused.
 #[derive(Default)]
-struct Search {
+struct SearchState {
     /// The number of the next run.
     next_run: u64,
     found: Option<(HuntFinding, FindingOrigin)>,
@@ -146,7 +146,7 @@ struct Search {
     first_exception: Option<Arc<Plan>>,
 }
 
-impl Search {
+impl SearchState {
     fn is_finished(&self) -> bool {
         self.found.is_some() || self.real_clock_reason.is_some() || stop::is_requested()
     }

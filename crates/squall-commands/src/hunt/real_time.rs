@@ -26,11 +26,11 @@ pub(super) fn search(
 ) -> Result<HuntOutcome, Failure> {
     let (trial, stores_data) = trial_run(&Arc::new(hunt.calibration_plan()))?;
     if stores_data {
-        hunt.expect_stored_data();
+        hunt.mark_stores_data();
     }
     // A program that fails to start has no clock either way, and its first run shows why.
     if trial.history.iter().any(|record| matches!(record.what, RecordKind::Op(_))) {
-        request.check_real_time(why)?;
+        request.check_real_time_allowed(why)?;
         print_stderr(&format!(
             "squall: using real time: {}. A hunt then makes only a few runs per minute, with \
              faults at random times, and cannot shrink a finding or replay it exactly",

@@ -18,7 +18,7 @@ use squall_workbench::hunt::Hunt;
 use squall_workbench::{RunVerdict, has_program};
 use squall_world::{ClockKind, Plan};
 
-use super::finding::{FindingOrigin, RepeatStats, RunSize, SavedFinding};
+use super::finding::{FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use super::request::HuntRequest;
 use super::tally::HuntTally;
 use crate::test::report::{self, MARGIN, ReportData};
@@ -316,7 +316,7 @@ impl HuntOutcome {
 /// Appends the violation, the events that led to it, and the faults that it needs.
 fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, out: &mut String) {
     out.push_str(&report::format_violation(&ReportData::new(plan, checked, "hunt")));
-    write_sequence(&metadata.sequence, out);
+    write_event_sequence(&metadata.sequence, out);
     let RunSize { operations, faults } = &metadata.size;
     let is_shrunk =
         metadata.original.is_some() || matches!(metadata.origin, FindingOrigin::Saved(_));
@@ -336,7 +336,7 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
             (pluralize(faults.values().sum(), "fault"), pluralize(*operations, "operation"));
         write_row("", &format!("shrunk from {faults} and {operations}"), out);
     }
-    if let Some(RepeatStats { tried, failed }) = metadata.repeats.filter(|it| it.tried > 0) {
+    if let Some(ReproductionStats { tried, failed }) = metadata.repeats.filter(|it| it.tried > 0) {
         write_row("reproduces", &format!("in {failed} of {}", pluralize(tried, "repeat")), out);
     }
     let data = ReportData { dir: Some(dir), ..ReportData::new(plan, checked, "hunt") };
@@ -349,7 +349,7 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
     }
 }
 
-pub(super) fn write_sequence(sequence: &EventSequence, out: &mut String) {
+pub(super) fn write_event_sequence(sequence: &EventSequence, out: &mut String) {
     let paint = Painter::stdout();
     let width = sequence.steps.iter().map(|step| step.actors.chars().count()).max().unwrap_or(0);
     out.push_str(&format!("  {}\n", paint.bold("What happened")));

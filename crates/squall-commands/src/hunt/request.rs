@@ -112,7 +112,7 @@ impl HuntRequest {
     }
 
     /// Rejects a hunt that must be deterministic, once it is known to need real time.
-    pub(super) fn check_real_time(&self, why: &str) -> Result<(), Failure> {
+    pub(super) fn check_real_time_allowed(&self, why: &str) -> Result<(), Failure> {
         match self.budget {
             Some(_) => Ok(()),
             None => Err(Failure::usage(format!(
@@ -147,7 +147,7 @@ impl HuntRequest {
     }
 
     /// Describes what is being tested. Saved findings apply only to the same subject.
-    pub(super) fn describe_subject(&self) -> String {
+    pub(super) fn describe_system_under_test(&self) -> String {
         let settings = &self.test.settings;
         let node = match &settings.node {
             squall_workbench::NodeChoice::Embedded(node) => node.name.to_owned(),

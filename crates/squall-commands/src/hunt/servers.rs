@@ -11,7 +11,7 @@ use squall_workbench::hunt::{HuntRun, fault_counts};
 use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, mix};
 use squall_world::Plan;
 
-use super::finding::{self, FindingOrigin, RepeatStats, RunSize, SavedFinding};
+use super::finding::{self, FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use super::report::{self, HuntOutcome, HuntScope};
 use super::request::HuntRequest;
 use crate::servers::Cluster;
@@ -69,7 +69,7 @@ pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOut
         outcome.tally.add(&HuntRun::from_checked(number, &run.plan, &run.checked));
         if matches!(run.checked.word, RunVerdict::Broken | RunVerdict::NodeError) {
             previous.iter().for_each(SavedRunDir::abandon);
-            outcome.finding = Some(shrink_and_repeat(request, run, number)?);
+            outcome.finding = Some(shrink_and_reproduce(request, run, number)?);
             break;
         } else if run.checked.word == RunVerdict::Unknown && !stop::is_requested() {
             // Such a run may hide lost data, so it is kept.
@@ -87,7 +87,7 @@ pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOut
 }
 
 /// Shrinks and repeats a failing run, and keeps its smallest version.
-fn shrink_and_repeat(
+fn shrink_and_reproduce(
     request: &HuntRequest,
     mut best: ServerRun,
     number: u64,
@@ -96,7 +96,7 @@ fn shrink_and_repeat(
     if request.test.shrinks {
         shrink(request, &mut best);
     }
-    let mut repeats = RepeatStats { tried: 0, failed: 0 };
+    let mut repeats = ReproductionStats { tried: 0, failed: 0 };
     while repeats.tried < REPEATS && !stop::is_requested() {
         let Ok(Some(run)) = ServerRun::execute(request, Plan::clone(&best.plan)) else { break };
         run.saved.abandon();
@@ -109,7 +109,7 @@ fn shrink_and_repeat(
     best.saved.mark_latest()?;
     let (run, original) =
         ((best.saved.path, best.plan, best.checked), request.test.shrinks.then_some(original));
-    finding::record_repeated_finding(
+    finding::record_finding_with_stats(
         request,
         run,
         FindingOrigin::Run(number),

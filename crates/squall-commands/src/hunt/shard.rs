@@ -21,7 +21,8 @@ use super::request::HuntRequest;
 use super::tally::HuntTally;
 use crate::cli::MergeArgs;
 use crate::test::{
-    CommandLine, JunitReport, Shard, check_complete, copy_dir, program_checksums, run_dir_name,
+    CommandLine, JunitReport, Shard, check_all_shards_present, copy_dir, program_checksums,
+    run_dir_name,
 };
 
 pub(crate) const SHARD_FILE: &str = "hunt-shard.json";
@@ -84,7 +85,7 @@ pub(super) fn save(
 
 /// Merges the shards in these files, prints the report, and returns the hunt's exit code.
 pub(crate) fn merge(args: &MergeArgs, paths: &[PathBuf]) -> Result<u8, Failure> {
-    let shards = validate_and_sort(paths)?;
+    let shards = read_sorted_shards(paths)?;
     let junit = args.junit.as_deref().map(JunitReport::create).transpose()?;
     let (_, first) = &shards[0];
     let runs = &first.identity.runs;
@@ -108,7 +109,7 @@ pub(crate) fn merge(args: &MergeArgs, paths: &[PathBuf]) -> Result<u8, Failure> 
 }
 
 /// Checks that the files are exactly the shards of one hunt, and returns them in order.
-fn validate_and_sort(paths: &[PathBuf]) -> Result<Vec<(PathBuf, ShardFile)>, Failure> {
+fn read_sorted_shards(paths: &[PathBuf]) -> Result<Vec<(PathBuf, ShardFile)>, Failure> {
     let mut shards: BTreeMap<u64, (PathBuf, ShardFile)> = BTreeMap::new();
     for path in paths {
         let file = read_shard(path)?;
@@ -127,7 +128,7 @@ fn validate_and_sort(paths: &[PathBuf]) -> Result<Vec<(PathBuf, ShardFile)>, Fai
         }
     }
     let count = shards.values().next().map_or(1, |(_, file)| file.shard.count);
-    check_complete(&shards, count)?;
+    check_all_shards_present(&shards, count)?;
     Ok(shards.into_values().collect())
 }
 

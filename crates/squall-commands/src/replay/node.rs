@@ -79,7 +79,7 @@ pub(super) fn run(plan: &Plan, dir: Option<&Path>, node: &str) -> Result<u8, Fai
     }
     if let Some(incarnation) = current.as_mut().filter(|_| plan.clock == ClockKind::Wall) {
         drop(incarnation.child.stdin.take());
-        incarnation.await_turn();
+        incarnation.await_turn_end();
     }
     print_stdout(&Painter::stdout().warning(&format!("end of the input of {node}"))).map(|()| 0)
 }
@@ -167,11 +167,11 @@ impl Incarnation {
         let input = self.child.stdin.as_mut().expect("stdin is piped");
         let is_open = input.write_all(batch.as_bytes()).is_ok();
         // A program in real time does not report its turns.
-        Ok(is_open && (clock == ClockKind::Wall || self.await_turn()))
+        Ok(is_open && (clock == ClockKind::Wall || self.await_turn_end()))
     }
 
     /// Waits until the program has handled all its input. Returns `false` if its output ends first.
-    fn await_turn(&self) -> bool {
+    fn await_turn_end(&self) -> bool {
         self.turns.iter().any(|read| read >= self.lines_sent)
     }
 }

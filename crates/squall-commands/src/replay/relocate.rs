@@ -12,7 +12,7 @@ const PATH_KNOBS: [&str; 4] = ["bin", "bins", "args", "node_cwd"];
 
 /// Replaces the paths in a plan that was read from `file`, and returns the new ones. `is_of_run`
 /// means that the file is in a run directory, where it was probably recorded.
-pub(super) fn relocate(plan: &mut Plan, file: &Path, is_of_run: bool) -> Vec<PathBuf> {
+pub(super) fn relocate_plan_paths(plan: &mut Plan, file: &Path, is_of_run: bool) -> Vec<PathBuf> {
     let Some(home) = file.canonicalize().ok().and_then(|file| Some(file.parent()?.to_owned()))
     else {
         return Vec::new();

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workbench::shim;
-use squall_world::{ClockKind, Plan, Probe};
+use squall_world::{ClockKind, Plan, ProbeResult};
 
 use crate::test::Programs;
 
@@ -21,7 +21,7 @@ pub(super) fn configure_shims(plan: &mut Plan, is_replaced: bool) -> Result<(), 
         return Ok(());
     }
     let needs_shims =
-        matches!(programs.find_without_turn_protocol(false)?, Some((_, Probe::NoTurns)));
+        matches!(programs.find_without_turn_protocol(false)?, Some((_, ProbeResult::NoTurns)));
     if !needs_shims && !plan.knobs.contains_key(shim::SHIM_KNOB) {
         return Ok(());
     }

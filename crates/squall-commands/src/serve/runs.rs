@@ -91,7 +91,7 @@ fn render_run_entry(run: &RunEntry) -> Markup {
 
 /// The parts of `results.json` that the page shows.
 #[derive(Deserialize)]
-struct Results {
+struct RunResults {
     verdict: String,
     #[serde(default)]
     promises: Vec<GuaranteeResult>,
@@ -148,7 +148,7 @@ impl RunSummary {
         let description =
             plan.as_ref().map(|plan| format!("{}, seed 0x{:x}", describe_cluster(plan), plan.seed));
         let results = read("results.json").and_then(|text| serde_json::from_str(&text).ok());
-        let Some(results): Option<Results> = results else {
+        let Some(results): Option<RunResults> = results else {
             let verdict = ("…", "not finished".to_owned(), "open");
             return Self { verdict, description, reason: None };
         };
@@ -166,7 +166,7 @@ impl RunSummary {
     }
 }
 
-impl Results {
+impl RunResults {
     /// Returns the first anomaly, or else the first finding, failed assertion or reason for an
     /// unknown verdict.
     fn failure_reason(self) -> Option<String> {

@@ -118,7 +118,7 @@ impl CustomFaults {
     }
 
     /// Completes the events that [`find_generator`] has drawn for the faults in `names`.
-    pub(super) fn complete_events(&self, plan: &mut Plan, names: &[String]) {
+    pub(super) fn fill_in_events(&self, plan: &mut Plan, names: &[String]) {
         let has = |name: &str| names.iter().any(|fault| fault == name);
         // If both are requested, power losses and plain kills alternate.
         for (nth, kill) in plan.events.iter_mut().filter(|it| it.what == "kill").enumerate() {
@@ -139,12 +139,12 @@ impl CustomFaults {
                 *event = EventPlan { id, at_us: event.at_us, for_us: event.for_us, ..shape };
             }
         }
-        target_leader(plan, &aimed);
+        set_leader_faults(plan, &aimed);
     }
 }
 
 /// Marks the events with these ids as aimed at the leader.
-pub(super) fn target_leader(plan: &mut Plan, ids: &[u64]) {
+pub(super) fn set_leader_faults(plan: &mut Plan, ids: &[u64]) {
     plan.knobs.remove(LEADER_FAULTS_KNOB);
     plan.knobs.extend((!ids.is_empty()).then(|| (LEADER_FAULTS_KNOB.to_owned(), Value::from(ids))));
 }
@@ -166,7 +166,7 @@ fn has_one_target(name: &str) -> bool {
     name == TORN_WRITE || is_corruption_fault(name) || faults::find(name).is_none()
 }
 
-/// Returns the fault that draws random events for a name. See [`CustomFaults::complete_events`].
+/// Returns the fault that draws random events for a name. See [`CustomFaults::fill_in_events`].
 pub(super) fn find_generator(name: &str) -> Option<&'static Fault> {
     let name = if name == POWER { "kill" } else { name };
     faults::find(name).or_else(|| {

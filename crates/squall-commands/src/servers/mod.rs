@@ -139,7 +139,7 @@ impl Cluster {
         }
         if args.is_hunt && args.nemesis.is_none() && file.settings.get("nemesis").is_none() {
             let applies = |name: &&str| match *name {
-                POWER => file.uses_data_directory() && network.check_power_loss().is_ok(),
+                POWER => file.uses_data_directory() && network.check_supports_power_loss().is_ok(),
                 name => settings.nodes.len() > 1 || !name.starts_with("partition"),
             };
             faults =
@@ -158,8 +158,8 @@ impl Cluster {
         let mut cluster =
             Self { knob, schedule, faults, custom_faults, finds_leader: file.can_find_leader() };
         cluster.check_faults(settings.nodes.len())?;
-        cluster.knob.power =
-            cluster.needs_power_loss() || args.is_interactive && network.check_power_loss().is_ok();
+        cluster.knob.power = cluster.needs_power_loss()
+            || args.is_interactive && network.check_supports_power_loss().is_ok();
         Ok((cluster, settings))
     }
 
@@ -186,7 +186,7 @@ impl Cluster {
     /// Checks that the cluster and this computer support the requested faults.
     fn check_faults(&self, nodes: usize) -> Result<(), Failure> {
         let network = self.knob.network;
-        let power = self.needs_power_loss().then(|| (POWER, network.check_power_loss()));
+        let power = self.needs_power_loss().then(|| (POWER, network.check_supports_power_loss()));
         let clocks = self
             .has_fault_matching(|it| it == CLOCK_SKEW)
             .then(|| (CLOCK_SKEW, Clock::check_supported(network)));
@@ -216,10 +216,10 @@ impl Cluster {
     pub(crate) fn adapt_plan(&self, mut plan: Plan) -> Plan {
         plan.knobs.remove("bin");
         plan.knobs.insert(CLUSTER.to_owned(), serde_json::json!(self.knob));
-        self.custom_faults.complete_events(&mut plan, &self.faults);
+        self.custom_faults.fill_in_events(&mut plan, &self.faults);
         if !self.schedule.events.is_empty() {
             plan.events.clone_from(&self.schedule.events);
-            faults::target_leader(&mut plan, &self.schedule.leader_event_ids);
+            faults::set_leader_faults(&mut plan, &self.schedule.leader_event_ids);
         }
         plan
     }

@@ -35,7 +35,7 @@ impl Cluster {
         let kind = turn.and_then(|turn| kinds.get(usize::try_from(turn.checked_rem(count)?).ok()?));
         if let Some(kind) = kind {
             let schedule = self.single_fault_schedule(&plan, kind, run < count);
-            faults::target_leader(&mut plan, &schedule.leader_event_ids);
+            faults::set_leader_faults(&mut plan, &schedule.leader_event_ids);
             plan.events = schedule.events;
         }
         plan

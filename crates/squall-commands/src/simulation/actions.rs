@@ -21,7 +21,7 @@ type Link = (ActorId, ActorId);
 /// # Errors
 /// Returns the reason if the action is not possible at that time.
 pub(super) fn add_action(plan: &mut Plan, at_us: u64, action: &Action) -> Result<(), String> {
-    refuse_if_ended(plan, at_us, action)?;
+    check_run_not_ended(plan, at_us, action)?;
     let mut hands = PlanEditor { plan, at_us };
     match action {
         Action::Kill(node) => hands.kill(node, None, false),
@@ -36,7 +36,7 @@ pub(super) fn add_action(plan: &mut Plan, at_us: u64, action: &Action) -> Result
         }
         Action::Pause(node) => hands.pause(node),
         Action::Resume(node) => {
-            hands.refuse_if_down(node)?;
+            hands.check_node_up(node)?;
             hands.end_matching_faults("pause", node, "is not paused")
         }
         Action::Isolate(nodes) => hands.isolate(nodes),
@@ -62,7 +62,7 @@ pub(super) fn add_action(plan: &mut Plan, at_us: u64, action: &Action) -> Result
 
 /// Rejects actions in the final phase, which has no faults and only the clients' final requests.
 /// `finish` is still allowed if the main phase ended on its own.
-fn refuse_if_ended(plan: &Plan, at_us: u64, action: &Action) -> Result<(), String> {
+fn check_run_not_ended(plan: &Plan, at_us: u64, action: &Action) -> Result<(), String> {
     let main_us = plan.phases.main_ms.saturating_mul(1_000);
     let is_ended = match ManualActions::from_plan(plan)?.finish_us {
         Some(finish_us) => finish_us <= at_us,
@@ -81,7 +81,7 @@ pub(super) fn can_lose_power(plan: &Plan) -> bool {
 }
 
 /// Returns the links that are cut at `at_us`.
-pub(super) fn cut_links(plan: &Plan, at_us: u64) -> BTreeSet<Link> {
+pub(super) fn cut_links_at(plan: &Plan, at_us: u64) -> BTreeSet<Link> {
     let in_force = plan.events.iter().filter(|event| is_in_force(event, at_us));
     in_force.flat_map(|event| event_links(plan, event)).collect()
 }
@@ -152,7 +152,7 @@ impl PlanEditor<'_> {
         Ok(())
     }
 
-    fn refuse_if_down(&self, node: &str) -> Result<(), String> {
+    fn check_node_up(&self, node: &str) -> Result<(), String> {
         if self.active_faults("kill", node).is_empty() {
             return Ok(());
         }
@@ -160,7 +160,7 @@ impl PlanEditor<'_> {
     }
 
     fn kill(&mut self, node: &str, for_us: Option<u64>, power: bool) -> Result<(), String> {
-        self.refuse_if_down(node)?;
+        self.check_node_up(node)?;
         // In the simulator, every kill is a power loss.
         let power = power || self.plan.clock == ClockKind::Virtual;
         // An explicit start also revives a node that exited on its own.
@@ -170,7 +170,7 @@ impl PlanEditor<'_> {
     }
 
     fn pause(&mut self, node: &str) -> Result<(), String> {
-        self.refuse_if_down(node)?;
+        self.check_node_up(node)?;
         if !self.active_faults("pause", node).is_empty() {
             return Err(format!("{node} is paused; try: resume {node}"));
         }
@@ -196,7 +196,7 @@ impl PlanEditor<'_> {
     fn cut(&mut self, from: &str, to: &str, is_one_way: bool) -> Result<(), String> {
         let id = |name: &str| node_id(&self.plan.nodes, name).unwrap_or_default();
         let (a, b) = (id(from), id(to));
-        let cut = cut_links(self.plan, self.at_us);
+        let cut = cut_links_at(self.plan, self.at_us);
         if cut.contains(&(a, b)) && (is_one_way || cut.contains(&(b, a))) {
             return Err(format!(
                 "the link between {from} and {to} is already cut; try: heal {from} {to}"

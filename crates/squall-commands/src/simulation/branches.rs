@@ -6,7 +6,7 @@ use squall_world::Plan;
 
 use super::cause_search::PlanChange;
 use super::simulator::Simulator;
-use super::verdict::RunningVerdict;
+use super::verdict::ProvisionalVerdict;
 use super::{AppliedAction, InteractiveRun, actions};
 use squall_page::commands::Action;
 
@@ -126,7 +126,7 @@ impl InteractiveRun {
             .push(stage.observer.scene.common_prefix_len(&self.stage.observer.scene));
         self.branch += 1;
         self.stage = stage;
-        self.verdict = RunningVerdict::default();
+        self.verdict = ProvisionalVerdict::default();
         (self.is_finished, self.save_failed) = (false, false);
         self.snapshots.retain(|mark| mark.simulated_ns <= at_ns);
     }

@@ -18,7 +18,7 @@ use squall_world::{LoopWaker, Plan, World};
 
 use super::finished_run::{FinishedRun, check_trace_written};
 use super::observer::{TraceBuffer, TraceObserver};
-use super::verdict::RunningVerdict;
+use super::verdict::ProvisionalVerdict;
 use super::{actions, available_functions, confirmation_message, format_status, function_names};
 use crate::test::{DataDirs, build_process_world, now, report, run_dir_name};
 use squall_page::commands::Action;
@@ -40,7 +40,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub(crate) struct LiveRun {
     base_plan: Arc<Plan>,
     observer: TraceObserver,
-    verdict: RunningVerdict,
+    verdict: ProvisionalVerdict,
     jobs: Sender<WorldJob>,
     waker: LoopWaker,
     started_at: Instant,
@@ -73,14 +73,14 @@ struct RunningWorld {
 }
 
 impl RunningWorld {
-    fn plan_us(&self) -> u64 {
+    fn plan_time_us(&self) -> u64 {
         let main_ns = self.world.main_phase_start_ns().unwrap_or(u64::MAX);
         self.world.now_ns().saturating_sub(main_ns) / 1_000
     }
 
     /// Applies an action at the current time.
     fn apply(&mut self, action: &Action) -> Result<(), String> {
-        let at_us = self.plan_us().max(self.last_us + 1);
+        let at_us = self.plan_time_us().max(self.last_us + 1);
         let mut plan = (*self.plan).clone();
         actions::add_action(&mut plan, at_us, action)?;
         let plan = Arc::new(plan);
@@ -110,7 +110,7 @@ impl LiveRun {
             });
         };
         Ok(Self {
-            verdict: RunningVerdict::new(&base_plan),
+            verdict: ProvisionalVerdict::new(&base_plan),
             base_plan,
             observer,
             jobs,
@@ -143,7 +143,7 @@ impl LiveRun {
             let summary = match self.observer.first_completion(from) {
                 Some(answer) if is_ask => answer.text.clone(),
                 None if is_ask => String::new(),
-                _ => self.observer.descriptions_from(from, false),
+                _ => self.observer.format_events_since(from, false),
             };
             if !summary.is_empty() || begun.elapsed() > ACTION_TIMEOUT {
                 return summary;
@@ -196,7 +196,7 @@ impl RunSource for LiveRun {
     fn about(&self) -> Value {
         let has_power = actions::can_lose_power(&self.base_plan);
         let can: &[&str] = if has_power { &["finish", "power"] } else { &["finish"] };
-        crate::run_description::with_layout(json!({
+        crate::run_description::with_page_layout(json!({
             "kind": "play",
             "workload": self.base_plan.workload,
             "cluster": report::describe_cluster(&self.base_plan),
@@ -243,7 +243,8 @@ impl RunSource for LiveRun {
             }
             Action::Help(text) => return Ok(format!("{text}, wait 2s")),
             Action::Status => {
-                let now = self.run_job(|running| (Arc::clone(&running.plan), running.plan_us()));
+                let now =
+                    self.run_job(|running| (Arc::clone(&running.plan), running.plan_time_us()));
                 let (plan, at_us) = now.ok_or_else(over)?;
                 return Ok(format_status(&plan, at_us, &self.observer));
             }
@@ -314,7 +315,9 @@ impl RunSource for LiveRun {
                     .map(|answer| answer.text.clone());
                 answer.or_else(|| is_late.then(|| text.clone()))
             }
-            None => is_late.then(|| self.observer.descriptions_from(awaited.first_sentence, true)),
+            None => {
+                is_late.then(|| self.observer.format_events_since(awaited.first_sentence, true))
+            }
         }?;
         self.pending_command = None;
         Some(summary)

@@ -31,7 +31,7 @@ use self::cause_search::{CauseSearch, PlanChange};
 use self::finished_run::FinishedRun;
 use self::observer::TraceObserver;
 use self::simulator::Simulator;
-use self::verdict::RunningVerdict;
+use self::verdict::ProvisionalVerdict;
 use crate::test::report;
 use squall_page::commands::{Action, OperationSignature};
 use squall_page::{PollRequest, PollResponse, RunSource};
@@ -71,7 +71,7 @@ pub(crate) struct InteractiveRun {
     shared_row_counts: Vec<usize>,
     /// The most recently abandoned timeline: its actions, and how far it was simulated, in ns.
     abandoned_timeline: Option<(Vec<AppliedAction>, u64)>,
-    verdict: RunningVerdict,
+    verdict: ProvisionalVerdict,
     /// The time that a page displays, in ns since the start, and when the page reported it.
     displayed_time: Option<(u64, Instant)>,
     /// The report that the terminal has yet to print.
@@ -106,7 +106,7 @@ impl InteractiveRun {
             branch: 0,
             shared_row_counts: Vec::new(),
             abandoned_timeline: None,
-            verdict: RunningVerdict::default(),
+            verdict: ProvisionalVerdict::default(),
             displayed_time: None,
             report: None,
             is_finished: false,
@@ -153,7 +153,7 @@ impl InteractiveRun {
             let index = self.apply(at_ns, action)?;
             from.get_or_insert(index);
         }
-        let done = self.stage.observer.descriptions_from(from.unwrap_or(0), false);
+        let done = self.stage.observer.format_events_since(from.unwrap_or(0), false);
         Ok(done + "\nAs a result, several nodes request votes at the same time.")
     }
 
@@ -166,7 +166,7 @@ impl InteractiveRun {
         let newest = |stage: &Simulator| stage.observer.in_flight.keys().next_back().copied();
         let (from, before) = (self.stage.observer.descriptions.len(), newest(&self.stage));
         self.advance_until(|stage| (newest(stage) > before).then_some(()));
-        let mut lines = vec![self.stage.observer.descriptions_from(from, true)];
+        let mut lines = vec![self.stage.observer.format_events_since(from, true)];
         let in_flight = &self.stage.observer.in_flight;
         lines.push(match in_flight.len() {
             0 => {
@@ -199,7 +199,7 @@ impl InteractiveRun {
         let answered =
             |stage: &Simulator| stage.observer.first_completion(from).map(|it| it.is_retryable);
         if let Some(comes_too_early) = self.advance_until(answered) {
-            let summary = self.stage.observer.descriptions_from(from, false);
+            let summary = self.stage.observer.format_events_since(from, false);
             return Ok(match self.displayed_ns() {
                 None if comes_too_early => format!("{summary}\n{}", self.not_ready_hint(&node)),
                 _ => summary,
@@ -229,7 +229,7 @@ impl InteractiveRun {
     /// Returns a hint for when `node` cannot serve a request yet.
     fn not_ready_hint(&self, node: &str) -> String {
         let Simulator { plan, observer, simulated_ns, .. } = &self.stage;
-        let cut = actions::cut_links(plan, self.stage.to_plan_us(*simulated_ns));
+        let cut = actions::cut_links_at(plan, self.stage.to_plan_us(*simulated_ns));
         let me = node_id(&plan.nodes, node);
         let is_reached = |other: &&String| {
             let other_id = node_id(&plan.nodes, other);
@@ -271,7 +271,7 @@ impl InteractiveRun {
 
     /// After a violation, starts a search for the actions that were necessary to cause it.
     fn start_cause_search(&mut self) {
-        if !self.verdict.is_unexplained() {
+        if !self.verdict.needs_cause_search() {
             return;
         }
         let blows = self
@@ -313,7 +313,7 @@ impl RunSource for InteractiveRun {
         if self.has_elections() {
             can.insert(3, "split");
         }
-        crate::run_description::with_layout(json!({
+        crate::run_description::with_page_layout(json!({
             "kind": "play",
             "workload": self.base_plan.workload,
             "cluster": report::describe_cluster(&self.base_plan),
@@ -392,7 +392,7 @@ impl RunSource for InteractiveRun {
                 let from = self.stage.observer.descriptions.len();
                 self.stage.run_until(known_ns.saturating_add(to_nanos(time)));
                 self.verdict.check_history(&self.stage.plan, self.stage.world.partial_report());
-                let mut summary = self.stage.observer.descriptions_from(from, true);
+                let mut summary = self.stage.observer.format_events_since(from, true);
                 if let Some(text) = self.verdict.take_violation_message() {
                     let gap = if summary.is_empty() { "" } else { "\n" };
                     summary.push_str(&format!("{gap}Broken: {text}."));
@@ -408,7 +408,7 @@ impl RunSource for InteractiveRun {
             _ => {
                 let unseen = confirmation_message(&action);
                 let from = self.apply(at_ns, action)?;
-                Ok(unseen.unwrap_or_else(|| self.stage.observer.descriptions_from(from, false)))
+                Ok(unseen.unwrap_or_else(|| self.stage.observer.format_events_since(from, false)))
             }
         }
     }
@@ -465,7 +465,7 @@ fn format_status(plan: &Plan, at_us: u64, watch: &TraceObserver) -> String {
     let node = |name: &String| format!("{name:<width$}  {}", watch.describe_node(name));
     let mut lines: Vec<_> = plan.nodes.iter().map(node).collect();
     let name = |id: ActorId| plan.nodes[id.index()].as_str();
-    let cut = actions::cut_links(plan, at_us);
+    let cut = actions::cut_links_at(plan, at_us);
     for (from, to) in &cut {
         let is_both = cut.contains(&(*to, *from));
         if !is_both || from < to {

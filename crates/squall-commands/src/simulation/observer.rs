@@ -182,7 +182,7 @@ impl TraceObserver {
     }
 
     /// Returns the sentences from index `from` onward, omitting background requests.
-    pub(super) fn descriptions_from(&self, from: usize, has_times: bool) -> String {
+    pub(super) fn format_events_since(&self, from: usize, has_times: bool) -> String {
         let events = self.descriptions.get(from..).unwrap_or_default().iter();
         // Interactive clients have negative ids.
         let visible = events.filter(|events| events.process.is_none_or(|process| process < 0));

@@ -63,7 +63,7 @@ pub(super) fn find_split_vote(
         if votes.has_split_vote() {
             return Ok(Some(actions));
         }
-        for held in votes.delay_schedules() {
+        for held in votes.vote_delay_schedules() {
             let actions = [&actions[..], &held].concat();
             if ElectionHistory::simulate(stage, &actions)?
                 .is_some_and(|votes| votes.has_split_vote())
@@ -174,7 +174,7 @@ impl ElectionHistory {
 
     /// If the winning term had several candidates, returns one schedule per remaining voter. Each
     /// holds the winner's vote request until just after a rival's has arrived.
-    fn delay_schedules(&self) -> Vec<TimedActions> {
+    fn vote_delay_schedules(&self) -> Vec<TimedActions> {
         let Some((term, winner)) = self.winners.first_key_value() else { return Vec::new() };
         let stood = self.candidates.get(term).filter(|stood| stood.len() > 1);
         let Some(stood) = stood else { return Vec::new() };

@@ -18,7 +18,7 @@ const NO_VIOLATION: &str = "nothing broken so far";
 
 /// The verdict so far.
 #[derive(Debug)]
-pub(super) struct RunningVerdict {
+pub(super) struct ProvisionalVerdict {
     verdict: Value,
     /// Whether the verdict can no longer change.
     is_final: bool,
@@ -33,7 +33,7 @@ pub(super) struct RunningVerdict {
     pub(super) cause_search: Option<CauseSearch>,
 }
 
-impl Default for RunningVerdict {
+impl Default for ProvisionalVerdict {
     fn default() -> Self {
         let verdict = json!({ "word": NO_VIOLATION, "promises": [] });
         Self {
@@ -48,7 +48,7 @@ impl Default for RunningVerdict {
     }
 }
 
-impl RunningVerdict {
+impl ProvisionalVerdict {
     pub(super) fn new(plan: &Plan) -> Self {
         if !ClusterKnob::from_plan(plan).is_some_and(|knob| knob.keep_ports) {
             return Self::default();
@@ -74,7 +74,7 @@ impl RunningVerdict {
     }
 
     /// Returns whether there is a violation for which no search has been started.
-    pub(super) fn is_unexplained(&self) -> bool {
+    pub(super) fn needs_cause_search(&self) -> bool {
         self.cause_search.is_none() && self.is_broken()
     }
 

@@ -90,7 +90,7 @@ impl CommandLine {
     }
 
     /// Returns the hunt for the same workload and nodes. It varies the load and the faults itself.
-    pub(crate) fn to_hunt(&self, workload: &str, args: &[String]) -> Self {
+    pub(crate) fn to_hunt_command(&self, workload: &str, args: &[String]) -> Self {
         let mut words = ["squall", "hunt", workload].map(str::to_owned).to_vec();
         let mut typed = self.words.iter();
         while let Some(arg) = typed.next() {

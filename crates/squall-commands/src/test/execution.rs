@@ -71,11 +71,11 @@ pub fn run_in_virtual_time(
 ) -> Result<Report, Failure> {
     let is_repeatable = trace.is_none();
     let report = run_once(plan, trace)?;
-    if is_repeatable && needs_confirmation(&report) { run_once(plan, None) } else { Ok(report) }
+    if is_repeatable && needs_confirming_run(&report) { run_once(plan, None) } else { Ok(report) }
 }
 
 /// Returns whether a run has a finding that a second run must confirm.
-pub(super) fn needs_confirmation(report: &Report) -> bool {
+pub(super) fn needs_confirming_run(report: &Report) -> bool {
     report.findings.iter().any(|(_, finding)| finding.may_be_caused_by_stall())
 }
 
@@ -95,7 +95,7 @@ pub(crate) fn build_process_world(
     plan: &Arc<Plan>,
     homes: &DataDirs,
 ) -> Result<(World, Processes), Failure> {
-    let mut guard = spawn_guard()?;
+    let mut guard = spawn_cleanup_guard()?;
     guard.register_dir(&homes.root);
     let habitat = ProcessEnvironment {
         guard: Some(guard),
@@ -105,7 +105,7 @@ pub(crate) fn build_process_world(
         shows_stderr: homes.shows_stderr,
         env: Vec::new(),
     };
-    Ok(squall_workbench::build_with_recording(plan, habitat, homes.inputs.as_deref())?)
+    Ok(squall_workbench::build_with_input_logs(plan, habitat, homes.inputs.as_deref())?)
 }
 
 /// Runs a plan whose nodes are external programs.
@@ -139,7 +139,7 @@ pub(super) fn run_with_servers(
     (world, servers): (World, Servers),
 ) -> Report {
     let mut report = run_world(world, plan, trace);
-    servers.record_targets(plan);
+    servers.record_fault_targets(plan);
     servers.finish(&mut report);
     report
 }
@@ -164,7 +164,7 @@ fn startup_failure(report: &Report) -> Option<Failure> {
 }
 
 /// Spawns this executable as the guard that cleans up a run's processes.
-pub fn spawn_guard() -> io::Result<Guard> {
+pub fn spawn_cleanup_guard() -> io::Result<Guard> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg("__guard");
     Guard::spawn(command)

@@ -32,7 +32,7 @@ pub(crate) use self::clock::{ClockChoice, Programs, RunPurpose};
 pub(crate) use self::command_line::CommandLine;
 pub use self::deciding_run::DecidingRun;
 pub(crate) use self::execution::{DataDirs, build_process_world, trial_run};
-pub use self::execution::{run_in_virtual_time, spawn_guard};
+pub use self::execution::{run_in_virtual_time, spawn_cleanup_guard};
 use self::execution::{run_with_programs, run_with_servers};
 pub(crate) use self::junit::{JunitReport, TestCase};
 pub(crate) use self::message_log::LogOptions;
@@ -41,10 +41,10 @@ pub(crate) use self::program::find_program;
 pub use self::program::outdated_nodejs_version;
 pub use self::program::resolve_command;
 pub(crate) use self::report::ReportData;
-pub(crate) use self::settings::{TestRequest, check_memory};
+pub(crate) use self::settings::{TestRequest, check_nodes_fit_in_memory};
 use self::suggestion::Suggestion;
 pub use self::sweep::merge;
-pub(crate) use self::sweep::{Shard, check_complete, copy_dir, program_checksums};
+pub(crate) use self::sweep::{Shard, check_all_shards_present, copy_dir, program_checksums};
 pub(crate) use self::values::{parse_integer, parse_millionths};
 pub use self::values::{parse_seconds_as_ms, parse_seed_flag};
 pub(crate) use self::warnings::Warnings;
@@ -98,7 +98,7 @@ fn run_request(args: &TestArgs, mut request: TestRequest) -> Result<u8, Failure>
             request.timing = next;
         }
         if !request.timing.is_virtual() {
-            request.check_real_time()?;
+            request.check_real_time_allowed()?;
             return series::run(&mut request, seeds, junit);
         }
     }
@@ -184,7 +184,7 @@ fn run_seed(
         // In a series, only runs that did not pass get a full report.
         print_stdout(&report::format_headline(&data, Painter::stdout()))?;
     } else if !request.has_closing_line {
-        print_stdout(report::format_without_closing(&data, &minimal).trim_end())?;
+        print_stdout(report::format_report_body(&data, &minimal).trim_end())?;
     } else {
         print_stdout(&report::format_report(&data, &minimal))?;
     }
@@ -266,5 +266,5 @@ pub(crate) fn run_dir_name() -> String {
 #[deprecated]
 pub use self::{
     DecidingRun as Decisive, outdated_nodejs_version as node_without_typescript,
-    run_in_virtual_time as in_virtual_time, spawn_guard as guard,
+    run_in_virtual_time as in_virtual_time, spawn_cleanup_guard as guard,
 };

@@ -19,9 +19,9 @@ const TIME_LIMIT_S: &str = "10";
 
 /// Path of a program that looks like a node, in the form that `--bin` accepts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct NearbyNode(String);
+pub(crate) struct DetectedNodeProgram(String);
 
-impl NearbyNode {
+impl DetectedNodeProgram {
     /// If no node was selected, looks for one in the current directory and in the directory that
     /// `squall new` creates for the workload.
     pub(super) fn find(args: &TestArgs, workload: &str) -> Option<Self> {

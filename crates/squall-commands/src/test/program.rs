@@ -62,7 +62,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
 pub fn resolve_command(bin: &str, args: &[String]) -> Result<(PathBuf, Vec<String>), Failure> {
     let (program, mut args) = (find_program(bin)?, args.to_vec());
     find_script(&program, &mut args, None)?;
-    Ok((shim::executable(&program, LaunchMode::Plain)?, args))
+    Ok((shim::resolve_executable(&program, LaunchMode::Plain)?, args))
 }
 
 /// Returns an error message with the correct syntax for a value such as `--bin "python3 node.py"`.
@@ -133,10 +133,10 @@ const TYPESCRIPT_SINCE: [(u64, u64); 2] = [(22, 18), (23, 6)];
 /// Returns the installed Node version if it cannot run TypeScript. A missing Node is reported
 /// elsewhere, as a missing interpreter.
 pub fn outdated_nodejs_version() -> Option<String> {
-    version_without_typescript(NODEJS)
+    node_version_if_outdated(NODEJS)
 }
 
-fn version_without_typescript(node: &str) -> Option<String> {
+fn node_version_if_outdated(node: &str) -> Option<String> {
     let version = doctor::query_version(&[node, "--version"])?;
     let version = version.trim_start_matches('v');
     let mut numbers = version.split('.').map_while(|number| number.parse().ok());
@@ -149,10 +149,10 @@ fn version_without_typescript(node: &str) -> Option<String> {
 /// Fails if `path` is a TypeScript script that `node` cannot run without compilation.
 fn check_typescript(path: &Path, node: &str) -> Result<(), Failure> {
     let is_typescript = path.extension().is_some_and(|end| end == "ts" || end == "mts");
-    if !is_typescript || !path.is_file() || has_other_interpreter(path) {
+    if !is_typescript || !path.is_file() || has_non_node_shebang(path) {
         return Ok(());
     }
-    let Some(version) = version_without_typescript(node) else { return Ok(()) };
+    let Some(version) = node_version_if_outdated(node) else { return Ok(()) };
     let script = path.display().to_string();
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
     let dir = dir.unwrap_or(Path::new("."));
@@ -177,7 +177,7 @@ fn check_typescript(path: &Path, node: &str) -> Result<(), Failure> {
 }
 
 /// Returns whether a script's shebang names an interpreter other than Node, such as Deno or tsx.
-fn has_other_interpreter(path: &Path) -> bool {
+fn has_non_node_shebang(path: &Path) -> bool {
     first_line(path).is_some_and(|line| line.starts_with("#!") && !line.contains("node"))
 }
 

@@ -80,7 +80,7 @@ const CONTEXT_CHARS: usize = 60;
 
 /// Returns the human-readable report, with `last` inserted before Maelstrom's closing line.
 pub(crate) fn format_report(data: &ReportData<'_>, last: &str) -> String {
-    let mut text = format_without_closing(data, last);
+    let mut text = format_report_body(data, last);
     let verdict = data.checked.word;
     match verdict {
         RunVerdict::Held if has_node_bug(data.checked) => {
@@ -97,7 +97,7 @@ pub(crate) fn format_report(data: &ReportData<'_>, last: &str) -> String {
 }
 
 /// Returns the human-readable report, ending with `last`.
-pub(crate) fn format_without_closing(data: &ReportData<'_>, last: &str) -> String {
+pub(crate) fn format_report_body(data: &ReportData<'_>, last: &str) -> String {
     let paint = Painter::stdout();
     let verdict = data.checked.word;
     let mut text = String::new();
@@ -402,7 +402,7 @@ fn write_finding(finding: &Finding, times: &str, paint: Painter, out: &mut Strin
         None if finding.code == "always" && finding.what.contains(&finding.raw) => {}
         None => {
             for line in finding.raw.lines().take(12) {
-                out.push_str(&format!("      {}\n", visible_part(line, 0)));
+                out.push_str(&format!("      {}\n", line_excerpt(line, 0)));
             }
         }
     }
@@ -414,16 +414,16 @@ fn write_line_with_caret(line: &str, column: u64, out: &mut String) {
     let place = usize::try_from(column.saturating_sub(1)).unwrap_or(usize::MAX);
     let Some(chars) = line.get(..place).map(|before| before.chars().count()) else {
         // The column is beyond the part of the line that was recorded.
-        out.push_str(&format!("      {}\n", visible_part(line, 0)));
+        out.push_str(&format!("      {}\n", line_excerpt(line, 0)));
         return;
     };
     let from = if chars < LINE_CHARS_MAX { 0 } else { chars - CONTEXT_CHARS };
     let gap = " ".repeat(chars - from + usize::from(from > 0));
-    out.push_str(&format!("      {}\n      {gap}^ here\n", visible_part(line, from)));
+    out.push_str(&format!("      {}\n      {gap}^ here\n", line_excerpt(line, from)));
 }
 
 /// Returns the visible part of a line, starting at character `from`.
-fn visible_part(line: &str, from: usize) -> String {
+fn line_excerpt(line: &str, from: usize) -> String {
     let rest = line.chars().skip(from);
     let visible: String = rest.clone().take(LINE_CHARS_MAX).collect();
     let visible = escape_for_display(&visible);

@@ -19,7 +19,7 @@ use squall_world::{BYZANTINE, Plan, Shape, check_node_name};
 use super::clock::ClockChoice;
 use super::command_line::CommandLine;
 use super::message_log::LogOptions;
-use super::nearby::NearbyNode;
+use super::nearby::DetectedNodeProgram;
 use super::program::{find_program, find_script};
 use super::sweep::Shard;
 use super::values::{
@@ -58,7 +58,7 @@ pub(crate) struct TestRequest {
     pub(crate) junit: Option<PathBuf>,
     pub(crate) log_options: LogOptions,
     /// A user's node that was found nearby but not selected with `--bin`.
-    pub(crate) nearby_node: Option<NearbyNode>,
+    pub(crate) nearby_node: Option<DetectedNodeProgram>,
 }
 
 /// Maximum node count. Larger values are almost certainly a mistake.
@@ -89,7 +89,8 @@ impl TestRequest {
         check_flag_conflicts(args, &settings)?;
         let nearby_node =
             CommandLine::current().or_else(|| CommandLine::current_for_subcommand("hunt"));
-        let nearby_node = nearby_node.and_then(|_| NearbyNode::find(args, settings.workload.name));
+        let nearby_node =
+            nearby_node.and_then(|_| DetectedNodeProgram::find(args, settings.workload.name));
         Ok(Self {
             nearby_node,
             uses_default_workload: args.workload.is_none()
@@ -126,7 +127,7 @@ impl TestRequest {
     }
 
     /// Rejects the flags that need repeatable runs, once it is known that they use real time.
-    pub(super) fn check_real_time(&self) -> Result<(), Failure> {
+    pub(super) fn check_real_time_allowed(&self) -> Result<(), Failure> {
         let flag = match (self.runs_twice, self.shard) {
             (true, _) => "--double",
             (false, Some(_)) => "--shard",
@@ -151,7 +152,7 @@ impl TestRequest {
 
 /// Rejects a cluster that cannot fit in memory. Every node receives the names of all the others, so
 /// memory use is quadratic in the node count.
-pub(crate) fn check_memory(nodes: usize) -> Result<(), Failure> {
+pub(crate) fn check_nodes_fit_in_memory(nodes: usize) -> Result<(), Failure> {
     const BYTES_PER_PAIR: u64 = 48;
     /// Smaller clusters need so little memory that the check is skipped.
     const NODES_MIN: usize = 500;
@@ -295,7 +296,7 @@ fn parse_settings(args: &TestArgs) -> Result<Settings, Failure> {
         return Err(Failure::usage(format!("{name} tests only real servers; add --cluster FILE")));
     }
     let nodes = node_names(args)?;
-    check_memory(nodes.len())?;
+    check_nodes_fit_in_memory(nodes.len())?;
     let choice = select_nodes(args, workload, &nodes)?;
     let (count, size) = (parse_byzantine_count(args)?, nodes.len());
     if count >= size {

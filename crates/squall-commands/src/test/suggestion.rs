@@ -108,7 +108,8 @@ impl Suggestion {
 /// Returns the hunt to suggest after a pass, if the nodes can be hunted.
 pub(super) fn suggest_hunt(typed: &CommandLine, request: &TestRequest) -> Option<CommandLine> {
     let Settings { workload, args, mixed, .. } = &request.settings;
-    (request.cluster.is_none() && mixed.is_empty()).then(|| typed.to_hunt(workload.name, args))
+    (request.cluster.is_none() && mixed.is_empty())
+        .then(|| typed.to_hunt_command(workload.name, args))
 }
 
 /// Suggests a harder test after a pass: first more nodes, then faults, then more seeds.

@@ -54,7 +54,7 @@ impl Log {
         }
         let claimed = log.check_no_data_loss(&found)?;
         if let Some(durable) = trust.trusted_upto {
-            log.rewrite(device, &found, durable.max(claimed))?;
+            log.rewrite_unsynced_records(device, &found, durable.max(claimed))?;
         }
         let is_live = |epoch: u32| log.segments.iter().any(|segment| segment.epoch == epoch);
         log.orphans = found.keys().copied().filter(|&epoch| !is_live(epoch)).collect();
@@ -172,7 +172,7 @@ impl Log {
     /// Rewrites the records after sequence number `durable` in place. The bytes are identical, so a
     /// torn write is harmless. A segment with no older records also has its directory entry
     /// rewritten.
-    fn rewrite<D: Device>(
+    fn rewrite_unsynced_records<D: Device>(
         &self,
         device: &mut D,
         found: &SegmentsByEpoch,

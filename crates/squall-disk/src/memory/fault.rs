@@ -87,7 +87,10 @@ fn injected_error(what: &str) -> DiskError {
 impl Faults {
     /// Returns the part of a buffer that a read may fill.
     #[inline]
-    pub(super) fn limit_read<'b>(&self, into: &'b mut [u8]) -> Result<&'b mut [u8], DiskError> {
+    pub(super) fn apply_read_faults<'b>(
+        &self,
+        into: &'b mut [u8],
+    ) -> Result<&'b mut [u8], DiskError> {
         if self.reads_fail {
             return Err(injected_error("reading"));
         }

@@ -116,7 +116,7 @@ impl MemoryDevice {
         let arena = std::mem::take(&mut self.pending_data);
         let mut survivors = SurvivingChanges::new(key, self);
         for change in &pending {
-            survivors.draw_survival(change);
+            survivors.sample_survival(change);
         }
         for (at, change) in pending.iter().enumerate() {
             if let Some(change) = survivors.surviving_part(at, change) {
@@ -250,7 +250,7 @@ impl Device for MemoryDevice {
     }
 
     fn read_at(&mut self, file: FileId, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
-        let into = self.faults.limit_read(into)?;
+        let into = self.faults.apply_read_faults(into)?;
         let visible = &self.files[file.index()].visible;
         let from = visible.len().min(usize::try_from(offset).unwrap_or(usize::MAX));
         let length = into.len().min(visible.len() - from);

@@ -42,7 +42,7 @@ impl SurvivingChanges {
         Self { files: device.files.iter().map(draws).collect(), ordinals: Vec::new(), next: 0 }
     }
 
-    pub(super) fn draw_survival(&mut self, change: &Change) {
+    pub(super) fn sample_survival(&mut self, change: &Change) {
         let file = &mut self.files[change.file.index()];
         file.count += 1;
         let survives =

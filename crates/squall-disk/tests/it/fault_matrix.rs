@@ -10,7 +10,7 @@ use squall_node::{Bounds, Disk, DiskError};
 
 /// The number, name and definition of each fault.
 const FAULTS: &[(u32, &str, FaultScenario)] = &[
-    (0, "none, a kill", FaultScenario { end: RunEnd::Kill, ..NO_FAULT }),
+    (0, "none, a kill", FaultScenario { end: CrashKind::Kill, ..NO_FAULT }),
     (1, "disk-lost", FaultScenario { max_record_size: 9_000, ..NO_FAULT }),
     (2, "disk-torn", NO_FAULT),
     (3, "disk-sync-slow", FaultScenario { sync_ticks: 20, ..NO_FAULT }),
@@ -18,12 +18,16 @@ const FAULTS: &[(u32, &str, FaultScenario)] = &[
     (
         5,
         "disk-eio",
-        FaultScenario { disk_fault: Some(DiskFault::FailingSyncs), end: RunEnd::Kill, ..NO_FAULT },
+        FaultScenario {
+            disk_fault: Some(DiskFault::FailingSyncs),
+            end: CrashKind::Kill,
+            ..NO_FAULT
+        },
     ),
     (
         6,
         "disk-full",
-        FaultScenario { disk_fault: Some(DiskFault::Full(50)), end: RunEnd::Kill, ..NO_FAULT },
+        FaultScenario { disk_fault: Some(DiskFault::Full(50)), end: CrashKind::Kill, ..NO_FAULT },
     ),
     (7, "disk-lying", LYING_SYNCS),
     (8, "disk-misdirect", FaultScenario { disk_fault: Some(DiskFault::Misdirected), ..CORRUPTION }),
@@ -33,7 +37,7 @@ const FAULTS: &[(u32, &str, FaultScenario)] = &[
     (
         12,
         "disk-short-read",
-        FaultScenario { disk_fault: Some(DiskFault::ShortReads), end: RunEnd::Kill, ..NO_FAULT },
+        FaultScenario { disk_fault: Some(DiskFault::ShortReads), end: CrashKind::Kill, ..NO_FAULT },
     ),
     (13, "disk-rename", FaultScenario { compacts_at: 39, ..NO_FAULT }),
     (14, "disk-stale-file", FaultScenario { compacts_at: 36, ..NO_FAULT }),
@@ -50,7 +54,7 @@ struct FaultScenario {
     compacts_at: u64,
     /// The maximum record size.
     max_record_size: usize,
-    end: RunEnd,
+    end: CrashKind,
     /// Whether the fault makes data loss unavoidable. Records that survive must still be intact.
     may_lose_data: bool,
     /// Whether the log may fail to restart, provided that it returns an error.
@@ -58,7 +62,7 @@ struct FaultScenario {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum RunEnd {
+enum CrashKind {
     Kill,
     PowerLoss,
 }
@@ -69,14 +73,14 @@ const NO_FAULT: FaultScenario = FaultScenario {
     sync_ticks: 2,
     compacts_at: 0,
     max_record_size: 600,
-    end: RunEnd::PowerLoss,
+    end: CrashKind::PowerLoss,
     may_lose_data: false,
     may_refuse: false,
 };
 const CORRUPTION: FaultScenario = FaultScenario {
     max_record_size: 9_000,
     fault_at: TICKS - 1,
-    end: RunEnd::Kill,
+    end: CrashKind::Kill,
     may_refuse: true,
     ..NO_FAULT
 };
@@ -304,7 +308,7 @@ fn run_scenario(
             return Err("is silent while its disk works");
         }
     }
-    let found = match log.restart((fault.end == RunEnd::PowerLoss).then_some(key)) {
+    let found = match log.restart((fault.end == CrashKind::PowerLoss).then_some(key)) {
         Ok(found) => found,
         Err(_) if fault.may_refuse => return Ok(()),
         Err(_) => return Err("does not come back"),

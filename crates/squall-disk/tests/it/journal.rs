@@ -32,7 +32,7 @@ fn restore_log_files(logs: &[(PathBuf, Vec<u8>)]) {
 }
 
 /// Reopens the store and returns the marks of the records, which must be the same in every log.
-fn recover_marks(directory: &TestDir) -> Vec<u8> {
+fn recover_record_tags(directory: &TestDir) -> Vec<u8> {
     let mut store = directory.open_store();
     let found = LOGS.map(|log| {
         let mut marks = Vec::new();
@@ -66,9 +66,9 @@ fn journal_is_replayed_up_to_a_torn_record() {
             fs::write(&path, journal).unwrap();
         }
         let whole: &[u8] = if is_torn { &[1, 2, 3] } else { &[1, 2, 3, 4] };
-        assert_eq!(recover_marks(&directory), whole);
+        assert_eq!(recover_record_tags(&directory), whole);
         assert!(!path.exists());
-        assert_eq!(recover_marks(&directory), whole, "the logs have it themselves now");
+        assert_eq!(recover_record_tags(&directory), whole, "the logs have it themselves now");
     }
 }
 
@@ -82,7 +82,7 @@ fn full_journal_is_reused_after_a_checkpoint() {
     (13..=14).for_each(|mark| append(&mut store, mark, 100_000));
     drop(store);
     restore_log_files(&synced);
-    assert_eq!(recover_marks(&directory), (1..=14).collect::<Vec<u8>>());
+    assert_eq!(recover_record_tags(&directory), (1..=14).collect::<Vec<u8>>());
 }
 
 #[test]

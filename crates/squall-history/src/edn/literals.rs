@@ -193,7 +193,7 @@ pub(super) fn parse_tagged(tag: &str, form: Value) -> Result<Value, &'static str
 }
 
 /// Returns whether a map entry represents the map's tag.
-pub(crate) fn is_tag((key, value): &(Value, Value)) -> bool {
+pub(crate) fn is_tag_entry((key, value): &(Value, Value)) -> bool {
     let Value::Symbol(name) = key else { return false };
     let name = name.strip_prefix('#').unwrap_or_default();
     value.is_nil()

@@ -1,6 +1,6 @@
 //! Formats a [`Value`] as EDN, either on one line or pretty-printed.
 
-use super::literals::is_tag;
+use super::literals::is_tag_entry;
 use crate::json::{push_display, push_integer};
 use crate::lookalikes::non_ascii_space_len;
 use crate::value::Value;
@@ -103,7 +103,7 @@ fn write_pretty(value: &Value, indent: usize, closing: usize, out: &mut String) 
 
 /// Writes a map's tags and opening bracket. Returns the remaining pairs.
 fn write_map_start<'p>(pairs: &'p [(Value, Value)], out: &mut String) -> &'p [(Value, Value)] {
-    let tags_count = pairs.iter().take_while(|pair| is_tag(pair)).count();
+    let tags_count = pairs.iter().take_while(|pair| is_tag_entry(pair)).count();
     let (tags, rest) = pairs.split_at(tags_count);
     for (at, (tag, _)) in tags.iter().enumerate() {
         if at > 0 {

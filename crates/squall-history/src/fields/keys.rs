@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::outcomes::{LoggedOutcome, normalize_name};
 use crate::event::{Event, History, Kind, Name};
 use crate::event_fields::is_transaction_step;
-use crate::jsonl::pair_value_with;
+use crate::jsonl::pair_value_with_key;
 use crate::value::Value;
 
 /// Field names for the key of an operation.
@@ -175,7 +175,7 @@ fn pair_values_with_keys(events: &mut [Event], name: &str) {
     for event in events.iter_mut().filter(|event| event.process.is_client()) {
         if let Some(at) = event.other.iter().position(|(field, _)| *field == name) {
             let (_, key) = event.other.remove(at);
-            pair_value_with(event, key);
+            pair_value_with_key(event, key);
         }
     }
 }
@@ -203,7 +203,7 @@ fn unpack_key_value_objects(events: &mut [Event]) -> bool {
     for event in events.iter_mut().filter(|event| event.process.is_client()) {
         if let Some((key, value)) = parts(&event.value) {
             event.value = value;
-            pair_value_with(event, key);
+            pair_value_with_key(event, key);
         }
     }
     true

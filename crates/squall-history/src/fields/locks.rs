@@ -12,7 +12,7 @@ use super::keys::KEY_FIELDS;
 use super::results::TOKEN_FIELDS;
 use crate::event::{Event, History, Kind, Process};
 use crate::event_fields::{self, PROCESS_FIELDS};
-use crate::jsonl::pair_value_with;
+use crate::jsonl::pair_value_with_key;
 use crate::value::Value;
 
 /// Field names for the duration of a lease.
@@ -80,7 +80,7 @@ pub(super) fn normalize_locks(history: &mut History) {
         }
         event.value = token.filter(|_| event.kind == Kind::Ok).unwrap_or_default();
         if has_names {
-            pair_value_with(event, lock.unwrap_or_default());
+            pair_value_with_key(event, lock.unwrap_or_default());
         }
     }
     if has_names {

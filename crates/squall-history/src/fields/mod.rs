@@ -25,7 +25,7 @@ pub use keys::{keyed_by_any_field, keyed_by_common_field};
 pub use outcomes::{
     FailureField, LoggedOutcome, downgrade_ok_on_error, indicates_error, normalize_name,
 };
-pub use results::{is_known_field, returns_argument_and_result, unused_result};
+pub use results::{is_known_field, leftover_result_field, returns_argument_and_result};
 
 use std::collections::BTreeMap;
 

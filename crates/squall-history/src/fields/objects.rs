@@ -15,7 +15,7 @@ use super::keys::{KEY_FIELDS, has_keys, unkeyed_value};
 use super::outcomes::LoggedOutcome;
 use super::results::{ARGUMENT_FIELDS, RESULT_FIELDS, TOKEN_FIELDS};
 use crate::event::{self, Event, History, Name};
-use crate::jsonl::pair_value_with;
+use crate::jsonl::pair_value_with_key;
 use crate::value::Value;
 
 /// Field names for a request object. A number in such a field is a request ID instead.
@@ -105,7 +105,7 @@ fn flatten_event(event: &mut Event, are_keyed: bool, are_maps: bool) -> bool {
         event.other.splice(at..=at, others.into_iter().chain(value));
         let is_paired = are_keyed && event.value.as_pair().is_some();
         if let Some(key) = key.filter(|_| !is_answer && !is_paired && !has_key) {
-            has_key = pair_value_with(event, key);
+            has_key = pair_value_with_key(event, key);
         }
     }
     has_key

@@ -45,7 +45,7 @@ pub fn is_known_field(name: &str) -> bool {
 
 /// Returns the value of a result field that was not moved into `value`, if any.
 #[must_use]
-pub fn unused_result(event: &Event) -> Option<&Value> {
+pub fn leftover_result_field(event: &Event) -> Option<&Value> {
     find_field(event, &RESULT_FIELDS).map(|at| &event.other[at].1)
 }
 

@@ -216,7 +216,7 @@ struct Span {
 
 /// The state of one sequential client.
 #[derive(Default)]
-struct SequentialClient {
+struct ClientState {
     /// The end time of the last operation, and its tie-breaking rank at that time.
     last: Option<(Value, u32)>,
     /// The index of the last operation's span.
@@ -230,7 +230,7 @@ struct SequentialClient {
 struct SpanSplitter {
     time_fields: TimeFields,
     /// The lanes of each process. Threads that share a name become separate clients.
-    lanes: BTreeMap<Process, Vec<SequentialClient>>,
+    lanes: BTreeMap<Process, Vec<ClientState>>,
     /// Per operation: whether it ended at the same time as its client started the next one.
     touches_next: Vec<bool>,
 }
@@ -303,14 +303,14 @@ impl SpanSplitter {
     /// already has an operation in progress.
     fn tie_break_ranks(&mut self, at: usize, span: &Span, event: &mut Event) -> (u32, u32) {
         let lanes = self.lanes.entry(event.process.clone()).or_default();
-        let is_free = |lane: &SequentialClient| {
+        let is_free = |lane: &ClientState| {
             !lane.is_outcome_unknown && lane.last.as_ref().is_none_or(|(end, _)| *end <= span.begin)
         };
         let free = lanes.iter().position(is_free).unwrap_or(lanes.len());
         // A lock's owner keeps its name, even if its operations overlap.
         let number = if CALLER_BOUND_FUNCTIONS.contains(&&*event.f) { 0 } else { free };
         if number == lanes.len() {
-            lanes.push(SequentialClient::default());
+            lanes.push(ClientState::default());
         }
         if number > 0 {
             event.process = match &event.process {

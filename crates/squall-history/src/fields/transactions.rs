@@ -76,12 +76,12 @@ impl Step {
 /// Converts every transaction to a list of steps, if any is written with objects.
 pub(super) fn normalize_transactions(history: &mut History) {
     let clients = || history.events.iter().filter(|event| event.process.is_client());
-    if !clients().take(SAMPLE_EVENTS).any(has_object) {
+    if !clients().take(SAMPLE_EVENTS).any(has_object_steps) {
         return;
     }
     // A two-element list in a read is a key and value if writes use that shape, and otherwise two
     // keys.
-    let has_pairs = clients().any(|event| has_pair_write(&event.value));
+    let has_pairs = clients().any(|event| has_key_value_pair_write(&event.value));
     let steps = |event: &Event| match steps_value(event) {
         Value::Nil => Some(Vec::new()),
         value => StepParser { has_pairs }.parse_steps(&value),
@@ -112,7 +112,7 @@ pub(super) fn normalize_transactions(history: &mut History) {
     }
 }
 
-fn has_object(event: &Event) -> bool {
+fn has_object_steps(event: &Event) -> bool {
     match &event.value {
         Value::Nil => fields_with_steps(event).next().is_some(),
         Value::Map(_) => true,
@@ -138,9 +138,9 @@ fn steps_value(event: &Event) -> Value {
 }
 
 /// Returns whether `value` contains a write of the shape `{"w":["x",1]}`.
-fn has_pair_write(value: &Value) -> bool {
+fn has_key_value_pair_write(value: &Value) -> bool {
     match value {
-        Value::List(steps) => steps.iter().any(has_pair_write),
+        Value::List(steps) => steps.iter().any(has_key_value_pair_write),
         Value::Map(members) => members.iter().any(|(name, given)| {
             let f = name.as_text().and_then(parse_function);
             f.is_some_and(|f| f != "r")

@@ -34,7 +34,7 @@ pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
         .map_err(|problem| {
             // An unclosed event causes an error much later, so look for an earlier one line by
             // line.
-            let apart = read_each_event(text).map(|read| read.problems).unwrap_or_default();
+            let apart = read_events_leniently(text).map(|read| read.problems).unwrap_or_default();
             let is_earlier =
                 |other: &Problem| other.line < problem.line && other.code != ProblemCode::E09;
             apart.into_iter().find(is_earlier).unwrap_or(problem)
@@ -102,7 +102,7 @@ fn is_truncated(rest: &[u8], error_at: usize) -> bool {
 /// problems.
 ///
 /// Takes linear time, however many events are invalid.
-pub(super) fn read_each_event(text: &[u8]) -> Option<ParsedHistory> {
+pub(super) fn read_events_leniently(text: &[u8]) -> Option<ParsedHistory> {
     let mut read = ParsedHistory::default();
     let (mut rest, mut lines_before) = (text, 0);
     let mut left = None;

@@ -176,7 +176,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: porcupine_kv::matches_format,
         read: edn::read,
         facts: FormatConventions { is_nil_initial: true, ..FormatConventions::JEPSEN },
-        bad_lines: BadLineStrategy::MultiLine(edn::read_each_event),
+        bad_lines: BadLineStrategy::MultiLine(edn::read_events_leniently),
     },
     Format {
         name: "edn",
@@ -184,7 +184,7 @@ pub static FORMATS: &[Format] = &[
         looks_like: edn::matches_format,
         read: edn::read,
         facts: FormatConventions::JEPSEN,
-        bad_lines: BadLineStrategy::MultiLine(edn::read_each_event),
+        bad_lines: BadLineStrategy::MultiLine(edn::read_events_leniently),
     },
     Format {
         name: "etcd-log",

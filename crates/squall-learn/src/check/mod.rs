@@ -135,7 +135,7 @@ impl Grader<'_> {
         }
         let missed =
             missed.map(|(at, missed)| (missed.judged.word, self.explain_failure(at, &missed)));
-        let exit = self.finish(&held, missed)?;
+        let exit = self.save_and_report_stars(&held, missed)?;
         if is_storm_missed && !self.args.json {
             print_stdout(
                 "  The third star requires surviving your own faults (or deleting storm.json).",

@@ -101,7 +101,7 @@ impl Grader<'_> {
         })?;
         let mut text = format!("\n  {}\n\n", why.replace('\n', "\n  "));
         write_paragraph(2, &format!("Hint: {hint}"), &mut text);
-        self.finish(held, Some((verdict, text)))
+        self.save_and_report_stars(held, Some((verdict, text)))
     }
 
     /// Reports that the program breaks a rule of the star at index `at`.
@@ -124,7 +124,10 @@ impl Grader<'_> {
         })?;
         let mut text = violation.format_report();
         hint.iter().for_each(|hint| write_paragraph(2, &format!("Hint: {hint}"), &mut text));
-        self.finish(held, Some((RunVerdict::Broken, text.trim_end().to_owned() + "\n")))
+        self.save_and_report_stars(
+            held,
+            Some((RunVerdict::Broken, text.trim_end().to_owned() + "\n")),
+        )
     }
 
     /// Reports the success of `--rules`, which earns no star.
@@ -140,7 +143,7 @@ impl Grader<'_> {
 
     /// Saves the stars and prints the next steps. `missed` is the verdict and the explanation of
     /// the test that failed, if one did.
-    pub(super) fn finish(
+    pub(super) fn save_and_report_stars(
         &self,
         held: &[bool],
         missed: Option<(RunVerdict, String)>,
@@ -171,7 +174,7 @@ impl Grader<'_> {
             }
             let (reached, lesson) = (format_stars(stars), self.location.lesson);
             let following = sessions().find(|it| it.number() == lesson.number() + 1);
-            let stages = from_scratch::stages(lesson).into_iter();
+            let stages = from_scratch::exercise_stages(lesson).into_iter();
             let stage = stages.skip_while(|it| it.name != lesson.name).nth(1);
             let is_scratch = from_scratch::is_exercise_dir(&self.location.dir);
             let deploys = !self.metadata.probe.is_empty() && !is_scratch;

@@ -55,7 +55,7 @@ pub(crate) struct Probe {
 
 impl Session {
     /// Returns the sessions of the same project, in order.
-    pub(crate) fn siblings(self) -> impl Iterator<Item = &'static Lesson> {
+    pub(crate) fn project_sessions(self) -> impl Iterator<Item = &'static Lesson> {
         lessons()
             .chain(sessions())
             .filter(move |it| it.session.is_some_and(|it| it.project == self.project))
@@ -69,7 +69,7 @@ impl Session {
     /// Returns the files at the start of the session: the previous solution, and the new starter.
     pub(crate) fn starter_files(self, language: &str) -> FileTree {
         let mut tree = self.layer_files("common", language);
-        let sessions = self.siblings().filter_map(|it| it.session);
+        let sessions = self.project_sessions().filter_map(|it| it.session);
         for earlier in sessions.take_while(|it| it.directory != self.directory) {
             tree.extend(earlier.added_files(language));
             tree.extend(earlier.solution_files(language));
@@ -108,7 +108,7 @@ mod tests {
     fn no_session_replaces_a_file_that_the_learner_already_has() {
         for lesson in sessions() {
             let session = lesson.session.unwrap();
-            let earlier = session.siblings().take_while(|it| it.name != lesson.name).last();
+            let earlier = session.project_sessions().take_while(|it| it.name != lesson.name).last();
             for language in ["python", "typescript"] {
                 let had = earlier.map_or_else(
                     || session.layer_files("common", language),
@@ -149,7 +149,7 @@ mod tests {
             let (facts, session) = (lesson.metadata(), lesson.session.unwrap());
             let title = format!("# Session {}. {}\n", lesson.number(), facts.title);
             assert!(lesson.text.starts_with(&title), "{title}");
-            let is_last = session.siblings().last().unwrap().name == lesson.name;
+            let is_last = session.project_sessions().last().unwrap().name == lesson.name;
             let mut parts = vec!["Review", "Concept", "Demonstration", "Exercise", "Test"];
             parts.extend(is_last.then_some("Deploy"));
             parts.extend(["Summary", "Go deeper"]);

@@ -88,7 +88,7 @@ impl Submission {
         let begun = Instant::now();
         let (stars, result, reason) = match self.lesson.zip(self.dir.as_ref()) {
             None => (0, "missing".to_owned(), "no directory with this work was found".to_owned()),
-            Some((lesson, dir)) => check_copy(lesson, dir, seed, timeout)
+            Some((lesson, dir)) => grade_in_temp_dir(lesson, dir, seed, timeout)
                 .unwrap_or_else(|error| (0, "error".to_owned(), error.to_string())),
         };
         Grade { submission: self, stars, result, reason, elapsed: begun.elapsed() }
@@ -96,7 +96,7 @@ impl Submission {
 }
 
 /// Runs `squall learn check` on a copy. Returns the stars, the result and the reason.
-fn check_copy(
+fn grade_in_temp_dir(
     lesson: &Lesson,
     dir: &Path,
     seed: u64,

@@ -83,7 +83,7 @@ const ADAPTERS: &[Adapter] = &[
 ];
 
 /// Writes an example or an adapter. Returns `None` if the arguments ask for neither.
-pub(super) fn run(args: &NewArgs) -> Option<Result<u8, Failure>> {
+pub(super) fn create_if_requested(args: &NewArgs) -> Option<Result<u8, Failure>> {
     if args.language == CLUSTER_ARG {
         return Some(create_example(args));
     }
@@ -106,8 +106,8 @@ fn create_example(args: &NewArgs) -> Result<u8, Failure> {
     for (file, text) in *sources {
         match file.strip_prefix("cluster.") {
             Some(extension) => files.extend([
-                (format!("weak.{extension}"), select_alternative(text, 0)),
-                (format!("strong.{extension}"), select_alternative(text, 1)),
+                (format!("weak.{extension}"), expand_alternatives(text, 0)),
+                (format!("strong.{extension}"), expand_alternatives(text, 1)),
             ]),
             None => files.push(((*file).to_owned(), (*text).to_owned())),
         }
@@ -124,7 +124,7 @@ fn create_example(args: &NewArgs) -> Result<u8, Failure> {
 }
 
 /// Replaces each `<<first|second>>` with the alternative that has this index.
-fn select_alternative(text: &str, index: usize) -> String {
+fn expand_alternatives(text: &str, index: usize) -> String {
     let line = |line: &str| {
         let (before, rest) = line.split_once("<<")?;
         let (alternatives, after) = rest.split_once(">>")?;

@@ -82,12 +82,12 @@ const PROGRAMS: &[ProgramTemplate] = &[
 ];
 
 /// Returns the program names that are accepted in place of a workload.
-pub(super) fn names() -> impl Iterator<Item = &'static str> {
+pub(super) fn template_names() -> impl Iterator<Item = &'static str> {
     PROGRAMS.iter().map(|program| program.name)
 }
 
 /// Writes a program and prints the next steps. Returns `None` if no program has the requested name.
-pub(super) fn run(args: &NewArgs) -> Option<Result<u8, Failure>> {
+pub(super) fn create_if_requested(args: &NewArgs) -> Option<Result<u8, Failure>> {
     PROGRAMS.iter().find(|it| it.name == args.workload).map(|program| program.create(args))
 }
 

@@ -32,7 +32,7 @@ const FAULTS_TITLE: &str = "A private copy survives faults";
 pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
     let Grader { location, metadata, args } = grader;
     if metadata.probe.is_empty() || !location.dir.join(COMPOSE_FILE).exists() {
-        let last = location.lesson.session.and_then(|session| session.siblings().last());
+        let last = location.lesson.session.and_then(|session| session.project_sessions().last());
         return Err(Failure::usage(match last {
             Some(last) => {
                 format!("this project gets its containers from squall learn start {}", last.label())

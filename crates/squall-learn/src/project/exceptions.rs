@@ -13,7 +13,7 @@ const LIBRARY_PATHS: &[&str] = &["/lib/python", "<frozen", "node_modules", "node
 const EXPECTED_ERRORS: &[&str] = &["Connection", "Cancelled", "aborted", "ECONN", "EPIPE"];
 
 /// Describes the first exception in the logs in a directory, if there is one.
-pub(super) fn find_first_in_dir(directory: &Path) -> Option<String> {
+pub(super) fn find_first_exception(directory: &Path) -> Option<String> {
     let mut logs: Vec<_> = fs::read_dir(directory).ok()?.flatten().map(|it| it.path()).collect();
     logs.sort();
     logs.iter().find_map(|path| {

@@ -28,7 +28,7 @@ const GENERATED_HEADER: &str = "# Written by squall learn, which replaces this f
 
 /// Describes the first exception that a server logged in the latest run, if there was one.
 pub(crate) fn latest_exception() -> Option<String> {
-    exceptions::find_first_in_dir(Path::new("store/latest/node-logs"))
+    exceptions::find_first_exception(Path::new("store/latest/node-logs"))
 }
 
 /// A service that is ready to start. Its directory is the current one.
@@ -72,12 +72,12 @@ impl Service {
         let namespaces = Backend::Namespaces;
         let can_lose_power = options.network.as_deref() != Some("proxies")
             && namespaces.check().is_ok()
-            && namespaces.check_power_loss().is_ok();
+            && namespaces.check_supports_power_loss().is_ok();
         Ok(Self { lesson, session, main_file, command, can_lose_power, options: options.clone() })
     }
 
     /// Returns the flags of a run, with the user's changes.
-    fn run_flags(&self, run: &ClusterRun) -> String {
+    fn flags_for_run(&self, run: &ClusterRun) -> String {
         let mut words: Vec<_> = run.flags.split_whitespace().map(str::to_owned).collect();
         if let Some(seed) = self.options.seed
             && let Some(flag) = words.iter().position(|arg| arg == "--seed")
@@ -128,7 +128,7 @@ impl Service {
                 &format_faults_key(&faults),
             )?;
             let mut decisive = match DecidingRun::find(
-                &parse_test_args(&["--cluster", &file], &self.run_flags(run))?,
+                &parse_test_args(&["--cluster", &file], &self.flags_for_run(run))?,
                 None,
             ) {
                 Err(failure) if failure.code() == ENVIRONMENT => {

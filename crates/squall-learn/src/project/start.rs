@@ -42,7 +42,7 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
     }
     write_current_lesson(&dir, lesson)?;
 
-    let before = session.siblings().take_while(|it| it.name != lesson.name).last();
+    let before = session.project_sessions().take_while(|it| it.name != lesson.name).last();
     let mut summary = match (previous, before) {
         (None, None) => format!("Created {dir_arg} with {}.", join_paths(own.keys().copied())),
         (None, Some(before)) => format!(

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use mlua::{BString, Error, FromLuaMulti, IntoLuaMulti, Lua, Result, Table, Value};
 use serde_json::Value as Json;
-use squall_commands::test::spawn_guard;
+use squall_commands::test::spawn_cleanup_guard;
 use squall_terminal::stop;
 use squall_workbench::process_spec;
 use squall_world::{ClockKind, DataSnapshot, ProcessSpec, StandaloneError, StandaloneProcess};
@@ -142,7 +142,7 @@ impl ProgramHost {
         let log = File::options().create(true).append(true).open(self.log_path())?;
         let (incarnation, is_virtual) =
             ((self.incarnations, self.now()), self.subject.uses_virtual_time());
-        let mut guard = spawn_guard()?;
+        let mut guard = spawn_cleanup_guard()?;
         guard.register_dir(self.dir.path());
         let started = StandaloneProcess::start(&spec, incarnation, is_virtual, (log, Some(guard)));
         self.process = Some(started.map_err(|error| self.record_failure(error))?);
@@ -150,7 +150,7 @@ impl ProgramHost {
         let address = self.http.as_ref().map(|http| http.address).filter(|_| listens);
         let begun = Instant::now();
         while address.is_some_and(|address| TcpStream::connect(address).is_err()) {
-            self.check_service()?;
+            self.check_running()?;
             if begun.elapsed() > START_TIMEOUT {
                 return Err(self.record_failure(StandaloneError::Failed(
                     "it did not open its port".to_owned(),
@@ -161,7 +161,7 @@ impl ProgramHost {
         Ok(())
     }
 
-    fn check_service(&mut self) -> Result<()> {
+    fn check_running(&mut self) -> Result<()> {
         let exit = self.process.as_mut().and_then(StandaloneProcess::exit_status);
         let why = exit.map(|status| format!("it has ended with {status}"));
         let why = why.or_else(|| stop::is_requested().then(|| "it was interrupted".to_owned()));
@@ -186,7 +186,7 @@ impl ProgramHost {
         while let Some(http) = &self.http {
             let left = deadline.saturating_sub(self.now());
             let event = http.receive(left.min(5 * POLL_INTERVAL));
-            self.check_service()?;
+            self.check_running()?;
             if event.is_some() || left.is_zero() {
                 return Ok(event);
             }

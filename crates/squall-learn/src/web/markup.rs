@@ -93,7 +93,7 @@ struct HtmlWriter<'t> {
 
 impl<'t> HtmlWriter<'t> {
     fn handle_event(&mut self, event: Event<'t>) {
-        self.predictions.advance(&event);
+        self.predictions.handle_event(&event);
         match event {
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(language))) => {
                 self.code = Some((language.into_string(), String::new()));
@@ -231,11 +231,11 @@ fn resolve_local_link(link: &str) -> Option<String> {
 
 /// Renders a command so that it wraps only between its flags.
 pub(super) fn render_command_line(line: &str) -> Markup {
-    html! { p.command { @for part in split_unbreakable(line) { span { (part) } " " } } }
+    html! { p.command { @for part in split_into_nowrap_parts(line) { span { (part) } " " } } }
 }
 
 /// Splits a command into parts that must not wrap, such as a flag and its value.
-fn split_unbreakable(line: &str) -> Vec<String> {
+fn split_into_nowrap_parts(line: &str) -> Vec<String> {
     let mut parts: Vec<String> = Vec::new();
     for word in line.split(' ') {
         match parts.last_mut() {

@@ -7,7 +7,7 @@ use super::markup;
 use crate::course::{Lesson, LessonMetadata, lessons, sessions};
 use crate::guides::{GUIDES, Guide, LISTED_COUNT};
 use crate::learning_paths::{LearningPath, MEETING_FORMAT};
-use crate::overview::{format_stars, next_lesson, sections, selected_path};
+use crate::overview::{format_stars, next_lesson, sections, selected_learning_path};
 use crate::progress::Progress;
 
 pub(super) const STYLE: &str = include_str!("style.css");
@@ -78,7 +78,7 @@ pub(super) fn render_index(progress: &Progress) -> Markup {
         @if let Some(lesson) = next {
             p { a.go href={ "/" (lesson.name) } { (lesson_title(lesson)) " →" } }
         }
-        @if let Some(path) = selected_path(progress) { (render_path_summary(path)) }
+        @if let Some(path) = selected_learning_path(progress) { (render_path_summary(path)) }
     };
     render_document("Learn", &content, progress, None)
 }
@@ -124,7 +124,7 @@ fn render_start_commands(lesson: &Lesson, progress: &Progress) -> Markup {
                     "squall learn " (if lesson.session.is_some() { "check" } else { "watch" })
                 } }
             }
-            @if !crate::from_scratch::stages(lesson).is_empty() {
+            @if !crate::from_scratch::exercise_stages(lesson).is_empty() {
                 div {
                     small { "Or from the specification alone, in any language:" }
                     div.line { p.command { "squall learn start " (number) " --from-scratch" } }
@@ -196,7 +196,7 @@ fn render_sidebar(progress: &Progress, here: Option<&Lesson>) -> Markup {
     let done = listed().filter(|lesson| progress.is_done(lesson)).count();
     html! {
         h2 {
-            @if let Some(path) = selected_path(progress) { "Path: " (path.name) }
+            @if let Some(path) = selected_learning_path(progress) { "Path: " (path.name) }
             @else { "All lessons" }
         }
         p { (done) " of " (listed().count()) " done" }

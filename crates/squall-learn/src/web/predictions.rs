@@ -46,7 +46,7 @@ impl Predictions {
     }
 
     /// Follows the rendering. It must see every event of the text, in order.
-    pub(super) fn advance(&mut self, event: &Event<'_>) {
+    pub(super) fn handle_event(&mut self, event: &Event<'_>) {
         let [table, row, cell] = self.position;
         match event {
             Event::Start(Tag::Table(_)) => self.position = [table + 1, 0, 0],

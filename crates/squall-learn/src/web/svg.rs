@@ -114,8 +114,8 @@ fn render_message((from, to): (usize, usize), y: usize, text: &str, is_lost: boo
     let (end, head) = match (from < to, is_lost) {
         (true, false) => (to - 3, format!("M{} {}l-9 -5v10z", to - 1, line)),
         (false, false) => (to + 3, format!("M{} {}l9 -5v10z", to + 1, line)),
-        (true, true) => (to - 16, cross_path(to - 14, line)),
-        (false, true) => (to + 16, cross_path(to + 14, line)),
+        (true, true) => (to - 16, x_mark_path(to - 14, line)),
+        (false, true) => (to + 16, x_mark_path(to + 14, line)),
     };
     html! {
         text.said x=(middle) y=(y + 7) { (text) }
@@ -124,6 +124,6 @@ fn render_message((from, to): (usize, usize), y: usize, text: &str, is_lost: boo
     }
 }
 
-fn cross_path(x: usize, y: usize) -> String {
+fn x_mark_path(x: usize, y: usize) -> String {
     format!("M{} {}l10 10m0 -10l-10 10", x - 5, y - 5)
 }

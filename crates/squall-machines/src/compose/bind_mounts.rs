@@ -55,7 +55,7 @@ impl MountCopies {
     }
 
     /// Points a volume at its copy. Without a copy, a bind mount becomes read-only.
-    pub(super) fn redirect(&self, volume: &mut Value) {
+    pub(super) fn redirect_volume(&self, volume: &mut Value) {
         let Some((original, is_writable)) = bind_source(volume) else { return };
         let copy = self.sources.iter().enumerate().find_map(|(index, outer)| {
             let within = unescape_path(original).strip_prefix(outer).ok()?.to_owned();

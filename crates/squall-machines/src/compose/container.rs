@@ -51,7 +51,7 @@ impl Container {
         };
         let name = self.name.clone();
         match (change, run_blocking(move || run_docker([verb, &name])).await) {
-            (Change::Start { incarnation, .. }, Ok(_)) => self.watch(incarnation),
+            (Change::Start { incarnation, .. }, Ok(_)) => self.spawn_monitor(incarnation),
             (Change::Start { incarnation, .. }, Err(why)) => {
                 self.report_exit(incarnation, Status::Failed(why));
             }
@@ -61,7 +61,7 @@ impl Container {
     }
 
     /// Appends the output of the running container to its log, and reports when it exits.
-    pub(super) fn watch(&self, incarnation: u32) {
+    pub(super) fn spawn_monitor(&self, incarnation: u32) {
         let this = self.clone();
         std::thread::spawn(move || {
             let follower = this.clone();

@@ -81,7 +81,7 @@ fn container_port(port: &Value) -> Option<u16> {
     text.rsplit(':').next()?.trim_end_matches("/tcp").parse().ok()
 }
 
-fn find_sharing_key(service: &Value) -> Option<&'static str> {
+fn find_container_sharing_option(service: &Value) -> Option<&'static str> {
     let starts = |value: &Value, prefix| value.as_str().is_some_and(|it| it.starts_with(prefix));
     let is_outside = |key: &&str| {
         array_items(&service[*key]).chain([&service[*key]]).any(|it| starts(it, "container:"))
@@ -114,7 +114,7 @@ impl Service {
             ports: ports.filter_map(container_port).collect(),
             is_job: object_fields(all).any(awaits),
             replicas: 1,
-            shares: find_sharing_key(service),
+            shares: find_container_sharing_option(service),
             writable_binds: writable.map(|(source, _)| source.to_owned()).collect(),
             hostname: text(&service["hostname"]).unwrap_or_else(|| name.to_owned()),
             aliases,
@@ -225,7 +225,7 @@ impl ComposeFile {
                 deploy.remove("restart_policy");
             }
             let volumes = service.get_mut("volumes").and_then(Value::as_array_mut);
-            volumes.into_iter().flatten().for_each(|volume| copies.redirect(volume));
+            volumes.into_iter().flatten().for_each(|volume| copies.redirect_volume(volume));
             services.insert(name.clone(), service);
         }
         file.insert("services".to_owned(), services.into());

@@ -27,7 +27,7 @@ use self::bind_mounts::MountCopies;
 pub(crate) use self::bind_mounts::copy_tree;
 use self::container::{Container, ContainerJob};
 pub use self::file::{ComposeFile, Service};
-use crate::protocol::Role;
+use crate::protocol::HolderRole;
 use crate::switch::{Address, RETRANSMISSION_LIMIT};
 use crate::{Change, Exit};
 
@@ -153,7 +153,7 @@ impl Project {
     ) -> io::Result<Self> {
         let dir = tempfile::TempDir::with_prefix("squall-")?.keep();
         let ([_, clear], mut cleanup_process) =
-            (Role::Clear("/project/binds".into()).args(), Command::new("/bin/sh"));
+            (HolderRole::Clear("/project/binds".into()).args(), Command::new("/bin/sh"));
         cleanup_process
             .args(["-c", CLEANUP_SCRIPT, "sh", &file.project])
             .arg(&dir)
@@ -206,7 +206,7 @@ impl Project {
             command.arg(format!("--sysctl={name}={value}"));
         }
         command.args(["--entrypoint=/squall", &self.image]);
-        command.args(Role::Container(addresses[node].clone()).args());
+        command.args(HolderRole::Container(addresses[node].clone()).args());
         command
     }
 
@@ -233,7 +233,7 @@ impl Project {
             return Err(io::Error::other("Compose could not start the services"));
         }
         if self.is_starting.take() {
-            self.containers.iter().for_each(|container| container.watch(0));
+            self.containers.iter().for_each(|container| container.spawn_monitor(0));
         }
         Ok(())
     }
@@ -287,7 +287,8 @@ fn copy_mount_sources(copies: &MountCopies, image: &str, project: &str) -> Resul
         command.args(["--entrypoint=/squall", &format!("--name={project}--copy")]);
         command.arg(format!("--volume={}:/original:ro", source.display()));
         command.arg(format!("--volume={}:/copies", copies.dir.display()));
-        let role = Role::Copy { from: "/original".into(), to: format!("/copies/{index}").into() };
+        let role =
+            HolderRole::Copy { from: "/original".into(), to: format!("/copies/{index}").into() };
         capture_output(command.arg(image).args(role.args())).map_err(|why| {
             let why = why.trim_start_matches("squall: ");
             format!("cannot copy the bind mount {}: {why}", source.display())

@@ -12,7 +12,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::{getegid, geteuid, sethostname};
 
 use super::{Devices, PowerSwitch, disk, network};
-use crate::protocol::{Identity, Role};
+use crate::protocol::{HolderRole, NamespaceConfig};
 use crate::switch::RETRANSMISSION_LIMIT;
 
 /// The user and group id of servers. Some, such as PostgreSQL, refuse to run as root.
@@ -35,19 +35,20 @@ fn enter_user_namespace(id: u32, others: CloneFlags) -> io::Result<()> {
 }
 
 /// Runs the holder in new namespaces. Only a child process can enter a new PID namespace.
-pub(super) fn run_in_namespaces(identity: &Identity) -> io::Result<()> {
+pub(super) fn run_in_namespaces(identity: &NamespaceConfig) -> io::Result<()> {
     let others = CloneFlags::CLONE_NEWPID
         | CloneFlags::CLONE_NEWNET
         | CloneFlags::CLONE_NEWUTS
         | CloneFlags::CLONE_NEWIPC;
     enter_user_namespace(0, others)?;
     // The child reports its own errors.
-    Role::Init(identity.clone()).command()?.status().map(drop)
+    HolderRole::Init(identity.clone()).command()?.status().map(drop)
 }
 
 /// Mounts the machine's file systems and connects it to the switch.
-pub(super) fn init(identity: &Identity) -> io::Result<Devices> {
-    let Identity { name, addresses, guest: connection, hosts, dir, can_lose_power } = identity;
+pub(super) fn init_machine(identity: &NamespaceConfig) -> io::Result<Devices> {
+    let NamespaceConfig { name, addresses, guest: connection, hosts, dir, can_lose_power } =
+        identity;
     let none = None::<&str>;
     unshare(CloneFlags::CLONE_NEWNS)
         .and_then(|()| mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none))

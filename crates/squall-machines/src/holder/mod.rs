@@ -28,7 +28,7 @@ use std::thread;
 pub use self::damage::Damage;
 use self::processes::Supervisor;
 use self::streams::Streams;
-use crate::protocol::{ControlMessage, Frame, Role};
+use crate::protocol::{ControlMessage, Frame, HolderRole};
 
 /// The hidden subcommand that calls [`main`].
 const SUBCOMMAND: &str = "__holder";
@@ -76,28 +76,28 @@ trait VolatileDisk {
 /// Fails if the machine cannot be set up.
 pub fn main(role: &str) -> io::Result<()> {
     match serde_json::from_str(role)? {
-        Role::Plain(dir) => with_private_dir(&dir, || serve(Devices::default(), false)),
+        HolderRole::Plain(dir) => with_private_dir(&dir, || serve(Devices::default(), false)),
         #[cfg(target_os = "linux")]
-        Role::Isolate(identity) => {
+        HolderRole::Isolate(identity) => {
             with_private_dir(&identity.dir, || linux::run_in_namespaces(&identity))
         }
         #[cfg(target_os = "linux")]
-        Role::Init(identity) => serve(linux::init(&identity)?, true),
+        HolderRole::Init(identity) => serve(linux::init_machine(&identity)?, true),
         #[cfg(target_os = "linux")]
-        Role::Container(addresses) => {
+        HolderRole::Container(addresses) => {
             let network = Some(network::create_device(&addresses, &PowerSwitch::default(), None)?);
             serve(Devices { network, ..Devices::default() }, false)
         }
-        Role::Copy { from, to } => crate::compose::copy_tree(&from, &to),
-        Role::Clear(dir) => fs::remove_dir_all(dir),
+        HolderRole::Copy { from, to } => crate::compose::copy_tree(&from, &to),
+        HolderRole::Clear(dir) => fs::remove_dir_all(dir),
         #[cfg(target_os = "linux")]
-        Role::Unprivileged(command) => linux::run_unprivileged(&command),
+        HolderRole::Unprivileged(command) => linux::run_unprivileged(&command),
         #[cfg(not(target_os = "linux"))]
         _ => Err(io::Error::other("namespaces exist only on Linux")),
     }
 }
 
-impl Role {
+impl HolderRole {
     /// Returns the arguments that make squall take this role.
     pub(crate) fn args(&self) -> [String; 2] {
         [SUBCOMMAND.to_owned(), serde_json::to_string(self).unwrap_or_default()]
@@ -142,7 +142,7 @@ fn serve(Devices { network, disk, power }: Devices, is_init: bool) -> io::Result
             Frame::Control(ControlMessage::Connect { id, address }) => streams.connect(id, address),
             Frame::Control(ControlMessage::Close { id }) => streams.close(id),
             Frame::Control(attach @ ControlMessage::Attach { id, .. }) => {
-                orders.send((attach, streams.open_pair(id).ok())).ok();
+                orders.send((attach, streams.open_socket_pair(id).ok())).ok();
             }
             Frame::Control(other) => drop(orders.send((other, None))),
         }

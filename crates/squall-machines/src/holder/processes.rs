@@ -18,7 +18,7 @@ use nix::unistd::{Pid, getpid};
 use serde_json::{Value, json};
 
 use super::{PowerSwitch, VolatileDisk, damage, send_frame};
-use crate::protocol::{ControlMessage, Frame, LaunchSpec, Role, Status};
+use crate::protocol::{ControlMessage, Frame, HolderRole, LaunchSpec, Status};
 use crate::sockets;
 
 /// How often to check for processes that have exited.
@@ -168,7 +168,7 @@ impl Supervisor {
         let log = File::options().create(true).append(true).open(&launch.log)?;
         self.logs.insert(launch.log.clone(), log.try_clone()?);
         let mut command = if self.is_init {
-            Role::Unprivileged(launch.command.clone()).command()?
+            HolderRole::Unprivileged(launch.command.clone()).command()?
         } else {
             let mut shell = Command::new("/bin/sh");
             shell.args(["-c", &launch.command]);

@@ -44,7 +44,7 @@ impl Streams {
     }
 
     /// Opens a stream, and returns its other end.
-    pub(super) fn open_pair(&mut self, id: u32) -> io::Result<UnixStream> {
+    pub(super) fn open_socket_pair(&mut self, id: u32) -> io::Result<UnixStream> {
         let (ours, theirs) = UnixStream::pair()?;
         let chunks = self.add(id);
         thread::spawn(move || relay(id, ours, &chunks).shutdown(Shutdown::Both));

@@ -97,13 +97,13 @@ pub(crate) struct DriverBase {
 
 /// The source of a step's random number generators. Each request from the node gets a new one.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct DrawState {
+pub(crate) struct RngState {
     pub(crate) lineage: u64,
     pub(crate) actor: u64,
     pub(crate) next: u64,
 }
 
-impl DrawState {
+impl RngState {
     pub(crate) const fn into_random(self) -> Random {
         Random::new(draw_key(self.lineage, DOMAIN_STEP, self.actor, self.next))
     }
@@ -205,17 +205,17 @@ impl DriverBase {
 
     #[inline]
     pub(crate) fn random(&self) -> Random {
-        let draws = self.draw_state();
-        self.set_draw_state(DrawState { next: draws.next + 1, ..draws });
+        let draws = self.rng_state();
+        self.set_rng_state(RngState { next: draws.next + 1, ..draws });
         draws.into_random()
     }
 
-    pub(crate) fn draw_state(&self) -> DrawState {
+    pub(crate) fn rng_state(&self) -> RngState {
         let actor = u64::from(self.me.0);
-        DrawState { lineage: self.moment.lineage.0, actor, next: self.draws.get() }
+        RngState { lineage: self.moment.lineage.0, actor, next: self.draws.get() }
     }
 
-    pub(crate) fn set_draw_state(&self, draws: DrawState) {
+    pub(crate) fn set_rng_state(&self, draws: RngState) {
         self.draws.set(draws.next);
     }
 
@@ -247,13 +247,13 @@ impl DriverBase {
     #[inline(always)]
     pub(super) fn end_step(&mut self, fx: &mut Effects) {
         if self.written > self.durable {
-            self.hold_messages(fx);
+            self.hold_messages_until_durable(fx);
         }
         self.conditional.clear();
         self.wants_durable_notice = false;
     }
 
-    fn hold_messages(&mut self, fx: &mut Effects) {
+    fn hold_messages_until_durable(&mut self, fx: &mut Effects) {
         if self.wants_durable_notice {
             self.notify_at.push(self.written);
         }
@@ -288,7 +288,7 @@ impl DriverBase {
 
     /// Halts the node, discarding both held messages and the messages of this step.
     #[cold]
-    pub(super) fn halt(&mut self, before: usize, fx: &mut Effects) {
+    pub(super) fn halt_if_requested(&mut self, before: usize, fx: &mut Effects) {
         let Some(reason) = self.halt_reason.take() else { return };
         self.discard_unsent();
         let effects = fx.list.split_off(before);
@@ -412,7 +412,7 @@ impl DriverBase {
     }
 
     /// Sends an inner node's message immediately and unchanged.
-    pub(super) fn forward(&mut self, mut message: Outgoing, fx: &mut Effects) {
+    pub(super) fn forward_inner_message(&mut self, mut message: Outgoing, fx: &mut Effects) {
         self.conditional.push((fx.list.len(), SendCondition::Now));
 
         message.cause = self.moment.event;

@@ -60,7 +60,7 @@ pub(super) enum CallTimer {
 
 impl DriverBase {
     /// Starts a call to one recipient.
-    pub(super) fn open_call(
+    pub(super) fn start_call(
         &mut self,
         to: ActorId,
         draft: EncodedMessage,
@@ -71,7 +71,7 @@ impl DriverBase {
     }
 
     /// Starts a quorum call.
-    pub(super) fn open_quorum(
+    pub(super) fn start_quorum_call(
         &mut self,
         (peers, need): (&[ActorId], QuorumRequirement),
         draft: EncodedMessage,
@@ -124,7 +124,7 @@ impl DriverBase {
     }
 
     /// Removes a call and cancels its timers.
-    pub(super) fn close_call(&mut self, id: CallId) {
+    pub(super) fn remove_call(&mut self, id: CallId) {
         let Some(call) = self.calls.remove(&id) else { return };
         self.quorums.remove(&id);
         for msg_id in &call.msg_ids {
@@ -136,7 +136,7 @@ impl DriverBase {
     }
 
     fn finish_call(&mut self, id: CallId, result: QuorumResult) {
-        self.close_call(id);
+        self.remove_call(id);
         self.finished.push((id, result));
     }
 

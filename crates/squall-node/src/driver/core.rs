@@ -48,7 +48,7 @@ impl<N: Node> DriverCore<N> {
         Self { base, timers, due: MonotonicMap::new(), pending: MonotonicMap::new(), ready }
     }
 
-    pub(crate) fn arm(&mut self, after: Duration, timer: N::Timer, fx: &mut Effects) {
+    pub(crate) fn arm_timer(&mut self, after: Duration, timer: N::Timer, fx: &mut Effects) {
         let name = if fx.observing { Some(format!("{timer:?}")) } else { None };
         let token = self.base.request_timer(after, name, fx);
         self.due.push(token, timer);
@@ -59,7 +59,7 @@ impl<N: Node> DriverCore<N> {
         }
     }
 
-    pub(crate) fn disarm(&mut self, timer: N::Timer) {
+    pub(crate) fn disarm_timer(&mut self, timer: N::Timer) {
         if let Some(token) = self.timers.remove(&timer) {
             self.due.remove(&token);
         }
@@ -73,7 +73,7 @@ impl<N: Node> DriverCore<N> {
         pending: N::Pending,
         fx: &mut Effects,
     ) {
-        let id = self.base.open_call(to, encode_message(message), policy, fx);
+        let id = self.base.start_call(to, encode_message(message), policy, fx);
         self.pending.push(id, (pending, None));
     }
 
@@ -84,7 +84,7 @@ impl<N: Node> DriverCore<N> {
         pending: N::Pending,
         fx: &mut Effects,
     ) {
-        let id = self.base.open_quorum(
+        let id = self.base.start_quorum_call(
             (request.peers, request.need),
             encode_message(message),
             request.policy,
@@ -120,7 +120,7 @@ impl<N: Node> DriverCore<N> {
                 self.collect_finished_calls();
             }
             None => {
-                self.base.close_call(id);
+                self.base.remove_call(id);
                 let Some((pending, _)) = self.pending.remove(&id) else { return };
                 let outcome = response.map(|message| (from, message));
                 self.ready.push_back(Input::Reply { pending, outcome });

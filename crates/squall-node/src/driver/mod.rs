@@ -19,7 +19,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::{Drain, Vec};
 
-pub(crate) use self::base::{DrawState, DriverBase, SendCondition};
+pub(crate) use self::base::{DriverBase, RngState, SendCondition};
 pub(crate) use self::core::DriverCore;
 pub use self::erased::{DynDriver, Launcher};
 pub use self::nested::{Nested, NestingHost};
@@ -274,7 +274,7 @@ impl<N: Node> Driver<N> {
         }
         if self.core.halt_reason.is_some() {
             self.halted = true;
-            self.core.halt(before, fx);
+            self.core.halt_if_requested(before, fx);
         }
         self.core.end_step(fx);
     }

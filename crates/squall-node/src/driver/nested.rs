@@ -102,7 +102,7 @@ impl<O: NestingHost> Ctx<'_, O> {
     }
 
     /// Passes a request to an inner node, which replies directly to the sender.
-    pub fn request_inner<N: Node>(
+    pub fn deliver_request_to_inner<N: Node>(
         &mut self,
         inner: &mut Nested<N>,
         from: Sender,
@@ -114,7 +114,7 @@ impl<O: NestingHost> Ctx<'_, O> {
     }
 
     /// Passes several requests to an inner node in one step; see [`Node::handle_batch`].
-    pub fn batch_inner<N: Node>(
+    pub fn deliver_batch_to_inner<N: Node>(
         &mut self,
         inner: &mut Nested<N>,
         requests: Drain<'_, (Sender, N::Message)>,
@@ -190,14 +190,14 @@ impl<O: NestingHost> Ctx<'_, O> {
             match effect {
                 Effect::Send(message) if message.to == self.core.me => match message.in_reply_to {
                     Some(_) => responses.push(message),
-                    None => self.core.forward(message, self.fx),
+                    None => self.core.forward_inner_message(message, self.fx),
                 },
                 // The inner driver has already applied the release rule.
                 Effect::Send(message) if members.contains(&message.to) => {
                     let carrier = O::between(*number, &message);
                     self.send_after(Position(0), message.to, &carrier);
                 }
-                Effect::Send(message) => self.core.forward(message, self.fx),
+                Effect::Send(message) => self.core.forward_inner_message(message, self.fx),
                 Effect::Arm { token, after, .. } => self.arm(after, O::timer(*number, token)),
                 Effect::Sync { upto, .. } => {
                     *syncing = Some((self.core.written, upto));

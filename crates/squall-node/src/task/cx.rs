@@ -13,7 +13,7 @@ use core::task::{Context, Poll};
 
 use super::command::{Command, DiskCommand, OpResult};
 use super::{Async, AsyncNode, OpId, SharedState};
-use crate::driver::DrawState;
+use crate::driver::RngState;
 use crate::{
     ActorId, Ctx, DiskError, Duration, Instant, Outcome, Policy, Position, QuorumOutcome,
     QuorumRequirement, Random, Roster, Sender, View,
@@ -47,7 +47,7 @@ pub(crate) struct ContextSnapshot {
     durable: Position,
     incarnation: u32,
     observing: bool,
-    draws: DrawState,
+    draws: RngState,
 }
 
 impl ContextSnapshot {
@@ -59,11 +59,11 @@ impl ContextSnapshot {
         (self.written, self.durable) = (ctx.position(), ctx.durable());
         self.incarnation = ctx.incarnation();
         self.observing = ctx.fx.observing;
-        self.draws = ctx.core.draw_state();
+        self.draws = ctx.core.rng_state();
     }
 
     pub(super) fn store_to<A: AsyncNode>(&self, ctx: &Ctx<'_, Async<A>>) {
-        ctx.core.set_draw_state(self.draws);
+        ctx.core.set_rng_state(self.draws);
     }
 }
 
@@ -122,7 +122,7 @@ impl<A: AsyncNode> Cx<A> {
     pub fn random(&self) -> Random {
         let draws = &mut self.0.borrow_mut().snapshot.draws;
         draws.next += 1;
-        DrawState { next: draws.next - 1, ..*draws }.into_random()
+        RngState { next: draws.next - 1, ..*draws }.into_random()
     }
 
     /// Returns the node's write position at the time this task was polled.

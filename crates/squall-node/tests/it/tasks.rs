@@ -223,13 +223,13 @@ fn call_can_be_awaited_after_its_response_arrives() {
         rig.deliver(CLIENT, Some(1), ("later", 0)),
         ["@1 ask 1 id=1", "arm 1 10ms", "arm 2 1ms"]
     );
-    let mut answer_last = run_later_scenario();
+    let mut answer_last = run_deferred_await_scenario();
     assert_eq!(answer_last.pop().unwrap(), ["@3 ok 9 re=1"]);
     assert!(rig.deliver_response(N1, 1, ("ok", 9)).is_empty(), "it sleeps");
     assert_eq!(rig.fire_timer(2), ["@3 ok 9 re=1"]);
 }
 
-fn run_later_scenario() -> Vec<Vec<String>> {
+fn run_deferred_await_scenario() -> Vec<Vec<String>> {
     let mut rig = async_rig(TaskNode::default());
     vec![
         rig.deliver(CLIENT, Some(1), ("later", 0)),

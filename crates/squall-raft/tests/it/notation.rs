@@ -2,7 +2,7 @@
 
 use squall_node::{ActorId, Form, Record, Wire};
 use squall_raft::{
-    Append, AppendOutcome, Body, Entry, EntryId, EntryKind, Members, Message, SnapshotPart, Term,
+    Append, AppendOutcome, Body, Entry, EntryId, EntryKind, Members, Message, SnapshotChunk, Term,
 };
 
 pub(crate) fn node_name(node: ActorId) -> String {
@@ -95,7 +95,7 @@ pub(crate) fn format_message(name: &str, body: &[u8], sender: Term) -> String {
         }
         Body::Beat { commit, round } => format!("beat commit={}{}", commit.0, of_round(round)),
         Body::BeatReply { round } => format!("hears{}", of_round(round)),
-        Body::Snapshot(SnapshotPart { last, number, is_last, .. }) => {
+        Body::Snapshot(SnapshotChunk { last, number, is_last, .. }) => {
             let end = if is_last { ", the last one" } else { "" };
             format!("snapshot {} part {number}{end}", format_entry_id(last))
         }

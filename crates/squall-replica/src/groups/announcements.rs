@@ -24,7 +24,7 @@ impl<S: ShardedService> Groups<S> {
             all.extend(replica.node_mut().take_announcements().into_iter().map(|it| (group, it)));
         }
         for (group, Announcement { first, last, mut message }) in all {
-            let shared = S::split_announcement(&mut message);
+            let shared = S::split_off_broadcast(&mut message);
             ctx.announce(&Message::Client(message));
             let Some(message) = shared else { continue };
             let mut body = Vec::new();
@@ -36,7 +36,7 @@ impl<S: ShardedService> Groups<S> {
             for peer in ctx.peers().into_iter().filter(|peer| self.peers.contains_key(peer)) {
                 ctx.send_after(Position(0), peer, &carrier);
             }
-            self.announce_once(ctx, group, Announcement { first, last, message });
+            self.announce_if_new(ctx, group, Announcement { first, last, message });
         }
     }
 
@@ -51,11 +51,11 @@ impl<S: ShardedService> Groups<S> {
             Ok(Announcement { first, last, message: read_named_message(&mut from)? })
         };
         if let Ok(announcement) = decode(Reader::new(body)) {
-            self.announce_once(ctx, group, announcement);
+            self.announce_if_new(ctx, group, announcement);
         }
     }
 
-    fn announce_once(
+    fn announce_if_new(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         group: u16,

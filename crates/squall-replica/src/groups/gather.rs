@@ -53,7 +53,7 @@ impl<S: ShardedService> Groups<S> {
         if groups.is_empty() {
             return ctx.reply(from, &Message::Client(S::together(&request, Vec::new())));
         }
-        let signed = Self::with_client_identity(ctx, from, S::for_one_group(&request));
+        let signed = Self::to_forwarded_request(ctx, from, S::for_one_group(&request));
         self.last_request_id += 1;
         let (number, outstanding) = (self.last_request_id, groups.len());
         let (responses, refusal) = (Vec::with_capacity(outstanding), None);
@@ -62,7 +62,9 @@ impl<S: ShardedService> Groups<S> {
         let own = Sender { actor: me, msg_id: Some(number) };
         for group in groups {
             match self.serving_replica_mut(group) {
-                Some(replica) => ctx.request_inner(replica, own, Word::Proxy(signed.clone())),
+                Some(replica) => {
+                    ctx.deliver_request_to_inner(replica, own, Word::Proxy(signed.clone()))
+                }
                 None => self.relay(ctx, own, group, signed.clone()),
             }
         }

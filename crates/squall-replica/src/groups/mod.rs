@@ -137,7 +137,7 @@ pub trait ShardedService: Service {
 
     /// Moves the part of an announcement that the subscribers on every member must receive into a
     /// new one. Only those on the group's leader receive the rest.
-    fn split_announcement(_announcement: &mut Self::Message) -> Option<Self::Message> {
+    fn split_off_broadcast(_announcement: &mut Self::Message) -> Option<Self::Message> {
         None
     }
 
@@ -302,7 +302,7 @@ impl<S: ShardedService> Groups<S> {
         level: Level,
     ) {
         if ctx.cluster().level < FEATURE_LEVEL
-            && let Err(refusal) = S::adapt_to_level(&mut request, ctx.cluster().level)
+            && let Err(refusal) = S::adapt_to_feature_level(&mut request, ctx.cluster().level)
         {
             return ctx.refuse(from, refusal.code, refusal.text);
         }
@@ -338,7 +338,7 @@ impl<S: ShardedService> Groups<S> {
             Level::Async if S::answer_in_advance(&request).is_some() => {
                 Word::Proxy(ForwardedRequest {
                     is_async: true,
-                    ..Self::with_client_identity(ctx, from, request)
+                    ..Self::to_forwarded_request(ctx, from, request)
                 })
             }
             _ => Word::Client(request),
@@ -357,7 +357,7 @@ impl<S: ShardedService> Groups<S> {
         ) {
             return self.redirect(ctx, from, &request);
         }
-        let request = Self::with_client_identity(ctx, from, request);
+        let request = Self::to_forwarded_request(ctx, from, request);
         self.relay(ctx, from, group, request);
     }
 
@@ -372,22 +372,22 @@ impl<S: ShardedService> Groups<S> {
         for (group, inbox) in (0..).zip(&mut self.inboxes).filter(|(_, inbox)| !inbox.is_empty()) {
             let replica =
                 self.replicas.get_mut(&group).expect("only local groups are given requests");
-            ctx.batch_inner(replica, inbox.drain(..));
+            ctx.deliver_batch_to_inner(replica, inbox.drain(..));
         }
     }
 
     fn run_periodic_checks(&mut self, ctx: &mut Ctx<'_, Self>) {
         self.last_check = ctx.now();
         self.sync_with_member_list(ctx);
-        self.refresh_from_replicas(ctx);
+        self.refresh_leaders_and_placement(ctx);
         self.record_led_groups(ctx.now());
         self.churn_membership(ctx);
         self.rebalance(ctx);
         self.stop_departed_groups(ctx);
         self.send_gossip(ctx);
-        self.retry_relayed(ctx, None);
+        self.retry_relayed_requests(ctx, None);
         self.retry_quorum_requests(ctx);
-        self.flush_pending(ctx);
+        self.flush_pending_writes(ctx);
         self.gather(ctx);
     }
 
@@ -412,9 +412,9 @@ impl<S: ShardedService> Groups<S> {
 
     /// Redirects the clients that are blocked in a group which has moved away. With `all`, also
     /// ends the requests whose outcome is still unknown.
-    fn redirect_blocked(&mut self, ctx: &mut Ctx<'_, Self>, group: u16, all: bool) {
+    fn redirect_blocked_requests(&mut self, ctx: &mut Ctx<'_, Self>, group: u16, all: bool) {
         let Some(replica) = self.replicas.get_mut(&group) else { return };
-        for (from, request, is_unsure) in replica.node_mut().take_blocked(all) {
+        for (from, request, is_unsure) in replica.node_mut().take_blocked_requests(all) {
             if is_unsure {
                 ctx.refuse(from, code::TIMEOUT, "the key has moved to other members");
             } else {
@@ -530,7 +530,7 @@ impl<S: ShardedService> Groups<S> {
     }
 
     /// Updates the known leaders and placement from the local groups.
-    fn refresh_from_replicas(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn refresh_leaders_and_placement(&mut self, ctx: &mut Ctx<'_, Self>) {
         let led = self
             .replicas
             .iter()
@@ -624,7 +624,7 @@ impl<S: ShardedService> Node for Groups<S> {
                 self.replicas
                     .values_mut()
                     .for_each(|group| ctx.notify_inner_peer_gone(group, peer, hint));
-                self.retry_relayed(ctx, Some(peer));
+                self.retry_relayed_requests(ctx, Some(peer));
             }
             Input::Stop => self.replicas.values_mut().for_each(|group| ctx.stop_inner(group)),
             Input::Reply { .. } | Input::Quorum { .. } | Input::Disk(_) => {}

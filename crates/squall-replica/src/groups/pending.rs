@@ -193,7 +193,7 @@ impl<S: ShardedService> Groups<S> {
     }
 
     /// Drops the writes that have reached the state, and submits due ones to their groups.
-    pub(super) fn flush_pending(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn flush_pending_writes(&mut self, ctx: &mut Ctx<'_, Self>) {
         if self.pending.bytes == self.pending.dropped_bytes && self.pending.compactable.is_none() {
             return;
         }
@@ -214,7 +214,7 @@ impl<S: ShardedService> Groups<S> {
         let due: Vec<GroupKey> = due.map(|(place, _)| place.clone()).collect();
         self.pending.writes = writes;
         due.iter().for_each(|place| self.submit_pending_write(ctx, place));
-        self.compact_pending(ctx);
+        self.compact_pending_writes(ctx);
     }
 
     /// Returns whether the group may currently have a leader to accept a command.
@@ -248,7 +248,7 @@ impl<S: ShardedService> Groups<S> {
         };
         let own = Sender { actor: self.me, msg_id: Some(self.last_request_id) };
         if let Some(replica) = self.serving_replica_mut(place.group) {
-            return ctx.request_inner(replica, own, Word::Proxy(request));
+            return ctx.deliver_request_to_inner(replica, own, Word::Proxy(request));
         }
         ctx.reached("groups: a pending write follows its group to other members");
         self.pending.forwarded.insert(self.last_request_id, (place.clone(), version));
@@ -260,7 +260,7 @@ impl<S: ShardedService> Groups<S> {
     }
 
     /// Compacts the records before the oldest pending write.
-    fn compact_pending(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn compact_pending_writes(&mut self, ctx: &mut Ctx<'_, Self>) {
         let durable = ctx.durable();
         if let Some((index, _)) =
             self.pending.compactable.take_if(|(_, written)| *written <= durable)

@@ -87,7 +87,7 @@ impl<S: ShardedService> Groups<S> {
         let identity = Identity { me, roster, members, incarnation };
         let node = Replicated::new(self.options.clone()).with_founders(founders);
         // Cluster clients subscribe on all members, and must receive each announcement only once.
-        let mut node = node.with_leader_only_announcements().with_collected_announcements();
+        let mut node = node.with_leader_only_announcements().with_buffered_announcements();
         if let Some(limit) = &self.memory_limit {
             node.share_memory_limit(limit.clone());
         }
@@ -103,7 +103,7 @@ impl<S: ShardedService> Groups<S> {
         let over: Vec<u16> =
             self.leaving_since.iter().filter(is_over).map(|(group, _)| *group).collect();
         for group in self.leaving_since.keys().copied().collect::<Vec<_>>() {
-            self.redirect_blocked(ctx, group, over.contains(&group));
+            self.redirect_blocked_requests(ctx, group, over.contains(&group));
         }
         for group in over {
             self.leaving_since.remove(&group);
@@ -132,7 +132,7 @@ impl<S: ShardedService> Groups<S> {
             // A leader transfers leadership before it leaves, which keeps the outage short.
             let heir = members.voters.iter().find(|&&it| it != me && is_reachable(it));
             if let Some(&heir) = heir.filter(|_| from == Some(me)) {
-                return ctx.request_inner(
+                return ctx.deliver_request_to_inner(
                     replica,
                     own,
                     Word::Wish(RebalanceAction::HandOver(heir)),
@@ -153,7 +153,11 @@ impl<S: ShardedService> Groups<S> {
                 }
             }
             ctx.reached("groups: a member replaces another");
-            return ctx.request_inner(replica, own, Word::Wish(RebalanceAction::Members(next)));
+            return ctx.deliver_request_to_inner(
+                replica,
+                own,
+                Word::Wish(RebalanceAction::Members(next)),
+            );
         }
         self.balance_leadership(ctx);
     }
@@ -183,7 +187,7 @@ impl<S: ShardedService> Groups<S> {
         if let Some(replica) = self.replicas.get_mut(&group) {
             ctx.reached("groups: leadership moves to a member that leads fewer groups");
             let own = Sender { actor: me, msg_id: None };
-            ctx.request_inner(replica, own, Word::Wish(RebalanceAction::HandOver(heir)));
+            ctx.deliver_request_to_inner(replica, own, Word::Wish(RebalanceAction::HandOver(heir)));
         }
     }
 

@@ -44,7 +44,7 @@ impl<S: ShardedService> Groups<S> {
     }
 
     /// Wraps a request with the identity of the client that sent it.
-    pub(super) fn with_client_identity(
+    pub(super) fn to_forwarded_request(
         ctx: &Ctx<'_, Self>,
         from: Sender,
         request: S::Message,
@@ -122,7 +122,11 @@ impl<S: ShardedService> Groups<S> {
 
     /// Retries unanswered requests, and fails those that have timed out. `gone` is a member whose
     /// connection was just lost.
-    pub(super) fn retry_relayed(&mut self, ctx: &mut Ctx<'_, Self>, gone: Option<ActorId>) {
+    pub(super) fn retry_relayed_requests(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        gone: Option<ActorId>,
+    ) {
         if self.relayed.is_empty() {
             return;
         }

@@ -7,7 +7,7 @@ use squall_node::{Ctx, Duration, Sender, WireError, hash_text};
 use squall_raft::{Entry, EntryKind, Index};
 
 use super::{APPLY_BYTES, Group, PREFETCH_MIN, ReplicaTimer, Replicated};
-use crate::record::{Departure, Event, Record, records};
+use crate::record::{Departure, Event, Record, decode_records};
 use crate::service::Service;
 use crate::sessions::{Outcome, indefinite_error};
 use crate::state::State;
@@ -51,7 +51,7 @@ impl<S: Service> Group<S> {
         };
         if entry.kind == EntryKind::Command {
             let (before_ms, mut senders) = (self.state.time_ms, own.into_iter());
-            let records: Vec<_> = records(&entry.data).collect::<Result<_, _>>()?;
+            let records: Vec<_> = decode_records(&entry.data).collect::<Result<_, _>>()?;
             self.snapshots.batched += records.len().saturating_sub(1) as u64;
             if records.len() >= PREFETCH_MIN {
                 self.state.state.prefetch(&mut records.iter().filter_map(|record| match record {
@@ -66,9 +66,9 @@ impl<S: Service> Group<S> {
                 }
             }
             assert_eq!(senders.len(), 0, "an entry has a record for each of its requests");
-            self.maybe_digest(index, before_ms);
+            self.maybe_start_digest(index, before_ms);
             self.restored.take_if(|restore| restore.end < index);
-            self.set_clock(ctx.now());
+            self.sync_clock_to_state(ctx.now());
         }
         overwritten.into_iter().for_each(|writing| self.abort_overwritten_write(ctx, writing));
         Ok(())

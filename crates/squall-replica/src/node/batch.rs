@@ -14,7 +14,7 @@ use super::writes::ProposedWrite;
 use super::{Group, Replicated};
 use crate::message::Message;
 use crate::record::{
-    BATCH_HEADER, Event, ForwardedRequest, put_command, put_guard, put_with_length,
+    BATCH_HEADER, Event, ForwardedRequest, put_command, put_feature_level_guard, put_with_length,
 };
 use crate::service::Service;
 
@@ -27,7 +27,7 @@ const FIRST_RECORD_OFFSET: usize = BATCH_HEADER.len() + size_of::<u32>();
 /// The next entry. It is empty between steps, and on any member other than the leader.
 pub(super) struct Batch<S: Service> {
     entry: Vec<u8>,
-    requests: Vec<Request<S>>,
+    requests: Vec<BatchedRequest<S>>,
     /// The hash of each request's client.
     clients: Vec<u64>,
     /// Whether the entry has the form of a batch even if it holds only one command.
@@ -35,7 +35,7 @@ pub(super) struct Batch<S: Service> {
 }
 
 /// A request, and its timeout if it may be forwarded.
-type Request<S> = (PendingRequest<S>, Option<Duration>);
+type BatchedRequest<S> = (PendingRequest<S>, Option<Duration>);
 
 impl<S: Service> Batch<S> {
     pub(super) const fn new() -> Self {
@@ -55,7 +55,7 @@ impl<S: Service> Batch<S> {
         self.clients.contains(&client)
     }
 
-    /// Encodes a command, and returns the size of its record. Either [`Batch::accept_request`] or
+    /// Encodes a command, and returns the size of its record. Either [`Batch::push_request`] or
     /// [`Batch::remove_last_record`] must follow.
     pub(super) fn encode_command(
         &mut self,
@@ -70,14 +70,14 @@ impl<S: Service> Batch<S> {
         let start = self.entry.len() + size_of::<u32>();
         put_with_length(&mut self.entry, |out| {
             if is_guarded {
-                put_guard(out);
+                put_feature_level_guard(out);
             }
             put_command(out, request, command, time_ms);
         });
         self.entry.len() - start
     }
 
-    pub(super) fn accept_request(&mut self, request: PendingRequest<S>, timeout: Option<Duration>) {
+    pub(super) fn push_request(&mut self, request: PendingRequest<S>, timeout: Option<Duration>) {
         self.clients.push(squall_node::hash_text(&request.forward.id.owner.client));
         self.requests.push((request, timeout));
     }
@@ -128,7 +128,7 @@ impl<S: Service> Group<S> {
             Ok(placed) => self.track_proposal(ctx, placed, &requests),
             Err(why) => {
                 let index = self.raft.status().last.index.next();
-                self.memory.iter_mut().for_each(|memory| memory.cancel(index));
+                self.memory.iter_mut().for_each(|memory| memory.cancel_reservation(index));
                 for (request, timeout) in requests.drain(..) {
                     self.redirect_write(ctx, request, &why, timeout);
                 }
@@ -144,7 +144,7 @@ impl<S: Service> Group<S> {
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         entry_id: EntryId,
-        requests: &[Request<S>],
+        requests: &[BatchedRequest<S>],
     ) {
         if requests.len() > 1 {
             ctx.reached("replica: several commands share an entry");

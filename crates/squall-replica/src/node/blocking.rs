@@ -252,7 +252,7 @@ impl<S: Service> BlockingRequests<S> {
     }
 
     /// Returns whether one of the request's topics was touched since its last attempt.
-    fn is_outdated(&self, wait: &BlockingRequest<S>) -> bool {
+    fn has_topic_changed(&self, wait: &BlockingRequest<S>) -> bool {
         let touched = |topic| {
             self.topics.get(topic).is_some_and(|it| it.last_touch > wait.touch_count_at_attempt)
         };
@@ -263,7 +263,7 @@ impl<S: Service> BlockingRequests<S> {
 impl<S: Service> Replicated<S> {
     /// Removes blocking requests for the caller to answer, each with whether it may have taken
     /// effect. Unless `all` is set, requests with an attempt in progress stay.
-    pub(crate) fn take_blocked(&mut self, all: bool) -> Vec<(Sender, S::Message, bool)> {
+    pub(crate) fn take_blocked_requests(&mut self, all: bool) -> Vec<(Sender, S::Message, bool)> {
         let Some(Group { blocking, .. }) = &mut self.group else { return Vec::new() };
         let taken = blocking.requests.iter().filter_map(|(&number, wait)| {
             let is_unsure = wait.may_be_in_flight || wait.due.is_none();
@@ -435,12 +435,13 @@ impl<S: Service> Group<S> {
                 return Some(NextAction::Respond(Err(refusal)));
             }
             let is_over = now >= wait.deadline;
-            return (!is_over && !self.blocking.is_outdated(wait)).then_some(NextAction::Park);
+            return (!is_over && !self.blocking.has_topic_changed(wait))
+                .then_some(NextAction::Park);
         }
         let passes = [code::TIMEOUT, code::TEMPORARILY_UNAVAILABLE, code::ABORT];
         if !passes.contains(&refusal.code) {
             let refusal = if wait.was_early {
-                S::unblocked_error(&self.state.state, &wait.forward.request, refusal)
+                S::blocked_request_error(&self.state.state, &wait.forward.request, refusal)
             } else {
                 refusal
             };

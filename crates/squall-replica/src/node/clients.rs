@@ -140,7 +140,7 @@ impl<S: Service> Group<S> {
             }
         }
         if leader == me && now.since(self.clients.last_expiry_check) >= RESEND_INTERVAL {
-            self.expire_silent_members(ctx);
+            self.expire_clients_of_unresponsive_members(ctx);
         }
     }
 
@@ -159,7 +159,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Proposes the departure of all clients of members that have been silent for too long.
-    fn expire_silent_members(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+    fn expire_clients_of_unresponsive_members(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let (me, now) = (ctx.me(), ctx.now());
         // A new leader restarts the silence timers, since it has not yet heard from anyone.
         let is_fresh =

@@ -100,7 +100,7 @@ impl GroupClock {
     }
 
     /// Records that the timer has fired.
-    pub(super) const fn mark_fired(&mut self) {
+    pub(super) const fn mark_timer_fired(&mut self) {
         self.timer_deadline = None;
     }
 
@@ -123,7 +123,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Sets the clock to the time of the last applied entry. A running clock never moves back.
-    pub(super) fn set_clock(&mut self, now: Instant) {
+    pub(super) fn sync_clock_to_state(&mut self, now: Instant) {
         if !self.clock.is_running || self.state.time_ms > self.time_ms(now) {
             self.clock.last_reading = (self.state.time_ms, now);
         }
@@ -132,7 +132,7 @@ impl<S: Service> Group<S> {
     /// Runs the clock while this member leads. It resumes from the previous leader's last known
     /// time and never skips ahead, because clients cannot renew their leases while there is no
     /// leader.
-    pub(super) fn run_clock(&mut self, now: Instant) {
+    pub(super) fn run_clock_if_leader(&mut self, now: Instant) {
         let leads = self.raft.is_leader();
         if !S::State::HAS_DEADLINES {
             return;
@@ -165,7 +165,7 @@ impl<S: Service> Group<S> {
         }
         let Some(due) = self.state.state.deadline() else { return };
         if self.clock.is_paused {
-            self.probe_space(ctx);
+            self.probe_disk_space(ctx);
         }
         let (now, time_ms) = (ctx.now(), self.time_ms(ctx.now()));
         if now.since(self.clock.last_announced_at) >= ANNOUNCE_INTERVAL {

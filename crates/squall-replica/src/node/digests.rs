@@ -77,18 +77,18 @@ impl<S: Service> Digests<S> {
     }
 }
 
-fn period_ms(state: &impl State) -> u64 {
+fn digest_period_ms(state: &impl State) -> u64 {
     PERIOD_MS_MIN * (state.bytes().div_ceil(SMALL_STATE_BYTES).next_power_of_two() as u64)
 }
 
 impl<S: Service> Group<S> {
     /// Starts a digest if the entry at `index` has moved the clock from `before_ms` to a new
     /// period.
-    pub(super) fn maybe_digest(&mut self, index: Index, before_ms: u64) {
+    pub(super) fn maybe_start_digest(&mut self, index: Index, before_ms: u64) {
         let (state, now_ms) = (&self.state.state, self.state.time_ms);
         if let Some(digests) = &mut self.digests
             && before_ms / PERIOD_MS_MIN != now_ms / PERIOD_MS_MIN
-            && before_ms / period_ms(state) != now_ms / period_ms(state)
+            && before_ms / digest_period_ms(state) != now_ms / digest_period_ms(state)
         {
             digests.begin(state, index);
         }
@@ -109,7 +109,7 @@ impl<S: Service> Group<S> {
         let is_known = digests.completed.front().map_or(0, |digest| digest.index) == self.applied.0;
         let is_idle = now.since(digests.applied.1) >= IDLE_AFTER;
         if is_idle && !is_known && now >= digests.idle_due && digests.hashing.is_none() {
-            digests.idle_due = now + Duration::from_millis(period_ms(&self.state.state));
+            digests.idle_due = now + Duration::from_millis(digest_period_ms(&self.state.state));
             digests.begin(&self.state.state, self.applied);
         }
         digests.hash_next_chunk();

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use squall_node::{Ctx, Duration, Refusal};
-use squall_raft::{FreeSpace, Index};
+use squall_raft::{DiskSpaceStatus, Index};
 
 use super::{Group, Replicated};
 use crate::service::{Priority, Service};
@@ -27,7 +27,7 @@ impl<S: Service> Group<S> {
     /// Returns whether this member leads, and its own disk or those of a majority are nearly full.
     pub(super) fn is_low_on_space(&self) -> bool {
         self.raft.is_leader()
-            && (self.raft.is_full() || self.raft.free_space() != FreeSpace::Enough)
+            && (self.raft.is_full() || self.raft.free_space() != DiskSpaceStatus::Enough)
     }
 
     /// Returns the reason to refuse a command of this size, if any.
@@ -46,20 +46,22 @@ impl<S: Service> Group<S> {
         }
         let room = self.raft.free_space();
         let is_helpful = may_free && bytes <= SMALL_COMMAND_BYTES;
-        if room == FreeSpace::None || room == FreeSpace::Reserve && !is_helpful {
+        if room == DiskSpaceStatus::None || room == DiskSpaceStatus::Reserve && !is_helpful {
             ctx.reached("replica: a command is rejected because most disks are full");
-            if room == FreeSpace::None && self.raft.commit_index() < self.raft.status().last.index {
+            if room == DiskSpaceStatus::None
+                && self.raft.commit_index() < self.raft.status().last.index
+            {
                 // Entries that the followers cannot store block even the commands that would free
                 // space. A new leader would not have those entries.
                 self.on_disk_full(ctx);
             }
             return Some(MAJORITY_DISKS_FULL);
         }
-        let is_scarce = room == FreeSpace::Reserve || self.raft.is_full();
+        let is_scarce = room == DiskSpaceStatus::Reserve || self.raft.is_full();
         match urgency {
             Priority::Urgent => return None,
             Priority::Deferrable if is_scarce => {
-                self.probe_space(ctx);
+                self.probe_disk_space(ctx);
                 return Some(if self.raft.is_full() {
                     LEADER_DISK_FULL
                 } else {
@@ -81,8 +83,8 @@ impl<S: Service> Group<S> {
     }
 
     /// Occasionally writes a tick, since only a write shows that there is space again.
-    pub(super) fn probe_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
-        if self.raft.free_space() != FreeSpace::None
+    pub(super) fn probe_disk_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        if self.raft.free_space() != DiskSpaceStatus::None
             && ctx.now().since(self.last_space_probe) >= RECLAIM_INTERVAL
         {
             self.last_space_probe = ctx.now();
@@ -107,7 +109,7 @@ impl<S: Service> Group<S> {
     /// Abandons the commands that were accepted before a majority ran out of space. They stay in
     /// this leader's log, and take effect if space is freed before the next leader change.
     pub(super) fn abandon_writes_on_full_disk(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
-        if self.writes.is_empty() || self.raft.free_space() != FreeSpace::None {
+        if self.writes.is_empty() || self.raft.free_space() != DiskSpaceStatus::None {
             return;
         }
         let Some(last) = self.expire_writes(ctx, RECLAIM_INTERVAL, MAJORITY_DISKS_FULL) else {

@@ -128,7 +128,7 @@ impl<S: Service> Evaluator<S> {
 
 impl<S: Service> Group<S> {
     /// Queues a request until it is its turn.
-    pub(super) fn defer(
+    pub(super) fn queue_for_evaluation(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         request: PendingRequest<S>,
@@ -238,7 +238,8 @@ impl<S: Service> Group<S> {
         self.evaluator.on_applied(self.applied);
         let is_behind =
             self.snapshots.is_restoring() || last.index.0 - self.applied.0 > BACKLOG_MAX;
-        if is_behind || self.applied < last.index && self.advance_fork(ctx, last).is_none() {
+        if is_behind || self.applied < last.index && self.catch_up_forked_state(ctx, last).is_none()
+        {
             return Err(retryable_refusal("the leader is still applying its log: try again"));
         }
         let ahead = self.evaluator.fork.as_ref().filter(|(at, _)| *at == last);
@@ -248,7 +249,11 @@ impl<S: Service> Group<S> {
     }
 
     /// Applies all entries up to `last` to the fork.
-    fn advance_fork(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, last: EntryId) -> Option<()> {
+    fn catch_up_forked_state(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        last: EntryId,
+    ) -> Option<()> {
         let (mut index, mut fork) = match self.evaluator.fork.take() {
             Some((at, fork)) if at.term == last.term => (at.index, fork),
             _ => (self.applied, self.state.fork()?),
@@ -257,7 +262,7 @@ impl<S: Service> Group<S> {
             for entry in self.raft.all_entries(ctx, index.next(), APPLY_BYTES).ok()? {
                 index = entry.id.index;
                 if entry.kind == EntryKind::Command {
-                    fork.apply_ahead(&self.state, index, &entry.data).ok()?;
+                    fork.apply_speculatively(&self.state, index, &entry.data).ok()?;
                 }
             }
         }

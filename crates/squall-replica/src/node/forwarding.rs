@@ -143,7 +143,11 @@ impl<S: Service> Group<S> {
     /// Requeues forwarded requests after the connection to the leader was refused, so it cannot
     /// have received them. Requests older than `wait` fail instead, since another member may be
     /// able to reach the leader.
-    pub(super) fn requeue_forwarded(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, wait: Duration) {
+    pub(super) fn requeue_forwarded_requests(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        wait: Duration,
+    ) {
         let leader = self.forward_target.take();
         let name = leader.and_then(|leader| ctx.name(leader)).unwrap_or_default();
         let text = format!("this member cannot connect to the leader, {name}: try another member");

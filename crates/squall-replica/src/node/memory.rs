@@ -56,7 +56,7 @@ impl MemoryUsage {
     }
 
     /// Cancels the latest reservation if it is for `entry`, which could not be appended.
-    pub(super) fn cancel(&mut self, entry: Index) {
+    pub(super) fn cancel_reservation(&mut self, entry: Index) {
         if let Some(&(_, bytes)) = self.reserved.back().filter(|(last, _)| *last == entry) {
             self.reserved.pop_back();
             self.limit.used.fetch_sub(bytes, Ordering::Relaxed);

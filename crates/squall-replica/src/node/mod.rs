@@ -245,7 +245,7 @@ impl<S: Service> Replicated<S> {
     }
 
     /// Leaves the delivery of announcements to the host; see [`Replicated::take_announcements`].
-    pub(crate) fn with_collected_announcements(self) -> Self {
+    pub(crate) fn with_buffered_announcements(self) -> Self {
         Self { announcements: Some(Vec::new()), ..self }
     }
 
@@ -308,7 +308,7 @@ impl<S: Service> Replicated<S> {
         if self.options.recovers {
             raft.recover(ctx);
         } else if self.options.is_once && ctx.members().len() == 1 {
-            raft.campaign_if_alone(ctx);
+            raft.campaign_if_sole_voter(ctx);
         }
         let mut group = Group {
             replay_end: raft.status().last.index,
@@ -375,20 +375,20 @@ impl<S: Service> Node for Replicated<S> {
         };
         match input {
             // A client's request or another member's message.
-            Input::Message { from, body } => group.receive(ctx, from, body, &self.options),
+            Input::Message { from, body } => group.handle_message(ctx, from, body, &self.options),
             // The leader's response to a forwarded request.
             Input::Reply { pending: ForwardId(number), outcome } => {
                 group.handle_leader_response(ctx, number, outcome, self.options.is_once);
             }
-            Input::Timer(ReplicaTimer::Piece) => group.continue_work(ctx, &self.options),
+            Input::Timer(ReplicaTimer::Piece) => group.resume_yielded_work(ctx, &self.options),
             Input::Timer(ReplicaTimer::Raft(timer)) => {
                 group.raft.step(ctx, squall_raft::Input::Timer(timer));
                 if matches!(timer, Timer::Beat(_)) {
-                    group.after_heartbeat(ctx, self.founders.is_none());
+                    group.run_periodic_leader_tasks(ctx, self.founders.is_none());
                 }
             }
             // `end_step` handles whatever is due.
-            Input::Timer(ReplicaTimer::Due) => group.clock.mark_fired(),
+            Input::Timer(ReplicaTimer::Due) => group.clock.mark_timer_fired(),
             Input::Synced(upto) => {
                 group.raft.step(ctx, squall_raft::Input::Synced(upto));
             }
@@ -425,7 +425,9 @@ impl<S: Service> Node for Replicated<S> {
         }
         for (from, body) in messages {
             match &mut self.group {
-                Some(group) if body.is_request() => group.receive(ctx, from, body, &self.options),
+                Some(group) if body.is_request() => {
+                    group.handle_message(ctx, from, body, &self.options)
+                }
                 group => {
                     group.iter_mut().for_each(|group| group.propose_batch(ctx));
                     self.handle(ctx, Input::Message { from, body });
@@ -464,13 +466,13 @@ impl<S: Service> Node for Replicated<S> {
 
 impl<S: Service> Group<S> {
     /// Resumes the work that has yielded to other inputs.
-    fn continue_work(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
+    fn resume_yielded_work(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         self.restore_snapshot_chunk(ctx, options.raft.append_bytes);
         self.start_time_slice(ctx, options.patience);
     }
 
     /// Does a leader's periodic work. A group that spans the cluster follows the member list.
-    fn after_heartbeat(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, spans_cluster: bool) {
+    fn run_periodic_leader_tasks(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, spans_cluster: bool) {
         self.evaluator.busy_time = Duration::ZERO;
         self.last_write_by_client.retain(|_, index| *index > self.applied);
         if spans_cluster && ctx.cluster().version > 0 && self.raft.is_leader() {
@@ -491,7 +493,7 @@ impl<S: Service> Group<S> {
             self.leader_disconnected_at = Some(ctx.now());
         }
         if self.forward_target == Some(peer) && hint == PeerHint::Refused && options.is_once {
-            self.requeue_forwarded(ctx, options.wait);
+            self.requeue_forwarded_requests(ctx, options.wait);
         } else if self.forward_target == Some(peer) {
             self.on_leader_lost(ctx);
         }

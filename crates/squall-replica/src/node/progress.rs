@@ -17,7 +17,7 @@ impl<S: Service> Group<S> {
             self.begin_restore(ctx, options.raft.append_bytes);
             self.restored = None;
         }
-        self.run_clock(ctx.now());
+        self.run_clock_if_leader(ctx.now());
         self.propose_resume(ctx);
         if self.applied < self.raft.commit_index() && !self.snapshots.is_restoring() {
             self.apply_committed(ctx);

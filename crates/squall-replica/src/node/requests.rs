@@ -10,7 +10,7 @@ use crate::service::{Service, StateOperation};
 use crate::state::{Owner, State};
 
 impl<S: Service> Group<S> {
-    pub(super) fn receive(
+    pub(super) fn handle_message(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         from: Sender,
@@ -82,7 +82,7 @@ impl<S: Service> Group<S> {
         let (from, since) = (pending.from, pending.received_at);
         if ctx.cluster().level < FEATURE_LEVEL
             && let Err(refusal) =
-                S::adapt_to_level(&mut pending.forward.request, ctx.cluster().level)
+                S::adapt_to_feature_level(&mut pending.forward.request, ctx.cluster().level)
         {
             return self.respond(ctx, from, Err(refusal));
         }
@@ -97,10 +97,10 @@ impl<S: Service> Group<S> {
             );
         }
         if self.evaluator.has_earlier_request(&pending) {
-            return self.defer(ctx, pending, timeout);
+            return self.queue_for_evaluation(ctx, pending, timeout);
         }
         if timeout.is_some() && self.must_queue(&pending) {
-            return self.wait_for_leader(pending);
+            return self.queue_until_leader_known(pending);
         }
         let turn = pending.forward.origin.map_or(RequestMode::Once, |origin| origin.mode);
         if turn == RequestMode::Once && S::as_command(&pending.forward.request).is_some() {
@@ -144,7 +144,7 @@ impl<S: Service> Group<S> {
         }
     }
 
-    pub(super) fn wait_for_leader(&mut self, pending: PendingRequest<S>) {
+    pub(super) fn queue_until_leader_known(&mut self, pending: PendingRequest<S>) {
         self.last_request_id += 1;
         self.awaiting_leader.insert(self.last_request_id, pending);
     }

@@ -1,5 +1,5 @@
 //! The first entry of a restored group, which carries its leader's wall clock; see
-//! [`State::resume`](crate::State::resume).
+//! [`State::on_backup_restored`](crate::State::on_backup_restored).
 //!
 //! A member whose last command is the end of a backup proposes that entry as soon as it leads. Any
 //! other leader already has it, so it precedes all requests. A second copy does no harm.

@@ -224,7 +224,7 @@ impl<S: Service> Group<S> {
                     self.snapshots.last_snapshot_bytes = reading.parts.bytes;
                     (self.state, self.applied) = (reading.sessions, reading.last);
                     self.blocking.wake_all();
-                    return self.set_clock(ctx.now());
+                    return self.sync_clock_to_state(ctx.now());
                 }
                 Err(error) => return self.fail_restore(ctx, error),
             }
@@ -273,7 +273,7 @@ impl PartCursor {
         };
         let mut source = SnapshotSource::with_remainder(rest, &mut next);
         let outcome = read(&mut source);
-        self.rest = source.into_rest();
+        self.rest = source.into_remainder();
         match (outcome, failure) {
             (_, Some(error)) => Err(format!("cannot read the snapshot: {error}")),
             (outcome, None) => {

@@ -57,7 +57,7 @@ impl<S: Service> Group<S> {
         }
         let request = &pending.forward.request;
         if self.evaluator.must_wait(extract_command::<S>(request, translated.as_ref())) {
-            return self.defer(ctx, pending, timeout);
+            return self.queue_for_evaluation(ctx, pending, timeout);
         }
         translated.iter_mut().for_each(|command| self.state.state.prepare(command));
         if !self.raft.is_transferring_leadership()
@@ -90,7 +90,7 @@ impl<S: Service> Group<S> {
             return self.respond(ctx, pending.from, Err(needs_upgrade()));
         }
         let is_shared = level >= BATCH_LEVEL
-            && S::State::can_share_entry(command)
+            && S::State::can_batch(command)
             && !self.is_low_on_space()
             && !self.raft.is_transferring_leadership();
         if !is_shared {
@@ -103,7 +103,7 @@ impl<S: Service> Group<S> {
             return self.respond(ctx, pending.from, Err(retryable_refusal(text)));
         }
         self.batch.needs_header |= needed >= BATCH_LEVEL;
-        self.batch.accept_request(pending, timeout);
+        self.batch.push_request(pending, timeout);
         if !is_shared || self.batch.size_bytes() >= BATCH_BYTES_MAX {
             self.propose_batch(ctx);
         }
@@ -159,14 +159,22 @@ impl<S: Service> Group<S> {
                     return;
                 }
                 (_, Some(_)) if self.is_awaiting_leader(ctx.now()) => {
-                    return self.wait_for_leader(PendingRequest::new(from, forward, received_at));
+                    return self.queue_until_leader_known(PendingRequest::new(
+                        from,
+                        forward,
+                        received_at,
+                    ));
                 }
                 (_, Some(_)) => NO_LEADER,
                 (_, None) => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
             },
             RejectReason::Transferring if self.queues_during_transfer => match timeout {
                 Some(_) => {
-                    return self.wait_for_leader(PendingRequest::new(from, forward, received_at));
+                    return self.queue_until_leader_known(PendingRequest::new(
+                        from,
+                        forward,
+                        received_at,
+                    ));
                 }
                 None => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
             },

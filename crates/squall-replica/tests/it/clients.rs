@@ -125,7 +125,7 @@ impl ClientHost {
         out.list.push(Output::Arm { actor, token, after, lineage, name: None });
     }
 
-    fn token(&self, who: usize) -> Token {
+    fn timer_token(&self, who: usize) -> Token {
         Token(self.clients[who].request_id * CLIENTS_MAX + who as u64)
     }
 
@@ -140,7 +140,7 @@ impl ClientHost {
         let next = (person.next)(told);
         person.request = next.as_ref().map(|(_, word)| word.clone());
         if let Some((pause_ms, _)) = next {
-            self.arm_timer(out, who, self.token(who), Duration::from_millis(pause_ms));
+            self.arm_timer(out, who, self.timer_token(who), Duration::from_millis(pause_ms));
         }
     }
 
@@ -158,7 +158,7 @@ impl ClientHost {
             // `bye` gets no response.
             return self.handle_response(at, who, Err(0), out);
         }
-        self.arm_timer(out, who, self.token(who), timeout);
+        self.arm_timer(out, who, self.timer_token(who), timeout);
     }
 
     fn request_output(
@@ -224,7 +224,7 @@ impl Host for ClientHost {
             }
             HostInput::Timer { token, .. } => {
                 let who = usize::try_from(token.0 % CLIENTS_MAX).unwrap();
-                match (token == self.token(who), self.clients[who].is_pending) {
+                match (token == self.timer_token(who), self.clients[who].is_pending) {
                     (true, false) => self.send_request(at, who, out),
                     (true, true) => {
                         let bye = board_message("bye", &[]);

@@ -83,7 +83,10 @@ async fn handle(server: Server, request: Request<Incoming>) -> Result<Response<B
     };
     let encoding = Encoding::detect(&message);
     // In its own task, the handler runs to its end even if the client disconnects.
-    let handled = tokio::spawn(async move { super::respond(&server, encoding, &message).await });
+    let handled =
+        tokio::spawn(
+            async move { super::handle_encoded_message(&server, encoding, &message).await },
+        );
     Ok(match handled.await {
         Ok(Some(message)) => encode_response(StatusCode::OK, encoding, &message),
         Ok(None) => {
@@ -188,7 +191,7 @@ impl Transport for Http {
     }
 
     fn sleep_up_to(&self, limit: Duration) -> BoxFuture<'_, ()> {
-        super::sleep_up_to(limit)
+        super::sleep_with_jitter(limit)
     }
 
     fn sleep(&self, time: Duration) -> Option<BoxFuture<'_, ()>> {

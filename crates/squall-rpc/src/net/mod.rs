@@ -44,7 +44,7 @@ const fn to_std_duration(duration: Duration) -> time::Duration {
     time::Duration::from_nanos(duration.0)
 }
 
-fn sleep_up_to(limit: Duration) -> BoxFuture<'static, ()> {
+fn sleep_with_jitter(limit: Duration) -> BoxFuture<'static, ()> {
     Box::pin(tokio::time::sleep(to_std_duration(Duration(random_epoch() % limit.0.max(1)))))
 }
 
@@ -76,7 +76,11 @@ async fn connect(address: &str) -> Result<TcpStream, TransportError> {
 }
 
 /// Handles an encoded message, and returns the response if there is one.
-async fn respond(server: &Server, encoding: Encoding, message: &[u8]) -> Option<Value> {
+async fn handle_encoded_message(
+    server: &Server,
+    encoding: Encoding,
+    message: &[u8],
+) -> Option<Value> {
     match encoding.decode(message) {
         Ok(message) => server.handle(message, now()).await,
         Err(error) => Some(build_response(Value::Null, Err(error))),

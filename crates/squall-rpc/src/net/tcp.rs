@@ -93,7 +93,7 @@ async fn serve_connection(stream: TcpStream, server: Server) {
         let server = server.clone();
         tokio::spawn(async move {
             let encoding = Encoding::detect(&message);
-            let reply = super::respond(&server, encoding, &message).await?;
+            let reply = super::handle_encoded_message(&server, encoding, &message).await?;
             let too_large = || {
                 let error = Error::new(Error::INTERNAL_ERROR, "The response is too large");
                 encode_frame(encoding, &build_response(reply["id"].clone(), Err(error)))
@@ -164,9 +164,9 @@ impl Drop for Connection {
 }
 
 /// Removes a caller from the waiting list, even if its future is dropped.
-struct Registration<'a>(&'a PendingCalls, u64);
+struct PendingCallGuard<'a>(&'a PendingCalls, u64);
 
-impl Drop for Registration<'_> {
+impl Drop for PendingCallGuard<'_> {
     fn drop(&mut self) {
         lock(self.0).as_mut().map(|waiting| waiting.remove(&self.1));
     }
@@ -178,7 +178,7 @@ impl Tcp {
         Self { address: address.into(), encoding, connection: tokio::sync::Mutex::default() }
     }
 
-    async fn connection(&self) -> Result<Arc<Connection>, TransportError> {
+    async fn get_or_connect(&self) -> Result<Arc<Connection>, TransportError> {
         let mut current = self.connection.lock().await;
         if let Some(open) = current.as_ref().filter(|connection| connection.is_usable()) {
             return Ok(Arc::clone(open));
@@ -195,12 +195,12 @@ impl Tcp {
             return Ok(super::too_large_response());
         };
         let connection =
-            timeout_at(deadline, self.connection()).await.map_err(send_timeout_error)??;
+            timeout_at(deadline, self.get_or_connect()).await.map_err(send_timeout_error)??;
         let (caller, response) = oneshot::channel();
         let registered =
             lock(&connection.waiting).as_mut().map(|waiting| waiting.insert(id, caller));
         registered.ok_or_else(|| not_sent("The server closed the connection"))?;
-        let _registration = Registration(&connection.waiting, id);
+        let _registration = PendingCallGuard(&connection.waiting, id);
         lock(&connection.silent_since).get_or_insert_with(tokio::time::Instant::now);
         let queued = timeout_at(deadline, connection.requests.send(frame)).await;
         queued
@@ -231,7 +231,7 @@ impl Transport for Tcp {
     }
 
     fn sleep_up_to(&self, limit: Duration) -> BoxFuture<'_, ()> {
-        super::sleep_up_to(limit)
+        super::sleep_with_jitter(limit)
     }
 
     fn sleep(&self, time: Duration) -> Option<BoxFuture<'_, ()>> {

@@ -50,7 +50,7 @@ impl Clocks {
         self.0.get(&node).map(|it| it.clock.env()).unwrap_or_default()
     }
 
-    pub(super) fn restart(&mut self, node: usize) {
+    pub(super) fn record_restart(&mut self, node: usize) {
         self.0.entry(node).and_modify(|it| it.started = Instant::now());
     }
 
@@ -61,20 +61,20 @@ impl Clocks {
         let (offset_us, rate_ppm) = (number("offset_us"), number("rate_ppm"));
         skewed.record_effects(effects);
         skewed.skews.insert(event.id, Skew { offset_us, rate_ppm, started_at: Instant::now() });
-        skewed.adjust();
+        skewed.update_offset();
     }
 
     pub(super) fn end_skew(&mut self, node: usize, id: u64, effects: &FaultEffects) {
         let Some(skewed) = self.0.get_mut(&node) else { return };
         skewed.record_effects(effects);
         skewed.skews.remove(&id);
-        skewed.adjust();
+        skewed.update_offset();
     }
 
     pub(crate) fn tick(&mut self, effects: &FaultEffects) {
         for skewed in self.0.values_mut() {
             skewed.record_effects(effects);
-            skewed.adjust();
+            skewed.update_offset();
         }
     }
 }
@@ -87,7 +87,7 @@ impl SkewedClock {
         }
     }
 
-    fn adjust(&mut self) {
+    fn update_offset(&mut self) {
         let offset = |skew: &Skew| {
             let elapsed_ms = i64::try_from(skew.started_at.elapsed().as_millis()).unwrap_or(0);
             skew.offset_us + elapsed_ms * skew.rate_ppm / 1_000

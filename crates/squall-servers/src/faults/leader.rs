@@ -94,7 +94,9 @@ impl LeaderTracker {
             )
         };
         let mut found = Vec::new();
-        for (node, answer) in connector.targets().into_iter().map(query).collect::<Vec<_>>() {
+        for (node, answer) in
+            connector.client_facing_nodes().into_iter().map(query).collect::<Vec<_>>()
+        {
             if matches!(answer.await, Ok(Ok(true))) {
                 found.push(connector.config.plan.nodes[node].clone());
             }
@@ -106,7 +108,7 @@ impl LeaderTracker {
     }
 
     /// Looks for the leader shortly before each fault that needs it. The load begins now.
-    pub(crate) async fn track(self, connector: Connector) {
+    pub(crate) async fn find_leader_before_faults(self, connector: Connector) {
         let (plan, begun) = (&connector.config.plan, Instant::now());
         let events = plan.events.iter().filter(|event| plan.targets_leader(event));
         let limit = TIMEOUT_MIN.max(self.state().baseline_search_time * TIMEOUT_FACTOR);

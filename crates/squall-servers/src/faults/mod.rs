@@ -104,7 +104,7 @@ impl Nemesis {
             Change::Start { incarnation, launches } => {
                 self.running[node] = Some(*incarnation);
                 launches.clone_from(&self.launches[node]);
-                self.clocks.restart(node);
+                self.clocks.record_restart(node);
                 "restarted"
             }
             Change::Kill { loses_power: true } => return self.cut_power(node),
@@ -153,7 +153,7 @@ impl Nemesis {
             if let Some(text) = description {
                 damaged.borrow_mut().insert(node);
                 logs.append_marker(node, &text);
-                logs.trace_line(node, &format!("squall {text}"));
+                logs.add_line_to_trace(node, &format!("squall {text}"));
             }
         });
     }
@@ -200,7 +200,7 @@ impl Nemesis {
             }
             if let Some(failure) = failure {
                 logs.append_marker(node, &format!("the command {name} {failure}"));
-                logs.trace_line(node, &format!("the command {name} {failure}"));
+                logs.add_line_to_trace(node, &format!("the command {name} {failure}"));
             }
         });
     }

@@ -249,7 +249,7 @@ fn a_restored_directory_never_joins_a_running_cluster() {
     let mut restored = DirectoryIdentity { backup_id: 7, ..new_directory(1, 20) };
     assert_refused(&send_hello(&restored, &mut a), "b holds a restored backup");
     assert_wrong_directory(&send_hello(&a, &mut restored), "b holds a restored backup");
-    let error = restored.await_group(0, true).unwrap_err().to_string();
+    let error = restored.init_ungrouped(0, true).unwrap_err().to_string();
     assert!(error.contains("--recover with an empty directory"), "{error}");
 }
 
@@ -268,7 +268,7 @@ fn a_straggler_does_not_stop_a_restored_cluster() {
 fn a_wiped_founder_stops_when_an_added_member_reaches_it() {
     let [_, added, _] = bootstrapped_group();
     let mut wiped = DirectoryIdentity { founders: 1, ..new_directory(0, 10) };
-    wiped.await_group(0, false).unwrap();
+    wiped.init_ungrouped(0, false).unwrap();
     assert_eq!(wiped.group, 0, "it must wait for objections");
     assert_wrong_directory(&send_hello(&added, &mut wiped.clone()), "a has lost its data: b has");
     wiped.end_grace_period();

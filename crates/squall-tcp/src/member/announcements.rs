@@ -5,7 +5,7 @@ use squall_node::Outgoing;
 
 use super::Runtime;
 use super::connections::ConnectionRole;
-use crate::client::Stage;
+use crate::client::ConnectionStage;
 
 /// Maximum bytes of unread announcements per client; above it, the connection is closed.
 const ANNOUNCED_BYTES_MAX: usize = 32 << 20;
@@ -15,14 +15,14 @@ const BACKLOG_LIMIT_MIN: usize = 16 << 20;
 impl Runtime<'_> {
     /// Sends an announcement from the node to all subscribed clients.
     pub(super) fn announce(&mut self, message: &Outgoing) {
-        let Some(announce) = self.protocol.announcer(message) else { return };
+        let Some(announce) = self.protocol.announcement_encoder(message) else { return };
         let limit = self.inbound.backlog_limit.max(BACKLOG_LIMIT_MIN);
         let (mut backlogs, mut total, mut slow) = (Vec::<(usize, Token)>::new(), 0, Vec::new());
         for (token, connection) in &mut self.inbound.connections {
             let ConnectionRole::Client(client) = &mut connection.role else { continue };
             let mut bytes = Vec::new();
             announce(client.actor, &mut bytes);
-            if !bytes.is_empty() && client.stage == Stage::Open {
+            if !bytes.is_empty() && client.stage == ConnectionStage::Open {
                 client.is_subscriber = true;
                 client.queue_response(&bytes, &mut connection.connection);
                 self.inbound.needs_flush.insert(*token);

@@ -75,7 +75,7 @@ impl Runtime<'_> {
                 [] => {}
                 [arrival] => self.step(DriverInput::Message(arrival)),
                 _ => {
-                    let moment = self.untraced_moment();
+                    let moment = self.next_untraced_moment();
                     self.driver.get_mut().step_batch(
                         moment,
                         &arrivals,

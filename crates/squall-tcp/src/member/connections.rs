@@ -9,7 +9,7 @@ use squall_node::{ActorId, DriverInput, Duration, Outgoing, PeerHint, Sender};
 
 use super::protocol::{EncodedRequest, ParsedRequest};
 use super::{CLIENT_LISTENER, MEMBER_LISTENER, Runtime};
-use crate::client::{Client, Stage};
+use crate::client::{Client, ConnectionStage};
 use crate::connection::{Connection, ReadStatus};
 use crate::protocol::{DecodeStep, RequestReadiness};
 use crate::tls::TlsConfig;
@@ -158,10 +158,10 @@ impl Runtime<'_> {
         }
         if let ConnectionRole::Client(client) = &mut connection.role {
             if client.is_subscriber {
-                connection.connection.compact();
+                connection.connection.compact_output();
             }
-            if client.is_backed_up(&connection.connection) {
-                self.watch_stall(token);
+            if client.is_under_backpressure(&connection.connection) {
+                self.track_stalled_client(token);
             }
             let has_more =
                 client.is_paused && self.protocol.readiness(client.actor) == RequestReadiness::Next;
@@ -172,13 +172,13 @@ impl Runtime<'_> {
                 self.inbound.readable_clients.insert(token);
             }
             match client.stage {
-                Stage::HalfClosed
+                ConnectionStage::HalfClosed
                     if !has_more && client.all_responses_sent(&connection.connection) =>
                 {
                     return self.release_connection(*connection);
                 }
-                Stage::Closing if client.all_responses_sent(&connection.connection) => {
-                    client.stage = Stage::Draining;
+                ConnectionStage::Closing if client.all_responses_sent(&connection.connection) => {
+                    client.stage = ConnectionStage::Draining;
                     if connection.connection.stream.shutdown(Shutdown::Write).is_err() {
                         return self.release_connection(*connection);
                     }
@@ -200,7 +200,7 @@ impl Runtime<'_> {
     /// Releases the resources of a closed connection.
     fn release_connection(&mut self, connection: InboundConnection) {
         if let ConnectionRole::Member(member) = connection.role {
-            self.protocol.receive_shared(member.index(), &[]);
+            self.protocol.receive_shared_data(member.index(), &[]);
             self.peers.heartbeats.forget(member.index());
         }
         if let ConnectionRole::Client(mut client) = connection.role {
@@ -239,11 +239,11 @@ impl Runtime<'_> {
         client: &mut Client,
     ) -> Result<(), String> {
         client.is_paused = false;
-        if matches!(client.stage, Stage::Closing | Stage::Draining) {
+        if matches!(client.stage, ConnectionStage::Closing | ConnectionStage::Draining) {
             return self.discard_input(token, connection, client);
         }
         // Parse all buffered input before reading more; the rest stays in the socket.
-        let mut has_more = client.stage == Stage::Open;
+        let mut has_more = client.stage == ConnectionStage::Open;
         let mut begun = None;
         for step in 0..STEPS_MAX {
             // Slow requests, such as scripts, must not delay the heartbeats.
@@ -268,10 +268,12 @@ impl Runtime<'_> {
             if client.is_deferred && self.is_request_budget_exhausted() {
                 return self.pause_client(token, client);
             }
-            match self.protocol.decode(client.actor, connection.unread()) {
-                DecodeStep::More if has_more => has_more = self.read_client(client, connection)?,
+            match self.protocol.decode(client.actor, connection.unread_input()) {
+                DecodeStep::More if has_more => {
+                    has_more = self.read_client_input(client, connection)?
+                }
                 DecodeStep::More => {
-                    let has_ended = client.stage == Stage::HalfClosed;
+                    let has_ended = client.stage == ConnectionStage::HalfClosed;
                     if has_ended && !self.protocol.on_half_close(client.actor) {
                         self.notify_disconnected(client);
                     }
@@ -300,8 +302,8 @@ impl Runtime<'_> {
                 DecodeStep::Close { bytes } => {
                     client.queue_response(&bytes, connection);
                     client.write_ready_responses(connection);
-                    client.stage = Stage::Closing;
-                    connection.consume(connection.unread().len());
+                    client.stage = ConnectionStage::Closing;
+                    connection.consume(connection.unread_input().len());
                     return Ok(());
                 }
             }
@@ -318,15 +320,17 @@ impl Runtime<'_> {
         connection: &mut Connection,
         client: &mut Client,
     ) -> Result<(), String> {
-        if client.stage == Stage::Draining && self.read_client(client, connection)? {
+        if client.stage == ConnectionStage::Draining
+            && self.read_client_input(client, connection)?
+        {
             self.inbound.readable_clients.insert(token);
         }
-        connection.consume(connection.unread().len());
+        connection.consume(connection.unread_input().len());
         Ok(())
     }
 
     /// Reads input from a client. Returns whether more may be available.
-    fn read_client(
+    fn read_client_input(
         &mut self,
         client: &mut Client,
         connection: &mut Connection,
@@ -334,8 +338,8 @@ impl Runtime<'_> {
         match connection.fill_input(&mut self.inbound.buffer) {
             Ok(ReadStatus::More) => Ok(true),
             Ok(ReadStatus::Drained) => Ok(client.is_half_closed),
-            Ok(ReadStatus::Closed) if client.stage == Stage::Open => {
-                client.stage = Stage::HalfClosed;
+            Ok(ReadStatus::Closed) if client.stage == ConnectionStage::Open => {
+                client.stage = ConnectionStage::HalfClosed;
                 Ok(false)
             }
             Ok(ReadStatus::Closed) | Err(_) => Err(String::new()),

@@ -62,12 +62,12 @@ impl Runtime<'_> {
     /// Delivers the batch, which must precede any other input.
     pub(super) fn deliver_batch(&mut self) {
         if std::mem::take(&mut self.inbound.batched) > 0 {
-            let moment = self.untraced_moment();
+            let moment = self.next_untraced_moment();
             self.driver.deliver_batch(moment, &mut self.disk.store, &mut self.effects);
         }
     }
 
-    pub(super) fn untraced_moment(&mut self) -> Moment {
+    pub(super) fn next_untraced_moment(&mut self) -> Moment {
         self.time.events += 1;
         self.time.last_event = self.time.events;
         let (event, lineage) = (EventNo(self.time.events), self.time.key.child(self.time.events));

@@ -148,7 +148,7 @@ struct Connections {
     /// Clients with output queued in this turn.
     needs_flush: BTreeSet<Token>,
     stalls: BTreeMap<Token, stalls::StalledClient>,
-    /// See [`Handle::limit_backlog`](crate::Handle::limit_backlog).
+    /// See [`Handle::limit_subscriber_backlog`](crate::Handle::limit_subscriber_backlog).
     backlog_limit: usize,
 }
 
@@ -185,7 +185,7 @@ impl Runtime<'_> {
                 done => done?,
             }
             let now = self.now();
-            self.serve_handles();
+            self.serve_handle_requests();
             for event in &events {
                 let (token, ends) = (event.token(), event.is_read_closed());
                 let connection = self.inbound.connections.get_mut(&token).map(AsMut::as_mut);
@@ -210,7 +210,7 @@ impl Runtime<'_> {
             }
             self.end_grace_period(now)?;
             if self.accepts_requests() {
-                self.serve_round_robin();
+                self.serve_readable_clients();
                 self.deliver_batch();
                 self.read_stalled_clients(now);
                 self.deliver_calls();
@@ -268,7 +268,7 @@ impl Runtime<'_> {
     }
 
     /// Processes control requests from other threads.
-    fn serve_handles(&mut self) {
+    fn serve_handle_requests(&mut self) {
         // A caller may send its next request at once, which must wait for the next turn.
         for request in self.handles.requests.try_iter().collect::<Vec<_>>() {
             match request {
@@ -317,7 +317,7 @@ impl Runtime<'_> {
     }
 
     /// Serves clients with unread input in round-robin order, for up to one time slice.
-    fn serve_round_robin(&mut self) {
+    fn serve_readable_clients(&mut self) {
         let begun = self.now();
         while self.now().since(begun) < CLIENT_TIME_SLICE {
             let next = self

@@ -31,7 +31,7 @@ use crate::directory::{DirectoryIdentity, lock_directory};
 use crate::handle::{Handle, HandleReceiver};
 use crate::member_list::{MEMBERS_MAX, MemberList, MemberListFile};
 use crate::options::{Options, ServeError};
-use crate::os::{listen, raise_client_limit, wall_ns};
+use crate::os::{listen, raise_open_file_limit, wall_ns};
 use crate::protocol::Protocol;
 use crate::recorder::Recorder;
 use crate::requests::{Mailbox, MemberHandle};
@@ -77,7 +77,7 @@ impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
         protocol: D,
     ) -> Result<Self, ServeError> {
         let founders = options.members.len();
-        Self::open_system(options, None, founders, node, protocol)
+        Self::open_inner(options, None, founders, node, protocol)
     }
 
     /// Like [`Member::open`], but rejects a data directory that does not belong to `system`.
@@ -91,7 +91,7 @@ impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
         protocol: D,
     ) -> Result<Self, ServeError> {
         let founders = options.members.len();
-        Self::open_system(options, Some(system), founders, node, protocol)
+        Self::open_inner(options, Some(system), founders, node, protocol)
     }
 
     /// Like [`Member::open_as`], but only the first `founders` members are needed to found the
@@ -107,10 +107,10 @@ impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
         node: impl FnOnce(bool) -> N,
         protocol: D,
     ) -> Result<Self, ServeError> {
-        Self::open_system(options, Some(system), founders, node, protocol)
+        Self::open_inner(options, Some(system), founders, node, protocol)
     }
 
-    fn open_system(
+    fn open_inner(
         options: Options,
         system: Option<&str>,
         founders: usize,
@@ -302,7 +302,7 @@ impl Connections {
     fn new(members: usize) -> Self {
         Self {
             connections: BTreeMap::new(),
-            max_clients: raise_client_limit(),
+            max_clients: raise_open_file_limit(),
             next_token: FIRST_LINK + members,
             by_actor: BTreeMap::new(),
             follow_ups: Vec::new(),

@@ -30,8 +30,9 @@ impl Runtime<'_> {
             (connection.connection.fill_input(&mut self.inbound.buffer), true);
         let now = self.now();
         loop {
-            let Some((bytes, used)) = frame::parse_frame(connection.connection.unread())? else {
-                let is_long = connection.connection.unread().len() > HELLO_BYTES_MAX;
+            let Some((bytes, used)) = frame::parse_frame(connection.connection.unread_input())?
+            else {
+                let is_long = connection.connection.unread_input().len() > HELLO_BYTES_MAX;
                 if matches!(connection.role, ConnectionRole::Unidentified) && is_long {
                     return Err("the peer is not a cluster member".to_owned());
                 }
@@ -90,7 +91,7 @@ impl Runtime<'_> {
         let MessageFrame { stamp, msg_id, in_reply_to, form, ref name, body } = *message;
         match &**name {
             frame::HEARTBEAT => self.receive_heartbeat(from.index(), body),
-            frame::SHARED_DATA => self.protocol.receive_shared(from.index(), body),
+            frame::SHARED_DATA => self.protocol.receive_shared_data(from.index(), body),
             frame::NOTICE => {
                 let notice = ClusterNotice::decode(body).map_err(|error| error.to_string())?;
                 notice.list.iter().try_for_each(|list| self.adopt_member_list(list))?;
@@ -229,7 +230,7 @@ impl Runtime<'_> {
     }
 
     pub(super) fn drop_peer_connections(&mut self, member: usize) {
-        self.protocol.receive_shared(member, &[]);
+        self.protocol.receive_shared_data(member, &[]);
         self.peers.heartbeats.forget(member);
         let is_its = |role: &ConnectionRole| {
             matches!(

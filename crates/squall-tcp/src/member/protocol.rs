@@ -36,7 +36,7 @@ pub(super) enum ParsedRequest {
 }
 
 /// Appends an announcement in the protocol of one client, if that client has subscribed to it.
-pub(super) type Announcer<'a> = Box<dyn Fn(ActorId, &mut Vec<u8>) + 'a>;
+pub(super) type AnnouncementEncoder<'a> = Box<dyn Fn(ActorId, &mut Vec<u8>) + 'a>;
 
 /// The methods of [`Protocol`], with each connection identified by its actor.
 pub(super) trait AnyProtocol {
@@ -51,10 +51,10 @@ pub(super) trait AnyProtocol {
         out: &mut Vec<u8>,
     ) -> Option<EncodedRequest>;
     fn readiness(&self, client: ActorId) -> RequestReadiness;
-    fn announcer(&self, news: &Outgoing) -> Option<Announcer<'_>>;
-    fn shared_version(&self) -> u64;
-    fn encode_shared(&self, out: &mut Vec<u8>);
-    fn receive_shared(&self, member: usize, data: &[u8]);
+    fn announcement_encoder(&self, news: &Outgoing) -> Option<AnnouncementEncoder<'_>>;
+    fn shared_data_version(&self) -> u64;
+    fn encode_shared_data(&self, out: &mut Vec<u8>);
+    fn receive_shared_data(&self, member: usize, data: &[u8]);
     fn connection_limit_error(&self) -> Vec<u8>;
     fn output_overflow_error(&self) -> Vec<u8>;
     fn serves_half_closed(&self) -> bool;
@@ -97,7 +97,7 @@ impl<D: Protocol> AnyProtocol for Sessions<'_, D> {
             DecodeStep::More => DecodeStep::More,
             DecodeStep::Ask { used, request } => match self.slot {
                 Some(slot) if self.protocol.is_direct(&request) => {
-                    let is_slow = self.protocol.is_slow(&request);
+                    let is_slow = self.protocol.is_slow_request(&request);
                     slot.set(Some(request));
                     DecodeStep::Ask { used, request: ParsedRequest::Direct { is_slow } }
                 }
@@ -123,7 +123,7 @@ impl<D: Protocol> AnyProtocol for Sessions<'_, D> {
         out: &mut Vec<u8>,
     ) -> Option<EncodedRequest> {
         let client = &mut self.clients[answer.to.index()];
-        if self.protocol.transcode(client, number, answer, out) {
+        if self.protocol.try_transcode_response(client, number, answer, out) {
             return None;
         }
         self.protocol
@@ -135,22 +135,22 @@ impl<D: Protocol> AnyProtocol for Sessions<'_, D> {
         self.protocol.takes(&self.clients[client.index()])
     }
 
-    fn announcer(&self, news: &Outgoing) -> Option<Announcer<'_>> {
+    fn announcement_encoder(&self, news: &Outgoing) -> Option<AnnouncementEncoder<'_>> {
         let news = decode_response(news).ok()?;
         Some(Box::new(move |client, out| {
             self.protocol.announce(&self.clients[client.index()], &news, out);
         }))
     }
 
-    fn shared_version(&self) -> u64 {
+    fn shared_data_version(&self) -> u64 {
         self.protocol.shared_version()
     }
 
-    fn encode_shared(&self, out: &mut Vec<u8>) {
+    fn encode_shared_data(&self, out: &mut Vec<u8>) {
         self.protocol.share(out);
     }
 
-    fn receive_shared(&self, member: usize, data: &[u8]) {
+    fn receive_shared_data(&self, member: usize, data: &[u8]) {
         self.protocol.hear_shared(member, data);
     }
 

@@ -9,7 +9,7 @@ use squall_node::{Duration, Instant};
 
 use super::Runtime;
 use super::connections::{ConnectionRole, InboundConnection};
-use crate::client::Stage;
+use crate::client::ConnectionStage;
 use crate::connection::ReadStatus;
 
 /// How long a client must go without reading before its input is buffered.
@@ -32,7 +32,7 @@ pub(super) struct StalledClient {
 
 impl Runtime<'_> {
     /// Starts watching a client whose replies pile up.
-    pub(super) fn watch_stall(&mut self, token: Token) {
+    pub(super) fn track_stalled_client(&mut self, token: Token) {
         let since = self.now();
         self.inbound.stalls.entry(token).or_insert(StalledClient { since, output: 0, input: 0 });
     }
@@ -46,7 +46,7 @@ impl Runtime<'_> {
             else {
                 continue;
             };
-            if !client.is_backed_up(connection) {
+            if !client.is_under_backpressure(connection) {
                 continue;
             }
             if client.unsent_bytes(connection) > OUTPUT_BYTES_MAX {
@@ -59,25 +59,27 @@ impl Runtime<'_> {
             }
             let mut may_read = now.since(stall.since) >= STALLED_AFTER;
             while may_read {
-                let before = connection.unread().len();
+                let before = connection.unread_input().len();
                 may_read =
                     matches!(connection.fill_input(&mut self.inbound.buffer), Ok(ReadStatus::More));
-                let added = connection.unread().len() - before;
+                let added = connection.unread_input().len() - before;
                 buffered += added;
-                if client.stage == Stage::Open && added > 0 && buffered > INPUT_BYTES_MAX {
+                if client.stage == ConnectionStage::Open && added > 0 && buffered > INPUT_BYTES_MAX
+                {
                     client.queue_response(&self.protocol.output_overflow_error(), connection);
                     client.write_ready_responses(connection);
-                    client.stage = Stage::Closing;
+                    client.stage = ConnectionStage::Closing;
                 }
-                if client.stage == Stage::Closing {
-                    connection.consume(connection.unread().len());
+                if client.stage == ConnectionStage::Closing {
+                    connection.consume(connection.unread_input().len());
                     // Read one chunk per turn, so that a client that never stops cannot block the
                     // member.
                     self.inbound.readable_clients.extend(may_read.then_some(token));
                     break;
                 }
             }
-            (stall.output, stall.input) = (connection.unsent_bytes(), connection.unread().len());
+            (stall.output, stall.input) =
+                (connection.unsent_bytes(), connection.unread_input().len());
             self.inbound.stalls.insert(token, stall);
         }
     }

@@ -58,7 +58,7 @@ impl Panel {
         sheet.draw_text((place.left, HEADINGS_Y), Anchor::Start, (FONT_SIZE, TEXT), name);
         match &self.figures {
             MetricValues::Durations(all) => draw_durations(all, place, sheet),
-            MetricValues::Amounts(all) => draw_amounts(all, place, sheet),
+            MetricValues::Amounts(all) => draw_bars(all, place, sheet),
         }
         Ok(())
     }
@@ -108,7 +108,7 @@ fn draw_durations(all: &[Option<[u64; 4]>], place: &PanelBounds, sheet: &mut Can
     }
 }
 
-fn draw_amounts(all: &[Option<u64>], place: &PanelBounds, sheet: &mut Canvas) {
+fn draw_bars(all: &[Option<u64>], place: &PanelBounds, sheet: &mut Canvas) {
     let max = all.iter().flatten().copied().max().unwrap_or(0).max(1);
     let length = place.right - BAR_LABEL_WIDTH - place.left;
     for (at, amount) in all.iter().enumerate() {

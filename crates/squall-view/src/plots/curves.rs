@@ -1,6 +1,6 @@
 //! Plots of arbitrary time series, with the run's faults shaded.
 
-use super::frame::{self, LegendEntry, PlotArea, round_step};
+use super::frame::{self, LegendEntry, PlotArea, tick_step};
 use super::{CANVAS_SIZE, LogScale};
 use crate::DrawError;
 use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
@@ -84,7 +84,7 @@ impl Curves {
         if self.are_durations {
             return YScale::Durations(LogScale::from_durations([1_000_000, max].into_iter(), 3));
         }
-        let step = round_step(max.max(1), 4);
+        let step = tick_step(max.max(1), 4);
         YScale::Numbers { step, top: max.max(1).div_ceil(step) * step }
     }
 

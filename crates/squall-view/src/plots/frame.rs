@@ -165,12 +165,12 @@ pub(super) fn draw_legend(keys: &[LegendEntry], sheet: &mut Canvas) -> Result<()
 
 /// Returns at most `count_max + 1` labeled ticks at round times, starting at 0.
 pub(crate) fn time_ticks(end_ns: u64, count_max: u64) -> Vec<(u64, String)> {
-    let step = round_step(end_ns, count_max);
+    let step = tick_step(end_ns, count_max);
     (0..=end_ns / step).map(|at| (at * step, format_seconds(at * step))).collect()
 }
 
 /// Returns the smallest of 1, 2, 5, 10, 20, … that fits into `span` at most `count_max` times.
-pub(super) fn round_step(span: u64, count_max: u64) -> u64 {
+pub(super) fn tick_step(span: u64, count_max: u64) -> u64 {
     let mut steps = (0..19).flat_map(|digits| [1, 2, 5].map(|first| first * 10_u64.pow(digits)));
     steps.find(|step| span / step <= count_max).unwrap_or(u64::MAX)
 }

@@ -29,8 +29,8 @@ const QUANTILES: [(usize, &str, Pen); 4] = [
 pub(crate) fn draw_scatter(run: &Run<'_>) -> Result<Canvas, DrawError> {
     let scale = latency_scale(run);
     let key = |(outcome, text): (Kind, &str)| LegendEntry {
-        steps: mark_path(outcome, (0.0, 0.0)),
-        pen: mark_pen(outcome),
+        steps: marker_path(outcome, (0.0, 0.0)),
+        pen: marker_pen(outcome),
         text: text.to_owned(),
     };
     let legend = [(Kind::Ok, "ok"), (Kind::Info, "info: outcome unknown"), (Kind::Fail, "fail")];
@@ -52,8 +52,8 @@ pub(crate) fn draw_scatter(run: &Run<'_>) -> Result<Canvas, DrawError> {
             // Drop duplicate marks, which would look identical.
             places.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
             places.dedup();
-            let steps = places.into_iter().flat_map(|place| mark_path(outcome, place));
-            sheet.draw_path(steps.collect(), mark_pen(outcome));
+            let steps = places.into_iter().flat_map(|place| marker_path(outcome, place));
+            sheet.draw_path(steps.collect(), marker_pen(outcome));
         }
     })
 }
@@ -65,13 +65,13 @@ fn latency_scale(run: &Run<'_>) -> LogScale {
     )
 }
 
-fn mark_pen(outcome: Kind) -> Pen {
+fn marker_pen(outcome: Kind) -> Pen {
     let width = if outcome == Kind::Ok { 4.0 } else { 1.5 };
     Pen { color: color::for_outcome(outcome), width, dash: None }
 }
 
 /// Returns the mark for an outcome: a dot, a triangle or a cross.
-fn mark_path(outcome: Kind, (x, y): (f32, f32)) -> Vec<PathSegment> {
+fn marker_path(outcome: Kind, (x, y): (f32, f32)) -> Vec<PathSegment> {
     let (from, to) = (
         |dx, dy| PathSegment::MoveTo(x + dx, y + dy),
         |dx, dy| PathSegment::LineTo(x + dx, y + dy),

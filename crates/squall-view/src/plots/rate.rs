@@ -2,7 +2,7 @@
 
 use squall_history::Kind;
 
-use super::frame::{LegendEntry, round_step};
+use super::frame::{LegendEntry, tick_step};
 use super::{
     OUTCOMES, Panel, Plot, group_into_panels, outcome_pen, polyline, window_count, window_index,
     window_midpoint,
@@ -18,7 +18,7 @@ pub(crate) fn draw_throughput(run: &Run<'_>) -> Result<Canvas, DrawError> {
     let all =
         panels.iter().flat_map(|panel| OUTCOMES.map(|outcome| window_rates(run, panel, outcome)));
     let max = all.flatten().max().unwrap_or(0).max(1_000);
-    let step = round_step(max, 4);
+    let step = tick_step(max, 4);
     let top = max.div_ceil(step) * step;
     let tick = |at: u64| (at as f32 / top as f32, format_thousandths(at));
     let key = |outcome: Kind| LegendEntry {

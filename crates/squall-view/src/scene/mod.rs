@@ -212,7 +212,7 @@ impl Scene {
     }
 
     /// Adds a sentence that describes an event at time `t`, in ns.
-    pub fn add_sentence(&mut self, t: u64, tone: SentenceKind, text: &str) {
+    pub fn add_narration(&mut self, t: u64, tone: SentenceKind, text: &str) {
         self.end_us = self.end_us.max(ns_to_us(t));
         self.push_row('h', t, |out| {
             write_json_string(tone.as_str(), out);

@@ -72,7 +72,7 @@ impl Scene {
             "final" => "Clients make their final requests.",
             _ => return,
         };
-        self.add_sentence(t, SentenceKind::Phase, text);
+        self.add_narration(t, SentenceKind::Phase, text);
     }
 
     pub(super) fn narrate_lifecycle(&mut self, line: &Line<'_>) {
@@ -100,7 +100,7 @@ impl Scene {
             }
             _ => return,
         };
-        self.add_sentence(line.t, tone, &text);
+        self.add_narration(line.t, tone, &text);
     }
 
     /// Describes a change of role or term in a node's view.
@@ -119,7 +119,7 @@ impl Scene {
             "leader" if is_new => {
                 self.narrate_split_vote(t, term);
                 self.election = (term, None);
-                self.add_sentence(
+                self.add_narration(
                     t,
                     SentenceKind::Leader,
                     &format!("{node} leads in term {term}."),
@@ -128,7 +128,7 @@ impl Scene {
             "candidate" if is_new => {
                 self.narrate_split_vote(t, term);
                 self.election.1.iter_mut().for_each(|nodes| nodes.push(node.to_owned()));
-                self.add_sentence(
+                self.add_narration(
                     t,
                     SentenceKind::Role,
                     &format!("{node} requests votes in term {term}."),
@@ -136,14 +136,14 @@ impl Scene {
             }
             "pre-candidate" if role != before => {
                 let text = format!("{node} has not heard from a leader and starts a pre-vote.");
-                self.add_sentence(t, SentenceKind::Role, &text);
+                self.add_narration(t, SentenceKind::Role, &text);
             }
             "follower" if before == "leader" => {
                 let why = match term > term_before {
                     true => format!(" after seeing the newer term {term}"),
                     false => String::new(),
                 };
-                self.add_sentence(
+                self.add_narration(
                     t,
                     SentenceKind::Role,
                     &format!("{node} stepped down as leader{why}."),
@@ -166,7 +166,7 @@ impl Scene {
             let text = format!(
                 "Nobody won term {before}: the candidates {nodes} all fell short of a majority."
             );
-            self.add_sentence(t, SentenceKind::Role, &text);
+            self.add_narration(t, SentenceKind::Role, &text);
         }
     }
 
@@ -184,7 +184,7 @@ impl Scene {
             (count, _) => {
                 if let Some(node) = isolated_node(&names) {
                     let done = if begins { "was isolated" } else { "was reconnected" };
-                    return self.add_sentence(t, tone, &format!("{node} {done}."));
+                    return self.add_narration(t, tone, &format!("{node} {done}."));
                 }
                 let link = describe_single_link(&cut.into_iter().collect::<Vec<_>>());
                 match (link, begins) {
@@ -196,7 +196,7 @@ impl Scene {
                 }
             }
         };
-        self.add_sentence(t, tone, &text);
+        self.add_narration(t, tone, &text);
     }
 
     /// Describes a manual edit of a message in flight.
@@ -209,7 +209,7 @@ impl Scene {
         };
         let text = |text: &Option<Cow<'_, str>>| text.as_deref().unwrap_or("?").to_owned();
         let (name, from, to) = (text(&line.name), text(&line.from), text(&line.to));
-        self.add_sentence(
+        self.add_narration(
             line.t,
             tone,
             &format!("The {} message from {from} to {to} {done}.", escape_for_display(&name)),
@@ -258,7 +258,7 @@ impl Scene {
                     (SentenceKind::Unknown, text)
                 }
             };
-        self.add_sentence(line.t, tone, &text);
+        self.add_narration(line.t, tone, &text);
     }
 
     /// Describes a line of node output that is not a message.
@@ -267,7 +267,7 @@ impl Scene {
         let text = truncate(text.trim_end(), LINE_CHARS_MAX);
         let code = line.code.as_deref().map(|code| format!(" ({code})")).unwrap_or_default();
         let tone = if line.code.is_some() { SentenceKind::Broken } else { SentenceKind::Said };
-        self.add_sentence(line.t, tone, &format!("{} reported{code}: {text}", line.a));
+        self.add_narration(line.t, tone, &format!("{} reported{code}: {text}", line.a));
     }
 }
 

@@ -214,7 +214,7 @@ impl Clients {
         self.close_client(client, out);
         let node = call.node;
         if is_late {
-            self.report_buffered_init(node, call, out);
+            self.report_buffered_init_reply(node, call, out);
             return;
         }
         if name != "init_ok" {
@@ -292,7 +292,7 @@ impl Clients {
                 let is_last_word = call.retries == 0 || error.refusal.is_state_error();
                 let is_definite = error.refusal.is_definite() && error.wrong.is_none();
                 let is_definite = is_definite && is_last_word;
-                let stage = self.failure_stage(call, is_definite);
+                let stage = self.failure_outcome(call, is_definite);
                 let text = format!(
                     "[{},{}]",
                     to_json_string(error.name),
@@ -356,7 +356,7 @@ impl Clients {
             }
             CallPurpose::Operation(worker) => {
                 self.calls.remove(&client);
-                let stage = self.failure_stage(&call, false);
+                let stage = self.failure_outcome(&call, false);
                 self.record_failure(&call, NET_TIMEOUT);
                 let error = Some(to_json_string(NET_TIMEOUT).to_string());
                 self.record_event(client, &call, (stage, None, error), out);
@@ -382,7 +382,7 @@ impl Clients {
 
     /// Returns the outcome of an unsuccessful operation. An operation without side effects always
     /// counts as failed.
-    fn failure_stage(&self, call: &Call, is_definite: bool) -> Stage {
+    fn failure_outcome(&self, call: &Call, is_definite: bool) -> Stage {
         let name = call.first_request.as_ref().map_or(call.request.f, |first| first.0.f);
         let function = self.workload.functions.iter().find(|f| f.name == name);
         let is_idempotent =

@@ -101,7 +101,7 @@ impl ManualActions {
     }
 
     /// Checks that every manual request is valid for the plan's nodes and workload.
-    pub(crate) fn check(&self, plan: &Plan) -> Result<(), String> {
+    pub(crate) fn validate(&self, plan: &Plan) -> Result<(), String> {
         for ManualRequest { node, f, args, .. } in self.asks.iter().flatten() {
             if !plan.nodes.contains(node) {
                 return Err(format!("invalid knob {ASKS} in the plan: unknown node {node}"));

@@ -6,7 +6,7 @@ use squall_node::{ActorId, Outgoing};
 use squall_world::{Envelope, Output, Outputs, Plan, Twins};
 
 use super::Clients;
-use crate::nodes::has_matching_replies;
+use crate::nodes::requires_matching_replies;
 
 /// The knob that holds the number of matching replies that complete a request.
 pub(crate) const MATCHING_REPLIES: &str = "matching_replies";
@@ -17,7 +17,8 @@ pub(super) type Replies = Vec<(ActorId, Option<Map<String, Value>>)>;
 /// Returns the number of matching replies that the plan's clients need, or `None` if each client
 /// trusts its own node.
 pub(super) fn required_replies(plan: &Plan) -> Option<u64> {
-    let is_tolerant = has_matching_replies(&plan.workload, plan.text_knob("impl").unwrap_or(""));
+    let is_tolerant =
+        requires_matching_replies(&plan.workload, plan.text_knob("impl").unwrap_or(""));
     let tolerated = Twins::from_plan(plan).identity_count().saturating_sub(1) as u64 / 3;
     plan.number_knob(MATCHING_REPLIES).or(is_tolerant.then_some(tolerated + 1))
 }

@@ -387,7 +387,13 @@ impl Host for Clients {
         }
     }
 
-    fn add_action(&mut self, at: Moment, knob: &str, value: &serde_json::Value, out: &mut Outputs) {
+    fn schedule_client_action(
+        &mut self,
+        at: Moment,
+        knob: &str,
+        value: &serde_json::Value,
+        out: &mut Outputs,
+    ) {
         self.add_manual_action(at, knob, value, out);
     }
 

@@ -345,7 +345,12 @@ impl Clients {
     }
 
     /// Reports that a node responded to `init` only after its input was closed.
-    pub(super) fn report_buffered_init(&mut self, node: ActorId, call: &Call, out: &mut Outputs) {
+    pub(super) fn report_buffered_init_reply(
+        &mut self,
+        node: ActorId,
+        call: &Call,
+        out: &mut Outputs,
+    ) {
         let what = "the answer to init came only when the node's input was closed".to_owned();
         let help = "there are two common causes. Either the node reads all its input before it \
              replies: handle each line as it arrives (Python: for line in sys.stdin, not \

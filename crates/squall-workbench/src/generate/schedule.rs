@@ -106,11 +106,11 @@ fn schedule_bursts(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
     let mut now_us = 0;
     for nth in 0.. {
         let mut random = Random::new(draw_key(seed, DOMAIN_BURSTS, 0, nth as u64));
-        let at_us = now_us + calm.draw(&mut random);
+        let at_us = now_us + calm.sample_us(&mut random);
         if kinds.is_empty() || at_us >= end_us {
             break;
         }
-        let for_us = bursts.draw(&mut random).min(end_us - at_us);
+        let for_us = bursts.sample_us(&mut random).min(end_us - at_us);
         now_us = at_us + for_us;
         // Use every kind once before repeating any.
         let turn = nth % kinds.len();
@@ -152,7 +152,7 @@ impl LengthDistribution {
         Self { longest_us, halvings: u64::from((longest_us / least_us).max(2).ilog2()) }
     }
 
-    fn draw(&self, random: &mut Random) -> u64 {
+    fn sample_us(&self, random: &mut Random) -> u64 {
         let longest_us = self.longest_us >> random.below(self.halvings);
         longest_us - random.below(longest_us / 2 + 1)
     }
@@ -184,7 +184,7 @@ impl<'s> NodeRotation<'s> {
             else {
                 continue;
             };
-            (shape, disabled) = (before, act.disabled_nodes(self.nodes.len()));
+            (shape, disabled) = (before, act.unavailable_nodes(self.nodes.len()));
             if disabled.len() < self.nodes.len() {
                 break;
             }

@@ -137,7 +137,7 @@ impl<'s> RunController<'s> {
             inputs_count: 0,
         };
         while director.world.main_phase_start_ns().is_none() && !director.is_over() {
-            director.run_instant();
+            director.handle_next_instant();
         }
         director.main_ns = director.world.main_phase_start_ns().unwrap_or(0);
         director.pending_turns.clear();
@@ -165,7 +165,7 @@ impl<'s> RunController<'s> {
     }
 
     /// Returns a wait that begins now and ends when the cluster is idle.
-    pub(super) const fn until_idle(&self) -> WaitLimit {
+    pub(super) const fn idle_wait_limit(&self) -> WaitLimit {
         WaitLimit::Idle(self.clock_ns + BUSY_NS_MAX)
     }
 
@@ -186,12 +186,12 @@ impl<'s> RunController<'s> {
                 self.recorder.record_deadline(self.clock_ns == idle_ns);
                 return None;
             }
-            self.run_instant();
+            self.handle_next_instant();
         }
     }
 
     /// Handles all events that are due at the time of the next one.
-    fn run_instant(&mut self) {
+    fn handle_next_instant(&mut self) {
         let instant = self.world.next_event_ns();
         loop {
             self.world.handle_next_event();

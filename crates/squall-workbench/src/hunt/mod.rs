@@ -150,7 +150,7 @@ impl Hunt {
             calibration_hash: 0,
             real_time_reason: None,
         };
-        if hunt.is_virtual() {
+        if hunt.uses_virtual_time() {
             hunt.calibrate()?;
         }
         hunt.faults = plans::allowed_faults(&hunt);
@@ -231,7 +231,7 @@ impl Hunt {
 
     /// Returns whether runs use virtual time.
     #[must_use]
-    pub fn is_virtual(&self) -> bool {
+    pub fn uses_virtual_time(&self) -> bool {
         self.clock != Clock::Wall || !self.settings.has_program()
     }
 
@@ -254,7 +254,7 @@ impl Hunt {
     }
 
     /// Records that the programs use their data directories, so that later runs may restart them.
-    pub fn expect_stored_data(&mut self) {
+    pub fn mark_stores_data(&mut self) {
         self.stores_data = true;
         self.faults = plans::allowed_faults(self);
     }
@@ -330,7 +330,7 @@ impl Hunt {
     ) -> Result<Option<HuntRun>, RunError> {
         let (seed, mut random) = self.seed_and_random(number);
         let is_reactive =
-            !number.is_multiple_of(BASELINE_INTERVAL) && plans::is_reactive(self, &mut random);
+            !number.is_multiple_of(BASELINE_INTERVAL) && plans::choose_reactive(self, &mut random);
         let (plan, report, script) = if is_reactive {
             let base_plan = Arc::new(plans::reactive_plan(self, seed, &mut random));
             let ended = runner.run(&base_plan, self.bounds(), |world| {

@@ -124,7 +124,7 @@ pub(super) fn late_delivery_kinds(plan: &Plan) -> Vec<&'static str> {
 }
 
 /// Decides whether a run is reactive. Those runs are shorter, so there are more of them.
-pub(super) fn is_reactive(hunt: &Hunt, random: &mut Random) -> bool {
+pub(super) fn choose_reactive(hunt: &Hunt, random: &mut Random) -> bool {
     let Hunt { settings, fixed, .. } = hunt;
     let is_possible = node_profile(settings).only_faults.is_none()
         && !hunt.faults.is_empty()

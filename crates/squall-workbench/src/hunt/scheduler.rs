@@ -153,7 +153,7 @@ pub(super) fn schedule_run(director: &mut RunController<'_>, hunt: &Hunt, mut ra
     };
     scheduler.inject_faults();
     scheduler.has_faults = false;
-    scheduler.read_back();
+    scheduler.read_written_keys();
 }
 
 impl Scheduler<'_, '_> {
@@ -167,22 +167,22 @@ impl Scheduler<'_, '_> {
             }
             if self.flips == flips {
                 self.is_served = false;
-                let node = if self.draw_chance(self.swarm.request_to_focus) {
+                let node = if self.draw_fault_chance(self.swarm.request_to_focus) {
                     self.focus
                 } else {
                     self.random_node()
                 };
-                if self.written.is_empty() || self.draw_chance(self.swarm.writes) {
+                if self.written.is_empty() || self.draw_fault_chance(self.swarm.writes) {
                     self.send_write(node);
                 } else {
                     self.send_read(node);
                 }
                 self.run_until_idle();
             }
-            if self.draw_chance(self.swarm.flip_when_idle) {
+            if self.draw_fault_chance(self.swarm.flip_when_idle) {
                 let node = pick(&mut self.random, &self.majority);
                 self.flip_majority(node);
-            } else if self.draw_chance(self.swarm.heal_when_idle) {
+            } else if self.draw_fault_chance(self.swarm.heal_when_idle) {
                 self.set_majority((0..self.director.cluster_size()).collect());
             }
             // Periodic exchanges, such as gossip, need time even while every request succeeds.
@@ -194,7 +194,7 @@ impl Scheduler<'_, '_> {
     }
 
     /// Reads every written key through the last majority, starting with the latest.
-    fn read_back(&mut self) {
+    fn read_written_keys(&mut self) {
         let (mut keys, mut failures) = (Vec::new(), 0);
         for (key, _) in &self.written {
             keys.retain(|known| known != key);
@@ -231,13 +231,13 @@ impl Scheduler<'_, '_> {
         usize::try_from(self.random.below(self.director.cluster_size() as u64)).unwrap_or(0)
     }
 
-    fn draw_chance(&mut self, percent: u64) -> bool {
+    fn draw_fault_chance(&mut self, percent: u64) -> bool {
         self.has_faults && self.random.below(100) < percent
     }
 
     /// Handles turns until no message is in flight.
     fn run_until_idle(&mut self) {
-        let until = self.director.until_idle();
+        let until = self.director.idle_wait_limit();
         while self.next_turn(until).is_some() {}
     }
 
@@ -267,10 +267,10 @@ impl Scheduler<'_, '_> {
         }
         // A chain of reactions must not outlast the run.
         if self.has_faults && self.has_budget(1) {
-            if turn.acknowledges && self.draw_chance(self.swarm.flip_on_acknowledgment) {
+            if turn.acknowledges && self.draw_fault_chance(self.swarm.flip_on_acknowledgment) {
                 self.flip_majority(turn.node);
             } else if !turn.is_client_request || !self.is_keyed {
-                self.react(&turn);
+                self.react_to_turn(&turn);
             }
         }
         Some(turn)
@@ -291,7 +291,7 @@ impl Scheduler<'_, '_> {
         }
     }
 
-    fn react(&mut self, turn: &Turn) {
+    fn react_to_turn(&mut self, turn: &Turn) {
         let (random, swarm) = (&mut self.random, &self.swarm);
         let (count, reflexes) = self.classes.entry(turn.class.clone()).or_insert_with(|| {
             let chosen = swarm.reactions.iter().filter(|(_, share)| random.below(100) < *share);
@@ -300,12 +300,12 @@ impl Scheduler<'_, '_> {
         *count += 1;
         let rarity = (swarm.rarity_threshold * (self.director.inputs_count + 50) / *count).min(100);
         let reflexes = reflexes.clone();
-        if self.draw_chance(self.swarm.replay_old_responses * rarity / 100) {
+        if self.draw_fault_chance(self.swarm.replay_old_responses * rarity / 100) {
             self.deliver_late(turn.node, Some(&turn.class.output));
         }
         for reflex in reflexes {
             match reflex {
-                _ if !self.draw_chance(60 * rarity / 100) => {}
+                _ if !self.draw_fault_chance(60 * rarity / 100) => {}
                 Reaction::Write => self.send_write(turn.node),
                 Reaction::Read => self.send_read(turn.node),
                 Reaction::DeliverLate => self.deliver_late(turn.node, None),
@@ -317,7 +317,7 @@ impl Scheduler<'_, '_> {
 
     /// Cuts a node off. The new majority shares as few nodes as possible with the old one.
     fn flip_majority(&mut self, node: usize) {
-        if self.draw_chance(self.swarm.write_before_isolation) {
+        if self.draw_fault_chance(self.swarm.write_before_isolation) {
             (0..pick(&mut self.random, &[1, 1, 2, 3])).for_each(|_| self.send_write(node));
         }
         let mut others: Vec<usize> =
@@ -327,18 +327,19 @@ impl Scheduler<'_, '_> {
         others.truncate(self.half_cluster_size() + 1);
         let (newcomer, pivot) = (others[0], others[others.len() - 1]);
         self.set_majority(others);
-        self.focus = if self.draw_chance(self.swarm.focus_on_newcomer) { newcomer } else { pivot };
+        self.focus =
+            if self.draw_fault_chance(self.swarm.focus_on_newcomer) { newcomer } else { pivot };
         (self.is_served, self.flips) = (false, self.flips + 1);
-        if self.draw_chance(self.swarm.release_to_pivot) {
+        if self.draw_fault_chance(self.swarm.release_to_pivot) {
             self.deliver_late(pivot, None);
         }
-        if self.draw_chance(self.swarm.restart_pivot) {
+        if self.draw_fault_chance(self.swarm.restart_pivot) {
             // Without a quorum to fall back on, a node's own last step matters as much.
-            let is_own =
-                !self.hunt.allows_fault("partition") || (!self.is_keyed && self.draw_chance(50));
+            let is_own = !self.hunt.allows_fault("partition")
+                || (!self.is_keyed && self.draw_fault_chance(50));
             self.restart(if is_own { node } else { pivot });
         }
-        if self.draw_chance(self.swarm.read_after_flip) {
+        if self.draw_fault_chance(self.swarm.read_after_flip) {
             self.send_read(self.focus);
         }
     }
@@ -387,7 +388,7 @@ impl Scheduler<'_, '_> {
             self.director.plan().text_knob("functions").is_none_or(|it| it.contains("cas"))
                 && self.hunt.settings.workload.functions.iter().any(|it| it.name == "cas");
         match self.written.last().copied() {
-            Some((key, old)) if has_cas && self.draw_chance(self.swarm.compare_and_set) => {
+            Some((key, old)) if has_cas && self.draw_fault_chance(self.swarm.compare_and_set) => {
                 self.send_request(node, "cas", vec![key, old, value]);
             }
             _ => {

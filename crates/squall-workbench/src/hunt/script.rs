@@ -228,7 +228,7 @@ impl<'d, 's> ScriptPlayer<'d, 's> {
 
     /// Waits, and returns `false` if a timer was to cause a turn that never came.
     fn wait(&mut self, wait: &Wait) -> bool {
-        let (now_ns, idle) = (self.director.now_ns(), self.director.until_idle());
+        let (now_ns, idle) = (self.director.now_ns(), self.director.idle_wait_limit());
         let (until, awaited) = match wait {
             Wait::Idle => (idle, None),
             Wait::Sleep(ns) => (WaitLimit::Time(now_ns + ns), None),

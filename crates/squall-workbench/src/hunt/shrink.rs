@@ -205,12 +205,12 @@ impl ShrinkSearch<'_> {
         let (runs, events) = self.shrinker.budget;
         self.shrinker.budget = (runs + FINAL_PASS_BUDGET.0, events + FINAL_PASS_BUDGET.1);
         self.shorten_waits();
-        (self.with_short_timeout().unwrap_or(self.best.plan), self.runs)
+        (self.try_shorter_timeout().unwrap_or(self.best.plan), self.runs)
     }
 
     /// Returns the best plan with a shorter client timeout, if it keeps the violation. A run ends
     /// only when all its requests have.
-    fn with_short_timeout(&self) -> Option<Arc<Plan>> {
+    fn try_shorter_timeout(&self) -> Option<Arc<Plan>> {
         let Shrinker { hunt, runner, violation, .. } = self.shrinker;
         let mut plan = Plan::clone(&self.best.plan);
         plan.knobs.insert("rpc_timeout_ms".to_owned(), hunt.settings.rpc_timeout().into());

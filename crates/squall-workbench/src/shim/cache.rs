@@ -9,7 +9,7 @@ use squall_node::hash_bytes;
 
 /// Returns the cache directory, which is in the temporary directory if the user has no writable
 /// home.
-pub(super) fn directory() -> io::Result<PathBuf> {
+pub(super) fn cache_dir() -> io::Result<PathBuf> {
     let variable = |name| std::env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
     let usual = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
     let user = rustix::process::geteuid().as_raw();
@@ -29,8 +29,8 @@ pub(super) fn directory() -> io::Result<PathBuf> {
 
 /// Returns a directory with these files. It is named after them, so it never changes once it
 /// exists.
-pub(super) fn unpack(kind: &str, files: &[(&str, &str)]) -> io::Result<PathBuf> {
-    let parent = directory()?;
+pub(super) fn unpack_files(kind: &str, files: &[(&str, &str)]) -> io::Result<PathBuf> {
+    let parent = cache_dir()?;
     let target = parent.join(format!("{kind}-{}", digest(format!("{files:?}").as_bytes())));
     // A cleaner of old files may have removed some.
     for (name, text) in files.iter().filter(|(name, _)| !target.join(name).is_file()) {

@@ -73,7 +73,10 @@ impl LaunchMode {
 ///
 /// # Errors
 /// If the program cannot be built, or its toolchain does not support `mode`.
-pub fn prepare(mut spec: ProcessSpec, mode: LaunchMode) -> Result<ProcessSpec, ProgramError> {
+pub fn prepare_launch(
+    mut spec: ProcessSpec,
+    mode: LaunchMode,
+) -> Result<ProcessSpec, ProgramError> {
     if go::is_source(&spec.program) {
         spec.program = go::get_or_build_binary(&spec.program, mode)?;
     } else if mode == LaunchMode::Shim && scripts::is_script(&spec.program) {
@@ -93,7 +96,7 @@ pub fn prepare(mut spec: ProcessSpec, mode: LaunchMode) -> Result<ProcessSpec, P
 ///
 /// # Errors
 /// If the program cannot be built in `mode`.
-pub fn executable(program: &Path, mode: LaunchMode) -> Result<PathBuf, ProgramError> {
+pub fn resolve_executable(program: &Path, mode: LaunchMode) -> Result<PathBuf, ProgramError> {
     if go::is_source(program) {
         go::get_or_build_binary(program, mode)
     } else {
@@ -131,7 +134,7 @@ pub fn invalidate_builds(source: &Path) {
 }
 
 /// Returns the plan that the World runs.
-pub(crate) fn with_latency(plan: &Arc<Plan>) -> Arc<Plan> {
+pub(crate) fn with_minimum_latency(plan: &Arc<Plan>) -> Arc<Plan> {
     if LaunchMode::from_plan(plan) != LaunchMode::Shim || plan.network.latency_us > 0 {
         return Arc::clone(plan);
     }

@@ -70,7 +70,9 @@ pub(super) fn add_shims(spec: &mut ProcessSpec) -> io::Result<()> {
     static SHIM_DIR: OnceLock<PathBuf> = OnceLock::new();
     let dir = match SHIM_DIR.get() {
         Some(dir) => dir.clone(),
-        None => cache::unpack("shims", FILES).map(|it| SHIM_DIR.get_or_init(|| it).clone())?,
+        None => {
+            cache::unpack_files("shims", FILES).map(|it| SHIM_DIR.get_or_init(|| it).clone())?
+        }
     };
     let preload = format!("--require {}", serde_json::json!(dir.join("node/index.cjs")));
     spec.env.extend([

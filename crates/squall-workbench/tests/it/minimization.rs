@@ -37,7 +37,7 @@ fn violated_guarantee(checked: &CheckedRun) -> Option<&str> {
 }
 
 /// Returns whether a plan still violates a guarantee.
-fn is_broken(plan: Plan) -> bool {
+fn violates_guarantee(plan: Plan) -> bool {
     run_and_check(&Arc::new(plan)).word == RunVerdict::Broken
 }
 
@@ -66,12 +66,12 @@ fn every_part_of_a_minimized_plan_is_necessary() {
     for at in 0..smallest.events.len() {
         let mut plan = smallest.clone();
         let gone = plan.events.remove(at);
-        assert!(!is_broken(plan), "without {gone:?}");
+        assert!(!violates_guarantee(plan), "without {gone:?}");
     }
     for slot in (smallest.ops.from..smallest.ops.to).filter(|slot| smallest.ops.has_slot(*slot)) {
         let mut plan = smallest.clone();
         plan.ops.without.push(slot);
-        assert!(!is_broken(plan), "without the operation of slot {slot}");
+        assert!(!violates_guarantee(plan), "without the operation of slot {slot}");
     }
 }
 
@@ -191,5 +191,5 @@ fn failure_to_minimize_is_explained() {
     let few =
         minimize_plan(&plan, &first, MinimizeOptions { runs_max: 5, ..MinimizeOptions::BRIEF });
     assert!(!few.is_minimal && few.runs <= 5);
-    assert!(is_broken(few.plan), "the best plan so far is kept");
+    assert!(violates_guarantee(few.plan), "the best plan so far is kept");
 }

@@ -28,7 +28,11 @@ fn error_reply(id: u64, code: u64, text: &str) -> Vec<String> {
 
 /// Runs a key-value store that is correct except for `function`, which always returns the given
 /// error.
-fn run_store_without(function: &'static str, code: u64, text: &'static str) -> ScriptedRun {
+fn run_store_with_failing_function(
+    function: &'static str,
+    code: u64,
+    text: &'static str,
+) -> ScriptedRun {
     let values = RefCell::new(BTreeMap::<u64, Value>::new());
     // Enough requests that a correct store is unlikely to reject every compare-and-set by chance.
     let settings = Settings { rate_millionths: 100_000_000, ..single_node_settings("lin-kv") };
@@ -75,7 +79,7 @@ fn function_that_always_fails_is_reported_as_not_exercised() {
         ("read", 13, "KeyError: 'k'", "every read was refused: KeyError: 'k' (error 13, crash)"),
         ("cas", 4_711, "no", "every cas was refused: no"),
     ] {
-        let lied = run_store_without(function, code, text);
+        let lied = run_store_with_failing_function(function, code, text);
         assert_eq!(lied.checked.word, RunVerdict::NotExercised, "{function}");
         assert_eq!(lied.finding_messages(), [told]);
         let (why, how) = lied.reason("every request type is answered");
@@ -85,17 +89,20 @@ fn function_that_always_fails_is_reported_as_not_exercised() {
 
 #[test]
 fn rejection_justified_by_the_state_is_not_a_violation() {
-    let lied = run_store_without("cas", 21, "it is there");
+    let lied = run_store_with_failing_function("cas", 21, "it is there");
     assert_eq!((lied.checked.word, lied.finding_codes()), (RunVerdict::NotExercised, Vec::new()));
     let (why, how) = lied.reason("every request type is answered");
     assert_eq!(why, "every cas was refused: it is there (error 21, key already exists)");
     assert!(how.starts_with("run longer"), "{how}");
-    assert_eq!(run_store_without("none", 0, "").checked.word, RunVerdict::Held);
+    assert_eq!(run_store_with_failing_function("none", 0, "").checked.word, RunVerdict::Held);
 }
 
 #[test]
 fn rejection_contradicted_by_the_state_is_a_violation() {
-    assert_eq!(run_store_without("cas", 22, "another value").checked.word, RunVerdict::Broken);
+    assert_eq!(
+        run_store_with_failing_function("cas", 22, "another value").checked.word,
+        RunVerdict::Broken
+    );
 }
 
 /// Runs a single log node that responds only to `functions`, and only to the first `answers_max`

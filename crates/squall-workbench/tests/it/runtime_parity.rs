@@ -163,14 +163,14 @@ fn run_in_world<N: Node + 'static>(
 // ---- as a process ----
 
 /// The stdin and stdout of a process whose clock is driven by the script.
-struct Pipes {
+struct ScriptedStdio {
     now: Cell<u64>,
     /// Pending input lines, ordered by time and then by insertion.
     pending_input: VecDeque<(u64, String)>,
     sent: SentMessages,
 }
 
-impl Pipes {
+impl ScriptedStdio {
     fn schedule(&mut self, at_ns: u64, src: &str, body: &Value) {
         let line = json!({ "src": src, "dest": "n0", "body": body });
         let place = self
@@ -182,7 +182,7 @@ impl Pipes {
     }
 }
 
-impl ProcessIo for Pipes {
+impl ProcessIo for ScriptedStdio {
     fn now(&self) -> Instant {
         Instant(self.now.get())
     }
@@ -227,8 +227,11 @@ impl ProcessIo for Pipes {
 }
 
 fn run_as_process<N: Node>(make: impl Fn() -> N, script: &Script) -> SentMessages {
-    let mut pipes =
-        Pipes { now: Cell::new(0), pending_input: VecDeque::new(), sent: SentMessages::new() };
+    let mut pipes = ScriptedStdio {
+        now: Cell::new(0),
+        pending_input: VecDeque::new(),
+        sent: SentMessages::new(),
+    };
     let init = json!({
         "type": "init", "msg_id": 1, "node_id": "n0", "node_ids": ["n0", "n1", "n2"],
     });

@@ -32,13 +32,13 @@ fn explicit_interval_yields_the_same_plan_as_generator_1() {
     assert_eq!(Plan { generator: 1, ..(*plan).clone() }, kept);
 }
 
-fn without_interval(faults: &[&str], nodes: u64, time_limit_ms: u64) -> Settings {
+fn settings_without_fault_interval(faults: &[&str], nodes: u64, time_limit_ms: u64) -> Settings {
     let settings = with_nodes(nodes, with_faults(faults, settings("raft")));
     Settings { fault_interval_ms: Settings::NO_FAULT_INTERVAL, time_limit_ms, ..settings }
 }
 
 /// Returns the number of periods with faults and without faults before the end of the run.
-fn count_periods(events: &[EventPlan], time_limit_ms: u64) -> (usize, usize) {
+fn count_faulty_and_healthy_periods(events: &[EventPlan], time_limit_ms: u64) -> (usize, usize) {
     let (mut storms, mut calm_phases, mut over_us) = (0, 0, 0);
     for event in events {
         let begin_us = event.at_us.unwrap();
@@ -56,10 +56,11 @@ fn every_run_has_several_faults_and_calm_phases() {
     for (mix, time_limit_ms) in
         mixes.iter().flat_map(|mix| [(mix, 200), (mix, 3_000), (mix, 60_000)])
     {
-        let settings = without_interval(mix, 3, time_limit_ms);
+        let settings = settings_without_fault_interval(mix, 3, time_limit_ms);
         for seed in 0..50 {
             let plan = generate_plan(&settings, seed);
-            let (storms, calm_phases) = count_periods(&plan.events, time_limit_ms);
+            let (storms, calm_phases) =
+                count_faulty_and_healthy_periods(&plan.events, time_limit_ms);
             let told = format!("{mix:?} for {time_limit_ms} ms, seed {seed}: {:#?}", plan.events);
             assert!(storms >= 3 && calm_phases >= 3, "{storms} storms: {told}");
             assert!(
@@ -81,13 +82,13 @@ fn events_with_actions(plan: &Plan) -> impl Iterator<Item = (&EventPlan, FaultAc
 #[test]
 fn every_fault_takes_effect_and_leaves_a_node_available() {
     for (fault, nodes) in FAULTS.iter().flat_map(|fault| [(fault, 3), (fault, 4), (fault, 7)]) {
-        let settings = without_interval(&[fault.name], nodes, 20_000);
+        let settings = settings_without_fault_interval(&[fault.name], nodes, 20_000);
         for seed in 0..20 {
             let plan = generate_plan(&settings, seed);
             for (event, act) in events_with_actions(&plan) {
                 assert!(act.affects_any_node(), "{event:?}");
                 let is_blackout = event.what == "kill" && event.words["kind"] == "all";
-                let is_fair = act.disabled_nodes(plan.nodes.len()).len() < plan.nodes.len();
+                let is_fair = act.unavailable_nodes(plan.nodes.len()).len() < plan.nodes.len();
                 assert!(is_fair || is_blackout && event.for_us <= 400_000, "{event:?}");
             }
         }
@@ -97,11 +98,11 @@ fn every_fault_takes_effect_and_leaves_a_node_available() {
 /// Nodes are isolated in turn, so the leader is soon isolated whichever node it is.
 #[test]
 fn partitions_isolate_each_node_in_turn() {
-    let settings = without_interval(&["partition"], 3, 120_000);
+    let settings = settings_without_fault_interval(&["partition"], 3, 120_000);
     for seed in 0..20 {
         let plan = generate_plan(&settings, seed);
         let isolated: Vec<ActorId> =
-            events_with_actions(&plan).flat_map(|(_, act)| act.disabled_nodes(3)).collect();
+            events_with_actions(&plan).flat_map(|(_, act)| act.unavailable_nodes(3)).collect();
         assert!(isolated.len() >= 3, "{:?}", plan.events);
         for three in isolated.windows(3) {
             assert_eq!(three.iter().collect::<BTreeSet<_>>().len(), 3, "{:?}", plan.events);

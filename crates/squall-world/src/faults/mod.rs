@@ -178,7 +178,7 @@ impl Fault {
     #[must_use]
     pub fn draw_fair(&self, random: &mut Random, nodes: &[String]) -> Value {
         let words = (self.draw)(random, nodes);
-        partition::open_ring(random, &words).unwrap_or(words)
+        partition::ring_to_bridge_partition(random, &words).unwrap_or(words)
     }
 }
 
@@ -201,7 +201,7 @@ impl FaultAction {
     /// size. These are the nodes that are down or stopped, or that cannot exchange messages with a
     /// majority (counting themselves).
     #[must_use]
-    pub fn disabled_nodes(&self, cluster_size: usize) -> Vec<ActorId> {
+    pub fn unavailable_nodes(&self, cluster_size: usize) -> Vec<ActorId> {
         match self {
             Self::Cut(links) => {
                 let ids = (0..cluster_size).filter_map(|id| u32::try_from(id).ok()).map(ActorId);

@@ -39,7 +39,7 @@ pub(super) const RING: &str = "majorities-ring";
 /// Replaces a ring of three nodes with a partition that cuts one link in both directions and leaves
 /// the others intact. Each node still sees a majority, and no two see the same one. Returns `None`
 /// if `words` does not describe such a ring.
-pub(super) fn open_ring(random: &mut Random, words: &Value) -> Option<Value> {
+pub(super) fn ring_to_bridge_partition(random: &mut Random, words: &Value) -> Option<Value> {
     let blocked = words["blocked"].as_object().filter(|blocked| blocked.len() == 3)?;
     let links: Vec<_> = blocked.iter().filter(|_| words["kind"] == RING).collect();
     let (node, unheard) = random.pick(&links)?;

@@ -131,14 +131,14 @@ impl<D: DynDriver> DriverHost<D> {
 
     /// Steps the node with an infrequent kind of input.
     #[inline(never)]
-    fn drive_with(&mut self, at: Moment, input: DriverInput<'_>, out: &mut Outputs) {
-        self.drive(&at, || input, out);
+    fn step_node(&mut self, at: Moment, input: DriverInput<'_>, out: &mut Outputs) {
+        self.step_node_with(&at, || input, out);
     }
 
     /// Steps the node and puts its effects in `out`. The input is built by a closure at the point
     /// of use, because it is too large to move cheaply.
     #[inline(always)]
-    fn drive<'i>(
+    fn step_node_with<'i>(
         &mut self,
         at: &Moment,
         input: impl FnOnce() -> DriverInput<'i>,
@@ -226,10 +226,12 @@ impl<D: DynDriver + 'static> Host for DriverHost<D> {
                     form: envelope.form,
                     body: &envelope.body,
                 };
-                self.drive(&at, || DriverInput::Message(arrival()), out);
+                self.step_node_with(&at, || DriverInput::Message(arrival()), out);
                 out.stale = false;
             }
-            HostInput::Timer { token, .. } => self.drive(&at, || DriverInput::Timer(token), out),
+            HostInput::Timer { token, .. } => {
+                self.step_node_with(&at, || DriverInput::Timer(token), out)
+            }
             // If the sync failed, the driver must not release its held messages.
             HostInput::Synced { upto, .. } => {
                 if self.sync_result.is_none() {
@@ -238,13 +240,13 @@ impl<D: DynDriver + 'static> Host for DriverHost<D> {
                 let is_durable = !matches!(self.sync_result.take(), Some(Err(_)));
                 let input =
                     if is_durable { DriverInput::Synced(upto) } else { DriverInput::SyncFailed };
-                self.drive_with(at, input, out);
+                self.step_node(at, input, out);
             }
             HostInput::Notice { node: peer, notice } => {
                 let hint = PeerHint::Disconnected;
                 match notice {
                     Notice::Started | Notice::Killed | Notice::Exited => {
-                        self.drive_with(at, DriverInput::PeerGone { peer, hint }, out);
+                        self.step_node(at, DriverInput::PeerGone { peer, hint }, out);
                     }
                     Notice::Paused
                     | Notice::Resumed
@@ -279,7 +281,7 @@ impl<D: DynDriver + 'static> Host for DriverHost<D> {
                 (self.syncing, self.sync_result) = (None, None);
                 self.disk.restart();
                 self.driver = Some((self.make_driver)(identity));
-                self.drive_with(at, DriverInput::Start, out);
+                self.step_node(at, DriverInput::Start, out);
             }
             LifecycleChange::Kill { power } => {
                 self.driver = None;

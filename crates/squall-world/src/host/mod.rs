@@ -22,8 +22,8 @@ use squall_node::{
 pub use self::in_process::{DriverHost, Factory, InProcess, is_in_node};
 pub use self::process::{
     DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX,
-    OWN_TIME, Probe, ProcessHost, ProcessPool, ProcessSpec, Processes, SHIM_VARIABLE, SpawnError,
-    SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
+    OWN_TIME, ProbeResult, ProcessHost, ProcessPool, ProcessSpec, Processes, SHIM_VARIABLE,
+    SpawnError, SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
     interrupt_programs_on,
 };
 use crate::Envelope;
@@ -86,7 +86,7 @@ pub trait Host {
     }
 
     /// Schedules an action that a scheduler has added. Called only on the clients' host.
-    fn add_action(&mut self, at: Moment, knob: &str, value: &Value, out: &mut Outputs) {
+    fn schedule_client_action(&mut self, at: Moment, knob: &str, value: &Value, out: &mut Outputs) {
         let _: (Moment, &str, &Value, &mut Outputs) = (at, knob, value, out);
     }
 

@@ -25,10 +25,10 @@ const ONE_NODE_HELP: &str = "check the trace for what the node did just before t
 const TWO_NODES_HELP: &str = "check the trace for what both nodes did just before this";
 
 /// The first value that a program reported for each name and key, by their hash.
-pub(super) type Claims = BTreeMap<u128, Claim>;
+pub(super) type ReportedValues = BTreeMap<u128, ReportedValue>;
 
 #[derive(Clone, Debug)]
-pub(super) struct Claim {
+pub(super) struct ReportedValue {
     node: ActorId,
     hash: u128,
     display_value: Box<str>,
@@ -63,7 +63,7 @@ impl World {
                 }
             }
             Ok(Assertion::Agree { name, key, value }) => {
-                self.check_program_claim(node, &name, &key, &value);
+                self.check_program_agreement(node, &name, &key, &value);
             }
             Err(error) => {
                 let what = format!("the assertion {} is malformed: {error}", printed.name);
@@ -73,7 +73,7 @@ impl World {
         true
     }
 
-    fn check_program_claim(&mut self, node: ActorId, name: &str, key: &Value, value: &Value) {
+    fn check_program_agreement(&mut self, node: ActorId, name: &str, key: &Value, value: &Value) {
         if self.twins.is_byzantine(node) {
             return;
         }
@@ -83,8 +83,10 @@ impl World {
         let hash = xxh3_128(value.as_bytes());
         let Some(first) = self.claims.get(&id) else {
             if self.claims.len() < KEYS_MAX {
-                self.claims
-                    .insert(id, Claim { node, hash, display_value: truncate_value(&value).into() });
+                self.claims.insert(
+                    id,
+                    ReportedValue { node, hash, display_value: truncate_value(&value).into() },
+                );
             }
             return;
         };
@@ -115,7 +117,7 @@ impl World {
     }
 
     /// Checks a built-in node's claim against the first value reported for the same name and key.
-    pub(super) fn check_built_in_claim(
+    pub(super) fn check_built_in_agreement(
         &mut self,
         id: ActorId,
         (name, key): (&'static str, u64),

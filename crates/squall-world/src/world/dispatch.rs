@@ -39,7 +39,7 @@ impl World {
                         self.complete_sync_while_busy(actor, upto, &slot);
                         busy = Some(actor);
                     } else {
-                        self.handle_synced((actor, upto), (cause, lineage), told);
+                        self.handle_sync_completion((actor, upto), (cause, lineage), told);
                     }
                 }
             }
@@ -62,7 +62,9 @@ impl World {
                 }
             }
             Event::Resume { actor, incarnation, cause } => {
-                if self.is_incarnation_live(actor, incarnation) && self.resume(actor, cause) {
+                if self.is_incarnation_live(actor, incarnation)
+                    && self.try_resume_node(actor, cause)
+                {
                     free = Some(actor);
                 }
             }

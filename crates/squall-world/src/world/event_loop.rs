@@ -200,7 +200,7 @@ impl World {
         let exits =
             self.exits.iter().map(|(id, how)| (self.actor_name(*id).to_owned(), how.clone()));
         Report {
-            unmet: self.describe_unmatched(),
+            unmet: self.describe_unmatched_triggers_and_edits(),
             exits: exits.collect(),
             end: self.end.unwrap_or(End::Quiet),
             hash: self.hash.value(),

@@ -119,7 +119,7 @@ impl World {
         }
         (0..self.late_deliveries.planned.len())
             .for_each(|index| self.schedule_late_delivery(index));
-        self.queue.reserve_sequences();
+        self.queue.reserve_sequence_numbers();
     }
 
     /// Schedules one fault of the plan, or arms its trigger.
@@ -183,12 +183,12 @@ impl World {
             return;
         }
         self.triggers.disarm_fault(fault);
-        self.prepare_on_real_network(fault);
+        self.prepare_real_network_fault(fault);
         self.faults[fault].is_active = true;
         self.faults[fault].has_affected_node =
             self.affects_any_node(&self.faults[fault].act) || self.is_command_fault(fault);
         let e = self.trace_fault(fault, true, cause);
-        if self.begin_on_real_network(fault) {
+        if self.begin_real_network_fault(fault) {
             return;
         }
         match self.faults[fault].act.clone() {
@@ -235,7 +235,7 @@ impl World {
         self.faults[fault].is_active = false;
         self.faults[fault].is_over = true;
         let e = self.trace_fault(fault, false, None);
-        if self.end_on_real_network(fault) {
+        if self.end_real_network_fault(fault) {
             return;
         }
         match self.faults[fault].act.clone() {
@@ -261,7 +261,7 @@ impl World {
                 }
             }
             FaultAction::Pause(nodes) => {
-                nodes.into_iter().for_each(|node| self.unpause(node, fault, e));
+                nodes.into_iter().for_each(|node| self.end_pause_fault(node, fault, e));
             }
             FaultAction::Disk { nodes, .. } => {
                 nodes.into_iter().for_each(|node| self.end_disk_failure(node, fault, e));

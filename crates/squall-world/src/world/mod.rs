@@ -294,7 +294,7 @@ pub struct World {
     /// reported it.
     first_claims: BTreeMap<(u64, &'static str), (u64, ActorId)>,
     /// The values that programs have passed to `agree`.
-    claims: assertions::Claims,
+    claims: assertions::ReportedValues,
     /// `None` unless the plan is from a hunt.
     printed_now: Option<printed_messages::InstantSendCounts>,
     /// Statistics on the requests between node processes.
@@ -337,7 +337,7 @@ impl World {
             late_deliveries: LateDeliveries::new(LateDelivery::from_plan(&plan)?),
             observations: None,
             printed_now: (plan.knobs.get(HUNT_KNOB) == Some(&true.into())).then(Default::default),
-            claims: assertions::Claims::new(),
+            claims: assertions::ReportedValues::new(),
             edits_matched: vec![false; plan.edits.len()],
             clock: Clock::new(plan.clock),
             now: 0,

@@ -191,7 +191,12 @@ impl Network {
     }
 
     /// Returns `true` if a message with this name has been sent from `src` to `dest`.
-    pub(super) fn has_sent_named(&mut self, src: ActorId, dest: ActorId, name: &str) -> bool {
+    pub(super) fn has_sent_message_type(
+        &mut self,
+        src: ActorId,
+        dest: ActorId,
+        name: &str,
+    ) -> bool {
         let name = self.symbols.intern_cached(&Cow::Owned(name.to_owned()));
         self.link(src, dest).sent_counts.iter().any(|(carried, _)| *carried == name)
     }
@@ -216,7 +221,7 @@ impl Network {
 
     /// Records how late a delivery was. In virtual time, deliveries are never late.
     #[inline(always)]
-    pub(super) fn record_lateness(&mut self, excess_ns: u64) {
+    pub(super) fn record_excess_delay(&mut self, excess_ns: u64) {
         self.records_lateness |= excess_ns > 0;
         if self.records_lateness && self.late_ns.len() < DELAY_SAMPLES_MAX {
             self.late_ns.push(excess_ns);
@@ -257,7 +262,7 @@ impl Network {
 
     /// Counts a new message, and returns its id.
     #[inline(always)]
-    fn count_sent(&mut self, route: Route) -> u64 {
+    fn record_sent_message(&mut self, route: Route) -> u64 {
         self.update_counts(route, |counts| {
             counts.send += 1;
             counts.msg += 1;
@@ -322,7 +327,7 @@ impl World {
         let route = self.route(src, to);
         // The fault injector has no host, so it cannot receive messages.
         let is_known = to.is_some_and(|to| to.host.is_some() && to.state != State::Gone);
-        let id = self.network.count_sent(route);
+        let id = self.network.record_sent_message(route);
         let link_queue_max = self.bounds.link_queue_max;
         let place = self.network.link_index(src, dest);
         let link = self.network.link_at(place);
@@ -340,7 +345,7 @@ impl World {
         let (is_struck, mut is_dropped) = (self.has_send_hook(), false);
         if is_struck {
             (delay, is_dropped) = self.run_send_hook(departure(), message, delay);
-            if self.offer_to_scheduler(departure(), message, route) {
+            if self.intercept_for_late_delivery(departure(), message, route) {
                 return;
             }
         }
@@ -366,7 +371,7 @@ impl World {
             if is_struck
                 && let Some(touches) = self.match_timed_edits(departure(), message.to, (sent, due))
             {
-                return self.send_edited(departure(), message, route, touches);
+                return self.send_with_timed_edits(departure(), message, route, touches);
             }
             self.queue.push_with(due, || Event::Deliver {
                 envelope: Envelope {
@@ -401,7 +406,7 @@ impl World {
     /// Shows a message to the scheduler. Returns `true` if the plan delivers it late instead of as
     /// usual, in which case it has left its link.
     #[cold]
-    fn offer_to_scheduler(
+    fn intercept_for_late_delivery(
         &mut self,
         departure: SendMetadata,
         message: &Outgoing,
@@ -589,7 +594,7 @@ impl World {
             return None;
         }
         let host = receiver.host?;
-        self.network.record_lateness(self.now.saturating_sub(due));
+        self.network.record_excess_delay(self.now.saturating_sub(due));
         let route = *route;
         self.network.update_counts(route, |counts| counts.recv += 1);
         let e = self.journal.next_line_number();
@@ -753,7 +758,7 @@ impl World {
     }
 
     /// Stops the run if its trace can no longer be written.
-    pub(super) fn check_journal(&mut self) {
+    pub(super) fn stop_if_trace_failed(&mut self) {
         if self.journal.has_failed() && self.end.is_none() {
             self.end = Some(End::Interrupted);
         }

@@ -77,7 +77,7 @@ impl World {
             Effect::View(view) => self.record_view(actor, e, view),
             Effect::Check { check, name } => self.record_assertion(actor, (*check, *name), e),
             Effect::Agree { name, key, value } => {
-                self.check_built_in_claim(actor, (name, *key), *value, e);
+                self.check_built_in_agreement(actor, (name, *key), *value, e);
             }
             Effect::Late { from, in_reply_to } => {
                 let mut fields = View::default();
@@ -316,7 +316,7 @@ impl World {
         self.hash.update_bytes(op.value.as_bytes());
         let what = RecordKind::Op(op);
         self.history.push(HistoryRecord { time_ns: self.now, what });
-        self.check_journal();
+        self.stop_if_trace_failed();
     }
 
     fn enter_phase(&mut self, phase: Phase, cause: u64) {
@@ -334,7 +334,7 @@ impl World {
             Phase::Heal => {
                 self.end_all_faults();
                 self.release_held_messages();
-                self.silence_twins();
+                self.maybe_isolate_twins();
             }
             Phase::Final => {}
         }

@@ -26,7 +26,7 @@ impl World {
 
     /// Lifts one fault's pause of a node. The node resumes if no other fault pauses it. A node that
     /// was killed in the meantime is unaffected, because a restarted node is never paused.
-    pub(super) fn unpause(&mut self, id: ActorId, fault: usize, cause: u64) {
+    pub(super) fn end_pause_fault(&mut self, id: ActorId, fault: usize, cause: u64) {
         let actor = &mut self.actors[id.index()];
         let before = actor.paused_by.len();
         actor.paused_by.retain(|by| *by != fault);
@@ -39,7 +39,7 @@ impl World {
 
     /// Resumes a node, and returns whether it can handle its inbox. It cannot if it has been paused
     /// again or is still reading.
-    pub(super) fn resume(&mut self, id: ActorId, cause: u64) -> bool {
+    pub(super) fn try_resume_node(&mut self, id: ActorId, cause: u64) -> bool {
         if !self.actors[id.index()].paused_by.is_empty() {
             return false;
         }

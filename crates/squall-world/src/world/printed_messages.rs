@@ -75,12 +75,12 @@ impl World {
             return self.report_undeliverable(&printed, what, help);
         }
         self.track_request(&printed, from, to);
-        self.deliver_printed(printed, from, to);
+        self.send_printed_message(printed, from, to);
     }
 
-    fn deliver_printed(&mut self, printed: PrintedMessage, from: ActorId, to: ActorId) {
+    fn send_printed_message(&mut self, printed: PrintedMessage, from: ActorId, to: ActorId) {
         let PrintedMessage { by, name, msg_id, in_reply_to, form, body, line_no, .. } = printed;
-        let lineage = self.printed_lineage(by, to);
+        let lineage = self.next_printed_message_lineage(by, to);
         let mut message = Outgoing {
             to,
             msg_id,
@@ -101,7 +101,7 @@ impl World {
     }
 
     /// Returns the key for the random draws about a program's next message.
-    fn printed_lineage(&mut self, by: ActorId, to: ActorId) -> u64 {
+    fn next_printed_message_lineage(&mut self, by: ActorId, to: ActorId) -> u64 {
         let seed = self.plan.seed;
         let Some((at_ns, counts)) = &mut self.printed_now else {
             let actor = &mut self.actors[by.index()];
@@ -134,7 +134,8 @@ impl World {
             return Some(AddressError::NotSwapped);
         }
         let mut copies = [Some(from), self.twins.twin(from)].into_iter().flatten();
-        let is_forwarded = copies.any(|src| self.network.has_sent_named(src, by, &printed.name));
+        let is_forwarded =
+            copies.any(|src| self.network.has_sent_message_type(src, by, &printed.name));
         (!is_forwarded).then_some(AddressError::WrongSender)
     }
 

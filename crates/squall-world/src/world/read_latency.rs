@@ -90,11 +90,16 @@ impl World {
         if let Event::Synced { cause, told, .. } = self.queue.event_mut(slot) {
             *told = Some(e);
             let cause = *cause;
-            self.trace_synced(id, upto, (e, cause));
+            self.trace_sync_completion(id, upto, (e, cause));
         }
     }
 
-    pub(super) fn trace_synced(&mut self, id: ActorId, upto: Position, (e, cause): (u64, u64)) {
+    pub(super) fn trace_sync_completion(
+        &mut self,
+        id: ActorId,
+        upto: Position,
+        (e, cause): (u64, u64),
+    ) {
         self.trace_disk_event(id, cause, "synced", |line| line.position = Some(upto.0));
         if self.triggers.is_armed() {
             let node = &self.actors[id.index()].name;
@@ -102,7 +107,7 @@ impl World {
         }
     }
 
-    pub(super) fn handle_synced(
+    pub(super) fn handle_sync_completion(
         &mut self,
         (id, upto): (ActorId, Position),
         (cause, lineage): (u64, Lineage),
@@ -115,7 +120,7 @@ impl World {
             return;
         }
         if trace_line.is_none() {
-            self.trace_synced(id, upto, (e, cause));
+            self.trace_sync_completion(id, upto, (e, cause));
         }
         self.hash_event(2, id, upto.0);
         self.execute_outputs(e);

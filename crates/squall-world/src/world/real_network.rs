@@ -16,7 +16,7 @@ impl World {
 
     /// Lets the real network choose the targets of a fault that is about to begin, and announces
     /// it.
-    pub(super) fn prepare_on_real_network(&mut self, fault: usize) {
+    pub(super) fn prepare_real_network_fault(&mut self, fault: usize) {
         let (Some(network), event) = (&mut self.real_network, &self.plan.events[fault]) else {
             return;
         };
@@ -36,7 +36,7 @@ impl World {
     }
 
     /// Starts a fault on the real network. Returns `false` if the fault does not apply to one.
-    pub(super) fn begin_on_real_network(&mut self, fault: usize) -> bool {
+    pub(super) fn begin_real_network_fault(&mut self, fault: usize) -> bool {
         let act @ (FaultAction::Cut(_) | FaultAction::Disturb(_)) = &self.faults[fault].act else {
             return false;
         };
@@ -44,7 +44,7 @@ impl World {
     }
 
     /// Ends a fault on the real network. Returns `false` if the fault does not apply to one.
-    pub(super) fn end_on_real_network(&mut self, fault: usize) -> bool {
+    pub(super) fn end_real_network_fault(&mut self, fault: usize) -> bool {
         if let Some(network) = &mut self.real_network {
             network.notify_fault(&self.plan.events[fault], false);
         }

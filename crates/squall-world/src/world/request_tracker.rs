@@ -53,7 +53,7 @@ struct ReplyStats {
     refused_to: BTreeSet<ActorId>,
     refused_count: u64,
     /// The first refusal, with its request.
-    first_refusal: Option<(Error, Vec<u8>)>,
+    first_refusal: Option<(ErrorReply, Vec<u8>)>,
     /// The number of retries of requests that got no reply.
     retry_count: u64,
     /// The first request that was retried.
@@ -65,12 +65,12 @@ struct ReplyStats {
 /// The body of an error.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-struct Error {
+struct ErrorReply {
     code: u64,
     text: String,
 }
 
-impl Error {
+impl ErrorReply {
     const fn indicates_bug(&self) -> bool {
         matches!(self.code, code::NOT_SUPPORTED | code::MALFORMED_REQUEST | code::CRASH)
     }
@@ -124,7 +124,7 @@ impl RequestTracker {
         let is_error = printed.name == "error";
         let error = is_error.then(|| serde_json::from_slice(&printed.body).unwrap_or_default());
         let answers = self.types.entry(request.name).or_default();
-        match error.filter(Error::indicates_bug) {
+        match error.filter(ErrorReply::indicates_bug) {
             None => drop(answers.served_by.insert(from)),
             Some(error) => {
                 answers.refused_by.insert(from);
@@ -150,7 +150,7 @@ impl World {
     /// answered.
     pub(super) fn report_refused_requests(&mut self) {
         for (name, answers) in std::mem::take(&mut self.requests.types) {
-            self.report_unanswered(&name, &answers);
+            self.report_unanswered_requests(&name, &answers);
             let Some((error, request)) = &answers.first_refusal else { continue };
             let Some(&node) = answers.refused_by.first() else { continue };
             let finding = Finding {
@@ -166,7 +166,7 @@ impl World {
         }
     }
 
-    fn report_unanswered(&mut self, name: &str, answers: &ReplyStats) {
+    fn report_unanswered_requests(&mut self, name: &str, answers: &ReplyStats) {
         let ReplyStats { served_by, refused_by, retry_count, first_retried, unresponsive, .. } =
             answers;
         let Some(&node) = unresponsive.first().filter(|_| *retry_count > RETRIES_MAX) else {
@@ -194,7 +194,7 @@ impl World {
 
     /// Describes a refusal, as in `n1 refused every gossip from n0: missing field "value" (node.py,
     /// line 36)`.
-    fn describe_refusal(&self, name: &str, answers: &ReplyStats, error: &Error) -> String {
+    fn describe_refusal(&self, name: &str, answers: &ReplyStats, error: &ErrorReply) -> String {
         let ReplyStats { refused_by, refused_to, .. } = answers;
         let by = self.format_nodes(refused_by);
         let are_the_same = refused_by.len() > 1 && refused_by == refused_to;
@@ -229,7 +229,7 @@ impl World {
     }
 }
 
-fn refusal_help(name: &str, error: &Error) -> String {
+fn refusal_help(name: &str, error: &ErrorReply) -> String {
     match error.code {
         code::NOT_SUPPORTED => format!("add a handler for {name}"),
         code::MALFORMED_REQUEST => {

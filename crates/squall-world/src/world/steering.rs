@@ -103,7 +103,7 @@ impl World {
         if let Some(clients) = self.clients {
             self.out.clear();
             let at = self.current_moment(self.journal.next_line_number(), Lineage::default());
-            self.hosts[clients].add_action(at, knob, &value, &mut self.out);
+            self.hosts[clients].schedule_client_action(at, knob, &value, &mut self.out);
             self.execute_outputs(UNSOLICITED);
         }
         if self.plan.knobs.get(knob).is_some_and(Value::is_array) {

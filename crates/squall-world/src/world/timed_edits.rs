@@ -107,7 +107,7 @@ impl World {
 
     /// Sends a message and schedules its timed edits.
     #[cold]
-    pub(super) fn send_edited(
+    pub(super) fn send_with_timed_edits(
         &mut self,
         departure: SendMetadata,
         message: &mut Outgoing,

@@ -81,7 +81,7 @@ impl Triggers {
 impl World {
     /// Describes the triggers that never fired and the edits that never matched. A mistyped name
     /// would otherwise go unnoticed.
-    pub(super) fn describe_unmatched(&self) -> Vec<String> {
+    pub(super) fn describe_unmatched_triggers_and_edits(&self) -> Vec<String> {
         let Triggers { armed, unfired, .. } = &self.triggers;
         let event = |armed: &ArmedTrigger| {
             let id = self.plan.events[armed.fault].id;
@@ -104,12 +104,12 @@ impl World {
     #[inline(always)]
     pub(super) fn begin_triggered_faults(&mut self) {
         if !self.triggers.fired.is_empty() {
-            self.begin_all_triggered_faults();
+            self.begin_triggered_faults_slow();
         }
     }
 
     #[cold]
-    fn begin_all_triggered_faults(&mut self) {
+    fn begin_triggered_faults_slow(&mut self) {
         while !self.triggers.fired.is_empty() {
             for FiredTrigger { fault, after_ns, line } in std::mem::take(&mut self.triggers.fired) {
                 let begin = self.now.saturating_add(after_ns);

@@ -34,7 +34,7 @@ impl World {
 
     /// With an odd seed, drops all further messages from Byzantine nodes to other nodes. The honest
     /// nodes then have to recover without their help.
-    pub(super) fn silence_twins(&mut self) {
+    pub(super) fn maybe_isolate_twins(&mut self) {
         if self.twins.pair_count() == 0 || self.plan.seed.is_multiple_of(2) {
             return;
         }

@@ -258,7 +258,7 @@ impl ScriptedClient {
         out.list.push(Output::Arm { actor, token, after, lineage, name });
     }
 
-    fn begin(&self, out: &mut Outputs) {
+    fn start_main_phase(&self, out: &mut Outputs) {
         out.list.push(Output::Open { actor: self.client, name: "c0".into() });
         out.list.push(Output::Phase(Phase::Main));
         for (at, line) in self.requests.iter().enumerate() {
@@ -313,7 +313,7 @@ impl ScriptedClient {
 impl Host for ScriptedClient {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
-            HostInput::Begin => self.begin(out),
+            HostInput::Begin => self.start_main_phase(out),
             HostInput::Timer { token, .. } => self.handle_timer(at, token, out),
             HostInput::Message { envelope, name, .. } => self.handle_response(envelope, name, out),
             HostInput::Synced { .. } | HostInput::Notice { .. } => {}

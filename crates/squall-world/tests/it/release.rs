@@ -5,7 +5,7 @@ use crate::fixture::{Scenario, scripted_request};
 
 /// Returns the p99 read latency in µs, with one node, 10% writes, one operation per ms and 4 ms
 /// syncs.
-fn read_p99(read: &str) -> u64 {
+fn p99_read_latency_us(read: &str) -> u64 {
     let words = (0..3_000_u64).map(|i| {
         let key = squall_node::mix(i) % 500;
         let is_write = squall_node::mix(i ^ 0x77).is_multiple_of(10);
@@ -27,7 +27,7 @@ fn read_p99(read: &str) -> u64 {
 
 #[test]
 fn read_of_old_data_does_not_wait_for_an_unrelated_sync() {
-    let (after, plain) = (read_p99("get-one"), read_p99("get"));
+    let (after, plain) = (p99_read_latency_us("get-one"), p99_read_latency_us("get"));
     println!("read p99 at 4 ms sync: reply_after {after} µs, reply {plain} µs");
     assert!(after <= 1_000, "reply_after: {after} µs");
     assert!(plain >= 3_000, "reply: {plain} µs");

@@ -191,7 +191,7 @@ impl Outcome {
 
     /// Asserts that the client got a response, and that there were no findings, exits or leftover
     /// processes.
-    pub(crate) fn assert_held(&self) {
+    pub(crate) fn assert_clean_run(&self) {
         assert!(self.findings().is_empty(), "{:#?}", self.findings());
         assert_eq!(self.report.exits, []);
         assert!(!self.responses.is_empty());
@@ -250,15 +250,15 @@ pub(crate) fn wait_for(what: &str, mut condition: impl FnMut() -> bool) {
 
 /// Returns a `kill_fault` event for node `n0`.
 pub(crate) fn kill_fault(at_ms: u64, for_ms: u64) -> EventPlan {
-    kill_event_with_power(at_ms, for_ms, false)
+    build_kill_event(at_ms, for_ms, false)
 }
 
 /// Returns a `kill_fault` event with power loss for node `n0`.
 pub(crate) fn kill_with_power_loss(at_ms: u64, for_ms: u64) -> EventPlan {
-    kill_event_with_power(at_ms, for_ms, true)
+    build_kill_event(at_ms, for_ms, true)
 }
 
-fn kill_event_with_power(at_ms: u64, for_ms: u64, power: bool) -> EventPlan {
+fn build_kill_event(at_ms: u64, for_ms: u64, power: bool) -> EventPlan {
     let words = serde_json::json!({ "kind": "one", "nodes": ["n0"], "power": power });
     let serde_json::Value::Object(words) = words else { unreachable!("a map") };
     EventPlan { what: "kill".into(), words, ..EventPlan::at(at_ms * 1_000, for_ms * 1_000) }

@@ -29,14 +29,14 @@ const WAIT_FOR_MARKER: &str =
 fn children_are_killed_with_their_node() {
     let many = "n=0; while [ $n -lt 50 ]; do sleep 60 & n=$((n+1)); done";
     let outcome = Scenario::from_script(&shell_node_script(many, INIT, ECHO)).run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert_eq!(outcome.escaped_processes, 0, "all of them were in the group");
 }
 
 #[test]
 fn a_child_that_left_the_group_is_found() {
     let outcome = Scenario::from_script(&shell_node_script(SPAWN_CHILDREN, INIT, ECHO)).run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert_eq!(outcome.escaped_processes, 1);
 }
 
@@ -48,7 +48,7 @@ fn a_child_that_left_the_group_with_a_cleared_environment_is_found() {
         ECHO,
     ))
     .run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert!(has_exited(&outcome.logs[0]), "{}", outcome.logs[0]);
     assert_eq!(outcome.escaped_processes, 1);
 }
@@ -62,7 +62,7 @@ fn unrelated_children_are_not_killed() {
         ECHO,
     ))
     .run()
-    .assert_held();
+    .assert_clean_run();
     let incarnations = of_a_test.try_wait().unwrap().is_none();
     of_a_test.kill().unwrap();
     of_a_test.wait().unwrap();
@@ -197,5 +197,5 @@ fn nothing_is_left_when_squall_aborts() {
 fn guard_exits_after_a_normal_run() {
     let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
     let guard = Some(Guard::spawn(helper_command("guard")).unwrap());
-    Scenario { guard, ..stage }.run().assert_held();
+    Scenario { guard, ..stage }.run().assert_clean_run();
 }

@@ -21,7 +21,7 @@ fn killed_node_restarts_with_its_data_and_is_reinitialized() {
     std::fs::write(data.join("lives"), "of a former run\n").unwrap();
     let outcome =
         Scenario { events: vec![kill_fault(150, 50)], expected_responses: 2, ..stage }.run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert_eq!(outcome.responses.len(), 2);
     assert_eq!(outcome.logs, ["1\n2\n"]);
     assert_eq!(outcome.trace.matches(r#""do":"start""#).count(), 2);
@@ -37,7 +37,7 @@ fn sent_message_can_trigger_a_kill() {
     let event = EventPlan { at_us: None, when, ..kill_fault(0, 50) };
     let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
     let outcome = Scenario { events: vec![event], expected_responses: 2, ..stage }.run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert_eq!(outcome.responses.len(), 2, "it is heard, and asked again when it is back");
     let lines: Vec<_> = outcome.trace.lines().collect();
     let begin = lines.iter().find(|line| line.contains(r#""do":"begin""#)).unwrap();
@@ -56,7 +56,7 @@ fn process_never_loses_power_and_the_trace_agrees() {
     let events = vec![kill_with_power_loss(150, 100), again];
     let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
     let outcome = Scenario { events, expected_responses: 2, ..stage }.run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     let incarnations = outcome.trace.lines().filter(|line| line.contains(r#""k":"life""#));
     let kills: Vec<_> = incarnations.filter(|line| line.contains(r#""do":"kill""#)).collect();
     assert_eq!(kills.len(), 1, "{kills:?}");
@@ -80,7 +80,7 @@ for line in sys.stdin:
         ..Scenario::from_script(node)
     };
     let outcome = Scenario { time_limit: Duration::from_secs(15), ..stage }.run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert_eq!(outcome.trace.matches(r#""do":"start""#).count(), 2);
 }
 
@@ -94,7 +94,7 @@ fn complete_lines_printed_before_a_kill_are_delivered() {
         ..Scenario::from_script(&node)
     }
     .run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert_eq!(outcome.responses.len(), 2);
 }
 
@@ -110,7 +110,7 @@ fn a_paused_node_is_silent_until_it_is_resumed() {
     assert!(outcome.findings().is_empty());
     outcome.assert_no_leftovers();
     let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
-    Scenario { requests: ask(&["pause", "echo", "resume"]), ..stage }.run().assert_held();
+    Scenario { requests: ask(&["pause", "echo", "resume"]), ..stage }.run().assert_clean_run();
 }
 
 #[test]

@@ -9,7 +9,7 @@ fn stderr_flood_is_truncated_at_the_log_limit() {
     let flood =
         format!("yes 'a line of a log that nobody will ever read' | head -c 200000000 >&2; {ECHO}");
     let outcome = Scenario::from_script(&shell_node_script("", INIT, &flood)).run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     let log = &outcome.logs[0];
     assert!(log.ends_with("squall: log truncated at 64 MiB\n"));
     assert!(log.len() <= (64 << 20) + 100);
@@ -38,7 +38,7 @@ fn a_closed_stderr_is_noted() {
     let stage =
         Scenario::from_script(&shell_node_script("exec 2>&-", INIT, "sleep 0.4; say echo_ok 2"));
     let outcome = stage.run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert!(outcome.trace.contains("closed its stderr"));
 }
 

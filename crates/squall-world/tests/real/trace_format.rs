@@ -7,7 +7,7 @@ use crate::fixture::{ECHO, INIT, Scenario, shell_node_script};
 #[test]
 fn echo_round_trip() {
     let outcome = Scenario::from_script(&shell_node_script("", INIT, ECHO)).run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     let answer = r#"{"type":"echo_ok","in_reply_to":2}"#;
     assert_eq!(outcome.responses, [("n0".to_owned(), answer.to_owned())]);
     assert!(outcome.trace.contains("\"k\":\"recv\""));
@@ -21,7 +21,7 @@ fn environment_variables_are_passed_to_the_node() {
         r#"echo "$SQUALL $SQUALL_SEED" >&2"#,
     );
     let outcome = Scenario::from_script(&shell_node_script(tell, INIT, ECHO)).run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert_eq!(outcome.logs, ["1 0x7\n"]);
     assert!(outcome.trace.contains("\"k\":\"line\""), "stderr is in the trace");
 }
@@ -36,7 +36,7 @@ fn binary_body_is_sent_in_a_wrapper() {
         &format!("echo \"$line\" >&2; {answer}"),
     ));
     let outcome = Scenario { requests: vec!["ho".to_owned()], ..stage }.run();
-    outcome.assert_held();
+    outcome.assert_clean_run();
     assert_eq!(outcome.responses, [("n0".to_owned(), "hi".to_owned())]);
     let line = r#"{"msg_id":1,"type":"squall","name":"blob","b":"aG8="}"#;
     assert!(outcome.logs[0].contains(line), "{}", outcome.logs[0]);

@@ -1,6 +1,6 @@
 //! Extreme arguments for the queue's beanstalkd protocol.
 
-use super::{ExtremeArgs, assert_alive, restart, sample_count, start_with_memory_limit};
+use super::{ExtremeArgGenerator, assert_alive, restart, sample_count, start_with_memory_limit};
 use crate::http_requests::wait_until_ready;
 use crate::members::{Cluster, free_port};
 use crate::robustness::exchange_bytes;
@@ -35,12 +35,12 @@ fn the_queue_survives() {
         String::from_utf8(exchange_bytes(beanstalk.parse().unwrap(), text.as_bytes(), true))
             .unwrap()
     };
-    let mut draw = ExtremeArgs::new("beanstalk");
+    let mut draw = ExtremeArgGenerator::new("beanstalk");
     for (turn, command) in (0..sample_count(6)).flat_map(|_| COMMANDS).enumerate() {
         let put = say(&format!("use t{turn}\r\nput 0 0 9 1\r\nx\r\n"));
         let id = put.split_once("INSERTED ").expect(&put).1.trim();
         let command = command.replace("ID", id).replace("tube t", &format!("tube t{turn}"));
-        let command = draw.fill_template(&command, |draw| draw.number().to_owned());
+        let command = draw.fill_template(&command, |draw| draw.random_number().to_owned());
         let tube = format!("use t{turn}\r\nwatch t{turn}\r\nignore default");
         let heard = say(&format!("{tube}\r\nreserve\r\n{command}\r\nstats-job {id}\r\n"));
         assert_alive(&mut cluster, &command);

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{ExtremeArgs, assert_alive, restart, sample_count, start_with_memory_limit};
+use super::{ExtremeArgGenerator, assert_alive, restart, sample_count, start_with_memory_limit};
 use crate::http_requests::{send, wait_until_ready};
 use crate::members::Cluster;
 
@@ -51,14 +51,15 @@ fn assert_survives(system: &'static str, templates: &[&str], probe: &str) {
     let address = if flags.is_empty() { cluster.addresses()[0] } else { second.parse().unwrap() };
     start_with_memory_limit(&mut cluster, &flags);
     wait_until_ready(address, probe);
-    let (mut draw, mut taken) = (ExtremeArgs::new(system), Value::Null);
+    let (mut draw, mut taken) = (ExtremeArgGenerator::new(system), Value::Null);
     for template in (0..sample_count(20)).flat_map(|_| templates) {
         let template = template.replace("ID", taken["id"].as_str().unwrap_or("task-1"));
         let template = template.replace("TOKEN", &taken["lease"]["token"].to_string());
         let mut parts = template.splitn(3, ' ');
         let method = parts.next().unwrap();
-        let path = draw.fill_template(parts.next().unwrap(), |draw| draw.number().to_owned());
-        let body = draw.fill_template(parts.next().unwrap_or(""), ExtremeArgs::json);
+        let path =
+            draw.fill_template(parts.next().unwrap(), |draw| draw.random_number().to_owned());
+        let body = draw.fill_template(parts.next().unwrap_or(""), ExtremeArgGenerator::random_json);
         let request = format!("{method} {path} {body}");
         let (status, answer) = send(address, &request, "").unwrap_or_default();
         assert_alive(&mut cluster, &request);

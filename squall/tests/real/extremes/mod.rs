@@ -23,9 +23,9 @@ const NUMBERS: &str = "0 1 -1 2 -2 65536 2147483647 2147483648 -2147483648 42949
     1e308 -1e308 1e999 5e-324 -0 0.5";
 
 /// A random generator of extreme arguments.
-struct ExtremeArgs(Random);
+struct ExtremeArgGenerator(Random);
 
-impl ExtremeArgs {
+impl ExtremeArgGenerator {
     fn new(name: &str) -> Self {
         let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
         Self(Random::new(draw_key(seed, hash_text(name), 0, 0)))
@@ -35,19 +35,19 @@ impl ExtremeArgs {
         self.0.pick(&words.split_whitespace().collect::<Vec<_>>()).unwrap()
     }
 
-    fn number(&mut self) -> &'static str {
+    fn random_number(&mut self) -> &'static str {
         self.choose(NUMBERS)
     }
 
     /// Returns a random JSON value, usually a number.
-    fn json(&mut self) -> String {
+    fn random_json(&mut self) -> String {
         match self.0.below(12) {
             0 => format!("\"{}\"", "é".repeat(20_000)),
             1 => "[".repeat(1_000) + &"]".repeat(1_000),
             2..=4 => {
                 self.choose(r#"null true "" "\u0000" "\ud83d" "-1" "a" [] {} [[0]]"#).to_owned()
             }
-            _ => self.number().to_owned(),
+            _ => self.random_number().to_owned(),
         }
     }
 

@@ -3,7 +3,7 @@
 
 use squall_raft_kv::client::RedisReply;
 
-use super::{ExtremeArgs, assert_alive, restart, sample_count, start_with_memory_limit};
+use super::{ExtremeArgGenerator, assert_alive, restart, sample_count, start_with_memory_limit};
 use crate::members::Cluster;
 use crate::robustness::exchange_bytes;
 
@@ -77,7 +77,7 @@ fn command_specs(cluster: &Cluster) -> Vec<CommandSpec> {
 /// Returns a random template for a command, with `#` for each argument that is filled in later.
 fn random_template(
     CommandSpec(name, words, has_options, first, last): &CommandSpec,
-    draw: &mut ExtremeArgs,
+    draw: &mut ExtremeArgGenerator,
 ) -> String {
     let own = match name.trim_start_matches('b').as_bytes()[0] {
         b'h' => "{k}h",
@@ -97,12 +97,12 @@ fn random_template(
     form.join(" ")
 }
 
-fn random_request(form: &str, draw: &mut ExtremeArgs) -> String {
+fn random_request(form: &str, draw: &mut ExtremeArgGenerator) -> String {
     let word = |word| {
         let word = match (word, draw.0.below(10)) {
             ("#", 0) => "",
             ("#", 1 | 2) => draw.choose(TEXTS),
-            ("#", _) => draw.number(),
+            ("#", _) => draw.random_number(),
             _ => word,
         };
         format!("${}\r\n{word}\r\n", word.len())
@@ -115,7 +115,7 @@ fn assert_survives(system: &'static str, members: usize, count: u64) {
     let mut cluster = Cluster::for_system(system, members);
     start_with_memory_limit(&mut cluster, "");
     cluster.call(0, &[b"SET", b"{k}warm", b"up"]);
-    let mut draw = ExtremeArgs::new(system);
+    let mut draw = ExtremeArgGenerator::new(system);
     let specs = command_specs(&cluster);
     assert!(specs.len() > 100);
     let listed =

@@ -1,6 +1,6 @@
 //! Extreme values in the chat's WebSocket frames.
 
-use super::{ExtremeArgs, assert_alive, restart, sample_count, start_with_memory_limit};
+use super::{ExtremeArgGenerator, assert_alive, restart, sample_count, start_with_memory_limit};
 use crate::http_requests::{exchange_frames, wait_until_ready};
 use crate::members::Cluster;
 
@@ -29,10 +29,11 @@ fn the_chat_survives() {
     let address = cluster.addresses()[0];
     start_with_memory_limit(&mut cluster, "");
     wait_until_ready(address, "/rooms");
-    let mut draw = ExtremeArgs::new("websocket");
+    let mut draw = ExtremeArgGenerator::new("websocket");
     for _ in 0..sample_count(20) {
         // Skip oversized frames, which would just close the connection.
-        let frames = FRAMES.iter().map(|frame| draw.fill_template(frame, ExtremeArgs::json));
+        let frames =
+            FRAMES.iter().map(|frame| draw.fill_template(frame, ExtremeArgGenerator::random_json));
         let frames: Vec<_> = frames.filter(|frame| frame.len() < 65_536).collect();
         let frames: Vec<_> = frames.iter().map(String::as_str).chain(FINAL_FRAMES).collect();
         let heard = exchange_frames(address, &frames, "farewell");

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use super::{run_cluster_test, set_server_shell};
+use super::{run_cluster_test, shell_with_set_servers};
 use crate::process::{RunningCommand, latest_results, wait_for};
 
 const KILL: &str = r#"faults = [{ do = "kill", nodes = ["n1"], at = "2s", for = "0.2s" }]"#;
@@ -11,10 +11,10 @@ const KILL: &str = r#"faults = [{ do = "kill", nodes = ["n1"], at = "2s", for = 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn followers_may_refuse_requests() {
-    run_cluster_test(&set_server_shell(3, "append refuse", KILL), "test.toml")
+    run_cluster_test(&shell_with_set_servers(3, "append refuse", KILL), "test.toml")
         .assert_code(0)
         .assert_stdout_contains("n2, n3 refused requests from the start");
-    let lossy = set_server_shell(2, "unsynced refuse", &KILL.replace("kill", "power"));
+    let lossy = shell_with_set_servers(2, "unsynced refuse", &KILL.replace("kill", "power"));
     run_cluster_test(&lossy, "test.toml")
         .assert_code(1)
         .assert_stdout_contains("from n2: HTTP 421 ask the leader");
@@ -23,10 +23,10 @@ fn followers_may_refuse_requests() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn redirects_are_followed_only_to_nodes() {
-    let shell = set_server_shell(2, "append http://n1:8000", "");
+    let shell = shell_with_set_servers(2, "append http://n1:8000", "");
     let ended = run_cluster_test(&shell, "test.toml");
     assert!(ended.assert_code(0).stdout.contains(" 0 failed, 0 unknown"), "{}", ended.stdout);
-    let shell = set_server_shell(2, "append http://elsewhere.invalid", "");
+    let shell = shell_with_set_servers(2, "append http://elsewhere.invalid", "");
     run_cluster_test(&shell, "test.toml").assert_stdout_contains("n2 refused requests");
     assert!(shell.read("store/latest/history.txt").contains("it is not a node of the cluster"));
 }
@@ -35,7 +35,7 @@ fn redirects_are_followed_only_to_nodes() {
 #[ignore = "needs namespaces and FUSE"]
 fn a_mapping_can_branch_on_the_body() {
     // The error is a status 200, so an add that it rejects would otherwise look lost.
-    let shell = set_server_shell(1, "append odd-only", "init_timeout = 5");
+    let shell = shell_with_set_servers(1, "append odd-only", "init_timeout = 5");
     run_cluster_test(&shell, "test.toml")
         .assert_stdout_contains("no add succeeded after the final reads")
         .assert_code(2);
@@ -45,7 +45,7 @@ fn a_mapping_can_branch_on_the_body() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn data_from_an_earlier_run_is_refused() {
-    let shell = set_server_shell(1, "outside plain", "");
+    let shell = shell_with_set_servers(1, "outside plain", "");
     fs::write(shell.path("shared"), "5\n").unwrap();
     let ended = run_cluster_test(&shell, "test.toml");
     assert!(ended.assert_code(69).stderr.contains("n1 has data before the test"), "{ended:?}");
@@ -54,7 +54,7 @@ fn data_from_an_earlier_run_is_refused() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn logs_share_a_clock_with_faults_and_operations() {
-    let shell = set_server_shell(1, "append plain", KILL);
+    let shell = shell_with_set_servers(1, "append plain", KILL);
     run_cluster_test(&shell, "test.toml").assert_code(0);
     let log = shell.read("store/latest/node-logs/n1.log");
     let events: Vec<_> = log.lines().map(|line| line.rsplit(": ").next().unwrap()).collect();
@@ -71,7 +71,7 @@ fn after_a_stall_timeouts_are_unknown_but_lost_data_is_still_broken() {
     // Two nodes that never replicate do not converge, which a stall could explain.
     let power = KILL.replace("kill", "power");
     for (count, storage, faults, code) in [(2, "append", "", 2), (1, "unsynced", &*power, 1)] {
-        let shell = set_server_shell(count, &format!("{storage} plain"), faults);
+        let shell = shell_with_set_servers(count, &format!("{storage} plain"), faults);
         let running = RunningCommand::start(&shell, "test --seed 1 --cluster test.toml");
         let log = |name: &str| {
             let run = fs::read_dir(shell.path("store/g-set")).ok()?.next()?.ok()?.path();
@@ -93,7 +93,7 @@ fn after_a_stall_timeouts_are_unknown_but_lost_data_is_still_broken() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_hunt_finds_the_fault_that_is_needed_and_repeats_it() {
-    let shell = set_server_shell(1, "unsynced plain", "");
+    let shell = shell_with_set_servers(1, "unsynced plain", "");
     let line = "hunt --cluster test.toml --seed 1 --time-limit 3 --nemesis pause,power";
     let ended = RunningCommand::start(&shell, line).finish(200).output;
     ended

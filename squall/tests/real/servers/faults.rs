@@ -95,7 +95,7 @@ fn nothing_outlives_squall_when_it_is_killed() {
         running.wait_for_processes(10);
         assert!(count_data_directories(&shell) >= 3);
         running.signal("KILL");
-        running.assert_nothing_left();
+        running.assert_no_processes_left();
         wait_for("the data to be removed", || count_data_directories(&shell) == 0);
     }
 }

@@ -30,7 +30,7 @@ fn example_shell() -> Shell {
 }
 
 /// Returns a shell with a `test.toml` for `count` copies of `set_server.py`, which get `arguments`.
-fn set_server_shell(count: usize, arguments: &str, settings: &str) -> Shell {
+fn shell_with_set_servers(count: usize, arguments: &str, settings: &str) -> Shell {
     let shell = Shell::new();
     fs::write(shell.path("server.py"), include_str!("set_server.py")).unwrap();
     let file = format!(
@@ -91,7 +91,7 @@ fn count_data_directories(shell: &Shell) -> usize {
 }
 
 /// Returns the operation events in the latest run's trace.
-fn operations(shell: &Shell) -> Vec<Value> {
+fn read_operation_events(shell: &Shell) -> Vec<Value> {
     let trace = shell.read("store/latest/trace.jsonl");
     let lines = trace.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     lines.filter(|line| line["k"] == "op").collect()

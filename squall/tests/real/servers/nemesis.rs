@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{run_cluster_test, set_server_shell};
+use super::{run_cluster_test, shell_with_set_servers};
 use crate::process::latest_results;
 
 #[test]
@@ -15,7 +15,7 @@ faults = [
     { do = "kill", nodes = ["leader"], at = "1s", for = "0.1s" },
     { do = "pause", nodes = "leader", at = "3s", for = "0.1s" },
 ]"#;
-    let shell = set_server_shell(3, "shared plain", settings);
+    let shell = shell_with_set_servers(3, "shared plain", settings);
     run_cluster_test(&shell, "test.toml")
         .assert_code(0)
         .assert_stdout_contains("kill-leader 1, pause-leader 1");
@@ -25,7 +25,7 @@ faults = [
     let plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
     assert_eq!(plan["events"][0]["nodes"], json!(["n2"]));
     let ended = run_cluster_test(
-        &set_server_shell(3, "shared plain", ""),
+        &shell_with_set_servers(3, "shared plain", ""),
         "test.toml --nemesis kill-leader",
     );
     assert!(ended.assert_code(64).stderr.contains("set leader to a command"), "{ended:?}");
@@ -36,11 +36,12 @@ faults = [
 fn a_command_runs_around_a_restart_and_counts_only_if_it_succeeds() {
     let settings = r#"faults = [{ do = "replace", nodes = ["n2"], at = "1s", for = "0.5s" }]
 commands.replace = { begin = "echo out {name}", end = "echo in {name}", restart = true }"#;
-    let shell = set_server_shell(2, "shared plain", settings);
+    let shell = shell_with_set_servers(2, "shared plain", settings);
     run_cluster_test(&shell, "test.toml").assert_code(0).assert_stdout_contains("replace 1");
     assert_eq!(shell.read("store/latest/node-logs/commands.log"), "out n2\nin n2\n");
     assert_eq!(shell.read("store/latest/node-logs/n2.log").matches("\nstarted").count(), 1);
-    let shell = set_server_shell(2, "shared plain", r#"commands.replace = { begin = "false" }"#);
+    let shell =
+        shell_with_set_servers(2, "shared plain", r#"commands.replace = { begin = "false" }"#);
     run_cluster_test(&shell, "test.toml --nemesis replace")
         .assert_code(2)
         .assert_stdout_contains("its command failed");
@@ -50,7 +51,7 @@ commands.replace = { begin = "echo out {name}", end = "echo in {name}", restart 
 #[ignore = "needs namespaces, FUSE, cc and libfaketime"]
 fn clock_skew_counts_only_if_a_server_reads_its_clock() {
     let jump = r#"faults = [{ do = "clock-skew", by = "-10m", at = "1s", for = "1s" }]"#;
-    let shell = set_server_shell(1, "append wall-clock", jump);
+    let shell = shell_with_set_servers(1, "append wall-clock", jump);
     run_cluster_test(&shell, "test.toml").assert_code(0).assert_stdout_contains("clock-skew 1");
     let log = shell.read("store/latest/node-logs/n1.log");
     let mut skews: Vec<_> = log.lines().filter_map(|line| line.strip_prefix("skew ")).collect();
@@ -73,6 +74,6 @@ fn a_corrupt_minority_may_refuse_to_start() {
     let struck = &latest_results(&shell)["faults"]["struck"];
     assert!(struck["bit-flip"] != json!(null) && struck["truncate"] != json!(null), "{struck}");
     let majority = r#"faults = [{ do = "bit-flip", nodes = ["n1", "n2"], at = "1s", for = "1s" }]"#;
-    let ended = run_cluster_test(&set_server_shell(3, "append plain", majority), "test.toml");
+    let ended = run_cluster_test(&shell_with_set_servers(3, "append plain", majority), "test.toml");
     assert!(ended.assert_code(65).stderr.contains("fewer than half of all nodes"), "{ended:?}");
 }

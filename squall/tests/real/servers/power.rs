@@ -1,6 +1,6 @@
 //! What a power loss does to files and connections.
 
-use super::{run_cluster_test, set_server_shell};
+use super::{run_cluster_test, shell_with_set_servers};
 use crate::process::for_each_parallel;
 
 const TWO_POWER_LOSSES: &str = r#"faults = [
@@ -21,7 +21,7 @@ fn only_what_a_real_file_system_would_keep_survives() {
     ];
     for_each_parallel(&cases, |(storage, code)| {
         run_cluster_test(
-            &set_server_shell(1, &format!("{storage} plain"), TWO_POWER_LOSSES),
+            &shell_with_set_servers(1, &format!("{storage} plain"), TWO_POWER_LOSSES),
             "test.toml",
         )
         .assert_code(*code);
@@ -31,7 +31,7 @@ fn only_what_a_real_file_system_would_keep_survives() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_power_loss_on_an_unused_disk_does_not_count() {
-    run_cluster_test(&set_server_shell(1, "outside plain", TWO_POWER_LOSSES), "test.toml")
+    run_cluster_test(&shell_with_set_servers(1, "outside plain", TWO_POWER_LOSSES), "test.toml")
         .assert_code(2)
         .assert_stdout_contains("power tested nothing: the servers wrote nothing to {dir}");
 }
@@ -40,7 +40,7 @@ fn a_power_loss_on_an_unused_disk_does_not_count() {
 #[ignore = "needs namespaces and FUSE"]
 fn a_torn_write_leaves_a_partial_record_even_if_every_write_is_synced() {
     let shell =
-        set_server_shell(1, "append plain", &TWO_POWER_LOSSES.replace("power", "torn-write"));
+        shell_with_set_servers(1, "append plain", &TWO_POWER_LOSSES.replace("power", "torn-write"));
     run_cluster_test(&shell, "test.toml --init-timeout 10")
         .assert_code(76)
         .assert_stdout_contains("the partial record");
@@ -53,7 +53,7 @@ fn a_peer_notices_a_kill_but_not_a_power_loss() {
     for_each_parallel(&[("kill", true), ("power", false)], |(fault, is_noticed)| {
         let faults =
             format!(r#"faults = [{{ do = "{fault}", nodes = "n1", at = "1s", for = "0.3s" }}]"#);
-        let shell = set_server_shell(2, "shared watch", &faults);
+        let shell = shell_with_set_servers(2, "shared watch", &faults);
         run_cluster_test(&shell, "test.toml");
         let log = shell.read("store/latest/node-logs/n2.log");
         assert!(log.contains("connected"), "{log}");

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use super::{
-    RUN_LINE, SHORT_RUN_FLAGS, example_shell, operations, run_cluster_test, write_cluster_file,
-    write_fault_schedule,
+    RUN_LINE, SHORT_RUN_FLAGS, example_shell, read_operation_events, run_cluster_test,
+    write_cluster_file, write_fault_schedule,
 };
 use crate::process::latest_results;
 
@@ -49,7 +49,7 @@ fn only_what_the_client_passes_on_is_promised() {
         .assert_code(0)
         .assert_stdout_contains("not tested fail, heartbeat, dead_letters");
     let is_enqueue = |op: &serde_json::Value| op["f"] == "enqueue" && op["do"] == "invoke";
-    let enqueued: Vec<_> = operations(&shell).into_iter().filter(is_enqueue).collect();
+    let enqueued: Vec<_> = read_operation_events(&shell).into_iter().filter(is_enqueue).collect();
     assert!(enqueued.len() > 16, "{enqueued:?}");
     // Each job has only its value, and is enqueued once.
     for (job, op) in (1..).zip(&enqueued) {
@@ -75,7 +75,8 @@ fn final_requests_go_to_every_node_and_are_retried() {
     let slow = r#"run = "mkdir {dir}/started || sleep 6; python3 server.py""#;
     write_fault_schedule(&shell, KILL, &[(RUN_LINE, slow)]);
     run_cluster_test(&shell, "test.toml --time-limit 3 --recovery 0").assert_code(0);
-    let last: Vec<_> = operations(&shell).into_iter().filter(|op| op["final?"] == true).collect();
+    let last: Vec<_> =
+        read_operation_events(&shell).into_iter().filter(|op| op["final?"] == true).collect();
     let nodes = |outcome: &str| {
         let ended = last.iter().filter(|op| op["do"] == outcome);
         ended.map(|op| op["to"].as_str().unwrap()).collect::<BTreeSet<_>>()

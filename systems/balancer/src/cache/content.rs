@@ -98,7 +98,7 @@ impl SharedBody {
 
     /// Receives the body, and returns true if it is complete, or false if it broke off or lost all
     /// its readers. Calls `on_overflow` if it outgrows `bytes_max` or the budget.
-    pub(super) async fn fill(
+    pub(super) async fn fill_from(
         &self,
         mut source: Body,
         (budget, bytes_max): (&MemoryBudget, usize),

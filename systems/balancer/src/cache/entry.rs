@@ -16,7 +16,7 @@ use super::budget::{CHUNK_OVERHEAD, MemoryBudget, MemoryCharge};
 use super::content::SharedBody;
 use super::rules::{self, parse_date};
 use crate::body::Body;
-use crate::headers::list_elements;
+use crate::headers::split_header_list;
 
 /// The approximate memory that an entry and each of its headers need beyond their text.
 const ENTRY_OVERHEAD: usize = 1_024;
@@ -129,7 +129,7 @@ impl Entry {
 
     /// Returns whether a request selects this variant.
     pub(super) fn matches(&self, request: &Parts) -> bool {
-        let mut names = list_elements(&self.headers, &VARY);
+        let mut names = split_header_list(&self.headers, &VARY);
         names.all(|name| request.headers.get_all(name) == self.request_headers.get_all(name))
             && rules::routing_headers(&request.headers)
                 == rules::routing_headers(&self.request_headers)
@@ -176,7 +176,7 @@ impl Entry {
         if request.contains_key(IF_NONE_MATCH) {
             let own = self.headers.get(ETAG).and_then(|tag| tag.to_str().ok());
             let own = own.map(|tag| tag.trim_start_matches("W/"));
-            let mut tags = list_elements(request, &IF_NONE_MATCH);
+            let mut tags = split_header_list(request, &IF_NONE_MATCH);
             return tags.any(|tag| tag == "*" || Some(tag.trim_start_matches("W/")) == own);
         }
         let dates = parse_date(self.headers.get(LAST_MODIFIED))

@@ -45,7 +45,7 @@ const CACHE_STATUS: HeaderName = HeaderName::from_static("cache-status");
 
 /// A hash of a key and of whether the request has credentials. Only requests that agree in both
 /// wait for each other.
-type FetchKey = u64;
+type CoalescingKey = u64;
 
 #[derive(Debug)]
 pub(crate) struct Cache {
@@ -53,9 +53,9 @@ pub(crate) struct Cache {
     budget: MemoryBudget,
     /// The fetches in progress. Each channel gets a value when the head of its response has
     /// arrived.
-    fetches: Mutex<HashMap<FetchKey, watch::Receiver<()>>>,
+    fetches: Mutex<HashMap<CoalescingKey, watch::Receiver<()>>>,
     /// The flights whose last response could not be reused.
-    uncacheable: quick_cache::sync::Cache<FetchKey, ()>,
+    uncacheable: quick_cache::sync::Cache<CoalescingKey, ()>,
     hasher: RandomState,
     body_bytes_max: usize,
     hits: AtomicU64,
@@ -65,7 +65,7 @@ pub(crate) struct Cache {
 /// The right to fetch a key. If it is dropped without a signal, a waiting request takes over.
 struct FetchGuard<'c> {
     cache: &'c Cache,
-    fetch_key: FetchKey,
+    fetch_key: CoalescingKey,
     done: watch::Sender<()>,
 }
 
@@ -125,7 +125,7 @@ impl Cache {
                 self.hits.fetch_add(1, Relaxed);
                 return with_cache_status(response, "squall; hit");
             }
-            let flight = self.fetch_key(&key, head);
+            let flight = self.coalescing_key(&key, head);
             // If the other request's response was not stored, waiting again is pointless.
             if fetch.is_some() || has_waited || self.uncacheable.get(&flight).is_some() {
                 break entry;
@@ -149,11 +149,11 @@ impl Cache {
         response
     }
 
-    fn fetch_key(&self, key: &Key, request: &Parts) -> FetchKey {
+    fn coalescing_key(&self, key: &Key, request: &Parts) -> CoalescingKey {
         self.hasher.hash_one((key, rules::has_credentials(&request.headers)))
     }
 
-    fn begin_fetch(&self, fetch_key: FetchKey) -> Result<FetchGuard<'_>, watch::Receiver<()>> {
+    fn begin_fetch(&self, fetch_key: CoalescingKey) -> Result<FetchGuard<'_>, watch::Receiver<()>> {
         let mut fetches = lock(&self.fetches);
         if let Some(other) = fetches.get(&fetch_key) {
             return Err(other.clone());
@@ -188,7 +188,7 @@ impl Cache {
         let length = body.size_hint().exact();
         let is_storable = entry.is_cacheable()
             && length.is_none_or(|length| length <= self.body_bytes_max as u64);
-        let flight = self.fetch_key(&key, &req_head);
+        let flight = self.coalescing_key(&key, &req_head);
         if is_storable && entry.is_fresh() {
             self.uncacheable.remove(&flight);
         } else if !status.is_server_error()
@@ -215,7 +215,7 @@ impl Cache {
         let (response, entry) = (entry.build_response(&req_head), Arc::new(entry));
         self.store.replace(&key, version, &req_head, is_storable.then(|| Arc::clone(&entry)));
         if let Some((content, body)) = source {
-            tokio::spawn(Arc::clone(self).fill((key, flight), entry, content, body));
+            tokio::spawn(Arc::clone(self).receive_body((key, flight), entry, content, body));
         }
         match (response, refreshed) {
             (Some(response), Some(_)) => {
@@ -229,9 +229,9 @@ impl Cache {
     }
 
     /// Receives a body in a task of its own, so that no client's pace holds back the others.
-    async fn fill(
+    async fn receive_body(
         self: Arc<Self>,
-        (key, flight): (Key, FetchKey),
+        (key, flight): (Key, CoalescingKey),
         entry: Arc<Entry>,
         content: Arc<SharedBody>,
         source: Body,
@@ -241,7 +241,7 @@ impl Cache {
             self.store.finish_entry(&key, &entry, false);
         };
         let is_complete =
-            content.fill(source, (&self.budget, self.body_bytes_max), on_overflow).await;
+            content.fill_from(source, (&self.budget, self.body_bytes_max), on_overflow).await;
         self.store.finish_entry(&key, &entry, is_complete);
     }
 
@@ -263,7 +263,7 @@ impl Cache {
 
     pub(crate) fn status(&self) -> Value {
         let (hits, misses) = (self.hits.load(Relaxed), self.misses.load(Relaxed));
-        let (keys, bytes) = self.store.size();
+        let (keys, bytes) = self.store.key_count_and_bytes();
         json!({ "hits": hits, "misses": misses, "keys": keys, "bytes": bytes })
     }
 }

@@ -9,7 +9,7 @@ use hyper::header::{
 };
 use hyper::http::request::Parts;
 
-use crate::headers::{is_event_stream, list_elements};
+use crate::headers::{is_event_stream, split_header_list};
 
 /// A request header whose name contains one of these is taken for a credential, or for an identity
 /// that an authenticating proxy has added.
@@ -49,7 +49,7 @@ const DIRECTIVE_HEADERS: [HeaderName; 3] = [
 ];
 
 fn has_directive_in(headers: &HeaderMap, header: &HeaderName, names: &[&str]) -> bool {
-    let mut found = list_elements(headers, header).filter_map(|it| it.split(['=', ';']).next());
+    let mut found = split_header_list(headers, header).filter_map(|it| it.split(['=', ';']).next());
     found.any(|found| names.iter().any(|name| found.trim().eq_ignore_ascii_case(name)))
 }
 
@@ -97,7 +97,7 @@ pub(super) fn may_be_signed(request: &Parts) -> bool {
 pub(super) fn allows_credentials(response: &HeaderMap, request: &HeaderMap) -> bool {
     let varies = |name: &HeaderName| {
         name != AUTHORIZATION
-            && list_elements(response, &VARY).any(|it| it.eq_ignore_ascii_case(name.as_str()))
+            && split_header_list(response, &VARY).any(|it| it.eq_ignore_ascii_case(name.as_str()))
     };
     credential_headers(request).all(varies) || has_directive(response, &["public", "s-maxage"])
 }
@@ -110,12 +110,12 @@ pub(super) fn is_shareable(response: &HeaderMap) -> bool {
     (response.contains_key(EXPIRES) || has_directive(response, &["max-age", "s-maxage"]))
         && lines.all(|line| line.to_str().is_ok())
         // A comma within quotes could make part of a string look like a directive.
-        && list_elements(response, &CACHE_CONTROL).all(|it| it.matches('"').count() % 2 == 0)
+        && split_header_list(response, &CACHE_CONTROL).all(|it| it.matches('"').count() % 2 == 0)
         && !DIRECTIVE_HEADERS
             .iter()
             .any(|it| has_directive_in(response, it, &["private", "no-store"]))
         && !response.contains_key(SET_COOKIE)
-        && list_elements(response, &VARY).all(|it| it.is_empty() || is_header_name(it))
+        && split_header_list(response, &VARY).all(|it| it.is_empty() || is_header_name(it))
         && !is_event_stream(response)
 }
 
@@ -129,7 +129,7 @@ pub(super) fn parse_date(value: Option<&HeaderValue>) -> Option<SystemTime> {
 
 /// Returns the age of a response that has just arrived after `delay` (RFC 9111 §4.2.3).
 pub(super) fn initial_age(response: &HeaderMap, delay: Duration) -> Duration {
-    let digits = list_elements(response, &AGE).next().filter(|it| !it.is_empty());
+    let digits = split_header_list(response, &AGE).next().filter(|it| !it.is_empty());
     let digits = digits.filter(|it| it.bytes().all(|byte| byte.is_ascii_digit()));
     let stated = digits.map_or(0, |digits| digits.parse().unwrap_or(u32::MAX));
     // `Date` is rounded down to a second, so a fraction of one is no evidence of age.

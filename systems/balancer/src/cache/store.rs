@@ -64,7 +64,7 @@ impl Store {
 
     /// Returns a number that changes whenever the key is purged.
     pub(super) fn version(&self, key: &Key) -> u64 {
-        lock(&self.purges)[self.stripe(key)]
+        lock(&self.purges)[self.stripe_index(key)]
     }
 
     /// Replaces the variants that a request selects, unless the key has been purged since
@@ -77,7 +77,7 @@ impl Store {
         new: Option<Arc<Entry>>,
     ) {
         let purges = lock(&self.purges);
-        if purges[self.stripe(key)] == version {
+        if purges[self.stripe_index(key)] == version {
             self.update_variants(key, new, |old| !old.matches(request));
         }
     }
@@ -107,7 +107,7 @@ impl Store {
 
     pub(super) fn remove(&self, key: &Key) {
         let mut purges = lock(&self.purges);
-        purges[self.stripe(key)] += 1;
+        purges[self.stripe_index(key)] += 1;
         self.keys.remove(key);
     }
 
@@ -123,11 +123,11 @@ impl Store {
     }
 
     /// Returns the number of keys, and the memory that they need.
-    pub(super) fn size(&self) -> (usize, u64) {
+    pub(super) fn key_count_and_bytes(&self) -> (usize, u64) {
         (self.keys.len(), self.keys.weight())
     }
 
-    fn stripe(&self, key: &Key) -> usize {
+    fn stripe_index(&self, key: &Key) -> usize {
         usize::try_from(self.hasher.hash_one(key) % STRIPES as u64).unwrap_or(0)
     }
 }

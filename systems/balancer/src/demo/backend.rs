@@ -36,23 +36,26 @@ impl Backend {
     }
 }
 
-type Shared = State<Arc<Backend>>;
+type BackendState = State<Arc<Backend>>;
 
 pub(crate) fn run(name: &str, listener: TcpListener, child: &ChildArgs) -> Result<u8, Failure> {
     let (delay_ms, (served, is_cut)) = (AtomicU64::new(DEFAULT_DELAY_MS), Default::default());
     let backend = Arc::new(Backend { name: name.to_owned(), delay_ms, served, is_cut });
-    let serve = async |State(backend): Shared, uri: Uri| {
+    let serve = async |State(backend): BackendState, uri: Uri| {
         backend.wait_until_reachable().await;
         sleep(Duration::from_millis(backend.delay_ms.load(Relaxed))).await;
         backend.served.fetch_add(1, Relaxed);
         ([(CACHE_CONTROL, "max-age=10")], Json(json!({"server": backend.name, "path": uri.path()})))
     };
-    let delay = async |State(backend): Shared| Json(backend.delay_ms.load(Relaxed));
-    let set_delay = async |State(backend): Shared, Json(ms): Json<u64>| {
+    let delay = async |State(backend): BackendState| Json(backend.delay_ms.load(Relaxed));
+    let set_delay = async |State(backend): BackendState, Json(ms): Json<u64>| {
         backend.delay_ms.store(ms.min(DELAY_MS_MAX), Relaxed);
     };
     let router = Router::new()
-        .route("/healthz", get(async |State(backend): Shared| backend.wait_until_reachable().await))
+        .route(
+            "/healthz",
+            get(async |State(backend): BackendState| backend.wait_until_reachable().await),
+        )
         .route(DELAY_PATH, get(delay).post(set_delay))
         .route("/", get(serve))
         .route("/{*path}", get(serve))

@@ -29,7 +29,7 @@ impl Member {
     }
 }
 
-pub(super) struct Group {
+pub(super) struct GossipDiscovery {
     url: String,
     client: Client,
     was_reached: bool,
@@ -37,7 +37,7 @@ pub(super) struct Group {
     services: BTreeMap<String, (String, Instant)>,
 }
 
-impl Group {
+impl GossipDiscovery {
     pub(super) fn new(agent: &str) -> Self {
         let url = format!("http://{agent}");
         let client = Client::new(vec![url.clone()]);

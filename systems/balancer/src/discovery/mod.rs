@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use self::dns::Resolver;
-use self::gossip::Group;
+use self::gossip::GossipDiscovery;
 use crate::BalancerArgs;
 use crate::proxy::Proxy;
 
@@ -16,7 +16,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Fills the pool, and starts a thread that updates it.
 pub(crate) fn start(proxy: Arc<Proxy>, args: &BalancerArgs) {
-    let mut group = args.members_from.as_ref().map(|agent| Group::new(&agent.address));
+    let mut group = args.members_from.as_ref().map(|agent| GossipDiscovery::new(&agent.address));
     let (mut targets, mut resolver) = (args.to.clone(), Resolver::default());
     let mut update = move || {
         if let Some(group) = &mut group {

@@ -28,7 +28,7 @@ const GUARANTEE: &str =
 const UNREAD_MAX: u64 = crate::HISTORY_MAX / 2;
 
 #[derive(Debug)]
-struct Shared {
+struct LoadState {
     tally: Arc<Tally>,
     /// The members' names, by index.
     names: Vec<String>,
@@ -42,7 +42,7 @@ pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> 
     let names = lock(&cluster).names.clone();
     let tally = Arc::new(Tally::new(cluster, pacer, GUARANTEE));
     let (checker, run_id) = (Mutex::default(), now_ms());
-    let shared = Arc::new(Shared { tally: Arc::clone(&tally), names, checker, run_id });
+    let shared = Arc::new(LoadState { tally: Arc::clone(&tally), names, checker, run_id });
     tally.start_clients(|| {
         let (shared, mut unsaid) = (Arc::clone(&shared), None);
         move |user, slot| shared.post_message(user, slot, &mut unsaid)
@@ -55,7 +55,7 @@ pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> 
     shared
 }
 
-impl Clients for Shared {
+impl Clients for LoadState {
     /// Rereads the whole room from each member.
     fn finish(&self) -> bool {
         let deadline = Instant::now() + FINISH_MAX;
@@ -78,7 +78,7 @@ impl Clients for Shared {
     }
 }
 
-impl Shared {
+impl LoadState {
     /// Posts a new message or retries an unacknowledged one, which is deduplicated by its id.
     fn post_message(&self, user: &mut User, slot: Slot, unsaid: &mut Option<u64>) {
         if lock(&self.checker).unread_count() >= UNREAD_MAX {
@@ -98,7 +98,7 @@ impl Shared {
         };
         if let Some(place) = found.and_then(|place| place.parse().ok()) {
             let key = checker::message_key(LOAD_ROOM, &id);
-            self.run_check(|it| it.acknowledge(place, &key).into_iter().collect());
+            self.run_check(|it| it.record_ack(place, &key).into_iter().collect());
         }
     }
 

@@ -78,7 +78,7 @@ impl Authenticator {
         // This fails only if a provider is already installed.
         PROVIDER.install_default().ok();
         let keys = secrets.iter().filter_map(|it| DecodingKey::from_secret(it.as_bytes()).ok());
-        let RequiredClaims { audience, issuer, .. } = RequiredClaims::get();
+        let RequiredClaims { audience, issuer, .. } = RequiredClaims::global();
         let mut validation = Validation::new(Algorithm::HS256);
         validation.validate_nbf = true;
         // A token that names another audience must not open the chat.

@@ -18,7 +18,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use self::deferred::DeferredRequests;
 use super::access::User;
 use super::frames::{self, Dialect, GUEST_PREFIX, PRIVATE_PREFIX, PresenceList, Request};
-use super::hub::{ChatHub, Feed, SMALL_ROOM_USERS, now_ms};
+use super::hub::{ChatHub, RoomFeed, SMALL_ROOM_USERS, now_ms};
 use crate::service::ServiceMessage;
 use crate::{ChatResponse, Command, NewMessage, Query};
 
@@ -49,7 +49,7 @@ type ConnectionResult = Result<(), Disconnected>;
 
 /// A client's subscription to a room.
 struct Subscription {
-    feed: Arc<Feed>,
+    feed: Arc<RoomFeed>,
     /// Sequence number of the last message sent to the client.
     cursor: u64,
     /// The presence list last sent to the client.
@@ -138,9 +138,9 @@ pub(super) fn run(
             done = tokio::select! {
                 message = socket.recv(), if may_say => {
                     is_heard = true;
-                    Box::pin(client.receive(message)).await
+                    Box::pin(client.handle_frame(message)).await
                 }
-                Some(said) = said.recv() => Box::pin(client.acknowledge(*said)).await,
+                Some(said) = said.recv() => Box::pin(client.handle_post_result(*said)).await,
                 () = deferred.wait() => Box::pin(client.retry_deferred()).await,
                 () = update_notify.notified() => Box::pin(client.send_updates()).await,
                 _ = beat.tick() => {
@@ -169,7 +169,10 @@ impl Client {
         self.send(Message::Text(value.to_string().into())).await
     }
 
-    async fn receive(&mut self, message: Option<Result<Message, axum::Error>>) -> ConnectionResult {
+    async fn handle_frame(
+        &mut self,
+        message: Option<Result<Message, axum::Error>>,
+    ) -> ConnectionResult {
         match message {
             Some(Ok(Message::Text(text))) => self.handle_text(&text).await,
             Some(Ok(Message::Binary(_))) => {
@@ -209,12 +212,12 @@ impl Client {
     }
 
     /// Sends an error. `code` is machine-readable.
-    async fn refuse(&mut self, text: &str, code: &str) -> ConnectionResult {
-        self.refuse_message(text, code, "").await
+    async fn send_error(&mut self, text: &str, code: &str) -> ConnectionResult {
+        self.send_message_error(text, code, "").await
     }
 
     /// Sends an error about the message with this id.
-    async fn refuse_message(&mut self, text: &str, code: &str, id: &str) -> ConnectionResult {
+    async fn send_message_error(&mut self, text: &str, code: &str, id: &str) -> ConnectionResult {
         let error = frames::error_frame(text, code, id, self.dialect);
         self.send_json(&error).await
     }
@@ -223,7 +226,9 @@ impl Client {
         let requests = match frames::parse_requests(text, &mut self.dialect) {
             Ok(requests) => requests,
             Err(why) => {
-                return self.refuse_message(why, "bad_message", &frames::extract_id(text)).await;
+                return self
+                    .send_message_error(why, "bad_message", &frames::extract_id(text))
+                    .await;
             }
         };
         let mut name: Option<String> = None;
@@ -277,7 +282,7 @@ impl Client {
                 let query = Query::Servers { known: Vec::new() };
                 match self.hub.call(ServiceMessage::Query(query)).await {
                     Ok(_) => self.send_json(&json!({ "type": "heartbeat" })).await,
-                    Err(refusal) => self.refuse(&refusal.text, "unavailable").await,
+                    Err(refusal) => self.send_error(&refusal.text, "unavailable").await,
                 }
             }
             Request::Ignore => Ok(()),
@@ -302,15 +307,15 @@ impl Client {
                 Dialect::PubSub => {}
                 Dialect::Full => {
                     let text = "Not subscribed to room";
-                    return self.refuse_message(text, "not_joined", &id).await;
+                    return self.send_message_error(text, "not_joined", &id).await;
                 }
             }
         }
         if !self.deferred.is_empty() {
             let text = "This member cannot reach the rest of the cluster";
-            return self.refuse_message(text, "unavailable", &id).await;
+            return self.send_message_error(text, "unavailable", &id).await;
         }
-        self.publish(room, content, id);
+        self.submit_message(room, content, id);
         Ok(())
     }
 
@@ -320,20 +325,20 @@ impl Client {
                 let messages = frames::truncate_to_frame(&part.messages, since.is_none());
                 self.send_json(&frames::history_frame(room, messages, self.dialect)).await
             }
-            Err(refusal) => self.refuse(&refusal.text, "unavailable").await,
+            Err(refusal) => self.send_error(&refusal.text, "unavailable").await,
         }
     }
 
     async fn send_user_list(&mut self, room: &str) -> ConnectionResult {
         let Some(at) = self.subscription_index(room) else {
-            return self.refuse("Not subscribed to room", "not_joined").await;
+            return self.send_error("Not subscribed to room", "not_joined").await;
         };
         if self.dialect != Dialect::Full {
             return self.send_presence(at).await;
         }
         match self.hub.read_presence(room).await {
             Ok(part) => self.send(Message::Text(frames::user_list_frame(room, &part))).await,
-            Err(refusal) => self.refuse(&refusal.text, "unavailable").await,
+            Err(refusal) => self.send_error(&refusal.text, "unavailable").await,
         }
     }
 
@@ -361,22 +366,22 @@ impl Client {
 
     async fn clear_room(&mut self, room: String) -> ConnectionResult {
         if self.signed_in.as_ref().is_some_and(|user| !user.admin) {
-            return self.refuse("Only an administrator may delete messages", "forbidden").await;
+            return self.send_error("Only an administrator may delete messages", "forbidden").await;
         }
         match self.hub.read_page(&room, None, 0).await {
             Ok(part) if part.edition > 0 => {}
             Ok(_) => {
                 let text = "Not all members support this yet";
-                return self.refuse(text, "unavailable").await;
+                return self.send_error(text, "unavailable").await;
             }
-            Err(refusal) => return self.refuse(&refusal.text, "unavailable").await,
+            Err(refusal) => return self.send_error(&refusal.text, "unavailable").await,
         }
         let clear = Command::Clear { room: room.clone(), user: self.user.to_string() };
         match self.hub.execute(clear).await {
             Ok(_) => self.send_json(&frames::history_frame(&room, &[], self.dialect)).await,
             Err(refusal) => {
                 let code = if refusal.is_state_error() { "forbidden" } else { "unavailable" };
-                self.refuse(&refusal.text, code).await
+                self.send_error(&refusal.text, code).await
             }
         }
     }
@@ -386,7 +391,7 @@ impl Client {
     }
 
     /// Submits a message to the group. A client's messages are submitted in order.
-    fn publish(&mut self, room: String, content: String, id: String) {
+    fn submit_message(&mut self, room: String, content: String, id: String) {
         self.pending_posts += 1;
         let user = self.user.to_string();
         let post =
@@ -399,7 +404,7 @@ impl Client {
         });
     }
 
-    async fn acknowledge(
+    async fn handle_post_result(
         &mut self,
         PostResult { room, id, outcome }: PostResult,
     ) -> ConnectionResult {
@@ -418,7 +423,7 @@ impl Client {
                     // The outcome is unknown. The client can safely retry with the same id.
                     _ => "unknown",
                 };
-                self.refuse_message(&refusal.text, code, &id).await
+                self.send_message_error(&refusal.text, code, &id).await
             }
         }
     }

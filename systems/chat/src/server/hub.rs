@@ -49,14 +49,14 @@ pub(super) struct ChatHub {
     /// Every client-facing address seen so far, including those of members that are down: pages
     /// must be able to reach them once they restart.
     known_servers: Mutex<BTreeSet<String>>,
-    feeds: Mutex<HashMap<Arc<str>, Arc<Feed>>>,
+    feeds: Mutex<HashMap<Arc<str>, Arc<RoomFeed>>>,
     /// Joins and leaves that occurred while the group was unreachable. They are reported after this
     /// member's next heartbeat.
     unreported_presence: Mutex<BTreeSet<(Arc<str>, Arc<str>)>>,
 }
 
 /// The stream of updates for one room.
-pub(super) struct Feed {
+pub(super) struct RoomFeed {
     pub(super) room: Arc<str>,
     tail: Mutex<RoomCache>,
 }
@@ -237,10 +237,10 @@ impl ChatHub {
         room: &str,
         who: &Arc<Notify>,
         user: &Arc<str>,
-    ) -> (Arc<Feed>, bool) {
+    ) -> (Arc<RoomFeed>, bool) {
         let mut feeds = lock(&self.feeds);
         let feed = feeds.entry(room.into()).or_insert_with(|| {
-            let feed = Arc::new(Feed { room: room.into(), tail: Mutex::default() });
+            let feed = Arc::new(RoomFeed { room: room.into(), tail: Mutex::default() });
             tokio::spawn(poll_room(Arc::clone(self), Arc::clone(&feed)));
             feed
         });
@@ -253,7 +253,7 @@ impl ChatHub {
 
     /// Unsubscribes a client. Returns whether this was the user's last subscription to the room on
     /// this member.
-    pub(super) fn unsubscribe(&self, feed: &Feed, who: &Arc<Notify>) -> bool {
+    pub(super) fn unsubscribe(&self, feed: &RoomFeed, who: &Arc<Notify>) -> bool {
         let mut tail = lock(&feed.tail);
         let Some(at) = tail.subscribers.iter().position(|(other, _)| Arc::ptr_eq(other, who))
         else {
@@ -287,7 +287,7 @@ impl ChatHub {
     fn is_present(&self, room: &str, user: &str) -> bool {
         let feeds = lock(&self.feeds);
         let has_user =
-            |feed: &Arc<Feed>| lock(&feed.tail).subscribers.iter().any(|it| &*it.1 == user);
+            |feed: &Arc<RoomFeed>| lock(&feed.tail).subscribers.iter().any(|it| &*it.1 == user);
         feeds.get(room).is_some_and(has_user)
     }
 
@@ -300,7 +300,7 @@ impl ChatHub {
     /// timed out.
     pub(super) fn report_all_presence(self: &Arc<Self>) {
         let feeds: Vec<_> = lock(&self.feeds).values().cloned().collect();
-        let people = |feed: Arc<Feed>| {
+        let people = |feed: Arc<RoomFeed>| {
             let tail = lock(&feed.tail);
             let users = tail.subscribers.iter().map(|(_, user)| Arc::clone(user));
             users.map(|user| (Arc::clone(&feed.room), user)).collect::<Vec<_>>()
@@ -316,7 +316,7 @@ impl ChatHub {
     }
 
     /// Removes the feed if it has no subscribers, and returns whether it was removed.
-    fn remove_unused_feed(&self, feed: &Feed) -> bool {
+    fn remove_unused_feed(&self, feed: &RoomFeed) -> bool {
         let mut feeds = lock(&self.feeds);
         let is_idle = lock(&feed.tail).subscribers.is_empty();
         if is_idle {
@@ -337,7 +337,7 @@ fn unexpected_response(answer: &impl std::fmt::Debug) -> Refusal {
 }
 
 /// Polls a room for updates until it has no subscribers.
-async fn poll_room(hub: Arc<ChatHub>, feed: Arc<Feed>) {
+async fn poll_room(hub: Arc<ChatHub>, feed: Arc<RoomFeed>) {
     let (mut after, mut known, mut wait) = (None, 0, LONG_POLL_TIMEOUT);
     while !hub.remove_unused_feed(&feed) {
         let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
@@ -356,7 +356,7 @@ async fn poll_room(hub: Arc<ChatHub>, feed: Arc<Feed>) {
     }
 }
 
-impl Feed {
+impl RoomFeed {
     /// Adds new messages and presence to the cache. Returns the timeout for the next poll.
     fn apply_page(&self, mut part: RoomPage) -> Duration {
         let mut tail = lock(&self.tail);
@@ -429,7 +429,7 @@ impl Feed {
     }
 
     /// Returns the messages that were deleted after the first `known`, and updates that count.
-    pub(super) fn deleted_since(&self, known: &mut usize) -> Vec<u64> {
+    pub(super) fn deletions_since(&self, known: &mut usize) -> Vec<u64> {
         let tail = lock(&self.tail);
         let new = tail.deletions - std::mem::replace(known, tail.deletions);
         tail.deleted.iter().skip(tail.deleted.len().saturating_sub(new)).copied().collect()
@@ -468,7 +468,7 @@ mod tests {
 
     #[test]
     fn who_has_missed_what_is_gone_asks_the_group() {
-        let feed = Feed { room: "r".into(), tail: Mutex::default() };
+        let feed = RoomFeed { room: "r".into(), tail: Mutex::default() };
         let numbers = |cursor| match feed.messages_after(cursor, 10) {
             PendingMessages::None => Some(vec![]),
             PendingMessages::Frames(frames) => {

@@ -20,7 +20,7 @@ use std::time::Duration;
 use squall_cluster::health_routes;
 use squall_node::code;
 use squall_replica::Replicated;
-use squall_system::serve_web_with_public;
+use squall_system::serve_web_with_public_routes;
 use squall_tcp::{Handle, Member, MemberList, MembershipState, NoProtocol, Options, ServeError};
 use squall_web::AccessControl;
 
@@ -109,17 +109,17 @@ pub(crate) fn run(
     let own = entry.pages.take();
     let is_own = move |origin: &str| own.as_ref().is_some_and(|own| own(origin));
     entry.pages = Some(Arc::new(move |origin| known.is_member_origin(origin) || is_own(origin)));
-    announce(Arc::clone(&hub), place.announced);
+    spawn_address_announcer(Arc::clone(&hub), place.announced);
     let is_protected = entry.knows.is_some();
     let gate =
         (!jwt_secrets.is_empty()).then(|| Authenticator::new(entry.knows.take(), jwt_secrets));
     let routers = (routes::routes(hub, gate, is_protected), health_routes(member.handle()));
-    serve_web_with_public(member, place.address, routers, entry, stop, ready)
+    serve_web_with_public_routes(member, place.address, routers, entry, stop, ready)
 }
 
 /// Periodically announces this member's address to the group, and tracks the other members'
 /// addresses.
-fn announce(hub: Arc<ChatHub>, address: String) {
+fn spawn_address_announcer(hub: Arc<ChatHub>, address: String) {
     thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let Ok(runtime) = runtime else { return };

@@ -48,7 +48,7 @@ pub(super) fn routes(hub: Arc<ChatHub>, gate: Option<Authenticator>, is_protecte
     let mut router = Router::new()
         .route("/", get(serve_home))
         .route("/ws", get(serve_home))
-        .route("/proof", get(serve_token_frame))
+        .route("/proof", get(serve_token_iframe))
         .route("/rooms", get(list_rooms))
         .route("/rooms/{room}/messages", get(list_messages).post(post_message))
         .route("/rooms/{room}/messages/{sequence}", deletion);
@@ -67,10 +67,10 @@ pub(super) fn routes(hub: Arc<ChatHub>, gate: Option<Authenticator>, is_protecte
 }
 
 fn static_response(kind: &'static str, text: &'static str) -> Response {
-    response_with_policy(kind, text, format!("{SECURITY_POLICY}; frame-ancestors 'none'"))
+    response_with_csp(kind, text, format!("{SECURITY_POLICY}; frame-ancestors 'none'"))
 }
 
-fn response_with_policy(kind: &'static str, text: &'static str, policy: String) -> Response {
+fn response_with_csp(kind: &'static str, text: &'static str, policy: String) -> Response {
     let kind = format!("{kind}; charset=utf-8");
     let headers: [(HeaderName, String); 2] =
         [(CONTENT_TYPE, kind), (CONTENT_SECURITY_POLICY, policy)];
@@ -124,20 +124,20 @@ async fn serve_home(
                 "{SECURITY_POLICY}; frame-ancestors 'none'; connect-src 'self'{sockets}; \
                  frame-src{frames}"
             );
-            response_with_policy("text/html", include_str!("../../page/index.html"), policy)
+            response_with_csp("text/html", include_str!("../../page/index.html"), policy)
         }
     }
 }
 
 /// Serves the document that other members' pages load in a frame to obtain the tokens of names
 /// claimed here. Browsers let no other site embed it.
-async fn serve_token_frame(State(hub): State<Arc<ChatHub>>) -> Response {
+async fn serve_token_iframe(State(hub): State<Arc<ChatHub>>) -> Response {
     let policy = format!(
         "{SECURITY_POLICY}; frame-ancestors 'self'{}",
         member_csp_sources(&hub, "http").await
     );
     let text = "<!DOCTYPE html><title>names</title><script type=module src=/proof.js></script>";
-    response_with_policy("text/html", text, policy)
+    response_with_csp("text/html", text, policy)
 }
 
 async fn list_rooms(State(hub): State<Arc<ChatHub>>) -> Result<Json<Value>, Error> {

@@ -24,9 +24,9 @@ impl NestedMessage {
         Self::from_outgoing(message)
     }
 
-    #[deprecated = "use `to_arrival`"]
+    #[deprecated = "use `to_incoming`"]
     pub fn arrival(&self, from: ActorId) -> IncomingMessage<'_> {
-        self.to_arrival(from)
+        self.to_incoming(from)
     }
 }
 

@@ -60,7 +60,7 @@ impl NestedMessage {
 
     /// Returns the message as the index receives it.
     #[must_use]
-    pub fn to_arrival(&self, from: ActorId) -> IncomingMessage<'_> {
+    pub fn to_incoming(&self, from: ActorId) -> IncomingMessage<'_> {
         let Self((msg_id, in_reply_to, name, is_json), body) = self;
         let form = if *is_json { Form::Json } else { Form::Binary };
         IncomingMessage { from, msg_id: *msg_id, in_reply_to: *in_reply_to, name, form, body }

@@ -19,7 +19,7 @@ use squall_cluster::lock;
 use squall_node::mix;
 use squall_shards::{Bytes, ExtentId, ShardError, ShardName, ShardRequest};
 
-pub(crate) use self::owner::{Owner, check_index, has_index};
+pub(crate) use self::owner::{DiskOwner, check_index_exists, has_index};
 use self::watchdog::Watchdog;
 
 /// The directory with the shards, within the member's.

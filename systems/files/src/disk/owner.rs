@@ -12,7 +12,7 @@ const OWNER_FILE: &str = "INDEX";
 
 /// The cluster that the shards belong to, and a log index that its index has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Owner {
+pub(crate) struct DiskOwner {
     pub(crate) cluster: u64,
     pub(crate) applied: u64,
 }
@@ -24,7 +24,7 @@ pub(crate) fn has_index(data: &Path) -> bool {
 }
 
 /// Fails if a directory has shards but no index, as after a partial copy.
-pub(crate) fn check_index(data: &Path) -> Result<(), Failure> {
+pub(crate) fn check_index_exists(data: &Path) -> Result<(), Failure> {
     let groups = fs::read_dir(data.join(SHARDS_DIR)).into_iter().flatten().flatten();
     let mut shards = groups.flat_map(|group| fs::read_dir(group.path()).into_iter().flatten());
     if has_index(data) || shards.next().is_none() {
@@ -39,14 +39,14 @@ pub(crate) fn check_index(data: &Path) -> Result<(), Failure> {
 
 impl Disk {
     /// Returns the recorded owner. Shards from an earlier version or a restore have none.
-    pub(crate) fn owner(&self) -> Option<Owner> {
+    pub(crate) fn owner(&self) -> Option<DiskOwner> {
         let text = fs::read_to_string(self.root.join(OWNER_FILE)).ok()?;
         let (cluster, applied) = text.strip_suffix('\n')?.split_once(' ')?;
-        Some(Owner { cluster: cluster.parse().ok()?, applied: applied.parse().ok()? })
+        Some(DiskOwner { cluster: cluster.parse().ok()?, applied: applied.parse().ok()? })
     }
 
     /// Records the owner. An earlier record remains true, so this needs no sync and may fail.
-    pub(crate) fn set_owner(&self, Owner { cluster, applied }: Owner) {
+    pub(crate) fn set_owner(&self, DiskOwner { cluster, applied }: DiskOwner) {
         let staged = self.root.join(format!(".{OWNER_FILE}"));
         let written = fs::write(&staged, format!("{cluster} {applied}\n"));
         written.and_then(|()| fs::rename(staged, self.root.join(OWNER_FILE))).ok();

@@ -58,7 +58,7 @@ pub(super) async fn authorize(
                     "Anonymous requests cannot use response- parameters",
                 ));
             }
-            may_get(server, caller, bucket, &call.key).await?
+            can_read_object(server, caller, bucket, &call.key).await?
         }
         Operation::DescribeBucket(_)
         | Operation::GetSetting(_)
@@ -81,7 +81,7 @@ pub(super) async fn authorize(
         Operation::CopyObject | Operation::UploadPartCopy => {
             caller.may_write(bucket) && {
                 let (bucket, key) = call.copy_source()?;
-                may_get(server, caller, &bucket, &key).await?
+                can_read_object(server, caller, &bucket, &key).await?
             }
         }
         // The status names the lost files of all buckets.
@@ -92,12 +92,12 @@ pub(super) async fn authorize(
     };
     match caller {
         _ if is_allowed => Ok(()),
-        Caller::Anonymous => Err(Error::unsigned()),
+        Caller::Anonymous => Err(Error::missing_signature()),
         Caller::Key(_) => Err(Error::access_denied("The access key is not allowed to do this")),
     }
 }
 
-async fn may_get(
+async fn can_read_object(
     server: &Server,
     caller: Caller<'_>,
     bucket: &str,

@@ -29,7 +29,7 @@ const SAMPLE_BYTES: usize = 300_000;
 const SHOWN_MAX: usize = 6;
 
 /// Returns the caller and the operation. With the default credentials, no signature is needed.
-pub(super) fn identify_request<'s>(
+pub(super) fn authenticate_request<'s>(
     server: &'s Server,
     call: &S3Request<'_>,
 ) -> Result<(Caller<'s>, Operation), Error> {
@@ -44,7 +44,7 @@ pub(super) fn identify_request<'s>(
         ("GET", "status", _) => Operation::Status,
         ("POST", "scrub", _) => Operation::Scrub,
         _ if is_open => Operation::Demo,
-        (.., Caller::Anonymous) => return Err(Error::unsigned()),
+        (.., Caller::Anonymous) => return Err(Error::missing_signature()),
         (.., Caller::Key(_)) => return Err(Error::not_implemented("This operation")),
     };
     Ok((caller, operation))

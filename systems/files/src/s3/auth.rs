@@ -72,7 +72,7 @@ fn malformed_auth_error(why: &str) -> Error {
     Error::new(400, "AuthorizationHeaderMalformed", why)
 }
 
-fn check_equal(expected: &str, received: &str) -> Result<(), Error> {
+fn check_signatures_match(expected: &str, received: &str) -> Result<(), Error> {
     bool::from(expected.as_bytes().ct_eq(received.as_bytes()))
         .then_some(())
         .ok_or_else(Error::signature_mismatch)
@@ -81,7 +81,7 @@ fn check_equal(expected: &str, received: &str) -> Result<(), Error> {
 impl SignatureVerifier {
     fn check(&mut self, text: &str, signature: &str) -> Result<(), Error> {
         self.previous = HEXLOWER.encode(hmac::sign(&self.key, text.as_bytes()).as_ref());
-        check_equal(&self.previous, signature)
+        check_signatures_match(&self.previous, signature)
     }
 
     pub(super) fn check_chunk(&mut self, hash: &str, signature: &str) -> Result<(), Error> {
@@ -185,7 +185,7 @@ impl Credentials {
         if fields.contains_key("awsaccesskeyid") {
             return self.check_v2(field("awsaccesskeyid")?, field("policy")?, field("signature")?);
         } else if !fields.contains_key("policy") && !fields.contains_key("x-amz-signature") {
-            return Err(Error::unsigned());
+            return Err(Error::missing_signature());
         } else if field("x-amz-algorithm")? != ALGORITHM {
             return Err(Error::invalid_argument(format!("x-amz-algorithm must be {ALGORITHM}")));
         }
@@ -299,7 +299,10 @@ impl Credentials {
     fn check_v2(&self, access_key: &str, text: &str, signature: &str) -> Result<Caller<'_>, Error> {
         let AccessKey { secret, grant } = self.find_key(access_key)?;
         let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret.as_bytes());
-        check_equal(&BASE64.encode(hmac::sign(&key, text.as_bytes()).as_ref()), signature)?;
+        check_signatures_match(
+            &BASE64.encode(hmac::sign(&key, text.as_bytes()).as_ref()),
+            signature,
+        )?;
         Ok(Caller::Key(grant))
     }
 }

@@ -18,7 +18,7 @@ pub(super) async fn list_page(server: &Server, query: Query) -> Result<(Vec<Entr
     }
 }
 
-pub(super) async fn check_exists(server: &Server, bucket: &str) -> Result<(), Error> {
+pub(super) async fn check_bucket_exists(server: &Server, bucket: &str) -> Result<(), Error> {
     list_page(server, Query::List(Listing { bucket: bucket.to_owned(), ..Listing::default() }))
         .await
         .map(drop)
@@ -83,7 +83,7 @@ pub(super) async fn get_subresource(
     call: &S3Request<'_>,
     resource: &str,
 ) -> Reply {
-    check_exists(server, &call.bucket).await?;
+    check_bucket_exists(server, &call.bucket).await?;
     Ok(match resource {
         "location" => Xml::default().into_response("LocationConstraint"),
         "versioning" => Xml::default().into_response("VersioningConfiguration"),

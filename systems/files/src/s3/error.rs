@@ -32,7 +32,7 @@ impl Error {
         Self::new(403, "AccessDenied", message)
     }
 
-    pub(super) fn unsigned() -> Self {
+    pub(super) fn missing_signature() -> Self {
         Self::access_denied("The request is not signed")
     }
 

@@ -58,7 +58,7 @@ fn common_elements(
     parts
 }
 
-fn file_fields(call: &S3Request<'_>, file: &Entry) -> [Xml; 5] {
+fn object_elements(call: &S3Request<'_>, file: &Entry) -> [Xml; 5] {
     [
         key_element(call, "Key", &file.key),
         xml::time_element("LastModified", file.time_ms),
@@ -103,7 +103,7 @@ pub(super) async fn list_objects(server: &Server, call: &S3Request<'_>) -> Reply
     }
     let has_owner = !is_v2 || call.parameter("fetch-owner") == Some("true");
     parts.extend(common_elements(call, &page, &|file| {
-        file_fields(call, file)
+        object_elements(call, file)
             .into_iter()
             .chain(has_owner.then(|| xml::owner_element("Owner")))
             .collect::<Xml>()
@@ -138,7 +138,7 @@ pub(super) async fn list_versions(server: &Server, call: &S3Request<'_>) -> Repl
     parts.extend(common_elements(call, &page, &|file| {
         let version =
             [element("VersionId", "null"), element("IsLatest", true), xml::owner_element("Owner")];
-        file_fields(call, file).into_iter().chain(version).collect::<Xml>().wrap_in("Version")
+        object_elements(call, file).into_iter().chain(version).collect::<Xml>().wrap_in("Version")
     }));
     Ok(Xml::from_iter(parts).into_response("ListVersionsResult"))
 }
@@ -147,7 +147,7 @@ pub(super) async fn list_uploads(server: &Server, call: &S3Request<'_>) -> Reply
     let after = call.parameter("key-marker").unwrap_or_default();
     let marker = call.parameter("upload-id-marker").filter(|text| !text.is_empty());
     let invalid = || Error::invalid_argument("upload-id-marker is not an upload's id");
-    let id = marker.map(|text| multipart::parse_id(text).ok_or_else(invalid)).transpose()?;
+    let id = marker.map(|text| multipart::parse_upload_id(text).ok_or_else(invalid)).transpose()?;
     let listing = parse_listing(call, after.to_owned(), "max-uploads")?;
     let mut parts = vec![
         element("Bucket", &call.bucket),
@@ -158,13 +158,13 @@ pub(super) async fn list_uploads(server: &Server, call: &S3Request<'_>) -> Reply
     if let Some(last) = page.0.last().filter(|_| page.1) {
         parts.extend([
             key_element(call, "NextKeyMarker", &last.key),
-            element("NextUploadIdMarker", multipart::format_id(server, last.number)),
+            element("NextUploadIdMarker", multipart::format_upload_id(server, last.number)),
         ]);
     }
     parts.extend(common_elements(call, &page, &|upload| {
         let fields = [
             key_element(call, "Key", &upload.key),
-            element("UploadId", multipart::format_id(server, upload.number)),
+            element("UploadId", multipart::format_upload_id(server, upload.number)),
             xml::time_element("Initiated", upload.time_ms),
             element("StorageClass", "STANDARD"),
             xml::owner_element("Owner"),

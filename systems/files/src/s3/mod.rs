@@ -122,7 +122,7 @@ pub(crate) fn router(server: Server, health: Router) -> Router {
 async fn serve(server: &Server, head: &Parts, body: Body) -> Reply {
     let call = &S3Request::parse(head)?;
     if call.bucket == admin::BUCKET {
-        let (caller, operation) = admin::identify_request(server, call)?;
+        let (caller, operation) = admin::authenticate_request(server, call)?;
         let payload = Payload::new(call, SignedPayload::NONE, body)?;
         return execute(server, caller, operation, call, payload).await;
     } else if form::is_form(call) {

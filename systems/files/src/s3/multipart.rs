@@ -21,17 +21,17 @@ const PARTS_MAX: u16 = 10_000;
 const ID_PREFIX: &str = "upload-";
 
 /// Returns an upload's id. Older members accept only the number itself.
-pub(super) fn format_id(server: &Server, number: u64) -> String {
+pub(super) fn format_upload_id(server: &Server, number: u64) -> String {
     let prefix = if server.status.has_prefixed_ids.load(Relaxed) { ID_PREFIX } else { "" };
     format!("{prefix}{number}")
 }
 
-pub(super) fn parse_id(id: &str) -> Option<u64> {
+pub(super) fn parse_upload_id(id: &str) -> Option<u64> {
     id.strip_prefix(ID_PREFIX).unwrap_or(id).parse().ok()
 }
 
 fn parse_upload_key(call: &S3Request<'_>) -> Result<(String, u64), Error> {
-    let id = call.parameter("uploadId").and_then(parse_id);
+    let id = call.parameter("uploadId").and_then(parse_upload_id);
     Ok((call.path(), id.ok_or(Rejection::NoSuchUpload)?))
 }
 
@@ -54,7 +54,7 @@ pub(super) async fn create_upload(server: &Server, call: &S3Request<'_>) -> Repl
     };
     Ok(bucket_and_key_elements(call)
         .into_iter()
-        .chain([element("UploadId", format_id(server, id))])
+        .chain([element("UploadId", format_upload_id(server, id))])
         .collect::<Xml>()
         .into_response("InitiateMultipartUploadResult"))
 }

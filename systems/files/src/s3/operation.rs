@@ -39,7 +39,7 @@ pub(super) enum Operation {
 
 /// Returns whether a parameter looks like one that selects an operation or a version: `?acl` does,
 /// but `?v=2` and `?1735689600` do not.
-fn is_selector((name, value): &(String, String)) -> bool {
+fn is_subresource_parameter((name, value): &(String, String)) -> bool {
     let is_word = name.bytes().all(|byte| byte.is_ascii_alphabetic() || byte == b'-');
     is_word && value.is_empty() || name == "versionId"
 }
@@ -79,11 +79,11 @@ impl Operation {
         let is_read = matches!(call.head.method.as_str(), "GET" | "HEAD")
             && !call.key.is_empty()
             && call.subresource().is_empty()
-            && !call.query.iter().any(is_selector);
+            && !call.query.iter().any(is_subresource_parameter);
         if is_read {
             Ok(Self::GetObject)
         } else {
-            Self::from_signed(call).map_err(|_| Error::unsigned())
+            Self::from_signed(call).map_err(|_| Error::missing_signature())
         }
     }
 

@@ -43,7 +43,7 @@ pub(super) async fn store_body(
     let is_large = payload.length.is_none_or(|length| length > config.small_bytes as u64);
     let (mut _open, mut turn) = (None, None);
     if is_large {
-        buckets::check_exists(server, &call.bucket).await?;
+        buckets::check_bucket_exists(server, &call.bucket).await?;
         _open = server.open_uploads.acquire().await.ok();
         turn = server.uploads.acquire().await.ok();
     }
@@ -83,7 +83,7 @@ impl VerifiedBody {
 }
 
 /// Commits a file, and returns its modification time.
-async fn commit(
+async fn commit_object(
     server: &Server,
     call: &S3Request<'_>,
     written: &WrittenBlob,
@@ -105,7 +105,7 @@ pub(super) async fn put_object(
     let (mut headers, _) = (call.stored_headers()?, call.condition()?);
     let (written, verified) = store_body(server, call, payload).await?;
     headers.extend(verified.checksum.clone());
-    commit(
+    commit_object(
         server,
         call,
         &written,
@@ -168,7 +168,7 @@ pub(super) async fn copy_object(server: &Server, call: &S3Request<'_>) -> Reply 
     let range = 0..source.0.size();
     let (written, etag) = copy_range(server, source, range).await?;
     let object = Object { etag: etag.clone(), headers, ..Object::default() };
-    let modified_ms = commit(server, call, &written, object).await?;
+    let modified_ms = commit_object(server, call, &written, object).await?;
     Ok(Xml::from_iter([xml::etag_element(&etag), xml::time_element("LastModified", modified_ms)])
         .into_response("CopyObjectResult"))
 }

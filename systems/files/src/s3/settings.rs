@@ -68,7 +68,7 @@ pub(super) static ALL: [SettingDescriptor; 3] = [
 impl SettingDescriptor {
     pub(super) async fn get(&self, server: &Server, call: &S3Request<'_>) -> Reply {
         let Some(document) = server.store.setting(&call.bucket, self.setting).await? else {
-            buckets::check_exists(server, &call.bucket).await?;
+            buckets::check_bucket_exists(server, &call.bucket).await?;
             let text = format!("The bucket has no {} setting", self.subresource);
             return Err(Error::new(404, self.missing, text));
         };
@@ -98,7 +98,7 @@ impl SettingDescriptor {
 /// Fails unless the bucket exists and every member can apply a change to its settings.
 async fn check_feature_level(server: &Server, bucket: &str) -> Result<(), Error> {
     // The read comes first, since a new member knows the levels only after it reaches the leader.
-    buckets::check_exists(server, bucket).await?;
+    buckets::check_bucket_exists(server, bucket).await?;
     let handle = server.handle.clone();
     let overview = spawn_blocking(move || handle.overview()).await.ok().flatten();
     if overview.is_some_and(|overview| all_support_feature_level(&overview, SETTINGS_LEVEL)) {

@@ -180,7 +180,7 @@ impl Swim {
                 return;
             }
         };
-        self.table.set(claim.clone(), now, &mut self.random);
+        self.table.set_peer_claim(claim.clone(), now, &mut self.random);
         self.suspicions.remove(&name);
         if claim.state == State::Suspect {
             let mut suspicion = Suspicion::new(&self.config, self.table.live_count(), now);

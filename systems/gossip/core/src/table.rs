@@ -58,13 +58,13 @@ impl MemberTable {
 
     /// Stores this member's claim about itself.
     pub(crate) fn set_own_claim(&mut self, claim: Claim) {
-        self.store(claim, Instant(0));
+        self.replace_row(claim, Instant(0));
     }
 
     /// Stores a claim about another member. A new live one gets a random position (SWIM §4.3).
-    pub(crate) fn set(&mut self, claim: Claim, now: Instant, random: &mut Random) {
+    pub(crate) fn set_peer_claim(&mut self, claim: Claim, now: Instant, random: &mut Random) {
         let (name, is_live) = (Arc::clone(&claim.member.name), claim.state.is_live());
-        let was_live = self.store(claim, now).is_some_and(|old| old.state.is_live());
+        let was_live = self.replace_row(claim, now).is_some_and(|old| old.state.is_live());
         if is_live && !was_live {
             let at = random_below(random, self.ring.len() + 1);
             self.ring.insert(at, name);
@@ -78,7 +78,7 @@ impl MemberTable {
         }
     }
 
-    fn store(&mut self, claim: Claim, now: Instant) -> Option<Claim> {
+    fn replace_row(&mut self, claim: Claim, now: Instant) -> Option<Claim> {
         self.digest ^= hash_claim(&claim);
         let (old, _) = self.rows.insert(Arc::clone(&claim.member.name), (claim, now))?;
         self.digest ^= hash_claim(&old);

@@ -147,7 +147,7 @@ impl Session {
                     wait.map_or(BLOCK_MS_MAX, |wait| seconds_to_ms(wait).min(BLOCK_MS_MAX));
                 (
                     ExpectedResponse::Reserved { is_patient: wait.is_none() },
-                    self.reserve_request(wait_ms),
+                    self.build_reserve_request(wait_ms),
                 )
             }
             Request::ReserveJob(id) => {
@@ -232,7 +232,7 @@ impl Session {
     }
 
     /// Builds a request to reserve a job from any watched tube.
-    fn reserve_request(&self, wait_ms: u64) -> ServiceMessage {
+    fn build_reserve_request(&self, wait_ms: u64) -> ServiceMessage {
         let wanted = Reserve { tubes: self.watched_tubes.clone(), ..Reserve::default() };
         let held = &self.reserved_jobs[self.reserved_jobs.len().saturating_sub(WARNED_JOBS_MAX)..];
         ServiceMessage::Wait { wanted, wait_ms, held: held.to_vec() }
@@ -268,7 +268,7 @@ impl Session {
                 if refusal.code == code::NOT_YET && !self.is_half_closed =>
             {
                 self.set_expected_response(ExpectedResponse::Reserved { is_patient: true });
-                return Some(self.reserve_request(BLOCK_MS_MAX));
+                return Some(self.build_reserve_request(BLOCK_MS_MAX));
             }
             (ExpectedResponse::Reserved { .. }, _) => {
                 self.set_waiting(false);

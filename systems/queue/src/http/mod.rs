@@ -56,7 +56,10 @@ pub fn routes(node: MemberHandle<ServiceMessage>, settings: Settings) -> Router 
     Router::new()
         .route("/task", post(produce::add_task))
         .route("/task/{id}", get(produce::get_task).delete(produce::cancel_task))
-        .route("/dequeue", get(work::dequeue_by_query).head(work::refuse_head).post(work::dequeue))
+        .route(
+            "/dequeue",
+            get(work::dequeue_by_query).head(work::reject_head_request).post(work::dequeue),
+        )
         .route("/heartbeat/{id}", post(work::handle_heartbeat))
         .route("/complete/{id}", post(work::complete_task))
         .route("/fail/{id}", post(work::fail_task))

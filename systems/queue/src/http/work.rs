@@ -76,7 +76,7 @@ pub(super) async fn dequeue_by_query(
 }
 
 /// Rejects `HEAD /dequeue`, which would otherwise take a task and discard it.
-pub(super) async fn refuse_head() -> impl IntoResponse {
+pub(super) async fn reject_head_request() -> impl IntoResponse {
     (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "GET, POST")])
 }
 

@@ -76,7 +76,7 @@ impl Queue {
         };
         self.bytes += job.size_bytes();
         self.jobs.insert(id, job);
-        self.index_and_count(id);
+        self.register_job_state(id);
         self.update_tube_stats(tube, |tube| tube.puts += 1);
         self.update_idle_status(tube);
         Ok(QueueResponse::Put { id, is_repeated: false })
@@ -145,6 +145,6 @@ impl Queue {
             more.counts.failures = 0;
             more.is_dead = false;
         }
-        self.index_and_count(id);
+        self.register_job_state(id);
     }
 }

@@ -46,7 +46,7 @@ impl Queue {
     ) -> Result<QueueResponse, Reason> {
         if let Some(job) = self.jobs.get(&id)
             && let (JobState::Completed(_), LeaseHolder::Token(token)) = (job.state, by)
-            && token == job.token()
+            && token == job.lease_token()
         {
             return Ok(QueueResponse::Done);
         }
@@ -59,7 +59,7 @@ impl Queue {
         let (tube, size) = (job.tube, job.size_bytes());
         self.bytes += result.len() as u64;
         self.completed_bytes += size;
-        self.index_and_count(id);
+        self.register_job_state(id);
         self.update_tube_stats(tube, |tube| tube.completed += 1);
         self.update_idle_status(tube);
         self.evict_completed();

@@ -17,13 +17,13 @@ impl Queue {
         if let Some(job) = self.jobs.get_mut(&id) {
             job.state = to;
         }
-        self.index_and_count(id);
+        self.register_job_state(id);
     }
 
     /// Adds a job to the index for its state, and updates its tube's counters.
-    pub(super) fn index_and_count(&mut self, id: u64) {
+    pub(super) fn register_job_state(&mut self, id: u64) {
         self.add_to_index(id);
-        self.count_job(id, 1);
+        self.adjust_job_counters(id, 1);
         self.topics.push(job_topic(id));
         if self.jobs.get(&id).is_some_and(|job| job.state == JobState::Ready) {
             self.notify_ready(id);
@@ -36,7 +36,7 @@ impl Queue {
         let (tube, place) = (job.tube, job.state);
         match place {
             JobState::Ready => {
-                self.ready.insert((tube, self.priority(job), self.rank(id)), ());
+                self.ready.insert((tube, self.effective_priority(job), self.tiebreak_rank(id)), ());
             }
             JobState::Delayed(until) => {
                 self.delayed.insert((tube, until, id), ());
@@ -68,7 +68,7 @@ impl Queue {
         let (tube, place) = (job.tube, job.state);
         match place {
             JobState::Ready => {
-                self.ready.remove(&(tube, self.priority(job), self.rank(id)));
+                self.ready.remove(&(tube, self.effective_priority(job), self.tiebreak_rank(id)));
             }
             JobState::Delayed(until) => {
                 self.delayed.remove(&(tube, until, id));
@@ -89,7 +89,7 @@ impl Queue {
                 self.completed.remove(&place);
             }
         }
-        self.count_job(id, -1);
+        self.adjust_job_counters(id, -1);
     }
 
     /// Deletes a job permanently.
@@ -112,12 +112,12 @@ impl Queue {
         }
     }
 
-    fn priority(&self, job: &StoredJob) -> u32 {
+    fn effective_priority(&self, job: &StoredJob) -> u32 {
         if self.is_rule_enabled(Rule::Priorities) { job.priority } else { 0 }
     }
 
     /// Maps a job id to its rank among jobs of the same priority. The mapping is its own inverse.
-    pub(super) fn rank(&self, id: u64) -> u64 {
+    pub(super) fn tiebreak_rank(&self, id: u64) -> u64 {
         if self.is_rule_enabled(Rule::Age) { id } else { !id }
     }
 

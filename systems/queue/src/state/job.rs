@@ -72,7 +72,7 @@ pub(super) struct Connection {
 
 /// A job that was put with an idempotency key.
 #[derive(Clone, Debug)]
-pub(super) struct KeyedJob {
+pub(super) struct IdempotencyRecord {
     pub(super) id: u64,
     /// Hash of the job's tube, kind and body.
     pub(super) digest: u64,
@@ -95,7 +95,7 @@ choice!(JobState { 0 Ready, 1 Delayed(until), 2 Reserved, 3 Buried(place), 4 Com
 record!(JobExtras { kind, key, retry, delay_ms, counts, token, worker, is_dead, error, result });
 record!(Lease { token, lease_ms, until_ms, due_ms, owner });
 record!(Connection { client, first });
-record!(KeyedJob { id, digest, sequence, put_ms });
+record!(IdempotencyRecord { id, digest, sequence, put_ms });
 record!(StoredTube { stats, paused_until_ms, idle_sequence });
 
 impl StoredJob {
@@ -108,7 +108,7 @@ impl StoredJob {
         self.extras.as_ref().map(|more| more.retry).unwrap_or_default()
     }
 
-    pub(super) fn token(&self) -> u64 {
+    pub(super) fn lease_token(&self) -> u64 {
         self.extras.as_ref().map_or(0, |more| more.token)
     }
 

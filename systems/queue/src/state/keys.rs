@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use squall_node::{hash_bytes, mix};
 
-use super::job::KeyedJob;
+use super::job::IdempotencyRecord;
 use super::{Queue, Rule};
 use crate::Reason;
 use crate::command::Put;
@@ -30,7 +30,7 @@ impl Queue {
             return;
         }
         let (key, sequence): (Arc<str>, u64) = (Arc::from(&put.key[..]), self.next_sequence());
-        let keyed = KeyedJob { id, digest: hash_job(put), sequence, put_ms: self.now_ms };
+        let keyed = IdempotencyRecord { id, digest: hash_job(put), sequence, put_ms: self.now_ms };
         if let Some(before) = self.keys.insert(Arc::clone(&key), keyed) {
             self.key_ages.remove(&before.sequence);
         }
@@ -46,7 +46,7 @@ impl Queue {
         }
     }
 
-    const fn is_key_expired(&self, keyed: &KeyedJob) -> bool {
+    const fn is_key_expired(&self, keyed: &IdempotencyRecord) -> bool {
         self.now_ms >= keyed.put_ms.saturating_add(KEYS_MS)
     }
 }

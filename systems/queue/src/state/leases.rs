@@ -47,7 +47,7 @@ impl Queue {
         let is_open = |tube: &&u32| self.tubes.get(*tube).is_some_and(|it| it.paused_until_ms == 0);
         let firsts = tubes.clone().filter(is_open).filter_map(|tube| {
             let id = self.first_ready_job(*tube, &wanted.kinds)?;
-            Some((self.jobs.get(&id)?.priority, self.rank(id), id))
+            Some((self.jobs.get(&id)?.priority, self.tiebreak_rank(id), id))
         });
         let best = firsts.min().map(|(.., id)| id);
         if self.is_rule_enabled(Rule::TakeAway) {
@@ -60,7 +60,8 @@ impl Queue {
     /// empty.
     pub(super) fn first_ready_job(&self, tube: u32, kinds: &[String]) -> Option<u64> {
         let ready = self.ready.iter_from(&(tube, 0, 0)).map(|(it, ())| it);
-        let mut ready = ready.take_while(|(of, ..)| *of == tube).map(|(.., rank)| self.rank(*rank));
+        let mut ready =
+            ready.take_while(|(of, ..)| *of == tube).map(|(.., rank)| self.tiebreak_rank(*rank));
         if kinds.is_empty() {
             return ready.next();
         }
@@ -112,7 +113,7 @@ impl Queue {
         let mut lease = Lease { token, lease_ms, until_ms, due_ms: until_ms, owner };
         lease.due_ms = self.first_deadline(&lease);
         self.leases.insert(id, lease);
-        self.index_and_count(id);
+        self.register_job_state(id);
     }
 
     /// Returns the first deadline of a new lease. A connection is warned before its lease expires.

@@ -24,7 +24,7 @@ use squall_replica::{ApplyContext, Owner, SnapshotSource, State};
 pub use self::apply::KICKED_MAX;
 pub use self::attempts::TICKED_MAX;
 pub use self::indexes::{COMPLETED_BYTES_MAX, COMPLETED_MAX};
-use self::job::{Connection, KeyedJob, Lease, StoredJob, StoredTube};
+use self::job::{Connection, IdempotencyRecord, Lease, StoredJob, StoredTube};
 pub use self::keys::{KEYS_MAX, KEYS_MS};
 pub use self::leases::{SEARCHED_MAX, SOON_MS};
 use self::map::Map;
@@ -60,7 +60,7 @@ pub struct Queue {
     idle_tubes: Map<u64, u32>,
     /// Paused tubes, ordered by the time at which they resume.
     pauses: Map<(u64, u32), ()>,
-    keys: Map<Arc<str>, KeyedJob>,
+    keys: Map<Arc<str>, IdempotencyRecord>,
     /// Idempotency keys, oldest first.
     key_ages: Map<u64, Arc<str>>,
     /// The accumulated statistics of evicted tubes.
@@ -150,7 +150,7 @@ impl State for Queue {
     }
 
     /// A lease's token is derived from its index, so only one lease may begin per entry.
-    fn can_share_entry(command: &Command) -> bool {
+    fn can_batch(command: &Command) -> bool {
         !matches!(command, Command::Reserve(_) | Command::ReserveJob { .. })
     }
 
@@ -171,7 +171,7 @@ impl State for Queue {
 
     /// The original queue logged less than one entry per microsecond, so its tokens are all below
     /// the current time.
-    fn resume(&mut self, at: ApplyContext, unix_us: u64) {
+    fn on_backup_restored(&mut self, at: ApplyContext, unix_us: u64) {
         let offset = unix_us.min(RESUMED_TOKEN_MAX).saturating_sub(at.index.0);
         self.token_offset = self.token_offset.max(offset);
     }

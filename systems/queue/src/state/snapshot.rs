@@ -10,7 +10,7 @@ use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_replica::SnapshotSource;
 
-use super::job::{JobState, KeyedJob, Lease, StoredJob, StoredTube};
+use super::job::{IdempotencyRecord, JobState, Lease, StoredJob, StoredTube};
 use super::{Queue, RULES, Rule};
 use crate::codec::{Codec, decode_exact, record};
 use crate::command::Tube;
@@ -174,8 +174,10 @@ impl Queue {
                 self.tubes.insert(tube, pipe);
             }
             KEYS => {
-                let (key, keyed) =
-                    (Arc::<str>::decode_from(&mut from)?, KeyedJob::decode_from(&mut from)?);
+                let (key, keyed) = (
+                    Arc::<str>::decode_from(&mut from)?,
+                    IdempotencyRecord::decode_from(&mut from)?,
+                );
                 self.key_ages.insert(keyed.sequence, Arc::clone(&key));
                 self.keys.insert(key, keyed);
             }

@@ -34,7 +34,7 @@ impl Queue {
     }
 
     /// Adds `by` (1 or -1) to the counters for the job's current state.
-    pub(super) fn count_job(&mut self, id: u64, by: i64) {
+    pub(super) fn adjust_job_counters(&mut self, id: u64, by: i64) {
         let Some(job) = self.jobs.get(&id) else { return };
         let (place, is_urgent, is_dead) =
             (job.state, job.priority < URGENT_THRESHOLD, job.is_dead());

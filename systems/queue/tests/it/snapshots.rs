@@ -71,9 +71,9 @@ fn tokens_after_a_restore_exceed_the_time_and_stay_exact_in_json() {
         let mut clock = TestQueue::default();
         clock.put(put_request("x"));
         let at = clock.next_apply_context();
-        clock.queue.resume(at, unix_us);
+        clock.queue.on_backup_restored(at, unix_us);
         // A second restore, on a machine whose clock is behind.
-        clock.queue.resume(at, 5);
+        clock.queue.on_backup_restored(at, 5);
         clock.queue = snapshot_round_trip(&clock.queue);
         let token = clock.reserve("w").unwrap().token;
         assert!((1_800_000_000_000_000..1 << 53).contains(&token), "{token}");

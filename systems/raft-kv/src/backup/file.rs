@@ -26,7 +26,7 @@ const READ_BYTES: u64 = 1 << 20;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// A command with its arguments.
-pub(super) type CommandSpec = Vec<Vec<u8>>;
+pub(super) type RawCommand = Vec<Vec<u8>>;
 
 /// A set of keys with their databases. Keys are stored as digests, so that memory use does not
 /// depend on their length.
@@ -80,7 +80,7 @@ pub(super) fn write_select(out: &mut impl Write, database: u8) -> io::Result<()>
     write_request(out, &[b"SELECT", database.to_string().as_bytes()])
 }
 
-pub(super) fn write_end(out: &mut impl Write, keys: u64) -> io::Result<()> {
+pub(super) fn write_end_marker(out: &mut impl Write, keys: u64) -> io::Result<()> {
     write_request(out, &[b"ECHO", format!("{END_PREFIX} {keys}").as_bytes()])
 }
 
@@ -92,7 +92,7 @@ pub(super) struct Reader<'f> {
     /// The offset in the file of `buffer[used]`.
     offset: u64,
     /// A lookahead command that belongs to the next key.
-    lookahead: Option<CommandSpec>,
+    lookahead: Option<RawCommand>,
     keys: KeySet,
     database: u8,
 }
@@ -114,7 +114,7 @@ impl<'f> Reader<'f> {
     }
 
     /// Returns the commands of the next key, or `None` after a valid end marker.
-    pub(super) fn next_key(&mut self) -> io::Result<Option<Vec<CommandSpec>>> {
+    pub(super) fn next_key(&mut self) -> io::Result<Option<Vec<RawCommand>>> {
         let mut first = self.read_command()?;
         if first[0] == b"SELECT" {
             self.select_database(&first)?;
@@ -148,7 +148,7 @@ impl<'f> Reader<'f> {
         Ok(Some(commands))
     }
 
-    fn select_database(&mut self, command: &CommandSpec) -> io::Result<()> {
+    fn select_database(&mut self, command: &RawCommand) -> io::Result<()> {
         let [_, number] = &command[..] else { return Err(self.unexpected_command_error(command)) };
         let end = if self.keys.len() == 0 { DATABASE_MAX + 1 } else { self.database };
         let database = crate::store::parse_i64(number).and_then(|it| u8::try_from(it).ok());
@@ -161,10 +161,10 @@ impl<'f> Reader<'f> {
     /// Appends the commands of the stream at `key`, of which `next` is the first.
     fn read_stream(
         &mut self,
-        mut commands: Vec<CommandSpec>,
-        mut next: CommandSpec,
+        mut commands: Vec<RawCommand>,
+        mut next: RawCommand,
         key: &[u8],
-    ) -> io::Result<Vec<CommandSpec>> {
+    ) -> io::Result<Vec<RawCommand>> {
         let mut validator = Validator::default();
         while validator.accept(&next, key) {
             commands.push(next);
@@ -193,7 +193,7 @@ impl<'f> Reader<'f> {
         }
     }
 
-    fn read_command(&mut self) -> io::Result<CommandSpec> {
+    fn read_command(&mut self) -> io::Result<RawCommand> {
         if let Some(command) = self.lookahead.take() {
             return Ok(command);
         }
@@ -264,14 +264,14 @@ impl<'f> Reader<'f> {
         self.corruption_error(&format!("{why}; was it edited, or its line endings converted?"))
     }
 
-    fn unexpected_command_error(&self, command: &CommandSpec) -> io::Error {
+    fn unexpected_command_error(&self, command: &RawCommand) -> io::Error {
         let name = String::from_utf8_lossy(&command[0][..command[0].len().min(40)]);
         self.corruption_error(&format!("unexpected or malformed command {name:?}"))
     }
 }
 
 /// Returns whether a command continues the collection at `key`, which `verb` has filled so far.
-fn continues_collection(command: &CommandSpec, key: &[u8], verb: Option<&[u8]>) -> bool {
+fn continues_collection(command: &RawCommand, key: &[u8], verb: Option<&[u8]>) -> bool {
     let [name, other, args @ ..] = &command[..] else { return false };
     let is_score = |text: &[u8]| {
         std::str::from_utf8(text).is_ok_and(|it| it.parse::<f64>().is_ok_and(|it| !it.is_nan()))

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 
 use super::databases::select_database;
-use super::file::{CommandSpec, Reader};
+use super::file::{RawCommand, Reader};
 use super::target::{AttemptError, RetryTimer, Target};
 use crate::client::{Client, RedisReply};
 
@@ -20,7 +20,7 @@ impl Target {
     /// store lacks a database of the backup, the error is [`io::ErrorKind::Unsupported`], and
     /// nothing is written.
     pub fn load(&mut self, file: &mut dyn Read) -> io::Result<u64> {
-        self.connect_first()?;
+        self.connect_to_seed()?;
         let (mut reader, mut client) = (Reader::new(file), None);
         let (mut keys, mut bytes, mut database) = (Vec::new(), 0, 0);
         while let Some(key) = reader.next_key()? {
@@ -44,7 +44,7 @@ impl Target {
         &mut self,
         client: &mut Option<Client>,
         database: u8,
-        mut keys: Vec<Vec<CommandSpec>>,
+        mut keys: Vec<Vec<RawCommand>>,
     ) -> io::Result<()> {
         let mut retries = RetryTimer::new();
         while !keys.is_empty() {
@@ -82,7 +82,7 @@ impl Target {
 /// remaining keys, if any.
 fn try_write_keys(
     client: &mut Client,
-    keys: &mut Vec<Vec<CommandSpec>>,
+    keys: &mut Vec<Vec<RawCommand>>,
 ) -> Result<Option<AttemptError>, AttemptError> {
     let (mut has_failed, mut refusal) = (vec![false; keys.len()], None);
     let commands =
@@ -115,6 +115,6 @@ fn try_write_keys(
     Ok(refusal)
 }
 
-fn command_size(command: &CommandSpec) -> usize {
+fn command_size(command: &RawCommand) -> usize {
     command.iter().map(Vec::len).sum()
 }

@@ -66,7 +66,7 @@ impl Target {
     /// # Errors
     /// Fails if the store stays unavailable or the file cannot be written.
     pub fn save(&mut self, mut out: &mut dyn Write) -> io::Result<u64> {
-        self.connect_first()?;
+        self.connect_to_seed()?;
         let (saved, done, retries) = (KeySet::default(), BTreeSet::new(), RetryTimer::new());
         let mut backup = Backup {
             out: &mut out,
@@ -92,7 +92,7 @@ impl Target {
             }
         }
         let count = backup.saved.len();
-        file::write_end(&mut out, count)?;
+        file::write_end_marker(&mut out, count)?;
         out.flush().map(|()| count)
     }
 }

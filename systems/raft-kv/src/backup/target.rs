@@ -191,7 +191,7 @@ impl Target {
     /// # Errors
     /// Fails if the store refuses the connection or stays unavailable.
     pub fn count(&mut self) -> io::Result<i64> {
-        self.connect_first()?;
+        self.connect_to_seed()?;
         let retries = RetryTimer::new();
         loop {
             match self.try_count_keys() {
@@ -224,7 +224,7 @@ impl Target {
 
     /// Connects to the member given by the user. A failure at this early stage is not worth
     /// retrying.
-    pub(super) fn connect_first(&self) -> io::Result<Client> {
+    pub(super) fn connect_to_seed(&self) -> io::Result<Client> {
         Ok(self.connect(&self.members[0])?)
     }
 

@@ -14,8 +14,8 @@ use squall_node::{Refusal, hash_bytes};
 pub(crate) use self::keys::KeyPositions;
 pub use self::keys::command_keys;
 pub(crate) use self::request::{
-    Context, ParseResult, Request, SYNTAX_ERROR, arity_error, call_with_seed,
-    call_with_seed_and_protocol, call_with_time, parse_integer, unix_ms,
+    Context, ParseResult, Request, SYNTAX_ERROR, arity_error, parse_integer, parse_with_seed,
+    parse_with_seed_and_protocol, parse_with_time, unix_ms,
 };
 use crate::operations::Reply;
 use crate::store::{self, Database, Store};
@@ -108,33 +108,37 @@ impl CommandSpec {
     }
 
     /// Declares a call without keys that is applied to the whole store.
-    pub(crate) const fn global(name: &'static str, arity: i64, update: UpdateFn<Store>) -> Self {
+    pub(crate) const fn global_update(
+        name: &'static str,
+        arity: i64,
+        update: UpdateFn<Store>,
+    ) -> Self {
         let command = Self::typed_write(name, arity, |request| Ok(request.to_call([])));
         Self { handler: Handler::Global(update), keys: KeyPositions::NONE, ..command }
     }
 
-    pub(crate) const fn parsed_by(self, parse: ParseFn) -> Self {
+    pub(crate) const fn with_parser(self, parse: ParseFn) -> Self {
         Self { parse, ..self }
     }
 
-    pub(crate) const fn keys(self, keys: KeyPositions) -> Self {
+    pub(crate) const fn with_keys(self, keys: KeyPositions) -> Self {
         Self { keys, ..self }
     }
 
     /// Adds the keys that follow their count, which is the word at `position`.
-    pub(crate) const fn counted_keys(self, position: usize) -> Self {
-        self.keys(self.keys.with_counted_keys(position))
+    pub(crate) const fn with_counted_keys(self, position: usize) -> Self {
+        self.with_keys(self.keys.with_counted_keys(position))
     }
 
     pub(crate) const fn readonly(self) -> Self {
         Self { is_write: false, frees_space: true, ..self }
     }
 
-    pub(crate) const fn frees_space(self) -> Self {
+    pub(crate) const fn mark_frees_space(self) -> Self {
         Self { frees_space: true, ..self }
     }
 
-    pub(crate) const fn copies_data(self) -> Self {
+    pub(crate) const fn mark_copies_data(self) -> Self {
         Self { copies: true, ..self }
     }
 
@@ -142,7 +146,7 @@ impl CommandSpec {
         Self { blocks: Some(blocks), ..self }
     }
 
-    pub(crate) const fn with_level(self, level: u32) -> Self {
+    pub(crate) const fn with_feature_level(self, level: u32) -> Self {
         Self { level, ..self }
     }
 
@@ -161,7 +165,7 @@ impl CommandSpec {
     }
 
     /// Translates a client's arguments to a request for the node.
-    pub(crate) fn translate(&'static self, args: &[&[u8]], context: Context) -> ParseResult {
+    pub(crate) fn parse_args(&'static self, args: &[&[u8]], context: Context) -> ParseResult {
         if self.accepts_arg_count(args.len()) {
             (self.parse)(&Request { command: self, args, context })
         } else {

@@ -55,16 +55,16 @@ impl Request<'_> {
     }
 }
 
-pub(crate) fn call_with_seed(request: &Request<'_>) -> ParseResult {
+pub(crate) fn parse_with_seed(request: &Request<'_>) -> ParseResult {
     Ok(request.to_call([random_seed()]))
 }
 
-pub(crate) fn call_with_seed_and_protocol(request: &Request<'_>) -> ParseResult {
+pub(crate) fn parse_with_seed_and_protocol(request: &Request<'_>) -> ParseResult {
     Ok(request
         .to_call([random_seed(), if request.context.is_resp3 { "3" } else { "2" }.to_owned()]))
 }
 
-pub(crate) fn call_with_time(request: &Request<'_>) -> ParseResult {
+pub(crate) fn parse_with_time(request: &Request<'_>) -> ParseResult {
     Ok(request.to_call([unix_ms().to_string()]))
 }
 

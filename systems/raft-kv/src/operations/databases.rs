@@ -21,7 +21,7 @@ pub(crate) const FLUSH_DATABASE: &str = "flushdb";
 
 impl Command {
     /// Returns a call that selects a database.
-    pub(crate) fn select(name: &str, number: u8) -> Self {
+    pub(crate) fn select_database_call(name: &str, number: u8) -> Self {
         Self::Change(Change::Call(vec![name.into(), vec![number]]))
     }
 
@@ -36,12 +36,12 @@ impl Command {
         match self {
             request if number == 0 => request,
             Self::Exec(mut transaction) => {
-                transaction.words.insert(0, Self::select(START_IN_DATABASE, number));
+                transaction.words.insert(0, Self::select_database_call(START_IN_DATABASE, number));
                 Self::Exec(transaction)
             }
             request => Self::Exec(Transaction {
                 watched: Vec::new(),
-                words: vec![Self::select(IN_DATABASE, number), request],
+                words: vec![Self::select_database_call(IN_DATABASE, number), request],
             }),
         }
     }
@@ -58,9 +58,9 @@ impl Command {
     }
 
     /// Replaces `FLUSHDB` with `FLUSHALL`, which is the same while there is only one database.
-    pub(crate) fn widen_flush(&mut self) {
+    pub(crate) fn replace_flushdb_with_flushall(&mut self) {
         if let Self::Exec(transaction) = self {
-            transaction.words.iter_mut().for_each(Self::widen_flush);
+            transaction.words.iter_mut().for_each(Self::replace_flushdb_with_flushall);
         } else if self.as_call(FLUSH_DATABASE).is_some() {
             *self = Self::Change(Change::FlushAll);
         }
@@ -68,7 +68,7 @@ impl Command {
 }
 
 /// Returns the query that runs `query` in the database `number`.
-pub(crate) fn encode_query(number: u8, query: Query) -> Query {
+pub(crate) fn wrap_database_query(number: u8, query: Query) -> Query {
     if number == 0 {
         return query;
     }
@@ -77,8 +77,8 @@ pub(crate) fn encode_query(number: u8, query: Query) -> Query {
     Query::Call(vec![IN_DATABASE.into(), vec![number], encoded])
 }
 
-/// Reverses [`encode_query`] for a database other than 0.
-pub(crate) fn decode_query(query: &Query) -> Option<(u8, Query)> {
+/// Reverses [`wrap_database_query`] for a database other than 0.
+pub(crate) fn unwrap_database_query(query: &Query) -> Option<(u8, Query)> {
     let Query::Call(words) = query else { return None };
     let [name, number, encoded] = &words[..] else { return None };
     let number = *number.first().filter(|_| name == IN_DATABASE.as_bytes())?;

@@ -77,8 +77,8 @@ impl Command {
 
     /// Returns whether this request, or a part of this transaction, is a `PUBLISH`.
     #[must_use]
-    pub fn publishes(&self) -> bool {
-        self.any_command(&|command| command.as_call(PUBLISH).is_some())
+    pub fn has_publish(&self) -> bool {
+        self.has_command_matching(&|command| command.as_call(PUBLISH).is_some())
     }
 
     pub(crate) fn is_script_effects(&self) -> bool {
@@ -101,7 +101,7 @@ impl Command {
     }
 
     /// Returns whether this request, or a part of this transaction, satisfies `test`.
-    pub(crate) fn any_command(&self, test: &impl Fn(&Self) -> bool) -> bool {
+    pub(crate) fn has_command_matching(&self, test: &impl Fn(&Self) -> bool) -> bool {
         if let Self::Exec(transaction) = self {
             transaction.words.iter().any(test)
         } else {

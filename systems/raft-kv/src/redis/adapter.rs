@@ -54,18 +54,18 @@ impl Protocol for AuthenticatedRedis {
         Redis.is_direct(request)
     }
 
-    fn is_slow(&self, request: &Message<Command>) -> bool {
-        Redis.is_slow(request)
+    fn is_slow_request(&self, request: &Message<Command>) -> bool {
+        Redis.is_slow_request(request)
     }
 
-    fn transcode(
+    fn try_transcode_response(
         &self,
         client: &mut Dialect,
         number: u64,
         response: &Outgoing,
         out: &mut Vec<u8>,
     ) -> bool {
-        Redis.transcode(client, number, response, out)
+        Redis.try_transcode_response(client, number, response, out)
     }
 
     fn asked(&self, client: &mut Dialect, number: u64) {
@@ -157,11 +157,11 @@ impl Protocol for Redis {
         matches!(request, Message::Client(word) if word.is_plain())
     }
 
-    fn is_slow(&self, request: &Message<Command>) -> bool {
+    fn is_slow_request(&self, request: &Message<Command>) -> bool {
         matches!(request, Message::Client(word) if word.is_slow_read())
     }
 
-    fn transcode(
+    fn try_transcode_response(
         &self,
         client: &mut Dialect,
         number: u64,

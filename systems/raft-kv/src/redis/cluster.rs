@@ -8,7 +8,11 @@ use crate::slots::slot;
 
 impl Dialect {
     /// Handles `SQ.LEVEL [level]`, which sets or reports the consistency level.
-    pub(super) fn handle_level<M>(&mut self, used: usize, name: Option<&str>) -> DecodeStep<M> {
+    pub(super) fn handle_consistency_level<M>(
+        &mut self,
+        used: usize,
+        name: Option<&str>,
+    ) -> DecodeStep<M> {
         let level = match name {
             _ if !self.is_in_cluster => Err(LEVELS_UNSUPPORTED.to_owned()),
             None => {

@@ -7,7 +7,7 @@ use crate::operations::{Change, EventClasses};
 /// Translates a command into a request, or returns `None` if the node does not handle it.
 pub(super) fn parse_command(name: &str, args: &[&[u8]], context: Context) -> Option<ParseResult> {
     match commands::find_command(name.as_bytes()) {
-        Some(command) if !command.is_internal() => Some(command.translate(args, context)),
+        Some(command) if !command.is_internal() => Some(command.parse_args(args, context)),
         _ => parse_config(name, args),
     }
 }

@@ -48,7 +48,7 @@ impl Dialect {
                 self.allows_stale_reads = name == "readonly";
                 self.reply_step(used, Reply::Simple("OK"))
             }
-            ("sq.level", [] | [_]) => self.handle_level(used, lower_arg(0).as_deref()),
+            ("sq.level", [] | [_]) => self.handle_consistency_level(used, lower_arg(0).as_deref()),
             ("asking", []) if self.is_in_cluster => self.reply_step(used, Reply::Simple("OK")),
             ("hello", _) => self.handle_hello((used, knows), args),
             ("auth", [_, ..]) => match check_credentials(args, knows) {

@@ -22,7 +22,7 @@ use squall_wire::resp::{ParseState, Reply, read_request, write_reply};
 use crate::commands::Context;
 use crate::message::Command;
 use crate::operations::databases::SELECT;
-use crate::store::resolve_request;
+use crate::store::rewrite_to_resolve_ids;
 pub use adapter::{AuthenticatedRedis, PasswordCheck, Redis};
 use pipeline::{Followup, Pipeline};
 pub(crate) use scripts::{
@@ -121,7 +121,7 @@ impl Dialect {
 
     /// Makes the request that was just decoded run alone. Returns `false` if earlier requests are
     /// still open: the door must then leave the request to be decoded again.
-    pub const fn run_exclusively(&mut self) -> bool {
+    pub const fn try_run_exclusively(&mut self) -> bool {
         self.pipeline.start_draining()
     }
 
@@ -160,16 +160,16 @@ impl Dialect {
         let parts = request.parts.iter().map(|part| &bytes[part.clone()]);
         let step = if let Some(short) = short.get_mut(..parts.len()) {
             short.iter_mut().zip(parts).for_each(|(slot, part)| *slot = part);
-            self.translate(short, used, knows)
+            self.translate_request(short, used, knows)
         } else {
-            self.translate(&parts.collect::<Vec<_>>(), used, knows)
+            self.translate_request(&parts.collect::<Vec<_>>(), used, knows)
         };
         self.partial.recycle(request);
         step
     }
 
     /// Handles a command that took `used` bytes of input.
-    fn translate(
+    fn translate_request(
         &mut self,
         parts: &[&[u8]],
         used: usize,
@@ -232,12 +232,12 @@ impl Dialect {
         let (is_read, mut followup) = (matches!(command, Command::Get(_) | Command::Ask(_)), None);
         if matches!(command.blocking_condition(), Ok(Some(_))) {
             self.transaction.mark_blocking();
-            followup = resolve_request(&mut command).then_some(Followup::Resolve);
+            followup = rewrite_to_resolve_ids(&mut command).then_some(Followup::Resolve);
         } else if self.allows_stale_reads && is_read {
             followup = Some(Followup::Fallback(command.clone().in_database(self.database)));
         }
         self.pipeline.prepare_request(!is_read, followup);
-        self.pipeline.publishes[0] = command.publishes();
+        self.pipeline.publishes[0] = command.has_publish();
         command.in_database(self.database)
     }
 

@@ -16,7 +16,9 @@ pub(crate) const COMMANDS: &[CommandSpec] =
     &[eval_spec("eval"), eval_spec("eval_ro"), eval_spec("evalsha"), eval_spec("evalsha_ro")];
 
 const fn eval_spec(name: &'static str) -> CommandSpec {
-    CommandSpec::typed_read(name, -3, parse_script).keys(KeyPositions::NONE).counted_keys(2)
+    CommandSpec::typed_read(name, -3, parse_script)
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(2)
 }
 
 /// A request to run a script.

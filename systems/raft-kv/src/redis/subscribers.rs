@@ -49,7 +49,7 @@ impl Subscribers {
             .map(move |counts| &counts[usize::from(is_pattern)])
     }
 
-    fn names(&self, is_pattern: bool) -> BTreeSet<&Vec<u8>> {
+    fn subscribed_names(&self, is_pattern: bool) -> BTreeSet<&Vec<u8>> {
         self.all_counts(is_pattern).flat_map(BTreeMap::keys).collect()
     }
 
@@ -120,7 +120,7 @@ pub(super) fn pubsub_reply(verb: &str, args: &[&[u8]]) -> Vec<u8> {
     let mut write = |reply: Reply<'_>| write_reply(&mut out, reply, false);
     SUBSCRIBERS.with_borrow(|subscribers| match (verb, args) {
         ("channels", [] | [_]) => {
-            let mut found = subscribers.names(false);
+            let mut found = subscribers.subscribed_names(false);
             found.retain(|channel| args.iter().all(|pattern| matches(pattern, channel)));
             write(Reply::Array(found.len()));
             found.into_iter().for_each(|channel| write(Reply::Bulk(channel)));
@@ -133,7 +133,8 @@ pub(super) fn pubsub_reply(verb: &str, args: &[&[u8]]) -> Vec<u8> {
             }
         }
         ("numpat", []) => {
-            let count = subscribers.pattern_count.get_or_init(|| subscribers.names(true).len());
+            let count =
+                subscribers.pattern_count.get_or_init(|| subscribers.subscribed_names(true).len());
             write(Reply::Integer(i64::try_from(*count).unwrap_or(i64::MAX)));
         }
         _ => {

@@ -33,7 +33,7 @@ pub enum LockAction {
 
 /// What a script did in a trial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum TrialEffect {
+enum ProbeEffect {
     Unchanged,
     Deleted,
     ExpirySet(i64),
@@ -41,11 +41,11 @@ enum TrialEffect {
 
 /// Runs a script on a key with this value and `PTTL`. Returns `None` unless its reply shows whether
 /// it acted.
-fn run_trial(job: Job<'_>, stored: Option<&[u8]>, left: i64) -> Option<TrialEffect> {
-    let mut effect = Some(TrialEffect::Unchanged);
+fn probe_script(job: Job<'_>, stored: Option<&[u8]>, left: i64) -> Option<ProbeEffect> {
+    let mut effect = Some(ProbeEffect::Unchanged);
     let number = |number: i64| format!(":{number}\r\n").into_bytes();
     let (reply, _) = run(job, &mut |words| {
-        let is_first = effect == Some(TrialEffect::Unchanged) && words.get(1) == job.keys.first();
+        let is_first = effect == Some(ProbeEffect::Unchanged) && words.get(1) == job.keys.first();
         let time = words.get(2).and_then(|time| String::from_utf8_lossy(time).parse().ok());
         effect = match (&*words[0].to_ascii_lowercase(), stored, time) {
             _ if !is_first => None,
@@ -55,13 +55,13 @@ fn run_trial(job: Job<'_>, stored: Option<&[u8]>, left: i64) -> Option<TrialEffe
             }
             (b"pttl", ..) => return number(left),
             (b"del" | b"unlink" | b"pexpire", None, _) => return number(0),
-            (b"del" | b"unlink", ..) if words.len() == 2 => Some(TrialEffect::Deleted),
-            (b"pexpire", _, Some(time)) if words.len() == 3 => Some(TrialEffect::ExpirySet(time)),
+            (b"del" | b"unlink", ..) if words.len() == 2 => Some(ProbeEffect::Deleted),
+            (b"pexpire", _, Some(time)) if words.len() == 3 => Some(ProbeEffect::ExpirySet(time)),
             _ => None,
         };
         number(1)
     });
-    effect.filter(|effect| reply == Ok(number((*effect != TrialEffect::Unchanged).into())))
+    effect.filter(|effect| reply == Ok(number((*effect != ProbeEffect::Unchanged).into())))
 }
 
 /// Determines a script's action for one key and token. `other` is another client's token.
@@ -75,16 +75,16 @@ fn infer_action_for_key(
     let job =
         Job { source, keys: &[key.to_vec()], args: &args, is_resp3: false, is_compile_only: false };
     for (stored, left) in [(None, -2), (Some(other), -1), (Some(other), TRIAL_TTL_MS)] {
-        run_trial(job, stored, left).filter(|effect| *effect == TrialEffect::Unchanged)?;
+        probe_script(job, stored, left).filter(|effect| *effect == ProbeEffect::Unchanged)?;
     }
     let extend = |adds, only_volatile| Some(LockAction::Extend { adds, only_volatile });
-    match (run_trial(job, Some(token), -1)?, run_trial(job, Some(token), TRIAL_TTL_MS)?) {
-        (TrialEffect::Deleted, TrialEffect::Deleted) => Some(LockAction::Release),
-        (TrialEffect::ExpirySet(TRIAL_ARG_MS), TrialEffect::ExpirySet(TRIAL_ARG_MS)) => {
+    match (probe_script(job, Some(token), -1)?, probe_script(job, Some(token), TRIAL_TTL_MS)?) {
+        (ProbeEffect::Deleted, ProbeEffect::Deleted) => Some(LockAction::Release),
+        (ProbeEffect::ExpirySet(TRIAL_ARG_MS), ProbeEffect::ExpirySet(TRIAL_ARG_MS)) => {
             extend(false, false)
         }
-        (TrialEffect::Unchanged, TrialEffect::ExpirySet(TRIAL_ARG_MS)) => extend(false, true),
-        (TrialEffect::Unchanged, TrialEffect::ExpirySet(sum))
+        (ProbeEffect::Unchanged, ProbeEffect::ExpirySet(TRIAL_ARG_MS)) => extend(false, true),
+        (ProbeEffect::Unchanged, ProbeEffect::ExpirySet(sum))
             if sum == TRIAL_ARG_MS + TRIAL_TTL_MS =>
         {
             extend(true, true)

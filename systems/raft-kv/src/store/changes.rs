@@ -109,7 +109,7 @@ impl Database {
             Change::Expire { key, expiry, when } => Ok(self.set_expiry(key, *expiry, *when)),
             Change::Extend { .. } => self.extend_expiry(change),
             Change::Ttl { key, in_ms } => Ok(Command::Number(self.time_to_live(key, *in_ms))),
-            Change::Call(words) => self.execute_call(words).map(Command::Reply),
+            Change::Call(words) => self.execute_raw_command(words).map(Command::Reply),
             Change::Watch => {
                 self.watches.is_enabled = true;
                 Ok(Command::Watched(super::transactions::watch_token(
@@ -130,7 +130,7 @@ impl Database {
     }
 
     /// Executes a command that is given as its words.
-    pub(super) fn execute_call(&mut self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
+    pub(super) fn execute_raw_command(&mut self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
         let (command, args) = split_call(words).ok_or_else(not_a_request_error)?;
         let Handler::Update(update) = command.handler else { return Err(not_a_request_error()) };
         update(self, command.name, args)

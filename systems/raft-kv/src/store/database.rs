@@ -13,7 +13,7 @@ use super::ValueType;
 use super::collections::{self, Collections, wrong_type_error};
 use super::deadlines::Deadlines;
 use super::events::Events;
-use super::pair::{self, LongValue, Pair, Row};
+use super::pair::{self, KeyValuePair, LongValue, Row};
 use super::usage::ENTRY_BYTES;
 use super::watches::Watches;
 use crate::operations::Expiry;
@@ -22,7 +22,7 @@ use crate::operations::Expiry;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Database {
     pub(super) number: u8,
-    pub(super) pairs: Table<Pair, LongValue>,
+    pub(super) pairs: Table<KeyValuePair, LongValue>,
     /// Memory used by `pairs`, in bytes.
     pub(super) text_bytes: usize,
     pub(super) collections: Collections,
@@ -63,7 +63,7 @@ impl Database {
     pub(super) fn take_topics(&mut self, topics: &mut Vec<u64>) {
         for key in std::mem::take(&mut self.touched) {
             // A blocked client keeps waiting if its key has since been deleted or changed type.
-            self.woken.extend(self.value_type(&key).map(|kind| collections::topic(&key, kind)));
+            self.woken.extend(self.value_type(&key).map(|kind| collections::key_topic(&key, kind)));
             self.wake_stream_groups(&key);
         }
         topics.extend(self.woken.drain(..).map(|topic| topic_in_database(self.number, topic)));
@@ -84,10 +84,10 @@ impl Database {
     }
 
     /// Updates the clock and log index before an entry is applied.
-    pub(super) fn advance_to(&mut self, at: ApplyContext) {
+    pub(super) fn begin_entry(&mut self, at: ApplyContext) {
         self.deadlines.advance_clock(at.time_ms);
         self.watches.current_index = at.index.0;
-        self.collections.sweep();
+        self.collections.free_dropped_elements();
     }
 
     /// Returns the value of a key, unless it is missing or expired.
@@ -112,7 +112,7 @@ impl Database {
 
     pub(super) fn set(&mut self, key: &[u8], value: &[u8], expiry: Expiry) {
         self.prepare_to_set(key, expiry);
-        let overwrite = |pair: &mut Pair, long: &mut LongValue| {
+        let overwrite = |pair: &mut KeyValuePair, long: &mut LongValue| {
             if long.is_none() { pair.overwrite(value) } else { None }
         };
         if self
@@ -154,7 +154,8 @@ impl Database {
         change: impl FnOnce(&mut [u8]),
     ) -> usize {
         let is_long = self.row(key).is_some_and(|(_, long)| long.is_some());
-        let long = is_long.then(|| self.pairs.get_mut(&Pair::new(key, &[]))?.as_mut()).flatten();
+        let long =
+            is_long.then(|| self.pairs.get_mut(&KeyValuePair::new(key, &[]))?.as_mut()).flatten();
         let Some(value) = long.map(Arc::make_mut) else {
             let mut value = self.value(key).unwrap_or_default().to_vec();
             value.resize(length.max(value.len()), 0);
@@ -175,7 +176,7 @@ impl Database {
     }
 
     /// Records a change to a collection that blocked clients may be waiting for.
-    pub(super) fn mark_touched(&mut self, key: &[u8], kind: ValueType) {
+    pub(super) fn mark_key_ready(&mut self, key: &[u8], kind: ValueType) {
         if matches!(kind, ValueType::List | ValueType::SortedSet | ValueType::Stream) {
             self.touched.push(key.into());
         }
@@ -184,7 +185,7 @@ impl Database {
     /// Removes a key, and returns whether it existed.
     pub(super) fn remove(&mut self, key: &[u8]) -> bool {
         let was_there = !self.deadlines.is_expired(key);
-        if !self.discard(key) {
+        if !self.remove_without_notifying(key) {
             return false;
         }
         if was_there {
@@ -197,10 +198,10 @@ impl Database {
     }
 
     /// Removes a key without notifying watchers or subscribers. Returns whether it was stored.
-    pub(super) fn discard(&mut self, key: &[u8]) -> bool {
+    pub(super) fn remove_without_notifying(&mut self, key: &[u8]) -> bool {
         self.deadlines.apply_expiry(key, Expiry::Never);
         self.drop_collection(key);
-        let Some(old) = self.pairs.remove(&Pair::new(key, &[])) else { return false };
+        let Some(old) = self.pairs.remove(&KeyValuePair::new(key, &[])) else { return false };
         self.text_bytes -= pair::encoded_size(&old) + ENTRY_BYTES;
         true
     }

@@ -9,7 +9,7 @@ use crate::commands::{
 };
 use crate::message::Command;
 use crate::operations::databases::{
-    DATABASE_COUNT, FLUSH_DATABASE, IN_DATABASE, SELECT, START_IN_DATABASE, decode_query,
+    DATABASE_COUNT, FLUSH_DATABASE, IN_DATABASE, SELECT, START_IN_DATABASE, unwrap_database_query,
 };
 use crate::operations::{Change, Query, Reply};
 
@@ -20,24 +20,29 @@ const FLUSH_TIPS: &[&str] = &["request_policy:all_shards", "response_policy:all_
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::typed_write("flushall", -1, parse_flush)
-        .keys(KeyPositions::NONE)
+        .with_keys(KeyPositions::NONE)
         .with_tips(FLUSH_TIPS),
-    CommandSpec::global(FLUSH_DATABASE, -1, Store::flush_selected)
-        .parsed_by(parse_flush)
-        .frees_space()
-        .with_level(3)
+    CommandSpec::global_update(FLUSH_DATABASE, -1, Store::flush_selected)
+        .with_parser(parse_flush)
+        .mark_frees_space()
+        .with_feature_level(3)
         .with_tips(FLUSH_TIPS),
-    CommandSpec::global("move", 3, Store::move_key)
-        .parsed_by(parse_move)
-        .keys(KeyPositions::ONE)
-        .with_level(3),
-    CommandSpec::global(SELECT, 2, Store::select).parsed_by(parse_select).readonly().with_level(3),
-    CommandSpec::global(COPY_TO_DATABASE, 5, Store::copy_to_database)
-        .keys(KeyPositions::TWO)
-        .copies_data()
-        .with_level(3),
-    CommandSpec::global(IN_DATABASE, 2, Store::select).readonly().with_level(3),
-    CommandSpec::global(START_IN_DATABASE, 2, Store::select).readonly().with_level(3),
+    CommandSpec::global_update("move", 3, Store::move_key)
+        .with_parser(parse_move)
+        .with_keys(KeyPositions::ONE)
+        .with_feature_level(3),
+    CommandSpec::global_update(SELECT, 2, Store::select)
+        .with_parser(parse_select)
+        .readonly()
+        .with_feature_level(3),
+    CommandSpec::global_update(COPY_TO_DATABASE, 5, Store::copy_to_database)
+        .with_keys(KeyPositions::TWO)
+        .mark_copies_data()
+        .with_feature_level(3),
+    CommandSpec::global_update(IN_DATABASE, 2, Store::select).readonly().with_feature_level(3),
+    CommandSpec::global_update(START_IN_DATABASE, 2, Store::select)
+        .readonly()
+        .with_feature_level(3),
 ];
 
 fn parse_db_number(text: &[u8]) -> Result<u8, String> {
@@ -53,7 +58,7 @@ fn parse_select(request: &Request<'_>) -> ParseResult {
     if request.context.is_in_cluster && request.integer_arg(0)? != 0 {
         return Err("ERR SELECT is not allowed in cluster mode".to_owned());
     }
-    Ok(Command::select(SELECT, parse_db_number(request.args[0])?))
+    Ok(Command::select_database_call(SELECT, parse_db_number(request.args[0])?))
 }
 
 fn parse_flush(request: &Request<'_>) -> ParseResult {
@@ -148,7 +153,7 @@ impl Store {
 
     /// Runs a query in the database that it names, or else in the selected one.
     pub(super) fn execute_query(&self, query: &Query) -> Result<Command, Refusal> {
-        let named = decode_query(query);
+        let named = unwrap_database_query(query);
         let (number, query) =
             named.as_ref().map_or((self.selected, query), |(number, query)| (*number, query));
         match self.database(number) {

@@ -8,10 +8,11 @@ use crate::message::Command;
 use crate::operations::level1::PUBLISH;
 use crate::operations::{Change, EventClasses, Expiry, Reply};
 
-pub(super) const COMMANDS: &[CommandSpec] = &[CommandSpec::global(PUBLISH, 3, Store::publish)
-    .parsed_by(parse_publish)
-    .frees_space()
-    .with_level(1)];
+pub(super) const COMMANDS: &[CommandSpec] =
+    &[CommandSpec::global_update(PUBLISH, 3, Store::publish)
+        .with_parser(parse_publish)
+        .mark_frees_space()
+        .with_feature_level(1)];
 
 /// Appends the number of subscribers, which the state does not know.
 fn parse_publish(request: &Request<'_>) -> ParseResult {
@@ -132,7 +133,7 @@ impl Database {
             _ if written.is_none() && self.value(key).is_none() => {
                 // An expiry in the past deletes the key, which must not also be reported as
                 // expired.
-                self.discard(key);
+                self.remove_without_notifying(key);
                 self.events.notify(b'g', "del", key);
             }
             Some(Expiry::After { .. }) => self.events.notify(b'g', "expire", key),

@@ -35,7 +35,7 @@ pub(super) fn is_infinite(text: &[u8]) -> bool {
 }
 
 /// Adds two decimal strings and returns the sum as a string.
-pub(super) fn increment(a: &[u8], b: &[u8]) -> Result<String, FloatError> {
+pub(super) fn add_decimals(a: &[u8], b: &[u8]) -> Result<String, FloatError> {
     let (a, b) = (Float::parse(a)?, Float::parse(b)?);
     a.plus(b).to_decimal().ok_or(FloatError::TooManyDigits)
 }
@@ -60,7 +60,7 @@ const fn shift_right_rounded(n: u128, shift: u32) -> u128 {
 
 impl Float {
     /// Returns the representable number closest to `n * 2^-scale`.
-    const fn nearest(is_negative: bool, n: u128, scale: i32) -> Self {
+    const fn from_scaled(is_negative: bool, n: u128, scale: i32) -> Self {
         let missing = n.leading_zeros().cast_signed() - 64;
         let scale = scale + missing;
         if missing >= 0 {
@@ -110,7 +110,7 @@ impl Float {
         if whole == 0 {
             return Self { is_negative, mantissa: 0, scale: 0 };
         }
-        Self::nearest(is_negative, whole * 2 + (rest > 0) as u128, scale)
+        Self::from_scaled(is_negative, whole * 2 + (rest > 0) as u128, scale)
     }
 
     fn plus(self, other: Self) -> Self {
@@ -139,7 +139,7 @@ impl Float {
         if sum == 0 {
             return Self { is_negative: false, mantissa: 0, scale: 0 };
         }
-        Self::nearest(is_negative, sum, high.scale + GUARD_BITS.cast_signed())
+        Self::from_scaled(is_negative, sum, high.scale + GUARD_BITS.cast_signed())
     }
 
     /// Formats the number in decimal, or returns `None` if it is too large.

@@ -34,13 +34,13 @@ impl<'p> Pattern<'p> {
     pub(super) fn matches(&self, text: &[u8]) -> bool {
         let Some(left) = self.steps_left.get() else { return false };
         let mut steps = left + STEPS_PER_BYTE * text.len();
-        let found = matches_within(self.bytes, text, &mut steps);
+        let found = matches_with_budget(self.bytes, text, &mut steps);
         self.steps_left.set(found.map(|_| steps.min(left)));
         found.unwrap_or(false)
     }
 
     /// Returns the command's result, or an error if the budget ran out.
-    pub(super) fn finish<T>(&self, result: T) -> Result<T, Refusal> {
+    pub(super) fn check_budget<T>(&self, result: T) -> Result<T, Refusal> {
         self.steps_left
             .get()
             .map(|_| result)
@@ -55,7 +55,7 @@ pub(crate) fn matches(pattern: &[u8], text: &[u8]) -> bool {
 }
 
 /// Returns whether `text` matches, or `None` if the steps run out.
-fn matches_within(pattern: &[u8], text: &[u8], steps: &mut usize) -> Option<bool> {
+fn matches_with_budget(pattern: &[u8], text: &[u8], steps: &mut usize) -> Option<bool> {
     if pattern == b"*" {
         return Some(true);
     }

@@ -2,7 +2,7 @@
 
 use squall_node::{Refusal, code};
 
-use super::pair::{self, Pair};
+use super::pair::{self, KeyValuePair};
 use super::{Database, ValueType};
 use crate::commands::{
     CommandSpec, KeyPositions, ParseResult, Request, SYNTAX_ERROR, parse_integer,
@@ -14,24 +14,30 @@ const SUM_TIPS: &[&str] = &["request_policy:multi_shard", "response_policy:agg_s
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::typed_read("dbsize", 1, |_| Ok(Command::Ask(Query::DbSize)))
-        .keys(KeyPositions::NONE)
+        .with_keys(KeyPositions::NONE)
         .with_tips(&["request_policy:all_shards", "response_policy:agg_sum"]),
     CommandSpec::typed_write("del", -2, |it| Ok(Command::Del(it.owned_args())))
-        .keys(KeyPositions::ALL)
+        .with_keys(KeyPositions::ALL)
         .with_tips(SUM_TIPS),
-    CommandSpec::typed_read("exists", -2, parse_exists).keys(KeyPositions::ALL).with_tips(SUM_TIPS),
+    CommandSpec::typed_read("exists", -2, parse_exists)
+        .with_keys(KeyPositions::ALL)
+        .with_tips(SUM_TIPS),
     CommandSpec::typed_read("keys", 2, |it| Ok(Command::Ask(Query::Keys(it.bytes_arg(0)))))
-        .keys(KeyPositions::NONE)
+        .with_keys(KeyPositions::NONE)
         .with_tips(&["request_policy:all_shards"]),
-    CommandSpec::typed_write("rename", 3, |it| parse_rename(it, false)).keys(KeyPositions::TWO),
-    CommandSpec::typed_write("renamenx", 3, |it| parse_rename(it, true)).keys(KeyPositions::TWO),
+    CommandSpec::typed_write("rename", 3, |it| parse_rename(it, false))
+        .with_keys(KeyPositions::TWO),
+    CommandSpec::typed_write("renamenx", 3, |it| parse_rename(it, true))
+        .with_keys(KeyPositions::TWO),
     CommandSpec::typed_read("scan", -2, |it| parse_scan(it.args[0], &it.args[1..]))
-        .keys(KeyPositions::NONE)
+        .with_keys(KeyPositions::NONE)
         .with_tips(&["request_policy:special"]),
-    CommandSpec::typed_read("touch", -2, parse_exists).keys(KeyPositions::ALL).with_tips(SUM_TIPS),
+    CommandSpec::typed_read("touch", -2, parse_exists)
+        .with_keys(KeyPositions::ALL)
+        .with_tips(SUM_TIPS),
     CommandSpec::typed_read("type", 2, |it| Ok(Command::Ask(Query::Type(it.bytes_arg(0))))),
     CommandSpec::typed_write("unlink", -2, |it| Ok(Command::Del(it.owned_args())))
-        .keys(KeyPositions::ALL)
+        .with_keys(KeyPositions::ALL)
         .with_tips(SUM_TIPS),
 ];
 
@@ -86,8 +92,9 @@ impl Database {
         to: &[u8],
         only_new: bool,
     ) -> Result<Command, Refusal> {
-        let renamed =
-            |(pair, long): &pair::Row| (Pair::new(to, pair.key_and_value().1), long.clone());
+        let renamed = |(pair, long): &pair::Row| {
+            (KeyValuePair::new(to, pair.key_and_value().1), long.clone())
+        };
         let Some(row) = self.row(key).map(renamed) else {
             let text = "no such key".to_owned();
             return Err(Refusal { code: code::KEY_DOES_NOT_EXIST, text });
@@ -96,12 +103,12 @@ impl Database {
         if is_meant && key != to {
             let deadline = self.deadlines.get(key);
             self.wake_stream_groups(key);
-            let head = self.collections.take(key);
+            let head = self.collections.take_metadata(key);
             self.remove(key);
             self.set_row(to, row, Expiry::Never);
             if let Some(head) = head {
                 self.collections.put_metadata(to, head);
-                self.mark_touched(to, head.kind);
+                self.mark_key_ready(to, head.kind);
             }
             if let Some(deadline) = deadline {
                 self.deadlines.put(to.into(), deadline);

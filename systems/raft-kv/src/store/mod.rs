@@ -38,7 +38,7 @@ use crate::operations::level1::SCRIPT;
 use crate::operations::{Change, Expiry, Query};
 pub(crate) use changes::parse_i64;
 #[cfg(feature = "doors")]
-pub(crate) use collections::streams::resolve_request;
+pub(crate) use collections::streams::rewrite_to_resolve_ids;
 pub(crate) use database::{Database, topic_in_database};
 #[cfg(feature = "doors")]
 pub(crate) use expiry::parse_ttl_ms;
@@ -110,13 +110,13 @@ impl Store {
 
     /// Updates the clock and log index before an entry is applied.
     fn begin_entry(&mut self, at: ApplyContext) {
-        self.databases_mut().for_each(|database| database.advance_to(at));
+        self.databases_mut().for_each(|database| database.begin_entry(at));
     }
 
     /// Loads keys of database 0 into the CPU cache.
     pub(crate) fn prefetch_keys<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
         let hashes: Vec<u64> = keys.map(squall_node::hash_bytes).collect();
-        self.first.pairs.prefetch(&hashes, pair::Pair::prefetch);
+        self.first.pairs.prefetch(&hashes, pair::KeyValuePair::prefetch);
     }
 
     fn data_bytes(&self) -> usize {
@@ -181,8 +181,8 @@ impl State for Store {
 
     /// A watch starts at an index, so no write may have the same one. The leader evaluates a script
     /// for an index of its own.
-    fn can_share_entry(command: &Command) -> bool {
-        !command.any_command(&|nested| {
+    fn can_batch(command: &Command) -> bool {
+        !command.has_command_matching(&|nested| {
             matches!(nested, Command::Change(Change::Watch)) || nested.is_script_effects()
         })
     }
@@ -210,7 +210,7 @@ impl State for Store {
     }
 
     fn needs_evaluation(command: &Command) -> bool {
-        command.any_command(&|nested| nested.as_call(SCRIPT).is_some())
+        command.has_command_matching(&|nested| nested.as_call(SCRIPT).is_some())
     }
 
     #[cfg(feature = "doors")]
@@ -224,7 +224,7 @@ impl State for Store {
         at: ApplyContext,
         command: &mut Command,
     ) -> squall_replica::Progress<Command> {
-        self.begin_scripts(at, command)
+        self.begin_script_evaluation(at, command)
     }
 
     fn fork(&self) -> Option<Self> {
@@ -257,7 +257,7 @@ impl State for Store {
         }
     }
 
-    fn resume(&mut self, at: ApplyContext, unix_us: u64) {
+    fn on_backup_restored(&mut self, at: ApplyContext, unix_us: u64) {
         self.begin_entry(at);
         self.databases_mut()
             .for_each(|database| database.deadlines.sync_to_unix_time(unix_us / 1_000));

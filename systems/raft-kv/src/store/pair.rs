@@ -14,12 +14,12 @@ const LONG_BYTES_MIN: usize = 4 << 10;
 pub(super) type LongValue = Option<Arc<Vec<u8>>>;
 
 /// An entry of the table of keys.
-pub(super) type Row = (Pair, LongValue);
+pub(super) type Row = (KeyValuePair, LongValue);
 
 pub(super) fn new_row(key: &[u8], value: &[u8]) -> Row {
     match value.len() {
-        ..LONG_BYTES_MIN => (Pair::new(key, value), None),
-        _ => (Pair::new(key, &[]), Some(Arc::new(value.to_vec()))),
+        ..LONG_BYTES_MIN => (KeyValuePair::new(key, value), None),
+        _ => (KeyValuePair::new(key, &[]), Some(Arc::new(value.to_vec()))),
     }
 }
 
@@ -36,19 +36,19 @@ pub(super) fn encoded_size((pair, long): &Row) -> usize {
 pub(super) fn write_row((pair, long): &Row, sink: &mut dyn FnMut(&[u8])) {
     match long {
         None => sink(&pair.bytes),
-        Some(long) => sink(&Pair::new(pair.key_and_value().0, long).bytes),
+        Some(long) => sink(&KeyValuePair::new(pair.key_and_value().0, long).bytes),
     }
 }
 
 /// A key-value pair, stored in its snapshot encoding: key length, key, value length, value. Pairs
 /// are ordered by key hash first, so a lookup reads the bytes of only one pair.
 #[derive(Clone, Debug)]
-pub(super) struct Pair {
+pub(super) struct KeyValuePair {
     pub(super) hash: u64,
     pub(super) bytes: Arc<[u8]>,
 }
 
-impl Pair {
+impl KeyValuePair {
     pub(super) fn new(key: &[u8], value: &[u8]) -> Self {
         // Allocate the `Arc` directly, since converting from a `Vec` would allocate again and copy.
         let mut bytes: Arc<[u8]> = std::iter::repeat_n(0, 8 + key.len() + value.len()).collect();
@@ -89,28 +89,28 @@ impl Pair {
     }
 }
 
-impl Hashed for Pair {
+impl Hashed for KeyValuePair {
     fn number(&self) -> u64 {
         self.hash
     }
 }
 
-impl Ord for Pair {
+impl Ord for KeyValuePair {
     fn cmp(&self, other: &Self) -> Ordering {
         let by_key = || self.key_and_value().0.cmp(other.key_and_value().0);
         self.hash.cmp(&other.hash).then_with(by_key)
     }
 }
 
-impl PartialOrd for Pair {
+impl PartialOrd for KeyValuePair {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Eq for Pair {}
+impl Eq for KeyValuePair {}
 
-impl PartialEq for Pair {
+impl PartialEq for KeyValuePair {
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other) == Ordering::Equal
     }

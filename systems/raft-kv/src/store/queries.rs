@@ -4,7 +4,7 @@ use squall_node::Refusal;
 
 use super::glob::Pattern;
 use super::keys::ONLY_STREAMS;
-use super::pair::Pair;
+use super::pair::KeyValuePair;
 use super::{Database, command_error, not_a_request_error};
 use crate::commands::{Handler, split_call};
 use crate::message::Command;
@@ -79,7 +79,7 @@ impl Database {
                 let page = self.scan_keys(*cursor, count & !ONLY_STREAMS, |key| {
                     pattern.matches(key) && is_of_kind(key)
                 });
-                pattern.finish(page)?
+                pattern.check_budget(page)?
             }
             Query::ExpireTime(key) => {
                 let at_ms = self.expires_at(key);
@@ -129,14 +129,14 @@ impl Database {
                 keys.push(Some(key.to_vec()));
             }
         }
-        pattern.finish(Command::Values(keys))
+        pattern.check_budget(Command::Values(keys))
     }
 
     /// Returns a page of keys starting at the cursor. The cursor is a prefix of a key's hash and is
     /// independent of other keys, so a key that exists throughout the scan is always returned.
     fn scan_keys(&self, cursor: u64, count: u64, is_meant: impl Fn(&[u8]) -> bool) -> Command {
         let place = |number: u64| number >> (u64::BITS - CURSOR_BITS);
-        let first = Pair::lower_bound(cursor << (u64::BITS - CURSOR_BITS));
+        let first = KeyValuePair::lower_bound(cursor << (u64::BITS - CURSOR_BITS));
         let (mut keys, mut seen, mut bytes, mut last) = (Vec::new(), 0, 0, cursor);
         if cursor > place(u64::MAX) {
             return Command::Page { next: 0, keys };

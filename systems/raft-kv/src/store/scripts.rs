@@ -18,13 +18,13 @@ use crate::slots::slot;
 impl Store {
     /// Replaces each script in a command with its effects. If that takes long, it starts over on
     /// another thread.
-    pub(super) fn begin_scripts(
+    pub(super) fn begin_script_evaluation(
         &self,
         at: ApplyContext,
         command: &mut Command,
     ) -> Progress<Command> {
         let mut evaluated = command.clone();
-        if let Some(evaluation) = self.try_scripts(at, &mut evaluated, try_run_inline) {
+        if let Some(evaluation) = self.try_evaluate_scripts(at, &mut evaluated, try_run_inline) {
             *command = evaluated;
             return Progress::Done(evaluation);
         }
@@ -39,11 +39,12 @@ impl Store {
 
     /// Replaces each script in a command with its effects.
     pub(super) fn evaluate_scripts(&self, at: ApplyContext, command: &mut Command) -> Evaluation {
-        let evaluation = self.try_scripts(at, command, |job, commands| Some(run(job, commands)));
+        let evaluation =
+            self.try_evaluate_scripts(at, command, |job, commands| Some(run(job, commands)));
         evaluation.expect("this runner never gives up")
     }
 
-    fn try_scripts(
+    fn try_evaluate_scripts(
         &self,
         at: ApplyContext,
         command: &mut Command,
@@ -91,7 +92,7 @@ impl Store {
                 Err(reply) => return reply,
             };
             if self.others.is_empty() && self.selected == 0 {
-                command.widen_flush();
+                command.replace_flushdb_with_flushall();
             }
             let is_redundant = command.selected_database(SELECT) == Some(self.selected);
             let (result, mut reply) = (self.execute_nested(&command), Vec::new());

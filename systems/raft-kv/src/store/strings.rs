@@ -34,15 +34,15 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
         Ok(Command::Change(Change::IncrByFloat { key: it.bytes_arg(0), by: it.bytes_arg(1) }))
     }),
     CommandSpec::typed_read("mget", -2, |it| Ok(Command::Ask(Query::MGet(it.owned_args()))))
-        .keys(KeyPositions::ALL)
+        .with_keys(KeyPositions::ALL)
         .with_tips(&["request_policy:multi_shard"]),
-    CommandSpec::typed_write("mset", -3, |it| parse_pairs(it, false))
-        .keys(KeyPositions::PAIRS)
+    CommandSpec::typed_write("mset", -3, |it| parse_mset(it, false))
+        .with_keys(KeyPositions::PAIRS)
         .with_tips(&["request_policy:multi_shard", "response_policy:all_succeeded"]),
-    CommandSpec::typed_write("msetnx", -3, |it| parse_pairs(it, true))
-        .keys(KeyPositions::PAIRS)
+    CommandSpec::typed_write("msetnx", -3, |it| parse_mset(it, true))
+        .with_keys(KeyPositions::PAIRS)
         .with_tips(&["request_policy:multi_shard", "response_policy:agg_min"]),
-    CommandSpec::typed_write("setnx", 3, |it| parse_pairs(it, true)),
+    CommandSpec::typed_write("setnx", 3, |it| parse_mset(it, true)),
     CommandSpec::typed_write("setrange", 4, parse_setrange),
     CommandSpec::typed_read("strlen", 2, |it| Ok(Command::Ask(Query::StrLen(it.bytes_arg(0))))),
     CommandSpec::typed_read("substr", 4, parse_getrange),
@@ -62,7 +62,7 @@ fn parse_getset(request: &Request<'_>) -> ParseResult {
     Ok(Command::Change(Change::Set { key, value, only_if: None, expiry, gives_old: true }))
 }
 
-fn parse_pairs(request: &Request<'_>, only_new: bool) -> ParseResult {
+fn parse_mset(request: &Request<'_>, only_new: bool) -> ParseResult {
     if !request.args.len().is_multiple_of(2) {
         return Err(arity_error(request.command.name));
     }
@@ -116,11 +116,11 @@ impl Database {
 
     pub(super) fn increment_float(&mut self, key: &[u8], by: &[u8]) -> Result<Command, Refusal> {
         let old = self.string_value(key)?.unwrap_or(b"0");
-        let is_number = |text| float::is_infinite(text) || float::increment(b"0", text).is_ok();
+        let is_number = |text| float::is_infinite(text) || float::add_decimals(b"0", text).is_ok();
         if (float::is_infinite(old) || float::is_infinite(by)) && is_number(old) && is_number(by) {
             return Err(command_error(float::INFINITY_ERROR));
         }
-        let sum = float::increment(old, by);
+        let sum = float::add_decimals(old, by);
         let sum = sum.map_err(|wrong| match wrong {
             FloatError::NotANumber => command_error("value is not a valid float"),
             FloatError::TooManyDigits => {

@@ -20,12 +20,12 @@ const DATABASE_SHIFT: u32 = 56;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::typed_read("watch", -2, |_| Ok(Command::Change(Change::Watch)))
-        .keys(KeyPositions::ALL),
-    CommandSpec::global(EFFECTS, 3, Store::apply_effects).with_level(1),
-    CommandSpec::global(EFFECTS_LEVEL_3, 3, Store::apply_effects).with_level(3),
-    CommandSpec::global(SCRIPT, -4, |_, _, _| Err(not_a_request_error()))
-        .counted_keys(3)
-        .with_level(1),
+        .with_keys(KeyPositions::ALL),
+    CommandSpec::global_update(EFFECTS, 3, Store::apply_effects).with_feature_level(1),
+    CommandSpec::global_update(EFFECTS_LEVEL_3, 3, Store::apply_effects).with_feature_level(3),
+    CommandSpec::global_update(SCRIPT, -4, |_, _, _| Err(not_a_request_error()))
+        .with_counted_keys(3)
+        .with_feature_level(1),
 ];
 
 pub(super) fn watch_token(database: u8, index: u64) -> u64 {

@@ -9,14 +9,14 @@ use squall_raft_kv::operations::{Change, Kind, Query, Reply, Score};
 use squall_raft_kv::state::Store;
 use squall_replica::State;
 
-use crate::store::{applied_at, read_snapshot, write_snapshot};
+use crate::store::{apply_context_at, read_snapshot, write_snapshot};
 
 fn split_args(line: &str) -> Vec<Vec<u8>> {
     line.split(' ').map(|word| word.as_bytes().to_vec()).collect()
 }
 
 fn execute_write(store: &mut Store, line: &str) -> Reply {
-    match store.apply(applied_at(0), &Command::Change(Change::Call(split_args(line)))) {
+    match store.apply(apply_context_at(0), &Command::Change(Change::Call(split_args(line)))) {
         Ok(Command::Reply(reply)) => reply,
         other => panic!("{line}: {other:?}"),
     }
@@ -65,7 +65,7 @@ fn large_collection_disappears_immediately() {
         execute_write(&mut store, &format!("sadd many {n}"));
     }
     let full = write_snapshot(&store).len();
-    store.apply(applied_at(0), &Command::Del(vec![b"many".to_vec()])).expect("it is there");
+    store.apply(apply_context_at(0), &Command::Del(vec![b"many".to_vec()])).expect("it is there");
     assert_eq!(execute_read(&store, "scard many"), Reply::Number(0));
     assert!(write_snapshot(&store).len() > full / 2);
     for _ in 0..20 {

@@ -7,7 +7,7 @@ use squall_raft_kv::operations::{Change, ExpireCondition, Expiry, Query, Transac
 use squall_raft_kv::state::Store;
 use squall_replica::{ApplyContext, SnapshotSource, State};
 
-pub(crate) fn applied_at(time_ms: u64) -> ApplyContext {
+pub(crate) fn apply_context_at(time_ms: u64) -> ApplyContext {
     ApplyContext { index: Index(1), time_ms }
 }
 
@@ -38,28 +38,28 @@ pub(crate) fn read_snapshot(bytes: &[u8]) -> Store {
 #[test]
 fn expired_key_is_invisible_before_it_is_removed() {
     let mut store = Store::default();
-    store.apply(applied_at(100), &set_command("k", "v", Some(50))).unwrap();
-    store.apply(applied_at(100), &set_command("other", "v", None)).unwrap();
+    store.apply(apply_context_at(100), &set_command("k", "v", Some(50))).unwrap();
+    store.apply(apply_context_at(100), &set_command("other", "v", None)).unwrap();
     assert_eq!(store.deadline(), Some(150));
-    store.apply(applied_at(149), &set_command("other", "v", None)).unwrap();
+    store.apply(apply_context_at(149), &set_command("other", "v", None)).unwrap();
     assert_eq!(get(&store, "k"), Some(b"v".to_vec()));
     // Another command advances the time, without a tick to remove the key.
-    store.apply(applied_at(150), &set_command("other", "v", None)).unwrap();
+    store.apply(apply_context_at(150), &set_command("other", "v", None)).unwrap();
     assert_eq!(get(&store, "k"), None);
     assert_eq!(Store::query(&store, &Query::DbSize), Ok(Command::Changed(1)));
     let is_new = Command::Set { key: b"k".to_vec(), value: b"new".to_vec(), only_if: Some(false) };
-    assert_eq!(store.apply(applied_at(150), &is_new), Ok(Command::Done(true)));
+    assert_eq!(store.apply(apply_context_at(150), &is_new), Ok(Command::Done(true)));
     assert_eq!((store.deadline(), get(&store, "k")), (None, Some(b"new".to_vec())));
 }
 
 #[test]
 fn recreated_counter_does_not_inherit_the_expiry() {
     let mut store = Store::default();
-    store.apply(applied_at(0), &set_command("n", "5", Some(10))).unwrap();
+    store.apply(apply_context_at(0), &set_command("n", "5", Some(10))).unwrap();
     let add = Command::Change(Change::IncrBy { key: b"n".to_vec(), by: 1 });
-    assert_eq!(store.apply(applied_at(9), &add), Ok(Command::Number(6)));
+    assert_eq!(store.apply(apply_context_at(9), &add), Ok(Command::Number(6)));
     assert_eq!(store.deadline(), Some(10));
-    assert_eq!(store.apply(applied_at(10), &add), Ok(Command::Number(1)));
+    assert_eq!(store.apply(apply_context_at(10), &add), Ok(Command::Number(1)));
     assert_eq!(store.deadline(), None);
 }
 
@@ -67,11 +67,11 @@ fn recreated_counter_does_not_inherit_the_expiry() {
 fn mass_expiry_is_incremental_but_immediately_visible() {
     let mut store = Store::default();
     for n in 0..12_000 {
-        store.apply(applied_at(0), &set_command(&n.to_string(), "v", Some(10))).unwrap();
+        store.apply(apply_context_at(0), &set_command(&n.to_string(), "v", Some(10))).unwrap();
     }
     let mut ticks = 0;
     while store.deadline().is_some_and(|due| due <= 10) {
-        store.tick(applied_at(10));
+        store.tick(apply_context_at(10));
         assert_eq!(Store::query(&store, &Query::DbSize), Ok(Command::Changed(0)));
         assert_eq!(get(&read_snapshot(&write_snapshot(&store)), "11999"), None);
         ticks += 1;
@@ -83,7 +83,7 @@ fn mass_expiry_is_incremental_but_immediately_visible() {
 #[test]
 fn snapshot_format_without_deadlines_is_unchanged() {
     let mut store = Store::default();
-    store.apply(applied_at(3), &set_command("key", "value", None)).unwrap();
+    store.apply(apply_context_at(3), &set_command("key", "value", None)).unwrap();
     let bytes = b"\x01\0\0\0\0\0\0\0\x03\0\0\0key\x05\0\0\0value";
     assert_eq!(write_snapshot(&store), bytes);
     assert_eq!(read_snapshot(bytes), store);
@@ -94,20 +94,20 @@ fn a_snapshot_keeps_deadlines() {
     let mut store = Store::default();
     for n in 0..300_u64 {
         let ms = (n % 3 == 0).then_some(1_000 + n);
-        store.apply(applied_at(n), &set_command(&n.to_string(), "v", ms)).unwrap();
+        store.apply(apply_context_at(n), &set_command(&n.to_string(), "v", ms)).unwrap();
     }
     let mut restored = read_snapshot(&write_snapshot(&store));
     assert_eq!(restored, store);
     assert_eq!((restored.digest(), restored.deadline()), (store.digest(), store.deadline()));
     let left = Command::Change(Change::Ttl { key: b"3".to_vec(), in_ms: true });
-    assert_eq!(restored.apply(applied_at(300), &left), Ok(Command::Number(1_003 + 3 - 300)));
+    assert_eq!(restored.apply(apply_context_at(300), &left), Ok(Command::Number(1_003 + 3 - 300)));
 }
 
 #[test]
 fn scan_finds_every_key_present_throughout() {
     let mut store = Store::default();
     for n in 0..2_000 {
-        store.apply(applied_at(0), &set_command(&format!("k{n}"), "v", None)).unwrap();
+        store.apply(apply_context_at(0), &set_command(&format!("k{n}"), "v", None)).unwrap();
     }
     let (mut cursor, mut found, mut pages) = (0, Vec::new(), 0);
     loop {
@@ -119,9 +119,9 @@ fn scan_finds_every_key_present_throughout() {
         found.extend(keys);
         pages += 1;
         // Add and delete other keys during the scan.
-        store.apply(applied_at(0), &set_command(&format!("new{pages}"), "v", None)).unwrap();
+        store.apply(apply_context_at(0), &set_command(&format!("new{pages}"), "v", None)).unwrap();
         store
-            .apply(applied_at(0), &Command::Del(vec![format!("k{}", pages * 10 + 1).into()]))
+            .apply(apply_context_at(0), &Command::Del(vec![format!("k{}", pages * 10 + 1).into()]))
             .unwrap();
         assert!(next < 1 << 53);
         cursor = next;
@@ -139,12 +139,12 @@ fn scan_finds_every_key_present_throughout() {
 #[test]
 fn oversized_results_are_refused_without_effect() {
     let mut store = Store::default();
-    store.apply(applied_at(0), &set_command("k", "v", None)).unwrap();
+    store.apply(apply_context_at(0), &set_command("k", "v", None)).unwrap();
     let part = Change::SetRange { key: b"k".to_vec(), offset: 8 << 20, part: b"x".to_vec() };
-    let refused = store.apply(applied_at(0), &Command::Change(part));
+    let refused = store.apply(apply_context_at(0), &Command::Change(part));
     assert!(refused.is_err_and(|refusal: Refusal| refusal.is_state_error()));
     assert_eq!(get(&store, "k"), Some(b"v".to_vec()));
-    store.apply(applied_at(0), &set_command("long", &"x".repeat(1 << 20), None)).unwrap();
+    store.apply(apply_context_at(0), &set_command("long", &"x".repeat(1 << 20), None)).unwrap();
     let many = Query::MGet(vec![b"long".to_vec(); 13]);
     assert!(Store::query(&store, &many).is_err());
     assert!(Store::query(&store, &Query::Keys(vec![b'*'; 2_000])).is_err());
@@ -208,14 +208,14 @@ fn new_messages_round_trip() {
 /// Applies `command` between a `WATCH` and its transaction, and checks whether the transaction
 /// runs.
 #[track_caller]
-fn check_watched(command: &Command, is_done: bool) {
+fn assert_watch_outcome(command: &Command, is_done: bool) {
     let mut store = Store::default();
     assert_eq!(
-        store.apply(applied_at(0), &set_command("k", "v", Some(100))),
+        store.apply(apply_context_at(0), &set_command("k", "v", Some(100))),
         Ok(Command::Done(true))
     );
     assert_eq!(
-        store.apply(applied_at(1), &Command::Change(Change::Watch)),
+        store.apply(apply_context_at(1), &Command::Change(Change::Watch)),
         Ok(Command::Watched(1))
     );
     let later = |index: u64, time_ms: u64| ApplyContext { index: Index(index), time_ms };
@@ -234,15 +234,15 @@ fn check_watched(command: &Command, is_done: bool) {
 
 #[test]
 fn transaction_runs_only_if_no_watched_key_changed() {
-    check_watched(&set_command("other", "x", None), true);
-    check_watched(&Command::Del(vec![b"other".to_vec()]), true);
+    assert_watch_outcome(&set_command("other", "x", None), true);
+    assert_watch_outcome(&Command::Del(vec![b"other".to_vec()]), true);
     // Writing the same value still counts as a change.
-    check_watched(&set_command("k", "v", None), false);
-    check_watched(&Command::Del(vec![b"k".to_vec()]), false);
-    check_watched(&Command::Change(Change::FlushAll), false);
+    assert_watch_outcome(&set_command("k", "v", None), false);
+    assert_watch_outcome(&Command::Del(vec![b"k".to_vec()]), false);
+    assert_watch_outcome(&Command::Change(Change::FlushAll), false);
     let (key, expiry) = (b"k".to_vec(), Expiry::After { ms: 5, unix_ms: 0 });
     // The key expires before the transaction runs.
-    check_watched(
+    assert_watch_outcome(
         &Command::Change(Change::Expire { key, expiry, when: ExpireCondition::Always }),
         false,
     );
@@ -251,11 +251,11 @@ fn transaction_runs_only_if_no_watched_key_changed() {
 #[test]
 fn transaction_with_oversized_replies_has_no_effect() {
     let mut store = Store::default();
-    store.apply(applied_at(0), &set_command("long", &"x".repeat(7 << 20), None)).unwrap();
+    store.apply(apply_context_at(0), &set_command("long", &"x".repeat(7 << 20), None)).unwrap();
     let mut words = vec![set_command("k", "v", None)];
     words.extend(vec![Command::Get(b"long".to_vec()); 2]);
     let refused =
-        store.apply(applied_at(0), &Command::Exec(Transaction { watched: vec![], words }));
+        store.apply(apply_context_at(0), &Command::Exec(Transaction { watched: vec![], words }));
     assert!(refused.is_err_and(|refusal| refusal.is_definite()));
     assert_eq!(get(&store, "k"), None);
 }
@@ -265,9 +265,9 @@ fn transaction_with_oversized_replies_has_no_effect() {
 fn floats_are_added_or_rejected() {
     let add = |a: &str, b: &str| {
         let mut store = Store::default();
-        store.apply(applied_at(0), &set_command("n", a, None)).expect("a value");
+        store.apply(apply_context_at(0), &set_command("n", a, None)).expect("a value");
         let by = Change::IncrByFloat { key: b"n".to_vec(), by: b.into() };
-        let sum = store.apply(applied_at(0), &Command::Change(by));
+        let sum = store.apply(apply_context_at(0), &Command::Change(by));
         match sum {
             Ok(Command::Value(Some(sum))) => String::from_utf8(sum).expect("digits"),
             Ok(other) => panic!("{other:?} is no sum"),

@@ -14,7 +14,7 @@ const GROUPS: [(u16, u16, &str); 2] = [(0, 8_191, "b"), (8_192, 16_383, "a")];
 
 /// The behavior of three mock members. The backup starts at member 0, which leads no group.
 #[derive(Default)]
-struct Script {
+struct MockCluster {
     /// The leader of each group.
     leaders: [usize; 2],
     /// Stale leader assignments for member 0 to return in its next responses.
@@ -25,7 +25,7 @@ struct Script {
     refusals: u32,
 }
 
-impl Script {
+impl MockCluster {
     fn respond(&mut self, me: usize, members: &[SocketAddr], verb: &[u8]) -> String {
         match verb {
             b"CLUSTER" => {
@@ -71,7 +71,7 @@ fn serve(mut stream: TcpStream, answer: impl Fn(&[u8]) -> String) {
 
 /// Asserts that the backup contains each key exactly once and reports the right count.
 #[track_caller]
-fn assert_backup_complete(script: Script) {
+fn assert_backup_complete(script: MockCluster) {
     let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let members = listeners.each_ref().map(|listener| listener.local_addr().unwrap());
     let (script, is_over, mut file) = (&Mutex::new(script), &AtomicBool::new(false), Vec::new());
@@ -95,23 +95,23 @@ fn assert_backup_complete(script: Script) {
 
 #[test]
 fn backup_includes_a_group_whose_new_leader_is_not_yet_known() {
-    assert_backup_complete(Script {
+    assert_backup_complete(MockCluster {
         leaders: [1, 2],
         stale_leaders: vec![[1, 1]; 3],
-        ..Script::default()
+        ..MockCluster::default()
     });
 }
 
 #[test]
 fn backup_counts_the_keys_of_a_moving_group_once() {
-    assert_backup_complete(Script {
+    assert_backup_complete(MockCluster {
         leaders: [1, 2],
         next_leaders: Some([2, 2]),
-        ..Script::default()
+        ..MockCluster::default()
     });
 }
 
 #[test]
 fn a_backup_waits_while_a_group_has_no_leader() {
-    assert_backup_complete(Script { leaders: [1, 2], refusals: 1, ..Script::default() });
+    assert_backup_complete(MockCluster { leaders: [1, 2], refusals: 1, ..MockCluster::default() });
 }

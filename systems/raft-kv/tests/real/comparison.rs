@@ -7,7 +7,7 @@ use std::env;
 use std::net::SocketAddr;
 
 use crate::connection::{Connection, Request, command_name, parse_request};
-use crate::grammar::{Generator, Rules, Step};
+use crate::grammar::{Generator, GrammarRules, Step};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
 
@@ -19,13 +19,13 @@ const STEPS: usize = 120;
 const TIME_DIGITS: usize = 13;
 
 /// Compares the responses to sequences of the rules `<start>`, `<step>` and `<end>`.
-pub(crate) fn assert_same_responses(name: &str, rules: Rules) {
+pub(crate) fn assert_same_responses(name: &str, rules: GrammarRules) {
     let (redis, group) = start_servers(name);
     for seed in 0..sequence_count() {
         let mut generator = Generator::new(rules, seed);
         let steps: Vec<_> = templates().flat_map(|it| generator.generate(it)).collect();
         let [expected, actual] = [[redis.address; 3], rotated_members(&group, seed)]
-            .map(|addresses| execute(&mut connect_clients(addresses, seed), &steps));
+            .map(|addresses| execute_steps(&mut connect_clients(addresses, seed), &steps));
         for (at, (actual, expected)) in actual.iter().zip(&expected).enumerate() {
             assert!(
                 actual == expected,
@@ -37,7 +37,7 @@ pub(crate) fn assert_same_responses(name: &str, rules: Rules) {
 }
 
 /// Compares the keyspace events of such sequences, with each of `classes` in turn.
-pub(crate) fn assert_same_events(name: &str, rules: Rules, classes: &[&str]) {
+pub(crate) fn assert_same_events(name: &str, rules: GrammarRules, classes: &[&str]) {
     let (redis, group) = start_servers(name);
     for (seed, classes) in (0..sequence_count() / 2).zip(classes.iter().cycle()) {
         let mut generator = Generator::new(rules, seed);
@@ -50,7 +50,7 @@ pub(crate) fn assert_same_events(name: &str, rules: Rules, classes: &[&str]) {
             // The read ensures that the subscriber's member has applied all earlier entries.
             subscriber.pipeline(&["GET a", "PSUBSCRIBE __key*"].map(parse_request));
             let events_of = |steps: &Vec<Step>| {
-                execute(&mut clients, steps);
+                execute_steps(&mut clients, steps);
                 clients[0].pipeline(&[parse_request("PUBLISH __key marker")]);
                 subscriber.read_messages_until("marker")
             };
@@ -64,7 +64,7 @@ pub(crate) fn assert_same_events(name: &str, rules: Rules, classes: &[&str]) {
 }
 
 /// Returns the masked responses. Consecutive requests of one client are pipelined.
-fn execute(clients: &mut [Connection; 2], steps: &[Step]) -> Vec<String> {
+fn execute_steps(clients: &mut [Connection; 2], steps: &[Step]) -> Vec<String> {
     let mut responses = Vec::new();
     let mut queued: [Vec<String>; 2] = Default::default();
     for pipeline in steps.chunk_by(|first, second| first.client == second.client) {
@@ -80,11 +80,11 @@ fn execute(clients: &mut [Connection; 2], steps: &[Step]) -> Vec<String> {
                 queued[client].push(name);
             } else if name == "exec" {
                 let results = reply.items.iter_mut().zip(&queued[client]);
-                results.for_each(|(result, name)| result.mask(name));
+                results.for_each(|(result, name)| result.mask_nondeterminism(name));
             } else if name == "multi" && reply.text == "+OK" {
                 queued[client].clear();
             } else {
-                reply.mask(&name);
+                reply.mask_nondeterminism(&name);
             }
             responses.push(reply.render());
         }
@@ -162,7 +162,7 @@ impl Reply {
         Self { text, items: (0..count).map(|_| Self::parse(bytes)).collect() }
     }
 
-    fn mask(&mut self, command: &str) {
+    fn mask_nondeterminism(&mut self, command: &str) {
         let digits = self.text.bytes().skip(1).take_while(u8::is_ascii_digit).count();
         if digits == TIME_DIGITS || command == "ttl" && self.text.starts_with(':') && digits > 0 {
             self.text.replace_range(1.., "masked");
@@ -186,7 +186,7 @@ impl Reply {
                 self.items[at].text.replace_range(1.., "masked");
             }
         }
-        self.items.iter_mut().for_each(|item| item.mask(command));
+        self.items.iter_mut().for_each(|item| item.mask_nondeterminism(command));
         if ["keys", "scan"].contains(&command) {
             self.items.sort();
         }

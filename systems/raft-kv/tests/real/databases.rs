@@ -2,10 +2,10 @@
 
 use crate::comparison::{assert_same_events, assert_same_responses};
 use crate::connection::{Connection, parse_request};
-use crate::grammar::Rules;
+use crate::grammar::GrammarRules;
 use crate::group::Group;
 
-const RULES: Rules = &[
+const RULES: GrammarRules = &[
     ("<start>", &["SELECT <db> ; @ SELECT <db>"]),
     ("<end>", &["SELECT 0 ; <list> ; SELECT 1 ; <list> ; SELECT 2 ; <list> ; SELECT 15 ; <list>"]),
     ("<list>", &["KEYS * ; DBSIZE ; MGET a b c"]),
@@ -174,19 +174,19 @@ fn databases_survive_a_restart() {
     (0..3).for_each(|at| group.stop_member(at));
     (0..3).for_each(|at| group.start_member(at));
     for at in 0..3 {
-        await_databases(&group, at);
+        wait_for_database_support(&group, at);
         assert_eq!(state(&group, at), before);
     }
 }
 
 fn start_group(name: &str) -> Group {
     let group = Group::start(name);
-    (0..3).for_each(|at| await_databases(&group, at));
+    (0..3).for_each(|at| wait_for_database_support(&group, at));
     group
 }
 
 /// Waits until a member accepts commands that involve other databases.
-fn await_databases(group: &Group, at: usize) {
+fn wait_for_database_support(group: &Group, at: usize) {
     group.request_with_retry(at, &["MOVE", "missing", "1"]);
 }
 

@@ -18,7 +18,7 @@ use squall_node::Random;
 use crate::connection::Request;
 
 /// The names of the rules, and their alternatives.
-pub(crate) type Rules = &'static [(&'static str, &'static [&'static str])];
+pub(crate) type GrammarRules = &'static [(&'static str, &'static [&'static str])];
 
 /// A Redis stream node holds 100 entries, and approximate trimming removes only whole nodes.
 const BURST_MAX: u64 = 260;
@@ -45,14 +45,14 @@ pub(crate) struct Step {
 }
 
 pub(crate) struct Generator {
-    rules: Rules,
+    rules: GrammarRules,
     random: Random,
     /// The number of stream IDs generated so far.
     ids: u64,
 }
 
 impl Generator {
-    pub(crate) fn new(rules: Rules, seed: u64) -> Self {
+    pub(crate) fn new(rules: GrammarRules, seed: u64) -> Self {
         Self { rules, random: Random::new(seed), ids: 0 }
     }
 

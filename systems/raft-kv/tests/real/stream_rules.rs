@@ -1,8 +1,8 @@
 //! The grammar of the generated stream requests.
 
-use crate::grammar::Rules;
+use crate::grammar::GrammarRules;
 
-pub(crate) const RULES: Rules = &[
+pub(crate) const RULES: GrammarRules = &[
     (
         "<start>",
         &["SET text 1 ; XGROUP CREATE s1 g1 0 MKSTREAM ; XGROUP CREATE s1 g2 $ ; <add> ; <add>"],

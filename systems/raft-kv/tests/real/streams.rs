@@ -55,7 +55,7 @@ fn one_entry_wakes_a_reader_in_every_group() {
         let id = format!("{round}-1");
         group.request_with_retry(0, &["XADD", "s", &id, "f", "v"]);
         for reader in &mut readers {
-            assert_eq!(read_response_line(reader), single_entry(&id));
+            assert_eq!(read_response_line(reader), single_entry_reply(&id));
         }
     }
     for name in ["g1", "g2"] {
@@ -84,7 +84,7 @@ fn blocked_consumers_of_one_group_get_different_entries() {
     }
     let mut entries = readers.each_mut().map(read_response_line);
     entries.sort();
-    assert_eq!(entries, ids.map(single_entry));
+    assert_eq!(entries, ids.map(single_entry_reply));
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn streams_and_their_groups_survive_a_restart() {
     }
     let state = |group: &Group, at: usize| {
         ["s", "empty"].map(|key| {
-            without_times(
+            zero_timestamps(
                 group.request_with_retry(at, &["XINFO", "STREAM", key, "FULL", "COUNT", "0"]),
             )
         })
@@ -162,15 +162,17 @@ fn read_response_line(connection: &mut Connection) -> String {
     String::from_utf8(connection.read_response("")).unwrap().trim_end().replace("\r\n", " ")
 }
 
-fn single_entry(id: &str) -> String {
+fn single_entry_reply(id: &str) -> String {
     format!("*1 *2 $1 s *1 *2 ${} {id} *2 $1 f $1 v", id.len())
 }
 
 /// Zeroes the Unix times in a reply. They shift by the time for which the group clock stood still.
-fn without_times(reply: RedisReply) -> RedisReply {
+fn zero_timestamps(reply: RedisReply) -> RedisReply {
     match reply {
         RedisReply::Number(ms) if ms > 1 << 40 => RedisReply::Number(0),
-        RedisReply::List(items) => RedisReply::List(items.into_iter().map(without_times).collect()),
+        RedisReply::List(items) => {
+            RedisReply::List(items.into_iter().map(zero_timestamps).collect())
+        }
         other => other,
     }
 }

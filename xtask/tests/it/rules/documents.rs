@@ -199,7 +199,7 @@ fn check_decision_records(tree: &Tree) -> Vec<Finding> {
 /// Files must not contain paths specific to the author's machine.
 pub(crate) const MACHINE_PATHS_RULE: Rule = Rule {
     name: "machine-paths",
-    check: check_machine_paths,
+    check: check_machine_specific_paths,
     bad: &[
         &[("README.md", concat!("see /wo", "rk/here"))],
         &[("squall/src/a.rs", concat!("//! A\nconst A: &str = \"/tmp/wt", "-a\";\n"))],
@@ -208,7 +208,7 @@ pub(crate) const MACHINE_PATHS_RULE: Rule = Rule {
     good: &[&[("README.md", "See https://example.org/network/page and /tmp/store.")]],
 };
 
-fn check_machine_paths(tree: &Tree) -> Vec<Finding> {
+fn check_machine_specific_paths(tree: &Tree) -> Vec<Finding> {
     let needles = [
         concat!("/wo", "rk/"),
         concat!("/tmp/wt", "-"),

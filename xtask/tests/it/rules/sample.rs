@@ -64,7 +64,7 @@ const CI_SCRIPT: &str = "#!/usr/bin/env bash\nset -euo pipefail\ncargo fmt --all
 
 impl Tree {
     /// Builds the tidy sample tree.
-    pub(crate) fn tidy_sample() -> Self {
+    pub(crate) fn valid_sample() -> Self {
         let mut tree = Self::default();
         tree.write("Cargo.toml", ROOT_MANIFEST);
         add_member(&mut tree, "crates/squall-node", "");

@@ -14,7 +14,7 @@ use squall_raft_kv::client::{Client, RedisReply};
 
 use crate::cluster::Cluster;
 use crate::servers::{Server, TIMEOUT, redis_command, send_command, start_redis, wait_until};
-use crate::{compare_medians, run_redis_benchmark};
+use crate::{measure_paired_medians, run_redis_benchmark};
 
 /// The number of connections that share the work of writing or reading all keys.
 const CONNECTIONS: usize = 8;
@@ -84,12 +84,14 @@ pub(crate) fn measure_large_dataset(squall: &Path, data: &Path, keys: u32) -> Va
         (Cluster::start_store(squall, &data.join("old"), 1), start_redis(data, 1));
     let both = [ours.servers[0].address, theirs[0].address];
     both.iter().for_each(|address| write_or_verify_keys(*address, count, true));
-    let memory = compare_medians(1, || {
+    let memory = measure_paired_medians(1, || {
         [&ours.servers[0], &theirs[0]].map(|it| resident_bytes(it) / f64::from(keys))
     });
-    let snapshot = compare_medians(3, || measure_backups(squall, data, [ours.peers[0], both[1]]));
+    let snapshot =
+        measure_paired_medians(3, || measure_backups(squall, data, [ours.peers[0], both[1]]));
     let (backup, restore) = measure_export_and_restore(squall, data, both[0], count);
-    let set = compare_medians(3, || both.map(|it| run_redis_benchmark(it, "set", 16, count)));
+    let set =
+        measure_paired_medians(3, || both.map(|it| run_redis_benchmark(it, "set", 16, count)));
     // These keys are spread over all groups.
     let answers = |at| {
         for key in (0..100).map(format_key) {
@@ -99,7 +101,7 @@ pub(crate) fn measure_large_dataset(squall: &Path, data: &Path, keys: u32) -> Va
         }
     };
     [&mut ours.servers[0], &mut theirs[0]].into_iter().for_each(Server::kill);
-    let restart = compare_medians(1, || {
+    let restart = measure_paired_medians(1, || {
         let member = time_in_seconds(|| {
             ours.restart(0);
             answers(both[0]);

@@ -38,7 +38,7 @@ fn run_redis_benchmark(address: SocketAddr, test: &str, pipeline: usize, keys: u
 
 /// Takes `count` paired measurements and returns the medians for the store, for Redis and for their
 /// ratio.
-fn compare_medians(count: usize, mut pair: impl FnMut() -> [f64; 2]) -> Value {
+fn measure_paired_medians(count: usize, mut pair: impl FnMut() -> [f64; 2]) -> Value {
     let pairs: Vec<_> = (0..count).map(|_| pair()).collect();
     let of = |part: fn(&[f64; 2]) -> f64| median(pairs.iter().map(part).collect());
     json!({ "ours": of(|it| it[0]), "redis": of(|it| it[1]), "ratio": of(|it| it[0] / it[1]) })
@@ -49,7 +49,7 @@ fn measure_throughput(squall: &Path, data: &Path) -> Value {
     let (ours, theirs) = (Cluster::start_store(squall, &data.join("one"), 1), start_redis(data, 1));
     let both = [ours.servers[0].address, theirs[0].address];
     for (test, pipeline) in [("set", 16), ("get", 16), ("set", 1), ("get", 1)] {
-        results[format!("{test}_{pipeline}")] = compare_medians(PAIRS, || {
+        results[format!("{test}_{pipeline}")] = measure_paired_medians(PAIRS, || {
             both.map(|it| run_redis_benchmark(it, test, pipeline, 100_000))
         });
     }
@@ -59,7 +59,7 @@ fn measure_throughput(squall: &Path, data: &Path) -> Value {
     let leader =
         |tag: &str| find_key_leader(ours.servers[0].address, tag).expect("every key has a leader");
     let length = Duration::from_secs(2);
-    results["three"] = compare_medians(PAIRS, || {
+    results["three"] = measure_paired_medians(PAIRS, || {
         [
             measure_write_rate(leader, false, length),
             measure_write_rate(|_| theirs[0].address, true, length),

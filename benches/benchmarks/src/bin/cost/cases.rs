@@ -6,7 +6,9 @@ use squall_check::linear::{self, NilRead};
 use squall_check::{Outcome, isolation, kafka, set_full};
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::histories::{RegisterParams, log_history, register_history, set_history};
+use crate::histories::{
+    RegisterParams, generate_log_history, generate_register_history, generate_set_history,
+};
 use crate::transactions::{InjectedBug, transaction_history};
 
 struct Case {
@@ -32,7 +34,7 @@ const CASES: &[Case] = &[
     Case {
         name: "registers-1000-keys",
         history: || {
-            register_history(
+            generate_register_history(
                 MILLION,
                 RegisterParams { clients: 30, keys: 1_000, ..RegisterParams::DEFAULT },
             )
@@ -44,23 +46,25 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "register-unique-values",
-        history: || register_history(MILLION, UNIQUE),
+        history: || generate_register_history(MILLION, UNIQUE),
         check: check_register,
     },
     Case {
         name: "register-unique-values-broken",
-        history: || register_history(MILLION, RegisterParams { has_stale_read: true, ..UNIQUE }),
+        history: || {
+            generate_register_history(MILLION, RegisterParams { has_stale_read: true, ..UNIQUE })
+        },
         check: check_register,
     },
     Case {
         name: "register-cas-10-clients",
-        history: || register_history(MILLION / 10, RegisterParams::DEFAULT),
+        history: || generate_register_history(MILLION / 10, RegisterParams::DEFAULT),
         check: check_register,
     },
     Case {
         name: "register-cas-30-clients",
         history: || {
-            register_history(
+            generate_register_history(
                 MILLION / 10,
                 RegisterParams { clients: 30, ..RegisterParams::DEFAULT },
             )
@@ -70,7 +74,7 @@ const CASES: &[Case] = &[
     Case {
         name: "register-cas-10-clients-broken",
         history: || {
-            register_history(
+            generate_register_history(
                 MILLION / 10,
                 RegisterParams { has_stale_read: true, ..RegisterParams::DEFAULT },
             )
@@ -83,7 +87,7 @@ const CASES: &[Case] = &[
         // read uses other values.
         history: || {
             let shape = RegisterParams { clients: 30, ..RegisterParams::DEFAULT };
-            let mut history = register_history(MILLION / 10, shape);
+            let mut history = generate_register_history(MILLION / 10, shape);
             for (f, value) in [("write", 8), ("write", 9), ("read", 8)] {
                 let asked = if f == "read" { Value::Nil } else { Value::Int(value) };
                 for (kind, value) in [(Kind::Invoke, asked), (Kind::Ok, value.into())] {
@@ -110,12 +114,12 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "set-full",
-        history: || set_history(MILLION),
+        history: || generate_set_history(MILLION),
         check: |history| set_full::check(history, &set_full::Options::broadcast()),
     },
     Case {
         name: "kafka",
-        history: || log_history(MILLION),
+        history: || generate_log_history(MILLION),
         check: |history| kafka::check(history, &kafka::Options::default()),
     },
 ];

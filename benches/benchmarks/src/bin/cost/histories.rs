@@ -51,7 +51,7 @@ impl RegisterParams {
     };
 }
 
-pub(crate) fn register_history(operations: usize, shape: RegisterParams) -> History {
+pub(crate) fn generate_register_history(operations: usize, shape: RegisterParams) -> History {
     let RegisterParams { clients, unknown_per_thousand, keys, is_unique, has_stale_read } = shape;
     let mut chance = Rng(1);
     let mut history = History::default();
@@ -126,7 +126,7 @@ fn apply_operation(state: &mut Value, op: &PendingOp) -> Option<Value> {
 
 /// Generates a set history with adds from ten clients and twenty full reads, the last five of which
 /// are final.
-pub(crate) fn set_history(operations: usize) -> History {
+pub(crate) fn generate_set_history(operations: usize) -> History {
     let mut history = History::default();
     let between = operations.div_ceil(15);
     let mut elements: Vec<Value> = Vec::new();
@@ -155,7 +155,7 @@ pub(crate) fn set_history(operations: usize) -> History {
     history
 }
 
-pub(crate) fn id_history(operations: usize) -> History {
+pub(crate) fn generate_id_history(operations: usize) -> History {
     let mut history = History::default();
     for id in (0..).take(operations) {
         let process = Process::Client(id % 10);
@@ -168,7 +168,7 @@ pub(crate) fn id_history(operations: usize) -> History {
 /// Generates a valid log history with ten keys and ten clients. Half of the operations send a
 /// message, and the rest poll up to 20 messages from one key. At the end, every client polls the
 /// remaining messages.
-pub(crate) fn log_history(operations: usize) -> History {
+pub(crate) fn generate_log_history(operations: usize) -> History {
     let mut chance = Rng(4);
     let mut history = History::default();
     let mut ends = [0_i64; 10];

@@ -23,7 +23,10 @@ use squall_check::{Outcome, isolation, kafka, linear, set_full, unique_ids};
 use squall_history::formats::edn;
 use squall_history::{History, jsonl};
 
-use crate::histories::{RegisterParams, id_history, log_history, register_history, set_history};
+use crate::histories::{
+    RegisterParams, generate_id_history, generate_log_history, generate_register_history,
+    generate_set_history,
+};
 use crate::transactions::{InjectedBug, transaction_history};
 
 fn time_checker(
@@ -65,10 +68,10 @@ fn main() {
             [("register", 10, 0), ("register-1%-unknown", 10, 10), ("register-100-clients", 100, 0)]
         {
             let shape = RegisterParams { clients, unknown_per_thousand, ..RegisterParams::DEFAULT };
-            let history = register_history(size, shape);
+            let history = generate_register_history(size, shape);
             time_checker(name, size, &history, |history| linear::check(history, &options));
         }
-        let history = register_history(size, RegisterParams::DEFAULT);
+        let history = generate_register_history(size, RegisterParams::DEFAULT);
         for (name, text) in [("jsonl", jsonl::write(&history)), ("edn", edn::write(&history))] {
             let begin = Instant::now();
             let read = match name {
@@ -79,7 +82,7 @@ fn main() {
             let events = read.expect("a serialized history can be parsed").history.events.len();
             println!("read {name:19} {size:>9} {ms:>7} ms  {mb} MiB, {events} events");
         }
-        time_checker("set-full", size, &set_history(size), |history| {
+        time_checker("set-full", size, &generate_set_history(size), |history| {
             set_full::check(history, &set_full::Options::broadcast())
         });
         for (name, flaw) in [
@@ -103,10 +106,10 @@ fn main() {
                 isolation::rw_register(history, &options, registers)
             });
         }
-        time_checker("kafka", size, &log_history(size), |history| {
+        time_checker("kafka", size, &generate_log_history(size), |history| {
             kafka::check(history, &kafka::Options::default())
         });
-        time_checker("unique-ids", size, &id_history(size), |history| {
+        time_checker("unique-ids", size, &generate_id_history(size), |history| {
             unique_ids::check(history, &unique_ids::Options::default())
         });
     }

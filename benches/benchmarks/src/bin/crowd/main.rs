@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use self::readers::{Load, Room};
+use self::readers::{LoadPattern, Room};
 use self::servers::{ServerKind, Servers};
 
 /// The number of measurements per server. The servers take turns.
@@ -48,13 +48,13 @@ async fn measure_room(
     let mut rates = vec![Vec::new(); kinds.len()];
     for _ in 0..ROUNDS {
         for (rates, (_, room)) in rates.iter_mut().zip(&mut rooms) {
-            rates.push(room.measure_delivery_rate(Load::Window(200), length).await);
+            rates.push(room.measure_delivery_rate(LoadPattern::Window(200), length).await);
         }
     }
     let rates: Vec<f64> = rates.into_iter().map(median).collect();
     let mut delays = Vec::new();
     for (_, room) in &mut rooms {
-        room.measure_delivery_rate(Load::Steady(STEADY_RATE), length).await;
+        room.measure_delivery_rate(LoadPattern::Steady(STEADY_RATE), length).await;
         delays.push(room.delay_p99_ms());
     }
     json!({
@@ -71,7 +71,7 @@ async fn measure_large_backlog(squall: &str, data: &std::path::Path, length: Dur
     for kind in [ServerKind::Squall, ServerKind::Nats] {
         let servers = Servers::start(kind, squall, 1, &data.join(format!("{kind:?}crowd")));
         let mut room = Room::connect(kind, servers.addresses[0], 10_000).await;
-        room.measure_delivery_rate(Load::Steady(LARGE_ROOM_RATE), length).await;
+        room.measure_delivery_rate(LoadPattern::Steady(LARGE_ROOM_RATE), length).await;
         delays.push(room.delay_p99_ms());
     }
     json!({ "p99_ms": delays })

@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The sender's load pattern.
 #[derive(Clone, Copy)]
-pub(crate) enum Load {
+pub(crate) enum LoadPattern {
     /// Keeps at most this many messages in flight.
     Window(usize),
     /// Sends this many messages per second.
@@ -190,17 +190,21 @@ impl Room {
     }
 
     /// Returns the deliveries per second.
-    pub(crate) async fn measure_delivery_rate(&mut self, load: Load, length: Duration) -> f64 {
+    pub(crate) async fn measure_delivery_rate(
+        &mut self,
+        load: LoadPattern,
+        length: Duration,
+    ) -> f64 {
         let readers = self.members - usize::from(self.kind == ServerKind::Irc);
         // Progress is tracked by two readers, or by one on an IRC server.
         let firsts = if self.kind == ServerKind::Irc { 1 } else { 2 };
-        if let Load::Steady(_) = load {
+        if let LoadPattern::Steady(_) = load {
             *self.stats.delays.lock().expect("no reader panics") = Some(Default::default());
         }
         let (begin, before) = (Instant::now(), self.stats.received.load(Ordering::Relaxed));
         while begin.elapsed() < length {
             match load {
-                Load::Window(window) => {
+                LoadPattern::Window(window) => {
                     let known = self.stats.received_by_first.load(Ordering::Relaxed) / firsts;
                     let free = (window + known).saturating_sub(self.sent);
                     if free >= window / 4 {
@@ -209,7 +213,7 @@ impl Room {
                     }
                     sleep(Duration::from_micros(100)).await;
                 }
-                Load::Steady(rate) => {
+                LoadPattern::Steady(rate) => {
                     if let Some((sent_at, _)) =
                         &mut *self.stats.delays.lock().expect("no reader panics")
                     {

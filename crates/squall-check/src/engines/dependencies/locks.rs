@@ -93,19 +93,19 @@ fn link_by_owner(steps: &[&LockOp<'_>], all: &mut [DataFlow]) {
         let held = held.entry((step.key, step.process)).or_default();
         let traffic = &mut all[step.op];
         if step.action == LockAction::Refused {
-            traffic.observe(step.key, &Value::Nil);
+            traffic.add_observed_value(step.key, &Value::Nil);
             continue;
         }
-        traffic.produce(step.key, &Value::Nil);
+        traffic.add_produced_value(step.key, &Value::Nil);
         if step.action == LockAction::Acquire {
             held.push(step.op);
             traffic.link_by_value(step.key, &position_to_value(step.op));
             continue;
         }
         let hold = position_to_value(held.pop().unwrap_or(step.op));
-        traffic.observe(step.key, &hold);
+        traffic.add_observed_value(step.key, &hold);
         if last.get(step.key).is_some_and(|&last| step.start < last) {
-            traffic.produce(step.key, &hold);
+            traffic.add_produced_value(step.key, &hold);
         }
     }
 }
@@ -138,18 +138,18 @@ fn link_by_completion(steps: &[&LockOp<'_>], all: &mut [DataFlow]) {
     ends.sort_unstable();
     for step in steps {
         match step.action {
-            LockAction::Refused => all[step.op].observe(step.key, &Value::Nil),
+            LockAction::Refused => all[step.op].add_observed_value(step.key, &Value::Nil),
             LockAction::Acquire | LockAction::Release => {
                 let next = ends.partition_point(|&(end, _)| end < step.start);
-                all[step.op].produce(step.key, &Value::Nil);
-                all[step.op].produce(step.key, &position_to_value(next));
+                all[step.op].add_produced_value(step.key, &Value::Nil);
+                all[step.op].add_produced_value(step.key, &position_to_value(next));
             }
         }
     }
     for (place, &(_, op)) in ends.iter().enumerate() {
         let key = steps[0].key;
-        all[op].observe(key, &position_to_value(place));
-        all[op].produce(key, &position_to_value(place + 1));
+        all[op].add_observed_value(key, &position_to_value(place));
+        all[op].add_produced_value(key, &position_to_value(place + 1));
     }
 }
 

@@ -25,7 +25,13 @@ pub(super) trait DependencyEvidence<'h> {
 
     /// Returns a proof that `a` must come before `b`, using only tainted keys or only untainted
     /// keys.
-    fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<EdgeProof>;
+    fn find_edge_proof(
+        &self,
+        a: u32,
+        b: u32,
+        kind: EdgeKind,
+        is_tainted: bool,
+    ) -> Option<EdgeProof>;
 
     /// Explains a proof in one sentence.
     fn explain_proof(&self, names: (&str, &str), kind: EdgeKind, proof: &EdgeProof) -> String;
@@ -81,7 +87,7 @@ pub(super) trait DependencyEvidence<'h> {
     }
 
     /// Returns the index, within its transaction, of the micro-operation that wrote an element.
-    fn write_step(&self, element: u32) -> u32 {
+    fn write_step_index(&self, element: u32) -> u32 {
         self.txns().step_index(self.txns().elements[element as usize].writer_mop)
     }
 }

@@ -53,7 +53,7 @@ impl<'h, E: DependencyEvidence<'h>> CycleReporter<'_, E> {
     /// Returns a proof that `a` must come before `b`, preferring an untainted key.
     fn find_proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> EdgeProof {
         let keys_tried = if is_tainted { [false, true].as_slice() } else { &[false] };
-        let proof = |&tainted: &bool| self.evidence.proof(a, b, kind, tainted);
+        let proof = |&tainted: &bool| self.evidence.find_edge_proof(a, b, kind, tainted);
         keys_tried.iter().find_map(proof).unwrap_or_default()
     }
 

@@ -39,7 +39,7 @@ pub(super) fn check_by_search(
     let options = judgement.options;
     let found = search_serial_order(history, judgement, registers)?;
     match found.verdict {
-        Verdict::Held if txns.has_result() => Some(outcome::serializable_outcome(options)),
+        Verdict::Held if txns.has_read_result() => Some(outcome::serializable_outcome(options)),
         Verdict::Held => {
             Some(outcome::not_exercised_outcome(outcome::no_dependencies_reason(), Vec::new()))
         }

@@ -259,7 +259,7 @@ impl<'h> Transactions<'h> {
     }
 
     /// Returns whether any read has a result, even if it is nil.
-    pub(super) fn has_result(&self) -> bool {
+    pub(super) fn has_read_result(&self) -> bool {
         self.mops
             .iter()
             .any(|mop| matches!(mop.access, Access::ReadList { .. } | Access::ReadVersion(_)))
@@ -293,7 +293,7 @@ impl<'h> Transactions<'h> {
 
     /// Returns whether any transaction wrote the key's initial value, which makes reads of that
     /// value ambiguous.
-    pub(super) fn is_initial_written(&self, key: u32) -> bool {
+    pub(super) fn is_initial_value_written(&self, key: u32) -> bool {
         self.keys[key as usize].is_initial_written
     }
 
@@ -324,7 +324,7 @@ impl<'h> Transactions<'h> {
         let has_no_result = operation.outcome() == Kind::Ok && fate != TxnOutcome::Ok;
         if is_strange || has_bad_read || has_no_result {
             if self.problems.len() < PROBLEMS_MAX {
-                self.problems.push(operation.shape_problem(family.syntax_hint()));
+                self.problems.push(operation.malformed_value_problem(family.syntax_hint()));
             }
             fate = if fate == TxnOutcome::Failed { fate } else { TxnOutcome::Unknown };
         }
@@ -383,7 +383,7 @@ impl<'h> Transactions<'h> {
         let fate = self.fates[txn as usize];
         let known = &self.elements[element as usize];
         let is_initial =
-            matches!(self.family, DataModel::RwRegister(_)) && self.is_initial(key, value);
+            matches!(self.family, DataModel::RwRegister(_)) && self.is_initial_value(key, value);
         let is_written = known.writer != NO_ID && !self.has_failed(known.writer);
         if fate != TxnOutcome::Failed && (is_initial || is_written) {
             let first = if is_written { known.writer } else { NO_ID };
@@ -411,22 +411,22 @@ impl<'h> Transactions<'h> {
             DataModel::ListAppend => {
                 self.record_list_read(key, result.as_list().unwrap_or_default(), mop)
             }
-            DataModel::RwRegister(_) if self.is_initial(key, result) => {
+            DataModel::RwRegister(_) if self.is_initial_value(key, result) => {
                 Access::ReadVersion(INITIAL_VERSION)
             }
             DataModel::RwRegister(_) => {
-                Access::ReadVersion(self.observed_element(key, result, mop))
+                Access::ReadVersion(self.record_observed_element(key, result, mop))
             }
         }
     }
 
     /// Returns whether `value` is the register's initial value.
-    pub(super) fn is_initial(&self, key: u32, value: &Value) -> bool {
+    pub(super) fn is_initial_value(&self, key: u32, value: &Value) -> bool {
         value.is_nil() || self.keys[key as usize].initial == Some(value)
     }
 
     /// Returns the element for a value observed in a read, and records its first reader.
-    pub(super) fn observed_element(&mut self, key: u32, value: &'h Value, mop: u32) -> u32 {
+    pub(super) fn record_observed_element(&mut self, key: u32, value: &'h Value, mop: u32) -> u32 {
         let element = self.intern_element(key, value);
         let reader = &mut self.elements[element as usize].reader_mop;
         *reader = (*reader).min(mop);

@@ -10,7 +10,7 @@ use super::model::Model;
 use super::op::Op;
 use super::prepare::PreparedOps;
 use super::register::Partition;
-use super::search::{Config, DeadEnd, LinearizedOp, Progress};
+use super::search::{DeadEnd, DeadEndConfig, LinearizedOp, SearchProgress};
 use crate::base::anomaly::{
     Anomaly, DOUBLE_CAS, NOT_LINEARIZABLE, OPS_MAX, OpRef, REQUEST_MISMATCH, format_client,
 };
@@ -68,7 +68,7 @@ pub(super) trait PartitionOps<'h, M: Model> {
     }
 
     /// Returns the end of the shortest broken prefix, if it can be found without a search.
-    fn first_broken_end(&self, _: &PreparedOps<M::Action>, _: &Options) -> Option<usize> {
+    fn broken_prefix_end(&self, _: &PreparedOps<M::Action>, _: &Options) -> Option<usize> {
         None
     }
 
@@ -192,8 +192,8 @@ pub(super) fn double_cas_anomaly(
 }
 
 /// Builds the result map for a value that no operation could have written.
-pub(super) fn impossible_result(part: &Partition<'_>, found: &ImpossibleRead<'_>) -> Value {
-    let previous = previous_ok(&part.ops, &found.op);
+pub(super) fn impossible_read_result(part: &Partition<'_>, found: &ImpossibleRead<'_>) -> Value {
+    let previous = previous_completed_op(&part.ops, &found.op);
     Value::record([
         ("valid?", false.into()),
         ("anomaly", Value::keyword(found.class.name)),
@@ -260,7 +260,7 @@ pub(super) fn dead_end_anomaly<'h, M: Model>(
     let pending = found.configs.first().map_or(&[][..], |config| &config.pending);
     let others = pending.iter().filter(|&&number| number != found.blocking);
     let others = others.map(|&number| part.operation(&prepared.closed[number]));
-    let previous = previous_ok(part.ops(), blocking).map(|op| part.operation(op));
+    let previous = previous_completed_op(part.ops(), blocking).map(|op| part.operation(op));
     let ops = [operation].into_iter().chain(set_by.iter().copied()).chain(previous).chain(others);
     let observation = part
         .describe_observation(blocking)
@@ -341,7 +341,7 @@ pub(super) fn dead_end_result<'h, M: Model>(
     let blocking = &prepared.closed[found.blocking];
     let first_path = found.configs.first().map_or(&[][..], |config| &config.path);
     let last_op = first_path.last().map(|&(taken, _)| resolve_op(prepared, taken));
-    let configs = found.configs.iter().map(|config| config_value(part, model, prepared, config));
+    let configs = found.configs.iter().map(|config| config_to_value(part, model, prepared, config));
     // Most paths share the same steps.
     let mut steps: BTreeMap<(LinearizedOp, u32), Value> = BTreeMap::new();
     let mut step = |&(taken, state): &(LinearizedOp, u32)| {
@@ -351,7 +351,7 @@ pub(super) fn dead_end_result<'h, M: Model>(
         };
         steps.entry((taken, state)).or_insert_with(describe).clone()
     };
-    let mut path = |config: &Config| -> Value {
+    let mut path = |config: &DeadEndConfig| -> Value {
         let first = config.path.len().saturating_sub(PATH_STEPS_SHOWN);
         config.path[first..].iter().map(&mut step).collect()
     };
@@ -359,18 +359,18 @@ pub(super) fn dead_end_result<'h, M: Model>(
     Value::record([
         ("valid?", false.into()),
         ("op", last_event_value(part, Some(blocking))),
-        ("previous-ok", last_event_value(part, previous_ok(part.ops(), blocking))),
+        ("previous-ok", last_event_value(part, previous_completed_op(part.ops(), blocking))),
         ("last-op", last_event_value(part, last_op)),
         ("configs", configs.collect()),
         ("final-paths", paths),
     ])
 }
 
-fn config_value<'h, M: Model>(
+fn config_to_value<'h, M: Model>(
     part: &impl PartitionOps<'h, M>,
     model: &M,
     prepared: &PreparedOps<M::Action>,
-    config: &Config,
+    config: &DeadEndConfig,
 ) -> Value {
     let last_op = config.path.last().map(|&(taken, _)| resolve_op(prepared, taken));
     let pending = config.pending.iter().take(PENDING_SHOWN);
@@ -397,7 +397,7 @@ fn last_event_value<'h, M: Model>(
 }
 
 /// Returns the last operation that completed before `op` did.
-fn previous_ok<'a, A>(ops: &'a [Op<A>], op: &Op<A>) -> Option<&'a Op<A>> {
+fn previous_completed_op<'a, A>(ops: &'a [Op<A>], op: &Op<A>) -> Option<&'a Op<A>> {
     let before = ops.iter().filter(|other| other.end().is_some() && other.end() < op.end());
     before.max_by_key(|other| other.end())
 }
@@ -406,7 +406,7 @@ fn previous_ok<'a, A>(ops: &'a [Op<A>], op: &Op<A>) -> Option<&'a Op<A>> {
 pub(super) fn budget_exhausted_reason<'h, M: Model>(
     part: &impl PartitionOps<'h, M>,
     prepared: &PreparedOps<M::Action>,
-    spent: &Progress,
+    spent: &SearchProgress,
 ) -> Reason {
     let (code, budget) = if spent.is_memory {
         (ReasonCode::BudgetMemory, "memory")

@@ -1,6 +1,6 @@
 //! Objects with a custom initial state.
 
-use super::spec::{Call, OpParseError, Spec, SpecialCaseResult, TimedOp};
+use super::spec::{Call, FastPathResult, OpParseError, Spec, TimedOp};
 use squall_history::Value;
 
 /// Wraps a specification and overrides its initial state.
@@ -58,7 +58,7 @@ impl<S: Spec> Spec for WithInitialState<S> {
     }
 
     /// The wrapped specification's special cases assume its own initial state, so none apply.
-    fn special_case(&self, _: &[TimedOp<'_, S::Op>]) -> SpecialCaseResult {
-        SpecialCaseResult::None
+    fn special_case(&self, _: &[TimedOp<'_, S::Op>]) -> FastPathResult {
+        FastPathResult::None
     }
 }

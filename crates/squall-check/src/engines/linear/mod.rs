@@ -85,7 +85,7 @@ pub(crate) use register::{
     failed_on_missing_key, reports_failed_precondition, reports_missing_key,
 };
 use search::{DeadEnd, Limits, Search, SearchResult};
-pub use spec::{Call, OpParseError, Pattern, Spec, SpecialCaseResult, StringOp, TimedOp};
+pub use spec::{Call, FastPathResult, OpParseError, Pattern, Spec, StringOp, TimedOp};
 pub use specs::{NamedSpec, SPECS, find_spec};
 
 /// The default for [`Options::steps_max`].
@@ -205,7 +205,11 @@ pub fn check(history: &History, options: &Options) -> Outcome {
 /// register of an unkeyed history, and supplies the default for keys that are not listed.
 #[must_use]
 pub fn check_from(history: &History, options: &Options, initial: &[(Value, Value)]) -> Outcome {
-    check_all(history, options, RegisterConfig { has_cas: true, needs_reason: false, initial })
+    check_all_registers(
+        history,
+        options,
+        RegisterConfig { has_cas: true, needs_reason: false, initial },
+    )
 }
 
 /// Like [`check_from`], but also checks those failed compare-and-sets whose error explicitly
@@ -216,15 +220,27 @@ pub(crate) fn check_with_failed_cas(
     initial: &[(Value, Value)],
 ) -> Outcome {
     let options = Options { failed_cas: FailedCas::Observe, ..options.clone() };
-    check_all(history, &options, RegisterConfig { has_cas: true, needs_reason: true, initial })
+    check_all_registers(
+        history,
+        &options,
+        RegisterConfig { has_cas: true, needs_reason: true, initial },
+    )
 }
 
 /// Checks a register, with or without compare-and-set.
 fn check_register(history: &History, options: &Options, has_cas: bool) -> Outcome {
-    check_all(history, options, RegisterConfig { has_cas, needs_reason: false, initial: &[] })
+    check_all_registers(
+        history,
+        options,
+        RegisterConfig { has_cas, needs_reason: false, initial: &[] },
+    )
 }
 
-fn check_all(history: &History, options: &Options, registers: RegisterConfig<'_>) -> Outcome {
+fn check_all_registers(
+    history: &History,
+    options: &Options,
+    registers: RegisterConfig<'_>,
+) -> Outcome {
     let mut operations = history.packed_operations();
     let mut problems: Vec<Problem> = std::mem::take(&mut operations.problems);
     let parts = register::split_by_key(&operations, options, registers);
@@ -347,7 +363,7 @@ fn check_partition(part: &Partition<'_>, options: &Options) -> PartitionResult {
         Value::record([("valid?", true.into())])
     } else if let Some(finding) = impossible_reads::first_impossible_read(part) {
         checked.anomalies.push(explain::impossible_value_anomaly(part, &finding));
-        explain::impossible_result(part, &finding)
+        explain::impossible_read_result(part, &finding)
     } else {
         checked.run_search(part, &mut Register, options)
     };
@@ -365,7 +381,7 @@ impl PartitionResult {
     ) -> Value {
         let limits = Limits::from_options(options);
         let prepared = part.prepare(model, None, options);
-        match model.decide(&prepared, &limits, options) {
+        match model.check_linearizability(&prepared, &limits, options) {
             SearchResult::Linearizable => Value::record([("valid?", true.into())]),
             SearchResult::NotLinearizable(_) if !options.explains => {
                 self.anomalies.push(explain::not_linearizable_anomaly(part.key()));
@@ -424,7 +440,7 @@ fn shortest_broken_prefix<'h, M: Model>(
 ) -> (PreparedOps<M::Action>, DeadEnd) {
     let ends = || part.ops().iter().filter_map(Op::end);
     let farthest = Limits { looks_ahead: false, ..limits };
-    let known = part.first_broken_end(prepared, options);
+    let known = part.broken_prefix_end(prepared, options);
     let known = known.or_else(|| match Search::new(model, prepared, &farthest).run() {
         SearchResult::NotLinearizable(deadlock) => prepared.closed[deadlock.blocking].end(),
         SearchResult::Linearizable | SearchResult::Exhausted(_) => None,
@@ -438,7 +454,7 @@ fn shortest_broken_prefix<'h, M: Model>(
         None => {
             let mut ends: Vec<usize> = ends().collect();
             ends.sort_unstable();
-            bisect_broken_end(part, model, &ends, options, limits)
+            bisect_broken_prefix(part, model, &ends, options, limits)
         }
     };
     let prefix = part.prepare(model, Some(end), options);
@@ -457,7 +473,7 @@ fn shortest_broken_prefix<'h, M: Model>(
 
 /// Finds the end of the shortest broken prefix by binary search, which works because every prefix
 /// of a linearizable history is linearizable. An undecided prefix counts as not broken.
-fn bisect_broken_end<'h, M: Model>(
+fn bisect_broken_prefix<'h, M: Model>(
     part: &impl PartitionOps<'h, M>,
     model: &mut M,
     ends: &[usize],
@@ -468,7 +484,7 @@ fn bisect_broken_end<'h, M: Model>(
     while low < high {
         let middle = usize::midpoint(low, high);
         let prefix = part.prepare(model, Some(ends[middle]), options);
-        match model.decide(&prefix, &limits, options) {
+        match model.check_linearizability(&prefix, &limits, options) {
             SearchResult::NotLinearizable(_) => high = middle,
             SearchResult::Linearizable | SearchResult::Exhausted(_) => low = middle + 1,
         }
@@ -480,6 +496,6 @@ fn bisect_broken_end<'h, M: Model>(
 #[doc(hidden)]
 #[deprecated]
 pub use self::{
-    NamedSpec as Named, OpParseError as Misfit, SpecialCaseResult as Special, StringOp as OnText,
+    FastPathResult as Special, NamedSpec as Named, OpParseError as Misfit, StringOp as OnText,
     TimedOp as Timed, find_spec as named,
 };

@@ -64,7 +64,7 @@ pub(super) trait Model {
     ) -> PreparedOps<Self::Action>;
 
     /// Decides linearizability, by a search unless the model has a faster method.
-    fn decide(
+    fn check_linearizability(
         &mut self,
         prepared: &PreparedOps<Self::Action>,
         limits: &Limits,
@@ -86,7 +86,7 @@ pub(super) trait ErasedSpec {
     fn step(&mut self, op: u32, state: u32) -> Option<u32>;
 
     /// Removes the open operations that no valid order of the closed ones needs.
-    fn drop_open(&self, closed: &[u32], open: &mut Vec<u32>);
+    fn prune_open_ops(&self, closed: &[u32], open: &mut Vec<u32>);
 
     fn describe_state(&self, state: u32) -> String;
 
@@ -153,7 +153,7 @@ impl<S: Spec> ErasedSpec for InternedSpec<'_, S> {
         Some(self.intern_state(after))
     }
 
-    fn drop_open(&self, closed: &[u32], open: &mut Vec<u32>) {
+    fn prune_open_ops(&self, closed: &[u32], open: &mut Vec<u32>) {
         let closed: Vec<&S::Op> = closed.iter().map(|&id| self.op(id)).collect();
         open.retain(|&id| !self.spec.is_droppable(self.op(id), &closed));
     }
@@ -225,14 +225,14 @@ impl Model for CachedModel<'_> {
         closed.extend(ops.iter().filter(|op| op.end().is_some()));
         let mut open: Vec<_> = ops.iter().filter(|op| op.end().is_none()).copied().collect();
         let open_before_count = open.len();
-        self.drop_open(&closed, &mut open);
+        self.prune_open_ops(&closed, &mut open);
         PreparedOps { open_before_count, ..PreparedOps::group_by_effect(closed, open, 0) }
     }
 }
 
 impl CachedModel<'_> {
     /// Removes the open operations that no valid order needs.
-    fn drop_open(&self, closed: &[Op<u32>], open: &mut Vec<Op<u32>>) {
+    fn prune_open_ops(&self, closed: &[Op<u32>], open: &mut Vec<Op<u32>>) {
         open.retain(|op| !self.is_observer(op.action));
         if open.is_empty() {
             return;
@@ -245,7 +245,7 @@ impl CachedModel<'_> {
         };
         let (closed, mut kept) = (different(closed), different(open));
         if closed.len().saturating_mul(kept.len()) <= DROP_PAIRS_MAX {
-            self.object.drop_open(&closed, &mut kept);
+            self.object.prune_open_ops(&closed, &mut kept);
             open.retain(|op| kept.binary_search(&op.action).is_ok());
         }
     }

@@ -11,7 +11,7 @@ use super::explain::{self, PartitionOps, STATE_TEXT_MAX};
 use super::model::{CachedModel, InternedSpec};
 use super::op::Op;
 use super::register::{NIL, Register};
-use super::spec::{Call, OpParseError, Pattern, Spec, SpecialCaseResult, TimedOp};
+use super::spec::{Call, FastPathResult, OpParseError, Pattern, Spec, TimedOp};
 use super::strings::StringOps;
 use super::{Options, PartitionResult, ResultLayout, merge_results};
 use crate::base::anomaly::{Anomaly, OpRef, format_client};
@@ -119,7 +119,9 @@ impl<'s, 'h, S: Spec> OpsByKey<'s, 'h, S> {
         let Some((key, argument)) = self.split_key(&operation.invocation.value) else {
             self.has_lost_write = true;
             if self.problems.len() < PROBLEMS_MAX {
-                self.problems.push(operation.shape_problem("the value must be a [key value] pair"));
+                self.problems.push(
+                    operation.malformed_value_problem("the value must be a [key value] pair"),
+                );
             }
             return;
         };
@@ -151,7 +153,7 @@ impl<'s, 'h, S: Spec> OpsByKey<'s, 'h, S> {
                 match misfit {
                     OpParseError::Mismatch => object.mismatches.push(operation),
                     OpParseError::Shape(hint) if object.problems.len() < PROBLEMS_MAX => {
-                        object.problems.push(operation.shape_problem(hint));
+                        object.problems.push(operation.malformed_value_problem(hint));
                     }
                     OpParseError::Shape(_) => {}
                 }
@@ -271,15 +273,12 @@ impl<'s, 'h, S: Spec> Partition<'s, 'h, S> {
     }
 
     fn check(mut self, is_unreadable: bool, is_keyed: bool, options: &Options) -> PartitionResult {
-        let special = if options.uses_special_cases {
-            self.check_special_case()
-        } else {
-            SpecialCaseResult::None
-        };
+        let special =
+            if options.uses_special_cases { self.try_fast_path() } else { FastPathResult::None };
         let Self { subject, object } = &mut self;
         let texts = if options.uses_special_cases {
             let on_text = |id| object.spec.on_text(object.op(id));
-            StringOps::translate(&subject.key, subject.operations, &subject.ops, on_text)
+            StringOps::from_ops(&subject.key, subject.operations, &subject.ops, on_text)
         } else {
             None
         };
@@ -294,7 +293,7 @@ impl<'s, 'h, S: Spec> Partition<'s, 'h, S> {
         subject.check(special, &mut search, is_unreadable, is_keyed)
     }
 
-    fn check_special_case(&self) -> SpecialCaseResult {
+    fn try_fast_path(&self) -> FastPathResult {
         let timed = |op: &Op<u32>| TimedOp {
             op: self.object.op(op.action),
             start: op.start(),
@@ -308,7 +307,7 @@ impl<'s, 'h, S: Spec> Partition<'s, 'h, S> {
 impl ErasedPartition<'_> {
     fn check(
         &self,
-        special: SpecialCaseResult,
+        special: FastPathResult,
         search: &mut dyn FnMut(&mut PartitionResult) -> Value,
         is_unreadable: bool,
         is_keyed: bool,
@@ -326,8 +325,8 @@ impl ErasedPartition<'_> {
             is_exercised: self.ops.iter().any(|op| op.end().is_some()),
         };
         let linearizable = match special {
-            SpecialCaseResult::Linearizable => Value::record([("valid?", true.into())]),
-            SpecialCaseResult::Broken(pattern) => {
+            FastPathResult::Linearizable => Value::record([("valid?", true.into())]),
+            FastPathResult::Broken(pattern) => {
                 let operations: Vec<Operation<'_>> = pattern
                     .ops
                     .iter()
@@ -338,7 +337,7 @@ impl ErasedPartition<'_> {
                 let class = Value::keyword(pattern.class.name);
                 Value::record([("valid?", false.into()), ("anomaly", class), ("op", op)])
             }
-            SpecialCaseResult::None => search(&mut checked),
+            FastPathResult::None => search(&mut checked),
         };
         checked.finish(linearizable, is_unreadable, is_keyed);
         checked

@@ -20,7 +20,7 @@ use super::register::{Action, INITIAL_ID};
 use super::{FailedCas, Options};
 
 /// Open operations with the same effect.
-pub(super) struct OpenClass<A> {
+pub(super) struct OpenOpGroup<A> {
     pub action: A,
     /// The members in order of invocation, as pairs of start time and index in `PreparedOps::open`.
     pub members: Vec<(usize, usize)>,
@@ -33,7 +33,7 @@ pub(super) struct PreparedOps<A = Action> {
     /// Operations that may have taken effect.
     pub open: Vec<Op<A>>,
     /// The open operations, grouped by effect.
-    pub classes: Vec<OpenClass<A>>,
+    pub classes: Vec<OpenOpGroup<A>>,
     pub values_count: usize,
     /// Whether failed compare-and-sets count as observations, so that an open operation can matter
     /// even if nothing expects its value.
@@ -55,7 +55,7 @@ impl PreparedOps {
         let has_negative_observers =
             options.failed_cas == FailedCas::Observe && closed.iter().any(is_negative);
         if !has_negative_observers && !open.is_empty() {
-            drop_unobservable(&closed, &mut open, values_count);
+            drop_unobservable_ops(&closed, &mut open, values_count);
         }
         if !open.is_empty() {
             close_sole_writers(&mut closed, &mut open, values_count);
@@ -81,7 +81,7 @@ impl<A: Copy + Ord> PreparedOps<A> {
             classes.entry(op.action).or_default().push((op.start(), number));
         }
         let classes =
-            classes.into_iter().map(|(action, members)| OpenClass { action, members }).collect();
+            classes.into_iter().map(|(action, members)| OpenOpGroup { action, members }).collect();
         Self {
             closed,
             open_before_count: open.len(),
@@ -94,7 +94,7 @@ impl<A: Copy + Ord> PreparedOps<A> {
 }
 
 /// Applies rule U from the module documentation.
-fn drop_unobservable(closed: &[Op], open: &mut Vec<Op>, values_count: usize) {
+fn drop_unobservable_ops(closed: &[Op], open: &mut Vec<Op>, values_count: usize) {
     let mut is_observable = vec![false; values_count];
     let mut unexplored = Vec::with_capacity(closed.len());
     unexplored.extend(closed.iter().filter_map(|op| op.action.expected_state()));

@@ -123,7 +123,7 @@ impl Model for Register {
         PreparedOps::for_register(ops, values_count, options)
     }
 
-    fn decide(
+    fn check_linearizability(
         &mut self,
         prepared: &PreparedOps,
         limits: &Limits,
@@ -243,7 +243,7 @@ impl<'h> PartitionOps<'h, Register> for Partition<'h> {
         self.values.len()
     }
 
-    fn first_broken_end(&self, prepared: &PreparedOps, options: &Options) -> Option<usize> {
+    fn broken_prefix_end(&self, prepared: &PreparedOps, options: &Options) -> Option<usize> {
         if options.uses_special_cases { zones::shortest_broken_prefix_end(prepared) } else { None }
     }
 
@@ -328,7 +328,7 @@ impl<'h> PartitionOps<'h, Register> for Partition<'h> {
         let mut is_possible = |value: u32| {
             ops[place].action = Action::Read(value);
             let prepared = PreparedOps::for_register(&ops, self.value_count(), options);
-            match Register.decide(&prepared, &limits, options) {
+            match Register.check_linearizability(&prepared, &limits, options) {
                 SearchResult::Linearizable => Some(true),
                 SearchResult::NotLinearizable(_) => Some(false),
                 SearchResult::Exhausted(_) => None,
@@ -388,7 +388,7 @@ pub(super) fn split_by_key<'h>(
             let matters = operation.outcome() == Kind::Ok || parts.has_lost_write;
             if matters && parts.problems.len() < PROBLEMS_MAX {
                 let hint = "the value must be a [key value] pair";
-                parts.problems.push(operation.shape_problem(hint));
+                parts.problems.push(operation.malformed_value_problem(hint));
             }
             continue;
         };
@@ -570,7 +570,7 @@ impl<'h> Partition<'h> {
     fn report_unreadable(&mut self, operation: &Operation<'h>, hint: &str) {
         self.is_unreadable |= operation.outcome() != Kind::Fail && operation.f() != "read";
         if self.problems.len() < PROBLEMS_MAX {
-            self.problems.push(operation.shape_problem(hint));
+            self.problems.push(operation.malformed_value_problem(hint));
         }
     }
 

@@ -67,7 +67,7 @@ impl Limits {
 pub(super) enum SearchResult {
     Linearizable,
     NotLinearizable(DeadEnd),
-    Exhausted(Progress),
+    Exhausted(SearchProgress),
 }
 
 /// The point at which every order gets stuck.
@@ -77,13 +77,13 @@ pub(super) struct DeadEnd {
     pub blocking: usize,
     /// The configurations in which the operation blocks, in order of discovery. Empty unless
     /// [`Limits::blamed`] is set.
-    pub configs: Vec<Config>,
+    pub configs: Vec<DeadEndConfig>,
     /// Whether there may be more configurations.
     pub has_more: bool,
 }
 
 /// A configuration from which the search cannot continue.
-pub(super) struct Config {
+pub(super) struct DeadEndConfig {
     pub state: u32,
     /// Indices in `closed` of the operations in progress that are not yet linearized.
     pub pending: Vec<usize>,
@@ -103,7 +103,7 @@ pub(super) enum LinearizedOp {
 }
 
 /// The progress of a search that ran out of budget.
-pub(super) struct Progress {
+pub(super) struct SearchProgress {
     pub is_memory: bool,
     pub configurations: u64,
     /// The maximum number of concurrent operations, excluding open ones.
@@ -114,7 +114,7 @@ pub(super) struct Progress {
 
 /// A linearized candidate, with the information needed to undo it.
 #[derive(Clone, Copy)]
-struct Step {
+struct UndoRecord {
     candidate: Candidate,
     state_before: u32,
     hi_before: u32,
@@ -217,13 +217,13 @@ pub(super) struct Search<'p, M: Model> {
     wanted: Vec<u32>,
     found: Vec<(u32, u32, Candidate)>,
 
-    trail: Vec<Step>,
+    trail: Vec<UndoRecord>,
     frames: Vec<Frame>,
     candidates: Vec<Candidate>,
     memo: Memo,
 
     deepest: u32,
-    configs: Vec<Config>,
+    configs: Vec<DeadEndConfig>,
     /// Whether the search ended before all of them were seen.
     has_more: bool,
 }
@@ -267,7 +267,7 @@ impl<'p, M: Model> Search<'p, M> {
             has_more: false,
         };
         search.build_entries();
-        search.count_values();
+        search.init_remaining_counts();
         search
     }
 
@@ -321,7 +321,7 @@ impl<'p, M: Model> Search<'p, M> {
         number
     }
 
-    fn count_values(&mut self) {
+    fn init_remaining_counts(&mut self) {
         for (number, op) in (0..).zip(&self.prepared.closed) {
             let expected = self.model.expected_state(op.action);
             if let Some(value) = expected.filter(|_| self.blamed != Some(number)) {
@@ -349,7 +349,7 @@ impl<'p, M: Model> Search<'p, M> {
         match found {
             Ok(true) => SearchResult::Linearizable,
             Ok(false) => SearchResult::NotLinearizable(deadlock),
-            Err(OutOfBudget { is_memory }) => SearchResult::Exhausted(Progress {
+            Err(OutOfBudget { is_memory }) => SearchResult::Exhausted(SearchProgress {
                 is_memory,
                 configurations: self.memo.len() as u64,
                 concurrency: self.slots_count as u64,
@@ -552,7 +552,7 @@ impl<'p, M: Model> Search<'p, M> {
 
     /// Linearizes a legal candidate.
     fn linearize(&mut self, candidate: Candidate) -> Result<(), OutOfBudget> {
-        self.trail.push(Step {
+        self.trail.push(UndoRecord {
             candidate,
             state_before: self.state,
             hi_before: self.hi,
@@ -674,7 +674,7 @@ impl<'p, M: Model> Search<'p, M> {
             (Some(member.0) < end).then_some(member.1)
         });
         let open = unused.collect();
-        self.configs.push(Config { state: self.state, pending, open, path: self.path() });
+        self.configs.push(DeadEndConfig { state: self.state, pending, open, path: self.path() });
     }
 
     fn path(&self) -> Vec<(LinearizedOp, u32)> {

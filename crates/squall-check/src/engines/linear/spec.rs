@@ -97,7 +97,7 @@ impl<'a> StringOp<'a> {
 
 /// The result of [`Spec::special_case`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SpecialCaseResult {
+pub enum FastPathResult {
     /// The special case does not apply, so a search is needed.
     None,
     /// The history is linearizable.
@@ -251,7 +251,7 @@ pub trait Spec {
 
     /// Decides a part without a search, if its operations have a form that allows it. `ops` is in
     /// order of invocation.
-    fn special_case(&self, _ops: &[TimedOp<'_, Self::Op>]) -> SpecialCaseResult {
-        SpecialCaseResult::None
+    fn special_case(&self, _ops: &[TimedOp<'_, Self::Op>]) -> FastPathResult {
+        FastPathResult::None
     }
 }

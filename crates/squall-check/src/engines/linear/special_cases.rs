@@ -9,18 +9,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::Value;
 
-use super::spec::{Pattern, SpecialCaseResult, TimedOp};
+use super::spec::{FastPathResult, Pattern, TimedOp};
 use super::specs::{FifoOp, SetOp};
 use crate::base::anomaly::{
     Class, DUPLICATE, EMPTY, FUTURE_READ, INCOMPARABLE_READS, ORDER, THIN_AIR_READ,
 };
 
-fn broken_result(class: &'static Class, ops: Vec<usize>, text: String) -> SpecialCaseResult {
-    SpecialCaseResult::Broken(Pattern { class, ops, text })
+fn broken_result(class: &'static Class, ops: Vec<usize>, text: String) -> FastPathResult {
+    FastPathResult::Broken(Pattern { class, ops, text })
 }
 
 /// Checks increasing numbers, whose numeric order must respect real time.
-pub(super) fn check_increasing(ops: &[TimedOp<'_, i64>]) -> SpecialCaseResult {
+pub(super) fn check_increasing(ops: &[TimedOp<'_, i64>]) -> FastPathResult {
     let mut order: Vec<usize> = (0..ops.len()).collect();
     order.sort_by_key(|&at| (*ops[at].op, at));
     // The operation that starts last among those with smaller numbers.
@@ -40,25 +40,25 @@ pub(super) fn check_increasing(ops: &[TimedOp<'_, i64>]) -> SpecialCaseResult {
             return broken_result(&ORDER, vec![smaller, b], text);
         }
     }
-    SpecialCaseResult::Linearizable
+    FastPathResult::Linearizable
 }
 
 /// Checks a grow-only set that is always read in full.
-pub(super) fn check_grow_only_set(ops: &[TimedOp<'_, SetOp>]) -> SpecialCaseResult {
+pub(super) fn check_grow_only_set(ops: &[TimedOp<'_, SetOp>]) -> FastPathResult {
     let mut adds: BTreeMap<&Value, usize> = BTreeMap::new();
     let mut reads: Vec<(usize, &BTreeSet<Value>)> = Vec::new();
     for (at, timed) in ops.iter().enumerate() {
         match timed.op {
             SetOp::Add(element, None) => {
                 if adds.insert(element, at).is_some() {
-                    return SpecialCaseResult::None;
+                    return FastPathResult::None;
                 }
             }
             SetOp::Read(elements) if timed.end.is_some() => reads.push((at, elements)),
             // The read was still in progress when the history was truncated.
             SetOp::Read(_) => {}
             SetOp::Add(..) | SetOp::Remove(..) | SetOp::Contains(..) => {
-                return SpecialCaseResult::None;
+                return FastPathResult::None;
             }
         }
     }
@@ -100,7 +100,7 @@ pub(super) fn check_grow_only_set(ops: &[TimedOp<'_, SetOp>]) -> SpecialCaseResu
 }
 
 /// Checks that no operation ends before one in an earlier group begins.
-fn check_real_time_order(ops: &[TimedOp<'_, SetOp>], groups: &[Vec<usize>]) -> SpecialCaseResult {
+fn check_real_time_order(ops: &[TimedOp<'_, SetOp>], groups: &[Vec<usize>]) -> FastPathResult {
     let mut last: Option<usize> = None;
     for group in groups {
         for &at in group {
@@ -125,7 +125,7 @@ fn check_real_time_order(ops: &[TimedOp<'_, SetOp>], groups: &[Vec<usize>]) -> S
             }
         }
     }
-    SpecialCaseResult::Linearizable
+    FastPathResult::Linearizable
 }
 
 /// The enqueue and dequeue of one value.
@@ -139,7 +139,7 @@ struct QueuedValue<'a> {
 
 /// Checks a queue. If the results of some dequeues are unknown, a pattern still proves a violation,
 /// but its absence does not prove linearizability.
-pub(super) fn check_queue(ops: &[TimedOp<'_, FifoOp>]) -> SpecialCaseResult {
+pub(super) fn check_queue(ops: &[TimedOp<'_, FifoOp>]) -> FastPathResult {
     let mut queued_values: Vec<QueuedValue<'_>> = Vec::new();
     let mut by_value: BTreeMap<&Value, usize> = BTreeMap::new();
     let mut empties = Vec::new();
@@ -148,7 +148,7 @@ pub(super) fn check_queue(ops: &[TimedOp<'_, FifoOp>]) -> SpecialCaseResult {
         match timed.op {
             FifoOp::Enqueue(value) => {
                 if by_value.insert(value, queued_values.len()).is_some() {
-                    return SpecialCaseResult::None;
+                    return FastPathResult::None;
                 }
                 queued_values.push(QueuedValue {
                     value,
@@ -160,7 +160,7 @@ pub(super) fn check_queue(ops: &[TimedOp<'_, FifoOp>]) -> SpecialCaseResult {
             FifoOp::Dequeue(Value::Nil) => empties.push(at),
             FifoOp::Dequeue(_) if timed.end.is_some() => {}
             FifoOp::Dequeue(_) | FifoOp::DequeueUnknown => unknown_starts.push(timed.start),
-            FifoOp::Peek(_) => return SpecialCaseResult::None,
+            FifoOp::Peek(_) => return FastPathResult::None,
         }
     }
     for (at, timed) in ops.iter().enumerate() {
@@ -187,14 +187,18 @@ pub(super) fn check_queue(ops: &[TimedOp<'_, FifoOp>]) -> SpecialCaseResult {
     queued_values.retain(|passage| passage.dequeue.is_some() || ops[passage.enqueue].end.is_some());
     // Any value may have been removed by the earliest dequeue with an unknown result.
     let first_unknown = unknown_starts.first().copied();
-    let found =
-        find_false_empty(ops, &queued_values, &empties, first_unknown.unwrap_or(usize::MAX));
+    let found = find_false_empty_dequeue(
+        ops,
+        &queued_values,
+        &empties,
+        first_unknown.unwrap_or(usize::MAX),
+    );
     assign_unknown_dequeues(ops, &mut queued_values, &unknown_starts);
-    let found = find_out_of_order(ops, &queued_values, first_unknown.is_some()).or(found);
+    let found = find_fifo_violation(ops, &queued_values, first_unknown.is_some()).or(found);
     found.unwrap_or(if first_unknown.is_some() {
-        SpecialCaseResult::None
+        FastPathResult::None
     } else {
-        SpecialCaseResult::Linearizable
+        FastPathResult::Linearizable
     })
 }
 
@@ -229,11 +233,11 @@ fn assign_unknown_dequeues(
 }
 
 /// Finds a value that was enqueued after another but dequeued before it.
-fn find_out_of_order(
+fn find_fifo_violation(
     ops: &[TimedOp<'_, FifoOp>],
     queued_values: &[QueuedValue<'_>],
     has_unknown: bool,
-) -> Option<SpecialCaseResult> {
+) -> Option<FastPathResult> {
     let mut by_end: Vec<&QueuedValue<'_>> = queued_values.iter().collect();
     by_end.sort_by_key(|passage| (ops[passage.enqueue].end_or_never(), passage.enqueue));
     let mut earlier = by_end.into_iter().peekable();
@@ -262,12 +266,12 @@ fn find_out_of_order(
 }
 
 /// Finds a dequeue that returned nothing although the queue was non-empty throughout.
-fn find_false_empty(
+fn find_false_empty_dequeue(
     ops: &[TimedOp<'_, FifoOp>],
     queued_values: &[QueuedValue<'_>],
     empties: &[usize],
     first_unknown: usize,
-) -> Option<SpecialCaseResult> {
+) -> Option<FastPathResult> {
     // The intervals during which a value was definitely in the queue.
     let mut stays: Vec<(usize, usize, usize)> = queued_values
         .iter()

@@ -29,7 +29,7 @@ use super::prepare::PreparedOps;
 use super::register::{Action, INITIAL_ID, Register};
 use super::search::Limits;
 use super::spec::StringOp;
-use super::{Options, bisect_broken_end};
+use super::{Options, bisect_broken_prefix};
 use crate::base::anomaly::{Anomaly, NOT_LINEARIZABLE, OpRef, format_client};
 use crate::base::intern::{DeterministicMap, NO_ID, to_u32};
 
@@ -89,7 +89,7 @@ struct WordWriters {
 
 impl<'t, 'h> StringOps<'t, 'h> {
     /// Translates the operations. Returns `None` if the writer of a word is ambiguous.
-    pub(super) fn translate(
+    pub(super) fn from_ops(
         key: &Value,
         operations: &'h PackedOperations<'h>,
         ops: &[Op<u32>],
@@ -394,10 +394,16 @@ impl<'h> PartitionOps<'h, Register> for StringOps<'_, 'h> {
         self.ops.iter().take_while(|op| op.start() < end).map(known).collect()
     }
 
-    fn first_broken_end(&self, _: &PreparedOps, options: &Options) -> Option<usize> {
+    fn broken_prefix_end(&self, _: &PreparedOps, options: &Options) -> Option<usize> {
         let mut ends: Vec<usize> = self.ops.iter().filter_map(Op::end).collect();
         ends.sort_unstable();
-        Some(bisect_broken_end(self, &mut Register, &ends, options, Limits::from_options(options)))
+        Some(bisect_broken_prefix(
+            self,
+            &mut Register,
+            &ends,
+            options,
+            Limits::from_options(options),
+        ))
     }
 
     /// Describes a long string by the write that is missing from it.

@@ -312,7 +312,7 @@ pub(super) fn shortest_broken_prefix_end(prepared: &PreparedOps) -> Option<usize
         if lasts.get(own) >= last {
             continue;
         }
-        lasts.raise(own, last);
+        lasts.update_max(own, last);
         let before = born_at.partition_point(|&born| born < last);
         let others = lasts.range_max(0..own.min(before)).max(lasts.range_max(own + 1..before));
         if others > born_at[own] {
@@ -340,7 +340,7 @@ impl MaxSegmentTree {
         self.tree[self.count + at]
     }
 
-    fn raise(&mut self, at: usize, to: usize) {
+    fn update_max(&mut self, at: usize, to: usize) {
         let mut node = self.count + at;
         while node > 0 && self.tree[node] < to {
             self.tree[node] = to;

@@ -158,7 +158,7 @@ impl DependencyOptions {
             // Failed compare-and-sets have no bearing on whether a value ever existed.
             has_refusals: !is_about_sources
                 && (reading.failed_cas == FailedCas::Observe
-                    || failed_cas::has_checked_failures(history)),
+                    || failed_cas::should_check_failed_cas(history)),
             is_about_sources,
         }
     }
@@ -189,7 +189,8 @@ impl<'h> LargeHistory<'h> {
         let operations = self.operations.iter().enumerate();
         let named = operations.filter(|(_, op)| named.contains(&op.invocation.index));
         let named = named.map(|(place, _)| place);
-        let places = self.writers.with_dependencies(&self.operations, named, SUBHISTORY_OPS_MAX)?;
+        let places =
+            self.writers.dependency_closure(&self.operations, named, SUBHISTORY_OPS_MAX)?;
         let operations: Vec<Operation<'h>> =
             places.into_iter().map(|place| self.operations[place]).collect();
         let part = Subhistory::from_operations(checker, history, operations, rules);
@@ -322,7 +323,7 @@ impl<'h> Shrinker<'_, 'h> {
         let is_named = |op: &usize| named.contains(&operations[*op].invocation.index);
         let named: Vec<usize> = all.iter().copied().filter(is_named).collect();
         let last = named.iter().filter_map(|&op| operations[op].end).max();
-        let rest = dependencies.with_dependencies(&named);
+        let rest = dependencies.dependency_closure(&named);
         if self.is_still_broken(self.full, &rest) {
             return Some(rest);
         }

@@ -44,7 +44,7 @@ impl WriterIndex {
 
     /// Returns the sorted indices of the `named` operations and, transitively, of the writers of
     /// everything they read. Returns `None` if there are more than `count_max`.
-    pub(super) fn with_dependencies(
+    pub(super) fn dependency_closure(
         &self,
         operations: &[Operation<'_>],
         named: impl Iterator<Item = usize>,

@@ -24,7 +24,7 @@ pub(super) enum OpKind {
 
 /// One message that an operation sent or polled.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Step {
+pub(super) struct MessageAccess {
     pub message: u32,
     pub offset: Option<u64>,
     pub is_send: bool,
@@ -60,7 +60,7 @@ pub(super) struct OpColumns<'h> {
     pub fates: Vec<TxnOutcome>,
     /// Offset of each operation's first step, followed by the total count.
     first_step: Vec<u32>,
-    pub steps: Vec<Step>,
+    pub steps: Vec<MessageAccess>,
     pub messages: Vec<Message<'h>>,
     keys: Interner<'h>,
     /// Operations whose completion does not match their invocation.
@@ -123,22 +123,23 @@ impl<'h> OpColumns<'h> {
         for operation in operations {
             match operation.f() {
                 "send" | "poll" | "txn" => all.add(operation),
-                "assign" | "subscribe" => all.add_without_steps(operation, OpKind::Assign),
-                _ => all.add_without_steps(operation, OpKind::Other),
+                "assign" | "subscribe" => all.add_without_accesses(operation, OpKind::Assign),
+                _ => all.add_without_accesses(operation, OpKind::Other),
             }
         }
         all
     }
 
     /// Returns the steps of an operation.
-    pub(super) fn op_steps(&self, op: u32) -> &[Step] {
+    pub(super) fn op_accesses(&self, op: u32) -> &[MessageAccess] {
         let (from, to) = (self.first_step[op as usize], self.first_step[op as usize + 1]);
         &self.steps[from as usize..to as usize]
     }
 
     /// Returns every step, paired with its operation.
-    pub(super) fn all_steps(&self) -> impl Iterator<Item = (u32, Step)> {
-        (0..to_u32(self.ops.len())).flat_map(|op| self.op_steps(op).iter().map(move |s| (op, *s)))
+    pub(super) fn all_accesses(&self) -> impl Iterator<Item = (u32, MessageAccess)> {
+        (0..to_u32(self.ops.len()))
+            .flat_map(|op| self.op_accesses(op).iter().map(move |s| (op, *s)))
     }
 
     pub(super) fn key_count(&self) -> usize {
@@ -163,18 +164,18 @@ impl<'h> OpColumns<'h> {
     /// Returns whether an operation definitely took effect: either it succeeded, or a successful
     /// operation polled one of its messages.
     pub(super) fn has_taken_effect(&self, op: u32) -> bool {
-        let is_read = |step: &Step| {
+        let is_read = |step: &MessageAccess| {
             let message = &self.messages[step.message as usize];
             step.is_send && message.writer == op && message.reader != NO_ID
         };
         match self.fates[op as usize] {
             TxnOutcome::Ok => true,
-            TxnOutcome::Unknown => self.op_steps(op).iter().any(is_read),
+            TxnOutcome::Unknown => self.op_accesses(op).iter().any(is_read),
             TxnOutcome::Failed => false,
         }
     }
 
-    fn add_without_steps(&mut self, operation: &Operation<'h>, act: OpKind) {
+    fn add_without_accesses(&mut self, operation: &Operation<'h>, act: OpKind) {
         self.ops.push(*operation);
         self.acts.push(act);
         self.fates.push(op_outcome(operation));
@@ -259,7 +260,7 @@ impl<'h> OpColumns<'h> {
         } else if !has_failed(known) && !has_failed(op) {
             self.twice.get_or_insert(DuplicateSend { message, first: known, second: op });
         }
-        self.steps.push(Step { message, offset, is_send: true, mop });
+        self.steps.push(MessageAccess { message, offset, is_send: true, mop });
     }
 
     fn record_poll(&mut self, op: u32, key: &'h Value, list: &'h [Value], mop: u32) {
@@ -272,7 +273,7 @@ impl<'h> OpColumns<'h> {
             if is_ok {
                 known.reader = known.reader.min(op);
             }
-            self.steps.push(Step { message, offset, is_send: false, mop });
+            self.steps.push(MessageAccess { message, offset, is_send: false, mop });
         }
     }
 
@@ -291,7 +292,7 @@ impl<'h> OpColumns<'h> {
             let hint = "expected a list of steps, such as [[\"send\",\"k\",5]] with the response \
                  [[\"send\",\"k\",[0,5]]], or [[\"poll\"]] with the response \
                  [[\"poll\",{\"k\":[[0,5]]}]], where 0 is the offset";
-            self.problems.push(operation.shape_problem(hint));
+            self.problems.push(operation.malformed_value_problem(hint));
         }
     }
 }

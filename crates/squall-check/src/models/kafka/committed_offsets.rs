@@ -51,11 +51,11 @@ struct CommitTracker<'h> {
     last: Option<Commit<'h>>,
     highest: u64,
     /// Listings in progress.
-    listings: Vec<Listing<'h>>,
+    listings: Vec<PendingOffsetListing<'h>>,
 }
 
 /// A listing in progress for one key.
-struct Listing<'h> {
+struct PendingOffsetListing<'h> {
     op: &'h Operation<'h>,
     listed: Option<u64>,
     /// The track's `last` and `highest` when the listing began.
@@ -67,7 +67,7 @@ struct Listing<'h> {
 
 /// Finds all regressions of committed offsets.
 pub(super) fn find_regressions<'h>(operations: &'h [Operation<'h>]) -> Vec<OffsetRegression<'h>> {
-    let mut found = find_lower_listings(operations);
+    let mut found = find_stale_offset_listings(operations);
     found.retain(|listing| !listing.may_be_rewound);
     found
 }
@@ -116,21 +116,23 @@ pub(super) fn link_listings_to_commits(operations: &[Operation<'_>], all: &mut [
         Value::list([Value::from("commit"), group.unwrap_or_default()])
     };
     let mut excused: BTreeMap<u64, Vec<&Value>> = BTreeMap::new();
-    for lower in find_lower_listings(operations).into_iter().filter(|lower| lower.may_be_rewound) {
+    for lower in
+        find_stale_offset_listings(operations).into_iter().filter(|lower| lower.may_be_rewound)
+    {
         excused.entry(lower.listing.invocation.index).or_default().push(lower.key);
     }
     for (op, traffic) in operations.iter().zip(all) {
         let keys = excused.get(&op.invocation.index).into_iter().flatten();
-        keys.for_each(|key| traffic.observe(&name(op), key));
+        keys.for_each(|key| traffic.add_observed_value(&name(op), key));
         let Some((act, offsets)) = parse_offset_action(op) else { continue };
         // Without its commit, a listed offset would become a phantom.
         let source = |key: &Value| Value::list([Value::from("offset"), key.clone()]);
         for (key, offset) in offsets {
             if act == OffsetAction::Commit {
-                traffic.produce(&name(op), key);
-                traffic.produce(&source(key), &Value::Nil);
+                traffic.add_produced_value(&name(op), key);
+                traffic.add_produced_value(&source(key), &Value::Nil);
             } else if offset.as_int() > Some(0) {
-                traffic.observe(&source(key), &Value::Nil);
+                traffic.add_observed_value(&source(key), &Value::Nil);
             }
         }
     }
@@ -138,7 +140,7 @@ pub(super) fn link_listings_to_commits(operations: &[Operation<'_>], all: &mut [
 
 /// Finds listings that are lower than an earlier commit in the same group. Events without a `group`
 /// field all belong to one group.
-fn find_lower_listings<'h>(operations: &'h [Operation<'h>]) -> Vec<OffsetRegression<'h>> {
+fn find_stale_offset_listings<'h>(operations: &'h [Operation<'h>]) -> Vec<OffsetRegression<'h>> {
     let is_about = |op: &&Operation<'_>| match parse_offset_action(op) {
         Some((OffsetAction::Commit, _)) => op.outcome() != Kind::Fail,
         Some((OffsetAction::List, _)) => op.outcome() == Kind::Ok,
@@ -206,13 +208,20 @@ impl<'h> CommitTracker<'h> {
         let Some(last) = self.last else { return };
         let candidates = self.candidates.iter().map(|commit| commit.offset);
         let lowest = candidates.chain(self.lowest_unknown).fold(last.offset, u64::min);
-        self.listings.push(Listing { op, listed, last, highest: self.highest, lowest });
+        self.listings.push(PendingOffsetListing {
+            op,
+            listed,
+            last,
+            highest: self.highest,
+            lowest,
+        });
     }
 
     /// Completes a listing, and returns it if it is lower than an earlier commit.
     fn end_listing(&mut self, key: &'h Value, op: &Operation<'_>) -> Option<OffsetRegression<'h>> {
         let at = self.listings.iter().position(|listing| listing.op.start == op.start)?;
-        let Listing { op, listed, last, highest, lowest } = self.listings.swap_remove(at);
+        let PendingOffsetListing { op, listed, last, highest, lowest } =
+            self.listings.swap_remove(at);
         (listed < Some(highest)).then(|| OffsetRegression {
             key,
             committed: last.offset,

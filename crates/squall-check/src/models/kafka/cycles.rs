@@ -39,7 +39,7 @@ pub(super) fn find_cycles(
 
 /// Emits an edge from each message's sender to every successful operation that polled it.
 fn emit_read_edges(columns: &OpColumns<'_>, emit: &mut dyn FnMut(u32, GraphArc)) {
-    for (op, step) in columns.all_steps().filter(|(_, step)| !step.is_send) {
+    for (op, step) in columns.all_accesses().filter(|(_, step)| !step.is_send) {
         let writer = possible_writer(columns, step.message);
         if let Some(writer) = writer.filter(|&writer| writer != op)
             && columns.fates[op as usize] == TxnOutcome::Ok
@@ -125,7 +125,7 @@ impl Reporter<'_, '_> {
         let (a_name, b_name) = (format!("T{}", from + 1), format!("T{}", to + 1));
         let columns = self.columns;
         let sent = |op: u32, message: u32| {
-            let mut steps = columns.op_steps(op).iter();
+            let mut steps = columns.op_accesses(op).iter();
             steps.find(|step| step.is_send && step.message == message).map(|step| step.mop)
         };
         let mut edge = Edge {
@@ -141,7 +141,7 @@ impl Reporter<'_, '_> {
         match kind {
             EdgeKind::Wr | EdgeKind::Rw => {
                 let is_it = |message: u32| columns.messages[message as usize].writer == a;
-                let mut steps = columns.op_steps(b).iter();
+                let mut steps = columns.op_accesses(b).iter();
                 let polled = steps.find(|step| !step.is_send && is_it(step.message));
                 if let Some(polled) = polled {
                     let (key, value) = self.key_and_value(polled.message);
@@ -162,7 +162,7 @@ impl Reporter<'_, '_> {
                     let before = self.orders.entries_at(key, index)[0].message;
                     (columns.messages[before as usize].writer == a).then_some(before)
                 };
-                let mut steps = columns.op_steps(b).iter().filter(|step| step.is_send);
+                let mut steps = columns.op_accesses(b).iter().filter(|step| step.is_send);
                 let pair = steps.find_map(|step| Some((before(step.message)?, step)));
                 if let Some((before, step)) = pair {
                     let (key, value) = self.key_and_value(before);

@@ -17,7 +17,7 @@ use squall_history::{Operation, Process, Value};
 
 use super::columns::{OpColumns, OpKind};
 use super::committed_offsets;
-use super::jumps::{Traversal, parse_assignment};
+use super::jumps::{AccessKind, parse_assignment};
 use super::orders::OffsetOrders;
 use crate::engines::dependencies::{DataFlow, DependencyOptions, SequenceRole};
 use crate::engines::isolation::{NO_ID, TxnOutcome};
@@ -29,7 +29,7 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
     let mut all: Vec<DataFlow> = operations.iter().map(|_| DataFlow::default()).collect();
     link_messages(&columns, &mut all);
     link_subscribers(&columns, &mut all);
-    for along in [Traversal::Polls, Traversal::Sends] {
+    for along in [AccessKind::Polls, AccessKind::Sends] {
         for row in access_sequences(&columns, &orders, along) {
             row.steps.iter().for_each(|&(op, place)| {
                 all[op as usize].add_to_sequence(row.name.clone(), place);
@@ -41,18 +41,18 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
 }
 
 fn link_messages(columns: &OpColumns<'_>, all: &mut [DataFlow]) {
-    for (op, step) in columns.all_steps() {
+    for (op, step) in columns.all_accesses() {
         let message = &columns.messages[step.message as usize];
         let (key, value) = (columns.key_name(message.key), message.value);
         let traffic = &mut all[op as usize];
         let fate = columns.fates[op as usize];
         if step.is_send {
-            traffic.produce(key, value);
+            traffic.add_produced_value(key, value);
             if message.reader != NO_ID && fate != TxnOutcome::Failed {
                 traffic.require_source(key, value);
             }
         } else {
-            traffic.observe(key, value);
+            traffic.add_observed_value(key, value);
             if fate == TxnOutcome::Ok {
                 traffic.mark_as_source(key, value);
             }
@@ -71,7 +71,7 @@ fn link_subscribers(columns: &OpColumns<'_>, all: &mut [DataFlow]) {
             traffic.mark_as_source(&name, &Value::Nil);
         }
     }
-    for (op, _) in columns.all_steps().filter(|(_, step)| !step.is_send) {
+    for (op, _) in columns.all_accesses().filter(|(_, step)| !step.is_send) {
         all[op as usize].require_source(&name, &Value::Nil);
     }
 }
@@ -88,7 +88,7 @@ struct AccessSequence {
 fn access_sequences(
     columns: &OpColumns<'_>,
     orders: &OffsetOrders,
-    along: Traversal,
+    along: AccessKind,
 ) -> Vec<AccessSequence> {
     let mut rows: BTreeMap<(&Process, u32), AccessSequence> = BTreeMap::new();
     let mut keys: BTreeMap<&Process, BTreeSet<u32>> = BTreeMap::new();
@@ -99,12 +99,12 @@ fn access_sequences(
         let keys = keys.entry(process).or_default();
         match act {
             OpKind::SendOrPoll if along.should_compare(fate) => {
-                for step in columns.op_steps(op).iter().filter(|step| along.includes(**step)) {
+                for step in columns.op_accesses(op).iter().filter(|step| along.includes(**step)) {
                     let key = columns.messages[step.message as usize].key;
                     keys.insert(key);
                     let name = || {
                         let (process, key) = (process.to_value(), columns.key_name(key).clone());
-                        Value::list([process, key, Value::Bool(along == Traversal::Sends)])
+                        Value::list([process, key, Value::Bool(along == AccessKind::Sends)])
                     };
                     let row =
                         rows.entry((process, key)).or_insert_with(|| AccessSequence::new(name()));
@@ -123,7 +123,7 @@ fn access_sequences(
             OpKind::SendOrPoll | OpKind::Assign | OpKind::Other => {}
         }
     }
-    let may_tear = |row: &AccessSequence| along == Traversal::Sends && row.is_increasing;
+    let may_tear = |row: &AccessSequence| along == AccessKind::Sends && row.is_increasing;
     rows.into_values().filter(|row| !may_tear(row)).collect()
 }
 

@@ -2,9 +2,9 @@
 
 use squall_history::Value;
 
-use super::columns::{OpColumns, Step};
+use super::columns::{MessageAccess, OpColumns};
 use super::committed_offsets;
-use super::jumps::{self, Jump, Jumps, Traversal};
+use super::jumps::{self, AccessKind, OffsetJump, OffsetJumps};
 use super::orders::{Entry, OffsetOrders};
 use super::report::{Findings, Reporter};
 use crate::base::anomaly::{
@@ -134,15 +134,19 @@ impl Reporter<'_, '_> {
 
     /// Reports operations that polled their own messages.
     fn report_own_reads(&self, found: &mut Findings) {
-        let is_own = |&(op, step): &(u32, Step)| {
-            let mut steps = self.columns.op_steps(op).iter();
+        let is_own = |&(op, step): &(u32, MessageAccess)| {
+            let mut steps = self.columns.op_accesses(op).iter();
             let has_both = self.columns.messages[step.message as usize].writer == op;
             !step.is_send
                 && has_both
                 && steps.any(|sent| sent.is_send && sent.message == step.message)
         };
-        let mut cases: Vec<(u32, u32)> =
-            self.columns.all_steps().filter(is_own).map(|(op, step)| (op, step.message)).collect();
+        let mut cases: Vec<(u32, u32)> = self
+            .columns
+            .all_accesses()
+            .filter(is_own)
+            .map(|(op, step)| (op, step.message))
+            .collect();
         cases.sort_unstable();
         cases.dedup();
         found.add_cases(&PRECOMMITTED_READ, &cases, |&(op, message)| {
@@ -204,8 +208,8 @@ impl Reporter<'_, '_> {
 
     /// Reports skips and backward moves.
     fn report_jumps(&self, found: &mut Findings) {
-        let Jumps { inner_skips, inner_backs, skips, backs } =
-            jumps::find_jumps(self.columns, self.orders, Traversal::Polls);
+        let OffsetJumps { inner_skips, inner_backs, skips, backs } =
+            jumps::find_jumps(self.columns, self.orders, AccessKind::Polls);
         for (class, jumps) in [
             (&INT_POLL_SKIP, inner_skips),
             (&INT_NONMONOTONIC_POLL, inner_backs),
@@ -214,7 +218,7 @@ impl Reporter<'_, '_> {
         ] {
             found.add_cases(class, &jumps, |jump| self.jump_anomaly(class, jump, "polled"));
         }
-        let sends = jumps::find_jumps(self.columns, self.orders, Traversal::Sends);
+        let sends = jumps::find_jumps(self.columns, self.orders, AccessKind::Sends);
         for (class, jumps) in [
             (&INT_SEND_SKIP, sends.inner_skips),
             (&INT_NONMONOTONIC_SEND, sends.inner_backs),
@@ -224,7 +228,7 @@ impl Reporter<'_, '_> {
         }
     }
 
-    fn jump_anomaly(&self, class: &'static Class, jump: &Jump, did: &str) -> Anomaly {
+    fn jump_anomaly(&self, class: &'static Class, jump: &OffsetJump, did: &str) -> Anomaly {
         let ((first, before), (second, after)) = (jump.from, jump.to);
         let (key, value) = self.key_and_value(after);
         let earlier = self.message_value(before);

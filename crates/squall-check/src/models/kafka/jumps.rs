@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 
 use squall_history::{Name, Operation, Process, Value};
 
-use super::columns::{OpColumns, OpKind, Step};
+use super::columns::{MessageAccess, OpColumns, OpKind};
 use super::orders::OffsetOrders;
 use crate::base::sort;
 use crate::engines::isolation::{NO_ID, TxnOutcome, to_u32};
 
 /// A skip or a backward move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Jump {
+pub(super) struct OffsetJump {
     /// The distance, in indices.
     pub delta: i64,
     /// The operation and message at each end. Both operations are the same for a jump within one
@@ -27,14 +27,14 @@ pub(super) struct Jump {
 /// The jumps of either polls or sends. Skips are sorted by descending delta, and backward moves by
 /// ascending delta.
 #[derive(Default)]
-pub(super) struct Jumps {
-    pub inner_skips: Vec<Jump>,
-    pub inner_backs: Vec<Jump>,
-    pub skips: Vec<Jump>,
-    pub backs: Vec<Jump>,
+pub(super) struct OffsetJumps {
+    pub inner_skips: Vec<OffsetJump>,
+    pub inner_backs: Vec<OffsetJump>,
+    pub skips: Vec<OffsetJump>,
+    pub backs: Vec<OffsetJump>,
 }
 
-impl Jumps {
+impl OffsetJumps {
     fn sort(&mut self) {
         for skips in [&mut self.inner_skips, &mut self.skips] {
             sort::by_key(&mut skips[..], |jump| (-jump.delta, jump.from, jump.to));
@@ -47,15 +47,15 @@ impl Jumps {
 
 /// Which messages to track.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Traversal {
+pub(super) enum AccessKind {
     /// Polled messages. Only successful operations advance a process's position.
     Polls,
     /// Sent messages. Any operation that did not fail advances a process's position.
     Sends,
 }
 
-impl Traversal {
-    pub(super) fn includes(self, step: Step) -> bool {
+impl AccessKind {
+    pub(super) fn includes(self, step: MessageAccess) -> bool {
         step.is_send == (self == Self::Sends)
     }
 
@@ -77,13 +77,13 @@ type Positions = BTreeMap<u32, (u32, u32)>;
 pub(super) fn find_jumps(
     columns: &OpColumns<'_>,
     orders: &OffsetOrders,
-    traversal: Traversal,
-) -> Jumps {
+    traversal: AccessKind,
+) -> OffsetJumps {
     let mut walk = JumpFinder {
         columns,
         orders,
         traversal,
-        found: Jumps::default(),
+        found: OffsetJumps::default(),
         ends: vec![(NO_ID, NO_ID); columns.key_count()],
         touched: Vec::new(),
     };
@@ -146,8 +146,8 @@ fn rebalanced_keys(columns: &OpColumns<'_>, operation: &Operation<'_>) -> Vec<u3
 struct JumpFinder<'a, 'h> {
     columns: &'a OpColumns<'h>,
     orders: &'a OffsetOrders,
-    traversal: Traversal,
-    found: Jumps,
+    traversal: AccessKind,
+    found: OffsetJumps,
     /// For each key, the first and last message of the current operation.
     ends: Vec<(u32, u32)>,
     /// The keys that have an entry in `ends`.
@@ -162,12 +162,13 @@ impl JumpFinder<'_, '_> {
             self.ends[key as usize] = (NO_ID, NO_ID);
         }
         let along = self.traversal;
-        let steps = self.columns.op_steps(op).iter().copied().filter(|step| along.includes(*step));
+        let steps =
+            self.columns.op_accesses(op).iter().copied().filter(|step| along.includes(*step));
         let exempt = match along {
-            Traversal::Polls => rebalanced_keys(self.columns, &self.columns.ops[op as usize]),
-            Traversal::Sends => Vec::new(),
+            AccessKind::Polls => rebalanced_keys(self.columns, &self.columns.ops[op as usize]),
+            AccessKind::Sends => Vec::new(),
         };
-        for Step { message, .. } in steps {
+        for MessageAccess { message, .. } in steps {
             let key = self.columns.messages[message as usize].key;
             let (first, last) = &mut self.ends[key as usize];
             let before = std::mem::replace(last, message);
@@ -177,7 +178,7 @@ impl JumpFinder<'_, '_> {
                 continue;
             }
             let delta = self.orders.distance(before, message);
-            let jump = Jump { delta, from: (op, before), to: (op, message) };
+            let jump = OffsetJump { delta, from: (op, before), to: (op, message) };
             if delta != 1 && !exempt.contains(&key) {
                 let found = &mut self.found;
                 let list = if delta > 1 { &mut found.inner_skips } else { &mut found.inner_backs };
@@ -195,7 +196,7 @@ impl JumpFinder<'_, '_> {
                 && self.traversal.should_compare(fate)
             {
                 let delta = self.orders.distance(from.1, first);
-                let jump = Jump { delta, from, to: (op, first) };
+                let jump = OffsetJump { delta, from, to: (op, first) };
                 match delta {
                     1 => {}
                     2.. => self.found.skips.push(jump),
@@ -213,7 +214,7 @@ impl JumpFinder<'_, '_> {
 pub(super) fn skipped_messages(
     columns: &OpColumns<'_>,
     orders: &OffsetOrders,
-    jump: &Jump,
+    jump: &OffsetJump,
     max: usize,
 ) -> Vec<Value> {
     let key = columns.messages[jump.to.1 as usize].key;

@@ -31,7 +31,7 @@ struct HighWatermarks(Vec<Vec<(u64, u64)>>);
 impl HighWatermarks {
     fn from_columns(columns: &OpColumns<'_>) -> Self {
         let mut known: Vec<Vec<(u64, u64)>> = vec![Vec::new(); columns.key_count()];
-        for (op, step) in columns.all_steps() {
+        for (op, step) in columns.all_accesses() {
             let completion = columns.ops[op as usize].completion;
             if columns.fates[op as usize] != TxnOutcome::Failed
                 && let (Some(completion), Some(offset)) = (completion, step.offset)
@@ -64,7 +64,7 @@ impl HighWatermarks {
 type SeenOffsets = BTreeMap<u32, Option<u64>>;
 
 #[derive(Default)]
-struct Reader {
+struct ConsumerState {
     seen: SeenOffsets,
     /// Invocation time of the process's last successful poll.
     polled_ns: Option<u64>,
@@ -85,7 +85,7 @@ pub(super) fn worst_lag(columns: &OpColumns<'_>) -> Option<Lag> {
 /// Reports the lag of the last poll before each new message.
 pub(super) fn for_each_lag(columns: &OpColumns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
     let mut lags = LagEmitter { watermarks: HighWatermarks::from_columns(columns), emit };
-    let mut readers: BTreeMap<&Process, Reader> = BTreeMap::new();
+    let mut readers: BTreeMap<&Process, ConsumerState> = BTreeMap::new();
     for (op, act) in (0..).zip(&columns.acts) {
         let operation = &columns.ops[op as usize];
         let fate = columns.fates[op as usize];
@@ -93,7 +93,7 @@ pub(super) fn for_each_lag(columns: &OpColumns<'_>, emit: &mut dyn FnMut(PollLag
         let reader = readers.entry(process).or_default();
         match act {
             OpKind::SendOrPoll if fate == TxnOutcome::Ok => {
-                let polled = columns.op_steps(op).iter().filter(|step| !step.is_send);
+                let polled = columns.op_accesses(op).iter().filter(|step| !step.is_send);
                 for step in polled {
                     let key = columns.messages[step.message as usize].key;
                     let seen = reader.seen.get(&key).copied().flatten();
@@ -119,7 +119,7 @@ pub(super) fn for_each_lag(columns: &OpColumns<'_>, emit: &mut dyn FnMut(PollLag
                 let seen = |key: u32| reader.seen.get(&key).copied().flatten();
                 let seen = |key: u32| (key, if goes_back { None } else { seen(key) });
                 let seen = keys.into_iter().map(seen).collect();
-                *reader = Reader { seen, polled_ns: None };
+                *reader = ConsumerState { seen, polled_ns: None };
             }
             OpKind::SendOrPoll | OpKind::Assign | OpKind::Other => {}
         }
@@ -149,7 +149,7 @@ struct LagEmitter<'t> {
 impl LagEmitter<'_> {
     /// Reports the lag of the reader's last poll, which returned nothing beyond its current
     /// position on `key`.
-    fn emit(&mut self, process: &Process, key: u32, reader: &Reader) {
+    fn emit(&mut self, process: &Process, key: u32, reader: &ConsumerState) {
         let (Some(polled_ns), Some(&seen)) = (reader.polled_ns, reader.seen.get(&key)) else {
             return;
         };

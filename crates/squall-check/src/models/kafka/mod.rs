@@ -182,7 +182,7 @@ fn check_columns(columns: &OpColumns<'_>, options: &Options, is_complete: bool) 
 /// Returns the reason why the history exercises nothing, if that is the case.
 fn not_exercised_reason(columns: &OpColumns<'_>) -> Option<Reason> {
     let has = |is_send: bool| {
-        let mut steps = columns.all_steps();
+        let mut steps = columns.all_accesses();
         steps.any(|(op, step)| {
             step.is_send == is_send && columns.fates[op as usize] == TxnOutcome::Ok
         })

@@ -35,7 +35,7 @@ impl OffsetOrders {
     pub(super) fn from_columns(columns: &OpColumns<'_>) -> Self {
         let mut entries = Vec::new();
         let mut proven = (NO_ID, false);
-        for (op, step) in columns.all_steps() {
+        for (op, step) in columns.all_accesses() {
             if op != proven.0 {
                 proven = (op, columns.has_taken_effect(op));
             }

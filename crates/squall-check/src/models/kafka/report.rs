@@ -46,7 +46,7 @@ impl Reporter<'_, '_> {
     pub(super) fn format_offset(&self, message: u32, op: u32) -> String {
         let key = self.columns.messages[message as usize].key;
         let mut steps = match self.columns.ops.get(op as usize) {
-            Some(_) => self.columns.op_steps(op).iter(),
+            Some(_) => self.columns.op_accesses(op).iter(),
             None => [].iter(),
         };
         let own = steps.find(|step| step.message == message).and_then(|step| step.offset);

@@ -69,7 +69,7 @@ pub fn delivery_stats(history: &History) -> DeliveryStats {
         course.lags.push(LagSample { process, key, time_ns, lag_ns });
     });
     let mut polls: BTreeMap<(Value, u32), u64> = BTreeMap::new();
-    for (op, step) in columns.all_steps() {
+    for (op, step) in columns.all_accesses() {
         if !step.is_send && columns.fates[op as usize] == TxnOutcome::Ok {
             let process = columns.ops[op as usize].invocation.process.to_value();
             *polls.entry((process, step.message)).or_default() += 1;
@@ -104,7 +104,7 @@ pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Va
     }
     // For each key, the last operation added to its log.
     let mut latest = BTreeMap::new();
-    for (op, step) in columns.all_steps() {
+    for (op, step) in columns.all_accesses() {
         let message = &columns.messages[step.message as usize];
         let Some(log) = logs.get_mut(&message.key) else { continue };
         let place = step.offset.and_then(|offset| log.offsets.binary_search(&offset).ok());
@@ -124,7 +124,7 @@ pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Va
 fn unpolled_over_time(columns: &OpColumns<'_>) -> Vec<(Value, Vec<(u64, u64)>)> {
     let ended = |op: u32| columns.ops[op as usize].completion.map(|completion| completion.time);
     let mut polled: BTreeMap<u32, u64> = BTreeMap::new();
-    for (op, step) in columns.all_steps().filter(|(_, step)| !step.is_send) {
+    for (op, step) in columns.all_accesses().filter(|(_, step)| !step.is_send) {
         if let Some(time) = ended(op) {
             let first = polled.entry(step.message).or_insert(time);
             *first = time.min(*first);

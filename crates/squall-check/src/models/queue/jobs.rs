@@ -33,7 +33,7 @@ pub(super) struct Job<'h> {
     /// Successful deliveries, in order of invocation.
     pub(super) deliveries: Vec<Delivery<'h>>,
     /// Workers' updates that were not rejected, each with its token.
-    pub(super) updates: Vec<(Update, i64, &'h Operation<'h>)>,
+    pub(super) updates: Vec<(JobUpdate, i64, &'h Operation<'h>)>,
     /// Whether the job was listed as a dead letter.
     pub(super) is_dead: bool,
 }
@@ -61,7 +61,7 @@ pub(super) struct Delivery<'h> {
 
 /// A worker's update on its job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Update {
+pub(super) enum JobUpdate {
     Complete,
     Fail,
     Heartbeat,
@@ -88,7 +88,7 @@ impl<'h> Jobs<'h> {
         };
         for op in operations {
             if jobs.record(op).is_none() {
-                jobs.problems.push(op.shape_problem(FORMAT_HINT));
+                jobs.problems.push(op.malformed_value_problem(FORMAT_HINT));
             }
         }
         for op in jobs.dead_letter_listings.clone() {
@@ -146,9 +146,9 @@ impl<'h> Jobs<'h> {
             }
             f @ ("complete" | "fail" | "heartbeat") => {
                 let update = match f {
-                    "complete" => Update::Complete,
-                    "fail" => Update::Fail,
-                    _ => Update::Heartbeat,
+                    "complete" => JobUpdate::Complete,
+                    "fail" => JobUpdate::Fail,
+                    _ => JobUpdate::Heartbeat,
                 };
                 if outcome == Kind::Fail {
                     self.late_count += u64::from(error_name(op) == Some("precondition-failed"));
@@ -163,7 +163,7 @@ impl<'h> Jobs<'h> {
     }
 
     /// Returns the number of dequeues that began before `place` and got no response.
-    pub(super) fn count_unanswered_before(&self, place: usize) -> usize {
+    pub(super) fn count_unknown_dequeues_before(&self, place: usize) -> usize {
         self.unanswered.partition_point(|op| op.start < place)
     }
 }
@@ -181,7 +181,7 @@ impl<'h> Job<'h> {
     }
 
     /// Returns the workers' updates of this kind, including those that got no response.
-    pub(super) fn updates(&self, wanted: Update) -> impl Iterator<Item = &'h Operation<'h>> {
+    pub(super) fn updates(&self, wanted: JobUpdate) -> impl Iterator<Item = &'h Operation<'h>> {
         let updates = self.updates.iter().filter(move |(update, ..)| *update == wanted);
         updates.map(|(.., op)| *op)
     }
@@ -190,7 +190,7 @@ impl<'h> Job<'h> {
     pub(super) fn updates_with_token(
         &self,
         of: i64,
-    ) -> impl Iterator<Item = (Update, &'h Operation<'h>)> {
+    ) -> impl Iterator<Item = (JobUpdate, &'h Operation<'h>)> {
         let updates = self.updates.iter().filter(move |(_, token, _)| *token == of);
         updates.map(|(update, _, op)| (*update, *op))
     }

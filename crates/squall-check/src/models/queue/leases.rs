@@ -3,7 +3,7 @@
 use squall_history::{Kind, Operation, Value};
 
 use super::build_anomaly;
-use super::jobs::{Delivery, Job, Update, end_ns, min_real_duration_ns};
+use super::jobs::{Delivery, Job, JobUpdate, end_ns, min_real_duration_ns};
 use crate::base::anomaly::{
     Anomalies, LATE_WORKER, TOKEN_NOT_INCREASING, TOKEN_REUSED, TOO_EARLY, TWO_WORKERS,
     format_client,
@@ -54,7 +54,8 @@ pub(super) fn check_exclusive_holder(value: &Value, job: &Job<'_>, found: &mut A
     for pair in grants.windows(2) {
         let (one, other) = (pair[0], pair[1]);
         let is_inside = |next: &Delivery<'_>, first: &Delivery<'_>| {
-            held_until(job, first, next).is_some_and(|until_ns| end_ns(next.op) < until_ns)
+            earliest_lease_expiry(job, first, next)
+                .is_some_and(|until_ns| end_ns(next.op) < until_ns)
         };
         let is_first = one.op.end < Some(other.op.start);
         if is_inside(other, one) && (is_first || is_inside(one, other)) {
@@ -73,16 +74,16 @@ pub(super) fn check_exclusive_holder(value: &Value, job: &Job<'_>, found: &mut A
 
 /// Returns the time until which `grant` is definitely valid, or `None` if the worker may have
 /// released the job before `next` completed.
-fn held_until(job: &Job<'_>, grant: &Delivery<'_>, next: &Delivery<'_>) -> Option<u64> {
+fn earliest_lease_expiry(job: &Job<'_>, grant: &Delivery<'_>, next: &Delivery<'_>) -> Option<u64> {
     let mut since_ns = grant.op.invocation.time;
     for (update, op) in job.updates_with_token(grant.token) {
         let may_be_before = Some(op.start) < next.op.end;
         match update {
-            Update::Complete | Update::Fail if may_be_before => return None,
-            Update::Heartbeat if may_be_before && op.outcome() == Kind::Ok => {
+            JobUpdate::Complete | JobUpdate::Fail if may_be_before => return None,
+            JobUpdate::Heartbeat if may_be_before && op.outcome() == Kind::Ok => {
                 since_ns = since_ns.max(op.invocation.time);
             }
-            Update::Complete | Update::Fail | Update::Heartbeat => {}
+            JobUpdate::Complete | JobUpdate::Fail | JobUpdate::Heartbeat => {}
         }
     }
     Some(since_ns + min_real_duration_ns(grant.lease_ns))

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use squall_history::{Kind, Operation, Value};
 
-use super::jobs::{Delivery, Job, Jobs, Update, end_ns};
+use super::jobs::{Delivery, Job, JobUpdate, Jobs, end_ns};
 use super::{LATE_MS, build_anomaly};
 use crate::base::anomaly::{
     Anomalies, COMPLETED_AND_DEAD, DUPLICATE, GIVEN_UP_EARLY, LOST_JOB, PHANTOM, TOO_MANY_ATTEMPTS,
@@ -15,7 +15,7 @@ use crate::base::anomaly::{
 const SHOWN_MAX: usize = 12;
 
 /// Reports a job that was delivered before any enqueue of it began.
-pub(super) fn check_enqueued_first(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
+pub(super) fn check_phantom_delivery(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
     let Some(first) = job.deliveries.iter().min_by_key(|grant| grant.op.end) else { return };
     if !job.enqueues.iter().any(|put| Some(put.op.start) < first.op.end) {
         found.add(&PHANTOM, || {
@@ -51,7 +51,7 @@ pub(super) fn check_duplicates(value: &Value, job: &Job<'_>, found: &mut Anomali
         });
         return;
     }
-    for done in job.updates(Update::Complete).filter(|op| op.outcome() == Kind::Ok) {
+    for done in job.updates(JobUpdate::Complete).filter(|op| op.outcome() == Kind::Ok) {
         let is_later = |grant: &&Delivery<'_>| done.end < Some(grant.op.start);
         if let Some(again) = job.deliveries.iter().filter(|_| is_one).find(is_later) {
             found.add(&DUPLICATE, || {
@@ -108,7 +108,7 @@ pub(super) fn check_dead_letters(jobs: &Jobs<'_>, found: &mut Anomalies) {
             });
             let is_done =
                 |op: &&Operation<'_>| op.outcome() == Kind::Ok && op.end < Some(list.start);
-            let done = job.and_then(|job| job.updates(Update::Complete).find(is_done));
+            let done = job.and_then(|job| job.updates(JobUpdate::Complete).find(is_done));
             let (class, what) = match (job, listed.insert(value)) {
                 (None, _) => (&PHANTOM, "is a dead letter, but was never enqueued"),
                 (_, false) if is_one => (&DUPLICATE, "is listed twice as a dead letter"),
@@ -141,13 +141,13 @@ fn dead_letter_listing<'h>(
 /// A job is lost if it was accepted, cannot have been completed, and was finally neither available
 /// nor a dead letter. The final requests count only once every lease and delay must have expired,
 /// even if the queue's clocks stood still until the last fault ended.
-pub(super) fn is_accounted_for(
+pub(super) fn check_not_lost(
     value: &Value,
     job: &Job<'_>,
     jobs: &Jobs<'_>,
     found: &mut Anomalies,
 ) -> bool {
-    if !job.is_accepted() || job.is_dead || job.updates(Update::Complete).next().is_some() {
+    if !job.is_accepted() || job.is_dead || job.updates(JobUpdate::Complete).next().is_some() {
         return true;
     }
     let Some(final_ns) = jobs.final_ns else { return false };
@@ -175,7 +175,7 @@ pub(super) fn is_accounted_for(
             Some(last)
                 if job
                     .updates_with_token(last.token)
-                    .all(|(update, _)| update == Update::Heartbeat) =>
+                    .all(|(update, _)| update == JobUpdate::Heartbeat) =>
             {
                 let worker = format_client(last.op);
                 format!("job {name} was never completed or redelivered after {worker} received it")

@@ -45,7 +45,7 @@ mod waiting;
 
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
-use self::jobs::{Job, Jobs, Update};
+use self::jobs::{Job, JobUpdate, Jobs};
 use crate::base::anomaly::{
     Anomalies, Anomaly, Class, LOST_JOB, ORDER, OVERFULL, TOO_EARLY, TWO_WORKERS, WRONG_PRIORITY,
     WRONGLY_REFUSED,
@@ -92,10 +92,10 @@ fn find_anomalies(history: &History) -> Outcome {
         leases::check_exclusive_holder(value, job, &mut anomalies);
         leases::find_stale_updates(value, job, &mut anomalies);
         leases::check_delay(value, job, &mut anomalies);
-        lifecycle::check_enqueued_first(value, job, &mut anomalies);
+        lifecycle::check_phantom_delivery(value, job, &mut anomalies);
         lifecycle::check_duplicates(value, job, &mut anomalies);
         lifecycle::check_attempts(value, job, &jobs, &mut anomalies);
-        undecided += u64::from(!lifecycle::is_accounted_for(value, job, &jobs, &mut anomalies));
+        undecided += u64::from(!lifecycle::check_not_lost(value, job, &jobs, &mut anomalies));
     }
     waiting::check_order_and_capacity(&jobs, &mut anomalies);
     lifecycle::check_dead_letters(&jobs, &mut anomalies);
@@ -105,7 +105,8 @@ fn find_anomalies(history: &History) -> Outcome {
         first_fault.map_or(u64::MAX, |event| event.time),
         &mut anomalies,
     );
-    let is_done = |job: &&Job<'_>| job.updates(Update::Complete).any(|op| op.outcome() == Kind::Ok);
+    let is_done =
+        |job: &&Job<'_>| job.updates(JobUpdate::Complete).any(|op| op.outcome() == Kind::Ok);
     let count = |is_meant: &dyn Fn(&&Job<'_>) -> bool| {
         Value::uint(jobs.by_value.values().filter(is_meant).count() as u64)
     };
@@ -155,23 +156,27 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
     let all = Value::Nil;
     let traffic = |op: &Operation<'_>| {
         let mut traffic = DataFlow::default();
-        traffic.observe(&all, &all);
+        traffic.add_observed_value(&all, &all);
         match (op.f(), op.value().get("job")) {
             (f, Some(job)) => {
                 traffic.link_by_value(&all, &Value::list([job.clone()]));
                 // A rejection by a full queue depends on the other jobs.
                 match (f, op.outcome()) {
-                    ("enqueue", Kind::Fail) => traffic.observe(&all, &Value::from("full")),
-                    ("enqueue", _) => traffic.produce(&all, &Value::from("full")),
+                    ("enqueue", Kind::Fail) => {
+                        traffic.add_observed_value(&all, &Value::from("full"))
+                    }
+                    ("enqueue", _) => traffic.add_produced_value(&all, &Value::from("full")),
                     _ => {}
                 }
             }
             ("dead_letters", None) => {
                 for job in op.value().as_list().unwrap_or_default() {
-                    traffic.observe(&all, &Value::list([job.clone()]));
+                    traffic.add_observed_value(&all, &Value::list([job.clone()]));
                 }
             }
-            ("dequeue", None) if op.outcome() == Kind::Info => traffic.produce(&all, &all),
+            ("dequeue", None) if op.outcome() == Kind::Info => {
+                traffic.add_produced_value(&all, &all)
+            }
             _ => {}
         }
         traffic

@@ -6,7 +6,7 @@
 use squall_history::{Kind, Operation, Value};
 
 use super::build_anomaly;
-use super::jobs::{Job, Jobs, Update, end_ns, min_real_duration_ns};
+use super::jobs::{Job, JobUpdate, Jobs, end_ns, min_real_duration_ns};
 use crate::base::anomaly::{Anomalies, WRONGLY_REFUSED, format_client};
 
 /// Checks the rejections that completed before `calm_until_ns`.
@@ -15,7 +15,7 @@ pub(super) fn check_refusals(jobs: &Jobs<'_>, calm_until_ns: u64, found: &mut An
         jobs.by_value.values().filter_map(|job| Some(job.enqueues.first()?.op.start)),
     );
     let completion = |job: &Job<'_>| {
-        job.updates(Update::Complete).find(|op| op.outcome() == Kind::Ok).and_then(|op| op.end)
+        job.updates(JobUpdate::Complete).find(|op| op.outcome() == Kind::Ok).and_then(|op| op.end)
     };
     let job_ends = sorted_positions(jobs.by_value.values().filter_map(completion));
     for op in jobs.refused.iter().filter(|op| end_ns(op) < calm_until_ns) {
@@ -62,13 +62,13 @@ fn check_lease_refusal<'h>(
     let earlier = || job.updates.iter().filter(|(.., other)| Some(other.start) < op.end);
     // A wrongly accepted late request may have ended the lease; that is a separate anomaly.
     let is_released = earlier().any(|(update, token, other)| {
-        *update != Update::Heartbeat
+        *update != JobUpdate::Heartbeat
             && (*token == grant.token || other.end.is_none_or(|end| end > grant.op.start))
     });
     let is_regranted =
         job.deliveries.iter().any(|it| it.token > grant.token && Some(it.op.start) < op.end);
     let renewals = job.updates_with_token(grant.token).filter(|(update, renewal)| {
-        *update == Update::Heartbeat
+        *update == JobUpdate::Heartbeat
             && renewal.outcome() == Kind::Ok
             && renewal.end < Some(op.start)
     });

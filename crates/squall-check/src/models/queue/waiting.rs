@@ -91,7 +91,7 @@ impl<'j, 'h> WaitingJobs<'j, 'h> {
         found: &mut Anomalies,
     ) {
         let [put] = &job.enqueues[..] else { return };
-        let hidden = op.end.map_or(0, |end| jobs.count_unanswered_before(end));
+        let hidden = op.end.map_or(0, |end| jobs.count_unknown_dequeues_before(end));
         let better = self.ready.range(..(put.priority, 0)).map(|(_, it)| it);
         let mut better = better.filter(|(_, it)| it.op.end < Some(op.start));
         let report = |class, (other, first): &(&Value, &Enqueue<'_>), why: &str| {
@@ -131,7 +131,8 @@ impl<'j, 'h> WaitingJobs<'j, 'h> {
             return;
         }
         let during = self.all.range(put.op.start..).count();
-        let certain = (self.all.len() - during).saturating_sub(jobs.count_unanswered_before(end));
+        let certain =
+            (self.all.len() - during).saturating_sub(jobs.count_unknown_dequeues_before(end));
         if certain as u64 >= limit {
             found.add(&OVERFULL, || {
                 let name = value.to_edn();

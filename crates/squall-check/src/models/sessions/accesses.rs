@@ -65,7 +65,7 @@ impl<'h> Sessions<'h> {
             match key_and_value(op, is_keyed) {
                 Some(Some(pair)) => all.push((op, op.f() != "read", pair)),
                 Some(None) if problems.len() < PROBLEMS_MAX => {
-                    problems.push(op.shape_problem("expected a [KEY VALUE] pair"));
+                    problems.push(op.malformed_value_problem("expected a [KEY VALUE] pair"));
                 }
                 _ => {}
             }

@@ -21,7 +21,7 @@ pub(super) struct Element<'h> {
 
 impl Element<'_> {
     /// Returns the position of the event that first proves that the element exists.
-    pub(super) fn known_at(&self) -> Option<usize> {
+    pub(super) fn known_position(&self) -> Option<usize> {
         Some(self.known_end).filter(|&end| end != usize::MAX)
     }
 
@@ -158,7 +158,7 @@ impl<'h> Elements<'h> {
     fn collect_read(&mut self, operation: &'h Operation<'h>, values: &mut ValueCounter<'h>) {
         let (Value::List(items) | Value::Set(items)) = operation.value() else {
             if self.problems.len() < PROBLEMS_MAX {
-                self.problems.push(operation.shape_problem("a read must return a list"));
+                self.problems.push(operation.malformed_value_problem("a read must return a list"));
             }
             return;
         };

@@ -87,7 +87,8 @@ pub fn check(history: &History, options: &Options) -> Outcome {
 
     let report = report::Report::new(&elements, &passes);
     let has_final_read = elements.reads.iter().any(|read| read.operation.is_final());
-    let (verdict, reason) = if report.has_unexpected() || (options.is_whole && report.has_missing())
+    let (verdict, reason) = if report.has_unexpected_elements()
+        || (options.is_whole && report.has_missing_elements())
     {
         (Verdict::Broken, None)
     } else if !options.is_whole {
@@ -121,6 +122,6 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let mut outcome = Outcome::new(verdict, report.result_fields());
     outcome.anomalies = report.anomalies(options.is_whole);
     outcome.reason = reason;
-    let mismatches = requests::find_mismatches(&operations.list, &[&*options.add]);
+    let mismatches = requests::find_request_mismatches(&operations.list, &[&*options.add]);
     outcome.with_anomalies(mismatches).with_problems(problems)
 }

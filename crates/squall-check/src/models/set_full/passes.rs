@@ -92,7 +92,7 @@ impl<'h> PassResults<'h> {
             if present[id] == finals.len() {
                 continue;
             }
-            if element.known_at().is_some_and(|at| at < elements.final_start) {
+            if element.known_position().is_some_and(|at| at < elements.final_start) {
                 known.push(id);
             } else if present[id] > 0
                 && options.final_reads_agree

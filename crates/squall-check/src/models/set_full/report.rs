@@ -49,12 +49,12 @@ impl<'a, 'h> Report<'a, 'h> {
     }
 
     /// Returns whether any read contains a duplicate or unexpected element.
-    pub(super) fn has_unexpected(&self) -> bool {
+    pub(super) fn has_unexpected_elements(&self) -> bool {
         !self.elements.duplicated.is_empty() || !self.elements.intruders.is_empty()
     }
 
     /// Returns whether any read lacks an element that it should contain.
-    pub(super) fn has_missing(&self) -> bool {
+    pub(super) fn has_missing_elements(&self) -> bool {
         self.statuses.contains(&ElementStatus::Lost) || self.unconverged_ids().next().is_some()
     }
 
@@ -217,7 +217,7 @@ impl<'a, 'h> Report<'a, 'h> {
         let mut all = Anomalies::default();
         for id in self.ids_with_status(ElementStatus::Lost).filter(|_| is_complete) {
             if self.is_lost_on_all_nodes(id) {
-                all.add(&LOST, || self.lost_anomaly(id));
+                all.add(&LOST, || self.lost_element_anomaly(id));
             }
         }
         let unequal = self.unconverged_ids().filter(|&id| !self.is_lost_on_all_nodes(id));
@@ -265,7 +265,7 @@ impl<'a, 'h> Report<'a, 'h> {
             && !is_somewhere
     }
 
-    fn lost_anomaly(&self, id: usize) -> Anomaly {
+    fn lost_element_anomaly(&self, id: usize) -> Anomaly {
         let element = &self.elements.list[id];
         let last = self.passes.last_absent[id];
         let value = self.element_value(id).to_edn();
@@ -351,7 +351,10 @@ fn classify_by_reads(element: &Element<'_>, id: usize, passes: &PassResults<'_>)
     // `None` sorts before every position.
     if present.is_some() && absent < present {
         ElementStatus::Stable
-    } else if element.known_at().is_some() && present < absent && element.known_at() < absent {
+    } else if element.known_position().is_some()
+        && present < absent
+        && element.known_position() < absent
+    {
         ElementStatus::Lost
     } else {
         ElementStatus::NeverRead

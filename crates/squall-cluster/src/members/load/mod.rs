@@ -64,7 +64,7 @@ impl LoadGenerator {
     }
 
     /// Sets a rate that applies only while a page is open, and marks a page as open.
-    pub(super) fn set_rate_while_watched(&self, rate: u64) {
+    pub(super) fn set_rate_while_page_open(&self, rate: u64) {
         self.record_page_poll();
         self.pacer.set_rate(rate, true);
     }
@@ -80,7 +80,7 @@ impl LoadGenerator {
     }
 
     /// Stops the load and verifies every acknowledged operation; see [`Clients::finish`].
-    pub(super) fn finish(&self) -> bool {
+    pub(super) fn stop_and_verify(&self) -> bool {
         self.set_rate(0);
         self.clients.finish()
     }

@@ -106,7 +106,7 @@ impl Tally {
             1 => format!("{first} 1 more is affected."),
             count => format!("{first} {} more are affected.", format_thousands(count)),
         };
-        lock(&self.cluster).event_log.add_message(SentenceKind::Broken, &text);
+        lock(&self.cluster).event_log.add_sentence(SentenceKind::Broken, &text);
     }
 
     /// Publishes the current verdict to pages.

@@ -52,7 +52,7 @@ impl Writer {
     }
 
     /// Writes the record that starts a group. It always has the same size.
-    pub(super) fn write_group(&mut self, last: EntryId) -> io::Result<()> {
+    pub(super) fn write_group_header(&mut self, last: EntryId) -> io::Result<()> {
         self.write_record(GROUP, &[last.term.0, last.index.0].map(u64::to_le_bytes).concat())
     }
 
@@ -61,9 +61,9 @@ impl Writer {
     }
 
     /// Replaces the group record at `position`.
-    pub(super) fn update_group(&mut self, position: u64, last: EntryId) -> io::Result<()> {
+    pub(super) fn update_group_header(&mut self, position: u64, last: EntryId) -> io::Result<()> {
         self.0.seek(SeekFrom::Start(position))?;
-        self.write_group(last)?;
+        self.write_group_header(last)?;
         self.0.seek(SeekFrom::End(0)).map(drop)
     }
 
@@ -107,7 +107,7 @@ impl Reader {
                 "a newer version wrote this backup",
             ));
         }
-        reader.advance()?;
+        reader.next_payload()?;
         let header =
             reader.next_if_kind(HEADER)?.and_then(|bytes| serde_json::from_slice(&bytes).ok());
         Ok((reader, header.ok_or_else(|| corruption_error("invalid header"))?))
@@ -120,7 +120,7 @@ impl Reader {
     }
 
     /// Reads the record after the next one, and returns the payload of the next.
-    fn advance(&mut self) -> io::Result<Vec<u8>> {
+    fn next_payload(&mut self) -> io::Result<Vec<u8>> {
         let head = self.read_bytes(9)?;
         let number = |at: usize| head[at..].first_chunk().map_or(0, |it| u32::from_le_bytes(*it));
         if number(1) > RECORD_BYTES_MAX {
@@ -135,7 +135,7 @@ impl Reader {
 
     /// Returns the next record if it has this type.
     pub(super) fn next_if_kind(&mut self, kind: u8) -> io::Result<Option<Vec<u8>>> {
-        (self.next.0 == kind).then(|| self.advance()).transpose()
+        (self.next.0 == kind).then(|| self.next_payload()).transpose()
     }
 
     /// Checks that all records have been read.

@@ -51,7 +51,7 @@ pub fn restore(
     for &at in &chosen {
         let staged = data.join(format!(".{}.part", names[at]));
         fs::remove_dir_all(&staged).ok();
-        let written = write_member(system, path, &staged, (&names, at))
+        let written = restore_member_files(system, path, &staged, (&names, at))
             .and_then(|()| fs::rename(&staged, data.join(&names[at])))
             .and_then(|()| File::open(&data)?.sync_all());
         written.inspect_err(|_| drop(fs::remove_dir_all(&staged))).map_err(failed)?;
@@ -91,7 +91,7 @@ fn disk_error(error: DiskError) -> io::Error {
     io::Error::other(error.to_string())
 }
 
-fn write_member(
+fn restore_member_files(
     system: &Descriptor,
     path: &Path,
     directory: &Path,

@@ -38,10 +38,10 @@ pub fn save(
                 let mut sink = |record: &[u8]| file.write_record(CONTENTS, record).map_err(fatal);
                 return call(channel, &Request::ExportContents, &mut sink);
             }
-            file.write_group(EntryId::default()).map_err(fatal)?;
+            file.write_group_header(EntryId::default()).map_err(fatal)?;
             let mut sink = |bytes: &[u8]| file.write_record(STATE, bytes).map_err(fatal);
             let (term, index) = call(channel, &Request::Export(group), &mut sink)?;
-            file.update_group(start, EntryId { term: Term(term), index: Index(index) })
+            file.update_group_header(start, EntryId { term: Term(term), index: Index(index) })
                 .map_err(fatal)
         })?;
     }

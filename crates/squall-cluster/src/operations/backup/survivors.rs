@@ -78,7 +78,7 @@ struct Survivor<'s> {
 }
 
 impl Survivor<'_> {
-    fn read_error(&self, error: &DiskError) -> Failure {
+    fn to_read_failure(&self, error: &DiskError) -> Failure {
         Failure::data(format!("{}: {error}", self.directory.display()))
     }
 
@@ -108,7 +108,7 @@ fn open_survivors(directories: &[PathBuf]) -> Result<Vec<Survivor<'_>>, Failure>
     for directory in directories {
         let files = StoppedMember::open(directory).map_err(serve_failure)?;
         let mut member = Survivor { directory, files };
-        let cluster = member.files.cluster_id().map_err(|error| member.read_error(&error))?;
+        let cluster = member.files.cluster_id().map_err(|error| member.to_read_failure(&error))?;
         let identity = (member.files.system.clone(), cluster);
         if *first.get_or_insert_with(|| identity.clone()) != identity {
             let [a, b] = [&directories[0], directory].map(|it| it.display());
@@ -130,8 +130,8 @@ fn most_up_to_date_member<'m, 's>(
         match member.last_entry(system, group) {
             Ok(last) => best = best.max(last.map(|last| (last, at))),
             // An unfinished recovery has acknowledged nothing, so another member will do.
-            Err(error @ DiskError::Failed(_)) => failure = Some(member.read_error(&error)),
-            Err(error) => return Err(member.read_error(&error)),
+            Err(error @ DiskError::Failed(_)) => failure = Some(member.to_read_failure(&error)),
+            Err(error) => return Err(member.to_read_failure(&error)),
         }
     }
     let Some((_, at)) = best else {
@@ -163,7 +163,7 @@ fn copy_group(
     let mut sink = |piece: ArchiveItem<'_>| {
         if written.is_ok() {
             written = match piece {
-                ArchiveItem::Start(last) => file.write_group(last),
+                ArchiveItem::Start(last) => file.write_group_header(last),
                 ArchiveItem::State(bytes) => file.write_record(STATE, bytes),
                 ArchiveItem::Entry(term, command) => {
                     let command = command.unwrap_or_default();
@@ -173,7 +173,7 @@ fn copy_group(
         }
     };
     let read = archive::read(member.files.disk(), prefix, &mut sink);
-    read.map(|()| written).map_err(|error| member.read_error(&error))
+    read.map(|()| written).map_err(|error| member.to_read_failure(&error))
 }
 
 fn report_lost_files(lost: &[String], are_skipped: bool) -> Result<(), Failure> {

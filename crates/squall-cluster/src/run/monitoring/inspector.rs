@@ -85,7 +85,7 @@ impl Inspector {
     fn publish(&mut self, inspection: &Inspection) -> Option<()> {
         if let Some(limit) = self.memory_limit {
             // A buffer's capacity can be twice its contents.
-            self.handle.limit_backlog(limit.saturating_sub(inspection.state_bytes) / 2);
+            self.handle.limit_subscriber_backlog(limit.saturating_sub(inspection.state_bytes) / 2);
         }
         let release = format!("{}/{FEATURE_LEVEL}", env!("CARGO_PKG_VERSION"));
         let digests = inspection.digests.iter();
@@ -107,8 +107,8 @@ impl Inspector {
                  see \"Diverged replicas\" in docs/operations.md"
             ));
         }
-        let groups_without_majority = self.watch_recoveries(inspection, &overview, &published);
-        self.handle.publish(json!(ReplicaHealth {
+        let groups_without_majority = self.report_stuck_recovery(inspection, &overview, &published);
+        self.handle.set_heartbeat_payload(json!(ReplicaHealth {
             is_recovering: inspection.is_recovering,
             recovering_groups: inspection.recovering_groups.clone(),
             groups_without_majority,
@@ -123,7 +123,7 @@ impl Inspector {
 
     /// Logs why this member's recovery is stuck, and returns the number of groups that lack a
     /// majority.
-    fn watch_recoveries(
+    fn report_stuck_recovery(
         &mut self,
         inspection: &Inspection,
         overview: &ClusterOverview,

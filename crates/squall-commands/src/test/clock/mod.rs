@@ -13,11 +13,11 @@ use std::sync::Arc;
 use squall_workbench::{
     CheckedRun, Clock, NodeChoice, Settings, TrafficSummary, observe_traffic, plan_with, shim,
 };
-use squall_world::{End, Finding, OWN_TIME, Plan, Probe, Report};
+use squall_world::{End, Finding, OWN_TIME, Plan, ProbeResult, Report};
 
 pub(crate) use self::programs::Programs;
 use super::TestRequest;
-use super::execution::{needs_confirmation, run_once};
+use super::execution::{needs_confirming_run, run_once};
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_terminal::suggestions::unknown_name_message;
@@ -105,8 +105,8 @@ impl ClockChoice {
         let clock = if forbids_real_time { Clock::Vouched } else { Clock::Virtual };
         let native = Self::new(clock, policy);
         match programs.find_without_turn_protocol(forbids_real_time)? {
-            Some((_, Probe::NoTurns)) if may_add_shims => {
-                native.with_shims(settings)?.or_else(|why| native.real_time(why))
+            Some((_, ProbeResult::NoTurns)) if may_add_shims => {
+                native.try_with_shims(settings)?.or_else(|why| native.real_time(why))
             }
             // A run shows why the program does not respond.
             Some(_) if forbids_real_time => native.observe_traffic(settings),
@@ -180,11 +180,11 @@ impl ClockChoice {
         };
         let plan = Arc::new(plan_with(&calm, 0, self.clock, &[]));
         let first = observe_traffic(&plan)?;
-        Ok(if needs_confirmation(&first.0) { observe_traffic(&plan)? } else { first })
+        Ok(if needs_confirming_run(&first.0) { observe_traffic(&plan)? } else { first })
     }
 
     /// Selects virtual time with shims, or returns the reason why that is impossible.
-    fn with_shims(&self, settings: &Settings) -> Result<Result<Self, String>, Failure> {
+    fn try_with_shims(&self, settings: &Settings) -> Result<Result<Self, String>, Failure> {
         if let Some(why) = Programs::from_settings(settings).shim_incompatibility()? {
             return Ok(Err(why));
         }
@@ -225,7 +225,7 @@ impl ClockChoice {
         let programs = Programs::from_settings(settings);
         if self.policy.may_add_shims
             && programs.may_load_shims()
-            && let Ok(timing) = self.with_shims(settings)?
+            && let Ok(timing) = self.try_with_shims(settings)?
         {
             return Ok(Some(timing));
         } else if self.clock == Clock::Vouched {

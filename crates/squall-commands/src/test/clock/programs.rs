@@ -9,7 +9,7 @@ use serde_json::Value;
 use squall_terminal::exit::Failure;
 use squall_workbench::shim::{self, LaunchMode, ProgramError};
 use squall_workbench::{NodeChoice, Settings, timer_service_env_var};
-use squall_world::{Plan, Probe, ProcessSpec};
+use squall_world::{Plan, ProbeResult, ProcessSpec};
 
 use crate::test::execution::create_temp_dir;
 
@@ -62,7 +62,8 @@ impl Programs {
     /// Builds the Go source with the race detector. Returns `false` if there is none, or if that is
     /// impossible.
     pub(crate) fn build_with_race_detector(&self) -> bool {
-        let builds = |path: &PathBuf| shim::executable(path, LaunchMode::RaceDetector).is_ok();
+        let builds =
+            |path: &PathBuf| shim::resolve_executable(path, LaunchMode::RaceDetector).is_ok();
         self.has_go_source() && self.paths.iter().all(builds)
     }
 
@@ -71,14 +72,14 @@ impl Programs {
     pub(crate) fn find_without_turn_protocol(
         &self,
         is_trusted: bool,
-    ) -> Result<Option<(&Path, Probe)>, Failure> {
+    ) -> Result<Option<(&Path, ProbeResult)>, Failure> {
         for program in &self.paths {
             // Go source is not built without its shim unless that is needed.
             let found = match shim::is_plain_go_source(program) {
-                true => Probe::NoTurns,
+                true => ProbeResult::NoTurns,
                 false => self.probe(program, LaunchMode::Plain, is_trusted)??,
             };
-            if !matches!(found, Probe::Turns | Probe::LateTurns) {
+            if !matches!(found, ProbeResult::Turns | ProbeResult::LateTurns) {
                 return Ok(Some((program, found)));
             }
         }
@@ -90,11 +91,13 @@ impl Programs {
     pub(crate) fn shim_incompatibility(&self) -> Result<Option<String>, Failure> {
         for program in &self.paths {
             let found = match shim::is_go_source(program) {
-                true => shim::executable(program, LaunchMode::Shim).map(|_| Probe::Turns),
+                true => {
+                    shim::resolve_executable(program, LaunchMode::Shim).map(|_| ProbeResult::Turns)
+                }
                 false => self.probe(program, LaunchMode::Shim, false)?,
             };
             let why = match found {
-                Ok(Probe::Turns | Probe::LateTurns) => continue,
+                Ok(ProbeResult::Turns | ProbeResult::LateTurns) => continue,
                 Ok(_) if is_go_binary(program) => {
                     " is a compiled Go program; pass its source directory to --bin instead"
                 }
@@ -118,7 +121,7 @@ impl Programs {
         program: &Path,
         mode: LaunchMode,
         awaits_late_turn: bool,
-    ) -> Result<Result<Probe, ProgramError>, Failure> {
+    ) -> Result<Result<ProbeResult, ProgramError>, Failure> {
         let dir = create_temp_dir()?;
         let spec = ProcessSpec {
             program: program.to_owned(),
@@ -128,15 +131,16 @@ impl Programs {
             seed: 0,
             env: vec![timer_service_env_var()],
         };
-        let found = shim::prepare(spec, mode).map(|spec| spec.probe(awaits_late_turn));
+        let found =
+            shim::prepare_launch(spec, mode).map(|spec| spec.probe_turn_protocol(awaits_late_turn));
         fs::remove_dir_all(&dir).ok();
         Ok(found)
     }
 }
 
 /// Returns why a program runs in real time unless the user asks otherwise, and the faster way.
-pub(super) fn default_real_time_reason(program: &Path, probe: Probe) -> String {
-    let faster = if probe != Probe::NoTurns {
+pub(super) fn default_real_time_reason(program: &Path, probe: ProbeResult) -> String {
+    let faster = if probe != ProbeResult::NoTurns {
         ""
     } else if shim::is_python_or_node(program) {
         "; add --clock virtual for a much faster run that can be replayed"

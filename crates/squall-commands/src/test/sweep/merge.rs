@@ -53,7 +53,7 @@ pub fn merge(args: &MergeArgs) -> Result<u8, Failure> {
         (Some(_), None) => return hunt::merge(args, &hunts),
         (None, _) => {}
     }
-    let (header, paths) = validate_and_sort(&paths)?;
+    let (header, paths) = validate_and_sort_shards(&paths)?;
     let unknown =
         || Failure::data(format!("the shards have the unknown workload {:?}", header.workload));
     let workload = workloads::find(&header.workload).ok_or_else(unknown)?.name;
@@ -86,7 +86,7 @@ fn find_shard_files(dir: &Path, depth: usize, paths: &mut Vec<PathBuf>) -> io::R
 
 /// Checks that the files are exactly the shards of one sweep. Returns one header, and the files in
 /// the order of their seeds.
-fn validate_and_sort(paths: &[PathBuf]) -> Result<(ShardHeader, Vec<PathBuf>), Failure> {
+fn validate_and_sort_shards(paths: &[PathBuf]) -> Result<(ShardHeader, Vec<PathBuf>), Failure> {
     let (_, first) = ShardReader::open(&paths[0])?;
     let mut shards = BTreeMap::new();
     for path in paths {
@@ -104,12 +104,15 @@ fn validate_and_sort(paths: &[PathBuf]) -> Result<(ShardHeader, Vec<PathBuf>), F
             )));
         }
     }
-    check_complete(&shards, first.shard.count)?;
+    check_all_shards_present(&shards, first.shard.count)?;
     Ok((first, shards.into_values().collect()))
 }
 
 /// Checks that every one of `count` shards is present.
-pub(crate) fn check_complete<T>(shards: &BTreeMap<u64, T>, count: u64) -> Result<(), Failure> {
+pub(crate) fn check_all_shards_present<T>(
+    shards: &BTreeMap<u64, T>,
+    count: u64,
+) -> Result<(), Failure> {
     let missing = (0..count).filter(|index| !shards.contains_key(index)).take(LISTED_MAX);
     let missing: Vec<_> = missing.map(|index| format!("{index}/{count}")).collect();
     if !missing.is_empty() {

@@ -15,7 +15,7 @@ use squall_terminal::stop;
 use squall_workbench::{MinimizeOptions, RunVerdict, SavedRunDir, Store, sweep_with_exceptions};
 
 pub use self::merge::merge;
-pub(crate) use self::merge::{check_complete, copy_dir};
+pub(crate) use self::merge::{check_all_shards_present, copy_dir};
 use self::report::{SavedRun, SweepReport};
 use self::shard::ShardWriter;
 pub(crate) use self::shard::{Shard, program_checksums};
@@ -50,7 +50,7 @@ pub(super) fn run(request: &mut TestRequest, junit: Option<JunitReport>) -> Resu
         if request.timing.is_virtual() {
             return run(request, tally.junit.map(JunitReport::without_cases));
         }
-        request.check_real_time()?;
+        request.check_real_time_allowed()?;
         return series::run(request, seeds, tally.junit);
     }
     let runs = save_worst_runs(request, &tally, &store)?;

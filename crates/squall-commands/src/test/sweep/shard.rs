@@ -15,7 +15,7 @@ use squall_terminal::exit::Failure;
 use squall_workbench::{NodeChoice, Settings, check_run};
 
 use super::report::SavedRun;
-use super::tally::{LineFile, SeedEntry, write_error};
+use super::tally::{LineFileWriter, SeedEntry, file_write_error};
 use super::{TestRequest, json_start_line};
 use crate::test::command_line::CommandLine;
 use crate::test::run_in_virtual_time;
@@ -91,7 +91,7 @@ pub(crate) fn program_checksums(settings: &Settings) -> Vec<u64> {
     programs.map(|path| hash_bytes(&fs::read(path).unwrap_or_default())).collect()
 }
 
-pub(super) struct ShardWriter(LineFile);
+pub(super) struct ShardWriter(LineFileWriter);
 
 impl ShardWriter {
     pub(super) fn create(request: &TestRequest, shard: Shard, dir: &Path) -> Result<Self, Failure> {
@@ -108,7 +108,7 @@ impl ShardWriter {
             probe: check_run(&plan, run_in_virtual_time(&plan, None)?).hash,
             seeds,
         };
-        let mut lines = LineFile::create(dir.join(FILE).with_extension("partial"))?;
+        let mut lines = LineFileWriter::create(dir.join(FILE).with_extension("partial"))?;
         lines.write(&json!(header).to_string());
         Ok(Self(lines))
     }
@@ -126,6 +126,6 @@ impl ShardWriter {
         self.0.write(&json!(runs.iter().map(by_name).collect::<Vec<_>>()).to_string());
         self.0.finish()?;
         let path = self.0.path.with_file_name(FILE);
-        fs::rename(&self.0.path, &path).map_err(|error| write_error(&path, &error))
+        fs::rename(&self.0.path, &path).map_err(|error| file_write_error(&path, &error))
     }
 }

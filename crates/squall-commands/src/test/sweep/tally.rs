@@ -73,15 +73,16 @@ impl SeedEntry {
 }
 
 /// A file of lines, which reports the first failed write when it is finished.
-pub(super) struct LineFile {
+pub(super) struct LineFileWriter {
     pub(super) path: PathBuf,
     writer: BufWriter<File>,
     failure: Option<io::Error>,
 }
 
-impl LineFile {
+impl LineFileWriter {
     pub(super) fn create(path: PathBuf) -> Result<Self, Failure> {
-        let writer = BufWriter::new(File::create(&path).map_err(|it| write_error(&path, &it))?);
+        let writer =
+            BufWriter::new(File::create(&path).map_err(|it| file_write_error(&path, &it))?);
         Ok(Self { path, writer, failure: None })
     }
 
@@ -91,17 +92,17 @@ impl LineFile {
 
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         let flushed = self.failure.take().map_or_else(|| self.writer.flush(), Err);
-        flushed.map_err(|error| write_error(&self.path, &error))
+        flushed.map_err(|error| file_write_error(&self.path, &error))
     }
 }
 
-pub(super) fn write_error(path: &Path, error: &io::Error) -> Failure {
+pub(super) fn file_write_error(path: &Path, error: &io::Error) -> Failure {
     Failure::input_output(format!("cannot write {}: {error}", path.display()))
 }
 
 pub(super) struct SweepTally {
     /// `sweep.jsonl`.
-    pub(super) lines: LineFile,
+    pub(super) lines: LineFileWriter,
     pub(super) junit: Option<JunitReport>,
     pub(super) summary: Summary,
     /// The seeds that did not hold. After `finish`, the worst is first.
@@ -119,7 +120,7 @@ impl SweepTally {
     pub(super) fn create(dir: &Path, junit: Option<JunitReport>) -> Result<Self, Failure> {
         let (summary, failed_seeds, assertion_counts, metrics, diverged_seeds, warnings) =
             Default::default();
-        let lines = LineFile::create(dir.join("sweep.jsonl"))?;
+        let lines = LineFileWriter::create(dir.join("sweep.jsonl"))?;
         Ok(Self {
             lines,
             junit,

@@ -72,8 +72,10 @@ pub(super) fn mount(at: &Path, power: PowerSwitch) -> io::Result<Box<dyn Volatil
         Session::from_fd(disk.clone(), device.into(), SessionACL::All, Config::default())?;
     thread::spawn(move || session.run());
     let shared = disk.clone();
-    syncfs::intercept(at.to_owned(), move || shared.persist(Tree::sync_all).unwrap_or_default())
-        .map_err(error_context("intercept syncfs"))?;
+    syncfs::intercept(at.to_owned(), move || {
+        shared.sync_if_powered(Tree::sync_all).unwrap_or_default()
+    })
+    .map_err(error_context("intercept syncfs"))?;
     Ok(Box::new(disk))
 }
 
@@ -87,7 +89,7 @@ impl Disk {
     }
 
     /// Makes something durable. Once the power is off, dying processes can no longer do so.
-    fn persist<T>(&self, sync: impl FnOnce(&mut Tree) -> T) -> Result<T, Errno> {
+    fn sync_if_powered<T>(&self, sync: impl FnOnce(&mut Tree) -> T) -> Result<T, Errno> {
         let mut tree = self.lock_tree();
         if self.power.is_off() { Err(Errno::EIO) } else { Ok(sync(&mut tree)) }
     }
@@ -328,7 +330,7 @@ impl Filesystem for Disk {
         self.record_write(ino);
         if result.is_ok() && flags.0 & libc::O_DSYNC != 0 {
             let range = (offset, offset + bytes.len() as u64);
-            result = self.persist(|tree| tree.sync_write(ino, request.pid(), range));
+            result = self.sync_if_powered(|tree| tree.sync_write(ino, request.pid(), range));
         }
         match result {
             Ok(()) => reply.written(u32::try_from(bytes.len()).unwrap_or(u32::MAX)),
@@ -350,11 +352,11 @@ impl Filesystem for Disk {
     }
 
     fn fsync(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        reply_empty(self.persist(|tree| tree.sync(ino, request.pid())).flatten(), reply);
+        reply_empty(self.sync_if_powered(|tree| tree.sync(ino, request.pid())).flatten(), reply);
     }
 
     fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        reply_empty(self.persist(|tree| tree.sync_directory(ino)), reply);
+        reply_empty(self.sync_if_powered(|tree| tree.sync_directory(ino)), reply);
     }
 
     fn readdir(

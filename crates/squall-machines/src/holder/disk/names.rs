@@ -13,7 +13,7 @@ use super::tree::Tree;
 impl Tree {
     /// Saves the name of a file or directory that has never had a durable one.
     pub(super) fn persist_new_name(&mut self, ino: INodeNo) {
-        if self.is_new(ino) {
+        if self.has_no_durable_link(ino) {
             self.persist_names(vec![ino]);
         }
     }
@@ -31,7 +31,7 @@ impl Tree {
         self.persist_names(self.inodes.keys().copied().collect());
     }
 
-    fn is_new(&self, ino: INodeNo) -> bool {
+    fn has_no_durable_link(&self, ino: INodeNo) -> bool {
         ino != INodeNo::ROOT && self.inodes.get(&ino).is_some_and(|it| it.durable_links.is_empty())
     }
 
@@ -55,7 +55,8 @@ impl Tree {
             }
             for (parent, name) in names {
                 // A directory that moves without its ancestors could end up inside itself.
-                pending.extend((is_directory || self.is_new(parent)).then_some(parent));
+                pending
+                    .extend((is_directory || self.has_no_durable_link(parent)).then_some(parent));
                 let displaced =
                     self.inode_mut(parent).map(|it| it.durable_children.insert(name, ino));
                 pending.extend(displaced.ok().flatten());

@@ -85,7 +85,7 @@ fn build(source: &Path, mode: LaunchMode) -> Result<PathBuf, ProgramError> {
     if mode == LaunchMode::RaceDetector {
         command.arg("-race").env("CGO_ENABLED", "1");
     }
-    let dir = cache::directory()?.join("go");
+    let dir = cache::cache_dir()?.join("go");
     fs::create_dir_all(&dir)?;
     // Go skips the linker if its output is up to date, so the output keeps its name.
     let output = dir.join(cache::digest(format!("{source:?} {mode:?}").as_bytes()));
@@ -107,11 +107,11 @@ fn build(source: &Path, mode: LaunchMode) -> Result<PathBuf, ProgramError> {
         fs::hard_link(&output, &binary).or_else(|_| fs::copy(&output, &binary).map(drop))?;
     }
     File::open(&binary)?.set_modified(SystemTime::now())?;
-    delete_unused(&dir);
+    delete_stale_builds(&dir);
     Ok(binary)
 }
 
-fn delete_unused(dir: &Path) {
+fn delete_stale_builds(dir: &Path) {
     for file in fs::read_dir(dir).into_iter().flatten().flatten() {
         let age = file.metadata().and_then(|it| it.modified()).map(|time| time.elapsed());
         if matches!(age, Ok(Ok(age)) if age > UNUSED_TIME_MAX) {

@@ -63,7 +63,7 @@ impl Toolchain {
         command.arg(verb).arg("-buildvcs=false").current_dir(directory);
         // Go has no build cache for a user without a home directory.
         if self.gocache == "off" || fs::create_dir_all(&self.gocache).is_err() {
-            command.env("GOCACHE", cache::directory()?.join("go-build"));
+            command.env("GOCACHE", cache::cache_dir()?.join("go-build"));
         }
         Ok(())
     }
@@ -84,7 +84,7 @@ impl Toolchain {
             ProgramError::NeedsRealTime(why)
         })?;
         let files: Vec<_> = files.iter().map(|(name, text)| (*name, text.as_str())).collect();
-        let dir = cache::unpack("go-overlay", &files)?;
+        let dir = cache::unpack_files("go-overlay", &files)?;
         let original = |name: &str| root.join("src").join(name).to_string_lossy().into_owned();
         let replace: serde_json::Map<_, _> =
             files.iter().map(|(name, _)| (original(name), json!(dir.join(name)))).collect();
@@ -111,7 +111,7 @@ impl Toolchain {
             return Ok(self.goroot.clone());
         }
         let name = cache::digest(self.goroot.as_os_str().as_encoded_bytes());
-        let link = cache::directory()?.join(format!("go-root-{name}"));
+        let link = cache::cache_dir()?.join(format!("go-root-{name}"));
         match std::os::unix::fs::symlink(&self.goroot, &link) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
             _ => Ok(link),

@@ -6,7 +6,7 @@ use squall_workbench::workloads::{DESCRIPTORS, WORKLOADS};
 use squall_workbench::{RunVerdict, Settings};
 
 use super::wrapped::{Misbehavior, Request, ResponseRecorder, run};
-use super::{complete_nodes, fault_free_settings, is_rejected};
+use super::{fault_free_settings, fully_implemented_nodes, is_rejected};
 
 /// Returns the same response to all requests of a given type.
 struct ConstantResponses(Vec<Value>);
@@ -19,9 +19,9 @@ impl Misbehavior for ConstantResponses {
 }
 
 /// Keeps the only copy on the first node.
-struct SingleCopy;
+struct NoReplication;
 
-impl Misbehavior for SingleCopy {
+impl Misbehavior for NoReplication {
     fn is_single_node(&self) -> bool {
         true
     }
@@ -56,7 +56,7 @@ impl Misbehavior for MostlyRefusingNode {
 
 /// Asserts that `verdict` rejects every node, except the `correct` ones.
 fn assert_rejected(correct: &[&str], verdict: impl Fn(&'static BuiltInNode) -> RunVerdict) {
-    let nodes = WORKLOADS.iter().flat_map(|workload| complete_nodes(workload));
+    let nodes = WORKLOADS.iter().flat_map(|workload| fully_implemented_nodes(workload));
     let misjudged = nodes.filter_map(|node| {
         let word = verdict(node);
         let is_correct = correct.contains(&node.name);
@@ -92,14 +92,14 @@ fn outage_settings(node: &'static BuiltInNode) -> Settings {
 
 #[test]
 fn single_copy_is_rejected_when_each_node_is_isolated_in_turn() {
-    assert_rejected(&[], |node| run(&outage_settings(node), SingleCopy).0.word);
+    assert_rejected(&[], |node| run(&outage_settings(node), NoReplication).0.word);
 }
 
 #[test]
 fn one_copy_on_the_first_node_is_correct_without_faults() {
     for node in ["lin-kv", "g-set", "queue", "txn-list-append"] {
         let node = squall_workbench::nodes::for_workload(node).next().unwrap();
-        let checked = run(&fault_free_settings(node), SingleCopy).0;
+        let checked = run(&fault_free_settings(node), NoReplication).0;
         assert_eq!(
             checked.word,
             RunVerdict::Held,
@@ -113,7 +113,7 @@ fn one_copy_on_the_first_node_is_correct_without_faults() {
 #[test]
 fn replicated_nodes_survive_the_same_outages() {
     let replicated = ["raft", "raft-txn", "queue", "chat", "election", "leader", "g-set"];
-    let nodes = WORKLOADS.iter().flat_map(|workload| complete_nodes(workload));
+    let nodes = WORKLOADS.iter().flat_map(|workload| fully_implemented_nodes(workload));
     for node in nodes.filter(|node| replicated.contains(&node.name)) {
         let checked = run(&outage_settings(node), ResponseRecorder::default()).0;
         assert_eq!(

@@ -13,7 +13,7 @@ use crate::fixture::with_nodes;
 
 /// Returns the built-in nodes that implement all of a workload's functions at its default
 /// consistency level, and whose clients trust a single response.
-fn complete_nodes(workload: &Workload) -> impl Iterator<Item = &'static BuiltInNode> {
+fn fully_implemented_nodes(workload: &Workload) -> impl Iterator<Item = &'static BuiltInNode> {
     let outvoted = descriptor(workload.name).unwrap().byzantine_tolerant;
     let nodes = for_workload(workload.name).filter(|node| !outvoted.contains(&node.name));
     nodes.filter(|node| node.model.is_none() && node.functions.is_none())

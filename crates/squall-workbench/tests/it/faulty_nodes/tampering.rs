@@ -10,7 +10,7 @@ use squall_workbench::RunVerdict;
 use squall_workbench::workloads::{WORKLOADS, Workload};
 
 use super::wrapped::{Misbehavior, ResponseRecorder, run};
-use super::{complete_nodes, fault_free_settings, is_rejected};
+use super::{fault_free_settings, fully_implemented_nodes, is_rejected};
 
 /// Ways to forge a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,14 +61,24 @@ impl Misbehavior for Forger {
 /// Returns every field with its occurrences. Entries of lists and maps are named `*`; an array
 /// inside a list is treated as a tuple, and its entries are numbered.
 fn collect_fields(responses: &[Value]) -> BTreeMap<String, Vec<FieldLocation>> {
-    fn visit(value: &Value, is_tuple: bool, at: (String, String), all: &mut Vec<(String, String)>) {
+    fn collect_field_paths(
+        value: &Value,
+        is_tuple: bool,
+        at: (String, String),
+        all: &mut Vec<(String, String)>,
+    ) {
         let below = |name: &str, key: &str| (format!("{}.{name}", at.0), format!("{}/{key}", at.1));
         for (key, entry) in value.as_object().into_iter().flatten() {
-            visit(entry, false, below("*", key), all);
+            collect_field_paths(entry, false, below("*", key), all);
         }
         for (index, entry) in value.as_array().into_iter().flatten().enumerate() {
             let index = index.to_string();
-            visit(entry, !is_tuple, below(if is_tuple { &index } else { "*" }, &index), all);
+            collect_field_paths(
+                entry,
+                !is_tuple,
+                below(if is_tuple { &index } else { "*" }, &index),
+                all,
+            );
         }
         all.push(at);
     }
@@ -77,7 +87,7 @@ fn collect_fields(responses: &[Value]) -> BTreeMap<String, Vec<FieldLocation>> {
         let mut found = Vec::new();
         for (key, value) in response.as_object().unwrap() {
             let name = format!("{}.{key}", response["type"].as_str().unwrap());
-            visit(value, false, (name, format!("/{key}")), &mut found);
+            collect_field_paths(value, false, (name, format!("/{key}")), &mut found);
         }
         for (name, pointer) in found {
             fields.entry(name).or_default().push((position, pointer));
@@ -141,9 +151,9 @@ struct ForgeryResults {
     missed: Vec<String>,
 }
 
-fn tamper_with(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
+fn run_forgeries(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
     let mut tally = ForgeryResults::default();
-    for node in complete_nodes(workload) {
+    for node in fully_implemented_nodes(workload) {
         let settings = fault_free_settings(node);
         let (checked, ResponseRecorder(responses)) = run(&settings, ResponseRecorder::default());
         assert_eq!(
@@ -189,22 +199,22 @@ fn tamper_with(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
 
 #[test]
 fn one_forgery_of_each_field_is_caught_in_every_workload() {
-    assert_caught(1);
+    assert_forgeries_detected(1);
 }
 
 #[test]
 #[ignore = "slow: up to six runs for every field"]
 fn a_forged_field_in_one_response_is_caught_in_every_workload() {
-    assert_caught(usize::MAX);
+    assert_forgeries_detected(usize::MAX);
 }
 
 /// Tries at most `forgeries_max` forgeries of each field.
-fn assert_caught(forgeries_max: usize) {
+fn assert_forgeries_detected(forgeries_max: usize) {
     let mut missed = Vec::new();
     let mut known = Vec::new();
     println!("| workload | fields | tampered with | forgeries | caught |\n|---|---|---|---|---|");
     for workload in WORKLOADS {
-        let tally = tamper_with(workload, forgeries_max);
+        let tally = run_forgeries(workload, forgeries_max);
         let unseen =
             documented_fields(workload).into_iter().filter(|it| !tally.fields.contains_key(it));
         missed.extend(unseen.map(|field| format!("{} {field}: in no response", workload.name)));

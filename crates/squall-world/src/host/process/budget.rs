@@ -21,7 +21,7 @@ const WRITES_OVERFLOW_BYTES: usize = 64 << 20;
 /// - The rest is lent to nodes that need more, until it runs out.
 /// - Total usage therefore never exceeds the sum of the two parts.
 #[derive(Debug)]
-pub(super) struct Budget {
+pub(super) struct MemoryBudget {
     guaranteed_bytes: usize,
     overflow_max: usize,
     nodes: AtomicUsize,
@@ -30,11 +30,11 @@ pub(super) struct Budget {
 
 /// The memory budgets of a run.
 #[derive(Debug)]
-pub(super) struct Budgets {
+pub(super) struct MemoryBudgets {
     /// The budget for incomplete lines.
-    pub(super) lines: Arc<Budget>,
+    pub(super) lines: Arc<MemoryBudget>,
     /// The budget for input that has not been written to a pipe yet.
-    pub(super) writes: Arc<Budget>,
+    pub(super) writes: Arc<MemoryBudget>,
 }
 
 /// One pipe's usage of a budget, which is released on drop.
@@ -42,16 +42,16 @@ pub(super) struct Budgets {
 /// - `overflow <= taken`, and `overflow` is at most the amount taken beyond the node's own share.
 #[derive(Debug)]
 pub(super) struct Reservation {
-    budget: Arc<Budget>,
+    budget: Arc<MemoryBudget>,
     reserved: usize,
     overflow: usize,
 }
 
-impl Budgets {
+impl MemoryBudgets {
     pub(super) fn new() -> Self {
         Self {
-            lines: Arc::new(Budget::new(LINES_BASE_BYTES, LINES_OVERFLOW_BYTES)),
-            writes: Arc::new(Budget::new(WRITES_BASE_BYTES, WRITES_OVERFLOW_BYTES)),
+            lines: Arc::new(MemoryBudget::new(LINES_BASE_BYTES, LINES_OVERFLOW_BYTES)),
+            writes: Arc::new(MemoryBudget::new(WRITES_BASE_BYTES, WRITES_OVERFLOW_BYTES)),
         }
     }
 
@@ -62,7 +62,7 @@ impl Budgets {
     }
 }
 
-impl Budget {
+impl MemoryBudget {
     pub(super) const fn new(guaranteed_bytes: usize, overflow_max: usize) -> Self {
         Self {
             guaranteed_bytes,
@@ -147,8 +147,8 @@ impl fmt::Display for ByteSize {
 mod tests {
     use super::*;
 
-    fn budget(divided: usize, lent_max: usize, nodes: usize) -> Arc<Budget> {
-        let budget = Arc::new(Budget::new(divided, lent_max));
+    fn budget(divided: usize, lent_max: usize, nodes: usize) -> Arc<MemoryBudget> {
+        let budget = Arc::new(MemoryBudget::new(divided, lent_max));
         (0..nodes).for_each(|_| budget.add_node());
         budget
     }

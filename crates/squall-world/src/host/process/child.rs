@@ -16,7 +16,7 @@ use mio::{Interest, Registry, Token};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::ioctl_fionread;
 
-use super::budget::Budgets;
+use super::budget::MemoryBudgets;
 use super::lines::{LINE_BYTES_MAX, LineSplitter};
 use super::log::{Log, Stderr};
 use super::stdin::{EnqueueResult, Stdin};
@@ -125,7 +125,7 @@ impl Process {
         node_info: NodeInfo,
         doorbell: (LoopWaker, usize),
         log: Arc<Mutex<Log>>,
-        (budgets, is_turn_based): (&Budgets, bool),
+        (budgets, is_turn_based): (&MemoryBudgets, bool),
     ) -> io::Result<Self> {
         let missing = || io::Error::other("the process has no pipe");
         let (stdin, stdout, stderr) =
@@ -363,7 +363,7 @@ impl Stdout {
 
     /// Accepts a pending message if its newline has not arrived in time.
     fn check_newline_timeout(&mut self, buffers: &mut ReadBuffers<'_>) {
-        if self.lines.partial().is_empty() {
+        if self.lines.partial_line().is_empty() {
             return;
         }
         // More of the line has arrived but has not been read yet.
@@ -380,7 +380,7 @@ impl Stdout {
 
     /// Accepts the current partial line if it is a complete message that lacks only its newline.
     pub(super) fn finish_line(&mut self, buffers: &mut ReadBuffers<'_>) -> bool {
-        let (line, no) = (self.lines.partial(), self.lines.partial_line_number());
+        let (line, no) = (self.lines.partial_line(), self.lines.partial_line_number());
         let is_message = self.parser.handle_partial_line(line, no, buffers.outputs);
         if is_message {
             self.lines.discard_partial();

@@ -142,7 +142,7 @@ fn describe_elf(head: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    fn diagnose(head: &[u8], language: Language) -> String {
+    fn format_exec_diagnostic(head: &[u8], language: Language) -> String {
         let (what, help) = describe_file_format("./f", head, language);
         format!("{what}; {help}")
     }
@@ -172,7 +172,7 @@ mod tests {
             (b"print()\n".to_vec(), Language::Python, "sed -i '1i #!/usr/bin/env python3' ./f"),
             (b"package main\n".to_vec(), Language::Go, "compile it, and pass"),
         ] {
-            let message = diagnose(&head, language);
+            let message = format_exec_diagnostic(&head, language);
             assert!(message.contains(what), "{what:?} is missing: {message}");
             assert_eq!(
                 message.contains("sed"),

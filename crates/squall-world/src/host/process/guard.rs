@@ -118,7 +118,7 @@ pub fn guard_main(stdin: impl BufRead) {
     linux::set_process_name("storm-guard");
     // If squall is itself a node of an outer run, its guard must survive until that run has killed
     // it.
-    linux::clear_inherited_mark();
+    linux::clear_inherited_run_marker();
     let mut groups: Vec<Pid> = Vec::new();
     let (mut run, mut dir) = (None, None);
     for line in stdin.split(b'\n') {

@@ -91,7 +91,7 @@ impl LineSplitter {
     }
 
     /// Returns the incomplete current line.
-    pub(super) fn partial(&self) -> &[u8] {
+    pub(super) fn partial_line(&self) -> &[u8] {
         &self.partial
     }
 
@@ -112,15 +112,15 @@ impl LineSplitter {
 
 /// The last lines from a pipe, truncated.
 #[derive(Debug, Default)]
-pub(super) struct Tail {
+pub(super) struct TailBuffer {
     lines: VecDeque<Vec<u8>>,
     /// The length of the Go panic report that is being printed, if there is one.
     panic_lines: Option<usize>,
 }
 
-impl Tail {
+impl TailBuffer {
     pub(super) fn push(&mut self, line: &[u8]) {
-        if is_nodejs_internal_frame(line) || self.is_deep_in_go_panic(line) {
+        if is_nodejs_internal_frame(line) || self.should_skip_go_panic_line(line) {
             return;
         }
         let mut buffer = if self.lines.len() < TAIL_LINES {
@@ -134,7 +134,7 @@ impl Tail {
     }
 
     /// Go prints the cause of a panic first, so only the innermost frames after it are retained.
-    fn is_deep_in_go_panic(&mut self, line: &[u8]) -> bool {
+    fn should_skip_go_panic_line(&mut self, line: &[u8]) -> bool {
         let starts = |starts: &[&str]| starts.iter().any(|it| line.starts_with(it.as_bytes()));
         let is_trace = line.is_empty()
             || line.ends_with(b")")
@@ -176,11 +176,11 @@ pub(super) fn truncate_line(line: &[u8]) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use super::super::budget::{Budget, Budgets};
+    use super::super::budget::{MemoryBudget, MemoryBudgets};
     use super::*;
 
     fn split_chunks(chunks: &[&[u8]]) -> Vec<(String, u64)> {
-        let room = Arc::new(Budget::new(0, 64 << 20));
+        let room = Arc::new(MemoryBudget::new(0, 64 << 20));
         let (mut lines, mut seen) =
             (LineSplitter::new(room.new_reservation(), LINE_BYTES_MAX), Vec::new());
         for chunk in chunks {
@@ -192,7 +192,7 @@ mod tests {
                 });
             });
         }
-        let rest = lines.partial().len();
+        let rest = lines.partial_line().len();
         lines.discard_partial();
         assert_eq!(room.overflow_used(), 0, "{rest} bytes were kept");
         seen
@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn lines_that_never_end_leave_room_for_those_of_others() {
-        let budgets = Budgets::new();
+        let budgets = MemoryBudgets::new();
         let chunk = vec![b'x'; LINE_BYTES_MAX / 16];
         (0..7).for_each(|_| budgets.add_node());
         let new = || LineSplitter::new(budgets.lines.new_reservation(), LINE_BYTES_MAX);
@@ -260,7 +260,7 @@ mod tests {
     #[test]
     fn the_message_of_a_go_panic_outlasts_its_stack_trace() {
         let frames = "main.load(0x1)\n\t/src/main.go:7 +0x1d\n".repeat(40);
-        let mut tail = Tail::default();
+        let mut tail = TailBuffer::default();
         let report = format!("panic: torn record\n\ngoroutine 1 [running]:\n{frames}");
         report.lines().for_each(|line| tail.push(line.as_bytes()));
         assert!(tail.last_lines(10).starts_with("panic: torn record"));

@@ -58,9 +58,9 @@ pub(super) fn set_rttime_limit(_: Pid, _: u64) {}
 #[cfg(target_os = "linux")]
 pub(super) fn spawn_with_rttime_limit<T>(micros: u64, start: impl FnOnce() -> T) -> T {
     /// Restores this process's original limit when dropped.
-    struct RestoreLimit(Rlimit);
+    struct RlimitGuard(Rlimit);
 
-    impl Drop for RestoreLimit {
+    impl Drop for RlimitGuard {
         fn drop(&mut self) {
             let Rlimit { current, maximum } = self.0;
             // A soft limit can always be raised up to the hard limit.
@@ -69,7 +69,7 @@ pub(super) fn spawn_with_rttime_limit<T>(micros: u64, start: impl FnOnce() -> T)
     }
 
     let _alone = lock_spawn();
-    let own = RestoreLimit(getrlimit(Resource::Rttime));
+    let own = RlimitGuard(getrlimit(Resource::Rttime));
     let lent = Rlimit { current: Some(micros), maximum: own.0.maximum };
     // If this fails, the environment variable still marks the process.
     setrlimit(Resource::Rttime, lent).ok();
@@ -121,7 +121,7 @@ pub(super) fn thread_run_queue_time() -> Duration {
 
 /// Removes another run's mark from this process, if it has one.
 #[cfg(target_os = "linux")]
-pub(super) fn clear_inherited_mark() {
+pub(super) fn clear_inherited_run_marker() {
     let bounds = getrlimit(Resource::Rttime);
     if bounds.current.is_some_and(RunMarker::is_marker_limit) {
         let freed = Rlimit { current: bounds.maximum, maximum: bounds.maximum };
@@ -131,7 +131,7 @@ pub(super) fn clear_inherited_mark() {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn clear_inherited_mark() {}
+pub(super) fn clear_inherited_run_marker() {}
 
 /// Finds all other processes that have the mark and started after this one.
 #[cfg(target_os = "linux")]

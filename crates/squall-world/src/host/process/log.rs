@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::budget::Reservation;
 use super::exception::{Exception, ExceptionScanner};
-use super::lines::{LineSplitter, SplitLine, Tail};
+use super::lines::{LineSplitter, SplitLine, TailBuffer};
 use super::race::{DATA_RACE, RaceReportScanner};
 use super::stdout_parser::NodeInfo;
 use crate::host::Output;
@@ -43,7 +43,7 @@ pub(super) struct Stderr {
     lines: LineSplitter,
     exceptions: ExceptionScanner,
     races: RaceReportScanner,
-    pub(super) tail: Tail,
+    pub(super) tail: TailBuffer,
 }
 
 impl Log {
@@ -93,7 +93,7 @@ impl Log {
     }
 
     /// Counts a line, and returns whether it may be written to the trace.
-    fn may_trace(&mut self, now: Instant) -> bool {
+    fn admit_trace_line(&mut self, now: Instant) -> bool {
         let (since, lines) = self.window.get_or_insert((now, 0));
         if now.duration_since(*since) >= WINDOW {
             (*since, *lines) = (now, 0);
@@ -113,7 +113,7 @@ impl Stderr {
             lines,
             exceptions: ExceptionScanner::default(),
             races: RaceReportScanner::default(),
-            tail: Tail::default(),
+            tail: TailBuffer::default(),
         }
     }
 
@@ -142,7 +142,7 @@ impl Stderr {
                 let help = "guard both accesses with one mutex; the node's log has both stacks";
                 out.push(node_info.finding(DATA_RACE, String::new(), what, help));
             }
-            if log.may_trace(now) {
+            if log.admit_trace_line(now) {
                 let line = &line[..line.len().min(TRACED_BYTES_MAX)];
                 out.push(node_info.log_line(String::from_utf8_lossy(line).into_owned()));
             } else if !std::mem::replace(&mut log.has_omitted_lines, true) {
@@ -154,8 +154,8 @@ impl Stderr {
 
     /// Handles end of file, treating any unterminated text as the last line.
     pub(super) fn finish(&mut self) {
-        if !self.lines.partial().is_empty() {
-            self.tail.push(self.lines.partial());
+        if !self.lines.partial_line().is_empty() {
+            self.tail.push(self.lines.partial_line());
         }
         self.lines.discard_partial();
     }

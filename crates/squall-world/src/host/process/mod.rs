@@ -85,7 +85,7 @@ pub use self::lines::LINE_BYTES_MAX;
 pub use self::log::LOG_BYTES_MAX;
 pub use self::mark::SpawnMode;
 pub use self::pool::ProcessPool;
-pub use self::probe::Probe;
+pub use self::probe::ProbeResult;
 pub use self::race::DATA_RACE;
 pub use self::shim::SHIM_VARIABLE;
 pub use self::standalone::{StandaloneError, StandaloneProcess};
@@ -466,7 +466,7 @@ impl Host for ProcessHost {
         if let Some((number, process)) = &self.incarnation
             && process.collect_outputs(&mut out.list)
         {
-            self.shared.resume(*number);
+            self.shared.resume_reading(*number);
         }
         self.convert_timer_requests(&mut out.list[first..]);
         self.progress()

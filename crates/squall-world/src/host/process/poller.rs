@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 
-use super::budget::Budgets;
+use super::budget::MemoryBudgets;
 use super::child::{EventSource, Process, ReadBuffers, ReadStatus, lock};
 use super::guard::{Guard, kill_marked_processes};
 use crate::host::Output;
@@ -39,7 +39,7 @@ pub(super) struct PollerState {
     next_id: AtomicUsize,
     is_stopped: AtomicBool,
     guard: Mutex<Option<Guard>>,
-    pub(super) budgets: Budgets,
+    pub(super) budgets: MemoryBudgets,
 }
 
 /// A handle to the poller thread.
@@ -61,7 +61,7 @@ impl Poller {
             next_id: AtomicUsize::new(0),
             is_stopped: AtomicBool::new(false),
             guard: Mutex::new(guard),
-            budgets: Budgets::new(),
+            budgets: MemoryBudgets::new(),
         });
         let of_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
@@ -118,7 +118,7 @@ impl PollerState {
     }
 
     /// Resumes reading from a process whose full inbox has been drained.
-    pub(super) fn resume(&self, number: usize) {
+    pub(super) fn resume_reading(&self, number: usize) {
         lock(&self.resumed).push(number);
         self.waker.wake().ok();
     }
@@ -199,7 +199,7 @@ impl PollLoop {
         let mut buffers = self.buffers(now);
         match part {
             EventSource::Stdin => {
-                lock(&process.stdin).drain();
+                lock(&process.stdin).write_queued();
                 ReadStatus::Exhausted
             }
             EventSource::Stdout => process.read_stdout(&mut buffers),

@@ -32,7 +32,7 @@ const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 /// How a program reacts to `init` when it is asked to follow the turn protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Probe {
+pub enum ProbeResult {
     /// It reports a turn before it sends anything to another node or a client.
     Turns,
     /// It reports a turn only after its response.
@@ -47,35 +47,35 @@ impl ProcessSpec {
     /// Returns `true` if the program reports the end of each turn, as virtual time requires.
     #[must_use]
     pub fn supports_turn_protocol(&self) -> bool {
-        self.probe(false) == Probe::Turns
+        self.probe_turn_protocol(false) == ProbeResult::Turns
     }
 
-    /// Starts the program, and afterwards kills it and all its descendants. [`Probe::LateTurns`] is
+    /// Starts the program, and afterwards kills it and all its descendants. [`ProbeResult::LateTurns`] is
     /// reliable only if `awaits_late_turn` is set.
     #[must_use]
-    pub fn probe(&self, awaits_late_turn: bool) -> Probe {
+    pub fn probe_turn_protocol(&self, awaits_late_turn: bool) -> ProbeResult {
         let start = Moment { now: Instant::ZERO, wall: 0, event: EventNo(0), lineage: Lineage(0) };
         let further = self.turn_protocol_env(0, start);
         let is_ready = self.clear_data_dir().is_ok();
         let run = new_run_id();
         let child = is_ready.then(|| self.spawn((&run, SpawnMode::AmongOthers), &further));
-        let Some(Ok(mut child)) = child else { return Probe::NoResponse };
+        let Some(Ok(mut child)) = child else { return ProbeResult::NoResponse };
         // Ignore the error: a program that does not read `init` will not reply either.
         child.stdin.as_mut().map(|stdin| stdin.write_all(INIT));
         let mut output = Vec::new();
         read_until(&mut child, &mut output, FIRST_LINE_TIMEOUT, |it| classify_output(it).is_some());
-        if awaits_late_turn && classify_output(&output) == Some(Probe::NoTurns) {
+        if awaits_late_turn && classify_output(&output) == Some(ProbeResult::NoTurns) {
             drop(child.stdin.take());
-            let has_turn = |output: &[u8]| classify_output(output) == Some(Probe::LateTurns);
+            let has_turn = |output: &[u8]| classify_output(output) == Some(ProbeResult::LateTurns);
             read_until(&mut child, &mut output, LATE_TURN_TIMEOUT, has_turn);
             kill_process_tree(child, &run);
-            return classify_output(&output).unwrap_or(Probe::NoResponse);
+            return classify_output(&output).unwrap_or(ProbeResult::NoResponse);
         }
         kill_process_tree(child, &run);
         match classify_output(&output) {
             // Programs that write both lines at once have always had virtual time.
-            Some(Probe::LateTurns) => Probe::Turns,
-            other => other.unwrap_or(Probe::NoResponse),
+            Some(ProbeResult::LateTurns) => ProbeResult::Turns,
+            other => other.unwrap_or(ProbeResult::NoResponse),
         }
     }
 }
@@ -87,17 +87,17 @@ fn kill_process_tree(mut child: Child, run: &str) {
 }
 
 /// Returns `None` if the complete lines so far are only requests to the `timer` service.
-fn classify_output(output: &[u8]) -> Option<Probe> {
+fn classify_output(output: &[u8]) -> Option<ProbeResult> {
     let mut found = None;
     for line in output.split_inclusive(|byte| *byte == b'\n').filter(|it| it.ends_with(b"\n")) {
         match parse_line(line.trim_ascii_end()) {
             Ok(line) if is_end_of_turn(line.head.name.as_deref().unwrap_or(""), &line.dest) => {
-                let is_late = found == Some(Probe::NoTurns);
-                return Some(if is_late { Probe::LateTurns } else { Probe::Turns });
+                let is_late = found == Some(ProbeResult::NoTurns);
+                return Some(if is_late { ProbeResult::LateTurns } else { ProbeResult::Turns });
             }
             Ok(line) if line.dest == TIMER_SERVICE => {}
-            Ok(_) => found = found.or(Some(Probe::NoTurns)),
-            Err(_) => found = found.or(Some(Probe::NoResponse)),
+            Ok(_) => found = found.or(Some(ProbeResult::NoTurns)),
+            Err(_) => found = found.or(Some(ProbeResult::NoResponse)),
         }
     }
     found

@@ -137,12 +137,12 @@ impl Stdin {
     /// Writes the queued data, unless the pipe is known to be full.
     pub(super) fn flush(&mut self) {
         if !self.is_blocked {
-            self.drain();
+            self.write_queued();
         }
     }
 
     /// Writes as much queued data as the pipe accepts.
-    pub(super) fn drain(&mut self) {
+    pub(super) fn write_queued(&mut self) {
         let queue = std::mem::take(&mut self.queue);
         self.written += self.write(&queue[self.written..]);
         self.queue = queue;
@@ -199,7 +199,7 @@ impl Stdin {
     /// Closes the pipe once all queued data has been written.
     pub(super) fn close(&mut self) {
         self.closes_when_written = true;
-        self.drain();
+        self.write_queued();
     }
 
     /// Returns `true`, once only, if the process closed its end at least `since` ago while ours was
@@ -232,11 +232,11 @@ impl Stdin {
 mod tests {
     use mio::unix::pipe::{Receiver, new as pipe};
 
-    use super::super::budget::Budgets;
+    use super::super::budget::MemoryBudgets;
     use super::*;
 
     /// Writes to a pipe that is never read, until the first line is dropped.
-    fn fill_unread_pipe(budgets: &Budgets) -> (Stdin, Receiver, DropReason, usize) {
+    fn fill_unread_pipe(budgets: &MemoryBudgets) -> (Stdin, Receiver, DropReason, usize) {
         let (sender, receiver) = pipe().expect("a pipe");
         let mut stdin = Stdin::new(sender, budgets.writes.new_reservation());
         assert_eq!(stdin.send_line(b"{}\n", true), EnqueueResult::Accepted);
@@ -250,7 +250,7 @@ mod tests {
 
     #[test]
     fn nodes_that_do_not_read_leave_room_for_others() {
-        let budgets = Budgets::new();
+        let budgets = MemoryBudgets::new();
         (0..4).for_each(|_| budgets.add_node());
         let deaf: Vec<_> = (0..3).map(|_| fill_unread_pipe(&budgets)).collect();
         let drops: Vec<_> = deaf.iter().map(|(_, _, full, mib)| (*full, *mib)).collect();

@@ -8,7 +8,7 @@ use squall_wire::{BINARY_NAME, LineError, LineErrorKind, decode_binary, parse_li
 
 use super::budget::ByteSize;
 use super::language::Language;
-use super::lines::{LINE_BYTES_MAX, SplitLine, Tail, truncate_line};
+use super::lines::{LINE_BYTES_MAX, SplitLine, TailBuffer, truncate_line};
 use super::turns::is_end_of_turn;
 use crate::host::{Finding, Line, Output, PrintedMessage};
 
@@ -49,7 +49,7 @@ impl NodeInfo {
 #[derive(Debug)]
 pub(super) struct StdoutParser {
     pub(super) node_info: NodeInfo,
-    pub(super) tail: Tail,
+    pub(super) tail: TailBuffer,
     bad_lines: u64,
     /// A message that was accepted without its newline, which may only be late, and its line
     /// number.
@@ -64,7 +64,7 @@ impl StdoutParser {
     pub(super) fn new(node_info: NodeInfo) -> Self {
         Self {
             node_info,
-            tail: Tail::default(),
+            tail: TailBuffer::default(),
             bad_lines: 0,
             unterminated: None,
             turns: 0,

@@ -208,11 +208,11 @@ impl Process {
                 break;
             }
         }
-        let has_more = !stdout.lines.partial().is_empty();
+        let has_more = !stdout.lines.partial_line().is_empty();
         if is_own_end && has_more && !stdout.finish_line(buffers) {
             let Stdout { lines, parser, .. } = &mut *stdout;
             parser.report_truncated_line(
-                lines.partial(),
+                lines.partial_line(),
                 lines.partial_line_number(),
                 buffers.outputs,
             );

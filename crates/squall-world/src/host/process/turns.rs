@@ -60,7 +60,7 @@ pub(super) struct TurnProtocol {
     /// Whether the finding that the process uses its own clock has been reported.
     has_reported_own_clock: bool,
     /// The total time that the World has waited for the process since its first turn, and the
-    /// [`awake_time`] at the end of that turn as a baseline.
+    /// [`runnable_time`] at the end of that turn as a baseline.
     waited: Option<(Duration, Duration)>,
     buffer: Vec<u8>,
     outputs: Vec<Output>,
@@ -179,7 +179,7 @@ impl TurnProtocol {
         let Some((waited, used)) = &mut self.waited else {
             // Pin the process only now, so that several can start up in parallel.
             affinity::pin_process(process.group_id());
-            self.waited = Some((Duration::ZERO, awake_time(process).unwrap_or_default()));
+            self.waited = Some((Duration::ZERO, runnable_time(process).unwrap_or_default()));
             return;
         };
         *waited += took;
@@ -188,7 +188,7 @@ impl TurnProtocol {
             return;
         }
         // Without scheduler statistics, sleeping cannot be distinguished from computing.
-        let Some(awake) = awake_time(process) else { return };
+        let Some(awake) = runnable_time(process) else { return };
         let slept = waited.saturating_sub(awake.saturating_sub(*used));
         if slept > BLOCKED_TIME_MAX && slept > *waited / 2 {
             let own = format!("it waited for {} {SLEEP_FINDING_SUFFIX}", slept.as_millis());
@@ -268,7 +268,7 @@ impl TurnProtocol {
 
 /// Returns the time that a process has spent running or waiting for a CPU. Includes the time that
 /// this thread has waited for a CPU, during which the process may already have finished.
-fn awake_time(process: &Process) -> Option<Duration> {
+fn runnable_time(process: &Process) -> Option<Duration> {
     let [computed, queued] = busy_time(process.group_id())?;
     Some(computed + queued + thread_run_queue_time())
 }

@@ -87,7 +87,7 @@ impl RoomChecker {
 
     /// Records that a message was acknowledged with `number`. Returns a description of any
     /// violation.
-    pub(super) fn acknowledge(&mut self, number: u64, key: &str) -> Option<String> {
+    pub(super) fn record_ack(&mut self, number: u64, key: &str) -> Option<String> {
         if let Some(line) = self.messages.get_mut(&number).filter(|line| line.key == key) {
             line.is_acknowledged = true;
             return None;
@@ -210,7 +210,7 @@ mod tests {
     fn checker_with(acknowledged: &[(u64, &str)]) -> RoomChecker {
         let mut checker = RoomChecker::default();
         for (number, id) in acknowledged {
-            assert_eq!(checker.acknowledge(*number, &message_key("ada", id)), None);
+            assert_eq!(checker.record_ack(*number, &message_key("ada", id)), None);
         }
         checker
     }
@@ -225,7 +225,7 @@ mod tests {
         }
         assert_eq!(checker.unread_count(), 0);
         assert_eq!(
-            checker.acknowledge(2, &message_key("ada", "b")),
+            checker.record_ack(2, &message_key("ada", "b")),
             None,
             "the message was already read"
         );
@@ -247,7 +247,7 @@ mod tests {
         assert_eq!(checker.check_page("n1", 3, 3, &build_page(1, &[])).len(), 2);
         assert_eq!(checker.newest_acknowledged(), 1);
         // A new message reuses the number of one that has not been reported as lost yet.
-        assert!(checker.acknowledge(1, &message_key("ada", "d")).is_some());
+        assert!(checker.record_ack(1, &message_key("ada", "d")).is_some());
     }
 
     #[test]
@@ -286,7 +286,7 @@ mod tests {
     fn only_the_newest_messages_are_in_memory() {
         let mut checker = RoomChecker::default();
         for number in 1..=HISTORY_MAX + 9 {
-            assert_eq!(checker.acknowledge(number, &message_key("ada", &number.to_string())), None);
+            assert_eq!(checker.record_ack(number, &message_key("ada", &number.to_string())), None);
         }
         assert_eq!((checker.messages.len(), checker.sequence_by_key.len()), (10_000, 10_000));
     }

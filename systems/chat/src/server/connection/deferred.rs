@@ -73,7 +73,7 @@ impl Client {
         if self.deferred.is_retrying {
             Ok(())
         } else {
-            self.refuse(&refusal.text, "unavailable").await
+            self.send_error(&refusal.text, "unavailable").await
         }
     }
 

@@ -19,7 +19,7 @@ impl Client {
             self.send_messages(at).await?;
             let sub = &mut self.subscriptions[at];
             let (room, deleted) =
-                (Arc::clone(&sub.feed.room), sub.feed.deleted_since(&mut sub.deletions));
+                (Arc::clone(&sub.feed.room), sub.feed.deletions_since(&mut sub.deletions));
             for sequence in if self.dialect == Dialect::Full { deleted } else { Vec::new() } {
                 let data = json!({ "room": &*room, "sequence": sequence });
                 self.send_json(&json!({ "type": "deleted", "data": data })).await?;

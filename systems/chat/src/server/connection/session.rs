@@ -20,7 +20,7 @@ impl Client {
     ) -> ConnectionResult {
         let is_signed_in = self.signed_in.is_some();
         if is_signed_in && *self.user != *user {
-            return self.refuse("Your name is set by your token", "forbidden").await;
+            return self.send_error("Your name is set by your token", "forbidden").await;
         }
         if *self.user == *user && self.dialect != Dialect::Full {
             return Ok(());
@@ -31,7 +31,7 @@ impl Client {
         let unfit = frames::validate_name(&name, is_owned).err();
         let Ok(token) = (if token.is_empty() { tokens::random_token::<16>() } else { Ok(token) })
         else {
-            return self.refuse("The server cannot generate a token", "unavailable").await;
+            return self.send_error("The server cannot generate a token", "unavailable").await;
         };
         let is_return = unfit.is_some() || name.starts_with(GUEST_PREFIX) && *self.user != *name;
         let own = format!("{PRIVATE_PREFIX}{name}");
@@ -48,7 +48,7 @@ impl Client {
             Ok(newest) => Ok(newest),
             Err(refusal) if refusal.is_state_error() => {
                 let (why, code) = unfit.map_or((&*refusal.text, "auth"), |why| (why, "bad_name"));
-                return self.refuse(why, code).await;
+                return self.send_error(why, code).await;
             }
             Err(refusal) => Err(refusal),
         };
@@ -101,7 +101,7 @@ impl Client {
     pub(super) async fn join(&mut self, room: &str) -> ConnectionResult {
         let is_there = self.subscription_index(room).is_some();
         if !is_there && self.subscriptions.len() >= ROOMS_MAX {
-            return self.refuse("Too many rooms", "too_many").await;
+            return self.send_error("Too many rooms", "too_many").await;
         }
         let part = match self.hub.read_page(room, None, JOIN_MESSAGES).await {
             Ok(part) => part,

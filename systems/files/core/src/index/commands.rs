@@ -11,7 +11,7 @@ use crate::{Blob, ExtentId, Layout, WriteId};
 
 type CommandResult = Result<(), Rejection>;
 
-pub(super) fn text_bytes(path: &str, headers: &[(String, String)]) -> usize {
+pub(super) fn metadata_bytes(path: &str, headers: &[(String, String)]) -> usize {
     path.len() + headers.iter().map(|(name, value)| 48 + name.len() + value.len()).sum::<usize>()
 }
 
@@ -35,7 +35,7 @@ impl Index {
             Command::Delete(bucket, keys, condition) => self.delete(bucket, keys, condition)?,
             Command::BeginUpload(path, upload) => {
                 self.check_bucket(path)?;
-                self.text_bytes += text_bytes(path, &upload.headers);
+                self.text_bytes += metadata_bytes(path, &upload.headers);
                 self.uploads.insert((path.clone(), self.applied), Arc::new(upload.clone()));
                 return Ok(Response::Number(self.applied));
             }
@@ -158,7 +158,7 @@ impl Index {
 
     fn abort_upload(&mut self, upload: &(String, u64)) -> CommandResult {
         let ((path, id), begun) = self.uploads.remove(upload).ok_or(Rejection::NoSuchUpload)?;
-        self.text_bytes -= text_bytes(&path, &begun.headers);
+        self.text_bytes -= metadata_bytes(&path, &begun.headers);
         let parts = self.parts.range_from(&(id, 0)).take_while(|(key, _)| key.0 == id);
         for (key, part) in parts.cloned().collect::<Vec<_>>() {
             self.parts.remove(&key);
@@ -185,7 +185,7 @@ impl Index {
         version: WriteId,
         new: &Layout,
     ) -> CommandResult {
-        if self.is_closed(new.version) {
+        if self.is_write_closed(new.version) {
             return Err(Rejection::Closed);
         }
         let old = self.extents.get_mut(&extent).filter(|old| old.version == version);
@@ -194,7 +194,7 @@ impl Index {
     }
 
     fn add_extents(&mut self, Content(object, layouts): &Content) -> CommandResult {
-        if layouts.iter().any(|layout| self.is_closed(layout.version)) {
+        if layouts.iter().any(|layout| self.is_write_closed(layout.version)) {
             return Err(Rejection::Closed);
         }
         for (extent, layout) in blob_extents(&object.blobs).zip(layouts) {
@@ -213,13 +213,13 @@ impl Index {
     pub(super) fn set_object(&mut self, path: &str, new: Option<Object>) {
         let old = match new {
             Some(new) => {
-                self.text_bytes += text_bytes(path, &new.headers);
+                self.text_bytes += metadata_bytes(path, &new.headers);
                 self.objects.insert(path.into(), Arc::new(new))
             }
             None => self.objects.remove(path),
         };
         if let Some((_, old)) = old {
-            self.text_bytes -= text_bytes(path, &old.headers);
+            self.text_bytes -= metadata_bytes(path, &old.headers);
             self.remove_extents(&old);
         }
     }

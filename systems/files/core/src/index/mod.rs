@@ -54,12 +54,12 @@ pub struct Index {
 impl Index {
     /// Returns the log index of the last command.
     #[must_use]
-    pub const fn applied(&self) -> u64 {
+    pub const fn last_applied(&self) -> u64 {
         self.applied
     }
 
     /// Returns whether a write can no longer be committed.
-    fn is_closed(&self, write: WriteId) -> bool {
+    fn is_write_closed(&self, write: WriteId) -> bool {
         self.writers.get(&write.member).is_some_and(|(_, writer)| writer.has_closed(write))
     }
 }

@@ -116,7 +116,7 @@ impl Index {
         let row = self.extents.get(&name.extent);
         let is_used =
             row.is_some_and(|(id, layout)| layout.shards(*id).any(|it| it == (member, name)));
-        !is_used && self.is_closed(name.version)
+        !is_used && self.is_write_closed(name.version)
     }
 
     /// Lists the rows that `from` returns, whose keys are paths from a given one on. With

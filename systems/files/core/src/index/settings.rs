@@ -54,10 +54,10 @@ impl Setting {
 }
 
 pub(crate) fn put_command(path: String, document: String) -> Command {
-    Command::Put(path, Content(wrap_document(document), Vec::new()), Condition::None)
+    Command::Put(path, Content(document_to_object(document), Vec::new()), Condition::None)
 }
 
-fn wrap_document(document: String) -> Object {
+fn document_to_object(document: String) -> Object {
     Object { headers: vec![(DOCUMENT_HEADER.to_owned(), document)], ..Object::default() }
 }
 
@@ -88,7 +88,7 @@ impl Index {
     pub(super) fn query_setting(&self, path: &str) -> Result<Response, Rejection> {
         self.check_bucket(setting_bucket(path))?;
         let (_, document) = self.settings.get(path).ok_or(Rejection::NoSuchKey)?;
-        Ok(Response::Object(wrap_document(String::from(&**document)), Vec::new()))
+        Ok(Response::Object(document_to_object(String::from(&**document)), Vec::new()))
     }
 
     pub(super) fn update_setting(
@@ -97,17 +97,17 @@ impl Index {
         new: Option<&str>,
     ) -> Result<(), Rejection> {
         self.check_bucket(setting_bucket(path))?;
-        self.set_setting(path, new);
+        self.set_setting_unchecked(path, new);
         Ok(())
     }
 
     pub(super) fn remove_settings(&mut self, bucket: &str) {
         for setting in Setting::ALL {
-            self.set_setting(&setting.path(bucket), None);
+            self.set_setting_unchecked(&setting.path(bucket), None);
         }
     }
 
-    pub(super) fn set_setting(&mut self, path: &str, new: Option<&str>) {
+    pub(super) fn set_setting_unchecked(&mut self, path: &str, new: Option<&str>) {
         let bytes = |document: &str| ROW_BYTES + path.len() + document.len();
         let old = match new {
             Some(new) => self.settings.insert(path.to_owned(), Arc::from(new)),

@@ -7,7 +7,7 @@ use squall_node::WireError;
 use squall_node::binary::put_bytes;
 use squall_replica::{SnapshotSource, Table};
 
-use super::commands::text_bytes;
+use super::commands::metadata_bytes;
 use super::{Index, MultipartUpload, Object, Writer};
 use crate::{ExtentId, Layout, decode, encode};
 
@@ -61,13 +61,13 @@ impl Index {
             Row::Bucket(name, time_ms) => drop(self.buckets.insert(name, time_ms)),
             Row::Object(path, object) => self.set_object(&path, Some(object)),
             Row::Upload(key, upload) => {
-                self.text_bytes += text_bytes(&key.0, &upload.headers);
+                self.text_bytes += metadata_bytes(&key.0, &upload.headers);
                 self.uploads.insert(key, Arc::new(upload));
             }
             Row::Part(key, part) => drop(self.parts.insert(key, Arc::new(part))),
             Row::Extent(id, layout) => drop(self.extents.insert(id, layout)),
             Row::Writer(member, writer) => drop(self.writers.insert(member, writer)),
-            Row::Setting(path, document) => self.set_setting(&path, Some(&document)),
+            Row::Setting(path, document) => self.set_setting_unchecked(&path, Some(&document)),
             Row::End(applied) => {
                 self.applied = applied;
                 return Ok(false);

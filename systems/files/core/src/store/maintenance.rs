@@ -153,7 +153,7 @@ impl Store {
             let collected = self.collect_garbage(&mut garbage, is_thorough, &pace).await;
             match collected.and(self.repair_all(is_deep, &pace).await) {
                 Ok((degraded, inventory)) => {
-                    self.end_pass(degraded, inventory, rebuild);
+                    self.publish_scan_results(degraded, inventory, rebuild);
                     scrubbed = if is_deep { Some(now) } else { scrubbed };
                     due = self.host.now() + self.config.pass_interval;
                 }
@@ -167,7 +167,7 @@ impl Store {
     }
 
     /// Publishes the results of a pass that began during this `rebuild`.
-    fn end_pass(&self, degraded: u64, inventory: Inventory, rebuild: Option<u64>) {
+    fn publish_scan_results(&self, degraded: u64, inventory: Inventory, rebuild: Option<u64>) {
         let (lost, missing, before) = (inventory.lost, inventory.missing, self.health());
         if lost > before.lost {
             self.host.log(&format!(

@@ -36,7 +36,7 @@ impl Drop for OpenWrite {
 }
 
 /// The members that may take a shard of one extent, in order of preference.
-struct Candidates {
+struct PlacementCandidates {
     members: Vec<u8>,
     is_any_full: bool,
 }
@@ -79,7 +79,7 @@ impl Upload {
     /// # Errors
     /// Fails if an earlier extent could not be stored.
     pub async fn push(&mut self, extent: Bytes) -> Result<(), Error> {
-        self.drain(WINDOW - 1).await?;
+        self.wait_for_extent_writes(WINDOW - 1).await?;
         let OpenWrite(store, write) = &self.write;
         let number = u32::try_from(self.stored.len() + self.storing.len()).unwrap_or(u32::MAX);
         let (store, id) = (Arc::clone(store), ExtentId(*write, number));
@@ -105,7 +105,7 @@ impl Upload {
     /// # Errors
     /// Fails if one could not be.
     pub async fn finish(mut self) -> Result<WrittenBlob, Error> {
-        self.drain(0).await?;
+        self.wait_for_extent_writes(0).await?;
         let (write, extent_bytes) = (self.write.1, self.write.0.config.extent_bytes);
         let blob = Blob { write, size: self.size, extent_bytes };
         let layouts: Vec<_> = self.stored.into_iter().collect::<Result<_, _>>()?;
@@ -119,7 +119,7 @@ impl Upload {
         Ok(WrittenBlob { blob, layouts, _write: self.write })
     }
 
-    async fn drain(&mut self, down_to: usize) -> Result<(), Error> {
+    async fn wait_for_extent_writes(&mut self, down_to: usize) -> Result<(), Error> {
         while self.storing.len() > down_to {
             self.stored.extend(self.storing.next().await);
         }
@@ -184,7 +184,7 @@ impl Store {
         let up = members.iter().filter(|member| self.is_writable(**member)).count();
         // A member that seems to be down or full is tried only if there is no other way.
         members.truncate(up.max(2));
-        let mut candidates = Candidates { members, is_any_full: false };
+        let mut candidates = PlacementCandidates { members, is_any_full: false };
         if usual.data > 1 && candidates.members.len() >= usual.shard_count() {
             let name = ShardName { extent, version, data: usual.data, position: 0 };
             let homes = self
@@ -219,9 +219,9 @@ impl Store {
         &self,
         name: ShardName,
         payloads: Vec<Bytes>,
-        candidates: &mut Candidates,
+        candidates: &mut PlacementCandidates,
     ) -> Vec<u8> {
-        let (Candidates { members, is_any_full }, mut homes) =
+        let (PlacementCandidates { members, is_any_full }, mut homes) =
             (candidates, vec![None; payloads.len()]);
         while homes.contains(&None) && members.len() >= homes.len() {
             let spare = members.iter().filter(|member| !homes.contains(&Some(**member)));

@@ -109,7 +109,9 @@ impl PostPolicy {
         if self.expiration.as_millisecond() < now_ms().cast_signed() {
             return Err(violation_error("Policy expired"));
         }
-        if let Some(failed) = self.conditions.iter().find(|condition| !condition.holds(fields)) {
+        if let Some(failed) =
+            self.conditions.iter().find(|condition| !condition.is_satisfied_by(fields))
+        {
             return Err(violation_error(format_args!(
                 "Policy Condition failed for {}",
                 failed.field
@@ -128,7 +130,7 @@ impl PostPolicy {
 
 impl Condition {
     /// A missing field counts as empty.
-    fn holds(&self, fields: &Fields) -> bool {
+    fn is_satisfied_by(&self, fields: &Fields) -> bool {
         let actual = fields.get(&self.field).map_or("", String::as_str);
         match self.is_prefix {
             // Browsers use the last type of a list such as `image/png, text/html`.

@@ -21,7 +21,11 @@ fn with_loss_every_crash_is_detected_and_no_healthy_member_is_declared_dead() {
             network.members[victim] = None;
             network.run(60);
             assert!(network.has_converged(), "seed {seed}, crash {victim}");
-            assert_eq!(network.declared_dead(), BTreeSet::from_iter(1..=victim), "seed {seed}");
+            assert_eq!(
+                network.members_declared_dead(),
+                BTreeSet::from_iter(1..=victim),
+                "seed {seed}"
+            );
         }
     }
 }
@@ -49,7 +53,7 @@ fn a_partition_heals_by_itself() {
         let mut network = Network::new(20, Config::default(), seed);
         network.cut = cut;
         network.run(600);
-        assert_eq!(network.declared_dead().len(), 20, "seed {seed}");
+        assert_eq!(network.members_declared_dead().len(), 20, "seed {seed}");
         // The seed address must not be needed.
         (network.cut, network.members[0]) = (0, network.members[0].take().filter(|_| cut == 1));
         network.run_until_converged(90);
@@ -92,7 +96,7 @@ fn a_briefly_paused_member_refutes_its_suspicion() {
         network.run(20);
     }
     assert!(network.changes.iter().any(|(_, _, claim)| claim.state == State::Suspect));
-    assert_eq!(network.declared_dead(), BTreeSet::new());
+    assert_eq!(network.members_declared_dead(), BTreeSet::new());
 }
 
 #[test]
@@ -105,7 +109,7 @@ fn lifeguard_keeps_an_isolated_member_from_condemning_the_group() {
         network.run(20);
         network.cut = 0;
         network.run_until_converged(90);
-        network.declared_dead().into_iter().filter(|member| *member != 0).count()
+        network.members_declared_dead().into_iter().filter(|member| *member != 0).count()
     });
     assert!(with == 0 && without >= 10, "{with} with Lifeguard, {without} without");
 }

@@ -136,7 +136,7 @@ impl Network {
     }
 
     /// Returns the members that someone has declared dead.
-    pub(crate) fn declared_dead(&self) -> BTreeSet<usize> {
+    pub(crate) fn members_declared_dead(&self) -> BTreeSet<usize> {
         let claims = self.changes.iter().map(|(_, _, claim)| claim);
         claims.filter(|claim| claim.state == State::Dead).map(member_index).collect()
     }

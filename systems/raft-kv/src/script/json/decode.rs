@@ -33,7 +33,7 @@ impl Decoder<'_> {
         self.text.get(self.position).copied()
     }
 
-    fn accept(&mut self, byte: u8) -> bool {
+    fn consume_if(&mut self, byte: u8) -> bool {
         let is_next = self.peek() == Some(byte);
         self.position += usize::from(is_next);
         is_next
@@ -51,8 +51,8 @@ impl Decoder<'_> {
         }
         self.position += 1;
         let (table, mut count) = (self.lua.create_table()?, 0);
-        while !self.accept(end) {
-            if count > 0 && !self.accept(b',') {
+        while !self.consume_if(end) {
+            if count > 0 && !self.consume_if(b',') {
                 return Err(self.syntax_error("comma or the closing bracket"));
             }
             count += 1;
@@ -67,7 +67,7 @@ impl Decoder<'_> {
             return Err(self.syntax_error("object key string"));
         }
         let key = self.parse_string()?;
-        if self.accept(b':') { Ok(Value::String(key)) } else { Err(self.syntax_error("colon")) }
+        if self.consume_if(b':') { Ok(Value::String(key)) } else { Err(self.syntax_error("colon")) }
     }
 
     fn parse_string(&mut self) -> Result<LuaString> {

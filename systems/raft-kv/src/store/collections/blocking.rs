@@ -6,7 +6,7 @@ use squall_replica::not_yet;
 
 use super::super::{Database, command_error, not_a_request_error};
 use super::level1::MultiPop;
-use super::lists::is_left;
+use super::lists::parse_is_left;
 use super::{Args, parse_float};
 use crate::commands::{BlockCondition, CommandSpec, KeyPositions};
 use crate::operations::Reply;
@@ -14,28 +14,28 @@ use crate::store::ValueType;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("blmove", 6, Database::try_blocking_command)
-        .keys(KeyPositions::TWO)
-        .frees_space()
+        .with_keys(KeyPositions::TWO)
+        .mark_frees_space()
         .with_blocking(pop_wait_condition),
     CommandSpec::update("blpop", -3, Database::try_blocking_command)
-        .keys(KeyPositions::ALL_BUT_LAST)
-        .frees_space()
+        .with_keys(KeyPositions::ALL_BUT_LAST)
+        .mark_frees_space()
         .with_blocking(pop_wait_condition),
     CommandSpec::update("brpop", -3, Database::try_blocking_command)
-        .keys(KeyPositions::ALL_BUT_LAST)
-        .frees_space()
+        .with_keys(KeyPositions::ALL_BUT_LAST)
+        .mark_frees_space()
         .with_blocking(pop_wait_condition),
     CommandSpec::update("brpoplpush", 4, Database::try_blocking_command)
-        .keys(KeyPositions::TWO)
-        .frees_space()
+        .with_keys(KeyPositions::TWO)
+        .mark_frees_space()
         .with_blocking(pop_wait_condition),
     CommandSpec::update("bzpopmax", -3, Database::try_blocking_command)
-        .keys(KeyPositions::ALL_BUT_LAST)
-        .frees_space()
+        .with_keys(KeyPositions::ALL_BUT_LAST)
+        .mark_frees_space()
         .with_blocking(pop_wait_condition),
     CommandSpec::update("bzpopmin", -3, Database::try_blocking_command)
-        .keys(KeyPositions::ALL_BUT_LAST)
-        .frees_space()
+        .with_keys(KeyPositions::ALL_BUT_LAST)
+        .mark_frees_space()
         .with_blocking(pop_wait_condition),
 ];
 
@@ -65,13 +65,13 @@ pub(super) fn pop_wait_condition(
     let wait_ms = std::time::Duration::from_secs_f64(wait_ms.min(WAIT_MS_MAX) / 1e3);
     let timeout_ms = u64::try_from(wait_ms.as_millis()).unwrap_or(u64::MAX);
     Ok(Some(BlockCondition {
-        topics: keys.iter().map(|key| topic(key, kind)).collect(),
+        topics: keys.iter().map(|key| key_topic(key, kind)).collect(),
         timeout_ms,
     }))
 }
 
 /// Returns the topic for clients that wait for `key` to hold this type.
-pub(in crate::store) fn topic(key: &[u8], kind: ValueType) -> u64 {
+pub(in crate::store) fn key_topic(key: &[u8], kind: ValueType) -> u64 {
     hash_bytes(key) ^ hash_bytes(kind.name().as_bytes())
 }
 
@@ -95,7 +95,7 @@ impl Database {
         let own = &name[1..];
         if !has_only_key_args(name) {
             let (key, args) = args.split_first().ok_or_else(not_a_request_error)?;
-            args.iter().skip(1).try_for_each(|side| is_left(side).map(drop))?;
+            args.iter().skip(1).try_for_each(|side| parse_is_left(side).map(drop))?;
             if self.collection(key, ValueType::List)?.is_none() {
                 return Err(not_yet());
             }

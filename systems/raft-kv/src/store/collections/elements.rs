@@ -88,7 +88,7 @@ impl Collections {
     }
 
     /// Detaches the collection from `key`, so that it can be moved to another key.
-    pub(in crate::store) fn take(&mut self, key: &[u8]) -> Option<CollectionMeta> {
+    pub(in crate::store) fn take_metadata(&mut self, key: &[u8]) -> Option<CollectionMeta> {
         if self.metadata.is_empty() {
             return None;
         }
@@ -97,7 +97,7 @@ impl Collections {
 
     /// Deletes the collection at `key`. Its elements are freed later.
     pub(in crate::store) fn delete_collection(&mut self, key: &[u8]) {
-        if let Some(head) = self.take(key) {
+        if let Some(head) = self.take_metadata(key) {
             self.dropped.insert(head.id, ());
             self.sizes.adjust(head.id, 0, self.sizes.get(head.id));
         }
@@ -108,7 +108,7 @@ impl Collections {
     }
 
     /// Frees a batch of elements of deleted collections.
-    pub(in crate::store) fn sweep(&mut self) {
+    pub(in crate::store) fn free_dropped_elements(&mut self) {
         let Some(number) = self.dropped.iter().next().map(|(number, ())| *number) else { return };
         let begin = number.to_be_bytes();
         let parts = self.elements.range_from(&begin[..]).take(SWEEP_BATCH_SIZE);
@@ -146,7 +146,7 @@ impl Collections {
     pub(super) fn put(&mut self, head: CollectionMeta, name: &[u8], value: &[u8]) -> bool {
         // Sweeping keeps pace with insertions, so that dropped parts cannot pile up.
         if self.elements.len().is_multiple_of(SWEEP_BATCH_SIZE / 2) {
-            self.sweep();
+            self.free_dropped_elements();
         }
         let key: Arc<[u8]> = element_key(head.id, name).into();
         let old = self.elements.insert(Arc::clone(&key), value.into());

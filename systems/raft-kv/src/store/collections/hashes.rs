@@ -10,7 +10,7 @@ use crate::operations::Reply;
 use crate::store::ValueType;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("hdel", -3, Database::execute_hash_write).frees_space(),
+    CommandSpec::update("hdel", -3, Database::execute_hash_write).mark_frees_space(),
     CommandSpec::query("hexists", 3, Database::execute_hash_read),
     CommandSpec::query("hget", 3, Database::execute_hash_read),
     CommandSpec::query("hgetall", 2, Database::execute_hash_read),
@@ -88,9 +88,9 @@ impl Database {
                 if float::is_infinite(by) {
                     return Err(command_error("value is NaN or Infinity"));
                 }
-                float::increment(b"0", by).map_err(|_| command_error(super::NOT_A_FLOAT))?;
+                float::add_decimals(b"0", by).map_err(|_| command_error(super::NOT_A_FLOAT))?;
                 let old = self.get_field(key, field)?.unwrap_or_else(|| b"0".to_vec());
-                let sum = float::increment(&old, by).map_err(|wrong| match wrong {
+                let sum = float::add_decimals(&old, by).map_err(|wrong| match wrong {
                     FloatError::NotANumber => command_error("hash value is not a float"),
                     FloatError::TooManyDigits => {
                         command_error("value has more digits than HINCRBYFLOAT supports")

@@ -17,20 +17,20 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("linsert", 5, Database::execute_list_write),
     CommandSpec::query("llen", 2, Database::execute_list_read),
     CommandSpec::update("lmove", 5, Database::execute_list_write)
-        .keys(KeyPositions::TWO)
-        .frees_space(),
-    CommandSpec::update("lpop", -2, Database::execute_list_write).frees_space(),
+        .with_keys(KeyPositions::TWO)
+        .mark_frees_space(),
+    CommandSpec::update("lpop", -2, Database::execute_list_write).mark_frees_space(),
     CommandSpec::query("lpos", -3, Database::execute_list_read),
     CommandSpec::update("lpush", -3, Database::execute_list_write),
     CommandSpec::update("lpushx", -3, Database::execute_list_write),
     CommandSpec::query("lrange", 4, Database::execute_list_read),
-    CommandSpec::update("lrem", 4, Database::execute_list_write).frees_space(),
+    CommandSpec::update("lrem", 4, Database::execute_list_write).mark_frees_space(),
     CommandSpec::update("lset", 4, Database::execute_list_write),
-    CommandSpec::update("ltrim", 4, Database::execute_list_write).frees_space(),
-    CommandSpec::update("rpop", -2, Database::execute_list_write).frees_space(),
+    CommandSpec::update("ltrim", 4, Database::execute_list_write).mark_frees_space(),
+    CommandSpec::update("rpop", -2, Database::execute_list_write).mark_frees_space(),
     CommandSpec::update("rpoplpush", 3, Database::execute_list_write)
-        .keys(KeyPositions::TWO)
-        .frees_space(),
+        .with_keys(KeyPositions::TWO)
+        .mark_frees_space(),
     CommandSpec::update("rpush", -3, Database::execute_list_write),
     CommandSpec::update("rpushx", -3, Database::execute_list_write),
 ];
@@ -57,7 +57,7 @@ fn length_reply(head: Option<CollectionMeta>) -> Reply {
     Reply::Number(head.map_or(0, |head| head.count.cast_signed()))
 }
 
-pub(super) fn is_left(side: &[u8]) -> Result<bool, Refusal> {
+pub(super) fn parse_is_left(side: &[u8]) -> Result<bool, Refusal> {
     match side.to_ascii_lowercase().as_slice() {
         b"left" => Ok(true),
         b"right" => Ok(false),
@@ -102,7 +102,7 @@ impl Database {
             }
             ("rpoplpush", [to]) => self.move_element(key, to, false, true)?,
             ("lmove", [to, from_side, to_side]) => {
-                let (from_left, to_left) = (is_left(from_side)?, is_left(to_side)?);
+                let (from_left, to_left) = (parse_is_left(from_side)?, parse_is_left(to_side)?);
                 self.move_element(key, to, from_left, to_left)?
             }
             ("lset", [at, value]) => {
@@ -128,7 +128,9 @@ impl Database {
                 }
                 Reply::Done
             }
-            ("lrem", [count, value]) => self.remove_equal(key, parse_integer(count)?, value)?,
+            ("lrem", [count, value]) => {
+                self.remove_occurrences(key, parse_integer(count)?, value)?
+            }
             ("linsert", [side, pivot, value]) => self.insert_at_pivot(key, side, pivot, value)?,
             _ => return Err(not_a_request_error()),
         })
@@ -252,7 +254,12 @@ impl Database {
 
     /// Removes the first `count` elements that equal `value`, or the last ones if `count` is
     /// negative.
-    fn remove_equal(&mut self, key: &[u8], count: i64, value: &[u8]) -> Result<Reply, Refusal> {
+    fn remove_occurrences(
+        &mut self,
+        key: &[u8],
+        count: i64,
+        value: &[u8],
+    ) -> Result<Reply, Refusal> {
         let Some(head) = self.collection(key, ValueType::List)? else {
             return Ok(Reply::Number(0));
         };

@@ -24,7 +24,7 @@ use super::{Database, command_error};
 use crate::commands::{Args, CommandSpec};
 use crate::operations::{Expiry, Reply};
 use crate::store::ValueType;
-pub(super) use blocking::topic;
+pub(super) use blocking::key_topic;
 pub(super) use dump::KeyDump;
 pub(super) use elements::{CollectionMeta, Collections};
 
@@ -127,7 +127,7 @@ impl Database {
             self.set(key, &[], Expiry::Never);
         }
         self.notify_key_changed(key);
-        self.mark_touched(key, head.kind);
+        self.mark_key_ready(key, head.kind);
         self.collections.put_metadata(key, head);
     }
 }

@@ -37,7 +37,7 @@ impl PartialEq for ScanIndex {
 impl Eq for ScanIndex {}
 
 /// Returns the name under which a scan returns the element with this key, if it does.
-fn scanned_name(head: CollectionMeta, key: &[u8]) -> Option<&[u8]> {
+fn name_in_scan(head: CollectionMeta, key: &[u8]) -> Option<&[u8]> {
     match head.kind {
         ValueType::SortedSet => element_name(key).strip_prefix(&[BY_MEMBER]),
         ValueType::List | ValueType::Stream => None,
@@ -46,7 +46,7 @@ fn scanned_name(head: CollectionMeta, key: &[u8]) -> Option<&[u8]> {
 }
 
 fn index_entry(head: CollectionMeta, key: &Arc<[u8]>) -> Option<Entry> {
-    let cursor = hash_bytes(scanned_name(head, key)?) >> (u64::BITS - CURSOR_BITS);
+    let cursor = hash_bytes(name_in_scan(head, key)?) >> (u64::BITS - CURSOR_BITS);
     Some((head.id, cursor, Arc::clone(key)))
 }
 
@@ -128,9 +128,9 @@ impl Collections {
                 break;
             }
             last = Some(*at);
-            let name = scanned_name(head, key).filter(|name| pattern.matches(name));
+            let name = name_in_scan(head, key).filter(|name| pattern.matches(name));
             parts.extend(name.map(|name| (name, &**value)));
         }
-        pattern.finish((next, parts))
+        pattern.check_budget((next, parts))
     }
 }

@@ -8,35 +8,35 @@ use super::super::{Database, command_error, not_a_request_error};
 use super::elements::element_name;
 use super::random::{REPEATS_MAX, sample};
 use super::{Args, CollectionMeta, bool_reply, count_reply, parse_integer, parse_scan_options};
-use crate::commands::{CommandSpec, KeyPositions, call_with_seed};
+use crate::commands::{CommandSpec, KeyPositions, parse_with_seed};
 use crate::operations::Reply;
 use crate::store::ValueType;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("sadd", -3, Database::execute_set_write),
     CommandSpec::query("scard", 2, Database::execute_set_read),
-    CommandSpec::query("sdiff", -2, Database::execute_set_read).keys(KeyPositions::ALL),
+    CommandSpec::query("sdiff", -2, Database::execute_set_read).with_keys(KeyPositions::ALL),
     CommandSpec::update("sdiffstore", -3, Database::execute_set_write)
-        .keys(KeyPositions::ALL)
-        .copies_data(),
-    CommandSpec::query("sinter", -2, Database::execute_set_read).keys(KeyPositions::ALL),
+        .with_keys(KeyPositions::ALL)
+        .mark_copies_data(),
+    CommandSpec::query("sinter", -2, Database::execute_set_read).with_keys(KeyPositions::ALL),
     CommandSpec::update("sinterstore", -3, Database::execute_set_write)
-        .keys(KeyPositions::ALL)
-        .copies_data(),
+        .with_keys(KeyPositions::ALL)
+        .mark_copies_data(),
     CommandSpec::query("sismember", 3, Database::execute_set_read),
     CommandSpec::query("smembers", 2, Database::execute_set_read),
     CommandSpec::query("smismember", -3, Database::execute_set_read),
     CommandSpec::update("smove", 4, Database::execute_set_write)
-        .keys(KeyPositions::TWO)
-        .frees_space(),
-    CommandSpec::update("spop", -2, Database::execute_set_write).frees_space(),
-    CommandSpec::query("srandmember", -2, Database::execute_set_read).parsed_by(call_with_seed),
-    CommandSpec::update("srem", -3, Database::execute_set_write).frees_space(),
+        .with_keys(KeyPositions::TWO)
+        .mark_frees_space(),
+    CommandSpec::update("spop", -2, Database::execute_set_write).mark_frees_space(),
+    CommandSpec::query("srandmember", -2, Database::execute_set_read).with_parser(parse_with_seed),
+    CommandSpec::update("srem", -3, Database::execute_set_write).mark_frees_space(),
     CommandSpec::query("sscan", -3, Database::execute_set_read),
-    CommandSpec::query("sunion", -2, Database::execute_set_read).keys(KeyPositions::ALL),
+    CommandSpec::query("sunion", -2, Database::execute_set_read).with_keys(KeyPositions::ALL),
     CommandSpec::update("sunionstore", -3, Database::execute_set_write)
-        .keys(KeyPositions::ALL)
-        .copies_data(),
+        .with_keys(KeyPositions::ALL)
+        .mark_copies_data(),
 ];
 
 /// A set operation: intersection, union or difference.

@@ -83,14 +83,14 @@ impl<'h> Transactions<'h> {
         if same_count < list.len() {
             let odd = to_u32(self.lists.conflicting_elements.len());
             for value in items {
-                let element = self.observed_element(key, value, mop);
+                let element = self.record_observed_element(key, value, mop);
                 self.lists.conflicting_elements.push(element);
             }
             self.lists.odd_reads.push(mop);
             return Access::ReadList { len, odd };
         }
         for value in &items[same_count..] {
-            let element = self.observed_element(key, value, mop);
+            let element = self.record_observed_element(key, value, mop);
             let longest = &mut self.lists.by_key[key as usize];
             let place = to_u32(longest.elements.len());
             longest.elements.push(element);

@@ -50,7 +50,7 @@ impl<'a, 'h> ListAppend<'a, 'h> {
                 key: Some(mop.key),
                 before: Some(before),
                 after: Some(element),
-                from_mop: Some(self.write_step(before)),
+                from_mop: Some(self.write_step_index(before)),
                 to_mop: Some(step),
             })
         })
@@ -63,7 +63,7 @@ impl<'a, 'h> ListAppend<'a, 'h> {
                 key: Some(mop.key),
                 before: Some(element),
                 after: None,
-                from_mop: Some(self.write_step(element)),
+                from_mop: Some(self.write_step_index(element)),
                 to_mop: Some(step),
             })
         })
@@ -79,7 +79,7 @@ impl<'a, 'h> ListAppend<'a, 'h> {
                 before: version,
                 after: Some(element),
                 from_mop: Some(step),
-                to_mop: Some(self.write_step(element)),
+                to_mop: Some(self.write_step_index(element)),
             })
         })
     }
@@ -136,7 +136,13 @@ impl<'h> DependencyEvidence<'h> for ListAppend<'_, 'h> {
         self.orders.is_tainted[key as usize]
     }
 
-    fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<EdgeProof> {
+    fn find_edge_proof(
+        &self,
+        a: u32,
+        b: u32,
+        kind: EdgeKind,
+        is_tainted: bool,
+    ) -> Option<EdgeProof> {
         match kind {
             EdgeKind::Ww => self.ww_proof(a, b, is_tainted),
             EdgeKind::Wr => self.wr_proof(a, b, is_tainted),

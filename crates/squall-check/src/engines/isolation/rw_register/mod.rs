@@ -116,7 +116,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     /// Returns the version that a read should observe immediately after `element` is written.
     fn version_after_write(&self, key: u32, element: u32) -> u32 {
         let value = self.txns.elements[element as usize].value;
-        if self.txns.is_initial(key, value) { INITIAL_VERSION } else { element }
+        if self.txns.is_initial_value(key, value) { INITIAL_VERSION } else { element }
     }
 
     /// Builds the anomaly for a cycle of versions, listing their writers and readers.
@@ -187,13 +187,13 @@ impl<'a, 'h> RwRegister<'a, 'h> {
                 before: Some(before),
                 after: Some(after),
                 from_mop: Some(step),
-                to_mop: Some(self.write_step(after)),
+                to_mop: Some(self.write_step_index(after)),
             })
         })
     }
 
     /// Returns the step in which a transaction read a version.
-    fn read_step(&self, txn: u32, read: &ExternalRead) -> Option<u32> {
+    fn read_step_index(&self, txn: u32, read: &ExternalRead) -> Option<u32> {
         match read.mop {
             Some(mop) => Some(self.txns.step_index(mop)),
             None => self.first_access_step(txn, read.key),
@@ -207,8 +207,8 @@ impl<'a, 'h> RwRegister<'a, 'h> {
                 key: Some(read.key),
                 before: Some(element),
                 after: None,
-                from_mop: Some(self.write_step(element)),
-                to_mop: self.read_step(b, &read),
+                from_mop: Some(self.write_step_index(element)),
+                to_mop: self.read_step_index(b, &read),
             })
         })
     }
@@ -220,8 +220,8 @@ impl<'a, 'h> RwRegister<'a, 'h> {
                 key: Some(read.key),
                 before: self.versions.element(read.version),
                 after: Some(after),
-                from_mop: self.read_step(a, &read),
-                to_mop: Some(self.write_step(after)),
+                from_mop: self.read_step_index(a, &read),
+                to_mop: Some(self.write_step_index(after)),
             })
         });
         known.or_else(|| {
@@ -234,7 +234,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
                 before: self.versions.element(again.first),
                 after: Some(after),
                 from_mop: self.first_access_step(a, key),
-                to_mop: Some(self.write_step(after)),
+                to_mop: Some(self.write_step_index(after)),
             })
         })
     }
@@ -326,7 +326,13 @@ impl<'h> DependencyEvidence<'h> for RwRegister<'_, 'h> {
         false
     }
 
-    fn proof(&self, a: u32, b: u32, kind: EdgeKind, _is_tainted: bool) -> Option<EdgeProof> {
+    fn find_edge_proof(
+        &self,
+        a: u32,
+        b: u32,
+        kind: EdgeKind,
+        _is_tainted: bool,
+    ) -> Option<EdgeProof> {
         match kind {
             EdgeKind::Ww => self.ww_proof(a, b),
             EdgeKind::Wr => self.wr_proof(a, b),

@@ -139,7 +139,7 @@ impl Versions {
         };
         versions.collect_accesses(txns);
         versions.collect_rereads(txns);
-        let mut orders = versions.read_write_edges(txns, sources);
+        let mut orders = versions.writes_follow_reads_edges(txns, sources);
         if sources & SEQUENTIAL != 0 {
             versions.add_process_edges(txns, &mut orders);
         }
@@ -147,12 +147,12 @@ impl Versions {
             versions.add_real_time_edges(txns, &mut orders);
         }
         if sources & CALLER_ORDER != 0 {
-            versions.add_given_edges(txns, registers, &mut orders);
+            versions.add_explicit_order_edges(txns, registers, &mut orders);
         }
         let begun = |element: u32| {
             let known = &txns.elements[element as usize];
             let may_be_first = known.writer == NO_ID && registers.thin_air == ThinAir::Initial;
-            !known.is_twice && !may_be_first && !txns.is_initial_written(known.key)
+            !known.is_twice && !may_be_first && !txns.is_initial_value_written(known.key)
         };
         let accepted = versions.consistent_sources(txns, &orders, sources, begun);
         let key_of = |version: u32| versions.version_key(txns, version) as usize;
@@ -281,7 +281,7 @@ impl Versions {
     }
 
     /// Orders each version that a transaction read before the version it then wrote.
-    fn read_write_edges(&self, txns: &Transactions<'_>, sources: u8) -> Vec<VersionEdge> {
+    fn writes_follow_reads_edges(&self, txns: &Transactions<'_>, sources: u8) -> Vec<VersionEdge> {
         let sources = sources & (WRITES_FOLLOW_READS | SEQUENTIAL | LINEARIZABLE);
         let mut orders = Vec::new();
         for (txn, _) in (0..).zip(&txns.fates).filter(|_| sources != 0) {
@@ -349,7 +349,7 @@ impl Versions {
         }
     }
 
-    fn add_given_edges(
+    fn add_explicit_order_edges(
         &self,
         txns: &Transactions<'_>,
         given: &Registers,
@@ -360,7 +360,7 @@ impl Versions {
             for value in values {
                 let Some((key, element)) = txns.lookup_ids(name, value) else { break };
                 let version = match element {
-                    _ if txns.is_initial(key, value) => self.version_id(key, None),
+                    _ if txns.is_initial_value(key, value) => self.version_id(key, None),
                     Some(element) if !txns.elements[element as usize].is_twice => element,
                     _ => continue,
                 };

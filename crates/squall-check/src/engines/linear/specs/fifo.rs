@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use squall_history::Value;
 
-use crate::engines::linear::spec::{Call, OpParseError, Spec, SpecialCaseResult, TimedOp};
+use crate::engines::linear::spec::{Call, FastPathResult, OpParseError, Spec, TimedOp};
 use crate::engines::linear::special_cases::check_queue;
 
 /// A queue. `enqueue` adds a non-nil value, `dequeue` removes and returns the oldest one, and
@@ -85,7 +85,7 @@ impl Spec for Fifo {
         (state.len() + 2) * size_of::<Value>()
     }
 
-    fn special_case(&self, ops: &[TimedOp<'_, Op>]) -> SpecialCaseResult {
+    fn special_case(&self, ops: &[TimedOp<'_, Op>]) -> FastPathResult {
         check_queue(ops)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use squall_history::Value;
 
 use crate::base::anomaly::DUPLICATE_ID;
-use crate::engines::linear::spec::{Call, OpParseError, Pattern, Spec, SpecialCaseResult, TimedOp};
+use crate::engines::linear::spec::{Call, FastPathResult, OpParseError, Pattern, Spec, TimedOp};
 
 /// An ID generator whose `next` returns an ID that has not been issued before.
 #[derive(Clone, Copy, Debug)]
@@ -42,15 +42,15 @@ impl Spec for IdGen {
         Some(vec![id.clone()])
     }
 
-    fn special_case(&self, ops: &[TimedOp<'_, Value>]) -> SpecialCaseResult {
+    fn special_case(&self, ops: &[TimedOp<'_, Value>]) -> FastPathResult {
         let mut seen = BTreeSet::new();
         match ops.iter().position(|op| !seen.insert(op.op)) {
-            None => SpecialCaseResult::Linearizable,
+            None => FastPathResult::Linearizable,
             Some(second) => {
                 let first = ops.iter().position(|op| op.op == ops[second].op).unwrap_or(second);
                 let text = format!("got {}, which was issued twice", ops[second].op.to_edn());
                 let ops = vec![second, first];
-                SpecialCaseResult::Broken(Pattern { class: &DUPLICATE_ID, ops, text })
+                FastPathResult::Broken(Pattern { class: &DUPLICATE_ID, ops, text })
             }
         }
     }

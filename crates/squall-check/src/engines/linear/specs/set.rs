@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use squall_history::Value;
 
 use super::{parse_bool, parse_bool_response};
-use crate::engines::linear::spec::{Call, OpParseError, Spec, SpecialCaseResult, TimedOp};
+use crate::engines::linear::spec::{Call, FastPathResult, OpParseError, Spec, TimedOp};
 use crate::engines::linear::special_cases::check_grow_only_set;
 
 /// A set. `add` returns whether the element is new, `remove` and `contains` whether it was present,
@@ -123,7 +123,7 @@ impl Spec for Set {
         super::estimate_map_size::<Value, ()>(state.len())
     }
 
-    fn special_case(&self, ops: &[TimedOp<'_, Op>]) -> SpecialCaseResult {
+    fn special_case(&self, ops: &[TimedOp<'_, Op>]) -> FastPathResult {
         check_grow_only_set(ops)
     }
 }

@@ -1,7 +1,7 @@
 //! A timestamp oracle.
 
 use super::parse_integer;
-use crate::engines::linear::spec::{Call, OpParseError, Spec, SpecialCaseResult, TimedOp};
+use crate::engines::linear::spec::{Call, FastPathResult, OpParseError, Spec, TimedOp};
 use crate::engines::linear::special_cases::check_increasing;
 
 /// A timestamp oracle whose `ts` returns an integer larger than all previous ones.
@@ -34,7 +34,7 @@ impl Spec for Tso {
         last.map_or_else(|| "no timestamp yet".to_owned(), |last| format!("last timestamp {last}"))
     }
 
-    fn special_case(&self, ops: &[TimedOp<'_, i64>]) -> SpecialCaseResult {
+    fn special_case(&self, ops: &[TimedOp<'_, i64>]) -> FastPathResult {
         check_increasing(ops)
     }
 }

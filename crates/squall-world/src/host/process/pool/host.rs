@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use squall_node::{ActorId, Instant, Moment};
 
-use super::super::budget::Budgets;
+use super::super::budget::MemoryBudgets;
 use super::super::interrupt::is_interrupted;
 use super::super::language::Language;
 use super::super::lines::{LINE_BYTES_MAX, LineSplitter, SplitLine};
@@ -31,7 +31,7 @@ pub(super) struct PooledHost {
     pool: Arc<PoolState>,
     spec: ProcessSpec,
     node_info: NodeInfo,
-    budgets: Budgets,
+    budgets: MemoryBudgets,
     log: Log,
     clock: ProgramClock,
     incarnation: Option<Incarnation>,
@@ -53,7 +53,7 @@ struct Incarnation {
 impl PooledHost {
     pub(super) fn new(pool: Arc<PoolState>, spec: ProcessSpec, place: &HostIdentity) -> Self {
         let (name, language) = (place.name.clone(), Language::Unknown);
-        let budgets = Budgets::new();
+        let budgets = MemoryBudgets::new();
         budgets.add_node();
         let clock = ProgramClock::new(spec.has_shim());
         Self {
@@ -90,7 +90,7 @@ impl PooledHost {
         self.incarnation.take().into_iter().for_each(|it| self.pool.release(it.worker));
     }
 
-    fn abandon(&mut self, out: &mut Outputs) {
+    fn abandon_run(&mut self, out: &mut Outputs) {
         self.incarnation.take().into_iter().for_each(|it| self.pool.discard(it.worker));
         self.pool.is_abandoned.store(true, Ordering::Relaxed);
         out.list.push(Output::Done);
@@ -155,7 +155,7 @@ impl Host for PooledHost {
         if let HostInput::Message { name, .. } = input {
             encode_input(&mut self.line, (at, &mut self.clock), input, &self.node_info.name);
             if self.run_turn(at, name == "init", &mut out.list).is_none() {
-                self.abandon(out);
+                self.abandon_run(out);
             }
         }
         Progress::Quiescent
@@ -172,11 +172,11 @@ impl Host for PooledHost {
             LifecycleChange::Start { incarnation, .. } => {
                 self.stop();
                 if self.start(at, incarnation).is_none() {
-                    self.abandon(out);
+                    self.abandon_run(out);
                 }
             }
             LifecycleChange::Kill { .. } | LifecycleChange::End => self.stop(),
-            LifecycleChange::CloseInput => self.abandon(out),
+            LifecycleChange::CloseInput => self.abandon_run(out),
             LifecycleChange::Pause | LifecycleChange::Resume => {}
         }
         Progress::Quiescent

@@ -84,7 +84,7 @@ impl ProcessPool {
 
     /// Returns whether a run was abandoned since the last call. Its report is then meaningless.
     #[must_use]
-    pub fn take_abandoned(&self) -> bool {
+    pub fn take_abandoned_flag(&self) -> bool {
         self.0.is_abandoned.swap(false, Ordering::Relaxed)
     }
 }

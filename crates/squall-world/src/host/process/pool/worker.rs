@@ -59,7 +59,7 @@ impl Worker {
             affinity::pin_process(worker.process_group());
             worker.cpu = affinity::pinned_cpu();
         }
-        if worker.starts_left.is_some() && worker.start_copy(spec, variables).is_none() {
+        if worker.starts_left.is_some() && worker.start_incarnation(spec, variables).is_none() {
             pool.discard(worker);
             return None;
         }
@@ -91,7 +91,11 @@ impl Worker {
         Some(worker)
     }
 
-    fn start_copy(&mut self, spec: &ProcessSpec, variables: &[(&str, String)]) -> Option<()> {
+    fn start_incarnation(
+        &mut self,
+        spec: &ProcessSpec,
+        variables: &[(&str, String)],
+    ) -> Option<()> {
         let data = std::path::absolute(&spec.data).ok()?;
         let mut env: Map<String, Value> =
             variables.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect();

@@ -127,7 +127,7 @@ fn integer_or_null(number: Option<i128>) -> Reply {
 }
 
 impl Database {
-    pub(super) fn read_fields(&self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
+    pub(super) fn read_bitfields(&self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
         let fields = parse_fields(args)?;
         if !fields.iter().all(|field| matches!(field.action, FieldAction::Get)) {
             return Err(command_error("BITFIELD_RO only supports the GET subcommand"));
@@ -138,7 +138,7 @@ impl Database {
         ))
     }
 
-    pub(super) fn write_fields(&mut self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
+    pub(super) fn write_bitfields(&mut self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
         let (fields, old) = (parse_fields(args)?, self.string_value(key)?.unwrap_or_default());
         let written = fields.iter().filter(|field| !matches!(field.action, FieldAction::Get));
         let length = written.map(|field| (field.offset + field.width).div_ceil(8)).max();

@@ -11,99 +11,99 @@ use squall_replica::not_yet;
 use super::super::{Database, command_error, not_a_request_error};
 use super::blocking::pop_wait_condition;
 use super::elements::{Row, element_name};
-use super::lists::is_left;
+use super::lists::parse_is_left;
 use super::random::{REPEATS_MAX, sample};
 use super::sorted::{decode_scored_member, member_from_key};
 use super::{Args, SYNTAX_ERROR, bool_reply, check_size, parse_integer};
-use crate::commands::{CommandSpec, KeyPositions, call_with_seed_and_protocol};
+use crate::commands::{CommandSpec, KeyPositions, parse_with_seed_and_protocol};
 use crate::operations::Reply;
 use crate::store::ValueType;
 use crate::store::databases::parse_copy;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::query("bitcount", -2, Database::execute_level1_read).with_level(1),
-    CommandSpec::update("bitfield", -2, Database::execute_level1_write).with_level(1),
-    CommandSpec::query("bitfield_ro", -2, Database::execute_level1_read).with_level(1),
+    CommandSpec::query("bitcount", -2, Database::execute_level1_read).with_feature_level(1),
+    CommandSpec::update("bitfield", -2, Database::execute_level1_write).with_feature_level(1),
+    CommandSpec::query("bitfield_ro", -2, Database::execute_level1_read).with_feature_level(1),
     CommandSpec::update("bitop", -4, Database::execute_level1_write)
-        .keys(KeyPositions::FROM_SECOND)
-        .copies_data()
-        .with_level(1),
-    CommandSpec::query("bitpos", -3, Database::execute_level1_read).with_level(1),
+        .with_keys(KeyPositions::FROM_SECOND)
+        .mark_copies_data()
+        .with_feature_level(1),
+    CommandSpec::query("bitpos", -3, Database::execute_level1_read).with_feature_level(1),
     CommandSpec::update("blmpop", -5, Database::execute_level1_write)
-        .keys(KeyPositions::NONE)
-        .counted_keys(2)
-        .frees_space()
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(2)
+        .mark_frees_space()
         .with_blocking(pop_wait_condition)
-        .with_level(1),
+        .with_feature_level(1),
     CommandSpec::update("bzmpop", -5, Database::execute_level1_write)
-        .keys(KeyPositions::NONE)
-        .counted_keys(2)
-        .frees_space()
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(2)
+        .mark_frees_space()
         .with_blocking(pop_wait_condition)
-        .with_level(1),
+        .with_feature_level(1),
     CommandSpec::update("copy", -3, Database::execute_level1_write)
-        .keys(KeyPositions::TWO)
-        .copies_data()
-        .parsed_by(parse_copy)
-        .with_level(1),
-    CommandSpec::query("getbit", 3, Database::execute_level1_read).with_level(1),
+        .with_keys(KeyPositions::TWO)
+        .mark_copies_data()
+        .with_parser(parse_copy)
+        .with_feature_level(1),
+    CommandSpec::query("getbit", 3, Database::execute_level1_read).with_feature_level(1),
     CommandSpec::query("hrandfield", -2, Database::execute_level1_read)
-        .parsed_by(call_with_seed_and_protocol)
-        .with_level(1),
+        .with_parser(parse_with_seed_and_protocol)
+        .with_feature_level(1),
     CommandSpec::query("lcs", -3, Database::execute_level1_read)
-        .keys(KeyPositions::TWO)
-        .parsed_by(call_with_seed_and_protocol)
-        .with_level(1),
+        .with_keys(KeyPositions::TWO)
+        .with_parser(parse_with_seed_and_protocol)
+        .with_feature_level(1),
     CommandSpec::update("lmpop", -4, Database::execute_level1_write)
-        .keys(KeyPositions::NONE)
-        .counted_keys(1)
-        .frees_space()
-        .with_level(1),
-    CommandSpec::update("setbit", 4, Database::execute_level1_write).with_level(1),
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(1)
+        .mark_frees_space()
+        .with_feature_level(1),
+    CommandSpec::update("setbit", 4, Database::execute_level1_write).with_feature_level(1),
     CommandSpec::query("sintercard", -3, Database::execute_level1_read)
-        .keys(KeyPositions::NONE)
-        .counted_keys(1)
-        .with_level(1),
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(1)
+        .with_feature_level(1),
     CommandSpec::query("zdiff", -3, Database::execute_level1_read)
-        .keys(KeyPositions::NONE)
-        .counted_keys(1)
-        .with_level(1),
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(1)
+        .with_feature_level(1),
     CommandSpec::update("zdiffstore", -4, Database::execute_level1_write)
-        .counted_keys(2)
-        .copies_data()
-        .with_level(1),
+        .with_counted_keys(2)
+        .mark_copies_data()
+        .with_feature_level(1),
     CommandSpec::query("zinter", -3, Database::execute_level1_read)
-        .keys(KeyPositions::NONE)
-        .counted_keys(1)
-        .with_level(1),
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(1)
+        .with_feature_level(1),
     CommandSpec::query("zintercard", -3, Database::execute_level1_read)
-        .keys(KeyPositions::NONE)
-        .counted_keys(1)
-        .with_level(1),
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(1)
+        .with_feature_level(1),
     CommandSpec::update("zinterstore", -4, Database::execute_level1_write)
-        .counted_keys(2)
-        .copies_data()
-        .with_level(1),
+        .with_counted_keys(2)
+        .mark_copies_data()
+        .with_feature_level(1),
     CommandSpec::update("zmpop", -4, Database::execute_level1_write)
-        .keys(KeyPositions::NONE)
-        .counted_keys(1)
-        .frees_space()
-        .with_level(1),
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(1)
+        .mark_frees_space()
+        .with_feature_level(1),
     CommandSpec::query("zrandmember", -2, Database::execute_level1_read)
-        .parsed_by(call_with_seed_and_protocol)
-        .with_level(1),
+        .with_parser(parse_with_seed_and_protocol)
+        .with_feature_level(1),
     CommandSpec::update("zrangestore", -5, Database::execute_level1_write)
-        .keys(KeyPositions::TWO)
-        .copies_data()
-        .with_level(1),
+        .with_keys(KeyPositions::TWO)
+        .mark_copies_data()
+        .with_feature_level(1),
     CommandSpec::query("zunion", -3, Database::execute_level1_read)
-        .keys(KeyPositions::NONE)
-        .counted_keys(1)
-        .with_level(1),
+        .with_keys(KeyPositions::NONE)
+        .with_counted_keys(1)
+        .with_feature_level(1),
     CommandSpec::update("zunionstore", -4, Database::execute_level1_write)
-        .counted_keys(2)
-        .copies_data()
-        .with_level(1),
+        .with_counted_keys(2)
+        .mark_copies_data()
+        .with_feature_level(1),
 ];
 
 fn is_option(arg: &[u8], option: &str) -> bool {
@@ -137,7 +137,7 @@ impl<'a> MultiPop<'a> {
             true if is_option(end, "min") => (ValueType::SortedSet, "zpopmin"),
             true if is_option(end, "max") => (ValueType::SortedSet, "zpopmax"),
             true => return Err(command_error(SYNTAX_ERROR)),
-            false => (ValueType::List, if is_left(end)? { "lpop" } else { "rpop" }),
+            false => (ValueType::List, if parse_is_left(end)? { "lpop" } else { "rpop" }),
         };
         let count = match options {
             [] => 1,
@@ -159,7 +159,7 @@ impl Database {
         match (name, args) {
             ("setbit", [key, offset, bit]) => self.set_bit(key, offset, bit),
             ("bitop", [operation, key, sources @ ..]) => self.combine_bits(operation, key, sources),
-            ("bitfield", [key, rest @ ..]) => self.write_fields(key, rest),
+            ("bitfield", [key, rest @ ..]) => self.write_bitfields(key, rest),
             ("copy", [key, to, options @ ..]) => self.copy(key, to, options),
             ("lmpop" | "zmpop", _) => {
                 Ok(self.pop_first_nonempty(name == "zmpop", args)?.unwrap_or(Reply::NoList))
@@ -185,12 +185,12 @@ impl Database {
             ("getbit", [key, offset]) => self.get_bit(key, offset),
             ("bitcount", [key, range @ ..]) => self.count_bits(key, range),
             ("bitpos", [key, bit, range @ ..]) => self.find_bit(key, bit, range),
-            ("bitfield_ro", [key, rest @ ..]) => self.read_fields(key, rest),
+            ("bitfield_ro", [key, rest @ ..]) => self.read_bitfields(key, rest),
             ("lcs", [a, b, options @ .., _, version]) => self.lcs([a, b], options, version == b"3"),
             ("hrandfield" | "zrandmember", [key, options @ .., seed, version]) => {
                 let kind =
                     if name == "hrandfield" { ValueType::Hash } else { ValueType::SortedSet };
-                self.sample(
+                self.sample_elements(
                     (key, kind),
                     options,
                     parse_integer(seed)?.cast_unsigned(),
@@ -223,7 +223,7 @@ impl Database {
             }
             let pair =
                 |(member, score)| Reply::List(vec![Reply::Value(member), Reply::Score(score)]);
-            let popped = match self.execute_call(&[
+            let popped = match self.execute_raw_command(&[
                 command.into(),
                 key.clone(),
                 count.to_string().into(),
@@ -265,7 +265,7 @@ impl Database {
     }
 
     /// Executes `HRANDFIELD` or `ZRANDMEMBER`.
-    fn sample(
+    fn sample_elements(
         &self,
         (key, kind): (&[u8], ValueType),
         options: Args<'_>,

@@ -4,20 +4,20 @@ use squall_node::Refusal;
 
 use super::id::Id;
 use super::storage::{Group, PendingEntry, entry_reply, pending_prefix, row_id};
-use super::{STREAMS_LEVEL, is_option, no_key_or_group_error, quote_arg, split_time};
-use crate::commands::{Args, CommandSpec, call_with_time};
+use super::{STREAMS_LEVEL, is_option, no_key_or_group_error, quote_arg, split_off_timestamp};
+use crate::commands::{Args, CommandSpec, parse_with_time};
 use crate::operations::Reply;
 use crate::store::collections::{CollectionMeta, SYNTAX_ERROR, check_size};
 use crate::store::{Database, command_error, not_a_request_error, parse_i64};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("xautoclaim", -6, Database::xautoclaim)
-        .frees_space()
-        .with_level(STREAMS_LEVEL),
+        .mark_frees_space()
+        .with_feature_level(STREAMS_LEVEL),
     CommandSpec::update("xclaim", -6, Database::xclaim)
-        .parsed_by(call_with_time)
-        .frees_space()
-        .with_level(STREAMS_LEVEL),
+        .with_parser(parse_with_time)
+        .mark_frees_space()
+        .with_feature_level(STREAMS_LEVEL),
 ];
 
 /// `XAUTOCLAIM` examines at most this many pending entries for each that it may return.
@@ -108,7 +108,7 @@ impl Database {
     }
 
     fn xclaim(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let (args @ [key, name, ..], unix_ms) = split_time(args)? else {
+        let (args @ [key, name, ..], unix_ms) = split_off_timestamp(args)? else {
             return Err(not_a_request_error());
         };
         let (head, group) = self.stream_group(key, name)?;
@@ -145,7 +145,7 @@ impl Database {
         let (head, _) = self.stream_group(claim.key, claim.group)?;
         let mut pending = self
             .collections
-            .id_range(head, &pending_prefix(claim.group, None), start, Id::MAX)
+            .rows_in_id_range(head, &pending_prefix(claim.group, None), start, Id::MAX)
             .map(row_id);
         let is_deleted = |id: &Id| self.collections.entry(head, *id).is_none();
         let attempts = pending.by_ref().take(count.saturating_mul(ATTEMPTS_PER_ENTRY));

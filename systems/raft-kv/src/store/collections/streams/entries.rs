@@ -4,23 +4,25 @@ use squall_node::Refusal;
 use squall_node::binary::put_bytes;
 
 use super::id::{Id, parse_id_part};
-use super::storage::{BLOCKS_TAG, Block, ENTRIES_TAG, Stream, entry_reply, row_id, with_id};
+use super::storage::{BLOCKS_TAG, Block, ENTRIES_TAG, Stream, entry_reply, name_with_id, row_id};
 use super::trim::TrimOptions;
-use super::{STREAMS_LEVEL, count_reply, is_option, parse_count, split_time};
-use crate::commands::{Args, CommandSpec, call_with_time};
+use super::{STREAMS_LEVEL, count_reply, is_option, parse_count, split_off_timestamp};
+use crate::commands::{Args, CommandSpec, parse_with_time};
 use crate::operations::Reply;
 use crate::store::collections::{SYNTAX_ERROR, check_size, parse_integer};
 use crate::store::{Database, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("xadd", -5, Database::xadd)
-        .parsed_by(call_with_time)
-        .with_level(STREAMS_LEVEL),
-    CommandSpec::update("xdel", -3, Database::xdel).frees_space().with_level(STREAMS_LEVEL),
-    CommandSpec::query("xlen", 2, Database::xlen).with_level(STREAMS_LEVEL),
-    CommandSpec::query("xrange", -4, Database::xrange).with_level(STREAMS_LEVEL),
-    CommandSpec::query("xrevrange", -4, Database::xrange).with_level(STREAMS_LEVEL),
-    CommandSpec::update("xsetid", -3, Database::xsetid).with_level(STREAMS_LEVEL),
+        .with_parser(parse_with_time)
+        .with_feature_level(STREAMS_LEVEL),
+    CommandSpec::update("xdel", -3, Database::xdel)
+        .mark_frees_space()
+        .with_feature_level(STREAMS_LEVEL),
+    CommandSpec::query("xlen", 2, Database::xlen).with_feature_level(STREAMS_LEVEL),
+    CommandSpec::query("xrange", -4, Database::xrange).with_feature_level(STREAMS_LEVEL),
+    CommandSpec::query("xrevrange", -4, Database::xrange).with_feature_level(STREAMS_LEVEL),
+    CommandSpec::update("xsetid", -3, Database::xsetid).with_feature_level(STREAMS_LEVEL),
 ];
 
 /// A block ends at this many entries or bytes, which are the defaults of Redis.
@@ -64,7 +66,7 @@ impl NewId {
 
 impl Database {
     fn xadd(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let (args, unix_ms) = split_time(args)?;
+        let (args, unix_ms) = split_off_timestamp(args)?;
         let (key, args) = args.split_first().ok_or_else(not_a_request_error)?;
         let (options, rest) = TrimOptions::parse(args, true)?;
         let id = rest.first().map(|id| NewId::parse(id)).transpose()?;
@@ -95,7 +97,7 @@ impl Database {
     fn append_entry(&mut self, stream: &mut Stream, id: Id, fields: Args<'_>) {
         let mut value = Vec::new();
         fields.iter().for_each(|field| put_bytes(&mut value, field));
-        self.collections.put(stream.head, &with_id(ENTRIES_TAG, id), &value);
+        self.collections.put(stream.head, &name_with_id(ENTRIES_TAG, id), &value);
         let bytes: u64 = fields.iter().skip(1).step_by(2).map(|it| it.len() as u64 + 2).sum();
         let has_room = |block: &Block| {
             block.entries < BLOCK_ENTRIES_MAX && block.bytes + bytes < BLOCK_BYTES_MAX
@@ -132,7 +134,7 @@ impl Database {
         if count == 0 {
             return Ok(Reply::NoList);
         }
-        let mut rows = self.collections.id_range(stream.head, ENTRIES_TAG, first, last);
+        let mut rows = self.collections.rows_in_id_range(stream.head, ENTRIES_TAG, first, last);
         let rows: Vec<_> =
             std::iter::from_fn(|| if is_reversed { rows.next_back() } else { rows.next() })
                 .take(count)
@@ -151,10 +153,13 @@ impl Database {
             }
             (deleted, stream.max_deleted_id) = (deleted + 1, stream.max_deleted_id.max(id));
             let is_empty = |it: &Block| {
-                self.collections.id_range(head, ENTRIES_TAG, it.first, it.last).next().is_none()
+                self.collections
+                    .rows_in_id_range(head, ENTRIES_TAG, it.first, it.last)
+                    .next()
+                    .is_none()
             };
             if let Some(block) = self.collections.block_at(head, id).filter(is_empty) {
-                self.collections.remove(head, &with_id(BLOCKS_TAG, block.first));
+                self.collections.remove(head, &name_with_id(BLOCKS_TAG, block.first));
             }
         }
         if deleted > 0 {

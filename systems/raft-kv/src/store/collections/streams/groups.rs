@@ -13,11 +13,13 @@ use crate::store::collections::{CollectionMeta, bool_reply, parse_integer};
 use crate::store::{Database, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("xack", -4, Database::xack).frees_space().with_level(STREAMS_LEVEL),
+    CommandSpec::update("xack", -4, Database::xack)
+        .mark_frees_space()
+        .with_feature_level(STREAMS_LEVEL),
     CommandSpec::update("xgroup", -2, Database::xgroup)
-        .parsed_by(parse_xgroup)
-        .keys(KeyPositions::SECOND)
-        .with_level(STREAMS_LEVEL),
+        .with_parser(parse_xgroup)
+        .with_keys(KeyPositions::SECOND)
+        .with_feature_level(STREAMS_LEVEL),
 ];
 
 fn parse_xgroup(request: &Request<'_>) -> ParseResult {

@@ -9,9 +9,9 @@ use super::storage::{
 };
 use super::{
     STREAMS_LEVEL, bad_subcommand_error, check_subcommand, count_reply, is_option, no_group_error,
-    parse_count, split_time,
+    parse_count, split_off_timestamp,
 };
-use crate::commands::{Args, CommandSpec, KeyPositions, ParseResult, Request, call_with_time};
+use crate::commands::{Args, CommandSpec, KeyPositions, ParseResult, Request, parse_with_time};
 use crate::operations::Reply;
 use crate::operations::level1::MAP_CURSOR;
 use crate::store::collections::{CollectionMeta, SYNTAX_ERROR, check_size, parse_integer};
@@ -20,15 +20,15 @@ use crate::store::{Database, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("xinfo", -2, |database, _, args| check_reply_size(database.xinfo(args)?))
-        .parsed_by(parse_xinfo)
-        .keys(KeyPositions::SECOND)
+        .with_parser(parse_xinfo)
+        .with_keys(KeyPositions::SECOND)
         .readonly()
-        .with_level(STREAMS_LEVEL),
+        .with_feature_level(STREAMS_LEVEL),
     CommandSpec::update("xpending", -3, |database, _, args| {
         check_reply_size(database.xpending(args)?)
     })
     .readonly()
-    .with_level(STREAMS_LEVEL),
+    .with_feature_level(STREAMS_LEVEL),
 ];
 
 /// The number of entries in each list of `XINFO STREAM FULL`, unless the client chooses one.
@@ -38,7 +38,7 @@ const LISTED_MAX: usize = RESPONSE_BYTES_MAX / 24;
 
 fn parse_xinfo(request: &Request<'_>) -> ParseResult {
     check_subcommand(request, &[("consumers", 4), ("groups", 3), ("stream", -3)])?;
-    call_with_time(request)
+    parse_with_time(request)
 }
 
 fn check_reply_size(reply: Reply) -> Result<Reply, Refusal> {
@@ -96,7 +96,7 @@ impl Database {
             ]);
         };
         let prefix = consumers_prefix(group);
-        let consumers = self.collections.named_rows(head, &prefix).filter_map(|(name, _)| {
+        let consumers = self.collections.iter_prefix(head, &prefix).filter_map(|(name, _)| {
             let count = self.collections.pending_count(head, group, Some(name));
             (count > 0).then(|| {
                 Reply::List(vec![Reply::Value(name.into()), Reply::Value(count.to_string().into())])
@@ -111,7 +111,7 @@ impl Database {
     }
 
     fn xinfo(&self, args: Args<'_>) -> Result<Reply, Refusal> {
-        let ([subcommand, key, rest @ ..], unix_ms) = split_time(args)? else {
+        let ([subcommand, key, rest @ ..], unix_ms) = split_off_timestamp(args)? else {
             return Err(not_a_request_error());
         };
         let stream = self.stream(key)?.ok_or_else(|| command_error("no such key"))?;
@@ -149,7 +149,7 @@ impl Database {
 
     fn groups(&self, stream: Stream) -> impl Iterator<Item = (&[u8], Group)> {
         self.collections
-            .named_rows(stream.head, GROUPS_TAG)
+            .iter_prefix(stream.head, GROUPS_TAG)
             .map(|(name, value)| (name, Group::decode(value)))
     }
 
@@ -168,7 +168,7 @@ impl Database {
             )
         };
         Reply::List(
-            self.collections.named_rows(head, &consumers_prefix(group)).map(describe).collect(),
+            self.collections.iter_prefix(head, &consumers_prefix(group)).map(describe).collect(),
         )
     }
 
@@ -181,7 +181,7 @@ impl Database {
     }
 
     fn describe_group(&self, stream: Stream, name: &[u8], group: Group) -> Reply {
-        let consumers = self.collections.named_rows(stream.head, &consumers_prefix(name)).count();
+        let consumers = self.collections.iter_prefix(stream.head, &consumers_prefix(name)).count();
         let fields = [
             ("name", Reply::Value(name.into())),
             ("consumers", count_reply(consumers as u64)),
@@ -230,7 +230,7 @@ impl Database {
         let groups = self.groups(stream).map(|(name, group)| {
             let prefix = consumers_prefix(name);
             let consumers =
-                self.collections.named_rows(stream.head, &prefix).map(|(consumer, seen)| {
+                self.collections.iter_prefix(stream.head, &prefix).map(|(consumer, seen)| {
                     let fields = [
                         ("name", Reply::Value(consumer.into())),
                         (

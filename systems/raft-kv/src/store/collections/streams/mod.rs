@@ -14,7 +14,7 @@ mod trim;
 use squall_node::Refusal;
 
 #[cfg(feature = "doors")]
-pub(crate) use self::read::resolve_request;
+pub(crate) use self::read::rewrite_to_resolve_ids;
 use super::{Args, parse_integer};
 use crate::commands::{CommandSpec, Request, arity_error};
 use crate::operations::Reply;
@@ -46,7 +46,7 @@ fn parse_count(text: &[u8]) -> Result<usize, Refusal> {
 }
 
 /// Splits off the Unix time that the receiving member has appended.
-fn split_time(args: Args<'_>) -> Result<(Args<'_>, i64), Refusal> {
+fn split_off_timestamp(args: Args<'_>) -> Result<(Args<'_>, i64), Refusal> {
     let (time, args) = args.split_last().ok_or_else(not_a_request_error)?;
     Ok((args, parse_integer(time)?))
 }

@@ -11,7 +11,7 @@ use super::{STREAMS_LEVEL, is_option, no_key_or_group_error, parse_count};
 use crate::commands::{Args, BlockCondition, CommandSpec, KeyPositions};
 use crate::operations::Reply;
 use crate::operations::level1::PAIRS_CURSOR;
-use crate::store::collections::{SYNTAX_ERROR, topic};
+use crate::store::collections::{SYNTAX_ERROR, key_topic};
 use crate::store::queries::RESPONSE_BYTES_MAX;
 use crate::store::{Database, Store, ValueType, command_error, parse_i64};
 
@@ -22,17 +22,17 @@ const STREAM_KEYS: KeyPositions = KeyPositions::from_fn(key_range);
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::query("xread", -4, Database::xread)
-        .keys(STREAM_KEYS)
-        .with_blocking(read_wait_condition)
-        .with_level(STREAMS_LEVEL),
+        .with_keys(STREAM_KEYS)
+        .with_blocking(xread_wait_condition)
+        .with_feature_level(STREAMS_LEVEL),
     CommandSpec::update("xreadgroup", -7, Database::xreadgroup)
-        .keys(STREAM_KEYS)
-        .with_blocking(read_wait_condition)
-        .frees_space()
-        .with_level(STREAMS_LEVEL),
+        .with_keys(STREAM_KEYS)
+        .with_blocking(xread_wait_condition)
+        .mark_frees_space()
+        .with_feature_level(STREAMS_LEVEL),
     CommandSpec::query(RESOLVE_COMMAND, -4, Database::resolve_last_ids)
-        .keys(STREAM_KEYS)
-        .with_level(STREAMS_LEVEL),
+        .with_keys(STREAM_KEYS)
+        .with_feature_level(STREAMS_LEVEL),
 ];
 
 /// The size of an entry in a reply beyond its stored value, as an upper bound.
@@ -140,14 +140,14 @@ fn key_range(args: Args<'_>) -> Range<usize> {
 
 /// Each group has its own topic, because a change wakes only one blocked command per topic.
 fn group_topic(key: &[u8], group: &[u8]) -> u64 {
-    mix(topic(key, ValueType::Stream)) ^ hash_bytes(group)
+    mix(key_topic(key, ValueType::Stream)) ^ hash_bytes(group)
 }
 
-fn read_wait_condition(name: &str, args: Args<'_>) -> Result<Option<BlockCondition>, Refusal> {
+fn xread_wait_condition(name: &str, args: Args<'_>) -> Result<Option<BlockCondition>, Refusal> {
     let read = ReadArgs::parse(args, name == "xreadgroup")?;
     let topic_of = |key: &Vec<u8>| {
         read.group
-            .map_or_else(|| topic(key, ValueType::Stream), |(group, _)| group_topic(key, group))
+            .map_or_else(|| key_topic(key, ValueType::Stream), |(group, _)| group_topic(key, group))
     };
     Ok(read.timeout_ms.map(|ms| BlockCondition {
         topics: read.keys.iter().map(topic_of).collect(),
@@ -158,7 +158,7 @@ fn read_wait_condition(name: &str, args: Args<'_>) -> Result<Option<BlockConditi
 /// If a blocking `XREAD` has the ID `$`, turns it into the request that resolves that ID, and
 /// returns `true`. Otherwise each retry would skip the entry that caused it.
 #[cfg(feature = "doors")]
-pub(crate) fn resolve_request(request: &mut crate::message::Command) -> bool {
+pub(crate) fn rewrite_to_resolve_ids(request: &mut crate::message::Command) -> bool {
     use crate::operations::Query;
     let crate::message::Command::Ask(Query::Call(words)) = request else { return false };
     let is_needed =
@@ -193,7 +193,7 @@ impl Database {
         {
             self.woken.extend(
                 self.collections
-                    .named_rows(head, GROUPS_TAG)
+                    .iter_prefix(head, GROUPS_TAG)
                     .map(|(group, _)| group_topic(key, group)),
             );
         }
@@ -204,7 +204,10 @@ impl Database {
     }
 
     /// Returns each stream of an `XREAD`, and the ID after which it is read.
-    fn read_positions(&self, read: &ReadArgs<'_>) -> Result<Vec<(Option<Stream>, Id)>, Refusal> {
+    fn xread_start_positions(
+        &self,
+        read: &ReadArgs<'_>,
+    ) -> Result<Vec<(Option<Stream>, Id)>, Refusal> {
         let position = |(key, id): (&Vec<u8>, &Vec<u8>)| {
             let stream = self.stream(key)?;
             Ok((
@@ -225,7 +228,7 @@ impl Database {
     }
 
     fn resolve_last_ids(&self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let positions = self.read_positions(&ReadArgs::parse(args, false)?)?;
+        let positions = self.xread_start_positions(&ReadArgs::parse(args, false)?)?;
         let mut words = [&[b"xread".to_vec()], &args[..args.len() - positions.len()]].concat();
         words.extend(positions.iter().map(|(_, id)| id.to_string().into_bytes()));
         Ok(Reply::Page(0, words))
@@ -239,10 +242,9 @@ impl Database {
         read: &ReadArgs<'_>,
         budget: &mut ReplyBudget,
     ) -> Vec<(Id, Reply)> {
-        let rows = after
-            .next()
-            .into_iter()
-            .flat_map(|first| self.collections.id_range(stream.head, ENTRIES_TAG, first, Id::MAX));
+        let rows = after.next().into_iter().flat_map(|first| {
+            self.collections.rows_in_id_range(stream.head, ENTRIES_TAG, first, Id::MAX)
+        });
         let rows = rows.take(read.limit()).take_while(|(_, value)| budget.try_reserve(value));
         rows.map(|row| (row_id(row), entry_reply(row_id(row), &row.1))).collect()
     }
@@ -250,7 +252,7 @@ impl Database {
     fn xread(&self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (read, mut budget, mut streams) =
             (ReadArgs::parse(args, false)?, ReplyBudget(RESPONSE_BYTES_MAX), Vec::new());
-        for (key, (stream, after)) in read.keys.iter().zip(self.read_positions(&read)?) {
+        for (key, (stream, after)) in read.keys.iter().zip(self.xread_start_positions(&read)?) {
             let entries = stream
                 .map_or_else(Vec::new, |it| self.entries_after(it, after, &read, &mut budget));
             if !entries.is_empty() {
@@ -293,8 +295,8 @@ impl Database {
         let (mut budget, mut streams) = (ReplyBudget(RESPONSE_BYTES_MAX), Vec::new());
         for (key, (stream, after)) in read.keys.iter().zip(positions) {
             let entries = match after.next() {
-                Some(first) => self.deliver_again(stream, first, &read, &mut budget),
-                None => self.deliver_new(key, stream, &read, &mut budget),
+                Some(first) => self.redeliver_pending(stream, first, &read, &mut budget),
+                None => self.deliver_new_entries(key, stream, &read, &mut budget),
             };
             if after < Id::MAX || !entries.is_empty() {
                 self.touch_consumer(key, stream.head, group, consumer);
@@ -305,7 +307,7 @@ impl Database {
     }
 
     /// Delivers the entries that the group has not seen.
-    fn deliver_new(
+    fn deliver_new_entries(
         &mut self,
         key: &[u8],
         stream: Stream,
@@ -333,7 +335,7 @@ impl Database {
     }
 
     /// Delivers the consumer's pending entries from `first` on. A deleted one has no fields.
-    fn deliver_again(
+    fn redeliver_pending(
         &mut self,
         stream: Stream,
         first: Id,

@@ -82,7 +82,7 @@ pub(super) fn pending_prefix(group: &[u8], consumer: Option<&[u8]>) -> Vec<u8> {
     )
 }
 
-pub(super) fn with_id(prefix: &[u8], id: Id) -> Vec<u8> {
+pub(super) fn name_with_id(prefix: &[u8], id: Id) -> Vec<u8> {
     [prefix, &id.to_bytes()].concat()
 }
 
@@ -133,22 +133,26 @@ impl Group {
 
 impl Collections {
     /// Returns the elements whose names are `prefix` and an ID from `first` to `last`.
-    pub(super) fn id_range(
+    pub(super) fn rows_in_id_range(
         &self,
         head: CollectionMeta,
         prefix: &[u8],
         first: Id,
         last: Id,
     ) -> Rows<'_> {
-        self.rows_between(head, &with_id(prefix, first), &[prefix, &last.to_bytes(), &[0]].concat())
+        self.rows_between(
+            head,
+            &name_with_id(prefix, first),
+            &[prefix, &last.to_bytes(), &[0]].concat(),
+        )
     }
 
     pub(super) fn rows_with_ids(&self, head: CollectionMeta, prefix: &[u8]) -> Rows<'_> {
-        self.id_range(head, prefix, Id::ZERO, Id::MAX)
+        self.rows_in_id_range(head, prefix, Id::ZERO, Id::MAX)
     }
 
     /// Iterates over the elements whose names start with `prefix`, without that prefix.
-    pub(super) fn named_rows<'s>(
+    pub(super) fn iter_prefix<'s>(
         &'s self,
         head: CollectionMeta,
         prefix: &'s [u8],
@@ -160,7 +164,7 @@ impl Collections {
     /// Removes the elements whose names start with `prefix`.
     pub(super) fn remove_prefix(&mut self, head: CollectionMeta, prefix: &[u8]) {
         let names: Vec<_> =
-            self.named_rows(head, prefix).map(|(rest, _)| [prefix, rest].concat()).collect();
+            self.iter_prefix(head, prefix).map(|(rest, _)| [prefix, rest].concat()).collect();
         names.iter().for_each(|name| drop(self.remove(head, name)));
     }
 
@@ -172,7 +176,7 @@ impl Collections {
         last: Id,
         count: u64,
     ) -> u64 {
-        let rows = self.id_range(stream.head, ENTRIES_TAG, first, last).zip(0..count);
+        let rows = self.rows_in_id_range(stream.head, ENTRIES_TAG, first, last).zip(0..count);
         let names: Vec<_> = rows.map(|((key, _), _)| element_name(key).to_vec()).collect();
         names.iter().for_each(|name| drop(self.remove(stream.head, name)));
         stream.head.count -= names.len() as u64;
@@ -180,7 +184,7 @@ impl Collections {
     }
 
     pub(super) fn entry(&self, head: CollectionMeta, id: Id) -> Option<&[u8]> {
-        self.get(head, &with_id(ENTRIES_TAG, id))
+        self.get(head, &name_with_id(ENTRIES_TAG, id))
     }
 
     /// Returns the ID of the first entry, or zero if there is none.
@@ -190,13 +194,13 @@ impl Collections {
 
     /// Returns the last block that starts at or before `id`.
     pub(super) fn block_at(&self, head: CollectionMeta, id: Id) -> Option<Block> {
-        self.id_range(head, BLOCKS_TAG, Id::ZERO, id).next_back().map(Block::decode)
+        self.rows_in_id_range(head, BLOCKS_TAG, Id::ZERO, id).next_back().map(Block::decode)
     }
 
     pub(super) fn put_block(&mut self, head: CollectionMeta, block: Block) {
         let value =
             [&block.last.to_bytes()[..], &block.entries.to_le_bytes(), &block.bytes.to_le_bytes()];
-        self.put(head, &with_id(BLOCKS_TAG, block.first), &value.concat());
+        self.put(head, &name_with_id(BLOCKS_TAG, block.first), &value.concat());
     }
 
     pub(super) fn group(&self, head: CollectionMeta, group: &[u8]) -> Option<Group> {
@@ -225,7 +229,8 @@ impl Collections {
         group: &[u8],
         id: Id,
     ) -> Option<PendingEntry> {
-        let mut from = Reader::new(self.get(head, &with_id(&pending_prefix(group, None), id))?);
+        let mut from =
+            Reader::new(self.get(head, &name_with_id(&pending_prefix(group, None), id))?);
         let (delivered_ms, deliveries) =
             (read_number(&mut from).cast_signed(), read_number(&mut from));
         Some(PendingEntry { consumer: from.rest().to_vec(), delivered_ms, deliveries })
@@ -240,7 +245,8 @@ impl Collections {
         consumer: Option<&[u8]>,
         [first, last]: [Id; 2],
     ) -> impl Iterator<Item = (Id, PendingEntry)> + use<'s> {
-        let ids = self.id_range(head, &pending_prefix(group, consumer), first, last).map(row_id);
+        let ids =
+            self.rows_in_id_range(head, &pending_prefix(group, consumer), first, last).map(row_id);
         ids.filter_map(move |id| Some((id, self.pending_entry(head, group, id)?)))
     }
 
@@ -267,15 +273,15 @@ impl Collections {
             &pending.deliveries.to_le_bytes(),
             &pending.consumer,
         ];
-        self.put(head, &with_id(&pending_prefix(group, None), id), &value.concat());
-        self.put(head, &with_id(&pending_prefix(group, Some(&pending.consumer)), id), &[]);
+        self.put(head, &name_with_id(&pending_prefix(group, None), id), &value.concat());
+        self.put(head, &name_with_id(&pending_prefix(group, Some(&pending.consumer)), id), &[]);
     }
 
     /// Returns whether the entry was pending.
     pub(super) fn remove_pending(&mut self, head: CollectionMeta, group: &[u8], id: Id) -> bool {
         let Some(pending) = self.pending_entry(head, group, id) else { return false };
         for consumer in [None, Some(&pending.consumer[..])] {
-            self.remove(head, &with_id(&pending_prefix(group, consumer), id));
+            self.remove(head, &name_with_id(&pending_prefix(group, consumer), id));
         }
         true
     }

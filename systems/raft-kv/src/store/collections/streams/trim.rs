@@ -4,15 +4,16 @@ use squall_node::Refusal;
 
 use super::entries::BLOCK_ENTRIES_MAX;
 use super::id::Id;
-use super::storage::{BLOCKS_TAG, Block, ENTRIES_TAG, Stream, row_id, with_id};
+use super::storage::{BLOCKS_TAG, Block, ENTRIES_TAG, Stream, name_with_id, row_id};
 use super::{STREAMS_LEVEL, count_reply, is_option};
 use crate::commands::{Args, CommandSpec};
 use crate::operations::Reply;
 use crate::store::collections::{SYNTAX_ERROR, parse_integer};
 use crate::store::{Database, command_error, not_a_request_error};
 
-pub(super) const COMMANDS: &[CommandSpec] =
-    &[CommandSpec::update("xtrim", -4, Database::xtrim).frees_space().with_level(STREAMS_LEVEL)];
+pub(super) const COMMANDS: &[CommandSpec] = &[CommandSpec::update("xtrim", -4, Database::xtrim)
+    .mark_frees_space()
+    .with_feature_level(STREAMS_LEVEL)];
 
 /// Approximate trimming removes at most this many entries, unless the client sets a limit.
 const DEFAULT_LIMIT: u64 = 100 * BLOCK_ENTRIES_MAX;
@@ -127,7 +128,7 @@ impl Database {
         while let Some(Block { first, last, .. }) =
             self.collections.rows_with_ids(head, BLOCKS_TAG).next().map(Block::decode)
         {
-            let rows = self.collections.id_range(head, ENTRIES_TAG, first, last);
+            let rows = self.collections.rows_in_id_range(head, ENTRIES_TAG, first, last);
             let entries = rows.clone().count() as u64;
             let (excess, is_full_block) = match threshold {
                 Threshold::MaxLength(length) if stream.head.count <= length => break,
@@ -145,7 +146,7 @@ impl Database {
             if !is_full_block {
                 break;
             }
-            self.collections.remove(head, &with_id(BLOCKS_TAG, first));
+            self.collections.remove(head, &name_with_id(BLOCKS_TAG, first));
         }
         removed
     }
