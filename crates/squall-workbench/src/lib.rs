@@ -43,6 +43,7 @@ mod perf;
 mod recovery;
 mod requests;
 mod results;
+mod run_history;
 mod run_record;
 mod sandbox;
 mod servers;

@@ -22,12 +22,13 @@ use squall_world::{
     Stage, node_id,
 };
 
-use crate::check::{build_history, merge_findings};
+use crate::check::merge_findings;
 use crate::fault_spans;
 use crate::liveness;
 use crate::requests::EXCEPTION;
 use crate::results;
 use crate::run::is_virtual_time_forced;
+use crate::run_history::build_history;
 
 /// The input to a run's verdict.
 #[derive(Debug)]

@@ -1,12 +1,14 @@
 //! Reads a history file in any supported format.
 
-use std::io::{BufRead, Cursor, Read};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use squall_history::formats::{self, FORMATS, Format};
-use squall_history::jsonl;
+use squall_history::{decoding_reader, jsonl};
 
+use super::STDIN;
 use super::convert::{Dialect, ETCD_NOTE};
-use super::{CheckRequest, open_input};
+use super::request::CheckRequest;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, shell_quote};
 
@@ -100,5 +102,13 @@ impl CheckRequest<'_> {
             lines.splice(..0, header.into_bytes());
         }
         Ok(lines)
+    }
+}
+
+fn open_input(file: &str) -> io::Result<Box<dyn BufRead>> {
+    const BUFFER_BYTES: usize = 1 << 16;
+    match file {
+        STDIN => decoding_reader(io::stdin().lock()),
+        file => decoding_reader(BufReader::with_capacity(BUFFER_BYTES, File::open(file)?)),
     }
 }

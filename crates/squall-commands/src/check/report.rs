@@ -7,8 +7,10 @@ use squall_history::{Problem, ProblemCode, Value};
 
 use squall_terminal::out::{Painter, escape_for_display, format_thousands, shell_quote};
 
+use super::STDIN;
+use super::file::CheckedHistory;
 use super::notes::format_initial_flag;
-use super::{CheckedHistory, STDIN, is_same_file, pluralize};
+use super::request::is_same_file;
 
 impl CheckedHistory {
     /// Returns the guarantee that was checked, with its consistency models if it has any.
@@ -197,4 +199,9 @@ fn peak_memory_bytes() -> Option<i64> {
     // Linux and the BSDs report kilobytes, while macOS reports bytes.
     let unit = if cfg!(target_os = "macos") { 1 } else { 1 << 10 };
     getrusage(UsageWho::RUSAGE_SELF).ok().map(|usage| usage.max_rss() * unit)
+}
+
+/// Formats a count with its noun, pluralized as needed.
+fn pluralize(count: usize, one: &str) -> String {
+    format!("{} {one}{}", format_thousands(count as u64), if count == 1 { "" } else { "s" })
 }
