@@ -81,7 +81,7 @@ pub fn serve_with_panel(
 pub fn generate_key() -> Result<String, Failure> {
     let mut key = [0; 16];
     getrandom::fill(&mut key).map_err(|error| Failure::environment(error.to_string()))?;
-    Ok(key.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(data_encoding::HEXLOWER.encode(&key))
 }
 
 /// Binds the port of a page on the loopback interface.

@@ -544,7 +544,7 @@ pub(crate) fn transaction_data_flow(
                 }
                 (MicroOpKind::Read, found) => traffic.add_observed_value(key, found),
                 (MicroOpKind::Write | MicroOpKind::Append, value) => {
-                    traffic.add_produced_value(key, value)
+                    traffic.add_produced_value(key, value);
                 }
             }
         }

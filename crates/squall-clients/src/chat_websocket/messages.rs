@@ -111,7 +111,7 @@ impl Subscriber {
     ) -> Result<Value, Refusal> {
         connection
             .send_hello(&to_plain_text(&request["user"]), &mut |frame| {
-                self.feeds.record_frame(frame)
+                self.feeds.record_frame(frame);
             })
             .await?;
         self.subscribe(connection, room, None).await?;

@@ -63,7 +63,7 @@ impl<S: ShardedService> Groups<S> {
         for group in groups {
             match self.serving_replica_mut(group) {
                 Some(replica) => {
-                    ctx.deliver_request_to_inner(replica, own, Word::Proxy(signed.clone()))
+                    ctx.deliver_request_to_inner(replica, own, Word::Proxy(signed.clone()));
                 }
                 None => self.relay(ctx, own, group, signed.clone()),
             }

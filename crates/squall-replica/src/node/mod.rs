@@ -426,7 +426,7 @@ impl<S: Service> Node for Replicated<S> {
         for (from, body) in messages {
             match &mut self.group {
                 Some(group) if body.is_request() => {
-                    group.handle_message(ctx, from, body, &self.options)
+                    group.handle_message(ctx, from, body, &self.options);
                 }
                 group => {
                     group.iter_mut().for_each(|group| group.propose_batch(ctx));

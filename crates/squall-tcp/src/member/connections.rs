@@ -253,10 +253,10 @@ impl Runtime<'_> {
                     break;
                 }
             }
-            let takes = self.protocol.readiness(client.actor);
-            let takes_next = takes == RequestReadiness::Next;
+            let readiness = self.protocol.readiness(client.actor);
+            let takes_next = readiness == RequestReadiness::Next;
             if !takes_next && client.is_half_closed {
-                if takes == RequestReadiness::Nothing || !self.protocol.serves_half_closed() {
+                if readiness == RequestReadiness::Nothing || !self.protocol.serves_half_closed() {
                     return Err(String::new());
                 }
                 self.cancel_blocking_requests(client);
@@ -269,9 +269,7 @@ impl Runtime<'_> {
                 return self.pause_client(token, client);
             }
             match self.protocol.decode(client.actor, connection.unread_input()) {
-                DecodeStep::More if has_more => {
-                    has_more = self.read_client_input(client, connection)?
-                }
+                DecodeStep::More if has_more => has_more = self.read_input(client, connection)?,
                 DecodeStep::More => {
                     let has_ended = client.stage == ConnectionStage::HalfClosed;
                     if has_ended && !self.protocol.on_half_close(client.actor) {
@@ -320,9 +318,7 @@ impl Runtime<'_> {
         connection: &mut Connection,
         client: &mut Client,
     ) -> Result<(), String> {
-        if client.stage == ConnectionStage::Draining
-            && self.read_client_input(client, connection)?
-        {
+        if client.stage == ConnectionStage::Draining && self.read_input(client, connection)? {
             self.inbound.readable_clients.insert(token);
         }
         connection.consume(connection.unread_input().len());
@@ -330,7 +326,7 @@ impl Runtime<'_> {
     }
 
     /// Reads input from a client. Returns whether more may be available.
-    fn read_client_input(
+    fn read_input(
         &mut self,
         client: &mut Client,
         connection: &mut Connection,

@@ -230,7 +230,7 @@ impl<D: DynDriver + 'static> Host for DriverHost<D> {
                 out.stale = false;
             }
             HostInput::Timer { token, .. } => {
-                self.step_node_with(&at, || DriverInput::Timer(token), out)
+                self.step_node_with(&at, || DriverInput::Timer(token), out);
             }
             // If the sync failed, the driver must not release its held messages.
             HostInput::Synced { upto, .. } => {

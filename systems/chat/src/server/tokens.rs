@@ -1,7 +1,6 @@
 //! Tokens that prove ownership of a name.
 
-use std::fmt::Write;
-
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 use squall_node::{Refusal, code, hash_text};
 
@@ -12,14 +11,7 @@ use crate::{ChatResponse, Command};
 /// Returns a random string with `N` bytes of entropy.
 pub(super) fn random_token<const N: usize>() -> Result<String, getrandom::Error> {
     let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map(|()| to_hex(&bytes))
-}
-
-fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("writing to a string cannot fail");
-        text
-    })
+    getrandom::fill(&mut bytes).map(|()| HEXLOWER.encode(&bytes))
 }
 
 /// Claims a name. Without a token, the name is shared with everyone who has none.
@@ -40,7 +32,7 @@ pub(super) async fn claim_name(
     if edition < DIGEST_EDITION {
         return send(name, legacy).await;
     }
-    let user = format!("{name}{DIGEST_SEPARATOR}{}", to_hex(&Sha256::digest(token)));
+    let user = format!("{name}{DIGEST_SEPARATOR}{}", HEXLOWER.encode(&Sha256::digest(token)));
     // The weak hash reaches the log only if the name may have been claimed with one.
     match send(&user, 0).await {
         Err(refusal) if refusal.is_state_error() => send(&user, legacy).await,

@@ -163,7 +163,7 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
                 // A rejection by a full queue depends on the other jobs.
                 match (f, op.outcome()) {
                     ("enqueue", Kind::Fail) => {
-                        traffic.add_observed_value(&all, &Value::from("full"))
+                        traffic.add_observed_value(&all, &Value::from("full"));
                     }
                     ("enqueue", _) => traffic.add_produced_value(&all, &Value::from("full")),
                     _ => {}
@@ -175,7 +175,7 @@ pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> V
                 }
             }
             ("dequeue", None) if op.outcome() == Kind::Info => {
-                traffic.add_produced_value(&all, &all)
+                traffic.add_produced_value(&all, &all);
             }
             _ => {}
         }

@@ -73,7 +73,7 @@ pub(super) fn mount(at: &Path, power: PowerSwitch) -> io::Result<Box<dyn Volatil
     thread::spawn(move || session.run());
     let shared = disk.clone();
     syncfs::intercept(at.to_owned(), move || {
-        shared.sync_if_powered(Tree::sync_all).unwrap_or_default()
+        shared.sync_if_powered(Tree::sync_all).unwrap_or_default();
     })
     .map_err(error_context("intercept syncfs"))?;
     Ok(Box::new(disk))
