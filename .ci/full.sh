@@ -63,6 +63,19 @@ step_fuzz() {
   "$xtask" fuzz --runs 10000
 }
 
+# Compares the checkers' verdicts with those of other tools, and compiles the other benchmarks that
+# are outside the workspace.
+step_peers() {
+  local kind dir
+  export CARGO_TARGET_DIR=$PWD/benches/target
+  for kind in transactions registers; do
+    (cd benches && cargo run --quiet --release --locked -- "$kind" 10000)
+  done
+  for dir in rpc simulators; do
+    (cd "benches/$dir" && cargo build --quiet --release --locked)
+  done
+}
+
 # Each lesson's commands, and its Python programs at the second star.
 step_lessons() {
   use_release_build
@@ -149,7 +162,7 @@ step_nginx() {
   python3 tests/proxy/nginx.py "$squall"
 }
 
-# Builds the wheel, the npm package and the archive, and completes a lesson with each.
+# Builds the wheel, the npm package and the archive, and runs a lesson and hunts with each.
 step_packages() {
   use_release_build
   packages pip maturin maturin==1.17.0

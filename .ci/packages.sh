@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs each package of `cargo xtask dist` outside the checkout, with no Rust on PATH, and
-# completes lesson 1 with it.
+# completes lesson 1 and runs a hunt with it.
 #
 #   .ci/packages.sh DIR
 set -euo pipefail
@@ -27,6 +27,10 @@ for kind in wheel npm archive; do
     cat "$solution" >01-echo/node.py
     cd 01-echo
     squall learn check >report || { cat report && exit 1; }
-    echo "$kind: $(squall --version) completes lesson 1"
+    status=0
+    squall hunt lin-kv --impl abd -- --no-write-back >report || status=$?
+    [[ $status == 1 ]] || { cat report && exit 1; }
+    squall hunt echo --bin ./node.py --runs 20 >report || { cat report && exit 1; }
+    echo "$kind: $(squall --version) completes lesson 1, and its hunts give the right verdicts"
   )
 done

@@ -5,6 +5,8 @@ Usage: raft_bugs.py SQUALL DIR. `DIR/raft.py` is a correct `lin-kv` node, and ea
 line.
 """
 
+from __future__ import annotations
+
 import json
 import os
 import runpy

@@ -169,7 +169,11 @@ impl Node for Balancer {
                         self.fetch(ctx, attempt.key, attempt.number + 1);
                     }
                     Err(_) => {
-                        self.refuse_waiting_clients(ctx, attempt.key, "no server responded in time")
+                        self.refuse_waiting_clients(
+                            ctx,
+                            attempt.key,
+                            "no server responded in time",
+                        );
                     }
                 }
             }

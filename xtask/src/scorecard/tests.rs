@@ -147,7 +147,7 @@ fn the_page_survives_a_round_trip() {
 
 #[test]
 fn the_published_page_matches_the_generator() {
-    let path = crate::root().join("docs/scorecard.md");
+    let path = root().join("docs/scorecard.md");
     let published = std::fs::read_to_string(path).expect("the page exists");
     let generated =
         render_page(&ROWS, &vec![Outcome::NotRun; ROWS.len()], &run_metadata("now"), &published);

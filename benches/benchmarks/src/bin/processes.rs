@@ -31,7 +31,7 @@ fn main() {
         Some("routed") => measure_routing(),
         Some("echo") => measure_echo_overhead(),
         Some("late") => {
-            measure_delivery_lateness(words.get(1).and_then(|n| n.parse().ok()).unwrap_or(25))
+            measure_delivery_lateness(words.get(1).and_then(|n| n.parse().ok()).unwrap_or(25));
         }
         _ => println!("usage: processes routed|echo|late [N]"),
     }
