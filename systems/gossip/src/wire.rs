@@ -60,7 +60,8 @@ impl Keyring {
 
     pub(crate) fn seal(&self, packet: &Packet) -> Vec<u8> {
         let mut datagram = vec![VERSION];
-        let claims = [&packet.sender].into_iter().chain(&packet.claims).map(WireClaim::from_claim);
+        let claims =
+            [&packet.sender].into_iter().chain(&packet.claims).map(WireMemberUpdate::from_claim);
         let message = (WireBody::from_body(&packet.body), claims.collect::<Vec<_>>());
         rmp_serde::encode::write(&mut datagram, &message).expect("memory can be written to");
         datagram.extend(compute_tag(&self.0[0], &datagram).to_be_bytes());
@@ -84,8 +85,9 @@ fn compute_tag(key: &hmac::Key, signed: &[u8]) -> u128 {
 }
 
 fn decode(bytes: &[u8]) -> Option<Packet> {
-    let (body, claims): (WireBody<'_>, Vec<WireClaim<'_>>) = rmp_serde::from_slice(bytes).ok()?;
-    let mut claims = claims.iter().map(WireClaim::to_claim);
+    let (body, claims): (WireBody<'_>, Vec<WireMemberUpdate<'_>>) =
+        rmp_serde::from_slice(bytes).ok()?;
+    let mut claims = claims.iter().map(WireMemberUpdate::to_claim);
     Some(Packet {
         sender: claims.next()??,
         body: body.into_body()?,
@@ -100,9 +102,9 @@ fn parse_identity(name: &str, address: &str) -> Option<Identity> {
 
 /// The name, address, incarnation, state and accuser.
 #[derive(Serialize, Deserialize)]
-struct WireClaim<'a>(&'a str, &'a str, u64, u8, Option<&'a str>);
+struct WireMemberUpdate<'a>(&'a str, &'a str, u64, u8, Option<&'a str>);
 
-impl<'a> WireClaim<'a> {
+impl<'a> WireMemberUpdate<'a> {
     fn from_claim(Claim { member, incarnation, state, accuser }: &'a Claim) -> Self {
         Self(member.name(), member.address(), *incarnation, *state as u8, accuser.as_deref())
     }

@@ -384,8 +384,7 @@ impl<S: Service> Group<S> {
                 }
                 None => None,
             };
-            let step =
-                step.unwrap_or_else(|| self.next_action_from_state(&mut wait, &mut view, now));
+            let step = step.unwrap_or_else(|| self.poll_blocked_request(&mut wait, &mut view, now));
             let (from, until) = (wait.from, wait.deadline);
             let next_mode = match step {
                 NextAction::RequestReadIndex => Some(RequestMode::ReadIndex),
@@ -459,7 +458,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Decides the next step for a request, based on the local state.
-    fn next_action_from_state(
+    fn poll_blocked_request(
         &self,
         wait: &mut BlockingRequest<S>,
         view: &mut Option<<S::State as State>::View>,

@@ -200,7 +200,7 @@ impl Runtime<'_> {
     /// Releases the resources of a closed connection.
     fn release_connection(&mut self, connection: InboundConnection) {
         if let ConnectionRole::Member(member) = connection.role {
-            self.protocol.receive_shared_data(member.index(), &[]);
+            self.protocol.receive_peer_state(member.index(), &[]);
             self.peers.heartbeats.forget(member.index());
         }
         if let ConnectionRole::Client(mut client) = connection.role {

@@ -91,7 +91,7 @@ impl Runtime<'_> {
         let MessageFrame { stamp, msg_id, in_reply_to, form, ref name, body } = *message;
         match &**name {
             frame::HEARTBEAT => self.receive_heartbeat(from.index(), body),
-            frame::SHARED_DATA => self.protocol.receive_shared_data(from.index(), body),
+            frame::SHARED_DATA => self.protocol.receive_peer_state(from.index(), body),
             frame::NOTICE => {
                 let notice = ClusterNotice::decode(body).map_err(|error| error.to_string())?;
                 notice.list.iter().try_for_each(|list| self.adopt_member_list(list))?;
@@ -230,7 +230,7 @@ impl Runtime<'_> {
     }
 
     pub(super) fn drop_peer_connections(&mut self, member: usize) {
-        self.protocol.receive_shared_data(member, &[]);
+        self.protocol.receive_peer_state(member, &[]);
         self.peers.heartbeats.forget(member);
         let is_its = |role: &ConnectionRole| {
             matches!(

@@ -52,9 +52,9 @@ pub(super) trait AnyProtocol {
     ) -> Option<EncodedRequest>;
     fn readiness(&self, client: ActorId) -> RequestReadiness;
     fn announcement_encoder(&self, news: &Outgoing) -> Option<AnnouncementEncoder<'_>>;
-    fn shared_data_version(&self) -> u64;
-    fn encode_shared_data(&self, out: &mut Vec<u8>);
-    fn receive_shared_data(&self, member: usize, data: &[u8]);
+    fn peer_state_version(&self) -> u64;
+    fn encode_peer_state(&self, out: &mut Vec<u8>);
+    fn receive_peer_state(&self, member: usize, data: &[u8]);
     fn connection_limit_error(&self) -> Vec<u8>;
     fn output_overflow_error(&self) -> Vec<u8>;
     fn serves_half_closed(&self) -> bool;
@@ -142,15 +142,15 @@ impl<D: Protocol> AnyProtocol for Sessions<'_, D> {
         }))
     }
 
-    fn shared_data_version(&self) -> u64 {
+    fn peer_state_version(&self) -> u64 {
         self.protocol.shared_version()
     }
 
-    fn encode_shared_data(&self, out: &mut Vec<u8>) {
+    fn encode_peer_state(&self, out: &mut Vec<u8>) {
         self.protocol.share(out);
     }
 
-    fn receive_shared_data(&self, member: usize, data: &[u8]) {
+    fn receive_peer_state(&self, member: usize, data: &[u8]) {
         self.protocol.hear_shared(member, data);
     }
 

@@ -18,7 +18,7 @@ pub(super) struct SharedDataState {
 
 impl Runtime<'_> {
     pub(super) fn send_shared_data(&mut self, now: Instant) {
-        let version = self.protocol.shared_data_version();
+        let version = self.protocol.peer_state_version();
         if version == 0 {
             return;
         }
@@ -36,7 +36,7 @@ impl Runtime<'_> {
             if is_due && std::mem::replace(sent, version) != version {
                 let data = data.get_or_insert_with(|| {
                     let mut data = Vec::new();
-                    self.protocol.encode_shared_data(&mut data);
+                    self.protocol.encode_peer_state(&mut data);
                     data
                 });
                 link.send_control_message(

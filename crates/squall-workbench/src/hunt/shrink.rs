@@ -93,7 +93,7 @@ impl Hunt {
         };
         // A smaller plan must not turn a real violation into a false alarm.
         let plan = if self.fails_despite_recovery(runner, &plan)? { &plan } else { original };
-        let plan = Plan { expect: Some(breach.expectation()), ..Plan::clone(plan) };
+        let plan = Plan { expect: Some(breach.to_expected_verdict()), ..Plan::clone(plan) };
         Ok(ShrunkFinding { plan, runs, original_operations })
     }
 }

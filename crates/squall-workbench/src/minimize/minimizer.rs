@@ -129,7 +129,7 @@ impl<'a> Minimizer<'a> {
     /// Ends the search and returns its result. `checked` is the run of `original`.
     pub(super) fn finish(self, original: &Plan, checked: &CheckedRun) -> MinimizedPlan {
         let operations = OperationCounts::from_histories(&checked.history, &self.best_run.history);
-        let expect = Some(self.violation.expectation());
+        let expect = Some(self.violation.to_expected_verdict());
         let plan = Plan { expect, ..Arc::unwrap_or_clone(self.best) };
         MinimizedPlan::from_plans(original, plan, operations, (self.runs, !self.has_hit_limit))
     }

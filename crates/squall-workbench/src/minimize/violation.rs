@@ -87,7 +87,7 @@ impl ViolationKind {
     }
 
     /// Returns the expectation for a plan that produces this violation.
-    pub(crate) fn expectation(&self) -> Expectation {
+    pub(crate) fn to_expected_verdict(&self) -> Expectation {
         let promise = match self {
             Self::Guarantee(name, _) => Some((*name).to_owned()),
             Self::Finding(..) | Self::Assertion(_) | Self::NodeError(_) => None,

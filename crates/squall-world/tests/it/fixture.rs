@@ -90,7 +90,7 @@ impl TestNode {
         }
     }
 
-    fn vote(ctx: &mut Ctx<'_, Self>, n: u64) -> u64 {
+    fn persist_vote(ctx: &mut Ctx<'_, Self>, n: u64) -> u64 {
         let cast = ctx.disk().get(CELL).expect("the disk can be read");
         if let Some(cast) = cast {
             return u64::from_le_bytes(cast.try_into().expect("eight bytes"));
@@ -124,7 +124,7 @@ impl TestNode {
                 ctx.reply_after(at, from, &TestMessage("get-one_ok".into(), n));
             }
             "vote" => {
-                let cast = Self::vote(ctx, n);
+                let cast = Self::persist_vote(ctx, n);
                 ctx.reply(from, &TestMessage("vote_ok".into(), cast));
             }
             "pass" => Self::send_message(ctx, next, "ping", n),

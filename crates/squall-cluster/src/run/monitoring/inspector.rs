@@ -10,7 +10,7 @@ use squall_replica::control::Inspection;
 use squall_tcp::{ClusterOverview, Handle, PeerReport};
 
 use super::divergence::{Digest, DigestComparisons, DigestMismatch};
-use super::recovery::RecoveryView;
+use super::recovery::RecoveryStatus;
 use crate::operations::query_status;
 
 const INSPECT_INTERVAL: Duration = Duration::from_millis(200);
@@ -131,7 +131,7 @@ impl Inspector {
     ) -> u64 {
         let is_any = replica_health.iter().flatten().any(|member| member.is_recovering);
         let status = is_any.then(|| query_status(&self.handle)).flatten().unwrap_or_default();
-        let recovery = RecoveryView { overview, replica_health, groups: &status.groups };
+        let recovery = RecoveryStatus { overview, replica_health, groups: &status.groups };
         let advice = inspection.is_recovering.then(|| recovery.advice()).flatten();
         match &mut self.advice {
             Some((text, since)) if Some(&*text) == advice.as_ref() => {

@@ -6,13 +6,13 @@ use squall_tcp::{ClusterOverview, MembershipState};
 use super::inspector::ReplicaHealth;
 
 /// One member's view of a cluster in which some member is recovering.
-pub(super) struct RecoveryView<'a> {
+pub(super) struct RecoveryStatus<'a> {
     pub(super) overview: &'a ClusterOverview,
     pub(super) replica_health: &'a [Option<ReplicaHealth>],
     pub(super) groups: &'a [GroupStatus],
 }
 
-impl RecoveryView<'_> {
+impl RecoveryStatus<'_> {
     fn can_vote(&self, member: usize, group: u16) -> bool {
         let is_recovering = |it: &ReplicaHealth| {
             it.is_recovering

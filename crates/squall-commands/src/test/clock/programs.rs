@@ -77,7 +77,7 @@ impl Programs {
             // Go source is not built without its shim unless that is needed.
             let found = match shim::is_plain_go_source(program) {
                 true => ProbeResult::NoTurns,
-                false => self.probe(program, LaunchMode::Plain, is_trusted)??,
+                false => self.probe_clock(program, LaunchMode::Plain, is_trusted)??,
             };
             if !matches!(found, ProbeResult::Turns | ProbeResult::LateTurns) {
                 return Ok(Some((program, found)));
@@ -94,7 +94,7 @@ impl Programs {
                 true => {
                     shim::resolve_executable(program, LaunchMode::Shim).map(|_| ProbeResult::Turns)
                 }
-                false => self.probe(program, LaunchMode::Shim, false)?,
+                false => self.probe_clock(program, LaunchMode::Shim, false)?,
             };
             let why = match found {
                 Ok(ProbeResult::Turns | ProbeResult::LateTurns) => continue,
@@ -116,7 +116,7 @@ impl Programs {
         Ok(None)
     }
 
-    fn probe(
+    fn probe_clock(
         &self,
         program: &Path,
         mode: LaunchMode,
