@@ -10,11 +10,13 @@ use crate::{Error, root};
 const INTRODUCTION: &str = "\
 # Scorecard
 
-These are squall's performance figures, each with its method and target. A result in `x` is squall's figure divided by that of
-another program in the same run; both are in the details. Ratios vary by about 10% between runs on this shared machine.
+These are squall's performance figures, each with its method and target. A result in `x` is
+squall's figure divided by that of another program in the same run; both are in the details. The
+machine is shared, and ratios that depend on disk syncs can differ by a third between runs.
 
-`cargo xtask scorecard --out docs/scorecard.md` [generates this page](../CONTRIBUTING.md#add-a-benchmark). With a topic, it
-measures only those rows, and the others keep their result and commit.
+`cargo xtask scorecard --out docs/scorecard.md` generates this page; see
+[what it needs](../CONTRIBUTING.md#add-a-benchmark). With a topic, it measures only those rows, and
+the others keep their result and commit.
 ";
 
 /// The content of a cell that has no value.

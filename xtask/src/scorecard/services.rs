@@ -58,7 +58,8 @@ pub(super) const BALANCER: Topic = Topic {
     method: "`wrk` keeps 64 connections busy, and shares one core with three back ends. Each proxy \
              has one thread on the other core; HAProxy uses `leastconn` and reuses connections. \
              Results are medians of 5 alternating rounds of 3 s. The stalling back end stops for \
-             100 ms twice per second. nginx's count is the one published in `http-cache-tests` 0.4.5.",
+             100 ms twice per second. nginx's count is the one published in \
+             `http-cache-tests` 0.4.5.",
     rows: &[
         row("proxy throughput", Target::at_least(0.8, "x"), |effort| {
             PROXIES.ratio(effort, ["/rate/squall", "/rate/peer"], "HAProxy", "requests/s")
@@ -80,7 +81,8 @@ pub(super) const GOSSIP: Topic = Topic {
     name: "gossip",
     title: "Gossip membership",
     method: "Ten agents run beside ten of Serf, with the same timers. Detection is the median of \
-             15 kills, until the first agent declares the death. Memory is the median resident size.",
+             15 kills, until the first agent declares the death. Memory is the median \
+             resident size.",
     rows: &[
         row("time to detect a crash", Target::at_most(1.2, "x"), |effort| {
             AGENTS.ratio(effort, ["/seconds/squall", "/seconds/peer"], "Serf", "s")

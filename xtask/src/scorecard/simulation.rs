@@ -13,7 +13,8 @@ pub(super) const PROGRAMS: Topic = Topic {
     title: "Test runs",
     method: "The total time of `squall test -w broadcast --node-count 25 --rate 100 --latency 100 \
              --time-limit 20 --nemesis partition --seed 1`, as the median of 3 runs. That is the \
-             load of [Gossip Glomers](maelstrom.md) challenge 3d, which takes over 20 s in real time.",
+             load of [Gossip Glomers](maelstrom.md) challenge 3d, which takes over 20 s in \
+             real time.",
     rows: &[
         row("25 built-in nodes", Target::less_than(2.0, "s"), |_| broadcast_time(&[]))
             .with_quick_budget(10),

@@ -61,7 +61,8 @@ pub(super) const RAFT_KV: Topic = Topic {
     name: "members",
     title: "Replicated store",
     method: "Three `raft-kv` members run beside Redis with two replicas, `WAIT 1` and a sync on \
-             every write. Throughput is the median of 5 alternating runs, and failover of 15 kills.",
+             every write. Throughput is the median of 5 alternating runs, and failover of 15 \
+             kills.",
     rows: &[
         row("write throughput, 50 clients", PARITY, |effort| {
             MEMBERS.ratio(effort, ["/ours", "/redis"], "Redis", "requests/s")
