@@ -5,6 +5,10 @@ use std::path::Path;
 
 use rustix::process::{Resource, getrlimit};
 
+/// The address space that glibc's allocator reserves for a member's threads: 64 MiB for each of
+/// eight. It counts toward `ulimit -v`, although the main thread cannot use it.
+const THREAD_ARENA_BYTES: u64 = 8 * (64 << 20);
+
 /// Returns the minimum, in bytes, of the machine's memory, the process's cgroup limits, and its
 /// remaining `ulimit -v` and `ulimit -d`. Returns `None` if none of these is known.
 #[must_use]
@@ -18,10 +22,16 @@ pub fn available_memory() -> Option<u64> {
     let limits = [
         total_system_memory(),
         cgroup,
-        left(Resource::As, "VmSize:"),
+        left(Resource::As, "VmSize:").map(usable_address_space),
         left(Resource::Data, "VmData:"),
     ];
     limits.into_iter().flatten().min()
+}
+
+/// Returns the part of the free address space that remains once the threads have started. Under a
+/// low limit, fewer threads get an arena.
+fn usable_address_space(free: u64) -> u64 {
+    free.saturating_sub(THREAD_ARENA_BYTES).max(free / 4)
 }
 
 fn total_system_memory() -> Option<u64> {

@@ -55,6 +55,21 @@ fn a_queue_above_the_limit_refuses_tasks_and_can_be_drained() {
 }
 
 #[test]
+fn under_a_limit_on_address_space_a_member_refuses_writes_instead_of_aborting() {
+    let mut cluster = Cluster::new(1);
+    let mut command = Command::new("sh");
+    command.args(["-c", "ulimit -v 600000; exec \"$0\" $1", SQUALL, &cluster.command_line(0, "")]);
+    command.current_dir(cluster.shell.path(""));
+    cluster.start_logged(0, command);
+    let value = vec![b'x'; 1 << 20];
+    let is_refused = |key: u16| {
+        let reply = cluster.call(0, &[b"SET", &key.to_be_bytes(), &value]);
+        matches!(reply, RedisReply::Error(text) if text.starts_with("OOM"))
+    };
+    assert!((0..600).any(is_refused), "{}", cluster.read_log(0));
+}
+
+#[test]
 fn a_cluster_that_cannot_fit_into_memory_is_refused() {
     let shell = Shell::new();
     let line = "ulimit -v 1000000; exec \"$0\" test -w echo --node-count 5000";
