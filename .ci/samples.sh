@@ -35,7 +35,7 @@ step_client_sample() {
     queue::beanstalkd_clients_see_the_same_tasks \
     queue::redis_clients_authenticate_over_tls \
     robustness::unmodified_redis_clients_work \
-    shims::node::seeds_repeat \
+    shims::node::assert_deterministic \
     virtual_time::runs_are_deterministic_in_every_language::{go,javascript}
 }
 

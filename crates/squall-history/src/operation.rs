@@ -74,8 +74,8 @@ impl<'h> Operation<'h> {
         Problem::for_event(ProblemCode::E05, event.index, &event.summary(), hint)
     }
 
-    /// Like [`Operation::malformed_value_problem`], for an operation that may have affected others; see
-    /// [`Problem::hides_operations`].
+    /// Like [`Operation::malformed_value_problem`], for an operation that may have affected others;
+    /// see [`Problem::hides_operations`].
     #[must_use]
     pub fn hidden_operations_problem(&self, hint: &str) -> Problem {
         Problem { hides_operations: true, ..self.malformed_value_problem(hint) }

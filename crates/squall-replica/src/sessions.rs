@@ -83,8 +83,8 @@ impl<S: State> Sessions<S> {
         Self { state, time_ms: 0, clients, blocking, presence, member_list, disabled_rule, owner }
     }
 
-    /// Returns a copy for [`Sessions::apply_speculatively`]. It starts without sessions, which would be
-    /// expensive to copy.
+    /// Returns a copy for [`Sessions::apply_speculatively`]. It starts without sessions, which
+    /// would be expensive to copy.
     pub(crate) fn fork(&self) -> Option<Self> {
         let (time_ms, presence) = (self.time_ms, self.presence.clone());
         Some(Self { time_ms, presence, ..Self::new(self.state.fork()?, self.disabled_rule) })

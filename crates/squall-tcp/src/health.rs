@@ -23,8 +23,9 @@ pub struct PeerReport {
     pub silence: Option<Duration>,
     /// The condition of its disk.
     pub disk: DiskCondition,
-    /// The value that it last [published](crate::Handle::set_heartbeat_payload). It is null if the member has
-    /// published nothing on its current connection, as is always true below feature level 2.
+    /// The value that it last [published](crate::Handle::set_heartbeat_payload). It is null if the
+    /// member has published nothing on its current connection, as is always true below feature
+    /// level 2.
     pub published: Value,
 }
 

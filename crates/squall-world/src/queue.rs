@@ -57,7 +57,8 @@ impl<E> EventQueue<E> {
         self.scheduled += RESERVED_SEQUENCES;
     }
 
-    /// Schedules an event from the plan, either before or after [`EventQueue::reserve_sequence_numbers`].
+    /// Schedules an event from the plan, either before or after
+    /// [`EventQueue::reserve_sequence_numbers`].
     pub(crate) fn push_planned(&mut self, time_ns: u64, event: E) {
         let Some((next, last)) = self.reserved_sequences else { return self.push(time_ns, event) };
         self.reserved_sequences = Some(((next + 1).min(last), last));

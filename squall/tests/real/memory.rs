@@ -61,10 +61,11 @@ fn under_a_limit_on_address_space_a_member_refuses_writes_instead_of_aborting() 
     command.args(["-c", "ulimit -v 600000; exec \"$0\" $1", SQUALL, &cluster.command_line(0, "")]);
     command.current_dir(cluster.shell.path(""));
     cluster.start_logged(0, command);
+    cluster.call(0, &[b"SET", b"ready", b"1"]);
     let value = vec![b'x'; 1 << 20];
     let is_refused = |key: u16| {
-        let reply = cluster.call(0, &[b"SET", &key.to_be_bytes(), &value]);
-        matches!(reply, RedisReply::Error(text) if text.starts_with("OOM"))
+        let reply = try_call(&cluster, 0, &[b"SET", &key.to_be_bytes(), &value]);
+        matches!(reply, Ok(RedisReply::Error(text)) if text.starts_with("OOM"))
     };
     assert!((0..600).any(is_refused), "{}", cluster.read_log(0));
 }

@@ -42,7 +42,8 @@ fn offset_commit_history(seed: u64) -> History {
     })
 }
 
-/// Like `offset_commit_history`, but embeds the offsets in other operations, as the workload's clients do.
+/// Like `offset_commit_history`, but embeds the offsets in other operations, as the workload's
+/// clients do.
 fn embedded_commit_history(seed: u64) -> History {
     let mut history = offset_commit_history(seed);
     for event in &mut history.events {

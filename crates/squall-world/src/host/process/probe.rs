@@ -50,8 +50,8 @@ impl ProcessSpec {
         self.probe_turn_protocol(false) == ProbeResult::Turns
     }
 
-    /// Starts the program, and afterwards kills it and all its descendants. [`ProbeResult::LateTurns`] is
-    /// reliable only if `awaits_late_turn` is set.
+    /// Starts the program, and afterwards kills it and all its descendants.
+    /// [`ProbeResult::LateTurns`] is reliable only if `awaits_late_turn` is set.
     #[must_use]
     pub fn probe_turn_protocol(&self, awaits_late_turn: bool) -> ProbeResult {
         let start = Moment { now: Instant::ZERO, wall: 0, event: EventNo(0), lineage: Lineage(0) };
