@@ -17,10 +17,10 @@ pub(super) const TOPIC: Topic = Topic {
     name: "peers",
     title: "Other checkers",
     method: "The real histories in `$HISTORIES_DIR` are each checked by squall and by the fastest \
-             of adya, porcupine-rs and todc-utils. The few that take that peer 1 ms or more are \
-             left out, because they would dominate the sum in squall's favor. Porcupine itself \
-             takes part if `$PORCUPINE` names a checkout of it. The second row includes reading \
-             the file.",
+             of adya, porcupine-rs and todc-utils. Those on which that peer takes 1 ms or more \
+             are left out, because they would dominate the sum in squall's favor. Porcupine \
+             itself takes part if `$PORCUPINE` names a checkout of it. The list-append times \
+             include reading the file.",
     rows: &[
         row("time for short real histories", Target::at_most(0.333, "x"), short_histories_time),
         row("time for 1 M list-append transactions", Target::at_most(0.333, "x"), large_file_time),

@@ -12,7 +12,8 @@ const INTRODUCTION: &str = "\
 
 These are squall's performance figures, each with its method and target. A result in `x` is
 squall's figure divided by that of another program in the same run; both are in the details. The
-machine is shared, and ratios that depend on disk syncs can differ by a third between runs.
+machine is shared, and ratios that depend on disk syncs can differ by a third between runs. A
+status is decided before rounding.
 
 `cargo xtask scorecard --out docs/scorecard.md` generates this page; see
 [what it needs](../CONTRIBUTING.md#add-a-benchmark). With a topic, it measures only those rows, and

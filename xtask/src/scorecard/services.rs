@@ -55,11 +55,11 @@ fn versus_garage(effort: Effort, load: &str, unit: &str) -> Result<Figure, Error
 pub(super) const BALANCER: Topic = Topic {
     name: "balancer",
     title: "Load balancer",
-    method: "`wrk` keeps 64 connections busy, and shares one core with three back ends. Each proxy \
-             has one thread on the other core; HAProxy uses `leastconn` and reuses connections. \
-             Results are medians of 5 alternating rounds of 3 s. The stalling back end stops for \
-             100 ms twice per second. nginx's count is the one published in \
-             `http-cache-tests` 0.4.5.",
+    method: "`wrk` keeps 64 connections busy, and shares one core with three back ends. Each \
+             proxy has one thread on the other core; HAProxy uses `leastconn` and reuses \
+             connections. Results are medians of 5 alternating rounds of 3 s. The stalling back \
+             end stops for 100 ms twice per second. `http-cache-tests` 0.4.5 has 350 tests, and \
+             includes nginx's results.",
     rows: &[
         row("proxy throughput", Target::at_least(0.8, "x"), |effort| {
             PROXIES.ratio(effort, ["/rate/squall", "/rate/peer"], "HAProxy", "requests/s")

@@ -16,7 +16,8 @@ pub(super) const STORE: Topic = Topic {
              `redis-benchmark`; with three, Redis has two replicas and each write waits for one. \
              Throughput is the median of 5 alternating runs. Failover is the median time from \
              `kill -9` of a leader to the next write, over 5 kills; Redis Cluster has a node \
-             timeout of 2 s.",
+             timeout of 2 s. Memory is the resident size of one member. A restart lasts until 100 \
+             keys can be read, and is measured once.",
     rows: &[
         row("`SET` throughput", PARITY, |effort| store_throughput(effort, "set_1")),
         row("`GET` throughput", PARITY, |effort| store_throughput(effort, "get_1")),
@@ -86,8 +87,9 @@ const fn seconds(effort: Effort) -> &'static str {
 pub(super) const QUEUE: Topic = Topic {
     name: "queue",
     title: "Work queue",
-    method: "One beanstalkd syncs every write (once a second in the last row). A cycle puts, \
-             reserves and deletes a 100-byte job. Throughput is the median of 5 alternating runs.",
+    method: "One beanstalkd syncs every write (once a second while memory is measured). A cycle \
+             puts, reserves and deletes a 100-byte job. Throughput is the median of 5 alternating \
+             runs.",
     rows: &[
         row("throughput, one member, 64 clients", Target::at_least(4.0, "x"), |effort| {
             versus_beanstalkd(effort, "alone", "cycles/s")
@@ -113,15 +115,16 @@ fn versus_beanstalkd(effort: Effort, metric: &str, unit: &str) -> Result<Figure,
 pub(super) const CHAT: Topic = Topic {
     name: "chat",
     title: "Chat server",
-    method: "Throughput is the median of 3 alternating rounds in a room of 100, and latency is \
-             measured at 20 messages/s. Failover is the time from `kill -9` of one of three \
-             members until its clients, out of 1,000, receive messages again.",
+    method: "One member stores every message on disk; the peers store nothing. Throughput is the \
+             median of 3 alternating rounds in a room of 100, and latency is measured at 20 \
+             messages/s. Failover is the time from `kill -9` of one of three members until its \
+             clients, out of 1,000, receive messages again.",
     rows: &[
-        row("delivery throughput beside an IRC server", PARITY, |effort| {
+        row("delivery throughput relative to ngircd", PARITY, |effort| {
             let pointers = ["/hundred/deliveries/0", "/hundred/deliveries/1"];
             CROWD.ratio(effort, pointers, "ngircd", "messages/s")
         }),
-        row("delivery throughput beside NATS", Target::informational("x"), |effort| {
+        row("delivery throughput relative to NATS", Target::informational("x"), |effort| {
             let pointers = ["/hundred/deliveries/0", "/hundred/deliveries/2"];
             CROWD.ratio(effort, pointers, "nats-server", "messages/s")
         }),

@@ -34,7 +34,6 @@ const LAYERS: &[(&str, u8)] = &[
     ("squall-raft", 2),
     ("squall-swim", 2),
     ("squall-balance", 2),
-    ("squall-crdt", 2),
     ("squall-replica", 2),
     ("squall-world", 3),
     ("squall-stdio", 3),
