@@ -42,7 +42,7 @@ python_image() {
 }
 
 node_image() {
-  local root=$dir/node:22-slim node npm files manifest
+  local root=$dir/node:22-slim node npm files manifest lock
   node=$(realpath "$(command -v node)")
   npm=$(realpath "$(command -v npm)")
   for manifest in "${starters[@]/%//typescript/package.json}"; do
@@ -53,6 +53,13 @@ node_image() {
       rm -rf "$dir/packages/node_modules"
       (cd "$dir/packages" && npm install --silent --cache "$root/opt/npm" --no-audit --no-fund)
     done
+  done
+  # `cargo xtask sessions` gives projects the lock file of its first run, which may be older.
+  for lock in "$(dirname "$0")"/../target/sessions/typescript-*/package-lock.json; do
+    [[ -f $lock ]] || continue
+    rm -rf "$dir/packages"
+    install -D -t "$dir/packages" "$lock" "${lock%-lock.json}.json"
+    (cd "$dir/packages" && npm install --silent --cache "$root/opt/npm" --no-audit --no-fund)
   done
   mkdir -p "$root/usr/local/bin"
   ln -s "$npm" "$root/usr/local/bin/npm"
