@@ -48,7 +48,7 @@ pub(super) fn find(name: &str) -> Option<&'static Topic> {
     TOPICS.iter().find(|topic| topic.name == name)
 }
 
-/// What runs in place of a deprecated topic.
+/// The replacement for a deprecated topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Replacement {
     Topic(&'static str),
