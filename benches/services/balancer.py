@@ -85,6 +85,8 @@ def main() -> None:
             "rate": compare("rate"),
             "p99": compare("p99", lambda: stall(backends[0])),
         }
+        # No request may fail when a back end is killed under load.
+        wrk(PORTS["squall"], backends[0].kill)
     print(json.dumps(results))
 
 
