@@ -13,7 +13,7 @@
 //! |---|---|
 //! | AppendEntries | [`Body::Append`]: sent by `leader.rs`, `Raft::on_append` in `follower.rs` |
 //! | `nextIndex`, `matchIndex` | `FollowerProgress` in `leader.rs` |
-//! | heartbeat | [`Body::Beat`]: `Raft::send_heartbeats` in `leader.rs`, `Raft::on_beat` in `follower.rs` |
+//! | heartbeat | [`Body::Beat`]: `Raft::send_heartbeats` in `leader.rs`, `Raft::on_heartbeat` in `follower.rs` |
 //! | RequestVote, PreVote | [`Body::Vote`], [`Body::PreVote`]: `election.rs` |
 //! | `currentTerm`, `votedFor` | the value `vote` on the disk: `Raft::persist_hard_state` in `raft.rs` |
 //! | `commitIndex` | [`Raft::commit_index`]: `Raft::maybe_commit` in `leader.rs` advances a leader's |
@@ -24,8 +24,9 @@
 //! | configuration, joint consensus | [`Members`], [`Raft::change_members`] in `membership_change.rs` |
 //! | leadership transfer, TimeoutNow | [`Raft::transfer_leadership`] in `membership_change.rs` |
 //!
-//! `Raft::on_message` in `raft.rs` dispatches each message to its handler. The `keeps(Rule::…)`
-//! conditions let tests disable a rule; when reading the code, assume that they are true.
+//! `Raft::on_message` in `raft.rs` dispatches each message to its handler. The
+//! `is_rule_enabled(Rule::…)` conditions let tests disable a rule; when reading the code, assume
+//! that they are true.
 //!
 //! # The life of an entry
 //!
@@ -41,8 +42,8 @@
 //!
 //! A follower that receives nothing from a leader for an election timeout starts a pre-vote
 //! (`Raft::on_election_timer` in `election.rs`), then becomes a candidate in a new term
-//! (`Raft::stand`). Each member votes once per term (`Raft::on_vote`). A leader that loses contact
-//! with a majority steps down (`Raft::check_quorum` in `leader.rs`).
+//! (`Raft::start_election`). Each member votes once per term (`Raft::on_vote`). A leader that loses
+//! contact with a majority steps down (`Raft::check_quorum` in `leader.rs`).
 //!
 //! # Membership
 //!
@@ -73,7 +74,7 @@
 //! |---|---|---|
 //! | sending a vote or a vote request | term and vote, in one value | `Raft::send_when_durable` |
 //! | acknowledging entries | those entries, and any earlier truncation | `Raft::send_when_durable` |
-//! | sending entries, heartbeats or snapshot parts | the term | `Raft::tell_early` |
+//! | sending entries, heartbeats or snapshot parts | the term | `Raft::send_once_term_durable` |
 //! | a candidate counts its own vote | term and vote | `Raft::count_own_vote` |
 //! | the leader counts its own copy | its own entries | `Raft::advance_durable_index` |
 //! | discarding entries | the snapshot that covers them | `Raft::switch_to_snapshot` |
