@@ -14,7 +14,7 @@ type Step struct {
 	Value *int // nil in a read, until it has found a value
 }
 
-// Stamp is a Lamport timestamp. The node's ID breaks ties.
+// Stamp orders transactions: the higher Clock is later, and the node's ID breaks ties.
 type Stamp struct {
 	Clock int
 	Node  string
@@ -30,7 +30,7 @@ type Write struct {
 var (
 	node      = squall.New()
 	registers = map[int]Write{} // the latest write to each key
-	clock     int               // Lamport clock
+	clock     int               // Lamport clock: the highest Clock of any write so far
 )
 
 func main() {
