@@ -1,9 +1,9 @@
 // The cluster: nodes on a circle, services in the middle, messages on their way, cut links.
 
-import { $, html, svg, set, changed, sizeOf } from './dom.js';
-import { page, isStill, isTooFast, seenBroken } from './moment.js';
+import { $, html, svg, set, changed, cut, sizeOf } from './dom.js';
+import { page, isStill, isTooFast, requestsSince, seenBroken } from './moment.js';
 import { placeAt, way } from './run.js';
-import { KINDS, REPLY, askedText, brief, short } from './words.js';
+import { KINDS, REPLY, askedText, brief, requestText, short } from './words.js';
 
 /**
  * @typedef {{ number: number, isService: boolean, x: number, y: number, size: number, side: number,
@@ -155,12 +155,12 @@ function arrange() {
   const [above, below] = isMany
     ? [44, 44]
     : isNarrow
-      ? [isPlain ? 84 : 104, 88]
-      : [58 * size, 70 * size];
+      ? [isPlain ? 84 : 104, isPlain ? 70 : 88]
+      : [(isPlain ? 42 : 54) * size, (height < 300 ? 40 : 56) * size];
   const isFlat = lowest - highest < 0.1;
   const y = (height - above - below) / (isFlat ? 2 : lowest - highest);
   const room = isMany ? 40 : isNarrow ? 56 : 212 * size;
-  const x = Math.min(width / 2 - room, isMany ? width : y * 1.7);
+  const x = Math.min(width / 2 - room, isMany ? width : Math.max(y * 1.7, 190));
   const middle = [width / 2, isFlat ? height / 2 : above - highest * y];
   // Neighbours are nearest at the sides of the ellipse.
   const nearest = Math.min(x, y) * 2 * Math.sin(Math.PI / Math.max(2, count));
@@ -192,7 +192,7 @@ function arrange() {
   const services = [...seats.values()].filter((seat) => seat.isService);
   services.forEach((seat, i) => {
     seat.x = middle[0] + (i - (services.length - 1) / 2) * 120 + (count === 1 ? 190 : 0);
-    seat.y = count === 1 ? height / 2 : isFlat ? height * 0.72 : height / 2 + (above - below) / 2;
+    seat.y = count === 1 ? height / 2 : isFlat ? height * 0.72 : middle[1];
     set(seat.drawn, { transform: `translate(${seat.x} ${seat.y})` });
   });
   for (const { a, b, hit, wire, pulse } of links) {
@@ -412,6 +412,7 @@ function lastRequests() {
   const last = placeAt(run.ops, t, (op) => op.from);
   for (let i = last; i >= 0 && i > last - 300 && found.size < seats.size; i--) {
     const op = run.ops[i];
+    if (op.from < requestsSince()) break;
     if (!found.has(op.node)) found.set(op.node, op);
   }
   return found;
@@ -455,7 +456,9 @@ function showRequest(seat, op, isAccused = false) {
     return;
   }
   const result = isAccused ? 'request' : RESULTS[isOpen ? 'open' : op.result];
-  const words = askedText({ ...op, result: isOpen ? 'open' : op.result });
+  const current = { ...op, result: isOpen ? 'open' : op.result };
+  // In a narrow picture, the clients' names would make neighboring labels overlap.
+  const words = seat.side ? askedText(current) : cut(requestText(current, 7), 20);
   if (changed(text, words, seat.x, seat.y, isAccused)) placeRequest(seat, words);
   sign.style.display = '';
   if (changed(sign, result)) set(sign, { href: `#${result}`, class: result });

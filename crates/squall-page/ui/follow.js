@@ -2,7 +2,7 @@
 
 import { $ } from './dom.js';
 import { ask } from './source.js';
-import { momentOf, page, show, SPEEDS } from './moment.js';
+import { currentSpeed, momentOf, page, show, SPEEDS, tourPace } from './moment.js';
 import { Run } from './run.js';
 import { findContradiction, opsOf } from './verdict.js';
 
@@ -97,12 +97,12 @@ async function readPiece(answer) {
 }
 
 /** Whether the moment at which a kept run opens is known: that of the address, the contradiction,
- * or the first request. Any other run is read whole.
+ * or the first request. Any other run is read whole, as is one that may get a tour.
  * @param {import('./source.js').Head} head */
 function isOpeningRead({ verdict }) {
   const { run, about } = page;
   const isRead = (momentOf(location.hash) ?? 0) < run.start;
-  if (about.kind !== 'view' || !isRead || !run.done.length) return false;
+  if (about.kind !== 'view' || about.intro || !isRead || !run.done.length) return false;
   if (verdict?.word !== 'broken') return verdict?.word === 'held';
   const last = Math.max(...(verdict.ops?.length ? verdict.ops : [Infinity]));
   if (Math.max(run.ops[run.ops.length - 1].index, run.done[run.done.length - 1].end) < last)
@@ -153,6 +153,10 @@ function chooseSpeed() {
 /** @param {number} direction */
 export function changeSpeed(direction) {
   isSpeedChosen = true;
+  if (page.tour && tourPace()) {
+    page.speed = Math.max(0, SPEEDS.findLastIndex((speed) => speed <= currentSpeed() * 1.3));
+    page.tour.pace = null;
+  }
   page.speed = Math.min(SPEEDS.length - 1, Math.max(0, page.speed + direction));
   if (page.wait) page.wait.speed = page.speed;
 }

@@ -2,7 +2,7 @@
 // looked at; where lines would cover each other, their density is drawn instead.
 
 import { $, changed, cut, set, sizeOf } from './dom.js';
-import { page, go, seenBroken } from './moment.js';
+import { currentSpeed, page, go, seenBroken, tourPace } from './moment.js';
 import { placeAt, timeOf } from './run.js';
 import { CLIENTS, REPLY, askedText, clientOf, requestText } from './words.js';
 
@@ -11,8 +11,9 @@ const context = space.getContext('2d');
 /** Set as rarely as possible: the browser computes all styles for it. */
 const FONT = '12px system-ui, sans-serif';
 const GUTTER = 56;
-const TOP = 70;
 const REQUEST_ROWS = 3;
+const REQUEST_HEIGHT = 18;
+const TOP = REQUEST_ROWS * REQUEST_HEIGHT + 6;
 /** The row of requests that find no place. */
 const HIDDEN = 255;
 /** More messages in sight than these are drawn as density. */
@@ -23,6 +24,9 @@ const THIN_FROM = 500;
 const COUNTED_MAX = 200_000;
 /** Pixels that share a density. */
 const BUCKET = 3;
+/** During a tour, the diagram spans this much screen time, and at least this much of the run. */
+const TOUR_SPAN_US = 6_000_000;
+const TOUR_SPAN_MIN_US = 400_000;
 
 /** Colours by the names of the style sheet. @type {Record<string, string>} */
 let colours = {};
@@ -54,6 +58,12 @@ export function showLanes() {
   const { run, t, head, playing, version } = page;
   const width = sizeOf(space).width - GUTTER;
   const { height } = sizeOf(space);
+  const tourSpeed = tourPace() && currentSpeed();
+  if (changed(tourPace, tourSpeed) && tourSpeed) {
+    // A fixed span would flicker while a tour fast-forwards.
+    page.span = Math.max(TOUR_SPAN_MIN_US, tourSpeed * TOUR_SPAN_US);
+    page.left = t - page.span * 0.3;
+  }
   const at = (t - page.left) / page.span;
   const hasMoved = changed(readColours, t, run);
   if (hasMoved && (at < 0.02 || at > (playing ? 0.72 : 0.98)))
@@ -97,7 +107,7 @@ function laneHeights(height) {
   const numbers = page.run.actors.flatMap((actor, i) =>
     actor.isUsed && actor.role !== 'client' ? [i] : [],
   );
-  const lane = Math.min(24, (height - TOP - 8) / Math.max(1, numbers.length));
+  const lane = Math.min(24, (height - TOP - 4) / Math.max(1, numbers.length));
   return new Map(numbers.map((number, i) => [number, TOP + (i + 0.5) * lane]));
 }
 
@@ -275,11 +285,11 @@ function drawRequests(lanes, x, scale) {
     const isAccused = accused.has(op);
     const row = rowsOf[op.number];
     if (op.to < left) continue;
-    const [from, to, y] = [x(op.from), x(Math.min(op.to, end, head)), row * 21];
+    const [from, to, y] = [x(op.from), x(Math.min(op.to, end, head)), row * REQUEST_HEIGHT];
     if (row === HIDDEN) {
       // Requests without a place for their text are a strip below the others.
       context.fillStyle = colours[OF_RESULT[op.result]];
-      context.fillRect(from, TOP - 6, Math.max(1.5, to - from), 3);
+      context.fillRect(from, TOP - 4, Math.max(1.5, to - from), 3);
       continue;
     }
     const isHidden =
@@ -290,11 +300,11 @@ function drawRequests(lanes, x, scale) {
       );
     if (isHidden) continue;
     context.fillStyle = isAccused ? colours.red : colours[OF_RESULT[op.result]];
-    context.fillRect(from, y + 15, Math.max(3, to - from), 4);
+    context.fillRect(from, y + 14, Math.max(3, to - from), 3);
     const lane = lanes.get(op.node);
     if (lane) {
       context.globalAlpha = isAccused ? 1 : 0.5;
-      for (let dot = y + 21; dot < lane - 2; dot += 5) context.fillRect(from, dot, 1, 1.5);
+      for (let dot = y + 19; dot < lane - 2; dot += 5) context.fillRect(from, dot, 1, 1.5);
       context.globalAlpha = 1;
     }
     if (from < boxes[row] - 1) continue;
@@ -303,7 +313,10 @@ function drawRequests(lanes, x, scale) {
     const text = isAccused
       ? cut(`${clientOf(op.process)}: ${requestText(op)}`, 60)
       : askedText(op);
-    context.fillText(text, from, y + 11);
+    // The counterexample ends near the right edge, which must not cut off its last label.
+    const isKeptWhole = isAccused && from < x(left + span);
+    const limit = isKeptWhole ? x(left + span) - context.measureText(text).width : from;
+    context.fillText(text, Math.min(from, limit), y + 11);
     if (isAccused) context.font = FONT;
     boxes[row] = from + text.length * 6.4;
   }
@@ -314,7 +327,7 @@ function drawNames(lanes) {
   context.fillStyle = colours.soft;
   context.fillText('clients', 0, 11);
   context.fillStyle = colours.ink;
-  const every = Math.ceil(13 / (laneHalf(lanes) * 2));
+  const every = Math.ceil(11.5 / (laneHalf(lanes) * 2));
   [...lanes].forEach(([number, y], i) => {
     if (i % every === 0) context.fillText(page.run.actors[number].name, 0, y + 4, GUTTER - 6);
   });

@@ -8,6 +8,12 @@ import { placeAt, timeOf, Run } from './run.js';
  */
 /** @typedef {{ t: number, ops: import('./run.js').Operation[], from: number, isFailure: boolean
  * }} Contradiction */
+/**
+ * A tour plays a stretch of a run and pauses at the verdict. With a pace, it sets its own speed:
+ * `slow` during the scenes, which are intervals, and `fast` between them.
+ * @typedef {{ run: Run, from: number, to: number, isDone: boolean, pace: Pace | null }} Tour
+ * @typedef {{ scenes: number[][], slow: number, fast: number }} Pace
+ */
 
 /** Times than the clock: slower first. */
 export const SPEEDS = [1 / 200, 1 / 100, 1 / 50, 1 / 20, 1 / 10, 1 / 5, 1 / 2, 1];
@@ -40,6 +46,7 @@ export const page = {
   kept: /** @type {Future | null} */ (null),
   /** Whether the old future is shown: nothing can be done to it. */
   isOld: false,
+  tour: /** @type {Tour | null} */ (null),
 };
 
 export const isStill = matchMedia('(prefers-reduced-motion: reduce)');
@@ -47,6 +54,30 @@ export const isStill = matchMedia('(prefers-reduced-motion: reduce)');
 /** The contradiction, once it has happened: before that, nothing is wrong with its requests. */
 export const seenBroken = () =>
   page.broken && page.broken.t <= page.head ? page.broken : null;
+
+/** Whether the run has a tour that has yet to reach its verdict. */
+export const isTouring = () => page.tour?.run === page.run && !page.tour.isDone;
+
+/** The moment before which requests are left out. Those that precede a tour's first write only
+ * find that there is no data yet. */
+export function requestsSince() {
+  const { tour, about, run, t } = page;
+  return about.intro?.premise && tour?.run === run && t >= tour.from ? tour.from : 0;
+}
+
+/** Whether the verdict applies to the current moment. Until then, every guarantee holds so far. */
+export const isVerdictReached = () =>
+  page.broken ? page.broken.t <= page.t + 1 : page.isOver && !isTouring();
+
+/** The tour's pace while it controls the speed, or `null`. */
+export const tourPace = () => (isTouring() && !page.wait ? (page.tour?.pace ?? null) : null);
+
+/** The playback speed at the current moment, as a multiple of real time. */
+export function currentSpeed() {
+  const pace = tourPace();
+  if (!pace) return SPEEDS[page.speed];
+  return pace.scenes.some(([from, to]) => from <= page.t && page.t <= to) ? pace.slow : pace.fast;
+}
 
 /** The parts of the page, in the order in which they are drawn. @type {(() => void)[]} */
 export const parts = [];
@@ -121,4 +152,4 @@ export function step(direction, isSentence = false) {
 
 /** Messages are shown one by one only if the eye can follow them. */
 export const isTooFast = () =>
-  page.playing && Math.max(page.run.usual, page.run.hop) / SPEEDS[page.speed] < 90_000;
+  page.playing && Math.max(page.run.usual, page.run.hop) / currentSpeed() < 90_000;

@@ -1,10 +1,10 @@
 // Begins, lets time pass, and hears what people do.
 
 import { $, html, capital } from './dom.js';
-import { SPEEDS, addressOf, go, isStill, isTooFast, momentOf } from './moment.js';
-import { beforeFailure, linkToLesson } from './lesson.js';
+import { SPEEDS, addressOf, go, isStill, isTooFast, isTouring, momentOf } from './moment.js';
+import { advanceTour, buildIntro, prepareOpening, replayTour, showIntro } from './lesson.js';
 import { loadPanel } from './panel.js';
-import { page, parts, show, step } from './moment.js';
+import { page, parts, show, step, tourPace } from './moment.js';
 import { changeSpeed, can, follow, isLive, look } from './follow.js';
 import { showSequence } from './sequence.js';
 import { showVerdict } from './verdict.js';
@@ -16,18 +16,25 @@ import { buildForm, showSystem, wordsOf } from './system.js';
 import { act, closeMenu, isOpen, returnToFuture, showMenu } from './acts.js';
 import { openMessage, openNode, strikeLink } from './acts.js';
 
-parts.push(showVerdict, showCluster, showStory, showSystem, showTime, showLanes, showMenu);
-parts.push(showSequence);
+/** The time between pictures with reduced motion. */
+const STILL_FRAME_MS = 900;
+
+parts.push(showIntro, showVerdict, showCluster, showStory, showSystem, showTime, showLanes);
+parts.push(showMenu, showSequence);
+
+function togglePlay() {
+  const isAtEnd = !page.playing && page.t >= page.end - 1;
+  if (isAtEnd && page.tour?.run === page.run) replayTour();
+  else go(isAtEnd && page.about.kind === 'view' ? 0 : page.t, !page.playing);
+}
 
 const deeds = /** @type {Record<string, () => unknown>} */ ({
-  play: () =>
-    go(
-      !page.playing && page.t >= page.end - 1 && page.about.kind === 'view' ? 0 : page.t,
-      !page.playing,
-    ),
+  play: togglePlay,
+  skip: () => go(page.tour?.to ?? page.t),
+  replay: replayTour,
   back: () => step(-1),
   forth: () => step(1),
-  latest: () => go(isLive() ? page.end : page.head, isLive()),
+  latest: () => go(isLive() || page.about.kind === 'view' ? page.end : page.head, isLive()),
   slower: () => changeSpeed(-1),
   faster: () => changeSpeed(1),
   wider: () => zoom(2),
@@ -80,7 +87,7 @@ document.onkeydown = (event) => {
     '-': deeds.slower,
     '+': deeds.faster,
     '?': deeds.help,
-    b: () => page.broken && page.broken.t <= page.head && go(page.broken.t),
+    b: () => page.broken && (page.broken.t <= page.head || isTouring()) && go(page.broken.t),
     m: () => {
       const first = $('.message');
       if (first) openMessage(first, Number(first.dataset.message));
@@ -137,7 +144,17 @@ const isIdle = (next) =>
  * @param {number} passed µs on the screen */
 function pass(passed) {
   const { run, t, end, wait } = page;
-  if (isStill.matches && !wait) return isLive() ? go(end, true) : step(1, true);
+  const stop = page.tour && isTouring() && !wait ? page.tour.to : Infinity;
+  const pace = tourPace();
+  if (pace) {
+    page.t = advanceTour(pace, isStill.matches ? STILL_FRAME_MS * 1_000 : passed);
+    return page.t >= stop ? go(stop) : show();
+  }
+  if (isStill.matches && !wait) {
+    if (isLive()) return go(end, true);
+    step(1, true);
+    return stop < Infinity ? go(Math.min(page.t, stop), page.t < stop) : undefined;
+  }
   const speed = SPEEDS[page.speed];
   const usual = passed * speed;
   let next = t + usual;
@@ -152,6 +169,7 @@ function pass(passed) {
     if (quiet > 0) next = t + Math.max(usual, Math.min(Math.max(usual * 12, quiet / 8), quiet));
   }
   if (wait) next = Math.min(isStill.matches ? Infinity : next, run.shown(wait.clock));
+  if (next >= stop) return go(stop);
   page.t = Math.min(next, end);
   const isEnd = page.t >= end && (page.about.kind === 'view' || page.isOld || page.isOver);
   const isWaited = wait !== null && run.clock(page.t) >= wait.clock - 0.5;
@@ -168,7 +186,7 @@ function frame(now) {
   requestAnimationFrame(frame);
   follow(now);
   const passed = now - drawnAt;
-  if (passed < (isStill.matches ? 900 : page.about.kind === 'run' ? 65 : 32)) return;
+  if (passed < (isStill.matches ? STILL_FRAME_MS : page.about.kind === 'run' ? 65 : 32)) return;
   drawnAt = now;
   if (page.playing && !page.isHeld) pass(Math.min(passed, 100) * 1_000);
 }
@@ -180,8 +198,8 @@ const SOURCES = /** @type {Record<string, string>} */ ({
 });
 
 function introduce() {
-  const { kind, workload, cluster, seed, clock, command } = page.about;
-  const name = workload || 'cluster';
+  const { kind, workload, cluster, seed, clock, command, intro } = page.about;
+  const name = intro?.title || workload || 'cluster';
   document.title = `${name} · squall`;
   document.body.className = kind;
   $('h1').textContent = name;
@@ -192,8 +210,9 @@ function introduce() {
     seed && `seed ${seed}`,
   ];
   $('#source').textContent = facts.filter(Boolean).join(' · ');
-  // One click selects it whole.
-  if (command) $('#source').after(html('code.command', { title: 'reproduces this run' }, command));
+  // One click selects it whole, even if the header has no room for all of it.
+  const title = `Reproduce this run with: ${command}`;
+  if (command) $('#source').after(html('code.command', { title }, command));
   if (kind === 'run') $('#try span').textContent = page.about.hint;
   $('#patience').hidden = kind === 'run';
   for (const act of ['split', 'finish']) $(`[data-act=${act}]`).hidden = !isOpen() || !can(act);
@@ -206,10 +225,10 @@ window.onpagehide = () => {
 
 async function begin() {
   readColours();
-  let failure = null;
+  let opening = null;
   try {
     await look();
-    failure = await beforeFailure();
+    opening = await prepareOpening();
     await loadPanel();
   } catch (error) {
     $('#verdict').textContent = capital(
@@ -218,21 +237,22 @@ async function begin() {
     return;
   }
   introduce();
-  linkToLesson();
+  buildIntro();
   buildForm();
   const { run, broken, about } = page;
   const isView = about.kind === 'view';
   // Whoever loads the page of a simulated run again finds it where it was.
   const left = about.kind === 'play' ? sessionStorage.getItem(location.search) : null;
-  const named = momentOf(location.hash) ?? momentOf(left ?? '') ?? failure;
+  const named = momentOf(location.hash) ?? momentOf(left ?? '');
   const first = isView ? (run.ops[0]?.from ?? 0) : isLive() ? page.end : (run.events[0]?.t ?? 0);
-  const start = named ?? ((isView && broken?.t) || first);
+  const start = named ?? opening ?? ((isView && broken?.t) || first);
   if (isLive()) page.span = 8e6;
   // A steady load would hide who leads.
   $('#requests').checked = about.kind !== 'run';
   listRequests(about.kind !== 'run');
   new ResizeObserver(() => requestAnimationFrame(show)).observe($('#picture'));
-  go(start, named === null && (isLive() || !isStill.matches) && !(isView && broken));
+  const isAtFailure = !page.tour && (opening !== null || (isView && broken !== null));
+  go(start, named === null && (isLive() || !isStill.matches) && !isAtFailure);
   requestAnimationFrame(frame);
   // Real members get something to do while somebody looks.
   const counts = Object.values(page.verdict.counts ?? {});

@@ -5,7 +5,9 @@ import { $ } from './dom.js';
 /**
  * @typedef {{ kind: string, workload: string, cluster?: string, seed?: string, clock?: string,
  *   command?: string, can?: string[], functions?: string[], addresses?: string[],
- *   table?: string, keyed?: boolean, hint?: string, panel?: string }} About
+ *   table?: string, keyed?: boolean, hint?: string, panel?: string, intro?: Intro }} About
+ * @typedef {{ title?: string, premise?: string, conclusion?: string,
+ *   links?: { label: string, href: string }[], back?: string }} Intro
  * @typedef {{ word?: string, text?: string, class?: string, meaning?: string, advice?: string,
  *   promise?: string, node?: string, code?: string, ops?: number[],
  *   promises?: { name: string, verdict: string }[],

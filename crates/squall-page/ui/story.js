@@ -2,7 +2,7 @@
 // million messages scrolls like a short one. What is later than the moment is pale.
 
 import { $, html, icon, changed, seconds, sizeOf } from './dom.js';
-import { page, go, seenBroken } from './moment.js';
+import { page, go, requestsSince, seenBroken } from './moment.js';
 import { placeAt } from './run.js';
 
 export const list = $('#events');
@@ -31,11 +31,12 @@ export function listRequests(isWanted) {
 export function showStory() {
   const { run, t, head } = page;
   const { events } = run;
-  if (changed(sheet, run)) [listed, read] = [[], 0];
+  const since = requestsSince();
+  if (changed(sheet, run, since)) [listed, read] = [[], 0];
   for (; read < events.length; read++) {
     const { kind, op } = events[read];
     const isOfLoad = op !== null && op.process >= 0 && REQUESTS.includes(kind);
-    if (hasRequests || !isOfLoad) listed.push(read);
+    if (!isOfLoad || (hasRequests && op.from >= since)) listed.push(read);
   }
   const count = placeAt(listed, head, (place) => events[place].t) + 1;
   now = placeAt(listed, t, (place) => events[place].t);
@@ -53,7 +54,7 @@ export function showStory() {
 function draw(count, broken) {
   const first = Math.max(0, Math.floor(scrolled / ROW) - 4);
   const last = Math.min(count, first + Math.ceil(sizeOf(list).height / ROW) + 8);
-  if (!changed(draw, page.run, first, last, now, broken, hasRequests)) return;
+  if (!changed(draw, listed, first, last, now, broken, hasRequests)) return;
   const focused = sheet.contains(document.activeElement);
   const items = [];
   for (let place = first; place < last; place++) {

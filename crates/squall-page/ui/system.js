@@ -16,6 +16,9 @@ import { showPanel } from './panel.js';
 const ANSWERS_MAX = 3_000;
 const KEYS_MAX = 6;
 const VALUES_MAX = 16;
+/** The number of rows that are visible in any window. Further rows may need scrolling. */
+const ROWS_RESERVED_MIN = 3;
+const ROWS_RESERVED_MAX = 5;
 
 const kindOf = () => /** @type {'keys' | 'values' | 'sums'} */ (page.about.table);
 
@@ -229,6 +232,9 @@ export function showSystem() {
   const own = chat ?? (isMute() ? showAddresses() : undefined);
   const { title, head, rows } = own ?? PANELS[kindOf()]?.(count) ?? showAnswers(count);
   $('#system h2').textContent = ownTitle ?? places ?? title;
+  // A table has either a row for each node or a growing number of keys.
+  const reserved = kindOf() === 'keys' ? 0 : Math.min(rows.length, ROWS_RESERVED_MAX);
+  table.parentElement.style.setProperty('--rows', Math.max(ROWS_RESERVED_MIN, reserved));
   table.className = kindOf() in PANELS ? kindOf() : 'answers';
   table.style.minWidth = kindOf() === 'keys' ? `${head.length * 3 + 3}rem` : '';
   // Each heading stands as what is below it.

@@ -1,7 +1,7 @@
 // Time: who led, which faults were in force, where it broke.
 
 import { $, html, icon, set, changed, seconds, cut, sizeOf } from './dom.js';
-import { page, SPEEDS } from './moment.js';
+import { currentSpeed, page } from './moment.js';
 import { placeAt, timeOf } from './run.js';
 import { faultText } from './words.js';
 
@@ -41,7 +41,8 @@ export function showTime() {
   const { run, t, head, end, playing, kept, about, broken } = page;
   const isView = about.kind === 'view';
   const width = sizeOf(track).width;
-  const length = isView || page.isOld ? end : Math.max(3e6, Math.ceil(head / 1e6 + 0.7) * 1e6);
+  const isWhole = isView || page.isOld || page.tour?.run === run;
+  const length = isWhole ? end : Math.max(3e6, Math.ceil(head / 1e6 + 0.7) * 1e6);
   const begin = about.kind === 'run' ? Math.max(0, length - LIVE_US) : 0;
   const seen = Math.round(head / Math.max(1e4, (length - begin) / 400));
   if (changed(slider, run, seen, length, width, page.version, broken))
@@ -50,9 +51,10 @@ export function showTime() {
   const event = run.events[placeAt(run.events, t, timeOf)];
   if (!playing) set(slider, { 'aria-valuetext': `${seconds(run.clock(t))}. ${event?.text ?? ''}` });
   $('#now').textContent = seconds(run.clock(t));
-  const speed = SPEEDS[page.speed];
-  if (changed(SPEEDS, speed)) {
-    const text = speed === 1 ? ['real', ' time'] : [`1/${Math.round(1 / speed)}`, ' speed'];
+  const speed = currentSpeed();
+  if (changed(currentSpeed, speed)) {
+    const factor = speed > 1 ? `${Math.round(speed)}×` : `1/${Math.round(1 / speed)}`;
+    const text = speed > 2 / 3 && speed < 1.5 ? ['real', ' time'] : [factor, ' speed'];
     $('#speed').replaceChildren(text[0], html('span.wide', text[1]));
   }
   if (changed(track, playing)) {
@@ -133,5 +135,7 @@ function drawSpans(begin, end, width) {
     }),
   );
   // What is disturbed by hand needs room: the page should not move under the pointer.
-  track.style.height = `${Math.max(page.about.kind === 'view' ? 1 : 3, top) * BAND + 20}px`;
+  const isFixed = page.about.kind === 'view' || page.tour?.run === run;
+  const reserved = isFixed ? Math.min(1, run.faults.length + run.leads.length) : 3;
+  track.style.height = `${Math.max(reserved, top) * BAND + 20}px`;
 }

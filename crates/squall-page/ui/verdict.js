@@ -1,7 +1,7 @@
 // The verdict, for the moment that is shown, and what it rests on.
 
 import { $, html, icon, changed, jump, seconds, capital } from './dom.js';
-import { page } from './moment.js';
+import { isTouring, isVerdictReached, page } from './moment.js';
 import { clientOf, requestText } from './words.js';
 
 /** More requests than these are no story: the last ones are told. */
@@ -75,14 +75,14 @@ const SIGNS = /** @type {Record<string, string>} */ ({
 });
 
 export function showVerdict() {
-  const { run, t, head, verdict, broken, version, isOver } = page;
+  const { run, t, head, verdict, broken, version } = page;
   const place = $('#verdict');
-  const isBroken = broken !== null && broken.t <= t + 1;
+  const isJudged = isVerdictReached();
+  const isBroken = broken !== null && isJudged;
   const done = run.doneAt(t);
-  if (!changed(place, isBroken, isBroken || done, broken && broken.t <= head, version)) return;
+  if (!changed(place, isJudged, isBroken || done, broken && broken.t <= head, version)) return;
   if (isBroken) return showBroken(place);
-  const isJudged = isOver && !broken;
-  const { finished } = verdict;
+  const finished = broken || isTouring() ? undefined : verdict.finished;
   const word = finished?.word ?? (isJudged ? verdict.word : 'held');
   const sign = SIGNS[word ?? ''] ?? 'unknown';
   const judged =
@@ -92,7 +92,8 @@ export function showVerdict() {
   const title = finished?.text ?? (isJudged ? judged : 'No violations so far');
   const promises = verdict.promises?.[0]?.name ?? '';
   const requests = done === 1 ? 'request' : 'requests';
-  const soFar = done && `${done.toLocaleString('en')} ${requests} so far`;
+  const isAll = isJudged && done === run.done.length;
+  const soFar = done && `${done.toLocaleString('en')} ${requests}${isAll ? '' : ' so far'}`;
   const flaw = isJudged && verdict.word === 'held' && verdict.node ? `${textOf(verdict)}.` : '';
   place.className = sign;
   place.ariaLive = 'off';
