@@ -6,6 +6,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { close, doors, open, scratch, serve, skip, squall, typed } from './squall.js';
 
 const STALE_READ = 'Client 0 read 1 from key 0, but the value was 4.';
@@ -283,6 +284,118 @@ test('a long verdict leaves room for the cluster', { skip }, async (t) => {
     assert.ok(picture.height > 250, `${picture.height} pixels at ${width}`);
     await shot(page, `long-${width}`);
   }
+});
+
+const LAPTOP = { viewport: { width: 1280, height: 800 } };
+
+/** Asserts that the page needs no scrolling, and that each part is large enough to read. */
+async function assertFits(page, what) {
+  const sizes = await page.evaluate(() => {
+    const height = (part) => document.querySelector(part).clientHeight;
+    const { scrollWidth, scrollHeight } = document.documentElement;
+    const row = document.querySelector('#values tbody tr').getBoundingClientRect().height;
+    const rows = row ? (height('.scroll') - height('#values thead')) / row : Infinity;
+    return { scrollWidth, scrollHeight, rows, picture: height('#picture'), lanes: height('#space') };
+  });
+  const { scrollWidth, scrollHeight, rows, picture, lanes } = sizes;
+  const message = `${what}: ${JSON.stringify(sizes)}`;
+  assert.deepEqual([scrollWidth, scrollHeight], [1280, 800], message);
+  assert.ok(rows >= 3 && picture >= 200 && lanes >= 130, message);
+  assert.deepEqual(page.troubles, [], what);
+  await shot(page, `fits-${what}`);
+}
+
+for (const system of 'store raft-kv queue files chat poll gossip balancer'.split(' ')) {
+  test(`the page of ${system} fits a laptop's window`, { skip }, async (t) => {
+    const address = await serve(t, `run ${system}`, '--port', '0');
+    const page = await open(t, address, LAPTOP, '#values tbody tr, #panel > * >> visible=true');
+    if (system === 'store') await page.locator('#values tbody th').nth(2).waitFor();
+    await assertFits(page, system);
+  });
+}
+
+test("saved and simulated runs fit a laptop's window", { skip }, async (t) => {
+  await assertFits(await open(t, await kept(t), LAPTOP), 'view');
+  const page = await open(t, await serve(t, 'play', 'lin-kv', '--impl', 'raft'), LAPTOP);
+  await assertFits(page, 'play');
+});
+
+const INTRO = {
+  title: 'Demo: <b>a stale read</b>',
+  premise:
+    'Five nodes sit in front of a database. To make reads fast, they notify each other of writes ' +
+    'and serve reads from memory. Then the network <b>splits</b>.',
+  conclusion: 'A partitioned node misses writes, but keeps serving <b>reads</b> from memory.',
+  links: [
+    { label: 'With the <b>fix</b>', href: '../fixed.html#top' },
+    { label: 'Next', href: 'http://127.0.0.1:1234/next' },
+    { label: 'Script', href: ' javascript:void(0)' },
+    { label: 'Elsewhere', href: '//example.invalid/' },
+  ],
+};
+
+/** Exports the latest run of a run directory with this introduction. Returns the file's URL. */
+function exportWithIntro(store, intro) {
+  const file = join(mkdtempSync(join(scratch, 'intro-')), 'run.html');
+  squall('view', 'latest', '--store', store, '--out', file);
+  const patched = readFileSync(file, 'utf8').replace(/(?<=id="kept">)[^<]+/, (data) => {
+    const run = inflateRawSync(Buffer.from(data, 'base64'))
+      .toString()
+      .replace('"about":{', `"about":{"intro":${JSON.stringify(intro)},`);
+    return deflateRawSync(run).toString('base64');
+  });
+  writeFileSync(file, patched);
+  return `file://${file}`;
+}
+
+test('a run with a premise plays from its first write to its violation', { skip }, async (t) => {
+  const address = exportWithIntro('store', INTRO);
+  const page = await open(t, address, { ...LAPTOP, reducedMotion: 'no-preference' });
+  assert.equal(await page.title(), `${INTRO.title} · squall`);
+  assert.equal(await page.innerText('#premise'), INTRO.premise);
+  assert.deepEqual(await page.locator('#links a').allInnerTexts(), ['With the <b>fix</b>', 'Next']);
+  assert.doesNotMatch(await page.textContent('#events'), /does not exist/);
+  assert.ok(await page.isHidden('#conclusion'));
+  await page.waitForSelector('#verdict.broken');
+  await page.waitForSelector('[data-do=play][aria-label=Play]');
+  assert.equal(await clock(page), 2.394);
+  assert.equal(await page.innerText('#conclusion p'), INTRO.conclusion);
+  await assertFits(page, 'intro');
+  await page.click('[data-do=play]');
+  await page.waitForFunction(() => document.querySelector('#now').textContent > '2.394 s');
+  await page.click('[data-do=replay]');
+  assert.ok((await clock(page)) < 2.394 && (await page.isHidden('#conclusion')));
+  const later = await open(t, `${address}#3`, { reducedMotion: 'no-preference' });
+  assert.equal(await clock(later), 3);
+  assert.ok(await later.isVisible('#conclusion'));
+});
+
+test('a run with a premise that held has its verdict at the end', { skip }, async (t) => {
+  squall('test', 'lin-kv', '--store', 'fixed', '--time-limit', '10', '--seed', '4');
+  const phone = { viewport: { width: 390, height: 844 } };
+  const page = await open(t, exportWithIntro('fixed', INTRO), phone);
+  assert.equal(await page.getAttribute('[data-do=play]', 'aria-label'), 'Play');
+  assert.equal(await page.textContent('#verdict strong'), 'No violations so far');
+  await page.click('[data-do=skip]');
+  assert.equal(await page.textContent('#verdict strong'), 'All guarantees held');
+  await page.waitForFunction(() => {
+    const box = (part) => document.querySelector(part).getBoundingClientRect();
+    return box('#verdict').top >= 0 && box('#links').bottom <= box('#time').top;
+  });
+  assert.ok(await page.isVisible('#conclusion'));
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+  assert.deepEqual(page.troubles, []);
+});
+
+test('a run exported for a lesson plays to its failure and links back', { skip }, async (t) => {
+  const page = await open(t, exportWithIntro('store', { back: '../lesson.html#command-1' }));
+  assert.equal(await page.getAttribute('#lesson', 'href'), '../lesson.html#command-1');
+  assert.equal(await page.textContent('#verdict strong'), 'No violations so far');
+  await page.click('[data-do=play]');
+  await page.waitForSelector('#verdict.broken');
+  await page.waitForSelector('[data-do=play][aria-label=Play]');
+  assert.equal(await clock(page), 2.394);
+  assert.deepEqual(page.troubles, []);
 });
 
 test('a partition by hand breaks a cache', { skip }, async (t) => {

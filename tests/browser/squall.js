@@ -63,10 +63,10 @@ export async function doors() {
   return [...listed.matchAll(/ n\d +(http:\S+)/g)].map(([, address]) => address);
 }
 
-/** Starts squall with a page, and gives its address. */
+/** Starts squall with a page, and returns its address. The words of `verb` precede all flags. */
 export async function serve(t, verb, ...args) {
   listed = '';
-  const server = spawn(BINARY, [verb, '--page', '0', ...args], {
+  const server = spawn(BINARY, [...verb.split(' '), '--page', '0', ...args], {
     cwd: scratch,
     stdio: ['pipe', 'pipe', 'pipe'],
   });

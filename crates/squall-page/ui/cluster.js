@@ -152,11 +152,13 @@ function arrange() {
   const heights = angles.map(Math.sin);
   const [highest, lowest] = [Math.min(...heights), Math.max(...heights)];
   const isPlain = !hasRoles();
+  // The topmost node needs room for a crown, and its label must clear the buttons.
+  const headroom = isPlain && page.about.kind === 'view' ? 42 : 56;
   const [above, below] = isMany
     ? [44, 44]
     : isNarrow
       ? [isPlain ? 84 : 104, isPlain ? 70 : 88]
-      : [(isPlain ? 42 : 54) * size, (height < 300 ? 40 : 56) * size];
+      : [headroom * size, (height < 300 ? 40 : 56) * size];
   const isFlat = lowest - highest < 0.1;
   const y = (height - above - below) / (isFlat ? 2 : lowest - highest);
   const room = isMany ? 40 : isNarrow ? 56 : 212 * size;

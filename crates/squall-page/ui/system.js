@@ -260,6 +260,9 @@ export function showSystem() {
   const acknowledged = count ? run.acknowledged.data[count - 1] : 0;
   const refused = count ? run.refused.data[count - 1] : 0;
   const rate = $('#rate');
+  // A system's own rate, or one that was typed, may not be among the choices.
+  if (verdict.load && ![...rate.options].some(({ value }) => value === `${verdict.load}`))
+    rate.append(html('option', { value: verdict.load }, `${verdict.load} per second`));
   if (rate !== document.activeElement) rate.value = verdict.load || 'off';
   const counts = verdict.counts ?? {
     acknowledged,

@@ -11,6 +11,8 @@ const BAND = 18;
 /** What finds no place in so many rows is drawn over the last one, without its text. */
 const ROWS_MAX = 4;
 const ROWS_NARROW = 2;
+/** The style sheet's breakpoint for short windows, in pixels. */
+const SHORT_WINDOW = 896;
 const SPANS_MAX = 300;
 /** Of real members, the last minutes are shown. */
 const LIVE_US = 120e6;
@@ -37,6 +39,15 @@ function pack(spans, scale, most) {
   return { packed, count: ends.length };
 }
 
+/** Returns the number of rows for leaders, and for faults. A short window must leave room for the
+ * counterexample. @param {number} width */
+function rowsMax(width) {
+  const { broken } = page;
+  if (width < 500) return ROWS_NARROW;
+  if (!broken || innerHeight > SHORT_WINDOW) return ROWS_MAX;
+  return broken.ops.length > 4 ? ROWS_NARROW : ROWS_MAX - 1;
+}
+
 export function showTime() {
   const { run, t, head, end, playing, kept, about, broken } = page;
   const isView = about.kind === 'view';
@@ -45,7 +56,7 @@ export function showTime() {
   const length = isWhole ? end : Math.max(3e6, Math.ceil(head / 1e6 + 0.7) * 1e6);
   const begin = about.kind === 'run' ? Math.max(0, length - LIVE_US) : 0;
   const seen = Math.round(head / Math.max(1e4, (length - begin) / 400));
-  if (changed(slider, run, seen, length, width, page.version, broken))
+  if (changed(slider, run, seen, length, width, rowsMax(width), page.version, broken))
     drawSpans(begin, length, width);
   slider.value = t;
   const event = run.events[placeAt(run.events, t, timeOf)];
@@ -116,7 +127,7 @@ function drawSpans(begin, end, width) {
         .map((span) => ({ ...span, from: Math.max(begin, span.from) }))
         .sort((a, b) => a.from - b.from),
       length / width,
-      width < 500 ? ROWS_NARROW : ROWS_MAX,
+      rowsMax(width),
     );
     for (const span of packed) marks.push({ ...span, row: span.row + top });
     top += count;
