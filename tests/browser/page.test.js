@@ -398,6 +398,24 @@ test('a run exported for a lesson plays to its failure and links back', { skip }
   assert.deepEqual(page.troubles, []);
 });
 
+test('the list of guarantees agrees with the banner at every moment', { skip }, async (t) => {
+  const lesson = await open(t, `${await serve(t, 'learn', '--web')}0`, {}, 'h1');
+  await lesson.locator('details').evaluateAll((all) => all.map((it) => (it.open = true)));
+  await lesson.click('text=Watch it happen');
+  await lesson.waitForSelector('#promises li');
+  for (const page of [lesson, await open(t, `${await kept(t)}#2.2`)]) {
+    const signs = () =>
+      page.$$eval('#verdict .mark use, #promises li:first-child use', (all) =>
+        all.map((sign) => sign.getAttribute('href')),
+      );
+    assert.deepEqual(await signs(), ['#ok', '#ok']);
+    await page.fill('#slider', '3500000');
+    assert.deepEqual(await signs(), ['#broken', '#broken']);
+    await page.keyboard.press('Home');
+    assert.deepEqual(await signs(), ['#ok', '#ok']);
+  }
+});
+
 test('a partition by hand breaks a cache', { skip }, async (t) => {
   const page = await open(
     t,

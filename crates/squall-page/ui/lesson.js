@@ -13,7 +13,8 @@ const VERDICT_TIMEOUT_MS = 10_000;
 const DAY_US = 86_400_000_000;
 /** The run opens at most this many message latencies before its failure. */
 const LEAD_HOPS = 8;
-/** Screen time of a tour's scenes, and at most of the gaps between them, µs. */
+/** Screen time of a tour's scenes and of the gaps between them, µs. Short gaps leave more of it
+ * to the scenes. */
 const SCENES_US = 8_500_000;
 const GAPS_US = 3_500_000;
 /** Requests become scenes until the scenes last this many message latencies. */
@@ -102,7 +103,8 @@ function planTour() {
     if (length() >= SCENES_HOPS * hop) break;
     scenes = mergeScenes([...scenes, sceneOf(op)], from, to);
   }
-  const slow = Math.max(length(), hop) / SCENES_US;
+  const even = Math.max(to - from, hop) / (SCENES_US + GAPS_US);
+  const slow = Math.min(even, Math.max(length(), hop) / SCENES_US);
   const fast = Math.max(slow, (to - from - length()) / GAPS_US);
   return { run, from, to, isDone: false, pace: { scenes, slow, fast } };
 }

@@ -247,16 +247,6 @@ export function showSystem() {
   table.tBodies[0].replaceChildren(
     ...(rows.length ? rows : [none]).map((cells) => html('tr', ...cells)),
   );
-  const promises = page.isOver ? (verdict.promises ?? []) : [];
-  $('#promises').replaceChildren(
-    ...promises.map(({ name, verdict }) =>
-      html(
-        'li',
-        icon(verdict === 'held' ? 'ok' : verdict === 'broken' ? 'broken' : 'unknown'),
-        name,
-      ),
-    ),
-  );
   const acknowledged = count ? run.acknowledged.data[count - 1] : 0;
   const refused = count ? run.refused.data[count - 1] : 0;
   const rate = $('#rate');

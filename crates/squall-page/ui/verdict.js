@@ -74,7 +74,21 @@ const SIGNS = /** @type {Record<string, string>} */ ({
   broken: 'broken',
 });
 
+/** Lists the guarantees of a finished run as of the current moment, like the banner. Only the
+ * first violation has a known moment, so the results of all guarantees appear with it. */
+function showGuarantees() {
+  const { verdict, isOver, version } = page;
+  const isJudged = isVerdictReached();
+  if (!changed(showGuarantees, isJudged, version)) return;
+  const items = (isOver ? (verdict.promises ?? []) : []).map(({ name, verdict }) => {
+    const title = isJudged ? verdict : 'no violations so far';
+    return html('li', { title }, icon(isJudged ? (SIGNS[verdict] ?? 'unknown') : 'ok'), name);
+  });
+  $('#promises').replaceChildren(...items);
+}
+
 export function showVerdict() {
+  showGuarantees();
   const { run, t, head, verdict, broken, version } = page;
   const place = $('#verdict');
   const isJudged = isVerdictReached();
@@ -90,7 +104,10 @@ export function showVerdict() {
       ? 'All guarantees held'
       : textOf(verdict) || capital(verdict.word || 'Not checked');
   const title = finished?.text ?? (isJudged ? judged : 'No violations so far');
-  const promises = verdict.promises?.[0]?.name ?? '';
+  // The banner must not put its own sign on a guarantee that has another one in the list.
+  const named = verdict.promises?.find(
+    (it) => !isJudged || (SIGNS[it.verdict] ?? 'unknown') === sign,
+  );
   const requests = done === 1 ? 'request' : 'requests';
   const isAll = isJudged && done === run.done.length;
   const soFar = done && `${done.toLocaleString('en')} ${requests}${isAll ? '' : ' so far'}`;
@@ -100,7 +117,7 @@ export function showVerdict() {
   place.replaceChildren(
     html('span.mark', icon(sign)),
     html('strong', title),
-    html('span.soft', [soFar, promises].filter(Boolean).join(': ')),
+    html('span.soft', [soFar, named?.name].filter(Boolean).join(': ')),
     html('span', flaw),
   );
   if (broken && broken.t <= head) {
