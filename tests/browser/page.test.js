@@ -361,6 +361,16 @@ test('a run with a premise plays from its first write to its violation', { skip 
   assert.equal(await clock(page), 2.394);
   assert.equal(await page.innerText('#conclusion p'), INTRO.conclusion);
   await assertFits(page, 'intro');
+  // The verdict has made the picture smaller, and the marks of cut links must have moved along.
+  const offsets = await page.$$eval('.link.cut', (links) =>
+    links.map((link) => {
+      const [wire, mark] = ['.wire', '.gap'].map((part) => link.querySelector(part));
+      const [x1, y1, x2, y2] = ['x1', 'y1', 'x2', 'y2'].map((end) => wire[end].baseVal.value);
+      const { e: x, f: y } = mark.transform.baseVal.getItem(0).matrix;
+      return Math.abs((x2 - x1) * (y - y1) - (y2 - y1) * (x - x1)) / Math.hypot(x2 - x1, y2 - y1);
+    }),
+  );
+  assert.ok(offsets.length === 6 && Math.max(...offsets) < 1, `${offsets}`);
   await page.click('[data-do=play]');
   await page.waitForFunction(() => document.querySelector('#now').textContent > '2.394 s');
   await page.click('[data-do=replay]');
@@ -395,6 +405,25 @@ test('a run exported for a lesson plays to its failure and links back', { skip }
   await page.waitForSelector('#verdict.broken');
   await page.waitForSelector('[data-do=play][aria-label=Play]');
   assert.equal(await clock(page), 2.394);
+  assert.deepEqual(page.troubles, []);
+});
+
+test('a violation in the last instant of a run is shown', { skip }, async (t) => {
+  const flags = '--impl multi-leader --node-count 3 --rate 20 --time-limit 5 --seed 1 --store last';
+  squall('test', 'store', ...flags.split(' '), '--', '--without', 'version-vectors');
+  const page = await open(t, await serve(t, 'view', 'latest', '--store', 'last'));
+  assert.equal(await page.getAttribute('#verdict', 'class'), 'broken');
+  assert.deepEqual(page.troubles, []);
+});
+
+test('a message from a node to itself causes no error', { skip }, async (t) => {
+  const message = { a: 'n1', to: 'n1', id: 1, link: 0, name: 'append', due: 1.5e9 };
+  const lines = [
+    { t: 1e9, k: 'send', ...message, body: { type: 'append' } },
+    { t: 2e9, k: 'line', a: 'n1', text: 'the end' },
+  ];
+  const page = await open(t, `${await serve(t, 'view', tell('self', 'lin-kv', lines))}#1.2`);
+  assert.equal(await clock(page), 1.2);
   assert.deepEqual(page.troubles, []);
 });
 

@@ -142,7 +142,7 @@ mod tests {
     /// Size limits for the page's scripts, which should stay readable and are included in every
     /// exported run.
     const LINES_MAX: usize = 3_750;
-    const BYTES_MAX: usize = 151_000;
+    const BYTES_MAX: usize = 152_000;
 
     /// Returns the top-level name that a line of a module declares, if any.
     fn declared_name(line: &str) -> Option<&str> {

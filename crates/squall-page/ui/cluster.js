@@ -264,8 +264,8 @@ export function showCluster() {
 function showLink({ a, b, drawn, wire, pulse, gap }, broken, traffic) {
   const there = broken.has(way(a, b));
   const back = broken.has(way(b, a));
-  if (changed(gap, there, back, broken, seatOf(a).x, seatOf(a).y)) {
-    const [from, to] = [seatOf(a), seatOf(b)];
+  const [from, to] = [seatOf(a), seatOf(b)];
+  if (changed(gap, there, back, broken, from.x, from.y, to.x, to.y)) {
     const isOneWay = there !== back;
     const angle = (Math.atan2(to.y - from.y, to.x - from.x) * 180) / Math.PI + (back ? 180 : 0);
     drawn.setAttribute('class', there && back ? 'link cut' : isOneWay ? 'link half' : 'link');
@@ -495,7 +495,8 @@ function showMessages(messages) {
   const isTexted = messages.length <= TEXTS_MAX;
   for (const i of messages) {
     const [from, to] = [seats.get(run.from.data[i]), seats.get(run.to.data[i])];
-    if (!from || !to) continue;
+    // A message from a node to itself has no link to travel along.
+    if (!from || !to || from === to) continue;
     gone.delete(i);
     const moved = run.progress(i, t);
     const isLost = run.lost.has(i);

@@ -124,7 +124,9 @@ async function readRest(answer) {
 
 /** Tells the page what is known now. @param {import('./source.js').Look} answer */
 function settle({ head, isMore }) {
-  page.end = page.run.shown(head.end);
+  const { run } = page;
+  // Messages without latency make the last instant longer, and a violation may lie within it.
+  page.end = Math.max(run.shown(head.end), head.over ? run.start + run.depth * run.hop : 0);
   page.isOver = head.over;
   page.verdict = head.verdict ?? {};
   if (page.about.kind === 'view') page.head = isMore ? page.run.start : page.end;

@@ -41,6 +41,8 @@ export function buildIntro() {
   const anchors = links
     .filter(({ href }) => isLocalLink(href))
     .map(({ label, href }) => html('a', { href }, String(label)));
+  // A broken run leads to its fix, which comes first, and any other run to the next topic.
+  anchors.at(page.broken ? 0 : -1)?.classList.add('primary');
   $('#premise').textContent = premise;
   $('#conclusion h2').textContent = HEADINGS[page.verdict.word ?? ''] ?? 'Conclusion';
   $('#conclusion p').textContent = conclusion;

@@ -7,6 +7,8 @@ import { clientOf, requestText } from './words.js';
 /** More requests than these are no story: the last ones are told. */
 const STORY_MAX = 7;
 const FAULTS_MAX = 3;
+/** If more faults than this were unnecessary, they are omitted rather than struck out. */
+const UNNEEDED_MAX = 4;
 
 /** Finds where a promise breaks: at the end of the last request that contradicts others. A node
  * fails where the story says so. */
@@ -198,6 +200,8 @@ function needed({ all, kept }) {
       ? `${left} of ${isView ? '' : 'your '}${whole} ${name} ` +
         `${kept.length === 1 ? 'was' : 'were'} enough`
       : `No ${isView ? 'fault' : 'action'} can be left out`;
-  const words = all.map((act, i) => html(kept.includes(i) ? 'mark' : 's', act));
+  const words = all
+    .map((act, i) => html(kept.includes(i) ? 'mark' : 's', act))
+    .filter((_, i) => kept.includes(i) || all.length - kept.length <= UNNEEDED_MAX);
   return [html('b', capital(title)), html('p', ...words.flatMap((word) => [word, ' ']))];
 }
