@@ -1,7 +1,10 @@
 //! Finds the files of the lessons and sessions, for the build script and at run time.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+/// A file's relative path in the course, and its location on disk.
+pub(crate) type SourceFile = (String, PathBuf);
 
 /// Each language, and the name of its program file.
 pub(crate) const LANGUAGES: &[(&str, &str)] =
@@ -10,8 +13,8 @@ pub(crate) const LANGUAGES: &[(&str, &str)] =
 /// The files that only some lessons have.
 const OPTIONAL_FILES: &[&str] = &["rules.lua", "spec.md"];
 
-/// Returns the sorted paths, relative to `home`, of the files that learners see.
-pub(crate) fn lesson_paths(home: &Path) -> io::Result<Vec<String>> {
+/// Returns the files that learners see, sorted by their paths relative to `home`.
+pub(crate) fn lesson_files(home: &Path) -> io::Result<Vec<SourceFile>> {
     let mut paths = Vec::new();
     for entry in home.read_dir()? {
         let directory = entry?.path();
@@ -26,7 +29,7 @@ pub(crate) fn lesson_paths(home: &Path) -> io::Result<Vec<String>> {
         }
         let lesson = directory.file_name().unwrap_or_default().to_string_lossy();
         own.retain(|path| directory.join(path).is_file());
-        paths.extend(own.iter().map(|path| format!("{lesson}/{path}")));
+        paths.extend(own.iter().map(|path| (format!("{lesson}/{path}"), directory.join(path))));
     }
     paths.sort();
     Ok(paths)
@@ -36,20 +39,28 @@ pub(crate) fn lesson_paths(home: &Path) -> io::Result<Vec<String>> {
 const HIDDEN_NAMES: &[&str] =
     &["mistakes.toml", "__pycache__", "node_modules", ".mypy_cache", ".ruff_cache", ".DS_Store"];
 
-/// Returns the sorted paths, relative to `home`, of the projects' files. Follows symbolic links.
-pub(crate) fn project_paths(home: &Path) -> io::Result<Vec<String>> {
-    let (mut paths, mut directories) = (Vec::new(), vec![String::new()]);
-    while let Some(directory) = directories.pop() {
-        for entry in home.join(&directory).read_dir()? {
+/// A file `NAME.link` holds the relative path of a directory, which learners get as `NAME`. Git for
+/// Windows would not check out a symbolic link as one.
+const LINK_SUFFIX: &str = ".link";
+
+/// Returns the projects' files, sorted by their paths relative to `home`.
+pub(crate) fn project_files(home: &Path) -> io::Result<Vec<SourceFile>> {
+    let (mut files, mut directories) = (Vec::new(), vec![(String::new(), home.to_owned())]);
+    while let Some((prefix, directory)) = directories.pop() {
+        for entry in directory.read_dir()? {
             let name = entry?.file_name().to_string_lossy().into_owned();
-            let path = format!("{directory}{name}");
-            match home.join(&path).is_dir() {
+            let source = directory.join(&name);
+            match name.strip_suffix(LINK_SUFFIX) {
                 _ if HIDDEN_NAMES.contains(&name.as_str()) => {}
-                true => directories.push(path + "/"),
-                false => paths.push(path),
+                Some(name) => {
+                    let target = directory.join(std::fs::read_to_string(source)?.trim());
+                    directories.push((format!("{prefix}{name}/"), target));
+                }
+                None if source.is_dir() => directories.push((format!("{prefix}{name}/"), source)),
+                None => files.push((format!("{prefix}{name}"), source)),
             }
         }
     }
-    paths.sort();
-    Ok(paths)
+    files.sort();
+    Ok(files)
 }

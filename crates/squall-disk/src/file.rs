@@ -555,7 +555,7 @@ fn preallocate_range(file: &File, from: u64, upto: u64, grows: bool) -> io::Resu
 }
 
 #[cfg(not(target_os = "linux"))]
-fn reserve(_file: &File, _from: u64, _upto: u64, _grows: bool) -> io::Result<()> {
+fn preallocate_range(_file: &File, _from: u64, _upto: u64, _grows: bool) -> io::Result<()> {
     Ok(())
 }
 

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::process::Command;
+use std::io::Read;
+use std::process::{Command, Stdio};
 
 use nix::unistd::Pid;
 
@@ -37,6 +38,9 @@ fn read_socket_table(protocol: &str, needle: &str) -> Vec<Socket> {
 
 /// Returns the ports on which these processes accept connections or datagrams.
 pub(crate) fn listening_ports(pids: &[Pid]) -> Vec<Port> {
+    if !cfg!(target_os = "linux") {
+        return listening_ports_from_lsof(pids);
+    }
     let files = pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")));
     let links = files.flatten().flatten().flat_map(|file| fs::read_link(file.path()));
     let links: BTreeSet<String> = links.map(|link| link.to_string_lossy().into()).collect();
@@ -46,6 +50,36 @@ pub(crate) fn listening_ports(pids: &[Pid]) -> Vec<Port> {
     let tcp = owned("tcp").map(|it| Port::Tcp(it.ports.0));
     let udp = owned("udp").map(|it| Port::Udp(it.ports.0));
     tcp.chain(udp).collect()
+}
+
+/// Like [`listening_ports`], for systems without `/proc`.
+fn listening_ports_from_lsof(pids: &[Pid]) -> Vec<Port> {
+    let pids = pids.iter().map(Pid::to_string).collect::<Vec<_>>().join(",");
+    // Each socket gets a line such as `PTCP`, and then one such as `n*:80`. The address of a
+    // connected socket includes an arrow to its peer.
+    let text = read_output(Command::new("lsof").args(["-nP", "-a", "-i", "-FPn", "-p", &pids]));
+    let port = |(protocol, address): (&str, &str)| {
+        let address = address.strip_prefix('n').filter(|it| !it.contains("->"))?;
+        let number = address.rsplit_once(':')?.1.parse().ok()?;
+        match protocol {
+            "PTCP" => Some(Port::Tcp(number)),
+            "PUDP" => Some(Port::Udp(number)),
+            _ => None,
+        }
+    };
+    text.lines().zip(text.lines().skip(1)).filter_map(port).collect()
+}
+
+/// Returns a command's output, or nothing if it cannot run. Its exit status is ignored, because a
+/// holder's reaper may collect it first.
+pub(crate) fn read_output(command: &mut Command) -> String {
+    let mut bytes = Vec::new();
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
+    if let Ok(mut child) = command.spawn() {
+        child.stdout.take().map(|mut out| out.read_to_end(&mut bytes));
+        child.wait().ok();
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// Returns the local and remote port of every TCP connection. Closed connections remain listed for
@@ -58,8 +92,7 @@ pub(crate) fn tcp_connections() -> BTreeSet<(u16, u16)> {
             .map(|it| it.ports)
             .collect();
     }
-    let output = Command::new("netstat").args(["-an", "-p", "tcp"]).output();
-    parse_netstat(&String::from_utf8_lossy(&output.map(|it| it.stdout).unwrap_or_default()))
+    parse_netstat(&read_output(Command::new("netstat").args(["-an", "-p", "tcp"])))
 }
 
 /// Parses the output of BSD's `netstat`, in which a dot precedes each port.
@@ -74,12 +107,28 @@ fn parse_netstat(text: &str) -> BTreeSet<(u16, u16)> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::{TcpListener, TcpStream, UdpSocket};
+
+    use super::*;
+
+    #[test]
+    #[ignore = "needs lsof"]
+    fn lsof_lists_listeners_but_not_connections() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let datagrams = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let ports = listening_ports_from_lsof(&[Pid::this()]);
+        assert!(ports.contains(&Port::Tcp(listener.local_addr().unwrap().port())), "{ports:?}");
+        assert!(ports.contains(&Port::Udp(datagrams.local_addr().unwrap().port())), "{ports:?}");
+        assert!(!ports.contains(&Port::Tcp(client.local_addr().unwrap().port())), "{ports:?}");
+    }
+
     #[test]
     fn netstat_lists_connections_but_not_listeners() {
         let text = "Proto Recv-Q Send-Q  Local Address    Foreign Address  (state)\n\
                     tcp4       0      0  127.0.0.1.52011  127.0.0.1.14001  TIME_WAIT\n\
                     tcp6       0      0  ::1.14001        ::1.52012        ESTABLISHED\n\
                     tcp4       0      0  *.14001          *.*              LISTEN\n";
-        assert_eq!(super::parse_netstat(text), [(52011, 14001), (14001, 52012)].into());
+        assert_eq!(parse_netstat(text), [(52011, 14001), (14001, 52012)].into());
     }
 }

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use mio::net::TcpListener;
 use mio::{Interest, Poll, Token};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Resource, getrlimit};
 
 use crate::options::ServeError;
 use crate::resolver::resolve;
@@ -26,9 +26,7 @@ pub(crate) fn listen(poll: &Poll, at: &str, token: Token) -> Result<TcpListener,
 
 /// Raises the open-file limit as far as possible, and returns the number of clients that it allows.
 pub(crate) fn raise_open_file_limit() -> usize {
-    let bounds = getrlimit(Resource::Nofile);
-    let lifted = Rlimit { current: bounds.maximum, maximum: bounds.maximum };
-    setrlimit(Resource::Nofile, lifted).ok();
+    rlimit::increase_nofile_limit(u64::MAX).ok();
     let files = getrlimit(Resource::Nofile).current;
     let files = files.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);
     CLIENTS_MAX.min(files.saturating_sub(RESERVED_FILES).max(files / 2))

@@ -14,12 +14,12 @@ fn working_machine_is_reported_as_ok() {
 #[test]
 fn missing_prerequisite_is_reported_with_a_fix() {
     let shell = Shell::new();
-    let ended = shell.run("doctor --store /proc/store");
+    let ended = shell.run("doctor --store /dev/null/store");
     ended
         .assert_code(69)
         .assert_stdout_contains("✗ missing  store")
         .assert_stdout_contains("a different directory with --store");
-    let lines = shell.run("doctor --store /proc/store --json");
+    let lines = shell.run("doctor --store /dev/null/store --json");
     assert_eq!(lines.verdict()["exit"], 69);
     assert_eq!(lines.json_lines()[0]["state"], "missing");
     // Language toolchains are optional.

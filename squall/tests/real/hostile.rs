@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use crate::process::{RunningCommand, for_each_parallel, latest_results, python_bin_flag};
+use crate::process_table::process_state;
 use crate::shell::{CommandOutput, Shell};
 
 /// Each case is a node behavior, the expected exit code and the expected finding code, if any.
@@ -11,8 +12,12 @@ const MODES: &[(&str, i32, &str)] = &[
     ("huge-line", 76, "SQ01"),
     ("bad-utf8", 76, "SQ01"),
     ("children", 0, ""),
+    // Elsewhere, squall cannot find a process that has left its node's group.
+    #[cfg(target_os = "linux")]
     ("daemon", 0, ""),
+    #[cfg(target_os = "linux")]
     ("bare-daemon", 0, ""),
+    #[cfg(target_os = "linux")]
     ("early-daemon", 0, ""),
     ("deep-json", 76, "SQ04"),
     ("big-int", 0, ""),
@@ -35,7 +40,7 @@ fn hostile_nodes_do_no_harm() {
         if mode.ends_with("daemon") {
             let log = shell.read("store/latest/node-logs/n0.log");
             let daemon = log.strip_prefix("daemon ").expect("its number");
-            assert!(has_exited(daemon.trim()), "{mode}: the daemon lives");
+            assert_eq!(process_state(daemon), None, "{mode}: the daemon lives");
         }
         let results = latest_results(&shell);
         let findings = results["findings"].as_array().unwrap();
@@ -66,10 +71,4 @@ fn symlinked_program_is_not_resolved() {
     CommandOutput::from_output(line, output).assert_code(76);
     let log = shell.read("store/latest/node-logs/n0.log");
     assert!(log.lines().next().is_some_and(|line| line.ends_with("/the-link")), "{log}");
-}
-
-/// Returns whether the process `pid` has exited.
-fn has_exited(pid: &str) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit_once(") ").is_none_or(|(_, fields)| fields.starts_with('Z'))
 }

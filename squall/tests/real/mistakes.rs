@@ -55,9 +55,14 @@ fn run_script(script: &str) -> String {
     said
 }
 
+/// Defines `substitute PATTERN REPLACEMENT`, which edits `node.py`. `sed -i` is not portable.
+const SUBSTITUTE: &str = r#"substitute() { python3 -c 'import pathlib, re, sys
+node = pathlib.Path("node.py")
+node.write_bytes(re.sub(*sys.argv[1:], node.read_text()).encode())' "$@"; }"#;
+
 fn run_setup_command(shell: &Shell, command: &str) {
     let dir = Path::new(SQUALL).parent().unwrap().display();
-    let command = format!("PATH='{dir}':$PATH; {command}");
+    let command = format!("PATH='{dir}':$PATH; {SUBSTITUTE}; {command}");
     let mut sh = Command::new("sh");
     sh.args(["-c", &command])
         .env("PATH", &*crate::shell::PATH)

@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 
+use crate::process_table::{pids_with_variable, process_state, resident_kib};
 use crate::shell::{CommandOutput, Shell, repo_path};
 
 /// Maximum number of concurrent clusters. More would only compete for the CPU.
@@ -100,10 +101,7 @@ impl<'a> RunningCommand<'a> {
     /// Waits until one of this command's processes has been paused.
     #[track_caller]
     pub(crate) fn wait_for_pause(&self) {
-        let is_paused = |pid: &String| {
-            fs::read_to_string(format!("/proc/{pid}/status"))
-                .is_ok_and(|it| it.contains("(stopped)"))
-        };
+        let is_paused = |pid: &String| process_state(pid) == Some('T');
         wait_for("a paused process", || pids_with_marker(&self.marker).iter().any(is_paused));
     }
 
@@ -128,12 +126,7 @@ impl<'a> RunningCommand<'a> {
     }
 
     fn sample_memory(&mut self) {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()));
-        let line = status.ok().and_then(|status| {
-            let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
-            line.split_whitespace().nth(1)?.parse().ok()
-        });
-        self.peak_kib = self.peak_kib.max(line.unwrap_or(0));
+        self.peak_kib = self.peak_kib.max(resident_kib(self.child.id()).unwrap_or(0));
     }
 }
 
@@ -180,17 +173,9 @@ pub(crate) fn python_bin_flag(program: &str) -> String {
     format!("--bin {}", repo_path(program).canonicalize().unwrap().display())
 }
 
-/// Returns the ids of the processes that carry `mark`. Zombies have no environment, so they are
-/// excluded.
+/// Returns the ids of the processes that carry `mark`.
 fn pids_with_marker(mark: &str) -> Vec<String> {
-    let entry = format!("STORM_MARK={mark}");
-    let is_marked = |pid: &String| {
-        let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-        environment.split(|&byte| byte == 0).any(|variable| variable == entry.as_bytes())
-    };
-    let files = fs::read_dir("/proc").unwrap().flatten();
-    let names = files.map(|file| file.file_name().to_string_lossy().into_owned());
-    names.filter(|name| name.parse::<u32>().is_ok()).filter(is_marked).collect()
+    pids_with_variable(&format!("STORM_MARK={mark}")).0
 }
 
 /// Polls until `is_true` returns true, and panics on timeout.

@@ -339,9 +339,9 @@ fn invalid_member_lists_are_rejected() {
 fn unwritable_data_directory_is_reported() {
     let cluster = Cluster::new(1);
     assert_refused(
-        &cluster.start_expecting_failure(0, "--data /proc/nowhere"),
+        &cluster.start_expecting_failure(0, "--data /dev/null/nowhere"),
         74,
-        "/proc/nowhere/n0",
+        "/dev/null/nowhere/n0",
     );
 }
 

@@ -26,7 +26,6 @@ mod upstream;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use squall_cluster::out::print_stdout;
 use squall_cluster::{Failure, resolve_address, stop};
 use tokio::runtime::Builder;
@@ -61,9 +60,7 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
         return Err(Failure::usage(format!("--to {listen} is this balancer's own address")));
     }
     // Every client can need two descriptors. If the limit stays low, connections wait.
-    if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
-        setrlimit(Resource::RLIMIT_NOFILE, hard, hard).ok();
-    }
+    rlimit::increase_nofile_limit(u64::MAX).ok();
     let proxy = Arc::new(Proxy {
         pool: Pool::new(args.policy.into()),
         cache: args.cache.map(|bytes| Arc::new(Cache::new(bytes))),

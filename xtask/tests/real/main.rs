@@ -92,9 +92,11 @@ fn results_of_the_newest_run_are_read() {
 #[test]
 #[ignore = "needs valgrind"]
 fn instructions_are_counted() {
-    let first = count_instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
+    let first =
+        count_instructions(Path::new("/usr/bin/true"), &[]).expect("/usr/bin/true succeeds");
     let first = first.expect("valgrind is installed");
-    let again = count_instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
+    let again =
+        count_instructions(Path::new("/usr/bin/true"), &[]).expect("/usr/bin/true succeeds");
     let again = again.expect("valgrind is still installed");
     assert!(first > 1_000, "{first}");
     assert!(first.abs_diff(again) * 1_000 <= first, "{first} and {again}");

@@ -12,7 +12,9 @@ use squall_servers::{Backend, Unavailable};
 
 use crate::cli::{DoctorArgs, SERVE_PORT};
 use squall_terminal::exit::{ENVIRONMENT, Failure};
-use squall_terminal::out::{Painter, escape_for_display, is_interactive, print_stdout};
+use squall_terminal::out::{
+    Painter, escape_for_display, format_thousands, is_interactive, print_stdout,
+};
 
 mod languages;
 
@@ -159,31 +161,19 @@ fn check_writable(dir: &Path) -> std::io::Result<()> {
 /// Recommended minimum for the open file limit. Node processes quickly exhaust a lower one.
 const OPEN_FILES_MIN: u64 = 1_024;
 
-#[cfg(unix)]
+/// Checks the limit after raising it, as every command that needs many files does.
 fn check_open_file_limit() -> CheckResult {
-    use nix::sys::resource::{Resource, getrlimit};
-    let name = "open files";
-    match getrlimit(Resource::RLIMIT_NOFILE) {
-        Ok((soft, _)) if soft >= OPEN_FILES_MIN => CheckResult::ok(
-            name,
-            format!("at most {} at a time", squall_terminal::out::format_thousands(soft)),
-        ),
-        Ok((soft, _)) => {
-            let text = format!("at most {soft} at a time, which is too few for large clusters");
-            CheckResult::problem(CheckStatus::Unavailable, name, text, "ulimit -n 4096")
+    let problem = |text: String| {
+        let help = "raise the hard limit, which ulimit -Hn shows, to 4096 or more";
+        CheckResult::problem(CheckStatus::Unavailable, "open files", text, help)
+    };
+    match rlimit::increase_nofile_limit(crate::servers::OPEN_FILES_TARGET) {
+        Ok(limit) if limit >= OPEN_FILES_MIN => {
+            CheckResult::ok("open files", format!("up to {} at a time", format_thousands(limit)))
         }
-        Err(error) => CheckResult::problem(
-            CheckStatus::Unavailable,
-            name,
-            format!("cannot read the limit: {error}"),
-            "ulimit -n",
-        ),
+        Ok(limit) => problem(format!("at most {limit} at a time, too few for large clusters")),
+        Err(error) => problem(format!("cannot raise the limit: {error}")),
     }
-}
-
-#[cfg(not(unix))]
-fn check_open_file_limit() -> CheckResult {
-    CheckResult::ok("open files", "no known limit")
 }
 
 fn check_procfs() -> CheckResult {
@@ -235,7 +225,7 @@ fn check_port() -> CheckResult {
                 CheckStatus::Missing,
                 "port",
                 text,
-                "check the loopback interface: ip address show lo",
+                "check that the loopback interface is up",
             )
         }
     }
@@ -263,5 +253,10 @@ fn check_locale() -> CheckResult {
         return CheckResult::ok("letters", format!("✓ ✗ → can be displayed ({locale})"));
     }
     let text = "the locale is not UTF-8, so ✓ ✗ → may not display correctly";
-    CheckResult::problem(CheckStatus::Unavailable, "letters", text, "export LANG=C.UTF-8")
+    CheckResult::problem(
+        CheckStatus::Unavailable,
+        "letters",
+        text,
+        if cfg!(target_os = "macos") { "export LANG=en_US.UTF-8" } else { "export LANG=C.UTF-8" },
+    )
 }

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, IsTerminal, Write};
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -60,6 +61,8 @@ pub(super) fn run(plan: &Plan, dir: Option<&Path>, node: &str) -> Result<u8, Fai
     if plan.events.iter().any(|event| event.what == "torn-write") {
         print_stderr("squall: torn writes are not repeated, so the node may behave differently");
     }
+    // Unlike the standard library's copies, this one is inherited by the program.
+    let keyboard = nix::unistd::dup(io::stdin()).map_err(io::Error::from)?;
     let mut current: Option<Incarnation> = None;
     for line in input.lines() {
         let line = line?;
@@ -67,7 +70,7 @@ pub(super) fn run(plan: &Plan, dir: Option<&Path>, node: &str) -> Result<u8, Fai
             let verb =
                 if current.take().is_some() { "is killed, and starts again" } else { "starts" };
             print_stdout(&Painter::stdout().warning(&format!("{node} {verb}")))?;
-            let mut command = build_command(&spec, scratch.path())?;
+            let mut command = build_command(&spec, scratch.path(), &keyboard)?;
             current = Some(Incarnation::start(command.envs(start))?);
         } else if let Some(incarnation) = &mut current
             && !incarnation.send(line, plan.clock)?
@@ -112,21 +115,17 @@ fn open_recording(dir: Option<&Path>, node: &str) -> Result<BufReader<File>, Fai
     })
 }
 
-fn build_command(spec: &ProcessSpec, scratch: &Path) -> io::Result<Command> {
+fn build_command(spec: &ProcessSpec, scratch: &Path, keyboard: &OwnedFd) -> io::Result<Command> {
     let own = spec.env.iter().find(|(name, _)| name == "PYTHONPATH").map(|(_, it)| it.clone());
     let others = own.or_else(|| std::env::var_os("PYTHONPATH"));
     let modules = others.iter().flat_map(std::env::split_paths).chain([scratch.to_owned()]);
-    let keyboard = match io::stdin().is_terminal() {
-        true => "/dev/tty".to_owned(),
-        false => format!("/proc/{}/fd/0", std::process::id()),
-    };
     let mut command = Command::new(&spec.program);
     command
         .args(&spec.args)
         .current_dir(spec.directory.as_ref().unwrap_or(&spec.data))
         .envs(spec.env.iter().cloned())
         .env("SQUALL_DATA", &spec.data)
-        .envs([("SQUALL", "1"), ("SQUALL_KEYBOARD", &keyboard)])
+        .envs([("SQUALL", "1"), ("SQUALL_KEYBOARD", &keyboard.as_raw_fd().to_string())])
         .env("PYTHONPATH", std::env::join_paths(modules).map_err(io::Error::other)?)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped());

@@ -15,7 +15,7 @@ class Debugger(pdb.Pdb):
 
 @functools.lru_cache(maxsize=1)
 def debugger() -> pdb.Pdb:
-    keyboard = open(os.environ["SQUALL_KEYBOARD"])  # noqa: SIM115 (open until the process ends)
+    keyboard = os.fdopen(int(os.environ["SQUALL_KEYBOARD"]))  # a copy of squall's own stdin
     return Debugger(stdin=keyboard, stdout=sys.stderr)
 
 

@@ -297,23 +297,17 @@ fn fill_defaults_and_parse(
     Ok((settings, names))
 }
 
-/// Each pair of nodes has proxied connections, and macOS allows only 256 open files by default.
-/// If this fails, a server that runs into the limit is reported as not started.
-fn raise_open_file_limit() {
-    use nix::sys::resource::{Resource, getrlimit, setrlimit};
-    // macOS refuses more, whatever the hard limit says.
-    const OPEN_FILES_MAX: u64 = 10_240;
-    if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
-        setrlimit(Resource::RLIMIT_NOFILE, OPEN_FILES_MAX.min(hard).max(soft), hard).ok();
-    }
-}
+/// The desired limit on open files. Each pair of nodes has proxied connections, and macOS allows
+/// only 256 by default.
+pub(crate) const OPEN_FILES_TARGET: u64 = 10_240;
 
 /// Starts a plan's servers, and builds the World around them. Their output goes to `logs`. The plan
 /// is restricted to the requests that their client supports.
 pub(crate) fn start(plan: &mut Arc<Plan>, logs: &Path) -> Result<(World, Servers), Failure> {
     let workload = check_plan(plan)?;
     let mut status = StatusLine::new();
-    raise_open_file_limit();
+    // If this fails, a server that runs into the limit is reported as not started.
+    rlimit::increase_nofile_limit(OPEN_FILES_TARGET).ok();
     status.set("starting the servers");
     let servers = Servers::start(Arc::make_mut(plan), workload, std::path::absolute(logs)?)?;
     status.clear();

@@ -20,7 +20,7 @@ static PROJECTS: Files = include!(concat!(env!("OUT_DIR"), "/projects.rs"));
 
 /// Returns all lessons, in order.
 pub(super) fn load_lessons() -> Vec<Lesson> {
-    let files = read_override_dir("SQUALL_LESSONS_DIR", scan::lesson_paths).unwrap_or(LESSONS);
+    let files = read_override_dir("SQUALL_LESSONS_DIR", scan::lesson_files).unwrap_or(LESSONS);
     let names = files.iter().filter_map(|(path, _)| path.strip_suffix("/lesson.md"));
     let problems = load_projects().filter(|it| !it.is_session());
     let mut lessons: Vec<_> =
@@ -38,7 +38,7 @@ pub(super) fn load_sessions() -> Vec<Lesson> {
 
 /// Returns the sessions and the design problems.
 fn load_projects() -> impl Iterator<Item = Lesson> {
-    let files = read_override_dir("SQUALL_PROJECTS_DIR", scan::project_paths).unwrap_or(PROJECTS);
+    let files = read_override_dir("SQUALL_PROJECTS_DIR", scan::project_files).unwrap_or(PROJECTS);
     let session = move |directory: &'static str| {
         let (project, name) = directory.split_once('/')?;
         let session = Some(Session { project, directory, files });
@@ -50,14 +50,17 @@ fn load_projects() -> impl Iterator<Item = Lesson> {
 
 /// Reads the directory that an environment variable names, if it is set. The files stay in memory
 /// until the process exits.
-fn read_override_dir(variable: &str, paths: fn(&Path) -> io::Result<Vec<String>>) -> Option<Files> {
+fn read_override_dir(
+    variable: &str,
+    files: fn(&Path) -> io::Result<Vec<scan::SourceFile>>,
+) -> Option<Files> {
     let home = std::env::var_os(variable)?;
     let home = Path::new(&home);
-    let read = |path: String| {
-        let text = std::fs::read_to_string(home.join(&path)).ok()?;
+    let read = |(path, source): scan::SourceFile| {
+        let text = std::fs::read_to_string(source).ok()?;
         Some((&*path.leak(), &*text.leak()))
     };
-    Some(paths(home).ok()?.into_iter().filter_map(read).collect::<Vec<_>>().leak())
+    Some(files(home).ok()?.into_iter().filter_map(read).collect::<Vec<_>>().leak())
 }
 
 fn assemble_lesson(name: &'static str, files: Files) -> Option<Lesson> {

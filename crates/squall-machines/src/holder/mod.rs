@@ -11,6 +11,7 @@ mod disk;
 mod linux;
 #[cfg(target_os = "linux")]
 mod network;
+mod process_tree;
 mod processes;
 mod streams;
 

@@ -1,7 +1,7 @@
 //! Starts, signals and reaps the processes of a machine.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -17,6 +17,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getpid};
 use serde_json::{Value, json};
 
+use super::process_tree::descendants;
 use super::{PowerSwitch, VolatileDisk, damage, send_frame};
 use crate::protocol::{ControlMessage, Frame, HolderRole, LaunchSpec, Status};
 use crate::sockets;
@@ -246,25 +247,4 @@ fn report_exit(purpose: ProcessPurpose, status: Status) {
         ProcessPurpose::Request(id) => ControlMessage::Done { id, result: Err(status) },
         ProcessPurpose::Attached => return,
     }));
-}
-
-/// Returns all descendants of a process. Without `/proc`, it finds none.
-fn descendants(ancestor: Pid) -> Vec<Pid> {
-    let mut children: BTreeMap<Pid, Vec<Pid>> = BTreeMap::new();
-    for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let Ok(pid) = entry.file_name().to_string_lossy().parse() else { continue };
-        let stat = fs::read_to_string(entry.path().join("stat")).unwrap_or_default();
-        // The fields after the command's name are the state and the parent.
-        let parent = stat.rsplit_once(')').and_then(|(_, rest)| rest.split_whitespace().nth(1));
-        if let Some(parent) = parent.and_then(|parent| parent.parse().ok()) {
-            children.entry(Pid::from_raw(parent)).or_default().push(Pid::from_raw(pid));
-        }
-    }
-    let (mut found, mut unvisited) = (Vec::new(), vec![ancestor]);
-    while let Some(pid) = unvisited.pop() {
-        let next = children.remove(&pid).unwrap_or_default();
-        found.extend(&next);
-        unvisited.extend(next);
-    }
-    found
 }

@@ -337,7 +337,7 @@ pub struct Line {
 /// A diagnostic about a line, a message or a node, with its location and a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The diagnostic code, such as `SQ01`, as accepted by `squall explain`.
+    /// The diagnostic code, such as `SQ01`, as accepted by `squall doc`.
     pub code: &'static str,
     /// The node.
     pub node: String,

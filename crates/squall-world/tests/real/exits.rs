@@ -93,12 +93,12 @@ fn failure_to_start_is_reported_with_a_suggested_fix() {
         Some(wrong),
         0o755,
         "/no/python3.99",
-        "sed -i '1c #!/usr/bin/env python3' FILE",
+        "perl -pi -e 's|.*|#!/usr/bin/env python3| if $. == 1' FILE",
     );
     let wrong = "#!/usr/bin/env no-such-language\n";
     assert_start_fails("b", Some(wrong), 0o755, "no-such-language", "install no-such-language");
     let windows = "#!/bin/sh\r\n";
-    assert_start_fails("c", Some(windows), 0o755, "carriage return", "sed -i 's/\\r$//' FILE");
+    assert_start_fails("c", Some(windows), 0o755, "carriage return", "perl -pi -e 's/\\r$//' FILE");
     assert_start_fails("../", None, 0, "is a directory", "/../PROGRAM");
     let none = "no/such/folder/node";
     assert_start_fails(none, None, 0, "does not exist", "ls FOLDER");

@@ -15,6 +15,8 @@ use squall_world::{
     Plan, ProcessHost, ProcessSpec, Processes, Progress, Report, Shape, SpawnMode, World,
 };
 
+use crate::process_table::{pids_with_variable, resident_kib};
+
 /// A temporary directory that is removed on drop.
 #[derive(Debug)]
 pub(crate) struct TestDir(tempfile::TempDir);
@@ -100,13 +102,6 @@ pub(crate) struct Outcome {
     pub(crate) peak_mib: u64,
 }
 
-/// Returns the peak resident memory of this process so far.
-fn peak_memory_mib() -> u64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap();
-    let line = status.lines().find(|line| line.starts_with("VmHWM:")).unwrap();
-    line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() >> 10
-}
-
 impl Scenario {
     /// Returns a stage with one node that runs the given script.
     pub(crate) fn from_script(text: &str) -> Self {
@@ -162,7 +157,7 @@ impl Scenario {
         let report = world.run();
         let escaped_processes = processes.shutdown();
         let responses = responses.lock().unwrap().clone();
-        let peak_mib = peak_memory_mib();
+        let peak_mib = resident_kib(std::process::id()).unwrap() >> 10;
         let text = |path: &PathBuf| String::from_utf8_lossy(&fs::read(path).unwrap()).into_owned();
         let logs = logs.iter().map(text).collect();
         Outcome {
@@ -199,7 +194,7 @@ impl Outcome {
     }
 
     pub(crate) fn assert_no_leftovers(&self) {
-        assert_eq!(marked_pids(&self.run_marker), Vec::<u32>::new());
+        assert_eq!(marked_pids(&self.run_marker), Vec::<String>::new());
     }
 }
 
@@ -214,22 +209,10 @@ pub(crate) fn process_spec(program: &Path, dir: &TestDir, name: &str) -> Process
     }
 }
 
-/// Returns the pids of all processes with this run's marker. Retries while some process has an
-/// empty environment, which happens briefly during `exec`.
-pub(crate) fn marked_pids(mark: &str) -> Vec<u32> {
-    let entry = format!("SQUALL_RUN={mark}");
+/// Returns the pids of all processes with this run's marker. Retries while it may have missed one.
+pub(crate) fn marked_pids(mark: &str) -> Vec<String> {
     for _ in 0..500 {
-        let dirs = fs::read_dir("/proc").unwrap().flatten();
-        let pids = dirs.filter_map(|dir| dir.file_name().to_str()?.parse().ok());
-        let (mut marked, mut is_unsure) = (Vec::new(), false);
-        for pid in pids {
-            let Ok(environment) = fs::read(format!("/proc/{pid}/environ")) else { continue };
-            if environment.split(|&byte| byte == 0).any(|known| known == entry.as_bytes()) {
-                marked.push(pid);
-            }
-            let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-            is_unsure |= environment.is_empty() && status.contains("VmSize");
-        }
+        let (marked, is_unsure) = pids_with_variable(&format!("SQUALL_RUN={mark}"));
         if !marked.is_empty() || !is_unsure {
             return marked;
         }

@@ -3,25 +3,35 @@
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use squall_world::{Guard, SpawnMode};
 
 use crate::fixture::{ECHO, INIT, Scenario, marked_pids, shell_node_script, wait_for};
+use crate::process_table::process_state;
 use crate::roles::helper_command;
 
-/// Starts several children in the node's process group, and one in a new session.
-const SPAWN_CHILDREN: &str = "setsid sh -c 'sleep 60 &'; for n in 1 2 3 4 5; do sleep 60 & done";
+/// Starts several children in the node's process group, and one in a new session. Only on Linux can
+/// squall find a child that has left the group.
+const SPAWN_CHILDREN: &str = if cfg!(target_os = "linux") {
+    "setsid sh -c 'sleep 60 &'; for n in 1 2 3 4 5; do sleep 60 & done"
+} else {
+    "for n in 1 2 3 4 5 6; do sleep 60 & done"
+};
 
-/// Starts a child outside the process group with an empty environment. Its pid is written to the
-/// log and to the node's data directory.
-const SPAWN_BARE_CHILD: &str =
-    r#"setsid sh -c 'env -i sleep 60 & echo $! | tee "$SQUALL_DATA/bare" >&2'"#;
+/// Starts a child with an empty environment, on Linux outside the process group. Its pid is written
+/// to the log and to the node's data directory.
+const SPAWN_BARE_CHILD: &str = if cfg!(target_os = "linux") {
+    r#"setsid sh -c 'env -i sleep 60 & echo $! | tee "$SQUALL_DATA/bare" >&2'"#
+} else {
+    r#"sh -c 'env -i sleep 60 & echo $! | tee "$SQUALL_DATA/bare" >&2'"#
+};
 
 /// Waits for the node's second marker, a resource limit. If the parent also spawns other processes,
 /// as tests do, that marker is set only after the node has started, and a child that escapes
 /// earlier is not found.
+#[cfg(target_os = "linux")]
 const WAIT_FOR_MARKER: &str =
     "while grep -q '^Max realtime timeout *unlimited' /proc/$$/limits; do sleep 0.01; done";
 
@@ -34,6 +44,7 @@ fn children_are_killed_with_their_node() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_child_that_left_the_group_is_found() {
     let outcome = Scenario::from_script(&shell_node_script(SPAWN_CHILDREN, INIT, ECHO)).run();
     outcome.assert_clean_run();
@@ -41,6 +52,7 @@ fn a_child_that_left_the_group_is_found() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_child_that_left_the_group_with_a_cleared_environment_is_found() {
     let outcome = Scenario::from_script(&shell_node_script(
         &format!("{WAIT_FOR_MARKER}; {SPAWN_BARE_CHILD}"),
@@ -54,8 +66,9 @@ fn a_child_that_left_the_group_with_a_cleared_environment_is_found() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn unrelated_children_are_not_killed() {
-    let mut of_a_test = Command::new("sleep").arg("60").env_clear().spawn().unwrap();
+    let mut of_a_test = std::process::Command::new("sleep").arg("60").env_clear().spawn().unwrap();
     Scenario::from_script(&shell_node_script(
         &format!("{WAIT_FOR_MARKER}; {SPAWN_BARE_CHILD}"),
         INIT,
@@ -117,8 +130,7 @@ pub(crate) fn run_as_squall(role: &str) {
 
 /// Returns whether the process with this pid has exited.
 fn has_exited(pid: &str) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
-    stat.rsplit_once(") ").is_none_or(|(_, fields)| fields.starts_with('Z'))
+    process_state(pid).is_none()
 }
 
 /// A separate squall process with running nodes.
@@ -184,7 +196,7 @@ fn nothing_is_left_when_squall_panics() {
     // There is no guard, so the cleanup must happen during unwinding.
     let mut squall = SquallProcess::start("panic");
     assert_eq!(squall.child.wait().unwrap().code(), Some(101));
-    assert_eq!(marked_pids(&squall.marker), Vec::<u32>::new());
+    assert_eq!(marked_pids(&squall.marker), Vec::<String>::new());
     assert!(has_exited(&squall.detached_pid));
 }
 

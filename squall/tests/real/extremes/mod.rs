@@ -77,7 +77,8 @@ fn start_with_memory_limit(cluster: &mut Cluster, flags: &str) {
     for at in 0..cluster.members.len() {
         let mut command = Command::new("sh");
         let line = cluster.command_line(at, flags);
-        command.args(["-c", "ulimit -v 4000000; exec \"$0\" $1", SQUALL, &line]);
+        let limit = if cfg!(target_os = "linux") { "ulimit -v 4000000" } else { "true" };
+        command.args(["-c", &format!("{limit}; exec \"$0\" $1"), SQUALL, &line]);
         command.current_dir(cluster.shell.path(""));
         cluster.start_logged(at, command);
     }

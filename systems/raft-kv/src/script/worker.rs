@@ -94,9 +94,7 @@ pub(crate) fn try_run_inline(
 /// # Errors
 /// Fails if standard input is not that member's socket.
 pub fn worker_main() -> io::Result<()> {
-    // A worker that is stuck in a library function would not notice that its socket has closed.
-    #[cfg(target_os = "linux")]
-    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    exit_with_parent()?;
     let mut pipe = Pipe::new(io::stdin().as_fd().try_clone_to_owned()?.into());
     let mut interpreter = Interpreter::new();
     pipe.send(&[READY])?;
@@ -118,6 +116,26 @@ pub fn worker_main() -> io::Result<()> {
             Err(limit) => pipe.send(&[EXCEEDED, limit.as_bytes()])?,
         }
     }
+}
+
+/// Ends this process when the member does. A worker that is stuck in a library function would not
+/// notice that its socket has closed.
+#[cfg(target_os = "linux")]
+fn exit_with_parent() -> io::Result<()> {
+    Ok(rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?)
+}
+
+/// Ends this process when the member does, by polling: an orphan gets a new parent.
+#[cfg(not(target_os = "linux"))]
+fn exit_with_parent() -> io::Result<()> {
+    let member = rustix::process::getppid();
+    let watch = move || {
+        while rustix::process::getppid() == member {
+            std::thread::sleep(TIME_MAX);
+        }
+        std::process::exit(1)
+    };
+    std::thread::Builder::new().spawn(watch).map(drop)
 }
 
 struct Worker {

@@ -1,6 +1,7 @@
 //! Explains why the operating system failed to start a file that looked executable, and suggests a
 //! fix.
 
+use std::borrow::Cow;
 use std::env::consts::ARCH;
 use std::fs::File;
 use std::io::{self, Read};
@@ -40,7 +41,7 @@ pub(super) fn explain_exec_error(
             "use fewer nodes, or raise the limit on processes (ulimit -u)".to_owned(),
         ),
         Some(Errno::ACCESS | Errno::PERM) => {
-            (error.to_string(), format!("findmnt -T {name} (it may be mounted noexec)"))
+            (error.to_string(), "move it, if its file system is mounted noexec".to_owned())
         }
         Some(Errno::TXTBSY) => {
             (error.to_string(), "wait until the file is no longer being written".to_owned())
@@ -48,6 +49,25 @@ pub(super) fn explain_exec_error(
         Some(_) | None => (error.to_string(), format!("{name} {args}").trim_end().to_owned()),
     };
     SpawnError { what: format!("{name} cannot be started: {why}"), help }
+}
+
+/// Returns a command that edits a file in place. It uses Perl, because the options and commands of
+/// `sed` differ between Linux and macOS.
+pub(super) fn edit_command(script: &str, file: &str) -> String {
+    format!("perl -pi -e '{script}' {}", quote_path(file))
+}
+
+/// Quotes a path for the shell, if necessary.
+pub(super) fn quote_path(path: &str) -> Cow<'_, str> {
+    shlex::try_quote(path).unwrap_or(Cow::Borrowed(path))
+}
+
+/// Returns whether a file starts like a macOS executable, for one architecture or for several.
+pub(super) fn is_mach_o(file: &Path) -> bool {
+    matches!(
+        read_file_header(file)[..],
+        [0xcf | 0xce, 0xfa, 0xed, 0xfe, ..] | [0xca, 0xfe, 0xba, 0xbe | 0xbf, ..]
+    )
 }
 
 fn read_file_header(file: &Path) -> Vec<u8> {
@@ -87,7 +107,7 @@ fn describe_file_format(name: &str, head: &[u8], language: Language) -> (String,
         _ => match language.shebang() {
             Some(line) => (
                 "it is a text file whose first line does not name an interpreter",
-                format!("sed -i '1i {line}' {name}"),
+                edit_command(&format!(r#"print "{line}\n" if $. == 1"#), name),
             ),
             None => (
                 "it is source code in a compiled language",
@@ -169,15 +189,15 @@ mod tests {
             (b"PK\x03\x04\0".to_vec(), Language::Java, "--bin java -- -jar ./f"),
             (b"\x9a\x03\xff\0\x01".to_vec(), Language::Unknown, "neither a script nor"),
             (b"\x9a\x03\xff\x01".to_vec(), Language::Python, "; file ./f"),
-            (b"print()\n".to_vec(), Language::Python, "sed -i '1i #!/usr/bin/env python3' ./f"),
+            (b"print()\n".to_vec(), Language::Python, r##"'print "#!/usr/bin/env python3\n" if"##),
             (b"package main\n".to_vec(), Language::Go, "compile it, and pass"),
         ] {
             let message = format_exec_diagnostic(&head, language);
             assert!(message.contains(what), "{what:?} is missing: {message}");
             assert_eq!(
-                message.contains("sed"),
-                what.contains("sed"),
-                "sed would corrupt the file: {message}"
+                message.contains("perl"),
+                what.contains("#!"),
+                "a shebang would corrupt the file: {message}"
             );
         }
     }

@@ -61,6 +61,7 @@ impl RunMarker {
     }
 
     /// Returns `true` if a limit with this value is the mark of some run.
+    #[cfg(any(target_os = "linux", test))]
     pub(super) const fn is_marker_limit(micros: u64) -> bool {
         micros >> MARKER_BITS == 1
     }
@@ -76,6 +77,7 @@ impl RunMarker {
         linux::set_rttime_limit(pid, self.rttime_limit);
     }
 
+    #[cfg(any(target_os = "linux", test))]
     pub(super) fn is_in_environment(&self, environment: &[u8]) -> bool {
         environment.split(|&byte| byte == 0).any(|entry| entry == self.env_entry)
     }

@@ -61,7 +61,7 @@ use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use rustix::process::Signal;
 use squall_node::{ActorId, Form, Instant, Moment};
 use squall_wire::{write_binary, write_line};
 
@@ -237,14 +237,8 @@ const OPEN_FILES_TARGET: u64 = 8_192;
 
 /// Raises the soft limit on open files, as far as the hard limit allows.
 fn raise_open_file_limit() {
-    let bounds = getrlimit(Resource::Nofile);
-    let Some(current) = bounds.current.filter(|&current| current < OPEN_FILES_TARGET) else {
-        return;
-    };
-    let wanted = bounds.maximum.map_or(OPEN_FILES_TARGET, |maximum| maximum.min(OPEN_FILES_TARGET));
-    let lifted = Rlimit { current: Some(wanted.max(current)), maximum: bounds.maximum };
     // If this fails, any node that runs into the limit is reported as not started.
-    setrlimit(Resource::Nofile, lifted).ok();
+    rlimit::increase_nofile_limit(OPEN_FILES_TARGET).ok();
 }
 
 /// Kills all processes at once, so that the waits for them overlap.

@@ -13,7 +13,7 @@ use std::time::Duration;
 use rustix::process::Pid;
 use squall_node::{Instant, Moment};
 
-use super::exec_error::explain_exec_error;
+use super::exec_error::{edit_command, explain_exec_error, is_mach_o, quote_path};
 use super::interpreter::{resolve_script_interpreter, resolve_shim};
 use super::language::{Language, first_line};
 use super::mark::{RUN_VARIABLE, RunMarker, SpawnMode};
@@ -91,11 +91,15 @@ impl ProcessSpec {
         if found.permissions().mode() & 0o111 == 0 {
             return Err(SpawnError {
                 what: format!("{path} is not executable"),
-                help: format!("chmod +x {path}"),
+                help: format!("chmod +x {}", quote_path(&path.to_string())),
             });
         }
         match first_line(&program) {
             Some(line) if line.starts_with("#!") => check_interpreter(&self.program, &line),
+            // On macOS, `posix_spawnp` would pass any other file to the shell instead of failing.
+            _ if cfg!(target_os = "macos") && !is_mach_o(&program) => {
+                Err(self.explain_spawn_error(&rustix::io::Errno::NOEXEC.into()))
+            }
             Some(_) | None => Ok(()),
         }
     }
@@ -255,7 +259,7 @@ fn check_interpreter(program: &Path, line: &str) -> Result<(), SpawnError> {
             what: format!(
                 "the first line of {path} ends with a carriage return (a Windows line ending)"
             ),
-            help: format!("sed -i 's/\\r$//' {path}"),
+            help: edit_command(r"s/\r$//", &path.to_string()),
         });
     }
     let mut words = line.trim_start_matches("#!").split_whitespace();
@@ -278,7 +282,9 @@ fn check_interpreter(program: &Path, line: &str) -> Result<(), SpawnError> {
     let newest = format!("{plain}3");
     let near = [name, &newest, plain].into_iter().find(|name| find_in_path(name).is_some());
     let help = match near {
-        Some(near) => format!("sed -i '1c #!/usr/bin/env {near}' {path}"),
+        Some(near) => {
+            edit_command(&format!("s|.*|#!/usr/bin/env {near}| if $. == 1"), &path.to_string())
+        }
         None => {
             format!("install {name}, or specify another interpreter in the first line of {path}")
         }

@@ -5,7 +5,6 @@ use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
 use mio::unix::pipe::Sender;
-use rustix::io::ioctl_fionread;
 
 use super::budget::Reservation;
 use super::lines::{SHOWN_BYTES_MAX, truncate_line};
@@ -27,6 +26,15 @@ pub(super) fn clear_and_shrink(buffer: &mut Vec<u8>) {
     if buffer.capacity() > IDLE_BYTES_MAX {
         *buffer = Vec::new();
     }
+}
+
+/// Returns whether a pipe holds data. On macOS, `FIONREAD` is always 0 for the write end, but
+/// `fstat` reports the buffered bytes as its size.
+fn has_buffered_bytes(pipe: &Sender) -> bool {
+    if cfg!(target_os = "macos") {
+        return rustix::fs::fstat(pipe).is_ok_and(|status| status.st_size > 0);
+    }
+    rustix::io::ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0)
 }
 
 /// The stdin of one incarnation.
@@ -187,8 +195,7 @@ impl Stdin {
 
     /// Returns `true` if the process has not read all of its input.
     pub(super) fn has_unread_input(&self) -> bool {
-        let is_in_pipe = |pipe: &Sender| ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0);
-        self.written < self.queue.len() || self.pipe.as_ref().is_some_and(is_in_pipe)
+        self.written < self.queue.len() || self.pipe.as_ref().is_some_and(has_buffered_bytes)
     }
 
     /// Records that the process has closed its end of the pipe.
@@ -246,6 +253,17 @@ mod tests {
                 return (stdin, receiver, full, waiting >> 20);
             }
         }
+    }
+
+    #[test]
+    fn input_is_unread_until_it_has_left_the_pipe() {
+        let (sender, mut receiver) = pipe().expect("a pipe");
+        let mut stdin = Stdin::new(sender, MemoryBudgets::new().writes.new_reservation());
+        stdin.send_line(b"{}\n", true);
+        stdin.flush();
+        assert!(stdin.has_unread_input());
+        io::Read::read_exact(&mut receiver, &mut [0; 3]).expect("the line was written");
+        assert!(!stdin.has_unread_input());
     }
 
     #[test]

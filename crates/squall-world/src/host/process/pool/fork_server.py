@@ -15,7 +15,7 @@ import os
 import posix  # a shim replaces some functions of `os`
 import sys
 import types
-from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 
 START = b"#squall start "
 COMPILED: dict[str, types.CodeType] = {}  # the script's own top-level modules, by name
@@ -37,6 +37,17 @@ class CompiledLoader(SourceFileLoader):
         return COMPILED[fullname]
 
 
+def is_standard(name: str) -> bool:
+    """Returns whether a top-level module belongs to the standard library."""
+    if hasattr(sys, "stdlib_module_names"):
+        return name in sys.stdlib_module_names
+    # That list is new in Python 3.10, and macOS ships 3.9.
+    library = os.path.dirname(os.__file__)
+    directories = [library, os.path.join(library, "lib-dynload")]
+    is_built_in = name in sys.builtin_module_names
+    return is_built_in or bool(name and PathFinder.find_spec(name, directories))
+
+
 def prepare(path: str) -> types.CodeType:
     """Compiles a file, and prepares the modules that it imports at its top level."""
     with open(path, "rb") as file:
@@ -48,7 +59,7 @@ def prepare(path: str) -> types.CodeType:
             if os.path.isfile(own) and name not in COMPILED:
                 COMPILED[name] = code  # ends import cycles
                 COMPILED[name] = prepare(own)
-            elif name.split(".")[0] in getattr(sys, "stdlib_module_names", ()):
+            elif is_standard(name.split(".")[0]):
                 importlib.import_module(name)
         except (ImportError, SyntaxError):
             COMPILED.pop(name, None)  # the copy reports the error, if it gets that far
