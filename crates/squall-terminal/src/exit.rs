@@ -1,11 +1,10 @@
 //! Exit codes for commands that end without a verdict. The names and numbers follow `sysexits`.
 
-use std::io::Write as _;
 use std::process::ExitCode;
 
 use serde_json::json;
 
-use crate::out::escape_for_display;
+use crate::out::{escape_for_display, print_stderr};
 
 /// An error that ends a command, with its exit code.
 #[derive(Debug)]
@@ -90,8 +89,7 @@ impl Failure {
 
     /// Prints the error to stderr and returns its exit code.
     pub fn report(&self) -> ExitCode {
-        let mut err = std::io::stderr().lock();
-        writeln!(err, "squall: {}", escape_for_display(&self.text)).ok();
+        print_stderr(&format!("squall: {}", escape_for_display(&self.text)));
         ExitCode::from(self.code)
     }
 }

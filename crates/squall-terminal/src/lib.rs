@@ -1,12 +1,15 @@
-//! What every command shares: output, exit codes and Ctrl-C.
+//! What every command shares: output, exit codes, Ctrl-C and opening pages.
 //!
 //! **Internal to squall.** Results go to standard output, and everything else to standard error.
 
+pub mod browser;
 mod deprecated;
 pub mod exit;
 pub mod out;
+mod pager;
 pub mod stop;
 pub mod suggestions;
+mod wrap;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

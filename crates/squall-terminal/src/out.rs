@@ -7,9 +7,17 @@ use squall_history::wrap_text;
 pub use squall_history::{escape_for_display, format_thousands};
 
 use crate::exit::Failure;
+pub use crate::pager::print_paged;
+use crate::wrap::fit_to_terminal;
 
-/// Prints `text` to stdout. A closed pipe is not an error, so `squall test … | head` works.
+/// Prints `text` to stdout. On a terminal, lines that are too long wrap at spaces.
 pub fn print_stdout(text: &str) -> Result<(), Failure> {
+    print_verbatim(&fit_to_terminal(text, std::io::stdout()))
+}
+
+/// Prints `text` to stdout without wrapping it, as source code requires. A closed pipe is not an
+/// error, so `squall test … | head` works.
+pub fn print_verbatim(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();
     let done = out.write_all(text.as_bytes()).and_then(|()| {
         if !text.ends_with('\n') {
@@ -23,10 +31,10 @@ pub fn print_stdout(text: &str) -> Result<(), Failure> {
     }
 }
 
-/// Prints a message to stderr.
+/// Prints a message to stderr. On a terminal, lines that are too long wrap at spaces.
 pub fn print_stderr(text: &str) {
-    let mut err = std::io::stderr().lock();
-    writeln!(err, "{text}").ok();
+    let text = fit_to_terminal(text, std::io::stderr());
+    writeln!(std::io::stderr().lock(), "{text}").ok();
 }
 
 /// Terminal width that output must fit in.
