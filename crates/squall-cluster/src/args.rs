@@ -7,12 +7,12 @@ use clap::{ArgGroup, Args};
 /// The examples in `squall run --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  squall run queue                        three members, three workers and a web page; port 3000
-  squall run raft-kv                      three members and a web page; redis-cli -p 7001
+  squall run queue                      three members, workers and a web page
+  squall run raft-kv                    then connect with redis-cli -p 7001
   squall run raft-kv --print-compose > compose.yaml
-  squall run --bin ./node.py -w g-set     your own node, with an HTTP endpoint; port 8001
-  squall run raft-kv --me n1 --members n1=10.0.0.1:7101,n2=10.0.0.2:7101,n3=10.0.0.3:7101 \
---listen 10.0.0.1:7001 --insecure";
+  squall run --bin ./node.py -w g-set   your own node, with an HTTP endpoint
+  squall run raft-kv --me n1 --listen 10.0.0.1:7001 --insecure \\
+    --members n1=10.0.0.1:7101,n2=10.0.0.2:7101,n3=10.0.0.3:7101";
 
 /// The flags that do not apply to a program.
 const SYSTEM_ONLY_FLAGS: [&str; 14] = [
@@ -37,8 +37,7 @@ const SYSTEM_ONLY_FLAGS: [&str; 14] = [
 #[command(group(ArgGroup::new("cluster").multiple(true)))]
 pub struct RunArgs {
     /// The system to start.
-    #[arg(required_unless_present_any = ["bin", "serve_services"], conflicts_with = "bin")]
-    #[arg(index = 1)]
+    #[arg(index = 1, conflicts_with = "bin")]
     pub(crate) system: Option<String>,
     /// Number of members on this machine.
     #[arg(long, default_value_t = 3, value_name = "NUM")]

@@ -16,7 +16,7 @@ use squall_page::commands::is_exit;
 use squall_page::{Port, SourceHandle, serve};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, print_stdout};
-use squall_terminal::stop;
+use squall_terminal::{browser, stop};
 
 /// How often the terminal checks whether the run was ended from the page.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -31,12 +31,12 @@ const STDIN_RETRY_DELAY: Duration = Duration::from_secs(1);
 pub fn run(args: PlayArgs) -> Result<u8, Failure> {
     let port = (!args.no_page).then(|| args.page.map_or(Port::Usual, Port::Exactly));
     stop::install_handler();
-    let is_open = args.test.keep_ports;
+    let (is_open, no_open) = (args.test.keep_ports, args.no_open);
     let logs = Path::new(&args.test.store).join("latest/node-logs");
     let source = start_source(args)?;
     if let Some(port) = port {
         let address = serve(port, source.clone())?;
-        print_stdout(&format!("{address} shows the cluster; press Ctrl-C to stop"))?;
+        browser::announce(&address, "the cluster", no_open)?;
     }
     if io::stdin().is_terminal() {
         let known = source.with(|source| (source.act(None, "help"), source.about()));

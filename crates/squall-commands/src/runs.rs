@@ -20,6 +20,10 @@ pub(crate) struct RunEntry {
 pub fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
     match run.parse::<i64>() {
         Ok(back) if back < 0 => nth_newest_run(store, back.unsigned_abs()),
+        _ if run == "latest" && !store.exists() => Err(Failure::no_input(format!(
+            "no saved run in {}, which does not exist; to make one, run: squall demo",
+            store.display()
+        ))),
         _ if run == "latest" => Ok(store.join("latest")),
         _ => Ok(PathBuf::from(run)),
     }

@@ -61,6 +61,11 @@ impl LoadedRun {
         Ok(Self { about, scene, verdict })
     }
 
+    /// Sets a field of the page's metadata.
+    pub(crate) fn set_about(&mut self, field: &str, value: Value) {
+        self.about[field] = value;
+    }
+
     /// Returns the entire run as one response, for an exported file or a server that hosts many
     /// runs.
     pub(crate) fn export_json(&mut self) -> String {

@@ -3,13 +3,24 @@
 use std::fs;
 use std::path::Path;
 
+use serde_json::Value;
+
 use crate::cli::ViewArgs;
 use crate::runs;
 use crate::saved::LoadedRun;
 use squall_page::{Port, SourceHandle, assets, serve};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stdout;
-use squall_terminal::stop;
+use squall_terminal::{browser, stop};
+
+/// Returns the standalone page of the run in `dir`, which `command` reproduces. `ui/source.js` in
+/// `squall-page` describes the fields of `intro`.
+pub fn export_html(dir: &Path, command: &str, intro: Value) -> Result<String, Failure> {
+    let mut run = LoadedRun::load(dir)?;
+    run.set_about("command", command.into());
+    run.set_about("intro", intro);
+    assets::bundle_html(&run.export_json())
+}
 
 /// Serves a run until the user stops the program, or exports it to a file.
 pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
@@ -27,7 +38,7 @@ pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
     }
     let source = SourceHandle::start(move || LoadedRun::load(&dir))?;
     let address = serve(args.page.map_or(Port::Usual, Port::Exactly), source)?;
-    print_stdout(&format!("{address} shows the run; press Ctrl-C to stop"))?;
+    browser::announce(&address, "the run", args.no_open)?;
     stop::wait();
     Ok(0)
 }

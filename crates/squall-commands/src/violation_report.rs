@@ -61,6 +61,18 @@ pub(crate) fn render_first_anomaly(
     out.push('\n');
 }
 
+/// Appends only the title and the timeline of the first anomaly.
+pub(crate) fn render_timeline(
+    outcome: &Outcome,
+    checked: &CheckedRun,
+    paint: Painter,
+    out: &mut String,
+) {
+    let mut story = String::new();
+    render_first_anomaly(outcome, checked, paint, &mut story);
+    out.extend(story.split_inclusive("\n\n").take(2));
+}
+
 /// Styles a fragment of an anomaly report according to its `tone`.
 pub(crate) fn style_fragment(paint: Painter, tone: TextStyle, text: &str) -> String {
     match tone {

@@ -26,7 +26,7 @@ use std::path::PathBuf;
 use squall_cluster::RunArgs;
 use squall_commands::test::resolve_command;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::print_stdout;
+use squall_terminal::out::print_verbatim;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::workloads::{self, WORKLOADS, Workload};
 
@@ -68,7 +68,7 @@ pub fn run(bin: &str, args: &RunArgs) -> Result<u8, Failure> {
     }
     match &args.me {
         _ if args.print_compose => {
-            print_stdout(&compose::render_compose_file(&program, args.node_count, port)?)
+            print_verbatim(&compose::render_compose_file(&program, args.node_count, port)?)
                 .map(|()| 0)
         }
         Some(me) => member::run(&program, args, me),

@@ -197,6 +197,19 @@ impl Action {
         nodes: &[String],
         functions: &[OperationSignature],
     ) -> Result<Self, String> {
+        Self::parse_with_leader(phrase, nodes, functions, None)
+    }
+
+    /// Like [`Self::parse`], but the word `leader` may replace the name of the current leader.
+    ///
+    /// # Errors
+    /// Returns a message that describes the problem and suggests a valid command.
+    pub fn parse_with_leader(
+        phrase: &str,
+        nodes: &[String],
+        functions: &[OperationSignature],
+        leader: Option<&str>,
+    ) -> Result<Self, String> {
         // Accept a leading slash, as in chat commands.
         let phrase = phrase.trim_start().trim_start_matches('/');
         let words: Vec<&str> = phrase.split_whitespace().collect();
@@ -207,12 +220,7 @@ impl Action {
         if ["help", "?"].contains(&verb.as_str()) {
             return Ok(Self::Help(format_examples(nodes, functions)));
         }
-        let node = |name: &str| {
-            let found = nodes.iter().find(|node| node.eq_ignore_ascii_case(name));
-            found
-                .cloned()
-                .ok_or_else(|| format!("unknown node {name}; the nodes are {}", nodes.join(", ")))
-        };
+        let node = |name: &str| find_node(name, nodes, leader);
         let one = |make: fn(String) -> Self| match rest {
             [name] => node(name).map(make),
             _ => Err(format!("expected one node, as in: {verb} {}", nodes[0])),
@@ -221,7 +229,7 @@ impl Action {
             rest.iter().map(|name| node(name)).collect::<Result<_, _>>().map(make)
         };
         match verb.as_str() {
-            "kill" => one(Self::Kill),
+            "kill" | "crash" => one(Self::Kill),
             "power" => one(Self::Power),
             "start" => one(Self::Start),
             "restart" => one(Self::Restart),
@@ -229,6 +237,7 @@ impl Action {
             "resume" | "continue" => one(Self::Resume),
             "isolate" if rest.len() > 1 => all(Self::Isolate),
             "isolate" => one(|node| Self::Isolate(vec![node])),
+            "partition" => parse_partition(rest, nodes, node),
             "cut" => parse_cut_command(rest, node),
             "heal" if rest.len() <= 2 => all(Self::Heal),
             "drop" => parse_message_action(MessageAction::Drop, rest),
@@ -257,6 +266,39 @@ impl Action {
                 }
             },
         }
+    }
+}
+
+fn find_node(name: &str, nodes: &[String], leader: Option<&str>) -> Result<String, String> {
+    let known = || nodes.join(", ");
+    match nodes.iter().find(|node| node.eq_ignore_ascii_case(name)) {
+        Some(node) => Ok(node.clone()),
+        None if name.eq_ignore_ascii_case("leader") => leader
+            .map(str::to_owned)
+            .ok_or_else(|| format!("no node is the leader right now; the nodes are {}", known())),
+        None => Err(format!("unknown node {name}; the nodes are {}", known())),
+    }
+}
+
+/// Parses `partition n1 n2`, or `partition n1 n2 | n3 n4 n5` as reports print it.
+fn parse_partition(
+    rest: &[&str],
+    nodes: &[String],
+    node: impl Fn(&str) -> Result<String, String>,
+) -> Result<Action, String> {
+    let text = rest.join(" ");
+    let side = |names: &str| names.split_whitespace().map(&node).collect::<Result<Vec<_>, _>>();
+    let sides = text.split('|').map(side).collect::<Result<Vec<_>, _>>()?;
+    let is_split = |one: &[String], other: &[String]| {
+        nodes.iter().all(|node| one.contains(node) != other.contains(node))
+    };
+    match &sides[..] {
+        [one] if !one.is_empty() => Ok(Action::Isolate(one.clone())),
+        [one, other] if !one.is_empty() && is_split(one, other) => Ok(Action::Isolate(one.clone())),
+        _ => Err(format!(
+            "expected the nodes on one side, or all nodes on two sides, as in: partition {}",
+            nodes.first().map_or("n1", String::as_str)
+        )),
     }
 }
 
@@ -381,7 +423,7 @@ mod tests {
     fn parse(phrase: &str) -> Result<Action, String> {
         let nodes = ["n1", "n2", "n3"].map(str::to_owned);
         let functions: [OperationSignature; 2] = [("read", &["key"]), ("write", &["key", "value"])];
-        Action::parse(phrase, &nodes, &functions)
+        Action::parse_with_leader(phrase, &nodes, &functions, Some("n3"))
     }
 
     fn name(name: &str) -> String {
@@ -403,6 +445,11 @@ mod tests {
             ("cut n1>n3", cut(true)),
             ("cut n1 > n3", cut(true)),
             ("/kill n2", Action::Kill(name("n2"))),
+            ("crash n2", Action::Kill(name("n2"))),
+            ("kill leader", Action::Kill(name("n3"))),
+            ("set x 7 at leader", set.clone()),
+            ("partition n1 n2", Action::Isolate(vec![name("n1"), name("n2")])),
+            ("partition leader|n1 n2", Action::Isolate(vec![name("n3")])),
             ("heal", Action::Heal(vec![])),
             ("isolate n1 n2", Action::Isolate(vec![name("n1"), name("n2")])),
             ("write x = 7 to n3", set.clone()),
@@ -443,6 +490,8 @@ mod tests {
             ("kill", "kill n1"),
             ("kill n9", "the nodes are n1, n2, n3"),
             ("explode n1", "isolate n2, heal, read x at n3, write x 7 at n3, status, finish"),
+            ("partition", "partition n1"),
+            ("partition n1 | n2", "all nodes on two sides"),
             ("cut n1", "cut n1 n3"),
             ("cut n1 n1", "cut n1 n3"),
             ("drop n1 n2", "drop n1 n2 append 5"),

@@ -89,7 +89,9 @@ pub fn listen(port: Port) -> Result<TcpListener, Failure> {
     let bind = |port: u16| TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     match port {
         Port::Exactly(port) => bind(port).map_err(|error| {
-            Failure::environment(format!("cannot serve the page on port {port}: {error}"))
+            Failure::environment(format!(
+                "cannot serve the page on port {port}: {error}; --page 0 picks any free port"
+            ))
         }),
         Port::Usual => {
             let mut ports = DEFAULT_PORT..DEFAULT_PORT + PORT_ATTEMPTS_MAX;

@@ -4,10 +4,10 @@ import { $, html, changed } from './dom.js';
 import { isLive, look } from './follow.js';
 import { go, isStill, isTouring, isVerdictReached, page } from './moment.js';
 
-/** The port of the course's server, the lesson's name and the number of its command. */
-const origin = /^(\d{1,5})\/([\w-]+)\/(\d+)$/.exec(
-  new URLSearchParams(location.search).get('lesson') ?? '',
-);
+const query = new URLSearchParams(location.search);
+/** The port of the course's server, the lesson's name and the number of its command. With `from`
+ * instead of `lesson`, the run starts at its beginning. */
+const origin = /^(\d{1,5})\/([\w-]+)\/(\d+)$/.exec(query.get('lesson') ?? query.get('from') ?? '');
 /** How long to wait for the verdict, ms. After that, the run opens at its beginning. */
 const VERDICT_TIMEOUT_MS = 10_000;
 const DAY_US = 86_400_000_000;
@@ -61,7 +61,7 @@ export function buildIntro() {
  * the moment at which the run opens, or `null` for the usual one. */
 export async function prepareOpening() {
   const { premise, back } = page.about.intro ?? {};
-  if (!origin && (isLive() || !(premise || back))) return null;
+  if (!query.has('lesson') && (isLive() || !(premise || back))) return null;
   const deadline = performance.now() + VERDICT_TIMEOUT_MS;
   while (!page.isOver && performance.now() < deadline) await look(DAY_US);
   const { broken, run } = page;

@@ -55,6 +55,8 @@ pub use squall_node::{Refusal, code};
 pub use squall_replica::ApplyContext;
 pub use squall_web::{Error, Json};
 
+pub use squall_web::route_index;
+
 pub use self::descriptor::descriptor;
 pub use self::group::Group;
 pub use self::server::{serve, serve_web, serve_web_with_public_routes};

@@ -22,6 +22,7 @@ mod deprecated;
 mod error;
 
 mod body;
+mod index;
 mod query;
 mod warnings;
 
@@ -34,6 +35,7 @@ pub use access::{AccessControl, OriginFilter, PasswordValidator, Tls};
 pub use body::{Json, Limits};
 pub use cross_site::{add_security_headers, is_allowed_host, is_same_origin, misdirected_response};
 pub use error::Error;
+pub use index::route_index;
 pub use query::Query;
 pub use server::{ServerHandle, start, start_api, start_api_with_public, start_raw, start_tunnel};
 pub use warnings::Warnings;

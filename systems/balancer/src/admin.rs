@@ -5,7 +5,6 @@ use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
@@ -20,7 +19,13 @@ pub(crate) const LIMITS: Limits = Limits { body_bytes: 64 << 10 };
 type AdminState = State<Arc<Proxy>>;
 
 pub(crate) fn start(listener: TcpListener, proxy: Arc<Proxy>) -> io::Result<ServerHandle> {
-    let router = Router::new()
+    let index = squall_web::route_index(&[
+        ("GET /status", "list the back ends and their states"),
+        ("POST /drain/{name}", "stop sending new requests to a back end"),
+        ("POST /resume/{name}", "send requests to it again"),
+        ("POST /purge", "remove responses from the cache"),
+    ]);
+    let router = index
         .route("/status", get(async |State(proxy): AdminState| Json(status(&proxy))))
         .route("/drain/{name}", post(async |proxy, name| set_draining(proxy, name, true)))
         .route("/resume/{name}", post(async |proxy, name| set_draining(proxy, name, false)))

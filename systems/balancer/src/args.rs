@@ -12,11 +12,12 @@ use squall_web::Tls;
 /// The examples in `squall run balancer --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  squall run balancer                     three demo back ends and a web page; port 8080
+  squall run balancer             three demo back ends and a web page; port 8080
   squall run balancer --to 127.0.0.1:3000,127.0.0.1:3001,127.0.0.1:3002
-  squall run balancer --to 10.0.0.5:80 --cache 1GiB --health /healthz --listen 0.0.0.0:80
-  squall run balancer --to 10.0.0.5:80 --listen 0.0.0.0:443 --tls-cert site.pem --tls-key site.key
-  squall run balancer --members-from 127.0.0.1:7301 --policy hash --hash-on x-user";
+  squall run balancer --to 10.0.0.5:80 --cache 1GiB --health /healthz
+  squall run balancer --to 10.0.0.5:80 --listen 0.0.0.0:443 \\
+    --tls-cert site.pem --tls-key site.key
+  squall run balancer --members-from 127.0.0.1:7301 --policy hash";
 
 const CACHE_BYTES_MIN: u64 = 1 << 20;
 

@@ -5,12 +5,12 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
+use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use axum::routing::get;
-use axum::{Json, Router};
 use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 use squall_cluster::lock;
@@ -24,8 +24,11 @@ use crate::wire::Endpoint;
 const LIMITS: Limits = Limits { body_bytes: 0 };
 
 pub(crate) fn start(listener: TcpListener, agent: Arc<Agent>) -> io::Result<ServerHandle> {
-    let router =
-        Router::new().route("/members", get(list_members)).route("/changes", get(stream_changes));
+    let index = squall_web::route_index(&[
+        ("GET /members", "list the members"),
+        ("GET /changes", "stream the changes to that list"),
+    ]);
+    let router = index.route("/members", get(list_members)).route("/changes", get(stream_changes));
     squall_web::start_api(listener, router.with_state(agent), LIMITS, AccessControl::default())
 }
 

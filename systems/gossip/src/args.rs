@@ -8,9 +8,9 @@ use squall_cluster::{ChildArgs, PageArgs};
 /// The examples in `squall run gossip --help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  squall run gossip                       five agents and a web page; curl localhost:7301/members
+  squall run gossip               five agents and a web page; port 7301
   squall run gossip --me a --listen 127.0.0.1:7400 --join 127.0.0.1:7301
-  squall run gossip --me b --listen 10.0.0.2:7301 --join 10.0.0.1:7301 --key gossip.key";
+  squall run gossip --listen 10.0.0.2:7301 --join 10.0.0.1:7301 --key gossip.key";
 
 const AGENT_HEADING: &str = "Single agent";
 const LOCAL_ONLY: [&str; 4] = ["node_count", "port", "page", "no_page"];

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use squall_system::axum::Router;
 use squall_system::axum::extract::Path;
 use squall_system::axum::routing::{get, post};
-use squall_system::{ApplyContext, Descriptor, Error, Group, Json, Refusal, System, descriptor};
+use squall_system::{
+    ApplyContext, Descriptor, Error, Group, Json, Refusal, System, descriptor, route_index,
+};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = descriptor::<Poll>("a vote counter, the smallest example");
@@ -37,7 +39,8 @@ impl System for Poll {
             Ok::<_, Error>(Json(other.apply(choice).await?))
         };
         let votes = async move || Ok::<_, Error>(Json(group.read().await?));
-        Router::new().route("/vote/{choice}", post(vote)).route("/votes", get(votes))
+        let index = [("POST /vote/{choice}", "cast a vote"), ("GET /votes", "count the votes")];
+        route_index(&index).route("/vote/{choice}", post(vote)).route("/votes", get(votes))
     }
 
     fn memory_bytes(&self) -> usize {

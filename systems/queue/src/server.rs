@@ -79,7 +79,8 @@ fn run<D: Protocol<Message = <Replicated<QueueService> as Node>::Message>>(
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle),
 ) -> Result<(), ServeError> {
-    let routes = routes(member.requests(), http.settings);
+    let routes = routes(member.requests(), http.settings)
+        .merge(squall_web::route_index(crate::http::ROUTE_LIST));
     let routers = (routes, squall_cluster::health_routes(member.handle()));
     serve_web_with_public_routes(member, http.address, routers, http.entry, stop, ready)
 }

@@ -36,6 +36,16 @@ use crate::redis::LEVELS_UNSUPPORTED;
 /// Client messages have the same encoding whether a member hosts one group or many.
 type Node = MemberHandle<Message<Command>>;
 
+/// The routes, as `GET /` lists them.
+pub(crate) const ROUTE_LIST: &[(&str, &str)] = &[
+    ("PUT /key/{key}", "set a key: {value}"),
+    ("GET /key/{key}", "read a key"),
+    ("DELETE /key/{key}", "delete a key"),
+    ("GET /status", "show this member's view of the cluster"),
+    ("GET /healthz", "check that this member is alive"),
+    ("GET /readyz", "check that it can serve requests"),
+];
+
 /// Returns the routes for a member's web server.
 pub fn routes(node: Node) -> Router {
     Router::new()

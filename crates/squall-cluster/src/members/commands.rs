@@ -51,7 +51,9 @@ impl Members {
         if let Some(done) = cluster.execute_worker_command(words) {
             return done;
         }
-        let action = Action::parse(words, &cluster.names, self.clients.functions)?;
+        let leader = cluster.leader().map(|(name, _)| name);
+        let action =
+            Action::parse_with_leader(words, &cluster.names, self.clients.functions, leader)?;
         let before = cluster.event_log.pending_count();
         let failed = |error: io::Error| format!("command failed: {error}");
         match action {

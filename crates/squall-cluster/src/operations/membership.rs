@@ -19,7 +19,7 @@ use crate::system::Descriptor;
 pub const MEMBER_EXAMPLES: &str = "\
 Examples:
   squall member list --at 10.0.0.1:7101
-  squall member add n4=10.0.0.4:7101 --at 10.0.0.1:7101    then start n4 with --join
+  squall member add n4=10.0.0.4:7101 --at 10.0.0.1:7101
   squall member remove n1 --at 10.0.0.2:7101";
 
 #[expect(missing_docs, reason = "clap would show the text in the help")]
@@ -37,18 +37,21 @@ pub struct MemberArgs {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// List the members with their roles.
+    #[command(after_help = "Examples:\n  squall member list --at 10.0.0.1:7101")]
     List {
         /// Print one JSON object per member.
         #[arg(long)]
         json: bool,
     },
     /// Add a member. It votes once it has been started with --join and has caught up.
+    #[command(after_help = "Examples:\n  squall member add n4=10.0.0.4:7101 --at 10.0.0.1:7101")]
     Add {
         /// The new member's name, and the address at which the others will reach it.
         #[arg(value_name = "NAME=HOST:PORT")]
         member: String,
     },
     /// Remove a member, running or not, after moving its data to the others.
+    #[command(after_help = "Examples:\n  squall member remove n1 --at 10.0.0.2:7101")]
     Remove {
         /// The member's name.
         name: String,

@@ -130,11 +130,18 @@ pub(super) fn check_ports(wanted: &[u16], count: u16) -> Result<(), Failure> {
     Ok(())
 }
 
+pub(super) fn port_failure(port: u16, error: &io::Error) -> Failure {
+    Failure::environment(format!(
+        "cannot use port {port}: {error}; choose another one with --port, or any free one with \
+         --port 0"
+    ))
+}
+
 /// Allocates the ports of each member.
 pub(super) fn allocate_ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failure> {
     let listen = |port: u16| {
         TcpListener::bind((IpAddr::V4(Ipv4Addr::LOCALHOST), port))
-            .map_err(|error| Failure::environment(format!("cannot use port {port}: {error}")))
+            .map_err(|error| port_failure(port, &error))
     };
     let mut wanted = system.ports(args);
     let is_free =

@@ -12,9 +12,10 @@ use super::addresses::{Ports, allocate_ports};
 use super::workers;
 use crate::args::RunArgs;
 use crate::members::{Launch, Members};
-use crate::{PageArgs, Profile};
+use crate::{Endpoint, PageArgs, Profile};
 use squall_page::commands::is_exit;
 use squall_page::{self as page, Port, SourceHandle};
+use squall_terminal::browser::describe_page;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, print_stdout, shell_quote};
 use squall_terminal::stop;
@@ -53,7 +54,7 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
     };
     text.push_str(&format!("{leader}\n\n{}", format_members(system, args, &ports)));
     text.push_str(&workers::format_workers(&workers));
-    text.extend(system.setup.map(|setup| format!("\n{}", setup(ports[0].client_ports[0]))));
+    text.extend(format_first_request(system, &ports[0]).map(|lines| format!("\n{lines}")));
     text.push_str(&format!(
         // Scripts wait for the first words, which show that the cluster has started.
         "\nType what to do: kill n2, start n2, cut n1 n3, heal, {}, status.\nPress Ctrl-C to \
@@ -81,7 +82,7 @@ pub(super) fn start_page_server(
     let (panel, source) = (profile.panel.map(|panel| (panel.script, panel.style)), members.clone());
     let port = args.page.map_or(Port::Usual, Port::Exactly);
     match page::serve_with_panel(port, SourceHandle::start(move || Ok(source))?, panel) {
-        Ok(address) => Ok(format!("{address} shows the cluster\n")),
+        Ok(address) => Ok(describe_page(&address, "the cluster") + "\n"),
         // The page was not requested explicitly, so only warn.
         Err(failure) if args.page.is_none() => {
             print_stderr(failure.text());
@@ -159,6 +160,17 @@ fn format_members(system: &System, args: &RunArgs, ports: &[Ports]) -> String {
         text.push_str(&format!("  n{number}  {endpoints}{}{joins}\n", shell_quote(&data)));
     }
     text
+}
+
+/// Returns the lines that show a first request: the system's own, or else one to an additional HTTP
+/// listener.
+fn format_first_request(system: &System, first: &Ports) -> Option<String> {
+    if let Some(setup) = system.setup {
+        return Some(setup(first.client_ports[0]));
+    }
+    let mut others = system.doors.iter().zip(&first.client_ports).skip(1);
+    let (endpoint, port) = others.find(|(it, _)| it.protocol == Endpoint::http(0).protocol)?;
+    Some(format!("List the HTTP routes:\n\n  curl {}{port}/\n", endpoint.client))
 }
 
 /// Executes typed commands on a new thread until end of file.

@@ -13,8 +13,9 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rustix::fs::Access;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::print_stdout;
+use squall_terminal::out::print_verbatim;
 use squall_terminal::stop;
 use squall_terminal::suggestions::unknown_name_message;
 
@@ -65,17 +66,8 @@ impl System {
 /// Runs the system that `args` names, and returns the exit code. `others` names the systems that
 /// have their own flags.
 pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Result<u8, Failure> {
-    let name = args.system.as_deref().unwrap_or_default();
-    let Some(&system) = systems.iter().find(|system| system.name == name) else {
-        if others.contains(&name) {
-            return Err(Failure::usage(format!(
-                "put {name} before its flags: squall run {name} …"
-            )));
-        }
-        let names: Vec<_> =
-            systems.iter().map(|it| it.name).chain(others.iter().copied()).collect();
-        return Err(Failure::usage(unknown_name_message("system", name, &names)));
-    };
+    let system = find_system(systems, others, args.system.as_deref())?;
+    let name = system.name;
     if !(1..=NODES_MAX).contains(&args.node_count) {
         return Err(Failure::usage(format!("--node-count must be between 1 and {NODES_MAX}")));
     }
@@ -103,15 +95,47 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
         addresses::check_ports(&system.ports(args), args.node_count)?;
     }
     if args.print_compose {
-        return print_stdout(&compose::render_compose_file(system, args)).map(|()| 0);
+        return print_verbatim(&compose::render_compose_file(system, args)).map(|()| 0);
     }
     if let (None, Some(name)) = (&args.me, &args.recover) {
         check_is_member(name, &(1..=args.node_count).map(|n| format!("n{n}")).collect::<Vec<_>>())?;
     }
+    check_data_dir(&system.data_dir(args))?;
     stop::install_handler();
     match &args.me {
         Some(me) => member::run(system, args, me),
         None => local_cluster::run(system, args),
+    }
+}
+
+fn find_system(
+    systems: &[&'static System],
+    others: &[&str],
+    name: Option<&str>,
+) -> Result<&'static System, Failure> {
+    let names: Vec<_> = systems.iter().map(|it| it.name).chain(others.iter().copied()).collect();
+    let found = systems.iter().find(|system| Some(system.name) == name);
+    found.copied().ok_or_else(|| {
+        Failure::usage(match name {
+            None => format!("name a system before its flags: {}", names.join(", ")),
+            Some(name) if others.contains(&name) => {
+                format!("put {name} before its flags: squall run {name} …")
+            }
+            Some(name) => unknown_name_message("system", name, &names),
+        })
+    })
+}
+
+/// Checks that a new data directory can be created, before a member takes that for a disk failure.
+fn check_data_dir(dir: &Path) -> Result<(), Failure> {
+    let absolute = std::path::absolute(dir)?;
+    let parent = absolute.ancestors().find(|path| path.exists()).filter(|path| *path != absolute);
+    match parent.map(|parent| rustix::fs::access(parent, Access::WRITE_OK)) {
+        Some(Err(error)) => Err(Failure::input_output(format!(
+            "cannot create the data directory {}: {error}; choose another one with --data DIR",
+            dir.display()
+        ))),
+        Some(Ok(())) | None => Ok(()),
     }
 }
 

@@ -68,8 +68,7 @@ pub struct ReservedPort {
 impl ReservedPort {
     /// Reserves `port`, or any free one if it is 0.
     pub fn new(port: u16) -> Result<Self, Failure> {
-        let failed =
-            |error: io::Error| Failure::environment(format!("cannot use port {port}: {error}"));
+        let failed = |error: io::Error| super::addresses::port_failure(port, &error);
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
         let address = listener.and_then(|listener| listener.local_addr()).map_err(failed)?;
         Ok(Self { address, _socket: super::addresses::reserve_port(address.port()) })

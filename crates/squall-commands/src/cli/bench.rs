@@ -11,14 +11,14 @@ use squall_terminal::suggestions::unknown_name_message;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  squall bench broadcast --bin ./node.py --vary topology=grid,tree4 --vary rate=10,100
+  squall bench broadcast --bin ./node.py --vary topology=grid,tree4
   squall bench lin-kv --vary impl=lin-kv,abd,raft --latency 10
-  squall bench broadcast --vary node-count=5,25 --vary latency=10,100 --time-limit 20
+  squall bench broadcast --vary node-count=5,25 --vary latency=10,100
   squall bench lin-kv --vary nemesis=,partition,partition+kill";
 
 pub(super) const AFTER_HELP: &str = "\
-Every combination runs with the same seed and is saved like any other test run. Without --bin, runs
-use virtual time, so latencies include messages and disks but not CPU time. The worst verdict
+Every combination runs with the same seed and is saved like any other test run. Without --bin, \
+runs use virtual time, so latencies include messages and disks but not CPU time. The worst verdict \
 determines the exit code.";
 
 /// Help heading for `--vary`.

@@ -7,7 +7,7 @@ use squall_terminal::out::shell_quote;
 
 pub const EXAMPLES: &str = "\
 Examples:
-  squall check history.edn                detect the format and model, then check
+  squall check history.edn        detect the format and model, then check
   squall check store/latest/history.edn --json
   squall check etcd/*.log --failed-cas drop
   squall check txns.edn --consistency-models snapshot-isolation
@@ -15,12 +15,12 @@ Examples:
   zcat history.edn.gz | squall check - --model register --independent";
 
 pub const AFTER: &str = "\
-These formats are detected automatically: squall's JSON lines, EDN (Jepsen, Knossos, Elle),
+These formats are detected automatically: squall's JSON lines, EDN (Jepsen, Knossos, Elle), \
 Porcupine's logs, the text formats of Plume, AWDIT and dbcop, and history.txt.
 
-Exit codes: 1 if any history is broken; otherwise 65 if a file cannot be checked, or 66 if it cannot
-be read; otherwise 2 if any verdict is unknown or not exercised; 0 if all held. 64 indicates a
-usage error, and 73 means that the --core file cannot be created.";
+Exit codes: 1 if any history is broken; otherwise 65 if a file cannot be checked, or 66 if it \
+cannot be read; otherwise 2 if any verdict is unknown or not exercised; 0 if all held. 64 \
+indicates a usage error, and 73 means that the --core file cannot be created.";
 
 /// Returns the closing section of the long help: the list of models, followed by [`AFTER`].
 pub fn after_long_help() -> String {
@@ -30,7 +30,7 @@ pub fn after_long_help() -> String {
         text.push_str(&format!("  {name:<16}{promise}\n  {:<16}{calls}\n", ""));
     }
     let keys = "If each key is a separate object, every event needs either a \"key\" field or a \
-         value of the form\n[KEY VALUE] ([KEY nil] for a read).";
+         value of the form [KEY VALUE] ([KEY nil] for a read).";
     format!("{text}{keys}\n\n{AFTER}")
 }
 

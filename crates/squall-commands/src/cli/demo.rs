@@ -2,6 +2,12 @@
 
 use clap::Args;
 
+pub const EXAMPLES: &str = "\
+Examples:
+  squall demo                       a cluster returns a stale value
+  squall demo stale-read --fixed    the same run, with the fix
+  squall demo lost-update           two nodes overwrite each other";
+
 #[derive(Debug, Args)]
 pub struct DemoArgs {
     /// Demo to run; see --list [default: the first demo].
@@ -15,4 +21,7 @@ pub struct DemoArgs {
     /// Exit with the test's exit code instead of 0.
     #[arg(long)]
     pub(crate) check: bool,
+    /// Do not open the page in a browser.
+    #[arg(long)]
+    pub(crate) no_open: bool,
 }

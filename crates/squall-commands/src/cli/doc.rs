@@ -4,11 +4,22 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+pub const EXAMPLES: &str = "\
+Examples:
+  squall doc held           the meaning of a verdict
+  squall doc SQ09           the causes of a finding
+  squall doc broadcast      a workload's requests and guarantee
+  squall doc partition      a fault
+  squall doc ./reference    write the node reference to a directory";
+
 #[derive(Debug, Args)]
 pub struct DocArgs {
-    /// Topic to print: protocol, errors, services, faults, workloads, or a workload name. Any other
-    /// value is treated as a directory, and the full reference is written there as workloads.md and
-    /// protocol.md.
+    /// A verdict, finding code, workload or fault to explain, or one of the topics verdicts,
+    /// workloads, faults, protocol, errors and services. Any other value is a directory, and the
+    /// node reference is written there as workloads.md and protocol.md.
     #[arg(default_value = "doc", value_name = "TOPIC|DIR")]
     pub(crate) folder: PathBuf,
+    /// The second word of a verdict such as `node error`.
+    #[arg(hide = true)]
+    pub(crate) second_word: Option<String>,
 }

@@ -2,6 +2,11 @@
 
 use clap::Args;
 
+pub const EXAMPLES: &str = "\
+Examples:
+  squall doctor
+  squall doctor --json";
+
 pub const AFTER: &str = "Exit codes: 0 if squall can run here, 69 if a requirement is missing.";
 
 #[derive(Debug, Args)]

@@ -8,17 +8,17 @@ use super::TestArgs;
 
 pub const EXAMPLES: &str = "\
 Examples:
-  squall hunt lin-kv --bin ./node.py                   search for up to a minute
+  squall hunt lin-kv --bin ./node.py                 search for up to a minute
   squall hunt lin-kv --bin ./node.py --budget 10m
-  squall hunt lin-kv --bin ./node.py --runs 2000       the same runs every time
+  squall hunt lin-kv --bin ./node.py --runs 2000     the same runs every time
   squall hunt g-set --bin ./node.js --nemesis partition,drop
   squall hunt lin-kv --impl paxos -- --without adopt
-  squall hunt --cluster etcd.toml                      real servers, for up to three minutes";
+  squall hunt --cluster etcd.toml                    real servers";
 
 pub const AFTER: &str = "\
-Each run has its own cluster size, load, latency and faults. A flag that sets one of them fixes it
-for all runs. With --rate, --time-limit, --latency or --nemesis-interval, faults no longer react to
-messages, which finds fewer bugs.
+Each run has its own cluster size, load, latency and faults. A flag that sets one of them fixes \
+it for all runs. With --rate, --time-limit, --latency or --nemesis-interval, faults no longer \
+react to messages, which finds fewer bugs.
 
 Exit codes:
   0    no violation was found, which is not a proof

@@ -8,7 +8,7 @@ pub const EXAMPLES: &str = "\
 Examples:
   squall test lin-kv --seeds 0..1000 --shard 0/2 --store a    on one machine
   squall test lin-kv --seeds 0..1000 --shard 1/2 --store b    on another
-  squall merge a b                                            report on all 1,000 seeds";
+  squall merge a b                                            one report";
 
 #[derive(Debug, Args)]
 pub struct MergeArgs {

@@ -48,25 +48,25 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Run a cluster under faults and check the results that its clients observed.
+    /// Run a cluster under faults, and check what its clients observed.
     #[command(
-        before_help = test::EXAMPLES,
-        after_help = test::AFTER_HELP,
+        after_help = test::EXAMPLES,
+        after_long_help = [test::AFTER_HELP, test::EXAMPLES].join("\n\n"),
         allow_negative_numbers = true
     )]
     Test(Box<TestArgs>),
-    /// Run a test with several values of a flag, and compare latencies and message counts.
+    /// Compare latencies and message counts across values of a flag.
     #[command(
-        before_help = bench::EXAMPLES,
-        after_help = bench::AFTER_HELP,
+        after_help = bench::EXAMPLES,
+        after_long_help = [bench::AFTER_HELP, bench::EXAMPLES].join("\n\n"),
         allow_negative_numbers = true,
         mut_args = bench::hide_multi_run_flag
     )]
     Bench(Box<BenchArgs>),
-    /// Watch a cluster in a browser and inject faults interactively.
+    /// Watch a cluster in a browser, and inject faults yourself.
     #[command(
-        before_help = play::EXAMPLES,
-        after_help = play::AFTER_HELP,
+        after_help = play::EXAMPLES,
+        after_long_help = [play::AFTER_HELP, play::EXAMPLES].join("\n\n"),
         allow_negative_numbers = true,
         mut_args = play::adapt_for_interactive
     )]

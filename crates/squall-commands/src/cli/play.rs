@@ -12,8 +12,9 @@ Examples:
   squall play lin-kv --no-page < script.txt   run a script without a browser";
 
 pub(super) const AFTER_HELP: &str = "\
-Type commands on the page or in the terminal: kill n2, start n2, pause n2, resume n2, cut n1 n3,
-isolate n2, heal, write x 7 at n3, read x at n3, wait 2s, status, finish.
+Type commands on the page or in the terminal: kill n2, kill leader, start n2, \
+pause n2, resume n2, cut n1 n3, isolate n2, partition n1 n2, heal, write x 7 at n3, read x at n3, \
+wait 2s, status, finish.
 
 Your actions are saved as a plan, so squall replay can reproduce the run.";
 
@@ -54,6 +55,9 @@ pub struct PlayArgs {
     /// Port of the web page; 0 picks any free port [default: 7777, or the next free port].
     #[arg(long, value_name = "PORT", help_heading = "Page", conflicts_with = "no_page")]
     pub(crate) page: Option<u16>,
+    /// Do not open the page in a browser.
+    #[arg(long, help_heading = "Page")]
+    pub(crate) no_open: bool,
     #[command(flatten)]
     pub test: TestArgs,
 }

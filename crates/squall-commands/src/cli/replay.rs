@@ -2,10 +2,10 @@
 
 use clap::Args;
 
-/// The examples at the top of `--help`.
+/// The examples at the end of `--help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  squall replay latest                    the most recent run
+  squall replay                           the most recent run
   squall replay -2                        the run before it
   squall replay store/broadcast/latest
   squall replay plan.json                 a plan that you have edited
@@ -16,7 +16,7 @@ Examples:
 pub struct ReplayArgs {
     /// Run to replay: its directory, latest, a negative index (-1 is the most recent run), or a
     /// plan file.
-    #[arg(allow_negative_numbers = true)]
+    #[arg(default_value = "latest", allow_negative_numbers = true)]
     pub(crate) run: String,
     /// Shrink a failing run to a minimal plan that violates the same guarantee, and write it to
     /// needed.json in the run's directory.

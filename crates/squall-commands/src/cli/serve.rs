@@ -17,6 +17,9 @@ pub struct ServeArgs {
     /// Port to listen on; 0 picks any free port.
     #[arg(short, long, default_value_t = SERVE_PORT, value_name = "PORT")]
     pub(crate) port: u16,
+    /// Do not open the page in a browser.
+    #[arg(long)]
+    pub(crate) no_open: bool,
     /// Directory in which runs are saved.
     #[arg(long, default_value = "store", value_name = "DIR")]
     pub(crate) store: String,

@@ -18,9 +18,9 @@ Examples:
   squall test --cluster compose.yaml --client etcd --nemesis partition,kill";
 
 pub(super) const AFTER_HELP: &str = "\
-Built-in nodes run in virtual time, which is much faster than real time and fully determined by the
-seed. So do programs given with --bin that use squall's libraries; other programs run in real time.
-Arguments after -- are passed to the nodes.
+Built-in nodes run in virtual time, which is much faster than real time and fully determined by \
+the seed. So do programs given with --bin that use squall's libraries; other programs run in real \
+time. Arguments after -- are passed to the nodes.
 
 Durations accept a unit: 500ms, 1.5s, 2m. Each flag's default unit is shown as S or MS.
 
@@ -43,8 +43,8 @@ pub struct TestArgs {
     pub(crate) words: Vec<String>,
     #[arg(short = 'w', long, value_name = "NAME", help_heading = "Nodes", help = workload_help())]
     pub(crate) workload: Option<String>,
-    /// Program or Go source directory to run on every node; use n2=FILE to run a different program
-    /// on node n2.
+    /// Program to run on every node, or a directory with Go source, node.py or node.ts. Use n2=FILE
+    /// to run a different program on node n2.
     #[arg(long, value_name = "[NODE=]FILE", help_heading = "Nodes")]
     pub(crate) bin: Vec<String>,
     /// Built-in node to test instead of the default; see squall doc WORKLOAD for a list.

@@ -1,5 +1,7 @@
-//! The `squall doc` command, which generates the node reference from the registries that squall
-//! itself uses.
+//! The `squall doc` command, which explains squall's terms, and generates the node reference from
+//! the registries that squall itself uses.
+
+mod verdicts;
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -11,13 +13,13 @@ use squall_workbench::ERRORS;
 use squall_workbench::nodes;
 use squall_workbench::services::SERVICES;
 use squall_workbench::workloads::{self, WORKLOADS, Workload};
-use squall_world::faults::FAULTS;
+use squall_world::faults::{FAULTS, Fault};
 
 use crate::cli::DocArgs;
+use crate::test::workload_of_node;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::print_stdout;
-use squall_terminal::suggestions::is_typo;
-use squall_terminal::suggestions::unknown_name_message;
+use squall_terminal::out::{print_paged, print_stderr, print_stdout, write_paragraph};
+use squall_terminal::suggestions::{is_typo, nearest, unknown_name_message};
 
 /// A topic's name, and the function that renders it.
 type Topic = (&'static str, fn() -> String);
@@ -35,11 +37,13 @@ const TOPICS: &[Topic] = &[
 pub fn run(args: &DocArgs) -> Result<u8, Failure> {
     let dir = &args.folder;
     let name = dir.to_string_lossy();
-    if let Some(workload) = workloads::find(&name) {
-        return print_stdout(render_workload_section(workload).trim()).map(|()| 0);
+    if let Some(second) = &args.second_word {
+        let unexpected = || Failure::usage(format!("unexpected argument {second:?}"));
+        let text = verdicts::explain(&format!("{name}-{second}")).ok_or_else(unexpected)?;
+        return print_paged(&text).map(|()| 0);
     }
-    if let Some((_, topic)) = TOPICS.iter().find(|(known, _)| *known == name) {
-        return print_stdout(topic().trim()).map(|()| 0);
+    if let Some(text) = explain(&name) {
+        return print_paged(text.trim()).map(|()| 0);
     }
     let known = TOPICS.iter().map(|(name, _)| *name).chain(WORKLOADS.iter().map(|it| it.name));
     let known: Vec<_> = known.collect();
@@ -49,7 +53,39 @@ pub fn run(args: &DocArgs) -> Result<u8, Failure> {
             "{topic}; to write to a new directory, run: squall doc ./{name}"
         )));
     }
-    write_reference(dir)
+    let is_word = !name.contains(['/', '.']) && name != "doc";
+    write_reference(dir)?;
+    if is_word {
+        print_stderr(&format!(
+            "squall: {name:?} is not a topic, so the node reference was written to that \
+             directory; the nearest topic is: squall doc {}",
+            nearest_topic(&name)
+        ));
+    }
+    Ok(0)
+}
+
+/// Returns every word that `squall doc` explains.
+#[must_use]
+pub fn topic_names() -> Vec<String> {
+    let names = TOPICS.iter().map(|(name, _)| *name).chain([verdicts::TOPIC]);
+    let names =
+        names.chain(WORKLOADS.iter().map(|it| it.name)).chain(FAULTS.iter().map(|it| it.name));
+    names.map(str::to_owned).chain(verdicts::names()).collect()
+}
+
+fn explain(word: &str) -> Option<String> {
+    let topic = || TOPICS.iter().find(|(known, _)| *known == word).map(|(_, render)| render());
+    let fault = || FAULTS.iter().find(|fault| fault.name == word).map(render_fault_section);
+    let workload = workloads::find(word).map(render_workload_section);
+    workload.or_else(topic).or_else(fault).or_else(|| verdicts::explain(word))
+}
+
+/// Returns the workload of a built-in node such as `raft`, or else the most similar topic.
+fn nearest_topic(word: &str) -> String {
+    let names = topic_names();
+    let names: Vec<_> = names.iter().map(String::as_str).collect();
+    workload_of_node(word).or_else(|| nearest(word, &names)).unwrap_or_default().to_owned()
 }
 
 /// Writes both pages. Existing files are never overwritten.
@@ -147,6 +183,12 @@ fn render_services() -> String {
         writeln!(out, "- `{}`: {}", service.name, service.help).ok();
     }
     out
+}
+
+fn render_fault_section(fault: &Fault) -> String {
+    let (name, mut out) = (fault.name, format!("## {}\n\n", fault.name));
+    write_paragraph(0, &format!("A fault: {}.", fault.help), &mut out);
+    out + &format!("\nTo inject it, add `--nemesis {name}` to `squall test` or `squall hunt`.")
 }
 
 fn render_faults() -> String {

@@ -39,8 +39,9 @@ use self::location::Location;
 use crate::cli::ServeArgs;
 use crate::saved::LoadedRun;
 use squall_page::assets;
+use squall_terminal::browser;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{print_stderr, print_stdout};
+use squall_terminal::out::print_stderr;
 
 /// The state shared by all handlers.
 #[derive(Debug)]
@@ -62,10 +63,8 @@ pub fn run(args: &ServeArgs) -> Result<u8, Failure> {
     }
     let site = ServerState { store: PathBuf::from(&args.store), host: args.host.clone() };
     let _running = squall_web::start(listener, router(site), Limits::default())?;
-    print_stdout(&format!(
-        "http://{address} (serving the runs in {}; press Ctrl-C to stop)",
-        args.store
-    ))?;
+    let subject = format!("the runs in {}", args.store);
+    browser::announce(&format!("http://{address}"), &subject, args.no_open)?;
     loop {
         thread::park();
     }

@@ -269,6 +269,32 @@ impl InteractiveRun {
         self.displayed_ns().map_or(known_ns, |shown_ns| shown_ns.min(known_ns))
     }
 
+    /// Returns the time of an action from a page at `at_us`, or else of a typed one.
+    fn action_time_ns(&self, at_us: Option<u64>) -> u64 {
+        let latest_ns = self.stage.simulated_ns + ACTION_AHEAD_NS_MAX;
+        at_us.map_or_else(|| self.now_ns(), |us| us.saturating_mul(1_000).min(latest_ns))
+    }
+
+    /// Parses a command, in which `leader` means the leader at the time of the action.
+    fn parse_action(&mut self, at_us: Option<u64>, words: &str) -> Result<Action, String> {
+        let (plan, functions) = (Arc::clone(&self.base_plan), available_functions(&self.base_plan));
+        let parse = |leader| Action::parse_with_leader(words, &plan.nodes, &functions, leader);
+        let parsed = parse(None);
+        if parsed.is_ok() || parse(plan.nodes.first().map(String::as_str)).is_err() {
+            return parsed;
+        }
+        // Without a page, time is paused, so an election in progress would never end.
+        if at_us.is_none() && self.displayed_ns().is_none() && self.has_elections() {
+            self.advance_until(|stage| stage.observer.leader().map(drop));
+        }
+        let at_ns = self.action_time_ns(at_us);
+        let (_, current) = self.actions_until(self.stage.to_plan_us(at_ns))?;
+        let is_past = at_ns < self.stage.simulated_ns;
+        let past = is_past.then(|| self.replay_until(&current, at_ns, false)).transpose()?;
+        let leader = past.as_ref().unwrap_or(&self.stage).observer.leader();
+        Action::parse_with_leader(words, &plan.nodes, &functions, leader)
+    }
+
     /// After a violation, starts a search for the actions that were necessary to cause it.
     fn start_cause_search(&mut self) {
         if !self.verdict.needs_cause_search() {
@@ -359,13 +385,8 @@ impl RunSource for InteractiveRun {
     }
 
     fn act(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String> {
-        let action =
-            Action::parse(words, &self.base_plan.nodes, &available_functions(&self.base_plan))?;
-        let known_ns = self.stage.simulated_ns;
-        let at_ns = match at_us {
-            Some(us) => us.saturating_mul(1_000).min(known_ns + ACTION_AHEAD_NS_MAX),
-            None => self.now_ns(),
-        };
+        let action = self.parse_action(at_us, words)?;
+        let (known_ns, at_ns) = (self.stage.simulated_ns, self.action_time_ns(at_us));
         let is_of_time =
             matches!(action, Action::Wait(_) | Action::Step | Action::Back(_) | Action::Return);
         if is_of_time && at_us.is_none() && self.displayed_ns().is_some() {

@@ -37,8 +37,16 @@ pub struct DecidingRun {
 impl DecidingRun {
     /// Runs a test's seeds, starting with `suspect`, until one does not pass.
     pub fn find(args: &TestArgs, suspect: Option<u64>) -> Result<Self, Failure> {
-        let mut request = TestRequest::from_args(args)?;
         stop::install_handler();
+        Self::find_without_signal_handler(args, suspect)
+    }
+
+    /// Like [`Self::find`], for a process that Ctrl-C must still terminate.
+    pub(crate) fn find_without_signal_handler(
+        args: &TestArgs,
+        suspect: Option<u64>,
+    ) -> Result<Self, Failure> {
+        let mut request = TestRequest::from_args(args)?;
         request.timing = ClockChoice::select(&args.clock, &request, RunPurpose::Check)?;
         let one = request.seed.unwrap_or_else(random_seed);
         let seeds = request.seeds.clone().unwrap_or(one..one.saturating_add(1));

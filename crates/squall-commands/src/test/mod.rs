@@ -41,7 +41,7 @@ pub(crate) use self::program::find_program;
 pub use self::program::outdated_nodejs_version;
 pub use self::program::resolve_command;
 pub(crate) use self::report::ReportData;
-pub(crate) use self::settings::{TestRequest, check_nodes_fit_in_memory};
+pub(crate) use self::settings::{TestRequest, check_nodes_fit_in_memory, workload_of_node};
 use self::suggestion::Suggestion;
 pub use self::sweep::merge;
 pub(crate) use self::sweep::{Shard, check_all_shards_present, copy_dir, program_checksums};
@@ -68,11 +68,6 @@ pub fn run(args: &TestArgs) -> Result<u8, Failure> {
         Err(_) if stop::is_requested() => Ok(INTERRUPTED),
         result => result,
     }
-}
-
-/// Runs a test whose report omits Maelstrom's closing line, which only scripts need.
-pub(crate) fn run_as_demo(args: &TestArgs) -> Result<u8, Failure> {
-    run_request(args, TestRequest { has_closing_line: false, ..TestRequest::from_args(args)? })
 }
 
 fn run_request(args: &TestArgs, mut request: TestRequest) -> Result<u8, Failure> {
@@ -183,8 +178,6 @@ fn run_seed(
     } else if request.seeds.is_some() && checked.word == RunVerdict::Held {
         // In a series, only runs that did not pass get a full report.
         print_stdout(&report::format_headline(&data, Painter::stdout()))?;
-    } else if !request.has_closing_line {
-        print_stdout(report::format_report_body(&data, &minimal).trim_end())?;
     } else {
         print_stdout(&report::format_report(&data, &minimal))?;
     }

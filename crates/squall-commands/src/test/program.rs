@@ -15,7 +15,8 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::shell_quote;
 
 /// Finds a program by path, or by name in PATH; `squall` means this executable. Go source counts
-/// as a program. Symlinks are not resolved, because Python virtual environments depend on them.
+/// as a program, and so does a directory with one starter script. Symlinks are not resolved,
+/// because Python virtual environments depend on them.
 pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
     let is_bare = !name.contains('/');
     if is_bare {
@@ -24,7 +25,9 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
         }
         let dirs = env::var_os("PATH").unwrap_or_default();
         let found = env::split_paths(&dirs).map(|dir| dir.join(name));
-        let is_here = shim::is_go_source(Path::new(name));
+        // `--bin echo` means the new node in ./echo, not /bin/echo.
+        let here = Path::new(name);
+        let is_here = shim::is_go_source(here) || find_starter_script(here).is_some();
         if let Some(found) = found.into_iter().find(|path| !is_here && is_executable(path)) {
             return Ok(found);
         }
@@ -37,6 +40,8 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
         shim::invalidate_builds(&source);
         return Ok(source);
     }
+    let script = find_starter_script(path);
+    let path = script.as_deref().unwrap_or(path);
     check_typescript(path, NODEJS)?;
     let hint = if is_bare && !path.exists() { ", here or in PATH" } else { "" };
     let spec = ProcessSpec {
@@ -53,6 +58,15 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
         Failure::environment(text)
     })?;
     Ok(std::path::absolute(path)?)
+}
+
+/// Returns the node in a directory that `squall new` or `squall learn start` has made, unless it
+/// has nodes in several languages.
+fn find_starter_script(dir: &Path) -> Option<PathBuf> {
+    let [python, typescript, javascript] = ["node.py", "node.ts", "node.js"]
+        .map(|name| Some(dir.join(name)).filter(|it| it.is_file()));
+    // Beside `node.ts`, `node.js` is the compiler's output, which may be out of date.
+    python.xor(typescript.or(javascript))
 }
 
 /// Resolves `--bin` and the program's arguments, so that they work from any directory.

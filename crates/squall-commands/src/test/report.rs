@@ -155,8 +155,16 @@ pub fn format_failure_reasons(data: &ReportData<'_>) -> String {
     if data.checked.findings.iter().any(explains_bad_responses) {
         write_findings(data, paint, &mut text);
     }
+    // Once a finding has reported a missing handler, the missing responses add nothing.
+    let has_cause = data.checked.findings.iter().any(|(it, _)| ["SQ07", "SQ11"].contains(&it.code));
+    let is_repeated = |outcome: &Outcome| {
+        let mut classes = outcome.anomalies.iter().map(|it| it.class.name);
+        has_cause && classes.all(|class| ["no-answer", "not-answered"].contains(&class))
+    };
     for (_, outcome) in data.checked.promises.iter().filter(|(_, it)| has_anomalies(it)) {
-        render_first_anomaly(outcome, data.checked, paint, &mut text);
+        if !is_repeated(outcome) {
+            render_first_anomaly(outcome, data.checked, paint, &mut text);
+        }
     }
     let is_false = |it: &AssertionResult| it.verdict == Verdict::Broken;
     if text.is_empty() && !data.checked.asserted.iter().any(is_false) {
@@ -219,7 +227,7 @@ pub(crate) fn verdict_label(verdict: RunVerdict, paint: Painter) -> String {
 }
 
 /// Returns the first line of the report.
-pub(super) fn format_headline(data: &ReportData<'_>, paint: Painter) -> String {
+pub(crate) fn format_headline(data: &ReportData<'_>, paint: Painter) -> String {
     let plan = data.plan;
     let seed = paint.bold(&format!("seed 0x{:x}", plan.seed));
     let label = verdict_label(data.checked.word, paint);

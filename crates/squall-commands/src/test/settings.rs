@@ -53,14 +53,13 @@ pub(crate) struct TestRequest {
     pub(crate) shrinks: bool,
     pub(crate) store: PathBuf,
     pub(crate) is_json: bool,
-    /// Whether the report ends with Maelstrom's closing line.
-    pub(crate) has_closing_line: bool,
     pub(crate) junit: Option<PathBuf>,
     pub(crate) log_options: LogOptions,
     /// A user's node that was found nearby but not selected with `--bin`.
     pub(crate) nearby_node: Option<DetectedNodeProgram>,
 }
 
+const DEFAULT_WORKLOAD: &str = "lin-kv";
 /// Maximum node count. Larger values are almost certainly a mistake.
 const NODES_MAX: u64 = 10_000;
 
@@ -109,7 +108,6 @@ impl TestRequest {
             shrinks: !args.no_shrink,
             store: PathBuf::from(&args.store),
             is_json: args.json,
-            has_closing_line: true,
             junit: args.junit.clone(),
             log_options: LogOptions {
                 stderr: args.log_stderr,
@@ -380,16 +378,28 @@ fn select_workload(args: &TestArgs) -> Result<(&'static Workload, &[String]), Fa
     let (name, words) = match (&args.workload, args.words.split_first()) {
         (Some(name), _) => (name.as_str(), &args.words[..]),
         (None, Some((first, rest))) => (first.as_str(), rest),
-        (None, None) => ("lin-kv", &args.words[..]),
+        (None, None) => (DEFAULT_WORKLOAD, &args.words[..]),
     };
     let found = descriptor(name);
     found.map(|found| (found.workload, words)).ok_or_else(|| {
         if Path::new(name).is_file() {
             return Failure::usage(file_as_workload_error(name, args));
         }
+        if let Some(workload) = workload_of_node(name) {
+            return Failure::usage(format!(
+                "{name} is a built-in node, not a workload; did you mean {workload} --impl {name}?"
+            ));
+        }
         let known: Vec<_> = WORKLOADS.iter().map(|workload| workload.name).collect();
         Failure::usage(unknown_name_message("workload", name, &known))
     })
+}
+
+/// Returns the workload of the built-in node with this name. If it has several, the default
+/// workload comes first.
+pub(crate) fn workload_of_node(name: &str) -> Option<&'static str> {
+    let mut workloads = [DEFAULT_WORKLOAD].into_iter().chain(WORKLOADS.iter().map(|it| it.name));
+    workloads.find(|workload| nodes::for_workload(workload).any(|node| node.name == name))
 }
 
 /// Returns an error message with the correct syntax for a command such as `squall test node.py`.
@@ -415,14 +425,17 @@ fn node_names(args: &TestArgs) -> Result<Vec<String>, Failure> {
     }
     if let Some(list) = &args.nodes {
         names.extend(list.split(',').map(|name| name.trim().to_owned()));
-        if let Some(count) = list.trim().parse::<u32>().ok().filter(|_| names.len() == 1) {
-            print_stderr(&format!(
-                "squall: --nodes takes names, so this tests one node called {count}; for {count} \
-                 nodes, use --node-count {count}"
-            ));
-        }
     }
     names.extend(args.node.iter().cloned());
+    if let ([name], None) = (&names[..], &args.nodes_file)
+        && let Ok(count) = name.parse::<u32>()
+    {
+        let usage = if args.node.is_empty() { "--nodes takes names" } else { "-n takes a name" };
+        print_stderr(&format!(
+            "squall: {usage}, so this tests one node called {count}; for {count} nodes, use \
+             --node-count {count}"
+        ));
+    }
     names.retain(|name| !name.is_empty());
     let is_named = args.nodes_file.is_some() || args.nodes.is_some() || !args.node.is_empty();
     if names.is_empty() && is_named {

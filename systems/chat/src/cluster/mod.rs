@@ -24,6 +24,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
         table: "rooms",
         ..ClientProfile::EXTERNAL
     },
+    setup: Some(|port| format!("List the rooms:\n\n  curl http://127.0.0.1:{port}/rooms\n")),
     announces: true,
     accepts_tokens: true,
     ..Descriptor::new("chat", "chat rooms over WebSockets", &[Endpoint::http(8_081)], serve)

@@ -35,6 +35,10 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     },
     panel: Some(panel::PANEL),
     worker: Some(worker::run_worker),
+    setup: Some(|port| {
+        let task = r#"{"type":"email","payload":"hello"}"#;
+        format!("Add a task:\n\n  curl http://127.0.0.1:{port}/task -d '{task}'\n")
+    }),
     ..Descriptor::new(
         "queue",
         "a work queue over HTTP and the beanstalk protocol",

@@ -51,6 +51,27 @@ struct AppState {
     pending_report_permits: Arc<Semaphore>,
 }
 
+/// The routes, as `GET /` lists them.
+pub(crate) const ROUTE_LIST: &[(&str, &str)] = &[
+    ("POST /task", "add a task: {type, payload}"),
+    ("GET /task/{id}", "show a task and its status"),
+    ("DELETE /task/{id}", "cancel a task"),
+    ("POST /dequeue", "lease the next task: {workerId}"),
+    ("POST /heartbeat/{id}", "renew a lease: {lease}"),
+    ("POST /complete/{id}", "report success: {lease, result}"),
+    ("POST /fail/{id}", "report a failure: {lease, error}"),
+    ("GET /pending", "list the waiting tasks"),
+    ("GET /running", "list the leased tasks"),
+    ("GET /dlq", "list the tasks that have failed permanently"),
+    ("POST /dlq/{id}/requeue", "try such a task again"),
+    ("DELETE /dlq/{id}", "delete such a task"),
+    ("GET /stats", "show the queue's statistics"),
+    ("GET /metrics", "show them in Prometheus format"),
+    ("GET /status", "show this member's view of the group"),
+    ("GET /healthz", "check that this member is alive"),
+    ("GET /readyz", "check that it can serve requests"),
+];
+
 /// Returns the routes for a member's web server.
 pub fn routes(node: MemberHandle<ServiceMessage>, settings: Settings) -> Router {
     Router::new()

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use crate::http::routes;
+use crate::http::{ROUTE_LIST, routes};
 use crate::message::PasswordCheck;
 use crate::server::serve_with_auth;
 use crate::state::VALUE_BYTES_MAX;
@@ -80,7 +80,8 @@ pub fn serve_redis(
             }
         }
         if let Some(listener) = web.take() {
-            let routes = (routes(handle.requests()), squall_cluster::health_routes(handle.clone()));
+            let private = routes(handle.requests()).merge(squall_web::route_index(ROUTE_LIST));
+            let routes = (private, squall_cluster::health_routes(handle.clone()));
             match start_api_with_public(listener, routes, LIMITS, entry.clone()) {
                 Ok(running) => api = Some(running),
                 Err(error) => print_stderr(&format!("squall: cannot serve HTTP: {error}")),
