@@ -295,7 +295,8 @@ async function assertFits(page, what) {
     const { scrollWidth, scrollHeight } = document.documentElement;
     const row = document.querySelector('#values tbody tr').getBoundingClientRect().height;
     const rows = row ? (height('.scroll') - height('#values thead')) / row : Infinity;
-    return { scrollWidth, scrollHeight, rows, picture: height('#picture'), lanes: height('#space') };
+    const [picture, lanes] = ['#picture', '#space'].map(height);
+    return { scrollWidth, scrollHeight, rows, picture, lanes };
   });
   const { scrollWidth, scrollHeight, rows, picture, lanes } = sizes;
   const message = `${what}: ${JSON.stringify(sizes)}`;

@@ -241,6 +241,11 @@ impl Lesson {
         self.file(file).filter(|_| file.ends_with(".svg"))
     }
 
+    /// Returns the name and the contents of each image.
+    pub(crate) fn images(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        self.files.iter().copied().filter(|(name, _)| self.image(name).is_some())
+    }
+
     pub(crate) fn file(&self, name: &str) -> Option<&'static str> {
         self.files.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
     }

@@ -1,10 +1,12 @@
 //! The learning paths.
 
-use crate::course::{CoursePart, Lesson, PROJECTS, lessons, sessions};
+use crate::course::{CoursePart, Lesson, PARTS, PROJECTS, lessons, sessions};
 
 /// A learning path: a selection of lessons in a particular order.
 pub(crate) struct LearningPath {
     pub(crate) name: &'static str,
+    /// Whom the path suits, in at most 48 characters.
+    pub(crate) audience: &'static str,
     pub(crate) description: &'static str,
     /// The steps. Without any, the path consists of the project sessions.
     steps: &'static [Step],
@@ -53,7 +55,7 @@ const MEETINGS: &[StudyGroupMeeting] = &[
     },
     StudyGroupMeeting {
         title: "Transactions (challenge 6)",
-        agenda: "Read lessons 22 to 26 beforehand, and solve 26.",
+        agenda: "Read lesson 26 beforehand, and solve it.",
         question: "Which anomalies would you accept to stay available during a partition?",
     },
 ];
@@ -77,9 +79,18 @@ const fn step_with_command(
     Step { title, lessons, command }
 }
 
+/// The paths. The front pages recommend the first.
 pub(crate) const PATHS: &[LearningPath] = &[
     LearningPath {
+        name: "weekend",
+        audience: "newcomers: start here if you are unsure",
+        meetings: &[],
+        description: "A short, hands-on introduction.",
+        steps: &[step("Saturday", &[0, 1, 2, 5]), step("Sunday", &[6, 7, 11])],
+    },
+    LearningPath {
         name: "glomers",
+        audience: "solvers of Fly.io's Gossip Glomers challenges",
         description: "The challenges from https://fly.io/dist-sys in order, with their commands. BIN is \
              your program.",
         steps: &[
@@ -133,6 +144,7 @@ pub(crate) const PATHS: &[LearningPath] = &[
     },
     LearningPath {
         name: "projects",
+        audience: "developers who want to build real services",
         description: "Ten sessions in which you build four real services, and deploy them with \
             Docker Compose.",
         steps: &[],
@@ -140,6 +152,7 @@ pub(crate) const PATHS: &[LearningPath] = &[
     },
     LearningPath {
         name: "systems",
+        audience: "students of queues, stores and Raft",
         meetings: &[],
         description: "The ideas behind a queue, a store, a chat server and consensus, on simulated \
             nodes.",
@@ -153,6 +166,7 @@ pub(crate) const PATHS: &[LearningPath] = &[
     },
     LearningPath {
         name: "ddia",
+        audience: "readers of Designing Data-Intensive Applications",
         meetings: &[],
         description: "The lessons in the order of Designing Data-Intensive Applications \
             (Kleppmann, first edition).",
@@ -169,12 +183,6 @@ pub(crate) const PATHS: &[LearningPath] = &[
             step("Chapter 11: stream processing", &[11, 12, 13, 29, 35]),
         ],
     },
-    LearningPath {
-        name: "weekend",
-        meetings: &[],
-        description: "A short, hands-on introduction.",
-        steps: &[step("Saturday", &[0, 1, 2, 5]), step("Sunday", &[6, 7, 11])],
-    },
 ];
 
 /// The lessons under one heading, with an optional test command.
@@ -189,6 +197,26 @@ impl Section {
         let own = sessions().filter(|session| part.numbers.contains(&session.number()));
         Self { title: part.title, lessons: own.collect(), command: "" }
     }
+}
+
+/// Returns the lessons of these sections, in order.
+pub(crate) fn section_lessons(sections: &[Section]) -> Vec<&'static Lesson> {
+    sections.iter().flat_map(|section| &section.lessons).copied().collect()
+}
+
+/// Returns the total duration of some lessons, rounded up to whole hours.
+pub(crate) fn hours(lessons: &[&Lesson]) -> u32 {
+    lessons.iter().map(|lesson| lesson.metadata().minutes).sum::<u32>().div_ceil(60)
+}
+
+/// Returns the sections of the whole course.
+pub(crate) fn all_sections() -> Vec<Section> {
+    let of_part = |part: &CoursePart| Section {
+        title: part.title,
+        lessons: part.lessons().collect(),
+        command: "",
+    };
+    PARTS.iter().map(of_part).chain(PROJECTS.iter().map(Section::from_project)).collect()
 }
 
 impl LearningPath {
@@ -220,6 +248,7 @@ impl LearningPath {
             });
             sections.push(Section { title, lessons: own, command });
         }
+        sections.retain(|section| !section.lessons.is_empty());
         sections
     }
 }

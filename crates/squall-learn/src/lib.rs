@@ -50,9 +50,11 @@ use std::path::PathBuf;
 use self::course::Lesson;
 use self::terminal::{LessonPart, render_markdown};
 use crate::cli::{LearnArgs, LearnCommand};
-use squall_page::Port;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Painter, print_stdout};
+use squall_terminal::out::{Painter, print_paged, print_stdout};
+
+/// The name that stands for the next lesson.
+const NEXT: &str = "next";
 
 /// Dispatches the subcommand.
 pub fn run(args: &LearnArgs) -> Result<u8, Failure> {
@@ -66,26 +68,46 @@ pub fn run(args: &LearnArgs) -> Result<u8, Failure> {
         Some(LearnCommand::Grade(args)) => grade::run(args),
         Some(LearnCommand::Play(args)) => project::play(args),
         Some(LearnCommand::Fixture(which)) => fixture::run(which),
-        None if args.web => {
-            let page = |name: &str| match guides::Guide::find(name) {
-                Some(guide) => Ok(guide.name),
-                None => Lesson::find(name).map(|lesson| lesson.name),
-            };
-            let lesson = args.lesson.as_deref().map(page).transpose()?;
-            let port = args.page.map_or(Port::Usual, Port::Exactly);
-            web::run(port, location::find_course_dir(&working_dir()?), lesson)
-        }
-        None => match &args.lesson {
-            Some(name) => print_lesson(name, args.open),
-            None => overview::run(),
-        },
+        None => show(args),
+    }
+}
+
+/// Returns the name that selects each lesson and session, such as `7`, with its title.
+pub fn lesson_titles() -> impl Iterator<Item = (String, String)> {
+    let all = course::lessons().chain(course::sessions());
+    let next = (NEXT.to_owned(), "The next lesson on your path".to_owned());
+    all.map(|lesson| (lesson.label(), lesson.metadata().title)).chain([next])
+}
+
+/// Returns the values of `--path`.
+pub fn path_names() -> impl Iterator<Item = &'static str> {
+    learning_paths::PATHS.iter().map(|path| path.name).chain([overview::WHOLE_COURSE])
+}
+
+/// Shows the course or one of its pages, in the terminal or in a browser.
+fn show(args: &LearnArgs) -> Result<u8, Failure> {
+    let name = match args.lesson.as_deref() {
+        Some(NEXT) => overview::find_next_lesson()?.map(|lesson| lesson.name),
+        name => name,
+    };
+    if !args.web {
+        return name.map_or_else(overview::run, |name| print_lesson(name, args.open));
+    }
+    let page = |name: &str| match guides::Guide::find(name) {
+        Some(guide) => Ok(guide.name),
+        None => Lesson::find(name).map(|lesson| lesson.name),
+    };
+    let page = name.map(page).transpose()?;
+    match &args.out {
+        Some(dir) => web::export(dir, page),
+        None => web::serve(args, location::find_course_dir(&working_dir()?), page),
     }
 }
 
 /// Prints a lesson, or its collapsed section number `open`.
 fn print_lesson(name: &str, open: Option<usize>) -> Result<u8, Failure> {
     if let Some(guide) = guides::Guide::find(name) {
-        return print_stdout(&render_markdown(
+        return print_paged(&render_markdown(
             guide.text,
             guide.name,
             LessonPart::Open,
@@ -101,13 +123,20 @@ fn print_lesson(name: &str, open: Option<usize>) -> Result<u8, Failure> {
         let folds = lesson.text.matches("<details>").count();
         return Err(Failure::usage(format!("--open: lesson {number} has sections 1 to {folds}")));
     }
-    print_stdout(&text)?;
-    if part == LessonPart::Open && lesson.has_exercise() {
+    print_paged(&text)?;
+    if part != LessonPart::Open {
+        return Ok(0);
+    }
+    let mut footer = format!("\nIn a browser: squall learn {number} --web");
+    if lesson.has_exercise() {
         let is_chosen = lesson.is_session()
             && project::has_started_project(&location::find_course_dir(&working_dir()?));
         let language = if is_chosen { "" } else { " --lang python" };
-        print_stdout(&format!("\nTo start: squall learn start {number}{language}"))?;
+        footer.push_str(&format!("\nTo start: squall learn start {number}{language}"));
+    } else {
+        footer.push_str(&format!("\nTo complete it: squall learn check {number}"));
     }
+    print_stdout(&footer)?;
     Ok(0)
 }
 

@@ -117,10 +117,10 @@ const LANGUAGES: &[Language] = &[
         },
         call_example: JAVASCRIPT_RPC_EXAMPLE,
         docs_location: "`squall.js`",
-        build_command: "npm install && npm run build",
-        program: "./node.js",
-        alternative_hint: "Node 22.18 and newer can run node.ts without compiling it: --bin \
-            ./node.ts",
+        build_command: "",
+        program: "./node.ts",
+        alternative_hint: "That needs Node.js 22.18 or newer. With an older version, first run npm \
+            install && npm run build, and then pass --bin ./node.js.",
     },
     Language {
         name: "go",
@@ -137,9 +137,10 @@ const LANGUAGES: &[Language] = &[
                }\n\
                ```",
         docs_location: "`squall/squall.go`",
-        build_command: "go build -o node .",
-        program: "./node",
-        alternative_hint: "",
+        build_command: "",
+        program: ".",
+        alternative_hint: "That needs Go 1.22 or newer. With an older version, first run go build \
+            -o node, and then pass --bin ./node.",
     },
     Language {
         name: "rust",
@@ -227,8 +228,19 @@ fn cargo_manifest() -> String {
     CARGO_MANIFEST.to_owned() + &source("squall-node") + &source("squall-stdio")
 }
 
+/// Returns the names of the languages that have a node library.
+pub fn language_names() -> impl Iterator<Item = &'static str> {
+    LANGUAGES.iter().map(|language| language.name)
+}
+
 /// Writes a starter and prints the next steps.
 pub fn run(args: &NewArgs) -> Result<u8, Failure> {
+    let is_kind = |word: &str| language_name(word).is_some() || word == "cluster";
+    if !is_kind(&args.language) && is_kind(&args.workload) {
+        let (language, workload) = (&args.workload, shell_quote(&args.language));
+        let text = format!("{language} comes first; try: squall new {language} {workload}");
+        return Err(Failure::usage(text));
+    }
     if let Some(done) =
         clusters::create_if_requested(args).or_else(|| programs::create_if_requested(args))
     {
@@ -292,7 +304,8 @@ fn format_next_steps(language: &Language, starter: &Starter, dir: &Path, names: 
         text.push_str(&format!("  {line}\n"));
     }
     if !language.alternative_hint.is_empty() {
-        text.push_str(&format!("\n{}\n", language.alternative_hint));
+        text.push('\n');
+        write_paragraph(0, language.alternative_hint, &mut text);
     }
     text
 }

@@ -1,21 +1,25 @@
-//! `squall learn`: lists the lessons, the learner's progress and the next step.
+//! `squall learn`: lists the paths, the lessons, the learner's progress and the next step.
 
-use crate::course::{CoursePart, Lesson, LessonMetadata, PARTS, PROJECTS};
-use crate::learning_paths::{LearningPath, MEETING_FORMAT, PATHS, Section};
+use crate::course::{Lesson, LessonMetadata};
+use crate::learning_paths::{
+    LearningPath, MEETING_FORMAT, PATHS, Section, all_sections, hours, section_lessons,
+};
 use crate::location::find_course_dir;
 use crate::progress::{Progress, STARS_MAX};
 use crate::working_dir;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Painter, print_stdout, write_paragraph};
+use squall_terminal::out::{Painter, print_paged, print_stdout, write_paragraph};
 use squall_terminal::suggestions::unknown_name_message;
 
 /// The value of `--path` that returns to the whole course.
-const WHOLE_COURSE: &str = "all";
+pub(crate) const WHOLE_COURSE: &str = "all";
+
+pub(crate) const WHOLE_COURSE_AUDIENCE: &str = "anyone with a semester to spare";
 
 /// Saves the chosen path for later commands in this directory.
 pub(crate) fn select_learning_path(name: &str) -> Result<(), Failure> {
     let name = name.to_lowercase();
-    let known: Vec<_> = PATHS.iter().map(|path| path.name).chain([WHOLE_COURSE]).collect();
+    let known: Vec<_> = crate::path_names().collect();
     if !known.contains(&name.as_str()) {
         return Err(Failure::usage(unknown_name_message("path", &name, &known)));
     }
@@ -34,25 +38,25 @@ pub(crate) fn selected_learning_path(progress: &Progress) -> Option<&'static Lea
 
 /// Returns the sections of the chosen path, or else of the whole course.
 pub(crate) fn sections(progress: &Progress) -> Vec<Section> {
-    let of_part = |part: &CoursePart| Section {
-        title: part.title,
-        lessons: part.lessons().collect(),
-        command: "",
-    };
-    let all =
-        || PARTS.iter().map(of_part).chain(PROJECTS.iter().map(Section::from_project)).collect();
-    let mut sections = selected_learning_path(progress).map_or_else(all, LearningPath::sections);
-    sections.retain(|section| !section.lessons.is_empty());
-    sections
+    selected_learning_path(progress).map_or_else(all_sections, LearningPath::sections)
 }
 
-/// Prints the lessons of the chosen path, or else all lessons.
+/// Returns the learner's next lesson, or `None` if all are complete.
+pub(crate) fn find_next_lesson() -> Result<Option<&'static Lesson>, Failure> {
+    let progress = Progress::read(&find_course_dir(&working_dir()?))?;
+    Ok(next_lesson(&section_lessons(&sections(&progress)), &progress))
+}
+
+/// Prints the lessons of the chosen path, or else the paths and all lessons.
 pub(crate) fn run() -> Result<u8, Failure> {
     let progress = Progress::read(&find_course_dir(&working_dir()?))?;
     let (mut text, sections) = (String::new(), sections(&progress));
-    if let Some(path) = selected_learning_path(&progress) {
-        text.push('\n');
-        write_paragraph(2, path.description, &mut text);
+    match selected_learning_path(&progress) {
+        Some(path) => {
+            text.push('\n');
+            write_paragraph(2, path.description, &mut text);
+        }
+        None => write_paths(&mut text),
     }
     for section in &sections {
         write_heading(section.title, &mut text);
@@ -64,13 +68,30 @@ pub(crate) fn run() -> Result<u8, Failure> {
     selected_learning_path(&progress).inspect(|path| write_meetings(path, &mut text));
     if let Some(LearningPath { name, .. }) = selected_learning_path(&progress) {
         text.push_str(&format!(
-            "\n  You are on the {name} path. To list all lessons: squall learn --path \
+            "\n  You are on the {name} path. For the others: squall learn --path \
              {WHOLE_COURSE}\n"
         ));
     }
-    let listed: Vec<_> = sections.into_iter().flat_map(|section| section.lessons).collect();
-    text.push_str(&format_next_steps(&listed, &progress));
-    print_stdout(&text).map(|()| 0)
+    print_paged(&text)?;
+    // This stays on the screen after the pager has closed.
+    print_stdout(&format_next_steps(&section_lessons(&sections), &progress)).map(|()| 0)
+}
+
+/// Appends the paths, with their lengths and audiences.
+fn write_paths(text: &mut String) {
+    let paint = Painter::stdout();
+    write_heading("Choose a path", text);
+    text.push_str(&format!("    {}\n", paint.faint("path      lessons  hours  for")));
+    let paths = PATHS.iter().map(|path| (path.name, path.sections(), path.audience));
+    for (name, sections, audience) in
+        paths.chain([(WHOLE_COURSE, all_sections(), WHOLE_COURSE_AUDIENCE)])
+    {
+        let lessons = section_lessons(&sections);
+        let (count, hours) = (lessons.len(), hours(&lessons));
+        text.push_str(&format!("    {name:<10}{count:>7}{hours:>7}  {audience}\n"));
+    }
+    let command = paint.code(&format!("squall learn --path {}", PATHS[0].name));
+    text.push_str(&format!("\n  To choose one: {command}\n  The whole course follows.\n"));
 }
 
 fn write_meetings(path: &LearningPath, text: &mut String) {
@@ -115,8 +136,7 @@ pub(crate) fn next_lesson<'l>(listed: &[&'l Lesson], progress: &Progress) -> Opt
 
 /// Summarizes the remaining work and gives the command for the next lesson.
 fn format_next_steps(listed: &[&Lesson], progress: &Progress) -> String {
-    let left: Vec<_> = listed.iter().filter(|lesson| !progress.is_done(lesson)).collect();
-    let minutes: u32 = left.iter().map(|lesson| lesson.metadata().minutes).sum();
+    let left: Vec<_> = listed.iter().copied().filter(|lesson| !progress.is_done(lesson)).collect();
     let done = listed.len() - left.len();
     let Some(first) = next_lesson(listed, progress) else {
         return format!("\n  All {} lessons are complete.\n", listed.len());
@@ -124,7 +144,7 @@ fn format_next_steps(listed: &[&Lesson], progress: &Progress) -> String {
     format!(
         "\n  {done} of {} done, about {} hours left\n\n  next  squall learn {}\n",
         listed.len(),
-        minutes.div_ceil(60),
+        hours(&left),
         first.label()
     )
 }

@@ -34,7 +34,7 @@ pub(crate) fn run_quiz(place: &LessonLocation, facts: &LessonMetadata) -> Result
     if progress.record_stars(place.lesson, STARS_MAX) {
         progress.write()?;
     }
-    print_stdout("Lesson complete. Next: squall learn")?;
+    print_stdout("Lesson complete. Next: squall learn next")?;
     Ok(0)
 }
 

@@ -6,7 +6,7 @@ use crate::progress::Progress;
 use crate::start::program_in_language;
 use crate::{new, project};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::print_stdout;
+use squall_terminal::out::print_paged;
 
 /// Prints the sample solution.
 pub(crate) fn run(args: &SolutionArgs) -> Result<u8, Failure> {
@@ -31,5 +31,5 @@ pub(crate) fn run(args: &SolutionArgs) -> Result<u8, Failure> {
         Some(language) => program_in_language(lesson, language)?,
         None => own.unwrap_or(&lesson.programs[0]),
     };
-    print_stdout(program.solution).map(|()| 0)
+    print_paged(program.solution).map(|()| 0)
 }

@@ -184,7 +184,7 @@ impl Grader<'_> {
                 }),
                 _ if deploys => "deploy it".to_owned(),
                 Some(next) => format!("squall learn {}", next.label()),
-                None => "squall learn".to_owned(),
+                None => "squall learn next".to_owned(),
             };
             let kind = if is_scratch { "Stage" } else { lesson.kind_name() };
             text.push_str(&format!("\n  {reached} {kind} complete. Next: {next}\n"));

@@ -8,20 +8,24 @@ use super::fixture::Fixture;
 
 pub const EXAMPLES: &str = "\
 Examples:
-  squall learn                          list the lessons and show the next one
-  squall learn 1                        read lesson 1
-  squall learn start 1 --lang python    write its starter code to 01-echo/
+  squall learn                          choose a path, and see your progress
+  squall learn next                     read the next lesson
+  squall learn start 1 --lang python    write the code of lesson 1 to 01-echo/
   squall learn check                    check the program in this directory
-  squall learn watch                    check it each time you save
-  squall learn s1                       read session 1 of the project course
-  squall learn start s1 --from-scratch  get only its specification, for any language
-  squall learn setup                    read a guide; also troubleshooting, stars and teaching";
+  squall learn --web                    read the lessons in a browser
+  squall learn setup                    read a guide; also troubleshooting";
+
+/// Joins command lines into the examples of a subcommand's help.
+macro_rules! examples {
+    ($($line:literal),*) => { concat!("Examples:" $(, "\n  squall learn ", $line)*) };
+}
+pub(super) use examples;
 
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct LearnArgs {
-    /// Number or name of the lesson to read, a session from s1 to s10, or a guide. If omitted,
-    /// all lessons are listed.
+    /// Number or name of the lesson to read, next, a session from s1 to s10, or a guide: setup,
+    /// troubleshooting, stars or teaching. If omitted, the paths and lessons are listed.
     #[arg(value_name = "LESSON")]
     pub(crate) lesson: Option<String>,
     /// Switch to a learning path: projects, glomers, systems, ddia or weekend. Use all to return to
@@ -37,6 +41,13 @@ pub struct LearnArgs {
     /// Port of the web page; 0 picks any free port [default: 7777, or the next free port].
     #[arg(long, value_name = "PORT", requires = "web")]
     pub(crate) page: Option<u16>,
+    /// Do not open the page in a browser.
+    #[arg(long, requires = "web")]
+    pub(crate) no_open: bool,
+    /// Export the course to this directory as a static site, instead of serving it. Recording the
+    /// starters' failures needs Python 3. With a LESSON, only its runs are recorded.
+    #[arg(long, value_name = "DIR", requires = "web", conflicts_with_all = ["page", "path"])]
+    pub(crate) out: Option<PathBuf>,
     #[command(subcommand)]
     pub(crate) verb: Option<LearnCommand>,
 }
@@ -44,21 +55,28 @@ pub struct LearnArgs {
 #[derive(Debug, Subcommand)]
 pub enum LearnCommand {
     /// Write a lesson's starter code to a directory.
+    #[command(after_help = examples!("start 1 --lang python", "start s1 --from-scratch"))]
     Start(StartArgs),
     /// Check the program in the current directory.
+    #[command(after_help = examples!("check", "check 7 --star 3"))]
     Check(LessonArgs),
     /// Check the program each time you save it.
+    #[command(after_help = examples!("watch"))]
     Watch(LessonArgs),
-    /// Save the faults that you used to break a node, and test your program against them too.
+    /// Save the faults that you injected, and add them to your checks.
+    #[command(after_help = examples!("storm", "storm 7 --run -2"))]
     Storm(SaveFaultsArgs),
     /// Show a sample solution for a lesson.
+    #[command(after_help = examples!("solution 1", "solution 1 --lang go"))]
     Solution(SolutionArgs),
-    /// Run your service from a session or design problem as a cluster, and inject faults by hand.
+    /// Run your session's service as a cluster, and inject faults by hand.
+    #[command(after_help = examples!("play", "play s1 -- --rate 5"))]
     Play(PlayArgs),
-    /// Check many students' directories, and report their stars. This runs their code.
+    /// Run many students' code, and report their stars.
+    #[command(after_help = examples!("grade submissions/* --lesson 7 --csv grades.csv"))]
     Grade(GradeArgs),
     /// Provide the environment in which a design problem is tested.
-    #[command(subcommand)]
+    #[command(subcommand, after_help = examples!("fixture dictionary words"))]
     Fixture(Fixture),
 }
 

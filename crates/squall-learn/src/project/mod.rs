@@ -10,7 +10,7 @@ use std::path::Path;
 use clap::{CommandFactory, Parser};
 use squall_commands::cli::{Cli, Verb};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Painter, print_stdout};
+use squall_terminal::out::{Painter, print_paged};
 use squall_terminal::suggestions::unknown_name_message;
 
 pub(crate) use self::containers::check_containers;
@@ -69,13 +69,10 @@ pub(crate) fn show_solution(
     language: Option<&str>,
 ) -> Result<u8, Failure> {
     let language = language.map(Language::parse).transpose()?.or_else(|| Language::detect(dir));
-    for (name, text) in session.solution_files(language.unwrap_or(Language::Python).name()) {
-        print_stdout(&format!(
-            "{}\n\n{text}\n",
-            Painter::stdout().bold(&format!("==> {name} <=="))
-        ))?;
-    }
-    Ok(0)
+    let files = session.solution_files(language.unwrap_or(Language::Python).name()).into_iter();
+    let heading = |name| Painter::stdout().bold(&format!("==> {name} <=="));
+    let text: String = files.map(|(name, text)| format!("{}\n\n{text}\n", heading(name))).collect();
+    print_paged(&text).map(|()| 0)
 }
 
 /// `squall learn play`: runs the learner's service as a cluster that other programs can reach.

@@ -1,6 +1,8 @@
-// Adds copy buttons and the language switch. Every page is readable without them.
+// Adds copy buttons, the language switch and the links along the reader's path. Every page is
+// readable without them.
 
 const STORAGE_KEY = "squall-language";
+const PATH_KEY = "squall-path";
 const COPIED_MS = 1500;
 
 /** @param {Element} source */
@@ -73,3 +75,11 @@ if (select instanceof HTMLSelectElement) {
   });
   showLanguage(select);
 }
+
+// Opening the page of a path chooses it, and each of its lessons then links to the next one on it.
+const chosen = document.querySelector("[data-chosen-path]")?.getAttribute("data-chosen-path");
+if (chosen) localStorage.setItem(PATH_KEY, chosen);
+const neighbors = [...document.querySelectorAll("nav.on")];
+const path = localStorage.getItem(PATH_KEY);
+const along = neighbors.find((nav) => nav.getAttribute("data-path") === path);
+if (along) for (const nav of neighbors) nav.toggleAttribute("hidden", nav !== along);

@@ -1,66 +1,37 @@
 //! Renders a lesson's Markdown as HTML, with terminal blocks, diagrams and prediction tables.
 
 use maud::{Markup, PreEscaped, html};
-use pulldown_cmark::{CodeBlockKind, CowStr, Event, Tag, TagEnd, html::push_html};
+use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Tag, TagEnd, html::push_html};
 
+use super::commands::ShellCommand;
 use super::predictions::Predictions;
-use super::{highlight, svg};
+use super::recordings::{RUNS_DIR, recording_path};
+use super::{Site, highlight, svg};
 use crate::course::Lesson;
 use crate::diagram::Diagram;
 use crate::guides::Guide;
 use crate::terminal::markdown_parser;
 
-/// A shell command in a lesson.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ShellCommand {
-    /// The command, joined into a single line.
-    pub(super) line: String,
+/// A page with at least this many sections gets a table of contents.
+const CONTENTS_SECTIONS_MIN: usize = 5;
+
+/// Renders the text below the title as HTML.
+pub(super) fn render_lesson(lesson: &Lesson, site: Site<'_>) -> String {
+    render(lesson.text, lesson.name, site, true)
 }
 
-impl ShellCommand {
-    /// Returns the lesson's commands, in order.
-    pub(super) fn extract_all(lesson: &Lesson) -> Vec<Self> {
-        let blocks = lesson.text.split("```console\n").skip(1);
-        blocks.filter_map(|rest| Some(split_console_block(rest.split("```").next()?).0)).collect()
-    }
-
-    /// Returns whether the command is a single run of built-in nodes, which a page can display.
-    pub(super) fn is_watchable(&self) -> bool {
-        let is_one_run = !self.line.contains("--seeds") && !self.line.contains("--bin");
-        self.line.starts_with("squall test ") && is_one_run
-    }
+pub(super) fn render_guide(guide: &Guide, site: Site<'_>) -> String {
+    render(guide.text, guide.name, site, false)
 }
 
-/// Splits a console block into the command and its output.
-fn split_console_block(block: &str) -> (ShellCommand, &str) {
-    let mut end = 0;
-    for line in block.split_inclusive('\n') {
-        end += line.len();
-        if !line.trim_end().ends_with('\\') {
-            break;
-        }
-    }
-    let typed = block[..end].trim_start_matches("$ ").replace("\\\n", "");
-    let line = typed.split_whitespace().collect::<Vec<_>>().join(" ");
-    (ShellCommand { line }, &block[end..])
-}
-
-/// Renders the text below the title as HTML. `key` authorizes the page to run the lesson's
-/// commands.
-pub(super) fn render_lesson(lesson: &Lesson, key: &str) -> String {
-    render(lesson.text, lesson.name, Some(key))
-}
-
-pub(super) fn render_guide(guide: &Guide) -> String {
-    render(guide.text, guide.name, None)
-}
-
-fn render(text: &str, name: &str, key: Option<&str>) -> String {
+fn render(text: &str, name: &str, site: Site<'_>, has_buttons: bool) -> String {
     let text = text.split_once('\n').map_or("", |(_, text)| text);
     let mut writer = HtmlWriter {
         name,
-        key,
+        site,
+        has_buttons,
         heading: None,
+        sections: Vec::new(),
         is_link_dropped: false,
         events: Vec::new(),
         code: None,
@@ -68,17 +39,28 @@ fn render(text: &str, name: &str, key: Option<&str>) -> String {
         predictions: Predictions::parse(text),
     };
     markdown_parser(text).for_each(|event| writer.handle_event(event));
+    writer.insert_contents();
     let mut html = String::new();
     push_html(&mut html, writer.events.into_iter());
     // An empty corner cell of a table is not a header.
     html.replace("<th></th>", "<td></td>")
 }
 
+/// A second-level heading.
+struct SectionHeading {
+    /// The index of its first event.
+    position: usize,
+    id: String,
+    title: String,
+}
+
 struct HtmlWriter<'t> {
     /// The name of the page.
     name: &'t str,
-    /// `None` if the page's commands cannot be run.
-    key: Option<&'t str>,
+    site: Site<'t>,
+    /// Whether the page offers to show the runs of its commands.
+    has_buttons: bool,
+    sections: Vec<SectionHeading>,
     /// The index in `events` of the start of the current heading.
     heading: Option<usize>,
     /// Whether the current link leads to a file that the binary does not contain.
@@ -123,7 +105,7 @@ impl<'t> HtmlWriter<'t> {
                 self.events.push(event);
             }
             Event::Start(Tag::Link { link_type, dest_url, title, id }) => {
-                match resolve_local_link(&dest_url) {
+                match resolve_local_link(&dest_url, self.site) {
                     Some(url) => {
                         let dest_url = url.into();
                         self.events.push(Event::Start(Tag::Link {
@@ -138,7 +120,8 @@ impl<'t> HtmlWriter<'t> {
             }
             Event::End(TagEnd::Link) if std::mem::take(&mut self.is_link_dropped) => {}
             Event::Start(Tag::Image { link_type, dest_url, title, id }) => {
-                let dest_url = CowStr::from(format!("/{}/{dest_url}", self.name));
+                let dest_url =
+                    CowStr::from(self.site.file_url(&format!("{}/{dest_url}", self.name)));
                 self.events.push(Event::Start(Tag::Image { link_type, dest_url, title, id }));
             }
             Event::Start(Tag::Heading { .. }) => {
@@ -155,18 +138,38 @@ impl<'t> HtmlWriter<'t> {
 
     /// Gives the heading that has just ended the id that GitHub would give it.
     fn assign_heading_id(&mut self) {
-        let Some([start, parts @ ..]) = self.heading.map(|at| &mut self.events[at..]) else {
+        let Some(position) = self.heading else { return };
+        let [Event::Start(Tag::Heading { level, id, .. }), parts @ ..] =
+            &mut self.events[position..]
+        else {
             return;
         };
         let texts = parts.iter().filter_map(|part| match part {
-            Event::Text(text) | Event::Code(text) => Some(text.to_lowercase().replace(' ', "-")),
+            Event::Text(text) | Event::Code(text) => Some(&**text),
             _ => None,
         });
-        let mut name: String = texts.collect();
+        let title: String = texts.collect();
+        let mut name = title.to_lowercase().replace(' ', "-");
         name.retain(|it| it.is_alphanumeric() || "-_".contains(it));
-        if let Event::Start(Tag::Heading { id, .. }) = start {
-            *id = Some(name.into());
+        *id = Some(name.clone().into());
+        if *level == HeadingLevel::H2 {
+            self.sections.push(SectionHeading { position, id: name, title });
         }
+    }
+
+    /// Inserts a table of contents before the first section of a long page.
+    fn insert_contents(&mut self) {
+        if self.sections.len() < CONTENTS_SECTIONS_MIN {
+            return;
+        }
+        let contents = html! {
+            nav.contents aria-label="On this page" {
+                ol { @for section in &self.sections {
+                    li { a href={ "#" (section.id) } { (section.title) } }
+                } }
+            }
+        };
+        self.events.insert(self.sections[0].position, Event::Html(contents.into_string().into()));
     }
 
     fn push(&mut self, markup: Markup) {
@@ -174,13 +177,11 @@ impl<'t> HtmlWriter<'t> {
     }
 
     fn render_code_block(&mut self, language: &str, code: &str) -> Markup {
+        if let Some(command) = ShellCommand::parse(language, code) {
+            self.command_count += 1;
+            return self.render_terminal(self.command_count - 1, &command);
+        }
         match language {
-            "console" => {
-                let (command, printed) = split_console_block(code);
-                let at = self.command_count;
-                self.command_count += 1;
-                self.render_terminal(at, &command, printed)
-            }
             "mermaid" => match Diagram::parse(code) {
                 Ok(diagram) => svg::render(&diagram),
                 Err(_) => html! { pre { code { (code) } } },
@@ -190,43 +191,62 @@ impl<'t> HtmlWriter<'t> {
     }
 
     /// Renders a command, selectable with a single click, and its output.
-    fn render_terminal(&self, at: usize, command: &ShellCommand, printed: &str) -> Markup {
+    fn render_terminal(&self, at: usize, command: &ShellCommand) -> Markup {
         html! {
             div.terminal id={ "command-" (at) } {
                 (render_command_line(&command.line))
-                pre tabindex="0" role="group" aria-label="Command output" {
-                    @for line in printed.trim_end().lines() {
-                        @match line.trim_start().chars().next() {
-                            Some('✓') => span.good { (line) },
-                            Some('✗') => span.bad { (line) },
-                            // Request text presentation instead of a double-width emoji.
-                            _ => (line.replace('⚡', "⚡\u{fe0e}")),
+                @if !command.printed.is_empty() {
+                    pre tabindex="0" role="group" aria-label="Command output" {
+                        @for line in command.printed.lines() {
+                            @match line.trim_start().chars().next() {
+                                Some('✓') => span.good { (line) },
+                                Some('✗') => span.bad { (line) },
+                                // Request text presentation instead of a double-width emoji.
+                                _ => (line.replace('⚡', "⚡\u{fe0e}")),
+                            }
+                            "\n"
                         }
-                        "\n"
                     }
                 }
-                @if let Some(key) = self.key.filter(|_| command.is_watchable()) {
-                    form method="post" action="/watch" {
-                        input type="hidden" name="key" value=(key);
-                        input type="hidden" name="lesson" value=(self.name);
-                        input type="hidden" name="command" value=(at);
-                        button { "Watch it happen" }
-                    }
-                }
+                @if self.has_buttons { (self.render_button(at, command).unwrap_or_default()) }
             }
+        }
+    }
+
+    /// Renders the button that shows a command's run, live or as a recording.
+    fn render_button(&self, at: usize, command: &ShellCommand) -> Option<Markup> {
+        const WATCH: &str = "Watch it happen";
+        let link =
+            |path: &str| html! { p.action { a.go href=(self.site.file_url(path)) { (WATCH) } } };
+        if let Some(page) = command.demo_page() {
+            return Some(link(&format!("{RUNS_DIR}/{page}")));
+        }
+        match self.site {
+            Site::Exported { recordings } => {
+                recordings.get(&recording_path(self.name, at)).map(|path| link(path))
+            }
+            Site::Served { .. } if !command.is_watchable() && !command.is_playable() => None,
+            Site::Served { key } => Some(html! {
+                form.action method="post" action="/watch" {
+                    input type="hidden" name="key" value=(key);
+                    input type="hidden" name="lesson" value=(self.name);
+                    input type="hidden" name="command" value=(at);
+                    button { @if command.is_playable() { "Break it yourself" } @else { (WATCH) } }
+                }
+            }),
         }
     }
 }
 
-/// Returns the URL of a link on this server, or `None` for a file that the binary does not contain.
-fn resolve_local_link(link: &str) -> Option<String> {
+/// Returns the URL of a link, or `None` for a file that the binary does not contain.
+fn resolve_local_link(link: &str, site: Site<'_>) -> Option<String> {
     if link.starts_with('#') || link.contains("://") {
         return Some(link.to_owned());
     }
     let (path, fragment) = link.split_at(link.find('#').unwrap_or(link.len()));
     let lesson = || Some(Lesson::find(Lesson::link_target(path)?).ok()?.name);
     let name = Guide::from_link(path).map(|guide| guide.name).or_else(lesson)?;
-    Some(format!("/{name}{fragment}"))
+    Some(site.page_url(name) + fragment)
 }
 
 /// Renders a command so that it wraps only between its flags.
@@ -257,10 +277,12 @@ mod tests {
     use super::*;
     use crate::course::{lessons, sessions};
 
+    const SITE: Site<'static> = Site::Served { key: "secret" };
+
     #[test]
     fn commands_pictures_and_predictions_are_drawn() {
         let lesson = Lesson::find("7").unwrap();
-        let html = render_lesson(lesson, "secret");
+        let html = render_lesson(lesson, SITE);
         for part in ["class=\"terminal\"", "<svg", "type=\"radio\"", "href=\"https://github.blog"] {
             assert!(html.contains(part), "{part}");
         }
@@ -271,8 +293,8 @@ mod tests {
 
     #[test]
     fn every_local_link_and_image_leads_to_a_page_and_a_heading() {
-        let pages = lessons().chain(sessions()).map(|it| (it.name, render_lesson(it, "")));
-        let guides = crate::guides::GUIDES.iter().map(|it| (it.name, render_guide(it)));
+        let pages = lessons().chain(sessions()).map(|it| (it.name, render_lesson(it, SITE)));
+        let guides = crate::guides::GUIDES.iter().map(|it| (it.name, render_guide(it, SITE)));
         let pages: std::collections::BTreeMap<_, _> = pages.chain(guides).collect();
         let values = |html: &str, name: &str| -> Vec<String> {
             let parts =
@@ -281,7 +303,8 @@ mod tests {
         };
         let mut count = 0;
         for (name, html) in &pages {
-            for link in values(html, "href").iter().filter(|link| !link.contains("://")) {
+            let is_page = |link: &&String| !link.contains("://") && !link.starts_with("/runs/");
+            for link in values(html, "href").iter().filter(is_page) {
                 let (path, fragment) = link.split_once('#').unwrap_or((link, ""));
                 let target = pages.get(path.strip_prefix('/').unwrap_or(name));
                 let ids = values(target.unwrap_or_else(|| panic!("{name}: {link}")), "id");
@@ -301,7 +324,11 @@ mod tests {
         for lesson in lessons().chain(sessions()) {
             for event in markdown_parser(lesson.text) {
                 if let Event::Start(Tag::Link { dest_url, .. }) = event {
-                    assert!(resolve_local_link(&dest_url).is_some(), "{}: {dest_url}", lesson.name);
+                    assert!(
+                        resolve_local_link(&dest_url, SITE).is_some(),
+                        "{}: {dest_url}",
+                        lesson.name
+                    );
                 }
             }
         }
@@ -310,9 +337,12 @@ mod tests {
     #[test]
     fn every_lesson_becomes_a_page() {
         for lesson in lessons().chain(sessions()) {
-            let html = render_lesson(lesson, "");
+            let html = render_lesson(lesson, SITE);
             assert_eq!(html.matches("<details>").count(), html.matches("</details>").count());
             assert!(!html.contains("sequenceDiagram"), "{}", lesson.name);
+            assert!(html.contains("class=\"contents\""), "{}", lesson.name);
+            let commands = ShellCommand::extract_all(lesson).len();
+            assert_eq!(html.matches(" id=\"command-").count(), commands, "{}", lesson.name);
             let [fields, answers] =
                 ["class=\"pills\"", "✓ right"].map(|it| html.matches(it).count());
             assert_eq!(fields, answers, "each prediction in {} has one right choice", lesson.name);

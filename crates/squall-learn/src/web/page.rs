@@ -1,114 +1,76 @@
-//! The course's web pages: the home page and the lessons, each with a sidebar that lists all
-//! lessons.
+//! The pages of the lessons and guides, and the frame that all pages share.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::markup;
-use crate::course::{Lesson, LessonMetadata, lessons, sessions};
+use super::{Site, markup};
+use crate::course::{Lesson, LessonMetadata};
 use crate::guides::{GUIDES, Guide, LISTED_COUNT};
-use crate::learning_paths::{LearningPath, MEETING_FORMAT};
-use crate::overview::{format_stars, next_lesson, sections, selected_learning_path};
+use crate::learning_paths::{PATHS, all_sections, section_lessons};
+use crate::overview::{format_stars, sections, selected_learning_path};
 use crate::progress::Progress;
 
-pub(super) const STYLE: &str = include_str!("style.css");
-pub(super) const SCRIPT: &str = include_str!("learn.js");
-pub(super) const ICON: &str = include_str!("../../../squall-commands/src/serve/icon.svg");
+/// The name, media type and contents of each file that the pages load.
+pub(super) const ASSETS: [(&str, &str, &str); 3] = [
+    ("learn.css", "text/css", include_str!("style.css")),
+    ("learn.js", "text/javascript", include_str!("learn.js")),
+    ("icon.svg", "image/svg+xml", include_str!("../../../squall-commands/src/serve/icon.svg")),
+];
+
+pub(super) const INSTALL_URL: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "#install");
 
 /// Renders a lesson's page.
-pub(super) fn render_lesson(lesson: &Lesson, progress: &Progress, key: &str) -> Markup {
-    let (facts, number) = (lesson.metadata(), lesson.number());
+pub(super) fn render_lesson(lesson: &Lesson, progress: &Progress, site: Site<'_>) -> Markup {
+    let neighbors = |listed: &[&Lesson], path| render_neighbors(lesson, listed, path, site);
     // The links to the neighbors follow the chosen path, unless the lesson is not on it.
-    let mut others: Vec<_> = sections(progress).into_iter().flat_map(|it| it.lessons).collect();
-    if others.iter().all(|other| other.name != lesson.name) {
-        others = lessons().chain(sessions()).collect();
-    }
-    let at = others.iter().position(|other| other.name == lesson.name).unwrap_or(0);
-    let before = at.checked_sub(1).and_then(|at| others.get(at));
+    let chosen = neighbors(&section_lessons(&sections(progress)), None);
+    let usual = chosen.or_else(|| neighbors(&section_lessons(&all_sections()), None));
     let content = html! {
-        p.meta { (lesson.kind_name()) " " (number) }
-        h1 { (facts.title) }
-        (PreEscaped(markup::render_lesson(lesson, key)))
-        @if lesson.has_exercise() { (render_start_commands(lesson, progress)) }
-        nav.on aria-label="Other lessons" {
-            @if let Some(lesson) = before {
-                a href={ "/" (lesson.name) } { "← " (lesson_title(lesson)) }
-            }
-            @if let Some(lesson) = others.get(at + 1) {
-                a href={ "/" (lesson.name) } { (lesson_title(lesson)) " →" }
-            }
+        p.meta { (lesson.kind_name()) " " (lesson.number()) }
+        h1 { (lesson.metadata().title) }
+        (PreEscaped(markup::render_lesson(lesson, site)))
+        @if lesson.has_exercise() { (render_start_commands(lesson, progress, site)) }
+        (usual.unwrap_or_default())
+        @for path in PATHS.iter().filter(|_| selected_learning_path(progress).is_none()) {
+            (neighbors(&section_lessons(&path.sections()), Some(path.name)).unwrap_or_default())
         }
     };
-    render_document(&lesson_title(lesson), &content, progress, Some(lesson))
+    render_document(&lesson_title(lesson), &content, (progress, site), Some(lesson))
 }
 
-pub(super) fn render_guide(guide: &Guide, progress: &Progress) -> Markup {
+/// Renders the links to the lessons before and after `lesson`, if it is listed. Those for a `path`
+/// stay hidden unless the reader has chosen it in the browser.
+fn render_neighbors(
+    lesson: &Lesson,
+    listed: &[&Lesson],
+    path: Option<&str>,
+    site: Site<'_>,
+) -> Option<Markup> {
+    let at = listed.iter().position(|other| other.name == lesson.name)?;
+    Some(html! {
+        nav.on aria-label="Other lessons" data-path=[path] hidden[path.is_some()] {
+            @if let Some(before) = listed[..at].last() {
+                a href=(site.page_url(before.name)) { "← " (lesson_title(before)) }
+            }
+            @if let Some(after) = listed.get(at + 1) {
+                a.go href=(site.page_url(after.name)) { (lesson_title(after)) " →" }
+            } @else {
+                a.go href=(site.page_url("")) { "Choose another path →" }
+            }
+        }
+    })
+}
+
+pub(super) fn render_guide(guide: &Guide, progress: &Progress, site: Site<'_>) -> Markup {
     let content = html! {
         p.meta { "Guide" }
         h1 { (guide.title()) }
-        (PreEscaped(markup::render_guide(guide)))
+        (PreEscaped(markup::render_guide(guide, site)))
     };
-    render_document(guide.title(), &content, progress, None)
-}
-
-/// Renders the home page.
-pub(super) fn render_index(progress: &Progress) -> Markup {
-    let listed: Vec<_> = sections(progress).into_iter().flat_map(|it| it.lessons).collect();
-    let next = next_lesson(&listed, progress);
-    let content = html! {
-        h1 { "Learn to build distributed systems" }
-        p.lead {
-            "Go from a program that answers a single message to a database that survives machine \
-             failures. Write it in your own language and get results in seconds."
-        }
-        ol {
-            li { "Read a lesson here. It shows how a system fails, and why." }
-            li { "Create its starter program in a terminal: " code { "squall learn start 1 \
-                 --lang python" } }
-            li {
-                "Write the missing parts. " code { "squall learn watch" }
-                " checks them each time you save, and gives you a hint if they fail."
-            }
-        }
-        p { "Everything runs on your machine, and you need no account. Earn two of the \
-             three stars to complete a lesson." }
-        p {
-            "To put the ideas to use, take the " a href="/s1" { "ten project sessions" } ". You \
-             build four real services with everyday libraries, and deploy them with Docker Compose."
-        }
-        @if let Some(lesson) = next {
-            p { a.go href={ "/" (lesson.name) } { (lesson_title(lesson)) " →" } }
-        }
-        @if let Some(path) = selected_learning_path(progress) { (render_path_summary(path)) }
-    };
-    render_document("Learn", &content, progress, None)
-}
-
-/// Renders the description of a learning path, and its schedule for a study group.
-fn render_path_summary(path: &LearningPath) -> Markup {
-    html! {
-        h2 { "Your path: " (path.name) }
-        p { (path.description) " To list all lessons, run " code { "squall learn --path all" } "." }
-        @for section in path.sections().iter().filter(|section| !section.command.is_empty()) {
-            p { strong { (section.title) } }
-            div.terminal {
-                (markup::render_command_line(&format!("squall test {}", section.command)))
-            }
-        }
-        @if !path.meetings.is_empty() {
-            h2 { "For a study group: six two-hour meetings" }
-            p { (MEETING_FORMAT) }
-            ol { @for meeting in path.meetings {
-                li {
-                    strong { (meeting.title) ". " }
-                    (meeting.agenda) " " em { (meeting.question) }
-                }
-            } }
-        }
-    }
+    render_document(guide.title(), &content, (progress, site), None)
 }
 
 /// Renders the commands for starting the lesson's exercise.
-fn render_start_commands(lesson: &Lesson, progress: &Progress) -> Markup {
+fn render_start_commands(lesson: &Lesson, progress: &Progress, site: Site<'_>) -> Markup {
     let number = lesson.label();
     let stars = progress.stars(lesson);
     let told = format!("{stars} of 3 stars");
@@ -116,7 +78,11 @@ fn render_start_commands(lesson: &Lesson, progress: &Progress) -> Markup {
         section.card.check aria-labelledby="begin" {
             div.top {
                 h3 id="begin" { "Your program" }
-                span.stars role="img" aria-label=(told) { (format_stars(stars)) }
+                @if site.is_served() {
+                    span.stars role="img" aria-label=(told) { (format_stars(stars)) }
+                } @else {
+                    a href=(INSTALL_URL) { "Install squall" }
+                }
             }
             div {
                 div.line { p.command { "squall learn start " (number) " --lang python" } }
@@ -134,14 +100,14 @@ fn render_start_commands(lesson: &Lesson, progress: &Progress) -> Markup {
     }
 }
 
-fn lesson_title(lesson: &Lesson) -> String {
+pub(super) fn lesson_title(lesson: &Lesson) -> String {
     lesson.text.lines().next().unwrap_or_default().trim_start_matches("# ").to_owned()
 }
 
-fn render_document(
+pub(super) fn render_document(
     title: &str,
     content: &Markup,
-    progress: &Progress,
+    (progress, site): (&Progress, Site<'_>),
     here: Option<&Lesson>,
 ) -> Markup {
     html! {
@@ -151,20 +117,26 @@ fn render_document(
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 title { (title) " · squall" }
-                link rel="stylesheet" href="/learn.css";
-                script type="module" src="/learn.js" {}
-                link rel="icon" href="/icon.svg" type="image/svg+xml";
+                link rel="stylesheet" href=(site.file_url("learn.css"));
+                // Browsers do not load modules from disk.
+                script defer src=(site.file_url("learn.js")) {}
+                link rel="icon" href=(site.file_url("icon.svg")) type="image/svg+xml";
             }
             body {
                 header {
-                    a.brand href="/" { img src="/icon.svg" alt="" width="22" height="22"; "squall" }
+                    a.brand href=(site.page_url("")) {
+                        img src=(site.file_url("icon.svg")) alt="" width="22" height="22";
+                        "squall"
+                    }
                     span { "Learn" }
                     (render_language_menu(here))
                     a.to-map href="#map" { "All lessons" }
                 }
                 div.columns {
                     main { (content) }
-                    nav.map id="map" aria-label="All lessons" { (render_sidebar(progress, here)) }
+                    nav.map id="map" aria-label="All lessons" {
+                        (render_sidebar(progress, here, site))
+                    }
                 }
             }
         }
@@ -190,7 +162,7 @@ fn render_language_menu(here: Option<&Lesson>) -> Markup {
     }
 }
 
-fn render_sidebar(progress: &Progress, here: Option<&Lesson>) -> Markup {
+fn render_sidebar(progress: &Progress, here: Option<&Lesson>, site: Site<'_>) -> Markup {
     let sections = sections(progress);
     let listed = || sections.iter().flat_map(|section| &section.lessons);
     let done = listed().filter(|lesson| progress.is_done(lesson)).count();
@@ -199,26 +171,35 @@ fn render_sidebar(progress: &Progress, here: Option<&Lesson>) -> Markup {
             @if let Some(path) = selected_learning_path(progress) { "Path: " (path.name) }
             @else { "All lessons" }
         }
-        p { (done) " of " (listed().count()) " done" }
+        @if site.is_served() { p { (done) " of " (listed().count()) " done" } }
         @for section in &sections {
             h3 { (section.title) }
             ul { @for lesson in &section.lessons {
-                li { (render_sidebar_entry(lesson, progress, here)) }
+                li { (render_lesson_entry(lesson, progress, here, site)) }
             } }
         }
         h3 { "Guides" }
         ul { @for guide in &GUIDES[..LISTED_COUNT] {
-            li { a href={ "/" (guide.name) } { span.number {} span.name { (guide.label()) } } }
+            li { a.entry href=(site.page_url(guide.name)) {
+                span.number {} span.name { (guide.label()) }
+            } }
         } }
     }
 }
 
-fn render_sidebar_entry(lesson: &Lesson, progress: &Progress, here: Option<&Lesson>) -> Markup {
+/// Renders a link to a lesson, with its number and its duration or stars.
+pub(super) fn render_lesson_entry(
+    lesson: &Lesson,
+    progress: &Progress,
+    here: Option<&Lesson>,
+    site: Site<'_>,
+) -> Markup {
     let LessonMetadata { title, minutes, .. } = lesson.metadata();
     let (is_done, stars) = (progress.is_done(lesson), progress.stars(lesson));
     let is_here = here.is_some_and(|it| it.name == lesson.name);
     html! {
-        a.done[is_done] href={ "/" (lesson.name) } aria-current=[is_here.then_some("page")] {
+        a.entry.done[is_done] href=(site.page_url(lesson.name))
+            aria-current=[is_here.then_some("page")] {
             @if is_done {
                 span.number role="img" aria-label="done" { "✓" }
             } @else {

@@ -1,6 +1,7 @@
 //! Renders a sequence diagram as SVG, with one lifeline per participant and time running downward.
 
 use maud::{Markup, html};
+use squall_history::wrap_text;
 
 use crate::diagram::{Diagram, Step};
 
@@ -8,37 +9,95 @@ use crate::diagram::{Diagram, Step};
 const CHAR_WIDTH: usize = 8;
 /// Minimum distance between two lifelines, in pixels.
 const GAP_MIN: usize = 110;
-/// Layout sizes in pixels: the header, a message row, a line of a note, and the margin.
-const HEADER_HEIGHT: usize = 44;
+/// Layout sizes in pixels: a message row, a line of text, and the margin.
 const ROW_HEIGHT: usize = 30;
-const NOTE_LINE_HEIGHT: usize = 17;
+const LINE_HEIGHT: usize = 17;
 const MARGIN: usize = 12;
 
-/// Renders the diagram, with a text description of its steps for screen readers.
+/// The width that a phone's screen leaves for a diagram, in pixels.
+const NARROW_WIDTH: usize = 336;
+
+/// The horizontal positions in one drawing of a diagram.
+struct Layout {
+    /// The x coordinate of each lifeline.
+    places: Vec<usize>,
+    width: usize,
+}
+
+impl Layout {
+    /// Spaces the lifelines so that every label fits between its ends.
+    fn wide(diagram: &Diagram) -> Self {
+        let places = lifeline_positions(diagram);
+        let last = diagram.participants.len().saturating_sub(1);
+        let name_width = diagram.participants.last().map_or(0, |name| text_width(name) + 20);
+        let overhang = (name_width / 2).max(note_overhang(diagram, last));
+        Self { width: places.last().copied().unwrap_or(0) + overhang + MARGIN, places }
+    }
+
+    /// Spaces the lifelines evenly. Labels may then cross other lifelines, and names may wrap.
+    fn narrow(diagram: &Diagram) -> Self {
+        let count = diagram.participants.len();
+        let places = (0..count).map(|at| NARROW_WIDTH * (2 * at + 1) / (2 * count)).collect();
+        Self { places, width: NARROW_WIDTH }
+    }
+
+    /// Wraps a label to the drawing's width. Returns its lines, their width, and the nearest center
+    /// to `x` at which they are visible.
+    fn place_label(&self, lines: &[String], x: usize) -> (Vec<String>, usize, usize) {
+        let chars = (self.width - 16) / CHAR_WIDTH;
+        let lines: Vec<_> = lines.iter().flat_map(|line| wrap_text(line, chars, "")).collect();
+        let width = lines.iter().map(|line| text_width(line)).max().unwrap_or(0) + 16;
+        (lines, width, x.min(self.width.saturating_sub(width / 2)).max(width / 2))
+    }
+}
+
+/// Renders the diagram, with a text description of its steps for screen readers. One that is too
+/// wide for a phone gets a second drawing, since scaling it down would make its text illegible.
 pub(super) fn render(diagram: &Diagram) -> Markup {
-    let places = lifeline_positions(diagram);
-    let name_width =
-        |at: usize| diagram.participants.get(at).map_or(0, |name| text_width(name) + 20);
-    let last = diagram.participants.len().saturating_sub(1);
-    let total_width = places.last().copied().unwrap_or(0)
-        + (name_width(last) / 2).max(note_overhang(diagram, last));
-    let total_width = total_width + MARGIN;
-    let (steps, total_height) = render_steps(diagram, &places);
-    let alt_text = diagram.render_text(0).join(". ");
+    let wide = Layout::wide(diagram);
     html! {
         figure.diagram {
-            svg viewBox=(format!("0 0 {total_width} {total_height}")) width=(total_width)
-                role="img" aria-label=(alt_text) {
-                @for (at, (name, x)) in diagram.participants.iter().zip(&places).enumerate() {
-                    path.lifeline d=(format!("M{x} 30V{}", total_height - 4)) {}
-                    rect.participant x=(x - name_width(at) / 2) y="4" width=(name_width(at))
-                        height="26" rx="6" {}
-                    text x=(x) y="17" { (name) }
-                }
-                (steps)
+            @if wide.width > NARROW_WIDTH {
+                (render_drawing(diagram, &wide, Some("wide")))
+                (render_drawing(diagram, &Layout::narrow(diagram), Some("narrow")))
+            } @else {
+                (render_drawing(diagram, &wide, None))
             }
         }
     }
+}
+
+fn render_drawing(diagram: &Diagram, layout: &Layout, class: Option<&str>) -> Markup {
+    let column = match class {
+        Some("narrow") => layout.width / diagram.participants.len().max(1) - 4,
+        _ => layout.width,
+    };
+    let wrap = |name: &String| wrap_text(name, column / CHAR_WIDTH, "");
+    let names: Vec<_> = diagram.participants.iter().map(wrap).collect();
+    let name_height = names.iter().map(Vec::len).max().unwrap_or(1) * LINE_HEIGHT + 9;
+    let (steps, height) = render_steps(diagram, layout, name_height + 18);
+    html! {
+        svg class=[class] viewBox=(format!("0 0 {} {height}", layout.width)) width=(layout.width)
+            role="img" aria-label=(diagram.render_text(0).join(". ")) {
+            @for (lines, x) in names.iter().zip(&layout.places) {
+                @let widest = lines.iter().map(|line| text_width(line)).max().unwrap_or(0);
+                @let width = column.min(widest + 20);
+                @let top = 4 + (name_height - lines.len() * LINE_HEIGHT) / 2;
+                path.lifeline d=(format!("M{x} {}V{}", name_height + 4, height - 4)) {}
+                rect.participant x=(x.saturating_sub(width / 2)) y="4" width=(width)
+                    height=(name_height) rx="6" {}
+                (render_lines("name", lines, *x, top + 9))
+            }
+            (steps)
+        }
+    }
+}
+
+/// Renders centered lines of text. `y` is the middle of the first.
+fn render_lines(class: &str, lines: &[String], x: usize, y: usize) -> Markup {
+    html! { @for (at, line) in lines.iter().enumerate() {
+        text class=(class) x=(x) y=(y + at * LINE_HEIGHT) { (line) }
+    } }
 }
 
 fn text_width(text: &str) -> usize {
@@ -80,37 +139,36 @@ fn note_overhang(diagram: &Diagram, at: usize) -> usize {
     notes.flatten().map(|line| text_width(line) / 2 + 8).max().unwrap_or(0)
 }
 
-fn render_steps(diagram: &Diagram, places: &[usize]) -> (Markup, usize) {
-    let mut y = HEADER_HEIGHT;
-    let mut parts = Vec::new();
+/// Renders the steps from `y` downward. Also returns the height of the whole drawing.
+fn render_steps(diagram: &Diagram, layout: &Layout, mut y: usize) -> (Markup, usize) {
+    let (places, mut parts) = (&layout.places, Vec::new());
     for step in &diagram.steps {
         match step {
             Step::Message { from, to, text, is_lost } => {
-                parts.push(render_message((places[*from], places[*to]), y, text, *is_lost));
+                let middle = usize::midpoint(places[*from], places[*to]);
+                let (lines, _, x) = layout.place_label(std::slice::from_ref(text), middle);
+                parts.push(render_lines("said", &lines, x, y + 7));
+                y += lines.len().saturating_sub(1) * LINE_HEIGHT;
+                parts.push(render_arrow((places[*from], places[*to]), y + 18, *is_lost));
                 y += ROW_HEIGHT;
             }
             Step::Note { first, last, lines } => {
                 let middle = usize::midpoint(places[*first], places[*last]);
-                let box_width = lines.iter().map(|line| text_width(line)).max().unwrap_or(0) + 16;
-                let box_height = lines.len() * NOTE_LINE_HEIGHT + 8;
+                let (lines, width, x) = layout.place_label(lines, middle);
+                let height = lines.len() * LINE_HEIGHT + 8;
                 parts.push(html! {
-                    rect.note x=(middle.saturating_sub(box_width / 2)) y=(y)
-                        width=(box_width) height=(box_height) rx="4" {}
-                    @for (at, line) in lines.iter().enumerate() {
-                        text.note x=(middle) y=(y + 13 + at * NOTE_LINE_HEIGHT) { (line) }
-                    }
+                    rect.note x=(x - width / 2) y=(y) width=(width) height=(height) rx="4" {}
+                    (render_lines("note", &lines, x, y + 13))
                 });
-                y += box_height + 10;
+                y += height + 10;
             }
         }
     }
     (html! { @for part in &parts { (part) } }, y + 12)
 }
 
-/// Renders an arrow with its label above. A lost message ends in a cross short of its target.
-fn render_message((from, to): (usize, usize), y: usize, text: &str, is_lost: bool) -> Markup {
-    let line = y + 18;
-    let middle = usize::midpoint(from, to);
+/// Renders a message's arrow at height `line`. A lost one ends in a cross short of its target.
+fn render_arrow((from, to): (usize, usize), line: usize, is_lost: bool) -> Markup {
     let (end, head) = match (from < to, is_lost) {
         (true, false) => (to - 3, format!("M{} {}l-9 -5v10z", to - 1, line)),
         (false, false) => (to + 3, format!("M{} {}l9 -5v10z", to + 1, line)),
@@ -118,7 +176,6 @@ fn render_message((from, to): (usize, usize), y: usize, text: &str, is_lost: boo
         (false, true) => (to + 16, x_mark_path(to + 14, line)),
     };
     html! {
-        text.said x=(middle) y=(y + 7) { (text) }
         path.message.gone[is_lost] d=(format!("M{from} {line}H{end}")) {}
         path class=(if is_lost { "lost" } else { "head" }) d=(head) {}
     }

@@ -1,0 +1,104 @@
+//! `squall learn --web --out DIR`: writes the course as a static site, which works from disk and
+//! below any URL prefix.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use squall_terminal::exit::{ENVIRONMENT, Failure};
+use squall_terminal::out::{StatusLine, escape_for_display, print_stderr, print_stdout};
+
+use super::recordings::{RUNS_DIR, Recording, record_demos};
+use super::{Site, front_page, page};
+use crate::course::{lessons, sessions};
+use crate::guides::GUIDES;
+use crate::progress::Progress;
+
+/// The file that marks a directory as an earlier export, whose files may be replaced.
+const MARKER: &str = ".squall-course";
+
+/// Writes the site. With `only`, the runs of all other pages are not recorded.
+pub(crate) fn export(dir: &Path, only: Option<&str>) -> Result<u8, Failure> {
+    let is_in_use = fs::read_dir(dir).is_ok_and(|mut files| files.next().is_some());
+    if is_in_use && !dir.join(MARKER).exists() {
+        return Err(Failure::cannot_create(format!(
+            "--out {}: the directory has other files, so nothing was written; choose a new one",
+            dir.display()
+        )));
+    }
+    write_file(dir, MARKER, "")?;
+    let (recordings, failure_count) = write_recordings(dir, only)?;
+    write_pages(dir, Site::Exported { recordings: &recordings })?;
+    print_stdout(&format!(
+        "Wrote the course with {} playable runs. Open or publish it:\n  {}",
+        recordings.len(),
+        dir.join("index.html").display()
+    ))?;
+    Ok(if failure_count == 0 { 0 } else { ENVIRONMENT })
+}
+
+/// Returns the paths of the recordings, and the number of commands that could not be run.
+fn write_recordings(dir: &Path, only: Option<&str>) -> Result<(BTreeSet<String>, usize), Failure> {
+    let site = Site::Exported { recordings: &BTreeSet::new() };
+    let (mut paths, mut failure_count, mut status) = (BTreeSet::new(), 0, StatusLine::new());
+    let mut save = |path: String, html: &str| {
+        paths.insert(path.clone());
+        write_file(dir, &path, html)
+    };
+    for (name, html) in record_demos(site)? {
+        save(format!("{RUNS_DIR}/{name}"), &html)?;
+    }
+    let chosen =
+        lessons().chain(sessions()).filter(|lesson| only.is_none_or(|name| name == lesson.name));
+    let all: Vec<_> = chosen.flat_map(Recording::find_all).collect();
+    for (recording, number) in all.iter().zip(1..) {
+        status.set(&format!("recording run {number} of {}", all.len()));
+        match recording.record(site) {
+            Ok(Some(html)) => save(recording.path(), &html)?,
+            Ok(None) => {}
+            Err(failure) => {
+                failure_count += 1;
+                status.clear();
+                print_stderr(&format!(
+                    "squall: lesson {} lacks the recording of `{}`: {}",
+                    recording.lesson.label(),
+                    recording.command.line,
+                    escape_for_display(failure.text().trim_start_matches("squall: "))
+                ));
+            }
+        }
+    }
+    Ok((paths, failure_count))
+}
+
+fn write_pages(dir: &Path, site: Site<'_>) -> Result<(), Failure> {
+    let progress = &Progress::default();
+    let write_page =
+        |name: &str, html: maud::Markup| write_file(dir, &site.page_url(name), &html.0);
+    write_page("", front_page::render_index(progress, site))?;
+    for path in crate::path_names() {
+        write_page(
+            &front_page::path_page_name(path),
+            front_page::render_path(path, progress, site),
+        )?;
+    }
+    for lesson in lessons().chain(sessions()) {
+        write_page(lesson.name, page::render_lesson(lesson, progress, site))?;
+        for (name, image) in lesson.images() {
+            write_file(dir, &format!("{}/{name}", lesson.name), image)?;
+        }
+    }
+    for guide in &GUIDES {
+        write_page(guide.name, page::render_guide(guide, progress, site))?;
+    }
+    page::ASSETS.iter().try_for_each(|(name, _, text)| write_file(dir, name, text))
+}
+
+fn write_file(dir: &Path, name: &str, text: &str) -> Result<(), Failure> {
+    let path = dir.join(name);
+    let written =
+        fs::create_dir_all(path.parent().unwrap_or(dir)).and_then(|()| fs::write(&path, text));
+    written.map_err(|error| {
+        Failure::cannot_create(format!("cannot write {}: {error}", path.display()))
+    })
+}
