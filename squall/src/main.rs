@@ -1,8 +1,8 @@
 //! The `squall` binary: parses the command line, and calls the crate that implements the command.
 //!
 //! **For users**, as a program. Each command's crate defines its flags and parses them into typed
-//! values, once. The binary itself implements only `node`, and chooses between snapshots and key
-//! exports for `backup` and `restore`.
+//! values, once. The binary itself implements only `node`, `completions` and `man`, and chooses
+//! between snapshots and key exports for `backup` and `restore`.
 
 mod backup;
 mod cli;
@@ -33,7 +33,7 @@ fn main() -> ExitCode {
     }
     let cli = match Cli::try_parse_from(&typed) {
         Ok(cli) => cli,
-        Err(error) => return cli::report_usage_error(&error),
+        Err(error) => return cli::report_usage_error(&error, &typed),
     };
     let is_json = match &cli.verb {
         Some(CliCommand::Simulate(Simulate::Test(args))) => args.json,
@@ -68,6 +68,8 @@ fn main() -> ExitCode {
         Some(CliCommand::View(args)) => view::run(&args),
         Some(CliCommand::Doc(args)) => doc::run(&args),
         Some(CliCommand::Doctor(args)) => doctor::run(&args),
+        Some(CliCommand::Completions { shell }) => cli::generate::print_completions(shell),
+        Some(CliCommand::Man { dir }) => cli::generate::write_man_pages(&dir),
         Some(CliCommand::Node(args)) => run_node(&args),
         Some(CliCommand::Guard) => run_guard(),
         Some(CliCommand::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),

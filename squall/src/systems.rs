@@ -1,6 +1,8 @@
 //! The registry of systems.
 
+use clap::Subcommand;
 use squall_cluster::{Descriptor, Failure, RescueContents, RunArgs};
+use squall_terminal::out::print_stdout;
 
 /// The replicated systems, which share their flags.
 pub(crate) static SYSTEMS: &[&Descriptor] = &[
@@ -17,13 +19,13 @@ pub(crate) static RESCUE_READERS: &[(&str, RescueContents)] =
     &[("files", squall_files::export_from_survivors)];
 
 /// The systems without replicated state, each with its own flags.
-#[derive(Debug, clap::Subcommand)]
+#[derive(Debug, Subcommand)]
 enum StatelessSystem {
     /// An HTTP load balancer and cache.
-    #[command(before_help = squall_balancer::EXAMPLES)]
+    #[command(after_help = squall_balancer::EXAMPLES)]
     Balancer(squall_balancer::BalancerArgs),
     /// Agents that track which members of a group are alive.
-    #[command(before_help = squall_gossip::EXAMPLES)]
+    #[command(after_help = squall_gossip::EXAMPLES)]
     Gossip(squall_gossip::GossipArgs),
 }
 
@@ -45,6 +47,9 @@ pub(crate) struct RunCommand {
 impl RunCommand {
     pub(crate) fn run(&self) -> Result<u8, Failure> {
         let args = &self.args;
+        if std::env::args_os().len() == 2 {
+            return print_stdout(&format_system_list()).map(|()| 0);
+        }
         match (&self.stateless, &args.bin, &args.serve_services) {
             (Some(StatelessSystem::Balancer(args)), ..) => squall_balancer::run(args),
             (Some(StatelessSystem::Gossip(args)), ..) => squall_gossip::run(args),
@@ -53,6 +58,26 @@ impl RunCommand {
             _ => squall_cluster::run(SYSTEMS, &["balancer", "gossip"], args),
         }
     }
+}
+
+/// Returns the name and the description of every system.
+pub(crate) fn system_summaries() -> Vec<(String, String)> {
+    let replicated = SYSTEMS.iter().map(|it| (it.name.to_owned(), it.help.to_owned()));
+    let stateless = StatelessSystem::augment_subcommands(clap::Command::new("run"));
+    let stateless = stateless.get_subcommands().map(|command| {
+        let mut about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        about.get_mut(..1).into_iter().for_each(str::make_ascii_lowercase);
+        (command.get_name().to_owned(), about)
+    });
+    replicated.chain(stateless).collect()
+}
+
+/// Returns the text that `squall run` prints without arguments.
+fn format_system_list() -> String {
+    let line = |(name, help)| format!("  squall run {name:<10}{help}\n");
+    let lines: String = system_summaries().into_iter().map(line).collect();
+    let title = "Each system starts on this machine, with a web page.";
+    format!("{title}\n\n{lines}\nFor the flags: squall run -h")
 }
 
 /// Lists the systems in the help of the argument that names one.

@@ -12,6 +12,14 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The files that accompany the binary.
 const DOCUMENTS: [&str; 3] = ["README.md", "LICENSE-APACHE", "LICENSE-MIT"];
 
+/// Each shell, and where it looks for completions below a `share` directory.
+const COMPLETIONS: [(&str, &str); 3] = [
+    ("bash", "bash-completion/completions/squall"),
+    ("zsh", "zsh/site-functions/_squall"),
+    ("fish", "fish/vendor_completions.d/squall.fish"),
+];
+const MAN_DIR: &str = "share/man/man1";
+
 /// Each supported target, with npm's names for its operating system and processor.
 pub const TARGETS: [(&str, &str, &str); 4] = [
     ("x86_64-unknown-linux-gnu", "linux", "x64"),
@@ -27,8 +35,10 @@ fn io_error(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
 /// Builds the packages in `out`. Without a `target`, they hold this machine's ordinary release
 /// build, which on Linux needs a C library as new as this machine's.
 ///
+/// The binary generates its own man pages and completions, so it must run on this machine.
+///
 /// # Errors
-/// Fails if maturin, Python, npm or tar is missing or fails.
+/// Fails if maturin, Python's `wheel`, npm or tar is missing or fails.
 pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
     let host = Program::new("rustc").args(["--print", "host-tuple"]).run_checked()?.stdout;
     let triple = target.unwrap_or(host.trim());
@@ -42,6 +52,8 @@ pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
     let name = format!("squall-{VERSION}-{os}-{cpu}");
     let contents = scratch.path().join(&name);
     unpack_wheel(&wheel, &contents)?;
+    let man_pages = write_shell_files(&contents)?;
+    add_to_wheel(&wheel, &contents.join("share"))?;
 
     let archive = out.join(format!("{name}.tar.gz"));
     Program::new("tar")
@@ -56,7 +68,7 @@ pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
     let manifest = json!({
         "name": "squall", "version": VERSION, "license": env!("CARGO_PKG_LICENSE"),
         "description": "Learn, test and run distributed systems",
-        "bin": { "squall": "squall" }, "os": [os], "cpu": [cpu],
+        "bin": { "squall": "squall" }, "man": man_pages, "os": [os], "cpu": [cpu],
     });
     let path = contents.join("package.json");
     fs::write(&path, format!("{manifest:#}\n")).map_err(io_error(&path))?;
@@ -76,7 +88,9 @@ pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
 /// Builds the wheel in a new subdirectory of `scratch`, and returns its path.
 fn build_wheel(target: Option<&str>, scratch: &Path) -> Result<PathBuf, Error> {
     Program::new("maturin").args(["--version"]).run().map_err(|_| {
-        Error::Program("maturin is missing; install it with: pip install maturin ziglang".into())
+        Error::Program(
+            "maturin is missing; install it with: pip install maturin wheel ziglang".into(),
+        )
     })?;
     let out = scratch.join("wheel");
     let mut maturin = Program::new("maturin").args(["build", "--release", "--locked"]);
@@ -89,8 +103,7 @@ fn build_wheel(target: Option<&str>, scratch: &Path) -> Result<PathBuf, Error> {
         }
     }
     maturin.run_checked()?;
-    let first = fs::read_dir(&out).map_err(io_error(&out))?.flatten().next();
-    first.map(|file| file.path()).ok_or_else(|| Error::Answer("maturin wrote no wheel".into()))
+    first_file(&out)
 }
 
 /// Fills a new directory with the wheel's binary and the documents, so that all packages hold the
@@ -108,4 +121,43 @@ fn unpack_wheel(wheel: &Path, contents: &Path) -> Result<(), Error> {
         fs::copy(root().join(document), contents.join(document)).map_err(io_error(contents))?;
     }
     Ok(())
+}
+
+/// Writes the man pages and the completions to `share` in `contents`. Returns the relative paths of
+/// the man pages.
+fn write_shell_files(contents: &Path) -> Result<Vec<String>, Error> {
+    let squall = |args: [&str; 2]| {
+        Program::new(contents.join("squall")).args(args).current_dir(contents).run_checked()
+    };
+    for (shell, file) in COMPLETIONS {
+        let (path, script) = (contents.join("share").join(file), squall(["completions", shell])?);
+        let created = fs::create_dir_all(path.parent().unwrap_or(contents));
+        created.and_then(|()| fs::write(&path, script.stdout)).map_err(io_error(&path))?;
+    }
+    squall(["man", MAN_DIR])?;
+    let pages = fs::read_dir(contents.join(MAN_DIR)).map_err(io_error(contents))?.flatten();
+    let mut pages: Vec<_> =
+        pages.map(|page| format!("{MAN_DIR}/{}", page.file_name().display())).collect();
+    pages.sort();
+    Ok(pages)
+}
+
+/// Repacks the wheel so that it installs `share` beside its `bin` directory.
+fn add_to_wheel(wheel: &Path, share: &Path) -> Result<(), Error> {
+    let unpacked = wheel.with_extension("unpacked");
+    let data = unpacked.join(format!("squall-{VERSION}.data"));
+    // Python's `zipfile` does not restore permissions.
+    Program::new("chmod").args(["755"]).args([data.join("scripts/squall")]).run_checked()?;
+    fs::create_dir_all(data.join("data")).map_err(io_error(&data))?;
+    Program::new("cp").args(["-R"]).args([share, &data.join("data")]).run_checked()?;
+    let out = unpacked.with_extension("repacked");
+    fs::create_dir(&out).map_err(io_error(&out))?;
+    let pack = Program::new("python3").args(["-m", "wheel", "pack", "--dest-dir"]);
+    pack.args([&out, &unpacked]).run_checked()?;
+    fs::rename(first_file(&out)?, wheel).map_err(io_error(wheel))
+}
+
+fn first_file(dir: &Path) -> Result<PathBuf, Error> {
+    let first = fs::read_dir(dir).map_err(io_error(dir))?.flatten().next();
+    first.map(|file| file.path()).ok_or_else(|| Error::Answer("no wheel was written".into()))
 }

@@ -7,12 +7,11 @@ use squall_cluster::operations::TlsArgs;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  squall backup monday.backup --at 127.0.0.1:13000   snapshot a running system, given a member
+  squall backup monday.backup --at 127.0.0.1:13000   snapshot a running system
   squall backup rescue.backup --data queue/n1        snapshot a stopped member
-  squall restore monday.backup --data restored       write the directories of a new cluster
-
-  squall backup monday.resp --at 127.0.0.1:7001      export the keys behind a Redis port
-  squall restore monday.resp --at 127.0.0.1:7501     import them into an empty store
+  squall restore monday.backup --data restored       start a new cluster from it
+  squall backup monday.resp --at 127.0.0.1:7001      export keys by a Redis port
+  squall restore monday.resp --at 127.0.0.1:7501     import them into a store
   redis-cli -p 6379 --pipe < monday.resp             import them into Redis";
 
 #[derive(Debug, Args)]

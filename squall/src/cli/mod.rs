@@ -1,8 +1,13 @@
 //! Command-line definitions: the subcommands, with one file for the arguments of each.
 
 mod backup;
+pub(crate) mod generate;
+mod help;
 mod node;
+mod short_help;
 mod usage_errors;
+
+use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use squall_commands::cli::{analyze, check, demo, doc, doctor, hunt, merge, replay, serve, view};
@@ -19,27 +24,24 @@ pub(crate) const WELCOME: &str = "\
 squall teaches, tests and runs distributed systems. A test starts a cluster,
 injects network and node faults, and checks the results that clients observe.
 
-  squall demo                       see how and why a service fails
-  squall learn                      build such services, lesson by lesson
-  squall new python echo            generate a starter node
-  squall test echo --bin ./node.py  test your node, in any language
-  squall hunt echo --bin ./node.py  search for its bugs, and explain them
-  squall test broadcast             test a built-in node in virtual time
-  squall replay latest              replay the most recent run
-  squall play lin-kv --impl raft    watch a cluster and inject faults yourself
-  squall view latest                watch the most recent run in a browser
-  squall serve                      browse all saved runs
-  squall check history.edn          check a history from another tool
-  squall bench --vary rate=10,100   compare latencies and message counts
-  squall new cluster etcd           test real servers, starting from an example
-  squall run raft-kv                start a replicated store for Redis clients
+  squall demo                           see how and why a service fails
+  squall learn                          build such services, lesson by lesson
 
-  squall test --help                list all test flags
+  squall new python echo                generate a starter node
+  squall test echo --bin echo/node.py   test your node, in any language
+  squall hunt echo --bin echo/node.py   search for its bugs, and explain them
+  squall view                           watch the most recent run in a browser
+  squall new cluster etcd               test real servers, from an example
+
+  squall play lin-kv --impl raft        break a simulated cluster yourself
+  squall run raft-kv                    start a Redis-compatible cluster
+
+  squall --help                         list all commands
 ";
 
-/// Test distributed systems under reproducible faults.
+/// Learn, test and run distributed systems.
 #[derive(Debug, Parser)]
-#[command(name = "squall", version, before_help = WELCOME)]
+#[command(name = "squall", version, after_help = help::EXAMPLES)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) verb: Option<CliCommand>,
@@ -51,65 +53,81 @@ pub(crate) enum CliCommand {
     Simulate(squall_commands::cli::Verb),
     /// Search many short runs for a bug, then shrink and explain it.
     #[command(
-        before_help = hunt::EXAMPLES,
-        after_help = hunt::AFTER,
+        after_help = hunt::EXAMPLES,
+        after_long_help = [hunt::AFTER, hunt::EXAMPLES].join("\n\n"),
         allow_negative_numbers = true,
         mut_args = hunt::adapt_for_hunt
     )]
     Hunt(Box<hunt::HuntArgs>),
     /// Demonstrate a buggy service and explain why it fails.
+    #[command(after_help = demo::EXAMPLES)]
     Demo(demo::DemoArgs),
     /// Learn to build distributed systems, lesson by lesson.
-    #[command(before_help = learn::EXAMPLES)]
+    #[command(after_help = learn::EXAMPLES)]
     Learn(learn::LearnArgs),
     /// Generate a starter node and its library.
-    #[command(before_help = new::EXAMPLES)]
+    #[command(after_help = new::EXAMPLES)]
     New(new::NewArgs),
     /// Replay a saved run, or run a plan file.
-    #[command(before_help = replay::EXAMPLES)]
+    #[command(after_help = replay::EXAMPLES)]
     Replay(replay::ReplayArgs),
     /// Recheck a saved run without replaying it.
-    #[command(before_help = analyze::EXAMPLES)]
+    #[command(after_help = analyze::EXAMPLES)]
     Analyze(analyze::AnalyzeArgs),
     /// Combine the shards of a sweep or hunt into one report.
-    #[command(before_help = merge::EXAMPLES)]
+    #[command(after_help = merge::EXAMPLES)]
     Merge(merge::MergeArgs),
     /// Check histories recorded by squall, other tools or your own tests.
     #[command(
-        before_help = check::EXAMPLES,
-        after_help = check::AFTER,
-        after_long_help = check::after_long_help(),
+        after_help = check::EXAMPLES,
+        after_long_help = [&check::after_long_help(), check::EXAMPLES].join("\n\n"),
         allow_negative_numbers = true
     )]
     Check(Box<check::CheckArgs>),
     /// Start a system that serves real clients.
     #[command(
-        before_help = squall_cluster::EXAMPLES,
+        after_help = squall_cluster::EXAMPLES,
         mut_arg("system", crate::systems::add_systems_to_help)
     )]
     Run(Box<crate::systems::RunCommand>),
     /// List, add or remove the members of a running system.
-    #[command(before_help = squall_cluster::operations::MEMBER_EXAMPLES)]
+    #[command(after_help = squall_cluster::operations::MEMBER_EXAMPLES)]
     Member(squall_cluster::operations::MemberArgs),
     /// Back up a system to a file.
-    #[command(before_help = backup::EXAMPLES)]
+    #[command(after_help = backup::EXAMPLES)]
     Backup(BackupArgs),
     /// Restore a system from a backup.
-    #[command(before_help = backup::EXAMPLES)]
+    #[command(after_help = backup::EXAMPLES)]
     Restore(RestoreArgs),
     /// Show a run in a browser, or export it as a single file.
-    #[command(before_help = view::EXAMPLES)]
+    #[command(after_help = view::EXAMPLES)]
     View(view::ViewArgs),
     /// Browse all saved runs in a web browser.
-    #[command(before_help = serve::EXAMPLES)]
+    #[command(after_help = serve::EXAMPLES)]
     Serve(serve::ServeArgs),
-    /// Print or save the node reference: workloads, messages, errors and services.
+    /// Explain a verdict, a finding code, a workload or a fault.
+    #[command(after_help = doc::EXAMPLES)]
     Doc(doc::DocArgs),
-    /// Check that this machine meets the requirements of squall and your nodes.
-    #[command(after_help = doctor::AFTER)]
+    /// Check that this machine can run squall and your nodes.
+    #[command(
+        after_help = doctor::EXAMPLES,
+        after_long_help = [doctor::AFTER, doctor::EXAMPLES].join("\n\n")
+    )]
     Doctor(doctor::DoctorArgs),
+    /// Print the completion script for a shell.
+    #[command(after_help = generate::COMPLETIONS_EXAMPLES)]
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
+    /// Write the man pages to a directory.
+    #[command(after_help = generate::MAN_EXAMPLES)]
+    Man {
+        /// Output directory.
+        dir: PathBuf,
+    },
     /// Run a built-in node as a process that uses stdin and stdout.
-    #[command(hide = true, before_help = node::EXAMPLES)]
+    #[command(hide = true, after_help = node::EXAMPLES)]
     Node(NodeArgs),
     /// Run one service of squall run --bin on stdin and stdout.
     #[command(name = "__service", hide = true)]

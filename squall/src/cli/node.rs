@@ -5,8 +5,7 @@ use clap::Args;
 pub(super) const EXAMPLES: &str = "\
 Examples:
   squall test -w broadcast --bin squall -- node broadcast
-  echo '{\"src\":\"c1\",\"dest\":\"n0\",\"body\":{\"type\":\"init\",\"msg_id\":1,\
-\"node_id\":\"n0\",\"node_ids\":[\"n0\"]}}' | squall node echo";
+  squall node echo < requests.jsonl";
 
 #[derive(Debug, Args)]
 pub(crate) struct NodeArgs {

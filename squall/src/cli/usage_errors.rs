@@ -14,9 +14,12 @@ use squall_terminal::out::print_stderr;
 
 /// Reports a usage error in one line and returns exit code 64, overriding clap's default. Help and
 /// version requests return 0.
-pub(crate) fn report_usage_error(error: &clap::Error) -> ExitCode {
+pub(crate) fn report_usage_error(error: &clap::Error, args: &[OsString]) -> ExitCode {
     match error.kind() {
-        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => match error.print() {
+        ErrorKind::DisplayHelp => {
+            super::help::print(args).map_or_else(|it| it.report(), |()| ExitCode::SUCCESS)
+        }
+        ErrorKind::DisplayVersion => match error.print() {
             Err(why) if why.kind() != std::io::ErrorKind::BrokenPipe => Failure::from(why).report(),
             _ => ExitCode::SUCCESS,
         },

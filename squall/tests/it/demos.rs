@@ -22,3 +22,25 @@ fn every_demo_fails_until_it_is_fixed() {
     shell.run("demo").assert_code(0);
     shell.run("demo stale-reed").assert_code(64);
 }
+
+#[test]
+fn every_demo_fits_a_small_terminal() {
+    let shell = Shell::new();
+    for name in shell.run("demo --list").stdout.lines() {
+        for (flag, label) in [("", "Cause: "), ("--fixed", "Fix: ")] {
+            let ended = shell.run(&format!("demo {name} {flag}"));
+            let lines = ended.assert_code(0).assert_stdout_contains(label).stdout.lines();
+            // A terminal also shows the command, the prompt for Enter and the cursor.
+            assert!(lines.clone().count() <= 24 - 4, "{}", ended.stdout);
+            assert!(lines.clone().all(|line| line.chars().count() <= 80), "{}", ended.stdout);
+        }
+    }
+}
+
+#[test]
+fn a_demo_runs_where_it_cannot_be_saved() {
+    let shell = Shell::new();
+    std::fs::write(shell.path("store"), "a file").unwrap();
+    let ended = shell.run("demo");
+    assert!(!ended.assert_code(0).assert_stdout_contains("Cause: ").stdout.contains("view"));
+}

@@ -1,7 +1,10 @@
 //! Checks that the documentation matches the program: `squall doc`, the help text and the page for
 //! Maelstrom users.
 
-use crate::shell::Shell;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use crate::shell::{Shell, repo_path};
 
 #[test]
 fn every_workload_error_service_and_fault_is_documented() {
@@ -29,6 +32,10 @@ fn doc_prints_topics_and_never_overwrites_files() {
         ("faults", "- `partition`: "),
         ("protocol", "| `in_reply_to` |"),
         ("echo", "| `echo "),
+        ("held", "not a proof"),
+        ("node error", "exit code is 76"),
+        ("sq09", "chmod +x"),
+        ("clock-skew", "--nemesis clock-skew"),
     ] {
         shell.run(&format!("doc {topic}")).assert_code(0).assert_stdout_contains(says);
         assert!(!shell.path(topic).exists(), "{topic} is printed, not written");
@@ -43,6 +50,29 @@ fn doc_prints_topics_and_never_overwrites_files() {
     assert!(ended.stderr.contains("nothing was written"), "{ended:#?}");
     assert_eq!(shell.read("pages/protocol.md"), "my own");
     assert!(!shell.path("pages/workloads.md").exists());
+}
+
+/// Adds the finding codes, such as `SQ09`, in the sources below `dir`.
+fn collect_finding_codes(dir: &Path, codes: &mut BTreeSet<String>) {
+    for path in dir.read_dir().unwrap().map(|entry| entry.unwrap().path()) {
+        if path.is_dir() {
+            collect_finding_codes(&path, codes);
+        } else if path.extension().is_some_and(|it| it == "rs") {
+            let text = std::fs::read_to_string(path).unwrap();
+            let numbers = text.split("\"SQ").skip(1).filter_map(|rest| rest.get(..2));
+            codes.extend(numbers.filter(|it| it.parse::<u8>().is_ok()).map(|it| format!("SQ{it}")));
+        }
+    }
+}
+
+#[test]
+fn every_finding_code_is_explained() {
+    let (shell, mut codes) = (Shell::new(), BTreeSet::new());
+    collect_finding_codes(&repo_path("crates"), &mut codes);
+    assert!(codes.len() >= 20, "{codes:?}");
+    for code in codes {
+        shell.run(&format!("doc {code}")).assert_stdout_contains(&format!("## {code}: "));
+    }
 }
 
 #[test]

@@ -77,7 +77,7 @@ const USAGE_ERRORS: &[(&str, i32, &[&str])] = &[
     ("test -w echo --bin n2=plain.py", 69, &["SQ09", "chmod +x plain.py"]),
     ("test -w echo --bin ./folder", 69, &["SQ09", "is a directory", "--bin ./folder/node"]),
     ("test -w echo --bin ./lost", 69, &["SQ09", "no-such-interpreter"]),
-    ("test -w echo --bin ./text", 69, &["SQ09", "n1", "sed -i"]),
+    ("test -w echo --bin ./text", 69, &["SQ09", "n1", "perl -pi"]),
     ("test -w echo --bin /bin/sh --node-cwd ./no", 69, &["working directory ./no does not"]),
     ("test -w echo --bin /bin/sh --node-cwd ./no", 69, &["SQ09 n1: ", "; try: mkdir -p ./no\n"]),
     (
@@ -188,23 +188,19 @@ fn bin_with_arguments_suggests_the_correct_syntax() {
 }
 
 #[test]
-fn help_opens_with_examples() {
+fn help_has_examples_and_exit_codes() {
     let shell = Shell::new();
     let help = shell.run("test --help");
     help.assert_code(0);
-    assert!(help.stdout.starts_with("Examples:\n  squall test broadcast --nemesis"), "{help:#?}");
     help.assert_stdout_contains("Exit codes:\n  0    held: no guarantee was violated\n");
-    shell
-        .run("replay --help")
-        .assert_code(0)
-        .assert_stdout_contains("Examples:\n  squall replay latest");
+    shell.run("replay --help").assert_code(0).assert_stdout_contains("Examples:\n  squall replay ");
     shell
         .run("help test")
         .assert_code(0)
         .assert_stdout_contains("Examples:\n  squall test broadcast --nemesis");
     shell.run("--help").assert_code(0).assert_stdout_contains("squall test broadcast");
     let welcome = shell.run("");
-    welcome.assert_code(0).assert_stdout_contains("squall test broadcast");
+    welcome.assert_code(0).assert_stdout_contains("squall test echo --bin echo/node.py");
     shell.run("--version").assert_code(0).assert_stdout_contains(env!("CARGO_PKG_VERSION"));
 }
 

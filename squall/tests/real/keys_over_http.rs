@@ -51,6 +51,7 @@ assert ask("PUT", "/key/short?ttl=100", b"1")[0] == 200
 assert ask("GET", "/key/greeting") == (200, {"key": "greeting", "value": "hello"})
 assert ask("GET", "/key/list")[0] == 409
 assert ask("GET", "/status")[0] == 200
+assert ask("GET", "/")[1]["routes"][0].startswith("PUT /key/")
 assert ask("GET", "/nothing") == (404, {"error": "Not found"})
 print("done")
 "#;

@@ -28,6 +28,15 @@ fn program_gets_stars_and_a_relevant_hint() {
     shell.run("learn").assert_stdout_contains("★★★");
 }
 
+#[test]
+fn a_missing_handler_is_reported_once() {
+    let shell = Shell::new();
+    shell.run("learn start 1 --lang python").assert_code(0);
+    let report = shell.run("learn check 1").stdout;
+    assert_eq!(report.matches("Please echo").count(), 1, "{report}");
+    assert!(report.contains("Hint:"), "{report}");
+}
+
 /// A node that never responds to `echo`. On the first request it overwrites itself with `next.txt`,
 /// simulating a save in an editor.
 const UNRESPONSIVE_NODE: &str = r#"#!/usr/bin/env python3

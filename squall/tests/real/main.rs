@@ -2,9 +2,8 @@
 //! wait polls a condition with a deadline.
 //!
 //! The nodes are Python programs from this repository. A test that needs any other tool is ignored,
-//! with that tool as the reason.
+//! with that tool as the reason. A test that needs Linux is compiled only there.
 
-#![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 #![allow(clippy::print_stdout, reason = "failed commands print their output")]
 
@@ -12,6 +11,11 @@
 #[allow(dead_code, reason = "the other binary of tests uses the rest")]
 mod shell;
 
+#[path = "../../../crates/squall-world/tests/real/process_table.rs"]
+mod process_table;
+
+#[cfg(target_os = "linux")]
+mod address_space;
 mod balancer;
 mod beginners;
 mod certificates;
@@ -21,6 +25,8 @@ mod cluster;
 mod doc_examples;
 mod doctor;
 mod extremes;
+// These tests inject their faults with `LD_PRELOAD`.
+#[cfg(target_os = "linux")]
 mod faults;
 mod files;
 mod gossip;
@@ -44,6 +50,7 @@ mod operations;
 mod pipelines;
 mod plays;
 mod process;
+#[cfg(target_os = "linux")]
 mod proxy;
 mod queue;
 mod queue_members;
@@ -57,6 +64,8 @@ mod serving;
 mod shims;
 mod starters;
 mod store;
+mod terminal;
 mod timers;
 mod traces;
+mod tutorial;
 mod virtual_time;
