@@ -32,17 +32,20 @@ step_more_rounds() {
   ROUNDS=5 cargo test --workspace --locked --test real -- extremes:: pipelines::
 }
 
-# Repeats the first command with another directory, home, time zone and build profile.
+# Repeats a large run with another directory, home, time zone and build profile.
 step_release() {
-  local build there file
+  local build there file large_run=(
+    test -w broadcast --node-count 25 --rate 100 --latency 100 --time-limit 20
+    --nemesis partition --seed 1
+  )
   use_release_build
-  "$squall" "${first_command[@]}" --store "$scratch/first"
+  "$squall" "${large_run[@]}" --store "$scratch/first"
   for build in release debug; do
     there=$scratch/$build
     mkdir -p "$there/home"
     (
       cd "$there"
-      HOME=$there/home TZ=Asia/Kathmandu "$target/$build/squall" "${first_command[@]}"
+      HOME=$there/home TZ=Asia/Kathmandu "$target/$build/squall" "${large_run[@]}"
     )
     for file in trace.jsonl history.edn; do
       cmp "$scratch/first/latest/$file" "$there/store/latest/$file"
@@ -165,8 +168,8 @@ step_nginx() {
 # Builds the wheel, the npm package and the archive, and runs a lesson and hunts with each.
 step_packages() {
   use_release_build
-  packages pip maturin maturin==1.17.0
-  PATH=$PATH:$tools/maturin/bin "$xtask" dist --out "$scratch/dist"
+  packages pip maturin maturin==1.17.0 wheel
+  PATH=$PATH:$tools/maturin/bin PYTHONPATH=$tools/maturin "$xtask" dist --out "$scratch/dist"
   .ci/packages.sh "$scratch/dist"
 }
 

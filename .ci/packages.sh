@@ -6,7 +6,7 @@
 set -euo pipefail
 
 packages=$(cd "${1:?usage: .ci/packages.sh DIR}" && pwd)
-solution=$(cd "$(dirname "$0")/../lessons/01-echo/solution/python" && pwd)/node.py
+here=$(cd "$(dirname "$0")" && pwd)
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cd "$dir"
@@ -16,6 +16,10 @@ npm install --silent --offline --global --prefix npm "$packages"/*-npm.tgz
 mkdir -p archive/bin
 tar -xzf "$packages"/*.tar.gz --strip-components 1 -C archive/bin
 
+for share in wheel/share npm/lib/node_modules/squall/share archive/bin/share; do
+  ls "$share"/{man/man1/squall{,-hunt}.1,zsh/site-functions/_squall} >/dev/null
+done
+
 mkdir tools
 ln -s "$(python3 -c 'import sys; print(sys.executable)')" tools/python3
 for kind in wheel npm archive; do
@@ -23,10 +27,8 @@ for kind in wheel npm archive; do
     export PATH=$dir/$kind/bin:$dir/tools:/usr/bin:/bin
     if command -v cargo; then echo 'Rust is still on PATH' && exit 1; fi
     mkdir "course-$kind" && cd "course-$kind"
-    squall learn start 1 --lang python >/dev/null
-    cat "$solution" >01-echo/node.py
+    "$here/first-lesson.sh" squall
     cd 01-echo
-    squall learn check >report || { cat report && exit 1; }
     status=0
     squall hunt lin-kv --impl abd -- --no-write-back >report || status=$?
     [[ $status == 1 ]] || { cat report && exit 1; }

@@ -58,6 +58,7 @@ install_tools() {
 }
 
 install_full_tools() {
+  debian_packages lsof:lsof ps:procps
   debian_packages strace:strace valgrind:valgrind json_pp:perl iptables:iptables dockerd:docker.io \
     docker-compose:docker-compose etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
   debian_packages '/usr/lib/*/faketime/libfaketimeMT.so.1:libfaketime'

@@ -30,19 +30,32 @@ jobs:
         # The full tier starts a Docker engine of its own.
         run: sudo systemctl stop docker.socket docker.service && .ci/run --full
 
-  first-command:
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - { runner: macos-15, rust: stable }
-          # The `rust-version` in Cargo.toml.
-          - { runner: ubuntu-24.04, rust: "1.90" }
-    runs-on: ${{ matrix.runner }}
+  oldest-rust:
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     env:
-      RUSTUP_TOOLCHAIN: ${{ matrix.rust }}
+      # The `rust-version` in Cargo.toml.
+      RUSTUP_TOOLCHAIN: "1.90"
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
-      - run: cargo run --locked -- test -w broadcast --node-count 25 --rate 100 --latency 100 --time-limit 20 --nemesis partition --seed 1
+      - run: cargo run --locked -- demo
+
+  # The README's two commands, then lesson 1. The tests include those of real processes, except the
+  # ones that are compiled only for Linux.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    env:
+      RUSTUP_TOOLCHAIN: stable
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      - run: cargo run --locked -- demo
+      - run: cargo test --workspace --locked --no-fail-fast
+      - name: Complete lesson 1 with the Python and the limits of a new Mac
+        if: ${{ !cancelled() }}
+        working-directory: ${{ runner.temp }}
+        run: |
+          ulimit -Sn 256
+          PATH=/usr/bin:/bin "$GITHUB_WORKSPACE/.ci/first-lesson.sh" "$GITHUB_WORKSPACE/target/debug/squall"

@@ -30,7 +30,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - run: pip install maturin ziglang
+      - run: pip install maturin wheel ziglang
       - run: cargo xtask dist --target ${{ matrix.target }} --out dist
       - run: .ci/packages.sh dist
       - uses: actions/upload-artifact@v4

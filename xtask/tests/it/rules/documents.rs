@@ -75,7 +75,7 @@ pub(crate) const COMMANDS_RULE: Rule = Rule {
 fn check_commands(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, needed) in [
-        ("README.md", &["cargo run -- test -w broadcast", "cargo test --workspace"][..]),
+        ("README.md", &["cargo run -- demo", "cargo test --workspace"][..]),
         (".ci/run", &["set -euo pipefail", "cargo test --workspace"]),
         (".ci/style.sh", &["cargo fmt --all --check", "cargo clippy", "cargo doc"]),
     ] {

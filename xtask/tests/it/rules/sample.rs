@@ -56,8 +56,7 @@ disallowed-types = [
 ]
 "#;
 
-const README: &str = "# squall\n\n```\ncargo run -- test -w broadcast\n\
-                      cargo test --workspace\n```\n";
+const README: &str = "# squall\n\n```\ncargo run -- demo\ncargo test --workspace\n```\n";
 
 const CI_SCRIPT: &str = "#!/usr/bin/env bash\nset -euo pipefail\ncargo fmt --all --check\n\
                   cargo clippy\ncargo doc\ncargo test --workspace\n";
