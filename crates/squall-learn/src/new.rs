@@ -139,8 +139,7 @@ const LANGUAGES: &[Language] = &[
         docs_location: "`squall/squall.go`",
         build_command: "",
         program: ".",
-        alternative_hint: "That needs Go 1.22 or newer. With an older version, first run go build \
-            -o node, and then pass --bin ./node.",
+        alternative_hint: "",
     },
     Language {
         name: "rust",

@@ -58,6 +58,8 @@ fn documented_command() -> Command {
 /// Adds the known values to `command`, which is the top-level command `top` or lies below it.
 fn with_known_values(command: Command, top: &str) -> Command {
     let describe = |arg: Arg| {
+        // The man pages would omit the descriptions of flags that `-h` hides.
+        let arg = arg.hide_short_help(false);
         let values = known_values(top, arg.get_id().as_str());
         let kind = arg.get_value_names().and_then(<[_]>::first).map(|name| name.as_str());
         match kind {

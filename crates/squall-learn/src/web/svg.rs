@@ -147,7 +147,7 @@ fn render_steps(diagram: &Diagram, layout: &Layout, mut y: usize) -> (Markup, us
             Step::Message { from, to, text, is_lost } => {
                 let middle = usize::midpoint(places[*from], places[*to]);
                 let (lines, _, x) = layout.place_label(std::slice::from_ref(text), middle);
-                parts.push(render_lines("said", &lines, x, y + 7));
+                parts.push(render_lines("said", &lines, x, y + 5));
                 y += lines.len().saturating_sub(1) * LINE_HEIGHT;
                 parts.push(render_arrow((places[*from], places[*to]), y + 18, *is_lost));
                 y += ROW_HEIGHT;
