@@ -10,7 +10,7 @@ use crate::cli::AnalyzeArgs;
 use crate::runs;
 use crate::test::{ReportData, now, report};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Painter, print_stdout};
+use squall_terminal::out::{Painter, print_report, print_stdout};
 
 /// Rechecks a saved run and reports whether its verdict has changed.
 pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
@@ -42,7 +42,7 @@ pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
         lines.push_str(&verdict.to_string());
         print_stdout(&lines)?;
     } else {
-        print_stdout(&report::format_report(
+        print_report(&report::format_report(
             &data,
             &format_comparison(&checked, before.as_deref()),
         ))?;

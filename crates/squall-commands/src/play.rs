@@ -15,7 +15,7 @@ use crate::test::{ClockChoice, TestRequest, random_seed};
 use squall_page::commands::is_exit;
 use squall_page::{Port, SourceHandle, serve};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{print_stderr, print_stdout};
+use squall_terminal::out::{print_report, print_stderr, print_stdout};
 use squall_terminal::{browser, stop};
 
 /// How often the terminal checks whether the run was ended from the page.
@@ -42,8 +42,13 @@ pub fn run(args: PlayArgs) -> Result<u8, Failure> {
         let known = source.with(|source| (source.act(None, "help"), source.about()));
         let (help, about) = known.ok_or_else(run_ended_error)?;
         print_stdout(&format!("Enter a command; {}, exit", help.unwrap_or_default()))?;
-        if port.is_none() && about["clock"] == "virtual" {
-            print_stdout("Time advances only during a wait command or a request to a node.")?;
+        if about["clock"] == "virtual" {
+            print_stdout(match port {
+                None => "Time advances only during a wait command or a request to a node.",
+                Some(_) => {
+                    "Time is paused until you use the page, or type a command such as wait 2s."
+                }
+            })?;
         }
     }
     command_loop(&source, port.is_some())?;
@@ -58,7 +63,7 @@ pub fn run(args: PlayArgs) -> Result<u8, Failure> {
     if is_open && is_cut {
         print_stdout(&format!("The servers have stopped. Their logs are in {}", logs.display()))?;
     } else {
-        print_report(&source)?;
+        print_final_report(&source)?;
     }
     Ok(if is_cut { 0 } else { exit })
 }
@@ -162,7 +167,7 @@ fn execute_line(source: &SourceHandle, line: String, is_script: bool) -> Result<
         (Ok(text), None) if text.is_empty() => wait_for_outcome(source)?,
         (Ok(text) | Err(text), _) => text,
     };
-    if text.is_empty() { Ok(()) } else { print_stdout(&text) }
+    if text.is_empty() { Ok(()) } else { print_report(&text) }
 }
 
 /// Waits for the result of a command. Returns an empty string if the run is interrupted first.
@@ -176,9 +181,9 @@ fn wait_for_outcome(source: &SourceHandle) -> Result<String, Failure> {
     Ok(String::new())
 }
 
-fn print_report(source: &SourceHandle) -> Result<(), Failure> {
+fn print_final_report(source: &SourceHandle) -> Result<(), Failure> {
     match source.with(|source| source.report()).flatten() {
-        Some(report) => print_stdout(&report),
+        Some(report) => print_report(&report),
         None => Ok(()),
     }
 }

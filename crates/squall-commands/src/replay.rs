@@ -25,7 +25,7 @@ use crate::test::{
     now, report, run_dir_name, run_in_virtual_time,
 };
 use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
-use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout};
+use squall_terminal::out::{Painter, escape_for_display, print_report, print_stderr, print_stdout};
 use squall_terminal::stop;
 
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
@@ -93,7 +93,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         let text = report::format_report(&data, &last);
         // Omit the closing line, which could suggest success, if the replay diverged.
         let omitted = if diverged { checked.word.closing_line() } else { "" };
-        print_stdout(text.trim_end_matches(omitted).trim_end())?;
+        print_report(text.trim_end_matches(omitted).trim_end())?;
     }
     if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {
         print_stderr(&format!("squall: --shrink: {error}"));

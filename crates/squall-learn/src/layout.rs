@@ -180,9 +180,14 @@ impl TextLayout {
     pub(crate) fn write_verbatim<'l>(&mut self, lines: impl Iterator<Item = (Style, &'l str)>) {
         self.end_line();
         self.ensure_blank_line();
+        let lines: Vec<_> = lines.collect();
+        // A block that fits the screen only with a smaller margin gets one.
+        let width = lines.iter().map(|(_, line)| line.chars().count()).max().unwrap_or(0);
+        let room = COLUMNS.checked_sub(width);
+        let margin = room.and_then(|room| CODE_MARGIN.get(..room)).unwrap_or(CODE_MARGIN);
         for (style, line) in lines {
             let line = if line.is_empty() { String::new() } else { self.apply_style(style, line) };
-            self.out.push_str(format!("{CODE_MARGIN}{line}").trim_end());
+            self.out.push_str(format!("{margin}{line}").trim_end());
             self.out.push('\n');
         }
         self.ensure_blank_line();

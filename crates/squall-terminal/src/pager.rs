@@ -1,4 +1,4 @@
-//! Shows text that is longer than the terminal in the user's pager.
+//! Prints text that may be longer than the terminal: in the user's pager, or with a summary.
 
 use std::env;
 use std::io::{self, IsTerminal, Write};
@@ -11,20 +11,46 @@ use terminal_size::{Height, terminal_size_of};
 
 use crate::exit::Failure;
 use crate::out::print_verbatim;
+use crate::wrap::fit_to_terminal;
 
 /// The default options of `less`: show colors, leave the text on the screen, and name the keys.
-const LESS_OPTIONS: &str = "-FRX -PsSpace for more, b to go back, q to quit";
+const LESS_OPTIONS: &str = "-FRX -Ps?eEnd of the text:Space for more., b to go back, q to quit";
+/// Maximum number of lines of a report's finding that are repeated below it.
+const RECAP_LINES_MAX: usize = 3;
 /// The shell's exit codes for a command that it cannot execute or find.
 const NOT_STARTED: [i32; 2] = [126, 127];
+
+fn exceeds_screen(text: &str) -> bool {
+    terminal_size_of(io::stdout())
+        .is_some_and(|(_, Height(rows))| text.lines().count() >= usize::from(rows))
+}
+
+/// Prints a report, which starts with a headline and a finding. If a failure has scrolled off the
+/// screen by the end, these two are repeated there.
+pub fn print_report(text: &str) -> Result<(), Failure> {
+    let text = fit_to_terminal(text, io::stdout());
+    print_verbatim(&text)?;
+    let mut paragraphs = text.trim_start().split("\n\n");
+    let headline = paragraphs.next().and_then(|it| it.lines().next()).unwrap_or_default();
+    if !headline.contains('✗') || !exceeds_screen(&text) {
+        return Ok(());
+    }
+    let finding: Vec<_> = paragraphs.next().unwrap_or_default().lines().collect();
+    let finding = if finding.len() <= RECAP_LINES_MAX { finding.join("\n") } else { String::new() };
+    print_verbatim(format!("\n↑ The full report is above.\n{headline}\n{finding}").trim_end())
+}
+
+/// Like [`print_paged`], but first wraps long lines at spaces.
+pub fn print_paged_prose(text: &str) -> Result<(), Failure> {
+    print_paged(&fit_to_terminal(text, io::stdout()))
+}
 
 /// Prints `text` to stdout, through `$PAGER` or `less` if it does not fit the terminal. An empty
 /// `$PAGER` turns paging off.
 pub fn print_paged(text: &str) -> Result<(), Failure> {
-    let is_long = terminal_size_of(io::stdout())
-        .is_some_and(|(_, Height(rows))| text.lines().count() >= usize::from(rows));
     let is_dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
     let has_reader = io::stdin().is_terminal() && env::var_os("CI").is_none() && !is_dumb;
-    if is_long && has_reader && run_pager(text).unwrap_or(false) {
+    if exceeds_screen(text) && has_reader && run_pager(text).unwrap_or(false) {
         return Ok(());
     }
     print_verbatim(text)

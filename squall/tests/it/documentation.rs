@@ -70,6 +70,7 @@ fn every_finding_code_is_explained() {
     let (shell, mut codes) = (Shell::new(), BTreeSet::new());
     collect_finding_codes(&repo_path("crates"), &mut codes);
     assert!(codes.len() >= 20, "{codes:?}");
+    shell.run("doc not-converged").assert_stdout_contains("is missing an element");
     for code in codes {
         shell.run(&format!("doc {code}")).assert_stdout_contains(&format!("## {code}: "));
     }

@@ -14,6 +14,7 @@ fn a_wrong_guess_gets_the_right_command() {
         ("view", 66, "squall demo"),
         ("test echo -n 5 --time-limit 1", 0, "--node-count 5"),
         ("doc raft", 0, "squall doc lin-kv"),
+        ("doc linearizable", 0, "squall doc not-linearizable"),
     ] {
         let ended = shell.run(line);
         assert!(ended.assert_code(code).stderr.contains(suggestion), "{ended:#?}");

@@ -39,6 +39,14 @@ fn no_line_is_wider_than_the_terminal() {
 }
 
 #[test]
+fn the_last_screen_of_a_long_report_names_the_failure() {
+    let line = "test lin-kv --latency 100 --time-limit 10 --seed 4 -- --without ask";
+    let output = run_in_terminal(&Shell::new(), line, &[], NO_KEYS).stdout;
+    let last: Vec<_> = output.lines().rev().take(3).collect();
+    assert!(last[0].contains("but the value was 4") && last[1].contains("broken"), "{output}");
+}
+
+#[test]
 fn only_long_text_is_paged_and_a_missing_pager_loses_nothing() {
     let shell = Shell::new();
     let pager = [("PAGER", "cat >paged")];

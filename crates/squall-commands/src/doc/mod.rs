@@ -8,6 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
+use squall_check::{ANOMALIES, Class};
 use squall_node::Refusal;
 use squall_workbench::ERRORS;
 use squall_workbench::nodes;
@@ -18,7 +19,7 @@ use squall_world::faults::{FAULTS, Fault};
 use crate::cli::DocArgs;
 use crate::test::workload_of_node;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{print_paged, print_stderr, print_stdout, write_paragraph};
+use squall_terminal::out::{print_paged_prose, print_stderr, print_stdout, write_paragraph};
 use squall_terminal::suggestions::{is_typo, nearest, unknown_name_message};
 
 /// A topic's name, and the function that renders it.
@@ -40,10 +41,10 @@ pub fn run(args: &DocArgs) -> Result<u8, Failure> {
     if let Some(second) = &args.second_word {
         let unexpected = || Failure::usage(format!("unexpected argument {second:?}"));
         let text = verdicts::explain(&format!("{name}-{second}")).ok_or_else(unexpected)?;
-        return print_paged(&text).map(|()| 0);
+        return print_paged_prose(&text).map(|()| 0);
     }
     if let Some(text) = explain(&name) {
-        return print_paged(text.trim()).map(|()| 0);
+        return print_paged_prose(text.trim()).map(|()| 0);
     }
     let known = TOPICS.iter().map(|(name, _)| *name).chain(WORKLOADS.iter().map(|it| it.name));
     let known: Vec<_> = known.collect();
@@ -71,6 +72,7 @@ pub fn topic_names() -> Vec<String> {
     let names = TOPICS.iter().map(|(name, _)| *name).chain([verdicts::TOPIC]);
     let names =
         names.chain(WORKLOADS.iter().map(|it| it.name)).chain(FAULTS.iter().map(|it| it.name));
+    let names = names.chain(ANOMALIES.iter().map(|it| it.name));
     names.map(str::to_owned).chain(verdicts::names()).collect()
 }
 
@@ -78,14 +80,18 @@ fn explain(word: &str) -> Option<String> {
     let topic = || TOPICS.iter().find(|(known, _)| *known == word).map(|(_, render)| render());
     let fault = || FAULTS.iter().find(|fault| fault.name == word).map(render_fault_section);
     let workload = workloads::find(word).map(render_workload_section);
-    workload.or_else(topic).or_else(fault).or_else(|| verdicts::explain(word))
+    let anomaly = || ANOMALIES.iter().find(|it| it.name == word).map(|it| render_anomaly(it));
+    workload.or_else(topic).or_else(fault).or_else(|| verdicts::explain(word)).or_else(anomaly)
 }
 
 /// Returns the workload of a built-in node such as `raft`, or else the most similar topic.
 fn nearest_topic(word: &str) -> String {
     let names = topic_names();
     let names: Vec<_> = names.iter().map(String::as_str).collect();
-    workload_of_node(word).or_else(|| nearest(word, &names)).unwrap_or_default().to_owned()
+    let negated = names.iter().copied().find(|name| name.strip_prefix("not-") == Some(word));
+    let related = if word == "nemesis" { Some("faults") } else { negated };
+    let topic = workload_of_node(word).or(related).or_else(|| nearest(word, &names));
+    topic.unwrap_or_default().to_owned()
 }
 
 /// Writes both pages. Existing files are never overwritten.
@@ -189,6 +195,10 @@ fn render_fault_section(fault: &Fault) -> String {
     let (name, mut out) = (fault.name, format!("## {}\n\n", fault.name));
     write_paragraph(0, &format!("A fault: {}.", fault.help), &mut out);
     out + &format!("\nTo inject it, add `--nemesis {name}` to `squall test` or `squall hunt`.")
+}
+
+fn render_anomaly(Class { name, meaning, suggestion, .. }: &Class) -> String {
+    format!("## {name}\n\n{meaning}\n\nhelp: {suggestion}")
 }
 
 fn render_faults() -> String {

@@ -9,8 +9,8 @@ use serde_json::json;
 use squall_history::wrap_text;
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{
-    COLUMNS, Painter, escape_for_display, format_thousands, print_stdout, shell_quote,
-    write_paragraph,
+    COLUMNS, Painter, escape_for_display, format_thousands, print_report, print_stdout,
+    shell_quote, write_paragraph,
 };
 use squall_terminal::stop;
 use squall_view::{EventSequence, StepKind};
@@ -142,12 +142,12 @@ impl HuntOutcome {
             junit.write(&self.scope.workload, verdict)?;
         }
         let exit = if stop::is_requested() { INTERRUPTED } else { verdict.exit_code() };
-        print_stdout(&if is_json {
-            self.to_json(verdict, exit)
+        if is_json {
+            print_stdout(&self.to_json(verdict, exit))?;
         } else {
-            self.to_text(verdict, took)
-        })
-        .map(|()| exit)
+            print_report(&self.to_text(verdict, took))?;
+        }
+        Ok(exit)
     }
 
     fn to_json(&self, result: RunVerdict, exit: u8) -> String {

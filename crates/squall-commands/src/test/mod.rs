@@ -51,7 +51,7 @@ pub(crate) use self::warnings::Warnings;
 use crate::cli::TestArgs;
 use crate::minimal_plan::MinimalPlan;
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{Painter, print_stderr, print_stdout, shell_quote};
+use squall_terminal::out::{Painter, print_report, print_stderr, print_stdout, shell_quote};
 use squall_terminal::stop;
 
 /// File in a run's directory that records the command, so that the run can be reproduced from its
@@ -179,7 +179,7 @@ fn run_seed(
         // In a series, only runs that did not pass get a full report.
         print_stdout(&report::format_headline(&data, Painter::stdout()))?;
     } else {
-        print_stdout(&report::format_report(&data, &minimal))?;
+        print_report(&report::format_report(&data, &minimal))?;
     }
     let repro_instructions =
         format!("squall replay {}", shell_quote(&run_dir.path.display().to_string()));

@@ -155,8 +155,9 @@ pub fn format_failure_reasons(data: &ReportData<'_>) -> String {
     if data.checked.findings.iter().any(explains_bad_responses) {
         write_findings(data, paint, &mut text);
     }
-    // Once a finding has reported a missing handler, the missing responses add nothing.
-    let has_cause = data.checked.findings.iter().any(|(it, _)| ["SQ07", "SQ11"].contains(&it.code));
+    // After a finding about a crash or a missing handler, the missing responses add nothing.
+    let mut codes = data.checked.findings.iter().map(|(finding, _)| finding.code);
+    let has_cause = codes.any(|code| ["SQ06", "SQ07", "SQ11"].contains(&code));
     let is_repeated = |outcome: &Outcome| {
         let mut classes = outcome.anomalies.iter().map(|it| it.class.name);
         has_cause && classes.all(|class| ["no-answer", "not-answered"].contains(&class))
