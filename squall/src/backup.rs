@@ -6,7 +6,7 @@ use std::io::{self, BufWriter, ErrorKind};
 use std::path::Path;
 
 use squall_cluster::operations::{self, ADDRESS_HINT, Session};
-use squall_cluster::{read_passwords, resolve_address};
+use squall_cluster::{make_new_files_private, read_passwords, resolve_address};
 use squall_raft_kv::backup::{self, Target};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{format_thousands, print_stdout, shell_quote};
@@ -16,6 +16,7 @@ use crate::systems::{RESCUE_READERS, SYSTEMS};
 
 /// Writes the backup under a temporary name, and renames it once it is complete and durable.
 pub(crate) fn run_backup(args: &BackupArgs) -> Result<u8, Failure> {
+    make_new_files_private();
     let name = args.file.display().to_string();
     let name = shell_quote(&name);
     if args.file.exists() {
@@ -84,6 +85,7 @@ fn format_key_count(count: u64) -> String {
 
 /// Validates the whole file, and then restores it.
 pub(crate) fn run_restore(args: &RestoreArgs) -> Result<u8, Failure> {
+    make_new_files_private();
     let name = args.file.display().to_string();
     let name = shell_quote(&name);
     if operations::is_snapshot(&args.file) {

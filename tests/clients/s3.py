@@ -13,7 +13,7 @@ import urllib.parse
 import urllib.request
 
 import boto3
-from botocore.auth import S3SigV4Auth
+from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.config import Config
 from botocore.credentials import Credentials
@@ -199,6 +199,48 @@ def test_presigned_urls():
         assert [status(it) for it in [url, url.replace("a%20b/", "c/")]] == [200, 403]
         assert status(signer.generate_presigned_url("get_object", file, ExpiresIn=-5)) >= 400
     assert status(f"{URL}/test/sum") == 403
+
+
+def upload(url, *headers):
+    """Returns the status of a PUT, whose headers may repeat."""
+    parts = urllib.parse.urlsplit(url)
+    connection = http.client.HTTPConnection(parts.netloc)
+    if CA_FILE:
+        connection = http.client.HTTPSConnection(parts.netloc, context=TLS)
+    connection.putrequest("PUT", f"{parts.path}?{parts.query}")
+    for name, value in [("Content-Length", "4"), *headers]:
+        connection.putheader(name, value)
+    connection.endheaders(b"body")
+    return connection.getresponse().status
+
+
+def presign(query):
+    request = AWSRequest("PUT", f"{URL}/test/signed", params=query)
+    S3SigV4QueryAuth(Credentials(KEY, SECRET), "s3", "us-east-1").add_auth(request)
+    return request.url
+
+
+def test_presigned_uploads_store_what_is_signed():
+    file, png = {**B, "Key": "signed"}, ("Content-Type", "image/png")
+    html, owner = ("Content-Type", "text/html"), ("x-amz-meta-owner", "ann")
+    url = s3.generate_presigned_url(
+        "put_object", {**file, "ContentType": png[1], "Metadata": {"owner": "ann"}}
+    )
+    assert upload(url, png, html) == 400
+    assert upload(url, png, owner, (owner[0], "bob")) == 403
+    assert upload(url.replace("owner=ann", "owner=bob"), png, owner) == 403
+    assert upload(f"{url}&X-Amz-Copy-Source=test/sum", png) == 403
+    assert upload(f"{url}&Cache-Control=public", png, owner) == 200
+    assert "CacheControl" not in s3.head_object(**file)
+
+    assert upload(presign({"Content-Type": "image/png", "Cache-Control": "no-cache"}), html) == 200
+    stored = s3.head_object(**file)
+    assert (stored["ContentType"], stored["CacheControl"]) == ("image/png", "no-cache")
+    empty = {"x-amz-checksum-crc32": "AAAAAA=="}
+    assert upload(presign(empty)) == upload(presign({"Content-MD5": "A" * 22 + "=="})) == 400
+    assert upload(presign({**empty, "x-amz-sdk-checksum-algorithm": "CRC32"})) == 200
+    assert upload(presign({"X-Amz-Copy-Source": "test/sum"})) == 200
+    assert read("signed") == read("sum")
 
 
 class Signer(S3SigV4Auth):

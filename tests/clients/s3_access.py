@@ -204,12 +204,16 @@ def test_a_mistake_in_the_key_file_stops_the_member(_cluster, _s3):
         "restrict application buckets=mine buckets=other",
         "restrict application read-only # reason: it only serves the pictures",
         "restrict application: buckets=mine,other",
+        "restrict application:buckets=mine,other",
+        "Restrict: application buckets=mine",
+        "application:buckets=mine,other,more",
         "restrict application read-only\nrestrict application buckets=mine",
     ]:
         with Cluster(1) as cluster:
-            (cluster.root / "keys").write_text(f"application:{SECRET}\n{line}\n")
+            (cluster.root / "keys").write_text(f"# keys\n\napplication:{SECRET}\n{line}\n")
             ended = subprocess.run(cluster.command(0), input=b"", capture_output=True, check=False)
-            assert ended.returncode == 78 and b"--passwords" in ended.stderr, (line, ended)
+            place = b"--passwords: line %d" % (4 + line.count("\n"))
+            assert ended.returncode == 78 and place in ended.stderr, (line, ended)
             assert SECRET.encode() not in ended.stderr
 
 

@@ -87,7 +87,8 @@ def test_success_actions(cluster, s3):
 
     for asked, status in [("200", 200), ("204", 204), ("404", 204), ("201", 201)]:
         response = post(success_action_status=asked)
-        assert (response.status, response.headers["Location"]) == (status, "/mine/a%26b%20c")
+        location = f"{s3.meta.endpoint_url}/mine/a%26b%20c"
+        assert (response.status, response.headers["Location"]) == (status, location)
     assert b"<Bucket>mine</Bucket><Key>a&amp;b c</Key>" in response.body
     response = post(success_action_redirect="https://app.example/done?user=1#top")
     url = urlsplit(response.headers["Location"])

@@ -31,7 +31,9 @@ pub use channel::Supervised;
 pub use members::cluster::Cluster;
 pub use members::request::{Invocation, Request, RequestOutcome, WebRequest};
 pub use members::{Launch, load, lock};
-pub use run::access::{RequiredClaims, read_passwords};
+pub use run::access::{
+    RequiredClaims, make_new_files_private, password_line_number, read_passwords,
+};
 pub use run::addresses::{listen, resolve_address};
 pub use run::member::serve_failure;
 pub use run::monitoring::health_routes;

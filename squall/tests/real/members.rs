@@ -293,3 +293,15 @@ fn a_write_is_acknowledged_after_a_majority_has_synced_it() {
     };
     assert!(logs.iter().filter(synced).count() >= 2);
 }
+
+#[test]
+fn data_and_backups_are_private_to_their_owner() {
+    let cluster = Cluster::new_started(1);
+    cluster.call(0, &[b"SET", b"key", b"secret"]);
+    cluster.shell.run(&format!("backup saved --at {}", cluster.addresses()[0])).assert_code(0);
+    let files = fs::read_dir(cluster.data_dir(0)).unwrap().map(|it| it.unwrap().path());
+    for path in files.chain([cluster.data_dir(0), cluster.shell.path("saved")]) {
+        let mode = std::os::unix::fs::MetadataExt::mode(&path.metadata().unwrap());
+        assert_eq!(mode & 0o077, 0, "{}", path.display());
+    }
+}

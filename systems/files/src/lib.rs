@@ -110,7 +110,7 @@ fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failur
         Arc::clone(&disk),
         Arc::clone(&facts),
         handle.clone(),
-        credentials,
+        (credentials, entry.tls.is_some()),
         names,
     );
     let router = s3::router(server, health_routes(handle.clone()));

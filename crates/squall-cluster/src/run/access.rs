@@ -1,10 +1,11 @@
-//! Access control: a member's passwords and certificates.
+//! Access control: a member's passwords, certificates and file modes.
 
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use rustix::fs::Mode;
 use sha2::{Digest, Sha256};
 use squall_tcp::TlsConfig;
 use squall_web::{AccessControl, OriginFilter, Tls};
@@ -37,14 +38,26 @@ pub(super) fn load_access_config(
         allowed.iter().any(|it| it == origin) || own.as_ref().is_some_and(|own| own(origin))
     }));
     let Some(path) = &args.passwords else { return Ok(AccessControl { knows: None, tls, pages }) };
-    if lines.iter().any(|line| line.len() < PASSWORD_BYTES_MIN) {
-        let text = format!("passwords must be at least {PASSWORD_BYTES_MIN} characters long");
-        return Err(Failure::configuration(format!("{}: {text}", path.display())));
+    if let Some(index) = lines.iter().position(|line| line.len() < PASSWORD_BYTES_MIN) {
+        return Err(Failure::configuration(format!(
+            "{}: line {}: passwords must be at least {PASSWORD_BYTES_MIN} characters long",
+            path.display(),
+            password_line_number(index)
+        )));
     }
-    let known: Vec<_> = lines.iter().map(|line| Sha256::digest(line.as_bytes())).collect();
+    let passwords = lines.iter().filter(|line| !is_restriction(line));
+    let known: Vec<_> = passwords.map(|line| Sha256::digest(line.as_bytes())).collect();
     // Compare hashes, so that timing reveals nothing about a password except its length.
     let knows = move |password: &[u8]| known.contains(&Sha256::digest(password));
     Ok(AccessControl { knows: Some(Arc::new(knows)), tls, pages })
+}
+
+/// Returns whether a line restricts an access key of file storage. Such a line holds no secret, so
+/// it is never a password, even in another system that shares the file.
+fn is_restriction(line: &str) -> bool {
+    let is_rule = |word: &&str| *word == "read-only" || word.starts_with("buckets=");
+    let words: Vec<_> = line.split_whitespace().collect();
+    matches!(&words[..], ["restrict", _, rules @ ..] if rules.iter().any(is_rule))
 }
 
 /// Returns a predicate that accepts the origins of a member announced as `HOST:PORT`.
@@ -60,6 +73,25 @@ fn same_origin_predicate(announced: &str) -> Arc<OriginFilter> {
 
 /// Reads the passwords in a file, one per line. Blank lines and `#` comments are skipped.
 pub fn read_passwords(path: &Path) -> Result<Vec<String>, Failure> {
+    Ok(read_numbered_lines(path)?.into_iter().map(|(_, line)| line).collect())
+}
+
+static PASSWORD_LINE_NUMBERS: OnceLock<Vec<usize>> = OnceLock::new();
+
+/// Reads the `--passwords` of the member that runs in this process.
+pub(super) fn read_member_passwords(path: &Path) -> Result<Vec<String>, Failure> {
+    let (numbers, lines) = read_numbered_lines(path)?.into_iter().unzip();
+    PASSWORD_LINE_NUMBERS.get_or_init(|| numbers);
+    Ok(lines)
+}
+
+/// Returns the line of the running member's `--passwords` file that holds the entry at `index`.
+#[must_use]
+pub fn password_line_number(index: usize) -> usize {
+    PASSWORD_LINE_NUMBERS.get().and_then(|all| all.get(index).copied()).unwrap_or(index + 1)
+}
+
+fn read_numbered_lines(path: &Path) -> Result<Vec<(usize, String)>, Failure> {
     let wrong = |what: &str| Failure::configuration(format!("{}: {what}", path.display()));
     let text = fs::read_to_string(path).map_err(|error| wrong(&error.to_string()))?;
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
@@ -71,8 +103,8 @@ pub fn read_passwords(path: &Path) -> Result<Vec<String>, Failure> {
             ));
         }
     }
-    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let lines: Vec<_> = lines.map(str::to_owned).collect();
+    let lines = (1..).zip(lines).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
+    let lines: Vec<_> = lines.map(|(number, line)| (number, line.to_owned())).collect();
     if lines.is_empty() {
         Err(wrong("no entries found; write one per line (lines that start with # are comments)"))
     } else {
@@ -114,6 +146,11 @@ impl RequiredClaims {
         let (audience, issuer) = (args.jwt_audience.clone(), args.jwt_issuer.clone());
         REQUIRED_CLAIMS.get_or_init(|| Self { audience, issuer });
     }
+}
+
+/// Makes the files and directories that this process creates accessible only to their owner.
+pub fn make_new_files_private() {
+    rustix::process::umask(Mode::RWXG | Mode::RWXO);
 }
 
 /// Loads the certificates with which members authenticate each other, if configured.

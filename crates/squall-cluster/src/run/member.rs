@@ -9,7 +9,7 @@ use squall_tcp::{Handle, MemberList, Options, Peer, ServeError, TlsConfig};
 
 use super::access::{
     RequiredClaims, check_exposed_addresses, load_access_config, load_peer_security,
-    read_jwt_secrets, read_passwords,
+    read_jwt_secrets, read_member_passwords,
 };
 use super::addresses::{check_name, listen, parse_peers, resolve_address};
 use super::monitoring::{MemberResources, Monitor, inspector};
@@ -35,7 +35,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     };
     let announced = args.announce.clone();
     announced.as_deref().map_or(Ok(()), check_announce_flag)?;
-    let passwords = args.passwords.as_deref().map(read_passwords).transpose()?.unwrap_or_default();
+    let passwords = args.passwords.as_deref().map_or(Ok(Vec::new()), read_member_passwords)?;
     let entry = load_access_config(args, &passwords)?;
     let metrics = args.metrics.as_deref().map(resolve_address).transpose()?;
     let open = system.doors.iter().zip(endpoints.iter().copied());

@@ -103,7 +103,10 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     check_data_dir(&system.data_dir(args))?;
     stop::install_handler();
     match &args.me {
-        Some(me) => member::run(system, args, me),
+        Some(me) => {
+            access::make_new_files_private();
+            member::run(system, args, me)
+        }
         None => local_cluster::run(system, args),
     }
 }

@@ -264,17 +264,20 @@ impl Credentials {
         if call.numeric_parameter("Expires")?.unwrap_or(0) < now_ms() / 1_000 {
             return Err(Error::access_denied("The URL has expired"));
         }
-        let [md5, kind] =
-            ["content-md5", "content-type"].map(|name| call.header(name).unwrap_or_default());
+        let [md5, kind] = ["content-md5", "content-type"].map(|name| call.joined_header(name));
         let mut text = format!("{}\n{md5}\n{kind}\n{}\n", call.head.method, parameter("Expires"));
-        let headers = call
-            .head
-            .headers
-            .keys()
-            .map(|name| (name.as_str(), call.header(name.as_str()).unwrap_or_default()));
+        let names = call.head.headers.keys().map(|name| name.as_str());
+        let names = names.filter(|name| name.starts_with("x-amz-"));
+        let mut own: BTreeMap<_, _> =
+            names.map(|name| (name.to_owned(), call.joined_header(name))).collect();
+        for (name, value) in call.query_headers() {
+            // The signed text must not be the same for two different requests.
+            let is_ambiguous = name.contains([':', '\n']) || value.contains('\n');
+            if is_ambiguous || own.insert(name, value.to_owned()).is_some_and(|it| it != value) {
+                return Err(Error::signature_mismatch());
+            }
+        }
         let query = || call.query.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let own: BTreeMap<_, _> =
-            query().chain(headers).filter(|(name, _)| name.starts_with("x-amz-")).collect();
         text.extend(own.iter().map(|(name, value)| format!("{name}:{value}\n")));
         text.push_str(call.head.uri.path());
         let is_signed = |name: &str| {

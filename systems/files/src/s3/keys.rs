@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_cluster::Failure;
+use squall_cluster::{Failure, password_line_number};
 
 use super::access::{FULL_ACCESS, Grant};
 use super::buckets::is_valid_name;
@@ -18,68 +18,109 @@ pub(super) struct AccessKey {
     pub(super) grant: Grant,
 }
 
-/// Errors never quote a line, because it may be a mistyped secret.
-fn invalid_keys_error(why: &str) -> Failure {
-    Failure::configuration(format!("--passwords: {why}"))
-}
-
-fn invalid_line_error() -> Failure {
-    invalid_keys_error(&format!(
-        "each line must be ACCESS_KEY:SECRET, with a secret of at least {SECRET_BYTES_MIN} \
-         characters, or restrict ACCESS_KEY [read-only] [buckets=NAME,NAME]"
-    ))
-}
-
 pub(super) fn parse_keys(lines: &[String]) -> Result<BTreeMap<String, AccessKey>, Failure> {
-    let mut keys = BTreeMap::new();
-    for (name, secret) in lines.iter().filter_map(|line| line.split_once(':')) {
-        let (name, secret) = (name.trim(), secret.trim().to_owned());
-        if name.is_empty() || secret.len() < SECRET_BYTES_MIN {
-            return Err(invalid_line_error());
+    // Errors never quote a line, because it may be a mistyped secret.
+    let error_at = |index: usize, why: String| {
+        Failure::configuration(format!("--passwords: line {}: {why}", password_line_number(index)))
+    };
+    let (mut keys, mut restricted) = (BTreeMap::new(), BTreeSet::new());
+    for (index, line) in lines.iter().enumerate() {
+        if let Some((name, secret)) = line.split_once(':') {
+            add_key(&mut keys, name.trim(), secret.trim()).map_err(|why| error_at(index, why))?;
         }
-        keys.insert(name.to_owned(), AccessKey { secret, grant: FULL_ACCESS.clone() });
     }
-    let mut restricted = BTreeSet::new();
-    for line in lines {
-        let words: Vec<_> = line.split_whitespace().collect();
-        match (&words[..], line.contains(':')) {
-            // Taking this line for a key would leave the intended one unrestricted.
-            (["restrict", name, ..], true) if keys.contains_key(name.trim_end_matches(':')) => {
-                return Err(invalid_keys_error(&format!(
-                    "the line that restricts {name} contains a colon"
-                )));
-            }
-            (_, true) => {}
-            (["restrict", name, restrictions @ ..], false) if !restrictions.is_empty() => {
-                let key = keys.get_mut(*name);
-                let key =
-                    key.ok_or_else(|| invalid_keys_error(&format!("{name} is not an access key")))?;
-                if !restricted.insert(*name) {
-                    return Err(invalid_keys_error(&format!("{name} is restricted twice")));
-                }
-                key.grant = parse_grant(restrictions)?;
-            }
-            _ => return Err(invalid_line_error()),
+    for (index, line) in lines.iter().enumerate().filter(|(_, line)| !line.contains(':')) {
+        let (name, grant) = parse_restriction(line).map_err(|why| error_at(index, why))?;
+        let unknown = || error_at(index, format!("{name} is not an access key"));
+        keys.get_mut(name).ok_or_else(unknown)?.grant = grant;
+        if !restricted.insert(name) {
+            return Err(error_at(index, format!("{name} is restricted twice")));
         }
     }
     Ok(keys)
 }
 
-fn parse_grant(restrictions: &[&str]) -> Result<Grant, Failure> {
+fn expected_syntax() -> String {
+    format!(
+        "expected ACCESS_KEY:SECRET, with a secret of at least {SECRET_BYTES_MIN} characters, or \
+         restrict ACCESS_KEY [read-only] [buckets=NAME,NAME]"
+    )
+}
+
+fn add_key(keys: &mut BTreeMap<String, AccessKey>, name: &str, secret: &str) -> Result<(), String> {
+    if resembles_restriction(name, secret) {
+        return Err("a restriction needs a line of its own, without a colon, and the name of an \
+                    access key has no spaces"
+            .to_owned());
+    } else if name.is_empty() || secret.len() < SECRET_BYTES_MIN {
+        return Err(expected_syntax());
+    }
+    let key = AccessKey { secret: secret.to_owned(), grant: FULL_ACCESS.clone() };
+    match keys.insert(name.to_owned(), key) {
+        Some(earlier) if earlier.secret != secret => Err(format!("{name} already has a secret")),
+        _ => Ok(()),
+    }
+}
+
+/// Taking such a line for a key would leave the intended key unrestricted, and create another whose
+/// secret can be guessed.
+fn resembles_restriction(name: &str, secret: &str) -> bool {
+    let secret = secret.to_ascii_lowercase();
+    let is_rule =
+        |word: &str| matches!(word, "read-only" | "read_only" | "readonly" | "bucket" | "buckets");
+    let mut words = secret.split(|it: char| it.is_whitespace() || ":=,;".contains(it));
+    name.contains(char::is_whitespace)
+        || name.eq_ignore_ascii_case("restrict") && secret.contains(char::is_whitespace)
+        || words.any(is_rule)
+}
+
+fn parse_restriction(line: &str) -> Result<(&str, Grant), String> {
+    let words: Vec<_> = line.split_whitespace().collect();
+    let ["restrict", name, rules @ ..] = &words[..] else { return Err(expected_syntax()) };
     let mut grant = FULL_ACCESS.clone();
-    for restriction in restrictions {
-        match restriction.split_once('=') {
-            None if *restriction == "read-only" => grant.may_write = false,
+    for rule in rules {
+        match rule.split_once('=') {
+            None if *rule == "read-only" => grant.may_write = false,
             Some(("buckets", names)) if grant.buckets.is_none() => {
                 if let Some(name) = names.split(',').find(|name| !is_valid_name(name)) {
-                    return Err(invalid_keys_error(&format!(
-                        "{name:?} is not a valid bucket name"
-                    )));
+                    return Err(format!("{name:?} is not a valid bucket name"));
                 }
                 grant.buckets = Some(names.split(',').map(str::to_owned).collect());
             }
-            _ => return Err(invalid_line_error()),
+            _ => return Err(expected_syntax()),
         }
     }
-    Ok(grant)
+    if rules.is_empty() { Err(expected_syntax()) } else { Ok((name, grant)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SHOP: &str = "shop:the secret of the shop";
+
+    /// Replaces or inserts a separator or a letter at each position of a valid line.
+    #[test]
+    fn no_typo_in_a_restriction_grants_more() {
+        for line in ["restrict shop read-only", "restrict shop buckets=photos,invoices"] {
+            let edits = (0..=line.len()).flat_map(|at| [(at, at), (at, line.len().min(at + 1))]);
+            for (from, to) in edits {
+                for typed in [":", ": ", " :", " ", "=", ",", "X", ""] {
+                    let typo = format!("{}{typed}{}", &line[..from], &line[to..]);
+                    let Ok(keys) = parse_keys(&[SHOP.to_owned(), typo.clone()]) else { continue };
+                    let Grant { may_write, buckets } = &keys["shop"].grant;
+                    assert!(keys.len() == 1 && (!may_write || buckets.is_some()), "{typo}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_error_names_its_line_but_no_secret() {
+        for line in ["shop:another secret of the shop", "app:the secret of the app read-only"] {
+            let error = parse_keys(&[SHOP.to_owned(), line.to_owned()]).err().expect(line);
+            let text = format!("{error:?}");
+            assert!(text.contains("line 2") && !text.contains("secret of the"), "{text}");
+        }
+    }
 }

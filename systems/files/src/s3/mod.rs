@@ -68,6 +68,7 @@ pub(crate) struct Server {
     credentials: Credentials,
     /// The names of all members.
     members: Vec<String>,
+    is_tls: bool,
     uploads: Semaphore,
     open_uploads: Semaphore,
     downloads: Arc<Semaphore>,
@@ -81,13 +82,24 @@ impl Server {
         disk: Arc<Disk>,
         status: Arc<MemberStatus>,
         handle: Handle,
-        credentials: Credentials,
+        (credentials, is_tls): (Credentials, bool),
         members: Vec<String>,
     ) -> Self {
         let (uploads, downloads) =
             (Semaphore::new(TRANSFERS_MAX), Arc::new(Semaphore::new(TRANSFERS_MAX)));
         let open_uploads = Semaphore::new(OPEN_UPLOADS_MAX);
-        Self { store, disk, status, handle, credentials, members, uploads, open_uploads, downloads }
+        Self {
+            store,
+            disk,
+            status,
+            handle,
+            credentials,
+            members,
+            is_tls,
+            uploads,
+            open_uploads,
+            downloads,
+        }
     }
 }
 

@@ -162,9 +162,10 @@ pub(super) async fn complete_upload(
     let token = Some(upload.1.to_string());
     let object = Object { etag: etag.clone(), modified_ms: now_ms(), token, ..Object::default() };
     server.store.execute(Command::Complete(upload, parts, object, call.condition()?)).await?;
+    let location = call.absolute_url(call.head.uri.path(), server.is_tls);
     let fields = bucket_and_key_elements(call)
         .into_iter()
-        .chain([element("Location", call.head.uri.path()), xml::etag_element(&etag)]);
+        .chain([element("Location", location), xml::etag_element(&etag)]);
     Ok(fields.collect::<Xml>().into_response("CompleteMultipartUploadResult"))
 }
 

@@ -1,6 +1,7 @@
 //! A request's body. It is streamed, and its length, hash and checksums are verified at its end,
 //! before anything is committed.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -32,10 +33,9 @@ pub(super) struct Payload<'h> {
     pub(super) length: Option<u64>,
     received: u64,
     /// Each hash so far, with the value that the client declared.
-    md5: (Md5, Option<&'h str>),
+    md5: (Md5, Option<String>),
     sha256: Option<(Context, &'h str)>,
-    /// A checksum's header, its state, and its value unless that is in a trailer.
-    checksum: Option<(String, Checksum, Option<&'h str>)>,
+    checksum: Option<DeclaredChecksum>,
 }
 
 /// The results of a verified body.
@@ -51,32 +51,37 @@ pub(super) fn bad_digest_error(name: &str) -> Error {
 }
 
 /// A checksum's header name, its algorithm, and its value unless that comes in a trailer.
-type DeclaredChecksum<'h> = (String, Checksum, Option<&'h str>);
+type DeclaredChecksum = (String, Checksum, Option<String>);
 
-/// Returns the checksum that a request declares in a header or announces as a trailer.
-pub(super) fn declared_checksum<'h>(
-    call: &S3Request<'h>,
-) -> Result<Option<DeclaredChecksum<'h>>, Error> {
-    let is_checksum = |name: &&str| {
+/// Returns the checksum that a request declares in a header or its query, or announces as a
+/// trailer.
+pub(super) fn declared_checksum(call: &S3Request<'_>) -> Result<Option<DeclaredChecksum>, Error> {
+    let is_checksum = |name: &str| {
         name.strip_prefix(checksum::HEADER_PREFIX)
             .is_some_and(|it| !["algorithm", "mode", "type"].contains(&it))
     };
-    let mut names = call
-        .head
-        .headers
-        .keys()
-        .map(|name| name.as_str())
-        .filter(is_checksum)
-        .chain(call.header("x-amz-trailer"));
-    let Some(name) = names.next().map(|name| name.trim().to_ascii_lowercase()) else {
-        return Ok(None);
+    let headers = call.head.headers.keys().map(|name| name.as_str()).filter(|it| is_checksum(it));
+    let mut declared: BTreeMap<_, _> = headers
+        .chain(call.header("x-amz-trailer"))
+        .map(|name| name.trim().to_ascii_lowercase())
+        .map(|name| (name.clone(), call.header(&name)))
+        .collect();
+    // Without a body at hand, the SDK for JavaScript presigns the checksum of an empty one.
+    let is_placeholder = |name: &str, value: &str| {
+        call.amz_header("x-amz-sdk-checksum-algorithm").is_some()
+            && Checksum::from_header(name).is_some_and(|empty| empty.finish() == value)
     };
-    if names.next().is_some() {
+    for (name, value) in call.query_headers() {
+        if is_checksum(&name) && !is_placeholder(&name, value) {
+            declared.insert(name, Some(value));
+        }
+    }
+    let Some((name, value)) = declared.pop_first() else { return Ok(None) };
+    if !declared.is_empty() {
         return Err(Error::invalid_request("A request can have only one checksum"));
     }
     let checksum = Checksum::from_header(&name).ok_or_else(|| Error::not_implemented(&name))?;
-    let value = call.header(&name);
-    Ok(Some((name, checksum, value)))
+    Ok(Some((name, checksum, value.map(str::to_owned))))
 }
 
 impl<'h> Payload<'h> {
@@ -110,11 +115,11 @@ impl<'h> Payload<'h> {
             .map(str::parse)
             .transpose()
             .map_err(|_| Error::invalid_argument("The length is not a number"))?;
-        let md5 = call.header("content-md5");
+        let md5 = call.amz_header("content-md5");
         if md5.is_some_and(|md5| !BASE64.decode(md5.as_bytes()).is_ok_and(|it| it.len() == 16)) {
             return Err(Error::new(400, "InvalidDigest", "Content-MD5 must be 16 bytes in Base64"));
         }
-        let (md5, checksum) = ((Md5::new(), md5), declared_checksum(call)?);
+        let (md5, checksum) = ((Md5::new(), md5.map(str::to_owned)), declared_checksum(call)?);
         Ok(Self {
             body: Some(body),
             decoder,
@@ -187,7 +192,7 @@ impl<'h> Payload<'h> {
             return Err(bad_digest_error("Content-MD5"));
         }
         let checksum = self.checksum.map(|(name, checksum, declared)| match checksum.finish() {
-            value if declared.or(trailer.as_deref()) == Some(&value) => Ok((name, value)),
+            value if declared.as_ref().or(trailer.as_ref()) == Some(&value) => Ok((name, value)),
             _ => Err(bad_digest_error(&name)),
         });
         Ok(VerifiedBody { etag: HEXLOWER.encode(&md5), checksum: checksum.transpose()? })

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use axum::http::header::CONTENT_TYPE;
 use axum::http::request::Parts;
 use percent_encoding::percent_decode_str;
 use squall_shards::index::Condition;
@@ -42,7 +43,7 @@ pub(super) const SUBRESOURCES: [&str; 10] = [
 const PARAMETERS: &str = "AWSAccessKeyId Expires Signature bucket-region continuation-token \
     delimiter encoding-type fetch-owner key-marker list-type marker max-buckets max-keys \
     max-parts max-uploads part-number-marker partNumber prefix start-after upload-id-marker x-id \
-    version-id-marker content-type content-md5";
+    version-id-marker";
 /// Prefixes of headers whose features are not implemented, and must not be ignored silently.
 const UNSUPPORTED_HEADERS: [&str; 7] = [
     "x-amz-server-side-encryption",
@@ -78,6 +79,10 @@ pub(super) fn unquote_etag(etag: &str) -> &str {
     etag.trim().trim_start_matches("W/").trim_matches('"')
 }
 
+fn is_standard_header(name: &str) -> bool {
+    STORED_HEADERS.contains(&name) || name == "content-md5"
+}
+
 impl<'h> S3Request<'h> {
     pub(super) fn parse(head: &'h Parts) -> Result<Self, Error> {
         let decoded = percent_decode(head.uri.path())?;
@@ -89,8 +94,11 @@ impl<'h> S3Request<'h> {
         let query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
         let query: Vec<(String, String)> = query.into_owned().collect();
         // A signature must cover exactly the parameters that take effect.
-        if query.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len() < query.len() {
+        let names = query.iter().map(|(name, _)| name.to_ascii_lowercase());
+        if names.collect::<BTreeSet<_>>().len() < query.len() {
             return Err(Error::invalid_argument("A parameter appears twice"));
+        } else if head.headers.get_all(CONTENT_TYPE).iter().nth(1).is_some() {
+            return Err(Error::invalid_argument("Content-Type appears twice"));
         }
         let (bucket, key) = (bucket.to_owned(), key.to_owned());
         Ok(Self { head, decoded, bucket, key, query })
@@ -108,9 +116,33 @@ impl<'h> S3Request<'h> {
             .map(|value| str::from_utf8(value.as_bytes()).unwrap_or("\u{fffd}"))
     }
 
-    /// Returns an `x-amz-` header. Presigned URLs carry these in their query, which is signed too.
+    /// Returns all values of a header as one.
+    pub(super) fn joined_header(&self, name: &str) -> String {
+        let values = self.head.headers.get_all(name).iter();
+        values.map(|it| String::from_utf8_lossy(it.as_bytes())).collect::<Vec<_>>().join(",")
+    }
+
+    /// Returns the headers that a presigned URL carries in its query, with names in lower case.
+    /// Version 2 of the signature covers only the `x-amz-` ones, so it ignores the others.
+    pub(super) fn query_headers(&self) -> impl Iterator<Item = (String, &str)> {
+        let signs_all = self.parameter("AWSAccessKeyId").is_none();
+        let all = self.query.iter().map(|(name, value)| (name.to_ascii_lowercase(), &**value));
+        all.filter(move |(name, _)| {
+            name.starts_with("x-amz-") || signs_all && is_standard_header(name)
+        })
+    }
+
+    /// Returns a header that may also be in the query. The query wins, because it is signed.
     pub(super) fn amz_header(&self, name: &str) -> Option<&str> {
-        self.header(name).or_else(|| self.parameter(name).filter(|_| name.starts_with("x-amz-")))
+        let in_query = self.query_headers().find(|(known, _)| known == name);
+        in_query.map(|(_, value)| value).or_else(|| self.header(name))
+    }
+
+    /// Returns the absolute URL of a path on this server, as the client addressed it.
+    pub(super) fn absolute_url(&self, path: &str, is_tls: bool) -> String {
+        let is_tls = is_tls || self.header("x-forwarded-proto") == Some("https");
+        let scheme = if is_tls { "https" } else { "http" };
+        self.header("host").map_or(path.to_owned(), |host| format!("{scheme}://{host}{path}"))
     }
 
     pub(super) fn parameter(&self, name: &str) -> Option<&str> {
@@ -148,6 +180,7 @@ impl<'h> S3Request<'h> {
             let lower = name.to_ascii_lowercase();
             let is_known =
                 SUBRESOURCES.into_iter().chain(PARAMETERS.split(' ')).any(|known| known == name)
+                    || is_standard_header(&lower)
                     || lower.starts_with("x-amz-")
                         && !UNSUPPORTED_HEADERS.iter().any(|it| lower.starts_with(it))
                     || name.starts_with("response-")
@@ -156,10 +189,10 @@ impl<'h> S3Request<'h> {
                 return Err(Error::not_implemented(&format!("The parameter {name}")));
             }
         }
-        let in_query = self.query.iter().map(|(name, _)| name.as_str());
-        for name in self.head.headers.keys().map(|name| name.as_str()).chain(in_query) {
-            let value = self.amz_header(name).unwrap_or_default();
-            let is_unsupported = match name {
+        let headers = self.head.headers.keys().map(|name| name.as_str());
+        let headers = headers.map(|name| (name.to_owned(), self.header(name).unwrap_or_default()));
+        for (name, value) in headers.chain(self.query_headers()) {
+            let is_unsupported = match name.as_str() {
                 "x-amz-acl" => value != "private" && value != "bucket-owner-full-control",
                 "x-amz-tagging" => !value.is_empty(),
                 "x-amz-bucket-object-lock-enabled" => value != "false",
@@ -183,14 +216,13 @@ impl<'h> S3Request<'h> {
 
     /// Returns the headers to store with a file. A presigned URL has its metadata in the query.
     pub(super) fn stored_headers(&self) -> Result<Vec<(String, String)>, Error> {
-        let mut stored = Vec::new();
-        for name in self.head.headers.keys().map(|name| name.as_str()) {
-            if STORED_HEADERS.contains(&name) || name.starts_with(METADATA_PREFIX) {
-                let values = self.head.headers.get_all(name).iter();
-                let values: Vec<_> =
-                    values.map(|it| String::from_utf8_lossy(it.as_bytes())).collect();
-                stored.push((name.to_owned(), values.join(",")));
-            }
+        let is_stored =
+            |name: &str| STORED_HEADERS.contains(&name) || name.starts_with(METADATA_PREFIX);
+        let names = self.head.headers.keys().map(|name| name.as_str()).filter(|it| is_stored(it));
+        let mut stored: Vec<_> = names.map(|it| (it.to_owned(), self.joined_header(it))).collect();
+        for (name, value) in self.query_headers().filter(|(name, _)| is_stored(name)) {
+            stored.retain(|(known, _)| *known != name);
+            stored.push((name, value.to_owned()));
         }
         for (_, encodings) in stored.iter_mut().filter(|(name, _)| name == "content-encoding") {
             let others: Vec<_> =
@@ -198,9 +230,6 @@ impl<'h> S3Request<'h> {
             *encodings = others.join(",").trim().to_owned();
         }
         stored.retain(|(name, value)| name != "content-encoding" || !value.is_empty());
-        stored.extend(
-            self.query.iter().filter(|(name, _)| name.starts_with(METADATA_PREFIX)).cloned(),
-        );
         let size = |(name, value): &(String, String)| {
             name.trim_start_matches(METADATA_PREFIX).len() + value.len()
         };

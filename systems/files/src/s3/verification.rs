@@ -48,7 +48,7 @@ pub(super) async fn verify_parts(
         composite.update(&BASE64.decode(own.finish().as_bytes()).unwrap_or_default());
     }
     let kind = call.amz_header(&format!("{}type", checksum::HEADER_PREFIX));
-    let digest = value.strip_suffix(&format!("-{}", parts.len())).unwrap_or(value);
+    let digest = value.strip_suffix(&format!("-{}", parts.len())).unwrap_or(&value);
     let is_valid = kind != Some("COMPOSITE") && value == whole.finish()
         || kind != Some("FULL_OBJECT") && digest == composite.finish();
     if is_valid { Ok(()) } else { Err(bad_digest_error(&name)) }

@@ -65,7 +65,8 @@ pub(super) async fn handle_upload(server: &Server, call: &S3Request<'_>, body: B
     put.check_supported()?;
     let payload = Payload::new(put, SignedPayload::NONE, file.into_body(policy.sizes))?;
     let stored = execute(server, caller, Operation::PutObject, put, payload).await?;
-    Ok(build_response(put, stored, redirect, fields.get("success_action_status")))
+    let location = call.absolute_url(head.uri.path(), server.is_tls);
+    Ok(build_response(put, location, stored, redirect, fields.get("success_action_status")))
 }
 
 /// Returns the head of the `PutObject` request that a form stands for.
@@ -107,12 +108,13 @@ fn redirect_url(fields: &Fields) -> Result<Option<&str>, Error> {
 /// Converts the response to `PutObject` into the one that the form asks for.
 fn build_response(
     put: &S3Request<'_>,
+    mut location: String,
     mut response: Response,
     redirect: Option<&str>,
     status: Option<&String>,
 ) -> Response {
     let etag = response.headers().get(ETAG).and_then(|etag| etag.to_str().ok());
-    let (etag, mut location) = (etag.unwrap_or_default().to_owned(), put.head.uri.to_string());
+    let etag = etag.unwrap_or_default().to_owned();
     *response.status_mut() = match (redirect, status.map(String::as_str)) {
         (Some(url), _) => {
             let (url, fragment) = url.split_at(url.find('#').unwrap_or(url.len()));
