@@ -7,7 +7,6 @@ use hyper::header::HeaderName;
 use hyper::http::uri::{Authority, PathAndQuery};
 use squall_balance::Policy;
 use squall_cluster::{ChildArgs, Failure, PageArgs};
-use squall_web::Tls;
 
 /// The examples in `squall run balancer --help`.
 pub const EXAMPLES: &str = "\
@@ -56,6 +55,9 @@ pub struct BalancerArgs {
     /// connect].
     #[arg(long, value_name = "PATH", value_parser = parse_path, requires = "backends")]
     pub(crate) health: Option<PathAndQuery>,
+    /// The Host header of health checks [default: the back end's address].
+    #[arg(long, value_name = "HOST", requires = "health")]
+    pub(crate) health_host: Option<Authority>,
     /// How long a back end may take to respond, or a body may stall, in seconds.
     #[arg(long, value_name = "S", default_value = "60", value_parser = parse_seconds)]
     #[arg(requires = "backends")]
@@ -85,11 +87,9 @@ pub struct BalancerArgs {
 }
 
 impl BalancerArgs {
-    /// Loads the certificate that the flags name, if any.
-    pub(crate) fn load_tls(&self) -> Result<Option<Tls>, Failure> {
-        let files = self.tls_cert.as_ref().zip(self.tls_key.as_ref());
-        let tls = files.map(|(certificate, key)| Tls::read(certificate, key)).transpose();
-        tls.map_err(|error| Failure::configuration(error.to_string()))
+    /// Returns the certificate's file and its key's, if the flags name them.
+    pub(crate) fn certificate_files(&self) -> Option<[PathBuf; 2]> {
+        Some([self.tls_cert.clone()?, self.tls_key.clone()?])
     }
 
     /// Returns the hash key, or `None` if the policy needs none.

@@ -10,6 +10,7 @@ mod args;
 mod backend;
 mod body;
 mod cache;
+mod certificate;
 mod demo;
 mod discovery;
 mod headers;
@@ -22,6 +23,7 @@ mod stall;
 mod transport;
 mod upload;
 mod upstream;
+mod upstream_socket;
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -33,6 +35,7 @@ use tokio::runtime::Builder;
 pub use self::args::{BalancerArgs, EXAMPLES};
 use self::backend::ErrorLog;
 use self::cache::Cache;
+use self::health::HealthRequest;
 use self::pool::Pool;
 use self::proxy::Proxy;
 
@@ -53,7 +56,7 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     } else if args.to.is_empty() && args.members_from.is_none() {
         return demo::run(args, listen);
     }
-    let tls = args.load_tls()?;
+    let tls = args.certificate_files().map(certificate::load_and_watch).transpose()?;
     let (clients, admin) = (bind(listen)?, bind(admin_address(args, listen)?)?);
     let (listen, admin_at) = (clients.local_addr()?, admin.local_addr()?);
     if args.to.iter().any(|target| resolve_address(&target.address).is_ok_and(|to| to == listen)) {
@@ -78,7 +81,9 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     stop::install_handler();
     discovery::start(Arc::clone(&proxy), args);
     let _admin = admin::start(admin, Arc::clone(&proxy))?;
-    runtime.spawn(health::run_health_checks(Arc::clone(&proxy), args.health.clone()));
+    let check =
+        args.health.clone().map(|path| HealthRequest { path, host: args.health_host.clone() });
+    runtime.spawn(health::run_health_checks(Arc::clone(&proxy), check));
     args.child.attach(Box::new(demo::BalancerChild(Arc::clone(&proxy))));
     if !args.child.with_parent {
         let scheme = if tls.is_some() { "https" } else { "http" };

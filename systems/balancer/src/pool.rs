@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
@@ -19,8 +20,9 @@ pub(crate) struct Pool(Mutex<State>);
 #[derive(Debug)]
 struct State {
     backends: Vec<Arc<Backend>>,
-    /// The names and labels of drained back ends, which stay drained if they leave and return.
-    drained: BTreeSet<String>,
+    /// The names of drained targets, each with an address if only that one is drained. They stay
+    /// drained if they leave and return.
+    drained: BTreeSet<(String, Option<SocketAddr>)>,
     picker: Picker,
     budget: RetryBudget,
     /// The eligible back ends and their positions. Kept only to avoid allocations.
@@ -59,14 +61,21 @@ impl Pool {
         let mut state = lock(&self.0);
         let named: Vec<_> =
             state.backends.iter().filter(|backend| backend.matches_name(name)).cloned().collect();
-        let was_drained = !is_draining && state.drained.remove(name);
-        for Endpoint { target, label, .. } in named.iter().map(|backend| &backend.endpoint) {
-            let covers_all_addresses = name == target.name || name == target.address;
-            let key = if covers_all_addresses { &target.name } else { label };
+        let (address, count) = (name.parse().ok(), state.drained.len());
+        if !is_draining {
+            state
+                .drained
+                .retain(|(own, at)| own != name && at.is_none_or(|at| Some(at) != address));
+        }
+        let was_drained = state.drained.len() < count;
+        for Endpoint { target, label, addresses } in named.iter().map(|backend| &backend.endpoint) {
+            let is_whole = name == target.name || name == target.address && address.is_none();
+            let only = address.or(addresses.first().copied()).filter(|_| !is_whole);
             if is_draining {
-                state.drained.insert(key.clone());
+                state.drained.insert((target.name.clone(), only));
             } else {
-                state.drained.retain(|drained| drained != key && drained != label);
+                let is_whole = is_whole || *label == target.name;
+                state.drained.retain(|(own, at)| *own != target.name || !is_whole && *at != only);
             }
         }
         state.update_draining_flags();
@@ -115,20 +124,54 @@ impl Pool {
 impl State {
     fn update_draining_flags(&self) {
         for backend in &self.backends {
-            let Endpoint { target, label, .. } = &backend.endpoint;
-            let is_drained = self.drained.contains(&target.name) || self.drained.contains(label);
+            let Endpoint { target, addresses, .. } = &backend.endpoint;
+            let mut scopes = addresses.iter().copied().map(Some).chain([None]);
+            let is_drained = scopes.any(|at| self.drained.contains(&(target.name.clone(), at)));
             backend.is_draining.store(is_drained, Relaxed);
         }
     }
 }
 
-/// Ejects the back ends whose requests keep failing, except the last one in service.
+/// Ejects the back ends whose requests keep failing, up to half of those that are up. If more fail,
+/// the requests are the likelier cause.
 fn eject_failing(backends: &[Arc<Backend>]) {
-    let in_service =
-        || backends.iter().filter(|it| it.is_healthy() && !it.is_draining.load(Relaxed));
-    for backend in in_service().filter(|backend| backend.is_failing()) {
-        if in_service().nth(1).is_some() {
+    let up =
+        || backends.iter().filter(|it| it.is_up.load(Relaxed) && !it.is_draining.load(Relaxed));
+    for backend in up().filter(|backend| backend.is_healthy() && backend.is_failing()) {
+        if up().filter(|it| it.is_ejected.load(Relaxed)).count() < up().count() / 2 {
             backend.eject();
+        } else {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::args::Target;
+
+    /// Points the name `app` at one address, and returns whether its back end is draining.
+    fn is_drained_at(pool: &Pool, address: &str) -> bool {
+        let target = Target { name: "app".to_owned(), address: "app.test:80".to_owned() };
+        let addresses = vec![address.parse().expect("an address")];
+        pool.set_endpoints(vec![Endpoint { target, label: "app".to_owned(), addresses }]);
+        pool.backends()[0].is_draining.load(Relaxed)
+    }
+
+    #[test]
+    fn draining_follows_a_name_but_stays_with_an_address() {
+        let (old, new) = ("192.0.2.1:80", "192.0.2.2:80");
+        for (drained, covers_successor) in [(old, false), ("app", true), ("app.test:80", true)] {
+            for resumed in [old, "app", "app.test:80"] {
+                let pool = Pool::new(Policy::RoundRobin);
+                assert!(!is_drained_at(&pool, old));
+                pool.set_draining(drained, true).expect("the back end exists");
+                assert_eq!(is_drained_at(&pool, new), covers_successor, "{drained}");
+                assert!(is_drained_at(&pool, old), "{drained}");
+                pool.set_draining(resumed, false).expect("the back end exists");
+                assert!(!is_drained_at(&pool, old), "{drained}, then {resumed}");
+            }
         }
     }
 }

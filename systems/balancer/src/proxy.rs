@@ -61,6 +61,8 @@ pub(crate) struct OutboundRequest<'c> {
     upgrade: Option<OnUpgrade>,
     /// Present if the body is streamed.
     progress: Option<Arc<UploadProgress>>,
+    /// Whether the back end learns that the client has closed its sending side.
+    pub(crate) forwards_close: bool,
 }
 
 enum AttemptError {
@@ -73,6 +75,8 @@ enum AttemptError {
     TimedOut,
     /// The client stopped sending its body.
     ClientAborted(StatusCode),
+    /// The back end dropped the request after it had learned of the client's close.
+    Abandoned,
 }
 
 fn fits_in_buffer(body: &Incoming) -> bool {
@@ -98,6 +102,7 @@ impl Proxy {
             client,
             upgrade,
             progress: None,
+            forwards_close: !is_websocket,
         };
         if body.is_end_stream() {
             request.head.headers.remove(EXPECT);
@@ -139,6 +144,10 @@ impl Proxy {
                 Ok(response) => return response,
                 Err(AttemptError::ClientAborted(status)) => {
                     return error_response(status, "The body is incomplete", true);
+                }
+                Err(AttemptError::Abandoned) => {
+                    was_sent = true;
+                    break;
                 }
                 Err(AttemptError::NotSent) => {
                     backend.failures.fetch_add(1, Relaxed);
@@ -189,7 +198,7 @@ impl Proxy {
             },
         };
         let message = request.build_request(&endpoint.target.address);
-        let progress = request.progress.clone();
+        let (progress, upstream_closed) = (request.progress.clone(), upstream.half_close_flag());
         let mut exchange = pin!(self.send_upstream(request, message, (upstream, lease)));
         loop {
             return match (timeout(self.timeout, &mut exchange).await, progress.as_deref()) {
@@ -197,6 +206,7 @@ impl Proxy {
                 (Ok(Err(_)), Some(upload)) if upload.is_aborted.load(Relaxed) => {
                     Err(AttemptError::ClientAborted(StatusCode::BAD_REQUEST))
                 }
+                (Ok(Err(_)), _) if upstream_closed.load(Relaxed) => Err(AttemptError::Abandoned),
                 (Ok(Err(error)), _) => {
                     Err(AttemptError::ConnectionLost { was_idle, why: error.to_string() })
                 }
@@ -217,7 +227,14 @@ impl Proxy {
         message: Request<Body>,
         (mut upstream, mut lease): (Upstream, Lease),
     ) -> Result<Response<Body>, BoxError> {
-        let (mut head, body) = upstream.send(message).await?.into_parts();
+        let (client, progress) = (request.client, request.progress.as_deref());
+        let forwards_close = request.forwards_close;
+        let has_closed = || {
+            forwards_close
+                && client.has_closed.load(Relaxed)
+                && progress.is_none_or(|upload| upload.has_ended.load(Relaxed))
+        };
+        let (mut head, body) = upstream.send(message, has_closed).await?.into_parts();
         headers::remove_hop_by_hop(&mut head.headers);
         head.version = Version::HTTP_11;
         // 501 is about the request, and not about the back end's health.

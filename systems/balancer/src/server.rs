@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 
+use crate::certificate::Certificate;
 use crate::headers::is_event_stream;
 use crate::proxy::Proxy;
 use crate::socket::{Socket, TrafficKind};
@@ -40,12 +42,14 @@ pub(crate) struct Client {
     pub(crate) is_tls: bool,
     /// Its share of the connection limit, which a WebSocket keeps after the handshake.
     pub(crate) permit: Arc<OwnedSemaphorePermit>,
+    /// Whether it has closed its sending side. Setting this wakes the connection's task.
+    pub(crate) has_closed: Arc<AtomicBool>,
 }
 
 /// Serves until a stop is requested and the requests in flight have finished.
 pub(crate) async fn serve(
     listener: std::net::TcpListener,
-    tls: Option<Tls>,
+    certificate: Option<Certificate>,
     proxy: Arc<Proxy>,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
@@ -63,14 +67,10 @@ pub(crate) async fn serve(
             continue;
         };
         let ip = address.ip().to_canonical().to_string().parse().map_err(io::Error::other)?;
-        let client = Client { ip, is_tls: tls.is_some(), permit: Arc::new(slot) };
-        tokio::spawn(serve_connection(
-            stream,
-            tls.clone(),
-            client,
-            Arc::clone(&proxy),
-            unchanged.clone(),
-        ));
+        let tls = certificate.as_ref().map(|latest| latest.borrow().clone());
+        let (permit, has_closed) = (Arc::new(slot), Arc::default());
+        let client = Client { ip, is_tls: tls.is_some(), permit, has_closed };
+        tokio::spawn(serve_connection(stream, tls, client, Arc::clone(&proxy), unchanged.clone()));
     }
     drop(listener);
     timeout(DRAIN_TIME_MAX, slots.acquire_many(CONNECTIONS_MAX)).await.ok();
@@ -93,16 +93,19 @@ async fn serve_connection(
         return;
     };
     let traffic = Arc::new(Mutex::default());
-    let socket = Socket::new(stream, Arc::clone(&traffic), proxy.timeout);
+    let socket =
+        Socket::new(stream, Arc::clone(&traffic), Arc::clone(&client.has_closed), proxy.timeout);
     let (proxy, client, traffic) = (&proxy, &client, &traffic);
     let service = service_fn(|request| async move {
-        *lock(traffic) = TrafficKind::Response;
+        *lock(traffic) = TrafficKind::Request;
         let response = proxy.handle(request, client).await;
-        if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-            *lock(traffic) = TrafficKind::WebSocket;
+        *lock(traffic) = if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+            TrafficKind::WebSocket
         } else if is_event_stream(response.headers()) && response.body().rest.is_some() {
-            *lock(traffic) = TrafficKind::EventStream;
-        }
+            TrafficKind::EventStream
+        } else {
+            TrafficKind::Response
+        };
         Ok::<_, Infallible>(response)
     });
     let connection = http1::Builder::new()

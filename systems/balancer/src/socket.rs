@@ -2,6 +2,8 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -21,6 +23,8 @@ const COPIED_BYTES_MAX: usize = 2_048;
 /// The kind of traffic on a connection, which decides whether it can time out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum TrafficKind {
+    /// A request is waiting for the head of its response.
+    Request,
     #[default]
     Response,
     EventStream,
@@ -31,6 +35,7 @@ pub(crate) enum TrafficKind {
 pub(crate) struct Socket {
     stream: Transport,
     traffic: Arc<Mutex<TrafficKind>>,
+    has_closed: Arc<AtomicBool>,
     stall: StallTimer,
 }
 
@@ -38,9 +43,10 @@ impl Socket {
     pub(crate) fn new(
         stream: Transport,
         traffic: Arc<Mutex<TrafficKind>>,
+        has_closed: Arc<AtomicBool>,
         timeout: Duration,
     ) -> Self {
-        Self { stream, traffic, stall: StallTimer::new(timeout.max(WRITE_TIMEOUT_MIN)) }
+        Self { stream, traffic, has_closed, stall: StallTimer::new(timeout.max(WRITE_TIMEOUT_MIN)) }
     }
 
     fn apply_write_timeout<T>(
@@ -48,7 +54,9 @@ impl Socket {
         write: Poll<io::Result<T>>,
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<T>> {
-        if self.stall.has_expired(&write, cx) && *lock(&self.traffic) == TrafficKind::Response {
+        if self.stall.has_expired(&write, cx)
+            && matches!(*lock(&self.traffic), TrafficKind::Request | TrafficKind::Response)
+        {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }
         write
@@ -96,9 +104,14 @@ impl AsyncWrite for Socket {
     /// A client that closes its sending side still gets its response. An event stream has neither
     /// an end nor a timeout, so there it means that the client has gone.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let is_event_stream = *lock(&self.traffic) == TrafficKind::EventStream;
-        if is_event_stream && self.stream.is_closed(cx) {
+        let traffic = *lock(&self.traffic);
+        if traffic == TrafficKind::EventStream && self.stream.is_closed(cx) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        } else if traffic == TrafficKind::Request
+            && self.stream.is_closed(cx)
+            && !self.has_closed.swap(true, Relaxed)
+        {
+            cx.waker().wake_by_ref();
         }
         // TLS buffers its output, so a flush or a shutdown can stall like a write.
         let flush = self.stream.writer().poll_flush(cx);

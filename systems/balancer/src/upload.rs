@@ -24,6 +24,8 @@ pub(crate) struct UploadProgress {
     pub(crate) has_advanced: AtomicBool,
     pub(crate) is_waiting_for_client: AtomicBool,
     pub(crate) is_aborted: AtomicBool,
+    /// Whether no further part will be sent.
+    pub(crate) has_ended: AtomicBool,
 }
 
 pub(crate) struct Upload {
@@ -53,6 +55,12 @@ impl Upload {
             }));
         }
         *request.body_mut() = Body::from_stream(self);
+    }
+}
+
+impl Drop for Upload {
+    fn drop(&mut self) {
+        self.progress.has_ended.store(true, Relaxed);
     }
 }
 

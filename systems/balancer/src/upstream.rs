@@ -4,6 +4,9 @@
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
@@ -14,13 +17,14 @@ use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use squall_cluster::lock;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant as Deadline, sleep_until, timeout};
 
 use crate::backend::{Backend, Lease};
 use crate::body::{Body, BoxError, NextFrame};
 use crate::headers::keep_alive_timeout;
 use crate::server::BUFFER_BYTES_MAX;
 use crate::stall::StallTimer;
+use crate::upstream_socket::UpstreamSocket;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of idle connections to one back end. Further ones are closed.
@@ -29,6 +33,9 @@ const IDLE_CONNECTIONS_MAX: usize = 512;
 /// common servers.
 const KEEP_ALIVE_DEFAULT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_MAX: Duration = Duration::from_secs(60);
+/// How long after a request a client's close may be passed on. Many servers drop a request when its
+/// client closes, so this lets them answer a client that closes its sending side right away.
+const CLOSE_DELAY: Duration = Duration::from_millis(250);
 
 type Connection = Pin<Box<dyn Future<Output = hyper::Result<()>> + Send>>;
 
@@ -39,6 +46,7 @@ pub(crate) struct Upstream {
     /// How long the back end keeps the connection open without a request.
     keep_alive: Duration,
     idle_since: Instant,
+    is_half_closed: Arc<AtomicBool>,
 }
 
 impl fmt::Debug for Upstream {
@@ -54,12 +62,15 @@ impl Upstream {
         }
         let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(addresses)).await??;
         stream.set_nodelay(true)?;
+        let is_half_closed = Arc::default();
+        let stream = UpstreamSocket::new(stream, Arc::clone(&is_half_closed));
         let mut builder = Builder::new();
         builder.writev(false);
         let handshake = builder.max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream));
         let (sender, connection) = handshake.await.map_err(io::Error::other)?;
         let connection: Option<Connection> = Some(Box::pin(connection.with_upgrades()));
-        Ok(Self { sender, connection, keep_alive: KEEP_ALIVE_DEFAULT, idle_since: Instant::now() })
+        let (keep_alive, idle_since) = (KEEP_ALIVE_DEFAULT, Instant::now());
+        Ok(Self { sender, connection, keep_alive, idle_since, is_half_closed })
     }
 
     /// Takes one of a back end's idle connections.
@@ -84,15 +95,40 @@ impl Upstream {
         self.poll_connection(&mut Context::from_waker(Waker::noop()));
         // A request that crosses the back end's close would fail, so the connection retires early.
         let is_retired = self.idle_since.elapsed() >= self.keep_alive * 3 / 4;
-        self.connection.is_some() && self.sender.is_ready() && !is_retired
+        self.connection.is_some() && self.sender.is_ready() && !is_retired && !self.is_half_closed()
     }
 
+    /// Returns the flag that is set when a client's close is passed on.
+    pub(crate) fn half_close_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.is_half_closed)
+    }
+
+    fn is_half_closed(&self) -> bool {
+        self.is_half_closed.load(Relaxed)
+    }
+
+    /// Sends a request, and waits for the head of its response. `has_client_closed` is checked
+    /// whenever the task wakes. Passing that on keeps a long poll from taking anything for a client
+    /// that has left.
     pub(crate) async fn send(
         &mut self,
         request: Request<Body>,
+        has_client_closed: impl Fn() -> bool,
     ) -> hyper::Result<Response<Incoming>> {
-        let response = self.sender.send_request(request);
-        let response = self.drive(response).await?;
+        let (mut response, sent) = (pin!(self.sender.send_request(request)), Deadline::now());
+        let mut delay = None;
+        let response = poll_fn(|cx| {
+            self.poll_connection(cx);
+            if has_client_closed() && !self.is_half_closed() {
+                let delay = delay.get_or_insert_with(|| Box::pin(sleep_until(sent + CLOSE_DELAY)));
+                if delay.as_mut().poll(cx).is_ready() {
+                    self.is_half_closed.store(true, Relaxed);
+                    self.poll_connection(cx);
+                }
+            }
+            response.as_mut().poll(cx)
+        });
+        let response = response.await?;
         if let Some(announced) = keep_alive_timeout(response.headers()) {
             self.keep_alive = announced.min(KEEP_ALIVE_MAX);
         }
@@ -140,7 +176,9 @@ impl HttpBody for UpstreamBody {
             frame = Poll::Ready(Some(Err("it stalled for longer than --timeout".into())));
         }
         if let Poll::Ready(Some(Err(error))) = &frame {
-            if let Some((_, lease)) = self.source.take() {
+            if let Some((upstream, lease)) = self.source.take()
+                && !upstream.is_half_closed()
+            {
                 lease.fail(&self.request, &format!("the body was cut short: {error}"));
             }
         } else if (matches!(frame, Poll::Ready(None)) || self.body.is_end_stream())

@@ -185,3 +185,24 @@ fn one_client_cannot_choose_the_host_in_anothers_page() {
     ));
     assert_eq!(origin.request_heads().len(), 2 * headers.len());
 }
+
+#[test]
+fn a_signed_url_is_cached_only_if_its_response_is_public() {
+    let origin = Origin::new(|head| {
+        let public = if head.contains("/public") { "public, " } else { "" };
+        ok_response(&format!("Cache-Control: {public}max-age=1000\r\n"), "file")
+    });
+    let balancer = start_balancer(&[&origin], "--cache");
+    for (url, fetches) in [
+        ("/a?X-Amz-Signature=1", 2),
+        ("/a?X-Goog-%53ignature=1", 2),
+        ("/a?se=2030&sig=1", 2),
+        ("/a?access_token=1", 2),
+        ("/a?author=1&design=2", 1),
+        ("/public?sig=1", 1),
+    ] {
+        let before = origin.request_heads().len();
+        assert_eq!([(); 2].map(|()| get(&balancer, url)), ["file"; 2]);
+        assert_eq!(origin.request_heads().len() - before, fetches, "{url}");
+    }
+}

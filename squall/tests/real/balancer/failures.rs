@@ -7,16 +7,51 @@ use super::origin::{Origin, get, ok_response, read_head, receive, send, start_ba
 use crate::members::wait_until;
 
 #[test]
-fn failing_back_ends_are_ejected_but_never_the_last() {
-    let failing = [(); 2].map(|()| Origin::new(|_| ok_response("", "!").replace("200", "500")));
+fn failing_back_ends_are_ejected_but_at_most_half() {
+    let failing = [(); 5].map(|()| Origin::new(|_| ok_response("", "!").replace("200", "500")));
     let good = Origin::start_named(".");
-    let mixed = start_balancer(&[&failing[0], &good, &failing[1]], "--policy round-robin");
-    wait_until("both are ejected", || (0..3).all(|_| get(&mixed, "/") == "."));
+    let mixed = start_balancer(&[&failing[0], &good, &failing[1], &good], "--policy round-robin");
+    wait_until("both are ejected", || (0..4).all(|_| get(&mixed, "/") == "."));
 
     let broken = start_balancer(&failing.each_ref(), "--policy round-robin");
-    assert!((0..30).all(|_| get(&broken, "/") == "!"));
+    assert!((0..50).all(|_| get(&broken, "/") == "!"));
     let status = broken.request("/status", None);
-    assert!([0, 1].iter().any(|at| status["backends"][at]["state"] == "up"), "{status}");
+    assert!((0..5).filter(|at| status["backends"][at]["state"] == "up").count() >= 3, "{status}");
+}
+
+#[test]
+fn a_back_end_learns_that_a_waiting_client_has_left() {
+    let origin = Origin::start_raw(|_, mut stream| drop(stream.read_to_end(&mut Vec::new())));
+    let balancer = start_balancer(&[&origin], "--timeout 1000");
+    let chunked = "Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n";
+    let clients = [("GET /", ""), ("POST /", chunked)].map(|(line, it)| send(&balancer, line, it));
+    wait_until("the requests have arrived", || origin.request_heads().len() == 2);
+    drop(clients);
+    let backend = || balancer.request("/status", None)["backends"][0].take();
+    wait_until("the back end has dropped them", || backend()["in_flight"] == 0);
+    assert_eq!((backend()["failures"].as_u64(), origin.request_heads().len()), (Some(0), 2));
+}
+
+#[test]
+fn a_refusal_during_an_upload_is_not_a_failure() {
+    let origin = Origin::new(|_| ok_response("", "too large").replace("200", "413"));
+    let balancer = start_balancer(&[&origin], "");
+    let body = vec![0; 4 << 20];
+    for _ in 0..50 {
+        let mut client = send(&balancer, "POST /", &format!("Content-Length: {}\r\n", body.len()));
+        client.write_all(&body).ok();
+    }
+    let backend = || balancer.request("/status", None)["backends"][0].take();
+    wait_until("all uploads have ended", || backend()["in_flight"] == 0);
+    assert_eq!(backend()["failures"], 0);
+}
+
+#[test]
+fn health_checks_can_name_a_host() {
+    let origin = Origin::start_named("");
+    let _balancer = start_balancer(&[&origin], "--health /up --health-host shop.example");
+    wait_until("a check has arrived", || !origin.request_heads().is_empty());
+    assert!(origin.request_heads()[0].contains("host: shop.example\r\n"));
 }
 
 #[test]

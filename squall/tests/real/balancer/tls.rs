@@ -109,3 +109,22 @@ fn a_silent_event_stream_ends_when_its_client_closes_the_session() {
     drop(client.0.stdin.take());
     wait_until("the back end is released", || in_flight() == 0);
 }
+
+#[test]
+#[ignore = "needs curl and openssl"]
+fn a_renewed_certificate_is_used_without_a_restart() {
+    let site = TlsBalancer::start(&Origin::start_named("page"));
+    create_certificates(&site.shell.path("new"));
+    let install = |name: &str| {
+        let path = |dir: &str| site.shell.path(&format!("{dir}/{name}"));
+        std::fs::copy(path("new"), path("tls")).unwrap();
+    };
+    install("n1.key");
+    assert!(site.curl("Accept: */*").ends_with("page"));
+    install("n1.pem");
+    wait_until("the new authority's certificate is served", || {
+        let mut curl = Command::new("curl");
+        curl.args(["-s", "--noproxy", "*", "--cacert"]).arg(site.shell.path("new/ca.pem"));
+        curl.arg(format!("https://{}/", site.address)).output().unwrap().stdout == b"page"
+    });
+}

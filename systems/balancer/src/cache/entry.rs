@@ -29,6 +29,7 @@ pub(super) struct Entry {
     headers: HeaderMap,
     /// The headers of the request that fetched it.
     request_headers: HeaderMap,
+    has_url_credentials: bool,
     pub(super) body: StoredBody,
     _charge: MemoryCharge,
 }
@@ -96,6 +97,7 @@ impl Entry {
             status,
             headers: copy_headers(headers),
             request_headers: copy_headers(&head.headers),
+            has_url_credentials: rules::has_url_credentials(&head.uri),
             body: StoredBody::Small(Bytes::new()),
             _charge: budget.charge(head_bytes(headers, &head.headers)),
         }
@@ -124,6 +126,7 @@ impl Entry {
         self.policy.is_storable()
             && rules::is_shareable(&self.headers)
             && rules::allows_credentials(&self.headers, &self.request_headers)
+            && (!self.has_url_credentials || rules::is_public(&self.headers))
             && (self.is_fresh() || can_be_revalidated)
     }
 

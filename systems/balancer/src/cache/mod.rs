@@ -144,6 +144,8 @@ impl Cache {
             }
         };
         self.misses.fetch_add(1, Relaxed);
+        // Other clients may be waiting for this response.
+        request.forwards_close = fetch.is_none();
         let response = self.fetch(proxy, request, key, stale).await;
         fetch.inspect(|fetch| fetch.done.send_replace(()));
         response

@@ -3,6 +3,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use hyper::Uri;
 use hyper::header::{
     AGE, AUTHORIZATION, CACHE_CONTROL, DATE, EXPIRES, FORWARDED, HeaderMap, HeaderName,
     HeaderValue, SET_COOKIE, VARY,
@@ -35,6 +36,13 @@ const CREDENTIAL_WORDS: &[&str] = &[
 ];
 /// Headers that every browser sends, although their names contain one of those words.
 const NOT_CREDENTIALS: [&str; 2] = ["user-agent", "sec-fetch-user"];
+
+/// A query parameter is taken for a credential if its name contains one of the first words, or is
+/// one of the second. Ordinary parameters often contain words such as `key` or `user`.
+const CREDENTIAL_PARAMETER_WORDS: &[&str] =
+    &["credential", "hmac", "jwt", "password", "secret", "signature", "token"];
+const CREDENTIAL_PARAMETERS: &[&str] =
+    &["api-key", "api_key", "apikey", "auth", "auth_key", "expires", "sig", "sign"];
 
 /// Beginnings of the names of request headers that frameworks act on without listing them in
 /// `Vary`.
@@ -85,6 +93,19 @@ pub(super) fn has_credentials(request: &HeaderMap) -> bool {
     credential_headers(request).next().is_some()
 }
 
+/// Returns whether a URL carries a signature or a token, which can expire or be revoked.
+pub(super) fn has_url_credentials(url: &Uri) -> bool {
+    form_urlencoded::parse(url.query().unwrap_or_default().as_bytes()).any(|(name, _)| {
+        let name = name.to_ascii_lowercase();
+        CREDENTIAL_PARAMETERS.contains(&name.as_str())
+            || CREDENTIAL_PARAMETER_WORDS.iter().any(|word| name.contains(word))
+    })
+}
+
+pub(super) fn is_public(response: &HeaderMap) -> bool {
+    has_directive(response, &["public", "s-maxage"])
+}
+
 /// Returns whether a signature may cover the request's headers, so that they must not change.
 pub(super) fn may_be_signed(request: &Parts) -> bool {
     request.headers.contains_key(AUTHORIZATION)
@@ -99,7 +120,7 @@ pub(super) fn allows_credentials(response: &HeaderMap, request: &HeaderMap) -> b
         name != AUTHORIZATION
             && split_header_list(response, &VARY).any(|it| it.eq_ignore_ascii_case(name.as_str()))
     };
-    credential_headers(request).all(varies) || has_directive(response, &["public", "s-maxage"])
+    credential_headers(request).all(varies) || is_public(response)
 }
 
 /// Returns whether a response states its own lifetime, and nothing in it forbids sharing. A cookie
