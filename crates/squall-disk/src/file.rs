@@ -119,8 +119,12 @@ impl FileDevice {
             skips_fsync: false,
         };
         device.restore_file_names()?;
-        journal::replay(directory)
-            .map_err(|error| io_error(&directory.join(journal::FILE_NAME), &error))?;
+        journal::replay(directory).map_err(|error| match error.kind() {
+            ErrorKind::InvalidData => {
+                DiskError::Corrupt(format!("{}: {error}", journal::FILE_NAME))
+            }
+            _ => io_error(&directory.join(journal::FILE_NAME), &error),
+        })?;
         device.needs_initial_sync = !device.names()?.is_empty();
         device.allocate_spare_file();
         Ok(device)

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -34,6 +35,8 @@ pub(crate) const FILE_BYTES: usize = 4 << 20;
 const RECORD_BYTES_MAX: usize = 1 << 20;
 /// Size of a record's checksum and length.
 const PREFIX_BYTES: usize = 8;
+/// The longest file name that file systems allow.
+const NAME_BYTES_MAX: usize = 255;
 
 /// The journal of a directory.
 ///
@@ -105,16 +108,21 @@ impl Journal {
 }
 
 /// Copies a directory's journal into its logs, syncs them, and removes the journal unless it is
-/// still in use.
+/// still in use. If it is damaged, this changes nothing, and fails with [`ErrorKind::InvalidData`].
 pub(crate) fn replay(directory: &Path) -> io::Result<()> {
     let path = directory.join(FILE_NAME);
     let bytes = match fs::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         read => read?,
     };
+    let is_in_use = matches!(File::open(&path)?.try_lock_shared(), Err(TryLockError::WouldBlock));
+    let records = last_cycle_records(&bytes);
+    if !is_in_use {
+        check_remainder(directory, &bytes, records.last())?;
+    }
     let mut logs: BTreeMap<String, Option<File>> = BTreeMap::new();
-    for record in last_cycle_records(&bytes) {
-        let mut from = Reader::new(record);
+    for record in records {
+        let mut from = Reader::new(record.pieces);
         while let Ok((name, offset, piece)) = decode_write(&mut from) {
             if !logs.contains_key(&name) {
                 logs.insert(name.clone(), open_log(directory, &name)?);
@@ -123,26 +131,84 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
         }
     }
     logs.values().flatten().try_for_each(File::sync_data)?;
-    if matches!(File::open(&path)?.try_lock_shared(), Err(TryLockError::WouldBlock)) {
+    if is_in_use {
         return Ok(());
     }
     fs::remove_file(&path)?;
     sync_directory(directory)
 }
 
-/// Iterates over the records' pieces, stopping at the first record that is torn or from another
-/// lap.
-fn last_cycle_records(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let mut first_lap = None;
-    std::iter::from_fn(move || {
-        let (crc, checked) = bytes.split_first_chunk()?;
-        let (length, rest) = checked.split_first_chunk()?;
-        let (record, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-        let (lap, pieces) = record.split_first_chunk::<8>()?;
-        let is_intact = crc32c::crc32c(&checked[..4 + record.len()]) == u32::from_le_bytes(*crc);
-        bytes = rest;
-        (is_intact && first_lap.get_or_insert(*lap) == lap).then_some(pieces)
-    })
+struct Record<'b> {
+    lap: u64,
+    pieces: &'b [u8],
+    /// The offset of the next record.
+    end: usize,
+}
+
+/// Returns the record at `offset`, if it is intact and `is_wanted`. That check comes first, so that
+/// searching for a record rarely computes a checksum.
+fn record_at<'b>(
+    journal: &'b [u8],
+    offset: usize,
+    is_wanted: impl Fn(&Record<'_>) -> bool,
+) -> Option<Record<'b>> {
+    let (crc, checked) = journal.get(offset..)?.split_first_chunk()?;
+    let (length, rest) = checked.split_first_chunk()?;
+    let body = rest.get(..u32::from_le_bytes(*length) as usize)?;
+    let (lap, pieces) = body.split_first_chunk()?;
+    let record =
+        Record { lap: u64::from_le_bytes(*lap), pieces, end: offset + PREFIX_BYTES + body.len() };
+    let is_intact = || crc32c::crc32c(&checked[..4 + body.len()]) == u32::from_le_bytes(*crc);
+    (is_wanted(&record) && is_intact()).then_some(record)
+}
+
+/// Returns the records up to the first one that is torn or from another lap.
+fn last_cycle_records(journal: &[u8]) -> Vec<Record<'_>> {
+    let next = |last: &Record<'_>| record_at(journal, last.end, |it| it.lap == last.lap);
+    std::iter::successors(record_at(journal, 0, |_| true), next).collect()
+}
+
+/// Fails if a record beyond the `last` one that can be replayed holds the only copy of a piece. A
+/// record is written only once the previous one is durable, so no crash leaves that behind.
+fn check_remainder(directory: &Path, journal: &[u8], last: Option<&Record<'_>>) -> io::Result<()> {
+    let start = last.map_or(0, |record| record.end);
+    let (mut offset, mut lap) = (start, last.map(|record| record.lap));
+    // Most of a journal is usually zeros, in which no record can start.
+    let used = journal.iter().rposition(|byte| *byte != 0).unwrap_or(0);
+    while offset < used {
+        // If the first record is torn, those that follow are from the previous lap.
+        let is_wanted = |record: &Record<'_>| match lap {
+            Some(lap) => record.lap == lap,
+            None => Reader::new(record.pieces).bytes().is_ok_and(|name| {
+                name.len() <= NAME_BYTES_MAX && name.ends_with(Log::SUFFIX.as_bytes())
+            }),
+        };
+        let Some(record) = record_at(journal, offset, is_wanted) else {
+            offset += 1;
+            continue;
+        };
+        if !is_checkpointed(directory, &record)? {
+            let text = format!("the record at byte {start} is damaged, and later ones follow it");
+            return Err(io::Error::new(ErrorKind::InvalidData, text));
+        }
+        (offset, lap) = (record.end, Some(record.lap));
+    }
+    Ok(())
+}
+
+/// Returns whether the logs hold all pieces of a record, or have been removed.
+fn is_checkpointed(directory: &Path, record: &Record<'_>) -> io::Result<bool> {
+    let mut from = Reader::new(record.pieces);
+    while let Ok((name, offset, piece)) = decode_write(&mut from) {
+        let Some(log) = open_log(directory, &name)? else { continue };
+        let mut stored = vec![0; piece.len()];
+        match log.read_exact_at(&mut stored, offset) {
+            Err(error) if error.kind() != ErrorKind::UnexpectedEof => return Err(error),
+            Ok(()) if stored == piece => {}
+            _ => return Ok(false),
+        }
+    }
+    Ok(true)
 }
 
 fn decode_write<'b>(from: &mut Reader<'b>) -> Result<(String, u64, &'b [u8]), WireError> {
@@ -154,7 +220,7 @@ fn open_log(directory: &Path, name: &str) -> io::Result<Option<File>> {
     if !name.ends_with(Log::SUFFIX) || name.contains(std::path::is_separator) {
         return Ok(None);
     }
-    match OpenOptions::new().write(true).open(directory.join(name)) {
+    match OpenOptions::new().read(true).write(true).open(directory.join(name)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         opened => opened.map(Some),
     }

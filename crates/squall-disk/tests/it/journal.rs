@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use squall_disk::{FileDevice, Store};
-use squall_node::Disk;
+use squall_node::{Disk, DiskError};
 
 use crate::files::{TestDir, sync};
 
@@ -70,6 +70,43 @@ fn journal_is_replayed_up_to_a_torn_record() {
         assert!(!path.exists());
         assert_eq!(recover_record_tags(&directory), whole, "the logs have it themselves now");
     }
+}
+
+#[test]
+fn damage_to_any_earlier_record_is_reported_and_the_journal_is_kept() {
+    let directory = TestDir::new("damaged-journal");
+    let mut store = directory.open_store();
+    append(&mut store, 1, 10);
+    let synced = read_log_files(&directory);
+    (2..=4).for_each(|mark| append(&mut store, mark, 10));
+    drop(store);
+    restore_log_files(&synced);
+    let path = directory.0.join("JOURNAL");
+    let mut journal = fs::read(&path).unwrap();
+    journal.truncate(1 << 16);
+    let end = journal.windows(10).rposition(|it| it == [3; 10]).unwrap();
+    for at in 0..end {
+        journal[at] ^= 1;
+        fs::write(&path, &journal).unwrap();
+        assert!(matches!(FileDevice::open(&directory.0), Err(DiskError::Corrupt(_))), "{at}");
+        assert!(fs::read(&path).unwrap() == journal, "{at}");
+        journal[at] ^= 1;
+    }
+    fs::write(&path, &journal).unwrap();
+    assert_eq!(recover_record_tags(&directory), [1, 2, 3, 4]);
+}
+
+#[test]
+fn a_torn_first_record_of_a_new_lap_is_not_damage() {
+    let directory = TestDir::new("torn-lap");
+    let mut store = directory.open_store();
+    (1..=12).for_each(|mark| append(&mut store, mark, 100_000));
+    drop(store);
+    let path = directory.0.join("JOURNAL");
+    let mut journal = fs::read(&path).unwrap();
+    journal[512..1_024].fill(0xee);
+    fs::write(&path, journal).unwrap();
+    assert_eq!(recover_record_tags(&directory), (1..=12).collect::<Vec<u8>>());
 }
 
 #[test]
