@@ -118,7 +118,7 @@ fn command_loop(source: &SourceHandle, has_page: bool) -> Result<(), Failure> {
             Err(RecvTimeoutError::Disconnected) if has_page => has_words = false,
             Err(RecvTimeoutError::Disconnected) => break,
         }
-        print_report(source)?;
+        print_final_report(source)?;
     }
     Ok(())
 }

@@ -26,6 +26,7 @@ fn above_the_limit_writes_are_refused_and_deletes_make_room() {
         (0..3).for_each(|at| cluster.start(at, "--max-memory 1MB"));
         assert_eq!(cluster.call(1, &[b"STRLEN", b"{k}\x09"]), RedisReply::Number(100_000));
         wait_until("a refusal", || is_refused(&cluster, b"{k}"));
+        assert!(!matches!(cluster.call(0, &[b"RENAME", b"{k}", b"{k}"]), RedisReply::Error(_)));
         for key in 0..count {
             cluster.call(2, &[b"DEL", &[b'{', b'k', b'}', key]]);
         }

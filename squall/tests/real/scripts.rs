@@ -1,5 +1,7 @@
 //! Lua scripts on real members: their limits, and their writes across a change of leader.
 
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 use squall_raft_kv::client::{Client, RedisReply};
@@ -75,4 +77,33 @@ fn a_script_runs_once_for_all_members() {
         assert_eq!(cluster.call((at + 1) % 3, &[b"GET", b"k"]), value);
         cluster.start(at, "");
     }
+}
+
+#[test]
+fn a_script_beyond_a_limit_aborts_its_whole_transaction() {
+    let cluster = Cluster::new_started(1);
+    eval(&cluster, 0, "return 1");
+    let mut client = Client::connect(cluster.members[0].clients, Duration::from_secs(30)).unwrap();
+    client.call(&[b"MULTI"]).unwrap();
+    client.call(&[b"SET", b"before", b"1"]).unwrap();
+    for source in ["redis.call('set', 'k', 1)", "while true do end", "redis.call('incr', 'n')"] {
+        client.call(&[b"EVAL", source.as_bytes(), b"0"]).unwrap();
+    }
+    let reply = client.call(&[b"EXEC"]).unwrap();
+    assert!(matches!(&reply, RedisReply::Error(it) if it.starts_with("EXECABORT")), "{reply:?}");
+    assert_eq!(cluster.call(0, &[b"DBSIZE"]), RedisReply::Number(0));
+}
+
+#[test]
+fn a_closed_connection_does_not_block_behind_a_slow_script() {
+    let cluster = Cluster::new_started(1);
+    eval(&cluster, 0, "return 1");
+    let mut worker = TcpStream::connect(cluster.members[0].clients).unwrap();
+    worker.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    let slow = "string.find(('a'):rep(100), ('a*'):rep(20) .. 'b')";
+    worker.write_all(format!("EVAL \"{slow}\" 0\r\nBLPOP jobs 0\r\n").as_bytes()).unwrap();
+    worker.shutdown(Shutdown::Write).unwrap();
+    let mut replies = String::new();
+    worker.read_to_string(&mut replies).unwrap();
+    assert!(replies.contains("limit") && replies.ends_with("*-1\r\n"), "{replies}");
 }

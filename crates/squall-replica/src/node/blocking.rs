@@ -9,7 +9,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use squall_node::{ActorId, Ctx, Duration, Instant, Position, Refusal, Sender, code};
+use squall_node::{ActorId, Ctx, Duration, Instant, PeerHint, Position, Refusal, Sender, code};
 
 use super::forwarding::{PendingRequest, retryable_refusal};
 use super::{Group, Options, Replicated};
@@ -288,7 +288,7 @@ impl<S: Service> Group<S> {
         (mut topics, wait_ms): (Vec<u64>, u64),
         query: Option<<S::State as State>::Query>,
     ) {
-        let PendingRequest { from, forward, received_at, .. } = pending;
+        let PendingRequest { from, forward, received_at, client_close, .. } = pending;
         if self.blocking.contains(from) {
             // This is a duplicate, and shares the original's response.
             return;
@@ -305,6 +305,7 @@ impl<S: Service> Group<S> {
         for topic in &topics {
             self.blocking.topics.entry(*topic).or_default().ref_count += 1;
         }
+        let wait_ms = if client_close.is_some() { 0 } else { wait_ms };
         let wait = BlockingRequest {
             from,
             forward,
@@ -318,12 +319,18 @@ impl<S: Service> Group<S> {
             was_woken_alone: false,
             may_be_in_flight: false,
             is_last_attempt: false,
-            is_disconnected: false,
+            is_disconnected: client_close.is_some_and(|hint| hint != PeerHint::Refused),
             outcome: None,
         };
         self.blocking.requests.insert(number, wait);
         self.blocking.by_sender.insert(from, number);
         self.blocking.woken.insert(number);
+    }
+
+    /// Keeps the queued requests of a client that has closed its connection from blocking later.
+    pub(super) fn mark_queued_requests_closed(&mut self, actor: ActorId, hint: PeerHint) {
+        let queued = self.awaiting_leader.values_mut().chain(self.evaluator.queued_requests());
+        queued.filter(|it| it.from.actor == actor).for_each(|it| it.client_close = Some(hint));
     }
 
     /// Sends a response, unless it belongs to a blocking request that may be retried.

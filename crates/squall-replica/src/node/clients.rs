@@ -92,6 +92,7 @@ impl<S: Service> Group<S> {
         hint: PeerHint,
     ) {
         self.blocking.cancel_for_client(actor, ctx.now());
+        self.mark_queued_requests_closed(actor, hint);
         let Some(client) = self.clients.connected.remove(&actor) else { return };
         if client.has_written && hint != PeerHint::Left {
             let owner =

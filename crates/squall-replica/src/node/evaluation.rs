@@ -107,6 +107,10 @@ impl<S: Service> Evaluator<S> {
         running.chain(&self.queue).map(|request| request.request.from)
     }
 
+    pub(super) fn queued_requests(&mut self) -> impl Iterator<Item = &mut PendingRequest<S>> {
+        self.queue.iter_mut().map(|queued| &mut queued.request)
+    }
+
     fn track_request(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, pending: &PendingRequest<S>) {
         *self.clients.entry(client_hash(pending)).or_default() += 1;
         self.set_timer(ctx);

@@ -6,8 +6,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use squall_node::{
-    ActorId, CallError, Ctx, Duration, Instant, Outcome as Answered, Policy, Position, Refusal,
-    Sender, code,
+    ActorId, CallError, Ctx, Duration, Instant, Outcome as Answered, PeerHint, Policy, Position,
+    Refusal, Sender, code,
 };
 
 use super::reads::PendingRead;
@@ -29,6 +29,8 @@ pub(super) struct PendingRequest<S: Service> {
     /// This member's write position when it forwarded the request. The message is sent once that
     /// position is durable.
     pub(super) written: Position,
+    /// How the client's connection ended while the request was queued, if it did.
+    pub(super) client_close: Option<PeerHint>,
 }
 
 /// Returns a definite refusal: the request had no effect and can be retried.
@@ -43,7 +45,7 @@ impl<S: Service> PendingRequest<S> {
         forward: ForwardedRequest<S::Message>,
         received_at: Instant,
     ) -> Self {
-        Self { from, forward, received_at, written: Position(0) }
+        Self { from, forward, received_at, written: Position(0), client_close: None }
     }
 }
 
@@ -230,7 +232,7 @@ impl<S: Service> Group<S> {
 
 impl<S: Service> Clone for PendingRequest<S> {
     fn clone(&self) -> Self {
-        let Self { from, received_at, written, .. } = *self;
-        Self { from, forward: self.forward.clone(), received_at, written }
+        let Self { from, received_at, written, client_close, .. } = *self;
+        Self { from, forward: self.forward.clone(), received_at, written, client_close }
     }
 }

@@ -395,6 +395,7 @@ impl<S: Service> Node for Replicated<S> {
 
             Input::PeerGone { peer, hint: PeerHint::Refused } if !ctx.members().contains(&peer) => {
                 group.blocking.expire_for_client(peer, ctx.now());
+                group.mark_queued_requests_closed(peer, PeerHint::Refused);
             }
             // A client has disconnected.
             Input::PeerGone { peer, hint } if !ctx.members().contains(&peer) => {

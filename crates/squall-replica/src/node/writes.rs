@@ -144,7 +144,7 @@ impl<S: Service> Group<S> {
     pub(super) fn redirect_write(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        PendingRequest { from, forward, received_at, .. }: PendingRequest<S>,
+        PendingRequest { from, forward, received_at, client_close, .. }: PendingRequest<S>,
         why: &RejectReason,
         timeout: Option<Duration>,
     ) {
@@ -154,8 +154,8 @@ impl<S: Service> Group<S> {
                     let left = received_at + timeout;
                     let (number, forward) = self.forward_to_leader(ctx, leader, forward, left);
                     let written = ctx.position();
-                    self.forwarded
-                        .insert(number, PendingRequest { from, forward, received_at, written });
+                    let sent = PendingRequest { from, forward, received_at, written, client_close };
+                    self.forwarded.insert(number, sent);
                     return;
                 }
                 (_, Some(_)) if self.is_awaiting_leader(ctx.now()) => {

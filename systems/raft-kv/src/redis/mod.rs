@@ -193,6 +193,11 @@ impl Dialect {
             Some(TransactionStep::Error(text)) => {
                 return self.reply_step(used, Reply::Error(&text));
             }
+            Some(TransactionStep::Conflict) => {
+                let mut bytes = Vec::new();
+                replies::write_response(&mut bytes, &Command::Results(None), self.is_resp3);
+                return DecodeStep::Say { used, bytes };
+            }
             Some(TransactionStep::Local(local)) => {
                 let mut bytes = Vec::new();
                 replies::write_results(&mut bytes, &[], &local, self.is_resp3);

@@ -19,6 +19,8 @@ const COMMAND_BYTES: usize = 64;
 pub(super) struct Session {
     queued: Option<QueuedCommands>,
     watched: Vec<(Vec<u8>, u64)>,
+    /// Whether a `WATCH` has failed. Clients ignore its reply, since it cannot fail in Redis.
+    has_failed_watch: bool,
     /// The keys and request number of an outstanding `WATCH`. For a blocking command, the key list
     /// is empty.
     pending_watch: Option<(Vec<Vec<u8>>, Option<u64>)>,
@@ -44,6 +46,8 @@ pub(super) enum TransactionStep {
     Reply(Reply<'static>),
     /// An immediate error.
     Error(String),
+    /// A transaction that is aborted as if a watched key had changed, so that its client retries.
+    Conflict,
     /// A transaction that needs no node.
     Local(LocalReplies),
     /// A request for the node, with the local replies to merge into a transaction's results.
@@ -87,6 +91,7 @@ impl Session {
             _ if self.queued.is_some() => Some(self.queue(name, args, context)),
             ("unwatch", _) => {
                 self.watched.clear();
+                self.has_failed_watch = false;
                 Some(TransactionStep::Reply(Reply::Simple("OK")))
             }
             _ => None,
@@ -100,12 +105,15 @@ impl Session {
     }
 
     fn execute_transaction(&mut self) -> TransactionStep {
-        let Self { queued, watched, .. } = std::mem::take(self);
+        let Self { queued, watched, has_failed_watch, .. } = std::mem::take(self);
         let QueuedCommands { commands, local_replies, is_aborted, database, .. } =
             queued.unwrap_or_default();
         if is_aborted {
             let text = "EXECABORT Transaction discarded because of previous errors.";
             return TransactionStep::Error(text.to_owned());
+        }
+        if has_failed_watch {
+            return TransactionStep::Conflict;
         }
         if commands.is_empty() && watched.is_empty() {
             return TransactionStep::Local(local_replies);
@@ -205,17 +213,19 @@ impl Session {
     /// Returns the database that the request has selected, should it have taken effect.
     pub(super) fn record_response(&mut self, number: u64, since: Option<u64>) -> Option<u8> {
         let (keys, _) = self.pending_watch.take_if(|(_, known)| *known == Some(number))?;
-        if let Some(since) = since {
-            self.watched.extend(keys.into_iter().map(|key| (key, since)));
+        match since {
+            Some(since) => self.watched.extend(keys.into_iter().map(|key| (key, since))),
+            None => self.has_failed_watch |= !keys.is_empty(),
         }
         self.selects.take()
     }
 }
 
-/// Returns whether an error concerns the command as a whole, and not one of its arguments.
+/// Returns whether an error concerns the command as a whole, or a limit that Redis does not have.
 fn aborts_transaction(error: &str) -> bool {
     error.starts_with("ERR wrong number of arguments")
         || error.starts_with("ERR unknown subcommand")
+        || error.starts_with("ERR a script may have at most")
 }
 
 /// Returns the reply to a command that is allowed in a transaction and does not involve the node.

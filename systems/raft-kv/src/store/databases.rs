@@ -29,6 +29,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
         .with_tips(FLUSH_TIPS),
     CommandSpec::global_update("move", 3, Store::move_key)
         .with_parser(parse_move)
+        .mark_frees_space()
         .with_keys(KeyPositions::ONE)
         .with_feature_level(3),
     CommandSpec::global_update(SELECT, 2, Store::select)

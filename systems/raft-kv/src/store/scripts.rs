@@ -24,7 +24,8 @@ impl Store {
         command: &mut Command,
     ) -> Progress<Command> {
         let mut evaluated = command.clone();
-        if let Some(evaluation) = self.try_evaluate_scripts(at, &mut evaluated, try_run_inline) {
+        let inline = self.try_evaluate_scripts(at, &mut evaluated, try_run_inline, INLINE_TIME_MAX);
+        if let Some(evaluation) = inline {
             *command = evaluated;
             return Progress::Done(evaluation);
         }
@@ -39,51 +40,76 @@ impl Store {
 
     /// Replaces each script in a command with its effects.
     pub(super) fn evaluate_scripts(&self, at: ApplyContext, command: &mut Command) -> Evaluation {
-        let evaluation =
-            self.try_evaluate_scripts(at, command, |job, commands| Some(run(job, commands)));
+        let runner: Runner = |job, commands| Some(run(job, commands));
+        let evaluation = self.try_evaluate_scripts(at, command, runner, Duration(u64::MAX));
         evaluation.expect("this runner never gives up")
     }
 
+    /// Gives up if the runner does, or if a script would start after `patience`. If any script
+    /// exceeds a limit, the whole command is replaced with an error.
     fn try_evaluate_scripts(
         &self,
         at: ApplyContext,
         command: &mut Command,
         runner: Runner,
+        patience: Duration,
     ) -> Option<Evaluation> {
         let mut copy = self.clone();
         copy.begin_entry(at);
-        let words = match command {
+        let words = match &mut *command {
             Command::Exec(transaction) => &mut transaction.words[..],
             command => std::slice::from_mut(command),
         };
         let mut budget = ScriptBudget { elapsed: Duration::ZERO, bytes_left: REQUEST_BYTES_MAX };
-        let mut may_free_space = true;
+        let (mut may_free_space, mut exceeded) = (true, None);
         for word in words {
             if let Some(script) = word.as_call(SCRIPT).and_then(Script::decode) {
-                let (reply, writes) = copy.run_script(&script, &mut budget, runner)?;
-                may_free_space &= writes.iter().all(is_removal_only);
-                *word = Command::from_effects(reply, writes);
+                if budget.elapsed > patience {
+                    return None;
+                }
+                match copy.run_script(&script, &mut budget, runner)? {
+                    Ok((reply, writes)) => {
+                        may_free_space &= writes.iter().all(is_removal_only);
+                        *word = Command::from_effects(reply, writes);
+                    }
+                    Err(limit) => {
+                        exceeded = Some(limit);
+                        break;
+                    }
+                }
             } else {
                 may_free_space &= is_removal_only(word);
                 // Later scripts must see the write. The log entry produces its result.
                 copy.execute_nested(word).ok();
             }
         }
+        if let Some(limit) = exceeded {
+            let text = match command.split_database().1 {
+                Command::Exec(_) => format!(
+                    "EXECABORT the transaction had no effect, because a script exceeded a limit: \
+                     {limit}"
+                ),
+                _ => format!("ERR the script had no effect, because it exceeded a limit: {limit}"),
+            };
+            *command = Command::from_effects(error_reply(&text), Vec::new());
+            return Some(Evaluation { took: budget.elapsed, growth: 0, may_free_space: true });
+        }
         let growth = copy.data_bytes().saturating_sub(self.data_bytes());
         Some(Evaluation { took: budget.elapsed, growth, may_free_space })
     }
 
-    /// Returns a script's reply and its writes. If it exceeds a limit, they are undone.
+    /// Returns a script's reply and its writes. Otherwise, returns the limit that it exceeded,
+    /// and this copy of the store must be discarded.
     fn run_script(
         &mut self,
         script: &Script<'_>,
         budget: &mut ScriptBudget,
         runner: Runner,
-    ) -> Option<(Vec<u8>, Vec<Command>)> {
-        let (before, mut writes, mut bytes) = (self.clone(), Vec::new(), 0);
+    ) -> Option<Result<ScriptEffects, String>> {
+        let (mut writes, mut bytes) = (Vec::new(), 0);
+        let (data_bytes, selected) = (self.data_bytes(), self.selected);
         let is_too_much = |store: &Self, bytes: usize| {
-            bytes > budget.bytes_left
-                || store.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX
+            bytes > budget.bytes_left || store.data_bytes() > data_bytes + TRANSACTION_GROWTH_MAX
         };
         let mut commands = |words: Vec<Vec<u8>>| {
             let mut command = match translate_command(script, &words, self.selected) {
@@ -114,25 +140,22 @@ impl Store {
             true => Err("the size of its writes and its reply".to_owned()),
             false => Ok(reply),
         });
-        self.selected = before.selected;
+        self.selected = selected;
         budget.elapsed = Duration(budget.elapsed.0 + u64::try_from(took.as_nanos()).unwrap_or(0));
-        Some(match outcome {
-            Ok(reply) => {
-                budget.bytes_left -= bytes + reply.len();
-                (reply, writes)
-            }
-            Err(limit) => {
-                *self = before;
-                let text =
-                    format!("ERR the script had no effect, because it exceeded a limit: {limit}");
-                (error_reply(&text), Vec::new())
-            }
-        })
+        Some(outcome.map(|reply| {
+            budget.bytes_left -= bytes + reply.len();
+            (reply, writes)
+        }))
     }
 }
 
-/// No further script of a transaction starts after this long.
-const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(100);
+/// A script's reply and its writes.
+type ScriptEffects = (Vec<u8>, Vec<Command>);
+
+/// A transaction whose scripts take longer starts over in the background.
+const INLINE_TIME_MAX: Duration = Duration::from_millis(30);
+/// A transaction fails if one of its scripts would start after this long.
+const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(2);
 /// The size of a write in the log, apart from its arguments.
 const WRITE_OVERHEAD_BYTES: usize = 16;
 

@@ -43,14 +43,17 @@ pub(crate) fn is_removal_only(request: &Command) -> bool {
         | Command::Get(_)
         | Command::Ask(_)
         | Command::Refuse(_) => true,
-        Command::Change(Change::Call(words)) => {
-            split_call(words).is_some_and(|(command, _)| command.frees_space)
-        }
+        Command::Change(Change::Call(words)) => split_call(words).is_some_and(|(command, args)| {
+            let is = |name: &[u8]| args.first().is_some_and(|it| it.eq_ignore_ascii_case(name));
+            command.frees_space
+                || command.name == "xgroup" && (is(b"destroy") || is(b"delconsumer"))
+        }),
         Command::Change(Change::Merge { new, .. }) => new.value.is_none(),
         Command::Change(change) => matches!(
             change,
             Change::GetDel(_)
                 | Change::GetEx { .. }
+                | Change::Rename { .. }
                 | Change::FlushAll
                 | Change::Ttl { .. }
                 | Change::Expire { .. }

@@ -1,6 +1,7 @@
 //! Responses that the Redis adapter produces without consulting the node. The expected values come
 //! from Redis 7.0.
 
+use squall_node::{Refusal, code};
 use squall_raft_kv::message::{Command, Dialect, Redis};
 use squall_raft_kv::state::Kv;
 use squall_replica::{Message, Service};
@@ -127,4 +128,20 @@ fn only_lock_scripts_run_while_a_member_is_older() {
         assert_eq!(adapted(added), None, "{added}");
     }
     assert_replies(&[("EVALSHA 0000000000000000000000000000000000000000 1 lock me", "-NOSCRIPT")]);
+}
+
+#[test]
+fn a_failed_watch_aborts_only_the_next_transaction() {
+    let mut client = Dialect::default();
+    Redis.decode(&mut client, b"WATCH k\r\n");
+    Redis.asked(&mut client, 1);
+    let refusal = Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: "no leader".into() };
+    Redis.answer(&mut client, 1, Err(refusal), &mut Vec::new());
+    let mut transact = || {
+        let steps = ["MULTI\r\n", "SET k v\r\n", "EXEC\r\n"];
+        let [.., last] = steps.map(|line| Redis.decode(&mut client, line.as_bytes()));
+        last
+    };
+    assert!(matches!(transact(), DecodeStep::Say { bytes, .. } if bytes == b"*-1\r\n"));
+    assert!(matches!(transact(), DecodeStep::Ask { .. }));
 }
