@@ -62,17 +62,22 @@ test('predictions are marked on request', { skip }, async (t) => {
 });
 
 test('lesson 0 starts a cluster that the reader breaks', { skip }, async (t) => {
-  const page = await open(t, `${await serve(t, 'learn', '--web')}0`, {}, 'h1');
+  const address = `${await serve(t, 'learn', '--web')}0`;
+  const page = await open(t, address, { reducedMotion: 'no-preference' }, 'h1');
   await page.click('text=Break it yourself');
-  for (const words of ['write x 1 at n1', 'isolate n1', 'write x 4 at n5', 'read x at n1']) {
+  for (const [words, result] of [
+    ['write x 1 at n1', 'You wrote x = 1'],
+    ['isolate n1', 'n1 was isolated'],
+    ['write x 4 at n5', 'You wrote x = 4'],
+    ['read x at n1', 'You read x = 1'],
+  ]) {
     await page.fill('#words', words);
     await page.press('#words', 'Enter');
-    await page.waitForFunction(() => document.querySelector('#words').value === '');
-    await page.waitForSelector('[data-do=play][aria-label=Play]');
+    await page.waitForSelector(`#events >> text=${result}`);
   }
   await page.waitForSelector('#verdict.broken');
   await page.click('text=Back to the lesson');
-  await page.click('a:text("Watch it happen") >> nth=0');
+  await page.click('a:text("Watch it happen"):visible >> nth=0');
   await page.waitForSelector('#premise >> text=Five nodes');
   assert.deepEqual(page.troubles, []);
 });

@@ -61,7 +61,7 @@ test('the exported lesson 0 plays its failure from disk, on a phone', { skip }, 
   await page.screenshot({ path: join(shots, 'front.png') });
   await page.click('.paths >> text=weekend');
   await page.click('text=Start: 0.');
-  await page.click('a:text("Watch it happen") >> nth=0');
+  await page.click('a:text("Watch it happen"):visible >> nth=0');
   await page.waitForSelector('#premise >> text=Five nodes');
   assert.equal(await page.locator('#verdict.broken').count(), 0);
   await page.waitForSelector('#verdict.broken >> text=Client 0 read 1', { timeout: 120_000 });
@@ -93,7 +93,7 @@ test('the site works below a URL prefix, and follows the chosen path', { skip },
   await page.click('nav.on:visible .go');
   await page.waitForURL(`${base}05-unique-ids.html`);
   await page.goto(`${base}00-first-picture.html`);
-  await page.click('a:text("Watch it happen") >> nth=0');
+  await page.click('a:text("Watch it happen"):visible >> nth=0');
   await page.waitForSelector('#premise >> text=Five nodes');
   assert.deepEqual(page.troubles, []);
 });
