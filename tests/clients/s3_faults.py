@@ -197,6 +197,25 @@ def corrupt_within_the_parity(cluster, loads):
     until("repair", lambda: cluster.scrub() or [path.read_bytes() for path in victims] == intact)
 
 
+def corrupt_while_a_member_is_down(cluster):
+    """The scrub cannot rebuild the shard, so its member must remember it, even after a restart."""
+    before = set(cluster.shards())
+    cluster.clients[0].put_object(Bucket="test", Key="fragile", Body=bytes(200_000))
+    cluster.await_exact_redundancy()
+    (victim,) = [paths[0] for extent, paths in cluster.shards().items() if extent not in before]
+    intact = victim.read_bytes()
+    cluster.kill(2)
+    flip(victim)
+    cluster.admin(0, "POST", "scrub")
+    until("the scrub", lambda: list(cluster.data.glob("n0/corrupt-shards/*")))
+    cluster.kill(0)
+    cluster.start(0)
+    cluster.start(2)
+    until("a restart", lambda: all(map(cluster.serves, MEMBERS)))
+    until("redundancy", lambda: cluster.admin(1, "GET", "status")["disks_may_fail"] == 1)
+    assert victim.read_bytes() == intact
+
+
 def corrupt_beyond_the_parity(cluster):
     before = set(cluster.shards())
     cluster.clients[0].put_object(Bucket="test", Key="doomed", Body=bytes(200_000))
@@ -228,6 +247,7 @@ def main(cluster):
     verify(cluster, loads)
     cluster.await_exact_redundancy()
     corrupt_within_the_parity(cluster, loads)
+    corrupt_while_a_member_is_down(cluster)
     corrupt_beyond_the_parity(cluster)
     print(f"{sum(load.writes for load in loads)} acknowledged writes; none was lost")
 

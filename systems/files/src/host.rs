@@ -169,6 +169,10 @@ impl Host for RealHost {
         self.0.disk.accepts_shards()
     }
 
+    fn latest_corruption(&self) -> u64 {
+        self.0.disk.latest_corruption()
+    }
+
     fn pending_rebuild(&self) -> Option<u64> {
         self.0.disk.pending_rebuild()
     }

@@ -72,6 +72,13 @@ pub trait Host: Send + Sync + 'static {
         true
     }
 
+    /// Returns a number for the last of this member's shards that was found corrupt and has not
+    /// been replaced, or 0 if there is none. Each discovery has a higher number than the earlier
+    /// ones. [`ShardRequest::Has`] must report such shards as missing.
+    fn latest_corruption(&self) -> u64 {
+        0
+    }
+
     /// Returns a number that identifies the loss of this member's shards, until they are rebuilt.
     fn pending_rebuild(&self) -> Option<u64> {
         None

@@ -3,6 +3,7 @@
 //! A new shard is written in place, since the index does not name it yet and a torn one fails its
 //! checksum. A shard that exists is replaced atomically.
 
+mod corruption;
 mod owner;
 mod watchdog;
 
@@ -15,10 +16,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::{Duration, Instant};
 
+use rustix::io::Errno;
 use squall_cluster::lock;
 use squall_node::mix;
-use squall_shards::{Bytes, ExtentId, ShardError, ShardName, ShardRequest};
+use squall_shards::{Bytes, ExtentId, ShardError, ShardName, ShardRequest, unseal};
 
+use self::corruption::CorruptShards;
 pub(crate) use self::owner::{DiskOwner, check_index_exists, has_index};
 use self::watchdog::Watchdog;
 
@@ -50,6 +53,7 @@ pub(crate) struct Disk {
     is_detached: AtomicBool,
     free_reserves: AtomicU64,
     write_failed: Mutex<Option<Instant>>,
+    corrupt: CorruptShards,
     reads: Watchdog,
     writes: Watchdog,
     log: fn(&str),
@@ -85,6 +89,7 @@ impl Disk {
             is_detached: false.into(),
             free_reserves: u64::MAX.into(),
             write_failed: Mutex::default(),
+            corrupt: CorruptShards::load(home),
             reads: Watchdog::default(),
             writes: Watchdog::default(),
             log,
@@ -173,9 +178,14 @@ impl Disk {
                 Err(ErrorKind::StorageFull.into())
             }
             ShardRequest::Put(name) => self.put(name, bytes).map(done),
-            ShardRequest::Get(name) => fs::read(self.path(name)).map(Bytes::from),
+            ShardRequest::Get(name) => self.get(name),
+            ShardRequest::Has(name) if self.corrupt.contains(name) => {
+                Err(ErrorKind::NotFound.into())
+            }
             ShardRequest::Has(name) => fs::metadata(self.path(name)).map(drop).map(done),
-            ShardRequest::Remove(name) => fs::remove_file(self.path(name)).map(done),
+            ShardRequest::Remove(name) => {
+                fs::remove_file(self.path(name)).map(|()| self.corrupt.remove(name)).map(done)
+            }
             ShardRequest::Ping => Ok(Bytes::new()),
         });
         match (result.map_err(|error| self.classify_error(&error)), request) {
@@ -215,6 +225,24 @@ impl Disk {
         }
     }
 
+    /// Reads a shard, and records whether it is corrupt, whichever member asks for it.
+    fn get(&self, name: ShardName) -> io::Result<Bytes> {
+        let shard = fs::read(self.path(name)).map(Bytes::from);
+        match &shard {
+            Ok(shard) if unseal(name, shard).is_some() => self.corrupt.remove(name),
+            Err(error) if Errno::from_io_error(error) != Some(Errno::IO) => {}
+            _ => {
+                self.corrupt.insert(name).map_err(|error| self.classify_error(&error)).ok();
+            }
+        }
+        shard
+    }
+
+    /// See [`Host::latest_corruption`](squall_shards::Host::latest_corruption).
+    pub(crate) fn latest_corruption(&self) -> u64 {
+        self.corrupt.latest()
+    }
+
     fn put(&self, name: ShardName, bytes: &[u8]) -> io::Result<()> {
         let path = self.path(name);
         match write_new_file(&path, bytes) {
@@ -226,7 +254,9 @@ impl Disk {
             }
             result => result?,
         }
-        path.parent().map_or(Ok(()), sync_directory)
+        path.parent().map_or(Ok(()), sync_directory)?;
+        self.corrupt.remove(name);
+        Ok(())
     }
 
     /// Returns the shards of one directory, or `None` after the last one. Other files are ignored.

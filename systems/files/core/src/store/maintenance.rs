@@ -137,8 +137,10 @@ impl Store {
             let (now, rebuild) = (self.host.now(), self.host.pending_rebuild());
             // An operator is waiting for these passes, so they follow each other without a scrub.
             let is_awaited = rebuild.is_some() || self.host.is_removal_pending();
+            let corruption = self.host.latest_corruption();
             let is_thorough = {
                 let mut state = self.lock_state();
+                state.is_pass_due |= corruption > state.assessed_corruption;
                 let is_due = std::mem::take(&mut state.is_pass_due) || is_awaited || now >= due;
                 if !is_due && !state.is_scrub_requested {
                     continue;
@@ -154,6 +156,7 @@ impl Store {
             match collected.and(self.repair_all(is_deep, &pace).await) {
                 Ok((degraded, inventory)) => {
                     self.publish_scan_results(degraded, inventory, rebuild);
+                    self.lock_state().assessed_corruption = corruption;
                     scrubbed = if is_deep { Some(now) } else { scrubbed };
                     due = self.host.now() + self.config.pass_interval;
                 }

@@ -117,6 +117,8 @@ struct StoreState {
     /// Counts the reports of members that may have lost shards since their previous report.
     restarts: u64,
     inventory: Option<Inventory>,
+    /// [`Host::latest_corruption`] at the start of the pass that produced the inventory.
+    assessed_corruption: u64,
     /// The number of backups in progress on this member.
     pins: usize,
     /// This member's open writes, each with the number of retired members when it began.

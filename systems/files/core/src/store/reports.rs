@@ -71,10 +71,15 @@ impl Store {
         let retired = self.membership().retired.len();
         let (is_rebuilding, accepts_shards) =
             (self.host.pending_rebuild().is_some(), self.host.accepts_shards());
-        let state = self.lock_state();
+        let (corruption, state) = (self.host.latest_corruption(), self.lock_state());
+        let mut inventory = state.inventory.clone();
+        // Corruption counts as soon as it is found, before a pass has assessed it.
+        if let Some(inventory) = inventory.as_mut().filter(|it| it.missing + it.lost == 0) {
+            inventory.missing = (corruption > state.assessed_corruption).into();
+        }
         let report = MemberReport {
             epoch: state.writer.as_ref().map_or(0, |writer| writer.epoch),
-            inventory: state.inventory.clone(),
+            inventory,
             is_rebuilding,
             accepts_shards,
             pins_garbage: state.pins > 0,
