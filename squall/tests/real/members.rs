@@ -305,3 +305,25 @@ fn data_and_backups_are_private_to_their_owner() {
         assert_eq!(mode & 0o077, 0, "{}", path.display());
     }
 }
+
+#[test]
+fn a_rescue_ignores_a_damaged_log_only_on_request() {
+    let mut cluster = Cluster::new_started(2);
+    for value in ["damaged value", "later value", "last value"] {
+        cluster.call(0, &[b"SET", b"key", value.as_bytes()]);
+    }
+    (0..2).for_each(|at| cluster.kill(at));
+    for path in fs::read_dir(cluster.data_dir(0)).unwrap().map(|it| it.unwrap().path()) {
+        let mut bytes = fs::read(&path).unwrap_or_default();
+        if let Some(at) = bytes.windows(13).position(|it| it == b"damaged value") {
+            bytes[at] ^= 1;
+            fs::write(path, bytes).unwrap();
+        }
+    }
+    let [first, second] = [0, 1].map(|at| cluster.data_dir(at).display().to_string());
+    let line = format!("backup saved --data {first} --data {second}");
+    let refused = cluster.shell.run(&line);
+    assert!(refused.assert_code(65).stderr.contains("--skip-lost"), "{refused:?}");
+    cluster.shell.run(&format!("{line} --skip-lost")).assert_code(0);
+    assert!(fs::read(cluster.shell.path("saved")).unwrap().windows(4).any(|it| it == b"last"));
+}

@@ -38,7 +38,7 @@ pub fn save_stopped(
 ///
 /// # Errors
 /// Fails if a member is running, if they belong to different clusters, or if they lack some data.
-/// With `skips_lost`, files that cannot be read are omitted instead.
+/// With `skips_lost`, files that cannot be read are omitted instead, and damaged logs are ignored.
 pub fn save_survivors(
     systems: &[&Descriptor],
     rescuers: &[(&str, RescueContents)],
@@ -55,8 +55,8 @@ pub fn save_survivors(
     let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
     let mut file = create_backup_file(path, system).map_err(unwritable)?;
     for group in 0..system.group_count() {
-        let (member, prefix) =
-            (most_up_to_date_member(&mut members, system, group)?, system.file_prefix(group));
+        let member = most_up_to_date_member(&mut members, system, group, skips_lost)?;
+        let prefix = system.file_prefix(group);
         let Some(rescue) = rescue else {
             copy_group(member, &prefix, &mut file)?.map_err(unwritable)?;
             continue;
@@ -124,13 +124,25 @@ fn most_up_to_date_member<'m, 's>(
     members: &'m mut [Survivor<'s>],
     system: &Descriptor,
     group: u16,
+    skips_damaged: bool,
 ) -> Result<&'m mut Survivor<'s>, Failure> {
-    let (mut best, mut failure) = (None, None);
+    let (mut best, mut failure, has_others) = (None, None, members.len() > 1);
     for (at, member) in members.iter_mut().enumerate() {
         match member.last_entry(system, group) {
             Ok(last) => best = best.max(last.map(|last| (last, at))),
             // An unfinished recovery has acknowledged nothing, so another member will do.
             Err(error @ DiskError::Failed(_)) => failure = Some(member.to_read_failure(&error)),
+            Err(error @ DiskError::Corrupt(_)) if has_others => {
+                let damage = format!("{}: {error}", member.directory.display());
+                if !skips_damaged {
+                    return Err(Failure::data(format!(
+                        "{damage}\nTo use the other members' logs, which may lack the latest \
+                         writes, pass --skip-lost"
+                    )));
+                }
+                print_stderr(&format!("warning: {damage}; the backup may lack the latest writes"));
+                failure = Some(member.to_read_failure(&error));
+            }
             Err(error) => return Err(member.to_read_failure(&error)),
         }
     }
