@@ -207,7 +207,7 @@ def corrupt_while_a_member_is_down(cluster):
     cluster.kill(2)
     flip(victim)
     cluster.admin(0, "POST", "scrub")
-    until("the scrub", lambda: list(cluster.data.glob("n0/corrupt-shards/*")))
+    until("the scrub", lambda: list(cluster.data.glob("n0/**/corrupt-shards/*")))
     cluster.kill(0)
     cluster.start(0)
     cluster.start(2)

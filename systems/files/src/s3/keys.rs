@@ -24,10 +24,14 @@ pub(super) fn parse_keys(lines: &[String]) -> Result<BTreeMap<String, AccessKey>
         Failure::configuration(format!("--passwords: line {}: {why}", password_line_number(index)))
     };
     let (mut keys, mut restricted) = (BTreeMap::new(), BTreeSet::new());
-    for (index, line) in lines.iter().enumerate() {
-        if let Some((name, secret)) = line.split_once(':') {
-            add_key(&mut keys, name.trim(), secret.trim()).map_err(|why| error_at(index, why))?;
+    let pairs = lines.iter().enumerate().filter_map(|(at, line)| Some((at, line.split_once(':')?)));
+    let names: BTreeSet<_> = pairs.clone().map(|(_, (name, _))| name.trim()).collect();
+    for (index, (name, secret)) in pairs {
+        if resembles_restriction(name.trim(), secret.trim(), &names) {
+            let why = "a restriction has no colon, and the name of an access key has no spaces";
+            return Err(error_at(index, why.to_owned()));
         }
+        add_key(&mut keys, name.trim(), secret.trim()).map_err(|why| error_at(index, why))?;
     }
     for (index, line) in lines.iter().enumerate().filter(|(_, line)| !line.contains(':')) {
         let (name, grant) = parse_restriction(line).map_err(|why| error_at(index, why))?;
@@ -48,11 +52,7 @@ fn expected_syntax() -> String {
 }
 
 fn add_key(keys: &mut BTreeMap<String, AccessKey>, name: &str, secret: &str) -> Result<(), String> {
-    if resembles_restriction(name, secret) {
-        return Err("a restriction needs a line of its own, without a colon, and the name of an \
-                    access key has no spaces"
-            .to_owned());
-    } else if name.is_empty() || secret.len() < SECRET_BYTES_MIN {
+    if name.is_empty() || secret.len() < SECRET_BYTES_MIN {
         return Err(expected_syntax());
     }
     let key = AccessKey { secret: secret.to_owned(), grant: FULL_ACCESS.clone() };
@@ -63,15 +63,14 @@ fn add_key(keys: &mut BTreeMap<String, AccessKey>, name: &str, secret: &str) -> 
 }
 
 /// Taking such a line for a key would leave the intended key unrestricted, and create another whose
-/// secret can be guessed.
-fn resembles_restriction(name: &str, secret: &str) -> bool {
-    let secret = secret.to_ascii_lowercase();
-    let is_rule =
-        |word: &str| matches!(word, "read-only" | "read_only" | "readonly" | "bucket" | "buckets");
-    let mut words = secret.split(|it: char| it.is_whitespace() || ":=,;".contains(it));
+/// secret can be guessed. The words of a rule are otherwise allowed in a secret.
+fn resembles_restriction(name: &str, secret: &str, names: &BTreeSet<&str>) -> bool {
+    let is_rule = |word: &&str| *word == "read-only" || word.starts_with("buckets=");
+    let words: Vec<_> = secret.split([' ', '\t', ':']).filter(|it| !it.is_empty()).collect();
     name.contains(char::is_whitespace)
-        || name.eq_ignore_ascii_case("restrict") && secret.contains(char::is_whitespace)
-        || words.any(is_rule)
+        || name.eq_ignore_ascii_case("restrict") && words.len() > 1
+        || !words.is_empty() && words.iter().all(is_rule)
+        || words.windows(2).any(|pair| names.contains(pair[0]) && is_rule(&pair[1]))
 }
 
 fn parse_restriction(line: &str) -> Result<(&str, Grant), String> {
@@ -117,7 +116,7 @@ mod tests {
 
     #[test]
     fn an_error_names_its_line_but_no_secret() {
-        for line in ["shop:another secret of the shop", "app:the secret of the app read-only"] {
+        for line in ["shop:another secret of the shop", "my app:the secret of the app"] {
             let error = parse_keys(&[SHOP.to_owned(), line.to_owned()]).err().expect(line);
             let text = format!("{error:?}");
             assert!(text.contains("line 2") && !text.contains("secret of the"), "{text}");
