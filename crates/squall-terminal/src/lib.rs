@@ -1,4 +1,4 @@
-//! What every command shares: output, exit codes, Ctrl-C and opening pages.
+//! Output, exit codes, Ctrl-C handling and browser launching for all commands.
 //!
 //! **Internal to squall.** Results go to standard output, and everything else to standard error.
 
