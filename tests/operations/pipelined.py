@@ -13,7 +13,7 @@ import resp
 import s3
 from cluster import HOST, POLL_SECONDS
 from load import Load
-from protocols import RETRYABLE, TIMEOUT_SECONDS, FilesClient, QueueClient, RedisClient
+from protocols import RETRYABLE, TIMEOUT_SECONDS, ChatClient, FilesClient, QueueClient, RedisClient
 
 
 def http_pipeline(port, requests):
@@ -63,6 +63,31 @@ class PipelinedQueueClient(QueueClient):
                 yield key, json.loads(body)["taskId"]
 
 
+class PipelinedChatClient(ChatClient):
+    DEPTH = 16
+    # A writer then moves to another room, long before the first one drops old messages.
+    ROOM_MESSAGES_MAX = 1000
+
+    def write_all(self, keys):
+        messages = [json.dumps({"sender": "drill", "content": key}).encode() for key in keys]
+        requests = [("POST", self._path(key), {}, it) for key, it in zip(keys, messages)]
+        for key, (status, _, body) in zip(keys, http_pipeline(self.port, requests)):
+            if status == 200:
+                yield key, json.loads(body)["sequence"]
+
+    def missing(self, receipts):
+        lost = []
+        for path, keys in itertools.groupby(sorted(receipts, key=self._path), self._path):
+            room = ChatClient(self.port)
+            room.PATH = path
+            lost += room.missing({key: receipts[key] for key in keys})
+        return lost
+
+    def _path(self, key):
+        writer, number = key.rsplit("-", 1)
+        return f"/rooms/{writer}-{int(number) // self.ROOM_MESSAGES_MAX}/messages"
+
+
 class PipelinedFilesClient(FilesClient):
     DEPTH = 4
 
@@ -77,9 +102,19 @@ class PipelinedFilesClient(FilesClient):
                 yield key, headers["ETag"]
 
 
+CLIENTS = {
+    "raft-kv": PipelinedRedisClient,
+    "store": PipelinedRedisClient,
+    "queue": PipelinedQueueClient,
+    "chat": PipelinedChatClient,
+    "files": PipelinedFilesClient,
+}
+
+
 class PipelinedLoad(Load):
     def _write(self, writer):
-        keys = (f"pipelined-{writer}-{number}" for number in itertools.count())
+        # A restored cluster has another directory, so its keys differ from the restored ones.
+        keys = (f"{self.cluster.directory.name}-{writer}-{number}" for number in itertools.count())
         try:
             while not self._stopping.is_set():
                 member = self._next(self.cluster.running())

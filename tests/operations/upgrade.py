@@ -1,175 +1,241 @@
 """Upgrades three-member clusters one member at a time, under continuous pipelined writes.
 
-It fails if an acknowledged write is lost, if writes stop, or if a command of feature level 3 takes
-effect before the last member is upgraded. OLD must have feature level 2, as commit c11e1bb does.
+It fails if an acknowledged write is lost, if writes stop, if a feature of OLD stops working, or if
+one above OLD's feature level is accepted before the last member is upgraded. NEW must also restore
+the backups that OLD took, and rescue the directories that OLD wrote.
 """
+
+from __future__ import annotations
 
 import argparse
 import shutil
 import signal
 import sys
 import tempfile
+import time
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
-import resp
 import signals
 from checks import require_writes
-from cluster import Cluster, Failure, log_tails, program, require
-from pipelined import (
-    PipelinedFilesClient,
-    PipelinedLoad,
-    PipelinedQueueClient,
-    PipelinedRedisClient,
-)
-from protocols import RedisClient
+from cluster import Cluster, Failure, Member, execute, groups, log_tails, program, require
+from descriptors import SYSTEMS
+from features import FEATURES, Feature, stored_level
+from load import BATCH_KEYS
+from pipelined import CLIENTS, PipelinedLoad
+from protocols import RETRYABLE
 
 # Each step waits for this many pipelines' worth of acknowledged writes.
 PIPELINES = 12
+# The longest wait for two versions to compare their states, which they do every 4 s at best.
+COMPARISON_SECONDS = 10
 
 
 @dataclass(frozen=True)
-class Feature:
-    """A use of new commands. `KEY` in its lines is replaced by a key of its own."""
-
-    name: str
-    lines: tuple
-    # The database in which it creates the key, or `None` if it creates no key.
-    database: "int | None" = 0
-
-    def attempt(self, client, key):
-        commands = [line.replace("KEY", key).split() for line in self.lines]
-        # After a refused SELECT, the rest of a pipeline would write to database 0.
-        if commands[0][0] == "SELECT":
-            client.pipeline(commands[0])
-        client.pipeline(*commands)
+class Release:
+    binary: str
+    level: int
 
 
-STREAMS = (
-    Feature("xadd", ("XADD KEY * f v",)),
-    Feature("xadd-in-multi", ("MULTI", "SET {KEY}.other 1", "XADD KEY * f v", "EXEC")),
-    Feature("xadd-in-script", ("EVAL redis.call('xadd',ARGV[1],'*','f','v') 1 KEY KEY",)),
-)
-DATABASES = (
-    Feature("select", ("SELECT 1", "SET KEY v"), 1),
-    Feature("select-in-script", ("EVAL redis.call('select',1);redis.call('set','KEY',1) 0",), 1),
-)
-PUBLISH = Feature("publish", ("PUBLISH KEY message",), None)
-# The client and the new features of each system.
-PLANS = {
-    "raft-kv": (PipelinedRedisClient, (*STREAMS, *DATABASES)),
-    "store": (PipelinedRedisClient, (*STREAMS, PUBLISH)),
-    "queue": (PipelinedQueueClient, ()),
-    "files": (PipelinedFilesClient, ()),
-}
+@dataclass(frozen=True)
+class Attempt:
+    feature: Feature
+    key: str
+    was_accepted: bool
+
+
+@dataclass(frozen=True)
+class Expected:
+    """The acknowledged writes and the uses of features up to some moment."""
+
+    receipts: dict[str, object]
+    attempts: tuple[Attempt, ...]
 
 
 class Upgrade:
-    def __init__(self, options, name, directory):
-        self.old, self.name = options.old, name
-        client, self.features = PLANS[name]
-        self.cluster = Cluster(options.new, name, directory / "live", ["n1", "n2", "n3"])
-        self.load = PipelinedLoad(self.cluster, client)
+    def __init__(self, old: Release, new: Release, name: str, directory: Path) -> None:
+        self.old, self.new, self.name, self.directory = old, new, name, directory
+        self.cluster = Cluster(new.binary, name, directory / "live", ["n1", "n2", "n3"])
+        self.load = PipelinedLoad(self.cluster, CLIENTS[name])
+        self.attempts: list[Attempt] = []
+        self.backups: dict[Path, Expected] = {}
+        self.step_began = time.monotonic()
 
-    def run(self):
+    def run(self) -> None:
         with self.cluster, self.load:
-            self.cluster.start_all(self.old)
+            self.cluster.start_all(self.old.binary)
             self.load.start()
-            self.continues("start the old version")
-            members = self.cluster.running()
-            for member in members:
-                self.require_refusals()
-                member.stop()
-                self.continues(f"stop {member.name}")
-                # A stopped member still counts as old.
-                self.require_refusals()
-                self.cluster.start(member)
-                signals.await_ready(self.cluster, [member])
-                self.continues(f"upgrade {member.name}")
-            self.use_features("upgraded")
-            for member in members:
-                member.kill()
+            self.continues("start the old version", self.old)
+            self.back_up("old")
+            self.rescue()
+            self.upgrade_members()
+            self.kill_all()
             self.cluster.start_all()
-            self.continues("kill and restart all")
-            self.use_features("restarted")
+            self.continues("kill and restart all", self.new)
             self.load.stop()
-            require_writes(self.load, self.load.receipts(), members)
-            self.check_keys()
-            self.report("read through each member")
+            self.check("read through each member", self.load, self.expected())
+        for file, expected in self.backups.items():
+            self.restore(file, expected)
 
-    def continues(self, step):
+    def upgrade_members(self) -> None:
+        """Runs an old leader with new followers, and then a new leader with an old follower."""
+        first, second, leader = self.members_by_groups_led()
+        self.replace(first, self.new, self.old)
+        self.await_comparison(first)
+        self.replace(second, self.new, self.old)
+        self.replace(leader, self.old, self.old)
+        # The writers would outrun a longer read. All writes are read once they have stopped.
+        newest = dict(list(self.load.receipts().items())[-BATCH_KEYS:])
+        require_writes(self.load, newest, [leader])
+        self.back_up("mixed")
+        self.replace(leader, self.new, self.new)
+
+    def members_by_groups_led(self) -> list[Member]:
+        led: dict[str, int] = {}
+
+        def has_leader() -> bool:
+            nonlocal led
+            led = {name: groups(row)[1] for name, row in self.cluster.listing().items()}
+            return any(led.values())
+
+        self.cluster.until("a leader", has_leader)
+        return sorted(self.cluster.running(), key=lambda member: led[member.name])
+
+    def replace(self, member: Member, release: Release, oldest: Release) -> None:
+        """Restarts an old member with `release`, after which `oldest` is the oldest in use."""
+        member.stop()
+        # A stopped member still counts as old.
+        self.continues(f"stop {member.name}", self.old)
+        self.cluster.start(member, release.binary)
+        signals.await_ready(self.cluster, [member])
+        self.continues(f"{'upgrade' if release is self.new else 'restart'} {member.name}", oldest)
+
+    def await_comparison(self, upgraded: Member) -> None:
+        """Lets a difference between the versions' digests show, if they exchange any."""
+        if self.old.level == self.new.level:
+            count = partial(signals.metric, upgraded, "squall_state_comparisons")
+            has_compared = self.cluster.within(COMPARISON_SECONDS, count)
+            self.continues("states compared" if has_compared else "states not compared", self.old)
+
+    def continues(self, step: str, oldest: Release) -> None:
+        """Requires further writes, and exactly the features of the oldest release in use."""
         self.load.progress(PIPELINES * self.load.client_type.DEPTH)
-        self.report(step)
-
-    def report(self, step):
-        print(f"{self.name:8} {step:25} {self.load.acknowledged():7} acknowledged")
-
-    def refusal(self, member, action):
-        """Returns the error reply to `action`, or `None`. It is repeated during elections."""
-        error = None
-
-        def is_definite():
-            nonlocal error
-            try:
-                action(RedisClient(member.client_port))
-                error = None
-            except (resp.ErrorReply, OSError) as caught:
-                error = caught
-            is_transient = str(error).startswith(("CLUSTERDOWN", "UNKNOWN", "TRYAGAIN"))
-            return not (is_transient or isinstance(error, OSError))
-
-        self.cluster.until(f"a reply from {member.name}", is_definite, lambda: error)
-        return error
-
-    def attempt(self, member, feature, phase):
-        key = f"{phase}-{feature.name}-{member.name}"
-        return self.refusal(member, lambda client: feature.attempt(client, key))
-
-    def require_refusals(self):
         for member in self.cluster.running():
-            for feature in self.features:
-                error = self.attempt(member, feature, "early")
-                require(error, f"{member.name} accepted {feature.name} before the upgrade ended")
+            self.await_level(member, oldest.level)
+            for feature in FEATURES[self.name]:
+                self.use(member, feature, feature.level <= oldest.level)
+            is_diverged = signals.metric(member, "squall_diverged")
+            require(not is_diverged, f"{member.name} reports that its state has diverged")
+        self.report(step, self.load.acknowledged())
 
-    def use_features(self, phase):
+    def await_level(self, member: Member, level: int) -> None:
         """A member may take a moment to learn that all others are upgraded."""
+        goal = f"feature level {level} on {member.name}"
+        self.cluster.until(goal, lambda: stored_level(member.data) >= level)
+        stored = stored_level(member.data)
+        require(stored == level, f"expected {goal}, not {stored}")
+
+    def use(self, member: Member, feature: Feature, is_available: bool) -> None:
+        key = f"{feature.name}-{len(self.attempts)}"
+        refusal = ask(self.cluster, member, partial(feature.attempt, key=key))
+        if is_available:
+            require(refusal is None, f"{member.name} refused {feature.name}: {refusal}")
+        else:
+            require(refusal, f"{member.name} accepted {feature.name} before the upgrade ended")
+        self.attempts.append(Attempt(feature, key, is_available))
+
+    def expected(self) -> Expected:
+        return Expected(self.load.receipts(), tuple(self.attempts))
+
+    def kill_all(self) -> None:
         for member in self.cluster.running():
-            for feature in self.features:
-                self.cluster.until(
-                    f"{member.name} to accept {feature.name}",
-                    lambda at=member, it=feature: not self.attempt(at, it, phase),
-                    lambda at=member, it=feature: self.attempt(at, it, phase),
-                )
+            member.kill()
 
-    def check_keys(self):
-        """Requires that only the accepted requests created keys, and in the right database."""
-        databases = {feature.database for feature in self.features} - {None}
-        for member in self.cluster.running():
-            for feature in self.features:
-                for phase in ("early", "upgraded", "restarted"):
-                    key = f"{phase}-{feature.name}-{member.name}"
-                    names = (key, f"{{{key}}}.other") if phase == "early" else (key,)
-                    found = [it for it in databases if self.exists(member, it, names)]
-                    is_absent = phase == "early" or feature.database is None
-                    expected = [] if is_absent else [feature.database]
-                    require(found == expected, f"{key} is in databases {found}, not {expected}")
+    def back_up(self, label: str) -> None:
+        file = self.directory / f"{label}.backup"
+        self.backups[file] = self.expected()
+        address = self.cluster.running()[0].address
+        execute(self.old.binary, "backup", file, "--at", address).succeeded()
+        self.report(f"take {file.name}", self.load.acknowledged())
 
-    def exists(self, member, database, keys):
-        counts = []
+    def rescue(self) -> None:
+        """Kills the old members, rescues copies of their directories, and restarts them."""
+        members, file = self.cluster.running(), self.directory / "rescue.backup"
+        self.kill_all()
+        self.backups[file] = self.expected()
+        # Any majority has every acknowledged log entry, but not always enough shards.
+        survivors = members if SYSTEMS[self.name].has_shards else members[1:]
+        copies = [shutil.copytree(it.data, self.directory / "copies" / it.name) for it in survivors]
+        flags = [word for copy in copies for word in ("--data", copy)]
+        execute(self.new.binary, "backup", file, *flags).succeeded()
+        self.cluster.start_all(self.old.binary)
+        self.continues(f"take {file.name}", self.old)
 
-        def read(client):
-            counts.append(client.pipeline(("SELECT", database), ("EXISTS", *keys))[-1])
+    def restore(self, file: Path, expected: Expected) -> None:
+        data, names = self.directory / f"from-{file.stem}", ["a", "b", "c"]
+        flags = ["--data", data, "--members", ",".join(names)]
+        execute(self.new.binary, "restore", file, *flags).succeeded()
+        with Cluster(self.new.binary, self.name, data, names) as cluster:
+            cluster.start_all()
+            with PipelinedLoad(cluster, CLIENTS[self.name], expected.receipts) as load:
+                load.start()
+                load.progress(load.client_type.DEPTH)
+            # Checking last also detects new writes that reuse the IDs of restored ones.
+            self.check(f"restore {file.name}", load, Expected(load.receipts(), expected.attempts))
 
-        error = self.refusal(member, read)
-        require(not error, f"{member.name} refused to read {keys}: {error}")
-        return counts[-1] > 0
+    def check(self, step: str, load: PipelinedLoad, expected: Expected) -> None:
+        """Reads every write through each member, and each attempt's key through one of them."""
+        members = load.cluster.running()
+        require_writes(load, expected.receipts, members)
+        for number, it in enumerate(expected.attempts):
+            member = members[number % len(members)]
+            read = partial(it.feature.mismatch, key=it.key, was_accepted=it.was_accepted)
+            mismatch = ask(load.cluster, member, read)
+            outcome = "accepted" if it.was_accepted else "refused"
+            require(not mismatch, f"{it.key} was {outcome}, but on {member.name}, {mismatch}")
+        self.report(step, len(expected.receipts))
+
+    def report(self, step: str, writes: int) -> None:
+        began, self.step_began = self.step_began, time.monotonic()
+        print(f"{self.name:8} {step:25} {writes:7} acknowledged {self.step_began - began:5.1f} s")
 
 
-def passes(options, name):
+def ask(cluster: Cluster, member: Member, request: Callable[[int], str | None]) -> str | None:
+    """Repeats a request to a member's client port until it has a definite result."""
+    results: list[str | None] = []
+    last_error = ""
+
+    def is_definite() -> bool:
+        nonlocal last_error
+        try:
+            results.append(request(member.client_port))
+        except RETRYABLE as error:
+            last_error = repr(error)
+        return bool(results)
+
+    cluster.until(f"a response from {member.name}", is_definite, lambda: last_error)
+    return results[0]
+
+
+def identify(binary: str) -> Release:
+    """Finds a binary's feature level, which a cluster of one stores in its data directory."""
+    with (
+        tempfile.TemporaryDirectory(prefix="upgrade-level-") as directory,
+        Cluster(binary, "raft-kv", Path(directory), ["n1"]) as cluster,
+    ):
+        cluster.start_all()
+        signals.await_ready(cluster, cluster.running())
+        cluster.stop_all()
+        return Release(binary, stored_level(cluster.members["n1"].data))
+
+
+def passes(old: Release, new: Release, name: str) -> bool:
     directory = Path(tempfile.mkdtemp(prefix=f"upgrade-{name}-"))
     try:
-        Upgrade(options, name, directory).run()
-    except Failure as failure:
+        Upgrade(old, new, name, directory).run()
+    except (Failure, *RETRYABLE) as failure:
         print(f"{name} FAILED: {failure}\n{log_tails(directory)}")
         return False
     finally:
@@ -177,16 +243,23 @@ def passes(options, name):
     return True
 
 
-def main():
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("old", type=program, metavar="OLD", help="the binary to upgrade from")
     parser.add_argument("new", type=program, metavar="NEW", help="the binary to upgrade to")
-    parser.add_argument("--systems", nargs="+", choices=PLANS, default=list(PLANS))
+    parser.add_argument("--systems", nargs="+", choices=CLIENTS, default=list(CLIENTS))
     options = parser.parse_args()
-    sys.stdout.reconfigure(line_buffering=True)
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
     # Unwinding the stack kills the members.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
-    failed = [name for name in options.systems if not passes(options, name)]
+    try:
+        old, new = identify(options.old), identify(options.new)
+    except Failure as failure:
+        sys.exit(f"cannot find the feature levels: {failure}")
+    if old.level > new.level:
+        parser.error(f"OLD has feature level {old.level}, but NEW only {new.level}")
+    print(f"upgrading from feature level {old.level} to {new.level}")
+    failed = [name for name in options.systems if not passes(old, new, name)]
     sys.exit(f"failed: {', '.join(failed)}" if failed else 0)
 
 
