@@ -153,6 +153,44 @@ step_operations() {
     --jobs 2
 }
 
+# Upgrades clusters from each release, and restores that release's backups.
+step_upgrades() {
+  local commit old status=0 releases=(
+    c11e1bb51fab320c6948cc7d9f11a73a3ca0f611
+    2e63afb3ad9d812727f050cb84d585424c8b3e2b
+  )
+  use_dev_build
+  for commit in "${releases[@]}"; do
+    old=$target/upgrades/squall-${commit:0:7}
+    if [[ ! -x $old ]]; then
+      has_commit "$commit" || continue
+      build_commit "$commit" "$old"
+    fi
+    echo "from ${commit:0:7}"
+    python3 tests/operations/upgrade.py "$old" "$squall" || status=1
+  done
+  return "$status"
+}
+
+# Only a shallow clone or an exported tree is excused. Elsewhere, a missing commit fails its build.
+has_commit() {
+  git cat-file -e "$1^{commit}" 2>/dev/null ||
+    [[ $(git rev-parse --is-shallow-repository 2>/dev/null) == false ]] ||
+    excuse "the Git history lacks commit ${1:0:7}"
+}
+
+# build_commit COMMIT FILE: the commits share a build directory, and thus their dependencies.
+build_commit() {
+  local sources=$scratch/sources-$1 build=$target/upgrades/build
+  mkdir "$sources"
+  # With the commit's own timestamps, Cargo would take another commit's crates to be up to date.
+  git archive "$1" | tar --extract --touch --directory "$sources"
+  (cd "$sources" && cargo build --quiet --locked --bin squall --target-dir "$build")
+  # An interrupted copy must not count as cached.
+  cp "$build/debug/squall" "$2.partial"
+  mv "$2.partial" "$2"
+}
+
 # The complexity of each Redis command, and the memory of the balancer's cache.
 step_limits() {
   use_release_build

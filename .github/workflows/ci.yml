@@ -17,6 +17,9 @@ jobs:
     timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 45 || 180 }}
     steps:
       - uses: actions/checkout@v5
+        with:
+          # The full tier builds earlier releases, so it needs the whole history (0).
+          fetch-depth: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 1 || 0 }}
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
