@@ -2,8 +2,15 @@
 
 The operator stays within the documented fault tolerance, and waits only for documented signals.
 Each step must be refused with a message, or be safe: no acknowledged write is lost, no member
-serves other data than the rest, and every member accepts writes again. A seed fixes the steps, but
-not their timing or the outcome of elections.
+serves other data than the rest, and every member accepts writes again. The steps also check that:
+
+1. a request takes effect whole or not at all (`client_steps`, `redis_steps`, `limit_steps`);
+2. a client that has left takes nothing (`client_steps`);
+3. time that has passed stays passed, and nothing expires early (`time_steps`);
+4. every limit counts everything, and leaves a way out (`limit_steps`, `redis_steps`);
+5. damage counts until it is repaired, and no repair or rescue destroys data (`damage_steps`).
+
+A seed fixes the steps, but not their timing or the outcome of elections.
 """
 
 import argparse
@@ -28,6 +35,15 @@ def system_names(text):
     return text.split(",")
 
 
+def step_names(text):
+    known = [step.name for step in sequence.STEPS]
+    for name in text.split(","):
+        if name not in known:
+            listed = ", ".join(known)
+            raise argparse.ArgumentTypeError(f"unknown step {name}; the steps are {listed}")
+    return text.split(",")
+
+
 def seed_range(text):
     if match := re.fullmatch(r"(\d+)(?:\.\.(\d+))?", text):
         first = int(match[1])
@@ -49,6 +65,7 @@ def parse_options():
     add("--systems", type=system_names, default=list(SYSTEMS), help="a,b (default: all)")
     add("--seeds", type=seed_range, default="0..10", help="N, or A..B without B (default: 0..10)")
     add("--steps", type=positive, default=10, help="steps per sequence (default: 10)")
+    add("--only", type=step_names, default=[], help="a,b: use these steps wherever possible")
     add("--jobs", type=positive, default=1, help="concurrent sequences (default: 1)")
     add("--verbose", action="store_true", help="also print the steps of passing sequences")
     return parser.parse_args()
@@ -98,7 +115,7 @@ def main():
     sys.stdout.reconfigure(line_buffering=True)
     exit_on_signals()
     cases = [(system, seed) for seed in options.seeds for system in options.systems]
-    run, results = partial(sequence.run, options.squall, options.steps), []
+    run, results = partial(sequence.run, options.squall, options.steps, options.only), []
     # A process per sequence releases its reserved ports.
     context = multiprocessing.get_context("spawn")
     with context.Pool(options.jobs, exit_on_signals, maxtasksperchild=1) as pool:

@@ -51,6 +51,7 @@ class Load:
         self._receipts = dict(inherited or {})
         self._acknowledged_by = Counter()
         self._busy = set()
+        self._is_paused = False
         self._last_errors = {}
         self._fatal_errors = []
         self._stopping = threading.Event()
@@ -75,6 +76,17 @@ class Load:
         self._stopping.set()
         for thread in self._threads:
             thread.join()
+
+    @contextmanager
+    def paused(self):
+        """Suspends the writers, once their current requests have ended."""
+        with self._lock:
+            self._is_paused = True
+        try:
+            self.cluster.until("the writers to pause", lambda: not self._busy)
+            yield
+        finally:
+            self._is_paused = False
 
     def receipts(self):
         with self._lock:
@@ -189,7 +201,7 @@ class Load:
         with self._lock:
             # One request per member, so that a frozen member blocks only one writer.
             member = self._next([it for it in self.cluster.running() if it not in self._busy])
-            if not member:
+            if not member or self._is_paused:
                 return False
             self._busy.add(member)
         answer = self._attempt(member, action)

@@ -77,6 +77,10 @@ class Operator:
         self.note(f"  kill {member.name}")
         member.kill()
 
+    def stop(self, member):
+        self.note(f"  stop {member.name}")
+        member.stop()
+
     def wipe(self, member):
         self.note(f"  wipe {member.name}")
         member.wipe()

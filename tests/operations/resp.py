@@ -27,6 +27,20 @@ def replies(address, commands, timeout):
                     yield error
 
 
+def encode_all(commands):
+    return b"".join(map(_encode, commands))
+
+
+def read_value(stream):
+    """Reads a reply. An error, even within an array, is returned as an `ErrorReply`."""
+    if stream.peek(1).startswith(b"*"):
+        return [read_value(stream) for _ in range(int(_read_line(stream)[1:]))]
+    try:
+        return _read_reply(stream)
+    except ErrorReply as error:
+        return error
+
+
 def _encode(command):
     words = [str(word).encode() for word in command]
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(it), it) for it in words)

@@ -6,12 +6,14 @@ import tempfile
 import time
 import traceback
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from dataclasses import dataclass, field
+from operator import attrgetter
 from pathlib import Path
 
 import data_steps
 import membership_steps
+import time_steps
 from cluster import Failure, log_tails
 from descriptors import SYSTEMS
 from disks import ClusterWithDisks
@@ -31,7 +33,9 @@ GROWTH_PROBABILITY = 0.7
 class Step:
     perform: Callable
     weight: int
-    sizes: range = range(TOLERANT_SIZE, SIZE_MAX + 1)
+    sizes: Container = range(TOLERANT_SIZE, SIZE_MAX + 1)
+    # Takes a `System`, and returns whether it has the features that the step uses.
+    applies_to: Callable = lambda system: True
 
     @property
     def name(self):
@@ -58,6 +62,7 @@ STEPS = (
     Step(data_steps.back_up_survivors, 1),
     Step(data_steps.restore_in_place, 3),
     Step(data_steps.roll_back, 2),
+    Step(time_steps.interrupt_quiet_period, 3, ANY_SIZE),
 )
 
 
@@ -77,14 +82,17 @@ class Result:
     failure: "str | None" = None
 
 
-def choose_step(draw, size):
-    if size < TOLERANT_SIZE and draw.random() < GROWTH_PROBABILITY:
+def choose_step(draw, system, size, only):
+    """Chooses among the steps named in `only`, unless none of them is possible."""
+    steps = [step for step in STEPS if size in step.sizes and step.applies_to(system)]
+    if named := [step for step in steps if step.name in only]:
+        steps = named
+    elif size < TOLERANT_SIZE and draw.random() < GROWTH_PROBABILITY:
         return ADD
-    steps = [step for step in STEPS if size in step.sizes]
     return draw.choices(steps, [step.weight for step in steps])[0]
 
 
-def run(binary, steps, case):
+def run(binary, steps, only, case):
     """Runs the sequence for a system and a seed, and returns its `Result`."""
     result, began = Result(*case), time.monotonic()
     directory = Path(tempfile.mkdtemp(prefix=f"careless-{result.system}-"))
@@ -96,7 +104,7 @@ def run(binary, steps, case):
     try:
         # The members are killed first, which releases the writers that wait for them.
         with load, cluster:
-            _perform(operator, steps, result)
+            _perform(operator, steps, only, result)
     except Failure as failure:
         result.failure = f"{failure}\n{log_tails(directory)}"
     except RETRYABLE:
@@ -110,7 +118,7 @@ def run(binary, steps, case):
     return result
 
 
-def _perform(operator, steps, result):
+def _perform(operator, steps, only, result):
     operator.note(f"founders: {len(operator.members)}")
     operator.cluster.start_all()
     operator.load.start()
@@ -120,7 +128,8 @@ def _perform(operator, steps, result):
     for number in range(1, steps + 1):
         # With a generator per step, the outcome of an election cannot change the later steps.
         draw = random.Random(f"{result.system} {result.seed} {number}")
-        step, refusals = choose_step(draw, len(operator.members)), operator.refusals
+        step = choose_step(draw, operator.system, len(operator.members), only)
+        refusals = operator.refusals
         result.last_step = f"step {number} ({step.name})"
         result.steps[step.name] += 1
         operator.note(result.last_step)
