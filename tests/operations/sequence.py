@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from pathlib import Path
 
+import client_steps
 import data_steps
 import membership_steps
 import time_steps
@@ -63,6 +64,8 @@ STEPS = (
     Step(data_steps.restore_in_place, 3),
     Step(data_steps.roll_back, 2),
     Step(time_steps.interrupt_quiet_period, 3, ANY_SIZE),
+    Step(client_steps.abandon_writes, 2, ANY_SIZE),
+    Step(client_steps.abandon_waits, 3, ANY_SIZE, attrgetter("jobs")),
 )
 
 
