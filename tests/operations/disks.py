@@ -4,10 +4,11 @@ import errno
 import os
 import shutil
 import sys
+from contextlib import contextmanager
 
 from cluster import Cluster, Member, execute
 
-DISK_BYTES = 128 << 20
+DISK_BYTES, DISK_INODES = 256 << 20, 8192
 UNSHARE = ("unshare", "--user", "--map-root-user", "--mount")
 # Set in the environment of the process that runs inside the namespace.
 MARKER = "SQUALL_TEST_NAMESPACE"
@@ -26,13 +27,23 @@ def enter_namespace():
     os.execvpe(UNSHARE[0], [*UNSHARE, sys.executable, *sys.argv], {**os.environ, MARKER: "1"})
 
 
+@contextmanager
+def _until_full():
+    try:
+        yield
+    except OSError as error:
+        if error.errno != errno.ENOSPC:
+            raise
+
+
 class MemberWithDisk(Member):
     def __init__(self, name, directory):
         super().__init__(name, directory)
         self.disk = directory / f"disk-{name}"
         self.data, self._ballast = self.disk / name, self.disk / "ballast"
         self.disk.mkdir()
-        execute("mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "tmpfs", self.disk).succeeded()
+        options = f"size={DISK_BYTES},nr_inodes={DISK_INODES}"
+        execute("mount", "-t", "tmpfs", "-o", options, "tmpfs", self.disk).succeeded()
 
     def wipe(self):
         """Kills the member, and empties its data directory."""
@@ -41,17 +52,24 @@ class MemberWithDisk(Member):
             shutil.rmtree(self.data)
         self.data.mkdir()
 
-    def fill_disk(self):
-        with self._ballast.open("ab", buffering=0) as ballast:
-            try:
+    def fill_disk(self, spare_bytes=0):
+        self._ballast.mkdir()
+        with (self._ballast / "bytes").open("ab", buffering=0) as ballast:
+            with _until_full():
                 while True:
                     ballast.write(bytes(1 << 20))
-            except OSError as error:
-                if error.errno != errno.ENOSPC:
-                    raise
+            ballast.truncate(max(0, ballast.tell() - spare_bytes))
+
+    def fill_inodes(self, spare_inodes):
+        self._ballast.mkdir()
+        with _until_full():
+            for number in range(DISK_INODES):
+                os.mknod(f"{self._ballast}/{number}")
+        for number in range(spare_inodes):
+            (self._ballast / str(number)).unlink()
 
     def free_disk(self):
-        self._ballast.unlink()
+        shutil.rmtree(self._ballast)
 
 
 class ClusterWithDisks(Cluster):

@@ -13,7 +13,9 @@ from pathlib import Path
 
 import client_steps
 import data_steps
+import limit_steps
 import membership_steps
+import redis_steps
 import time_steps
 from cluster import Failure, log_tails
 from descriptors import SYSTEMS
@@ -66,6 +68,14 @@ STEPS = (
     Step(time_steps.interrupt_quiet_period, 3, ANY_SIZE),
     Step(client_steps.abandon_writes, 2, ANY_SIZE),
     Step(client_steps.abandon_waits, 3, ANY_SIZE, attrgetter("jobs")),
+    Step(limit_steps.exhaust_memory, 2, ANY_SIZE),
+    Step(limit_steps.exhaust_disks, 2, ANY_SIZE),
+    Step(limit_steps.exhaust_inodes, 2, ANY_SIZE),
+    Step(limit_steps.exhaust_descriptors, 2, ANY_SIZE),
+    Step(redis_steps.overload_transaction, 2, ANY_SIZE, attrgetter("is_redis")),
+    Step(redis_steps.watch_during_outage, 1, applies_to=attrgetter("is_redis")),
+    Step(redis_steps.read_large_stream, 1, ANY_SIZE, attrgetter("is_redis")),
+    Step(redis_steps.abandon_replies, 1, ANY_SIZE, attrgetter("is_redis")),
 )
 
 
