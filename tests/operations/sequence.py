@@ -12,6 +12,7 @@ from operator import attrgetter
 from pathlib import Path
 
 import client_steps
+import damage_steps
 import data_steps
 import limit_steps
 import membership_steps
@@ -76,6 +77,11 @@ STEPS = (
     Step(redis_steps.watch_during_outage, 1, applies_to=attrgetter("is_redis")),
     Step(redis_steps.read_large_stream, 1, ANY_SIZE, attrgetter("is_redis")),
     Step(redis_steps.abandon_replies, 1, ANY_SIZE, attrgetter("is_redis")),
+    # One of two members cannot recover, and its peer may reject a copy of its directory.
+    Step(damage_steps.damage_and_restart, 3, set(ANY_SIZE) - {2}),
+    Step(damage_steps.rescue_damaged, 2),
+    Step(damage_steps.damage_shards, 3, applies_to=attrgetter("has_shards")),
+    Step(damage_steps.remove_without_space, 2, applies_to=attrgetter("has_shards")),
 )
 
 
