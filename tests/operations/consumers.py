@@ -36,12 +36,12 @@ class Jobs:
 
 
 class RedisJobs(Jobs):
-    BUSY_SCRIPT = "local sum = 0 for i = 1, tonumber(ARGV[1]) do sum = sum + i end return 1"
+    BUSY_SCRIPT = "for i = 1, tonumber(ARGV[1]) do tostring(i / 7) end return 1"
 
     def waiting_request(self, port: int, draw: Random) -> bytes:
         name, other = self.name, f"{self.name}-other"
         earlier = [("INCR", other + "-count"), ("GET", other + "-count")]
-        script = ("EVAL", self.BUSY_SCRIPT, 1, name, draw.randint(200_000, 2_000_000))
+        script = ("EVAL", self.BUSY_SCRIPT, 1, name, draw.randint(10_000, 200_000))
         waiting = [
             ("BLPOP", name, 0),
             ("BRPOP", other + "-empty", name, draw.randint(60, 600)),

@@ -10,6 +10,8 @@ from random import Random
 # Files with replicated data, as opposed to those that identify a member.
 DATA_FILES = ("*.log", "JOURNAL")
 ALL_FILES = (*DATA_FILES, "*.cell", "[A-Z]*")
+# Damage that leaves the size unchanged is harder to notice, and so is drawn more often.
+KINDS = (*["flip"] * 5, *["zero"] * 2, "truncate", "delete")
 ZEROED_BYTES_MAX = 512
 # A damaged record is unreadable as a whole. Those of the load are shorter than this.
 RECORD_BYTES_MAX = 2048
@@ -32,13 +34,13 @@ class Damage:
 def damage_directory(directory: Path, patterns: tuple[str, ...], draw: Random) -> Damage:
     """Draws a pattern first, so that the many small files do not crowd out the logs."""
     matches = [sorted(it for it in directory.glob(name) if _has_data(it)) for name in patterns]
-    return damage_file(draw.choice(draw.choice([paths for paths in matches if paths])), draw)
+    path = draw.choice(draw.choice([paths for paths in matches if paths]))
+    return damage_file(path, draw.choice(KINDS), draw)
 
 
-def damage_file(path: Path, draw: Random) -> Damage:
+def damage_file(path: Path, kind: str, draw: Random) -> Damage:
     """Damages a byte before the zeros that fill the rest of a preallocated file."""
     original = path.read_bytes()
-    kind = draw.choices(("flip", "zero", "truncate", "delete"), (5, 2, 1, 1))[0]
     offset = 0 if kind == "delete" else int(draw.random() * len(original.rstrip(b"\0")))
     with path.open("r+b") as file:
         file.seek(offset)

@@ -91,16 +91,21 @@ def damage_shards(operator: Operator, draw: Random) -> None:
     damaged, other = draw.sample(operator.members, 2)
     # While another member is down, the scrub may be unable to repair what it finds.
     is_other_down, restarts = draw.random() < 0.7, draw.random() < 0.5
-    shards = sorted(damaged.data.glob("shards/??/[0-9a-f]*"))
+    kind = draw.choice(damage.KINDS)
+    stock = Stock(operator, draw)
     with operator.load.paused():
+        for _ in range(draw.randint(2, 5)):
+            stock.add(other, draw.randrange(stock.items.SIZE_MAX))
+        shards = sorted(damaged.data.glob("shards/??/[0-9a-f]*"))
         if is_other_down:
             operator.kill(other)
         chosen = draw.sample(shards, int(len(shards) * draw.uniform(0.3, 1)))
-        operator.note(f"  damage {len(chosen)} of {len(shards)} shards on {damaged.name}")
+        operator.note(f"  {kind} {len(chosen)} of {len(shards)} shards on {damaged.name}")
         operator.freeze(damaged)
         for shard in filter(Path.exists, chosen):
-            damage.damage_file(shard, draw)
+            damage.damage_file(shard, kind, draw)
         operator.thaw(damaged)
+        operator.note(f"  scrub {damaged.name}")
         # The first pass to finish may have begun before the damage.
         for _ in range(2):
             _scrub(operator, damaged)
@@ -109,10 +114,15 @@ def damage_shards(operator: Operator, draw: Random) -> None:
             operator.start(damaged)
         if is_other_down:
             operator.start(other)
+        signals.await_healthy(operator.cluster, operator.system)
+        # A further scrub of the damaged member would find any damage that it has forgotten.
+        for member in operator.others(damaged):
+            _scrub(operator, member)
     operator.await_spare_disk()
     replaced = draw.choice(operator.others(damaged))
     operator.recover(replaced)
     operator.checks.serves_all_writes(replaced)
+    stock.audit_and_clear(replaced)
 
 
 def remove_without_space(operator: Operator, draw: Random) -> None:

@@ -12,7 +12,7 @@ from random import Random
 
 from cluster import POLL_SECONDS, Member, require
 from procedures import Operator
-from stock import new_tag, retry
+from stock import RETRY_SECONDS, new_tag, retry
 from timers import Timer
 
 QUIET_SECONDS = (2.5, 4.0)
@@ -48,15 +48,16 @@ def interrupt_quiet_period(operator: Operator, draw: Random) -> None:
 
 
 def _late_timer(operator: Operator, draw: Random, tag: str) -> str | None:
-    """Describes the first timer that is late, if any."""
+    """Describes a timer that was late, if any."""
     quiet, at = draw.uniform(*QUIET_SECONDS), draw.choice(operator.members)
     interruption = draw.choice((_restart_all, _restart_all, _restart_leader, _freeze_leader))
     leader = operator.cluster.leader()
-    # Of each kind, one timer is due during the quiet period and one after it.
+    # A timer that fires during the quiet period may write to the log, so most are due after it.
+    ranges = [(0.5, 1.5), draw.choice(((0.2, 1), (0.2, 1), (1, 2), (-1.5, 0)))]
     timers = [
         _start(operator, at, kind, tag, quiet + draw.uniform(*offsets))
         for kind in operator.system.timers
-        for offsets in ((-1.5, 0), (0.5, 1.5))
+        for offsets in ranges
     ]
     operator.note(f"  stay quiet for {quiet:.1f} s")
     time.sleep(quiet)
@@ -78,7 +79,8 @@ def _start(operator: Operator, at: Member, kind: type[Timer], tag: str, seconds:
 
 
 def _watch(operator: Operator, at: Member, timers: list[Running], interrupted: float) -> str | None:
-    cluster, port, waiting = operator.cluster, at.client_port, list(timers)
+    """Waits even for late timers, which would otherwise fire in the next quiet period."""
+    cluster, port, waiting, late = operator.cluster, at.client_port, list(timers), None
     while waiting:
         for it in list(waiting):
             asked = time.monotonic()
@@ -91,12 +93,13 @@ def _watch(operator: Operator, at: Member, timers: list[Running], interrupted: f
                 require(early <= EARLY_SECONDS_MAX, f"{it} ended {early:.2f} s early")
                 waiting.remove(it)
             elif asked > max(it.latest, interrupted) + it.outage + LATE_SECONDS_MAX:
-                late = asked - it.latest
-                return f"{it} is over {late:.1f} s late, although the outage took {it.outage:.1f} s"
+                seconds = asked - it.latest
+                late = f"{it} was {seconds:.1f} s late, although the outage took {it.outage:.1f} s"
+                require(seconds < it.outage + RETRY_SECONDS, late)
         time.sleep(POLL_SECONDS)
     for it in timers:
         retry(cluster, f"removing {it}", partial(it.timer.discard, port))
-    return None
+    return late
 
 
 def _restart_all(operator: Operator, _leader: Member, draw: Random) -> Member | None:
