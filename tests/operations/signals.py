@@ -1,5 +1,7 @@
 """The documented signals that an operator waits for. Older versions lack some of them."""
 
+from functools import partial
+
 from cluster import groups
 from protocols import RETRYABLE, exchange, request
 
@@ -17,7 +19,8 @@ def passes(member, route):
 
 def await_ready(cluster, members):
     for member in members:
-        cluster.until(f"/readyz of {member.name}", lambda it=member: passes(it, "/readyz"))
+        is_ready, reason = partial(passes, member, "/readyz"), partial(_readiness, member)
+        cluster.until(f"/readyz of {member.name}", is_ready, reason)
 
 
 def await_healthy(cluster, system):
@@ -77,6 +80,13 @@ def metric(member, name):
     lines = exchange(member.metrics_port, "GET", "/metrics")[1].decode().splitlines()
     samples = [line for line in lines if line.startswith((f"{name} ", f"{name}{{"))]
     return sum(float(line.split()[-1]) for line in samples)
+
+
+def _readiness(member):
+    try:
+        return exchange(member.metrics_port, "GET", "/readyz")[1].decode()
+    except RETRYABLE as error:
+        return repr(error)
 
 
 def _may_lose_disk(status):
