@@ -12,7 +12,7 @@ from random import Random
 from typing import Any
 
 import signals
-from cluster import Member, require
+from cluster import Failure, Member, require
 from connections import Redis
 from limit_steps import restart_with
 from procedures import Operator
@@ -124,12 +124,16 @@ def abandon_replies(operator: Operator, draw: Random) -> None:
     for connection in [retry(operator.cluster, "a read", read)[0] for _ in range(count)]:
         connection.close()
 
-    def growth() -> int:
-        return max(_resident_bytes(member) - start for member, start in before.items())
+    def growth() -> dict[str, int]:
+        return {member.name: _resident_bytes(member) - start for member, start in before.items()}
 
-    is_released = operator.cluster.within(RETRY_SECONDS, lambda: growth() < limit + OVERHEAD_BYTES)
-    message = f"a member with a limit of {limit >> 20} MiB has grown by {growth() >> 20} MiB"
-    require(is_released, f"{RETRY_SECONDS} s after its readers left, {message}")
+    def is_released() -> bool:
+        return max(growth().values()) < limit + OVERHEAD_BYTES
+
+    if not operator.cluster.within(RETRY_SECONDS, is_released):
+        grown = ", ".join(f"{name} by {it >> 20} MiB" for name, it in growth().items())
+        message = f"members with a limit of {limit >> 20} MiB have grown: {grown}"
+        raise Failure(f"{RETRY_SECONDS} s after the readers left, {message}")
     _call(operator, at, "DEL", key)
     restart_with(operator, operator.members)
 
