@@ -111,6 +111,12 @@ pub trait Device {
         false
     }
 
+    /// Returns the space, including the reserve, that would be left after writing `headroom` bytes.
+    /// Returns `None` if the device cannot tell.
+    fn free_bytes(&mut self, _headroom: u64) -> Option<u64> {
+        None
+    }
+
     /// Stores a hint for the next incarnation, replacing the previous one. The hint is never
     /// synced: it survives a kill, but a power loss may leave an older one or none.
     fn leave(&mut self, _remark: &dyn Fn() -> String) {}

@@ -1,7 +1,10 @@
 //! A device backed by real files in one directory.
 
+mod allocation;
+
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,24 +14,17 @@ use crate::device::{Device, FileId, SyncMark};
 use crate::journal::{self, Journal};
 use crate::log::Log;
 use crate::removal::RemovalQueue;
+use crate::space::{
+    SPARE_FILE, Spare, available_bytes, is_out_of_descriptors, is_out_of_space, preallocate_range,
+};
 use crate::sync::{FileWrites, PendingWrite, SyncJob, push_pending_write, write_all_at};
 
-/// Step size for preallocation, which detects a full disk before a write is accepted.
-const RESERVE_BYTES: u64 = 2 << 20;
-/// The fallback step size, used if a larger preallocation fails.
-const BLOCK_BYTES: u64 = 4 << 10;
-/// A ballast file that is deleted when the disk fills up. The node can then still write the votes,
-/// short entries and small snapshots that it needs to free space.
-pub(crate) const SPARE_FILE: &str = "SPARE";
-const SPARE_BYTES: u64 = 4 << 20;
-/// The share of the spare space that goes to the file whose write released it.
-const IN_FLIGHT_BYTES: u64 = 1 << 20;
 /// The file written by [`Device::leave`]: `crc32c u32 · length u32 · text`.
 const HINT_FILE: &str = "DURABLE";
 /// The temporary suffix of a file while its directory entry is being rewritten.
-const RENAME_SUFFIX: &str = ".renewed";
-/// Maximum size of a write that may use the spare space.
-const SMALL_WRITE_BYTES_MAX: usize = 512 << 10;
+pub(crate) const RENAME_SUFFIX: &str = ".renewed";
+/// The free space is measured again after this many syncs, since other programs change it too.
+const SYNCS_PER_MEASUREMENT: u64 = 64;
 /// A journal is created once a single sync covers this many logs. One Raft group has fewer.
 const JOURNALED_LOGS_MIN: usize = 3;
 
@@ -50,6 +46,8 @@ const JOURNALED_LOGS_MIN: usize = 3;
 #[derive(Debug)]
 pub struct FileDevice {
     directory: PathBuf,
+    /// Kept open, so that a sync needs no free descriptor.
+    directory_handle: Arc<File>,
     files: Vec<OpenFile>,
     removals: RemovalQueue,
     journal: Option<Journal>,
@@ -68,8 +66,11 @@ pub struct FileDevice {
     pending_sync: Option<SyncJob>,
     /// The result passed to [`FileDevice::set_sync_result`].
     sync_result: Option<Result<(), DiskError>>,
-    /// Whether the [`SPARE_FILE`] file is allocated.
-    has_spare: bool,
+    spare: Arc<Spare>,
+    /// The free space on the file system when it was last measured.
+    available: u64,
+    /// The bytes accepted since the last sync began, and those that it is writing.
+    unwritten_bytes: [u64; 2],
     sync_count: u64,
     /// The number of the sync that is made to fail, for tests.
     failing_sync: Option<u64>,
@@ -100,8 +101,10 @@ impl FileDevice {
     /// Fails if the directory cannot be read or created.
     pub fn open(directory: &Path) -> Result<Self, DiskError> {
         create_dir_durably(directory).map_err(|error| io_error(directory, &error))?;
+        let handle = File::open(directory).map_err(|error| io_error(directory, &error))?;
         let mut device = Self {
             directory: directory.to_owned(),
+            directory_handle: Arc::new(handle),
             files: Vec::new(),
             removals: RemovalQueue::default(),
             journal: None,
@@ -113,20 +116,22 @@ impl FileDevice {
             hint_file: None,
             pending_sync: None,
             sync_result: None,
-            has_spare: false,
+            spare: Arc::new(Spare::new(directory)),
+            available: available_bytes(directory),
+            unwritten_bytes: [0; 2],
             sync_count: 0,
             failing_sync: None,
             skips_fsync: false,
         };
         device.restore_file_names()?;
-        journal::replay(directory).map_err(|error| match error.kind() {
-            ErrorKind::InvalidData => {
-                DiskError::Corrupt(format!("{}: {error}", journal::FILE_NAME))
+        let replayed = match journal::replay(directory) {
+            Err(error) if is_out_of_space(&error) && device.spare.release() => {
+                journal::replay(directory)
             }
-            _ => io_error(&directory.join(journal::FILE_NAME), &error),
-        })?;
+            replayed => replayed,
+        };
+        replayed.map_err(|error| journal::disk_error(directory, &error))?;
         device.needs_initial_sync = !device.names()?.is_empty();
-        device.allocate_spare_file();
         Ok(device)
     }
 
@@ -170,57 +175,6 @@ impl FileDevice {
             self.names_changed = true;
         }
         Ok(())
-    }
-
-    /// Allocates the spare file, if there is enough space.
-    fn allocate_spare_file(&mut self) {
-        let path = self.directory.join(SPARE_FILE);
-        let take = || -> io::Result<()> {
-            let file = OpenOptions::new().write(true).create(true).truncate(false).open(&path)?;
-            preallocate_range(&file, 0, SPARE_BYTES, false)
-        };
-        self.has_spare = take().is_ok();
-        if !self.has_spare {
-            fs::remove_file(&path).ok();
-        }
-    }
-
-    /// Preallocates a file up to `end`.
-    fn preallocate(&mut self, file: FileId, end: u64, is_short: bool) -> Result<(), DiskError> {
-        let handle = &mut self.files[file.index()];
-        if end <= handle.reserved {
-            return Ok(());
-        }
-        let is_full = |error: &io::Error| {
-            matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
-        };
-        let file = Arc::clone(handle.file()?);
-        let grows = handle.is_log;
-        let mut to = |step: u64| {
-            let upto = end.next_multiple_of(step);
-            preallocate_range(&file, handle.reserved, upto, grows).map(|()| handle.reserved = upto)
-        };
-        let mut outcome = to(RESERVE_BYTES);
-        if outcome.as_ref().is_err_and(is_full) {
-            self.removals.remove_now();
-            outcome = to(BLOCK_BYTES);
-        }
-        if outcome.as_ref().is_err_and(is_full)
-            && is_short
-            && fs::remove_file(self.directory.join(SPARE_FILE)).is_ok()
-        {
-            self.has_spare = false;
-            // Writes already in flight also need space, until the other members learn that the disk
-            // is nearly full.
-            outcome = to(IN_FLIGHT_BYTES);
-            if outcome.as_ref().is_err_and(is_full) {
-                outcome = to(BLOCK_BYTES);
-            }
-        }
-        outcome.map_err(|error| {
-            let failure = io_error(handle.name.as_ref(), &error);
-            if is_full(&error) { DiskError::Full } else { failure }
-        })
     }
 
     /// Collects everything that a sync starting now must cover.
@@ -267,17 +221,20 @@ impl FileDevice {
         }
         SyncJob {
             files,
-
-            directory: has_names.then(|| self.directory.clone()),
+            directory: has_names.then(|| Arc::clone(&self.directory_handle)),
             path: self.directory.clone(),
             must_fail,
             is_write_only: self.skips_fsync,
             removed: self.removals.take_next_batch(),
+            spare: (!self.spare.can_preallocate).then(|| Arc::clone(&self.spare)),
         }
     }
 
     /// Creates the journal if there is space, and returns the write that initializes it.
     fn create_journal(&mut self) -> Option<FileWrites> {
+        if self.measure_space() < 2 * journal::FILE_BYTES as u64 {
+            return None;
+        }
         let path = self.directory.join(journal::FILE_NAME);
         let file = File::create(&path).and_then(|file| {
             preallocate_range(&file, 0, journal::FILE_BYTES as u64, true)?;
@@ -311,23 +268,9 @@ impl Device for FileDevice {
 
     fn names(&mut self) -> Result<Vec<String>, DiskError> {
         let removed = self.removals.names();
-        let list = || -> io::Result<Vec<String>> {
-            let mut names = Vec::new();
-            for entry in fs::read_dir(&self.directory)? {
-                let entry = entry?;
-                if let (true, Ok(name)) =
-                    (entry.file_type()?.is_file(), entry.file_name().into_string())
-                    && ![crate::lock::FILE_NAME, SPARE_FILE, HINT_FILE, journal::FILE_NAME]
-                        .contains(&&*name)
-                    && !removed.contains(&name)
-                {
-                    names.push(name);
-                }
-            }
-            names.sort_unstable();
-            Ok(names)
-        };
-        list().map_err(|error| io_error(&self.directory, &error))
+        let mut names = list_files(&self.directory)?;
+        names.retain(|name| !removed.contains(name));
+        Ok(names)
     }
 
     fn open(&mut self, name: &str) -> Result<FileId, DiskError> {
@@ -352,7 +295,19 @@ impl Device for FileDevice {
             let length = file.metadata()?.len();
             Ok((file, length))
         };
-        let (file, length) = open().map_err(|error| io_error(&path, &error))?;
+        let mut opened = open();
+        // Deleting a file frees an inode.
+        if opened.as_ref().is_err_and(is_out_of_space) {
+            self.removals.remove_now();
+            opened = open();
+        }
+        if opened.as_ref().is_err_and(is_out_of_space) && self.spare.release() {
+            opened = open();
+        }
+        let (file, length) = opened.map_err(|error| {
+            let is_full = is_new && (is_out_of_space(&error) || is_out_of_descriptors(&error));
+            if is_full { DiskError::Full } else { io_error(&path, &error) }
+        })?;
         self.names_changed |= is_new;
         self.files.push(OpenFile {
             name: name.to_owned(),
@@ -374,9 +329,6 @@ impl Device for FileDevice {
         }
         (handle.pending_writes, handle.journaled) = (Vec::new(), Vec::new());
         self.names_changed = true;
-        if !self.has_spare {
-            self.allocate_spare_file();
-        }
         Ok(())
     }
 
@@ -386,30 +338,15 @@ impl Device for FileDevice {
 
     fn read_at(&mut self, file: FileId, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
         let handle = &self.files[file.index()];
-        let left = usize::try_from(handle.length.saturating_sub(offset)).unwrap_or(usize::MAX);
-        let wanted = into.len().min(left);
-        let into = &mut into[..wanted];
-        let mut read = 0;
-        while read < into.len() {
-            match read_some(handle.file()?, offset + read as u64, &mut into[read..]) {
-                Ok(0) => break,
-                Ok(count) => read += count,
-                Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) => return Err(io_error(handle.name.as_ref(), &error)),
-            }
-        }
-        into[read..].fill(0);
-        for piece in
-            handle.in_flight_writes.iter().chain(&handle.journaled).chain(&handle.pending_writes)
-        {
-            piece.copy_overlap(offset, into);
-        }
-        Ok(into.len())
+        let overlay =
+            handle.in_flight_writes.iter().chain(&handle.journaled).chain(&handle.pending_writes);
+        read_with_overlay(Some(handle.file()?), handle.length, overlay, offset, into)
+            .map_err(|error| io_error(handle.name.as_ref(), &error))
     }
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         let end = offset + bytes.len() as u64;
-        self.preallocate(file, end, bytes.len() <= SMALL_WRITE_BYTES_MAX)?;
+        self.claim_space(file, end, bytes.len() as u64)?;
         let handle = &mut self.files[file.index()];
         handle.length = handle.length.max(end);
         push_pending_write(&mut handle.pending_writes, offset, bytes);
@@ -418,6 +355,10 @@ impl Device for FileDevice {
 
     fn begin_sync(&mut self) -> SyncMark {
         self.sync_count += 1;
+        self.unwritten_bytes = [0, self.unwritten_bytes[0]];
+        if self.sync_count.is_multiple_of(SYNCS_PER_MEASUREMENT) {
+            self.measure_space();
+        }
         self.pending_sync = Some(self.build_sync_job());
         SyncMark(self.sync_count)
     }
@@ -431,6 +372,7 @@ impl Device for FileDevice {
         };
         if outcome.is_ok() {
             (self.needs_initial_sync, self.is_journaling) = (false, false);
+            self.unwritten_bytes[1] = 0;
             let written =
                 self.files.iter_mut().filter(|handle| !handle.in_flight_writes.is_empty());
             written.for_each(|handle| handle.in_flight_writes = Arc::default());
@@ -452,10 +394,12 @@ impl Device for FileDevice {
     }
 
     fn is_nearly_full(&mut self) -> bool {
-        if !self.has_spare {
-            self.allocate_spare_file();
-        }
-        !self.has_spare
+        self.free_bytes_beyond(0);
+        !self.spare.is_allocated()
+    }
+
+    fn free_bytes(&mut self, headroom: u64) -> Option<u64> {
+        Some(self.free_bytes_beyond(headroom))
     }
 
     fn leave(&mut self, hint: &dyn Fn() -> String) {
@@ -473,13 +417,63 @@ impl Device for FileDevice {
     }
 
     fn left(&mut self) -> Option<String> {
-        let bytes = fs::read(self.directory.join(HINT_FILE)).ok()?;
-        let (crc, payload) = bytes.split_first_chunk()?;
-        let (length, text) = payload.split_first_chunk()?;
-        let length = u32::from_le_bytes(*length) as usize;
-        let is_intact = crc32c::crc32c(payload.get(..4 + length)?) == u32::from_le_bytes(*crc);
-        String::from_utf8(text[..length].to_vec()).ok().filter(|_| is_intact)
+        read_hint(&self.directory)
     }
+}
+
+/// Returns the hint that [`Device::leave`] has stored in a directory.
+pub(crate) fn read_hint(directory: &Path) -> Option<String> {
+    let bytes = fs::read(directory.join(HINT_FILE)).ok()?;
+    let (crc, payload) = bytes.split_first_chunk()?;
+    let (length, text) = payload.split_first_chunk()?;
+    let length = u32::from_le_bytes(*length) as usize;
+    let is_intact = crc32c::crc32c(payload.get(..4 + length)?) == u32::from_le_bytes(*crc);
+    String::from_utf8(text[..length].to_vec()).ok().filter(|_| is_intact)
+}
+
+/// Returns the sorted names of a directory's files, except those of the device itself.
+pub(crate) fn list_files(directory: &Path) -> Result<Vec<String>, DiskError> {
+    let list = || -> io::Result<Vec<String>> {
+        let mut names = Vec::new();
+        for entry in fs::read_dir(directory)? {
+            let entry = entry?;
+            if let (true, Ok(name)) =
+                (entry.file_type()?.is_file(), entry.file_name().into_string())
+                && ![crate::lock::FILE_NAME, SPARE_FILE, HINT_FILE, journal::FILE_NAME]
+                    .contains(&&*name)
+            {
+                names.push(name);
+            }
+        }
+        names.sort_unstable();
+        Ok(names)
+    };
+    list().map_err(|error| io_error(directory, &error))
+}
+
+/// Reads from a file of `length` bytes, as it will be once the `overlay` has been written to it.
+pub(crate) fn read_with_overlay<'w>(
+    file: Option<&File>,
+    length: u64,
+    overlay: impl Iterator<Item = &'w PendingWrite>,
+    offset: u64,
+    into: &mut [u8],
+) -> io::Result<usize> {
+    let left = usize::try_from(length.saturating_sub(offset)).unwrap_or(usize::MAX);
+    let wanted = into.len().min(left);
+    let into = &mut into[..wanted];
+    let mut read = 0;
+    while let Some(file) = file.filter(|_| read < into.len()) {
+        match file.read_at(&mut into[read..], offset + read as u64) {
+            Ok(0) => break,
+            Ok(count) => read += count,
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+    into[read..].fill(0);
+    overlay.for_each(|piece| piece.copy_overlap(offset, into));
+    Ok(into.len())
 }
 
 impl OpenFile {
@@ -543,39 +537,7 @@ pub(crate) fn io_error(path: &Path, error: &io::Error) -> DiskError {
     DiskError::Failed(format!("{}: {error}", path.display()))
 }
 
-/// Preallocates a range of a file. If the file system does not support that, a full disk is
-/// detected by the sync instead.
-///
-/// The file's length changes only if `grows` is set. Logs set it because they may end in zeros, and
-/// a sync is a third faster if the length is unchanged.
-#[cfg(target_os = "linux")]
-fn preallocate_range(file: &File, from: u64, upto: u64, grows: bool) -> io::Result<()> {
-    use rustix::fs::{FallocateFlags, fallocate};
-    let flags = if grows { FallocateFlags::empty() } else { FallocateFlags::KEEP_SIZE };
-    match fallocate(file, flags, from, upto - from) {
-        Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => Ok(()),
-        outcome => outcome.map_err(io::Error::from),
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn preallocate_range(_file: &File, _from: u64, _upto: u64, _grows: bool) -> io::Result<()> {
-    Ok(())
-}
-
 /// Makes a directory's entries durable. This is possible only on Unix.
 pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
     if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) }
-}
-
-#[cfg(unix)]
-fn read_some(file: &File, offset: u64, into: &mut [u8]) -> io::Result<usize> {
-    std::os::unix::fs::FileExt::read_at(file, into, offset)
-}
-
-#[cfg(not(unix))]
-fn read_some(mut file: &File, offset: u64, into: &mut [u8]) -> io::Result<usize> {
-    use std::io::{Read, Seek};
-    file.seek(io::SeekFrom::Start(offset))?;
-    file.read(into)
 }

@@ -19,13 +19,13 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
+use squall_node::{DiskError, WireError};
 
 use crate::direct::BLOCK_BYTES;
-use crate::file::sync_directory;
+use crate::file::{io_error, sync_directory};
 use crate::log::Log;
-use crate::sync::{FileWrites, PendingWrite, write_all_at};
+use crate::sync::{FileWrites, PendingWrite, push_pending_write, write_all_at};
 
 /// The journal's file name.
 pub(crate) const FILE_NAME: &str = "JOURNAL";
@@ -100,6 +100,11 @@ impl Journal {
         Some((Arc::clone(&self.file), Arc::new(vec![piece])))
     }
 
+    /// Returns the size of this lap's records, which the next checkpoint writes to the logs.
+    pub(crate) const fn used_bytes(&self) -> u64 {
+        self.end as u64
+    }
+
     /// Begins the next lap. Nothing may be recorded until the checkpoint has succeeded.
     pub(crate) fn begin_next_cycle(&mut self) {
         self.tail.clear();
@@ -125,7 +130,7 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
         let mut from = Reader::new(record.pieces);
         while let Ok((name, offset, piece)) = decode_write(&mut from) {
             if !logs.contains_key(&name) {
-                logs.insert(name.clone(), open_log(directory, &name)?);
+                logs.insert(name.clone(), open_log(directory, &name, true)?);
             }
             logs[&name].iter().try_for_each(|file| write_all_at(file, offset, piece))?;
         }
@@ -136,6 +141,34 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
     }
     fs::remove_file(&path)?;
     sync_directory(directory)
+}
+
+/// The writes that a journal holds, by the name of their file.
+pub(crate) type JournaledWrites = BTreeMap<String, Vec<PendingWrite>>;
+
+/// Returns the writes that [`replay`] would make. Of a damaged journal, it returns those before the
+/// damage, and the error.
+pub(crate) fn read(directory: &Path) -> io::Result<(JournaledWrites, Option<io::Error>)> {
+    let bytes = match fs::read(directory.join(FILE_NAME)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        read => read?,
+    };
+    let (records, mut writes) = (last_cycle_records(&bytes), JournaledWrites::new());
+    for record in &records {
+        let mut from = Reader::new(record.pieces);
+        while let Ok((name, offset, piece)) = decode_write(&mut from) {
+            push_pending_write(writes.entry(name).or_default(), offset, piece);
+        }
+    }
+    Ok((writes, check_remainder(directory, &bytes, records.last()).err()))
+}
+
+/// Converts an error of [`replay`] or [`read`].
+pub(crate) fn disk_error(directory: &Path, error: &io::Error) -> DiskError {
+    match error.kind() {
+        ErrorKind::InvalidData => DiskError::Corrupt(format!("{FILE_NAME}: {error}")),
+        _ => io_error(&directory.join(FILE_NAME), error),
+    }
 }
 
 struct Record<'b> {
@@ -200,7 +233,7 @@ fn check_remainder(directory: &Path, journal: &[u8], last: Option<&Record<'_>>) 
 fn is_checkpointed(directory: &Path, record: &Record<'_>) -> io::Result<bool> {
     let mut from = Reader::new(record.pieces);
     while let Ok((name, offset, piece)) = decode_write(&mut from) {
-        let Some(log) = open_log(directory, &name)? else { continue };
+        let Some(log) = open_log(directory, &name, false)? else { continue };
         let mut stored = vec![0; piece.len()];
         match log.read_exact_at(&mut stored, offset) {
             Err(error) if error.kind() != ErrorKind::UnexpectedEof => return Err(error),
@@ -216,11 +249,11 @@ fn decode_write<'b>(from: &mut Reader<'b>) -> Result<(String, u64, &'b [u8]), Wi
 }
 
 /// Opens a log for replay. Returns `None` if it has been removed or is not a log in this directory.
-fn open_log(directory: &Path, name: &str) -> io::Result<Option<File>> {
+fn open_log(directory: &Path, name: &str, is_writable: bool) -> io::Result<Option<File>> {
     if !name.ends_with(Log::SUFFIX) || name.contains(std::path::is_separator) {
         return Ok(None);
     }
-    match OpenOptions::new().read(true).write(true).open(directory.join(name)) {
+    match OpenOptions::new().read(true).write(is_writable).open(directory.join(name)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         opened => opened.map(Some),
     }

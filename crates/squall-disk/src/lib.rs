@@ -6,7 +6,7 @@
 //! squall_node::Disk   cells and logs, as a node sees them
 //!       Store         their formats: checksums, generations, segments, recovery
 //!      Device         named files, with a two-phase sync
-//! MemoryDevice   FileDevice
+//! MemoryDevice   FileDevice   ReadOnlyDevice
 //! ```
 //!
 //! The same [`Store`] runs in memory and on real files, so every simulated power loss exercises the
@@ -41,19 +41,24 @@ mod store;
 mod cell;
 mod log;
 
+mod descriptors;
 mod device;
 mod direct;
 mod file;
 mod journal;
 mod lock;
 mod memory;
+mod read_only;
 mod removal;
+mod space;
 mod sync;
 
+pub use descriptors::{has_critical_descriptor, has_reserved_descriptor};
 pub use device::{Device, FileId, SECTOR_BYTES, SyncMark};
 pub use file::FileDevice;
 pub use lock::{DirectoryLock, LockError};
 pub use memory::{DiskFault, MemoryDevice};
+pub use read_only::ReadOnlyDevice;
 pub use store::{CELL_BYTES_MAX, PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Store};
 pub use sync::SyncJob;
 

@@ -41,21 +41,37 @@ impl DirectoryLock {
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(false).open(&path);
         let mut file = file.map_err(LockError::Io)?;
-        match file.try_lock() {
-            Ok(()) => {}
-            Err(TryLockError::WouldBlock) => {
-                let holder = fs::read_to_string(&path).unwrap_or_default();
-                return Err(LockError::Taken(holder.trim().to_owned()));
-            }
-            Err(TryLockError::Error(error)) => return Err(LockError::Io(error)),
-        }
+        check_locked(file.try_lock(), &path)?;
         let mut write = || -> io::Result<()> {
             file.set_len(0)?;
             writeln!(file, "{HOLDER_PREFIX}{}", std::process::id())
         };
-        write().map_err(LockError::Io)?;
+        match write() {
+            // The contents only improve an error message, and a node must start on a full disk.
+            Err(error) if !crate::space::is_out_of_space(&error) => Err(LockError::Io(error)),
+            _ => Ok(Self { _file: file }),
+        }
+    }
+
+    /// Keeps nodes from starting in an existing directory, without writing to it.
+    ///
+    /// # Errors
+    /// Fails if a node is running there, or the lock file cannot be read.
+    pub fn acquire_shared(directory: &Path) -> Result<Self, LockError> {
+        let path = directory.join(FILE_NAME);
+        let file = File::open(&path).map_err(LockError::Io)?;
+        check_locked(file.try_lock_shared(), &path)?;
         Ok(Self { _file: file })
     }
+}
+
+fn check_locked(outcome: Result<(), TryLockError>, path: &Path) -> Result<(), LockError> {
+    outcome.map_err(|error| match error {
+        TryLockError::WouldBlock => {
+            LockError::Taken(fs::read_to_string(path).unwrap_or_default().trim().to_owned())
+        }
+        TryLockError::Error(error) => LockError::Io(error),
+    })
 }
 
 /// Returns the name of a file that shows that the directory belongs to another program. A directory

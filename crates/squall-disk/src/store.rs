@@ -17,8 +17,11 @@ const INCARNATION_CELL: &str = "incarnation";
 const MARKS_CELL: &str = "marks";
 /// Maximum size of a record's payload. A larger one is refused with [`DiskError::Full`].
 pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
-/// A log starts a new segment once the current one reaches this size.
+/// A log starts a new segment once the current one reaches this size. A log that has many segments
+/// uses a multiple of it.
 pub const SEGMENT_BYTES_MAX: u64 = 8 << 20;
+/// A disk is nearly full once this much is left beyond the headroom of its logs.
+const NEARLY_FULL_BYTES: u64 = crate::space::SPARE_BYTES + (1 << 20);
 
 /// The cells and logs of a node, on a device.
 ///
@@ -44,6 +47,10 @@ pub struct Store<D> {
     marks: Option<BTreeMap<String, u64>>,
     /// See [`Store::ignore_checksums`].
     ignores_checksums: bool,
+    /// See [`Store::salvage_logs`].
+    salvages_logs: bool,
+    /// The arguments of [`Disk::set_headroom`], and their sum.
+    headroom: (BTreeMap<String, u64>, u64),
     scratch: Vec<u8>,
 }
 
@@ -69,6 +76,8 @@ impl<D: Device> Store<D> {
             is_damaged: false,
             marks: None,
             ignores_checksums: false,
+            salvages_logs: false,
+            headroom: (BTreeMap::new(), 0),
             scratch: Vec::new(),
         }
     }
@@ -89,6 +98,12 @@ impl<D: Device> Store<D> {
     /// checksums are needed.
     pub fn ignore_checksums(&mut self) {
         self.ignores_checksums = true;
+    }
+
+    /// Makes each log that is loaded from now on end before its first damaged record, instead of
+    /// failing. This loses acknowledged writes, so it is only for rescuing what is left.
+    pub const fn salvage_logs(&mut self, is_enabled: bool) {
+        self.salvages_logs = is_enabled;
     }
 
     /// Returns whether an access in this incarnation has found corrupt data.
@@ -255,7 +270,8 @@ impl<D: Device> Store<D> {
     /// Returns how far to trust the contents of a file that was durable up to `mark`.
     fn trust_level(&self, mark: u64) -> TrustLevel {
         let durable = (!self.is_settled && self.device.may_show_lost()).then_some(mark);
-        TrustLevel { is_settled: self.is_settled, trusted_upto: durable }
+        let (is_settled, accepts_loss) = (self.is_settled, self.salvages_logs);
+        TrustLevel { is_settled, trusted_upto: durable, accepts_loss }
     }
 
     /// Opens a cell for modification, loading it if necessary.
@@ -274,7 +290,7 @@ impl<D: Device> Store<D> {
 
     /// Opens a log for modification, loading it if necessary.
     fn open_log(&mut self, name: &str) -> Result<OpenEntry<'_, Log, D>, DiskError> {
-        let mark = match self.logs.indices.contains_key(name) {
+        let mark = match self.logs.indices.contains_key(name) || self.salvages_logs {
             true => 0,
             false => self.durability_mark(&format!("{name}{}", Log::SUFFIX))?,
         };
@@ -397,6 +413,23 @@ impl<D: Device> Disk for Store<D> {
 
     fn is_nearly_full(&mut self) -> bool {
         self.device.is_nearly_full()
+            || self.headroom.1 > 0 && self.free_bytes().is_some_and(|it| it < NEARLY_FULL_BYTES)
+    }
+
+    fn set_headroom(&mut self, log: &str, bytes: u64) {
+        let (by_log, total) = &mut self.headroom;
+        by_log.insert(log.to_owned(), bytes);
+        *total = by_log.values().sum();
+    }
+
+    fn free_bytes(&mut self) -> Option<u64> {
+        self.device.free_bytes(self.headroom.1)
+    }
+
+    fn prepare_compaction(&mut self, log: &str) {
+        if let Some(&at) = self.logs.indices.get(log) {
+            self.logs.entries[at].file.end_segment();
+        }
     }
 }
 
@@ -427,6 +460,8 @@ pub(crate) struct TrustLevel {
     /// Data after this position may be readable without being on disk, and must be rewritten.
     /// `None` if all readable data is on disk or waiting for a sync.
     pub(crate) trusted_upto: Option<u64>,
+    /// See [`Store::salvage_logs`].
+    pub(crate) accepts_loss: bool,
 }
 
 /// A cell or log that tracks which of its writes are durable.

@@ -5,11 +5,13 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use squall_node::DiskError;
 
-use crate::file::{io_error, sync_directory};
+use crate::file::io_error;
 use crate::removal::PendingRemoval;
+use crate::space::{Spare, is_out_of_space};
 
 #[derive(Debug)]
 pub(crate) struct PendingWrite {
@@ -37,13 +39,19 @@ pub(crate) type FileWrites = (Arc<File>, Arc<Vec<PendingWrite>>);
 pub struct SyncJob {
     pub(crate) files: Vec<FileWrites>,
     /// The directory to sync, if its entries have changed.
-    pub(crate) directory: Option<PathBuf>,
+    pub(crate) directory: Option<Arc<File>>,
     pub(crate) path: PathBuf,
     pub(crate) must_fail: bool,
     pub(crate) is_write_only: bool,
     /// Files that are deleted when the job is dropped.
     pub(crate) removed: Vec<Arc<PendingRemoval>>,
+    /// Present if the writes may find no space, because it could not be preallocated.
+    pub(crate) spare: Option<Arc<Spare>>,
 }
+
+/// A write that finds no space is retried at this interval. The sync fails after a minute.
+const SPACE_RETRY_INTERVAL: Duration = Duration::from_millis(100);
+const SPACE_RETRIES_MAX: usize = 600;
 
 /// Writes up to this size take about as long to sync as a tiny one.
 const SMALL_JOB_BYTES: usize = 64 << 10;
@@ -54,7 +62,7 @@ impl SyncJob {
     pub fn is_small(&self) -> bool {
         let pieces = self.files.iter().flat_map(|(_, pieces)| pieces.iter());
         let bytes: usize = pieces.map(|piece| piece.bytes.len()).sum();
-        let others = self.directory.is_some() || !self.removed.is_empty();
+        let others = self.directory.is_some() || !self.removed.is_empty() || self.spare.is_some();
         self.files.len() <= 1 && bytes <= SMALL_JOB_BYTES && !others
     }
 
@@ -77,11 +85,12 @@ impl SyncJob {
                 return Err(io::Error::other("some files cannot be synced"));
             }
 
+            let spare = self.spare.as_deref();
             if self.is_write_only {
-                return self.files.iter().try_for_each(apply_writes);
+                return self.files.iter().try_for_each(|file| write_patiently(file, spare));
             }
-            sync_files(&self.files)?;
-            self.directory.as_deref().map_or(Ok(()), sync_directory)
+            sync_files(&self.files, spare)?;
+            self.directory.as_deref().map_or(Ok(()), File::sync_all)
         };
         run().map_err(|error| io_error(&self.path, &error))
     }
@@ -92,10 +101,10 @@ impl SyncJob {
 const PARALLEL_SYNCS_MAX: usize = 12;
 
 /// Writes and syncs each file, in no particular order.
-fn sync_files(files: &[FileWrites]) -> io::Result<()> {
+fn sync_files(files: &[FileWrites], spare: Option<&Spare>) -> io::Result<()> {
     let each = |files: &[FileWrites]| -> io::Result<()> {
         for written in files {
-            apply_writes(written)?;
+            write_patiently(written, spare)?;
             written.0.sync_data()?;
         }
         Ok(())
@@ -120,6 +129,20 @@ fn sync_files(files: &[FileWrites]) -> io::Result<()> {
         }
         outcome
     })
+}
+
+/// Waits for space if another program has taken it since the writes were accepted. Unlike a failed
+/// flush, a failed write can safely be repeated.
+fn write_patiently(writes: &FileWrites, spare: Option<&Spare>) -> io::Result<()> {
+    let Some(spare) = spare else { return apply_writes(writes) };
+    for _ in 0..SPACE_RETRIES_MAX {
+        match apply_writes(writes) {
+            Err(error) if is_out_of_space(&error) && spare.release() => {}
+            Err(error) if is_out_of_space(&error) => thread::sleep(SPACE_RETRY_INTERVAL),
+            done => return done,
+        }
+    }
+    apply_writes(writes)
 }
 
 fn apply_writes((file, pieces): &FileWrites) -> io::Result<()> {

@@ -440,6 +440,21 @@ impl Files<'_> {
         self.disk.is_nearly_full()
     }
 
+    /// Sets space aside for a log; see [`Disk::set_headroom`].
+    pub fn set_headroom(&mut self, log: &str, bytes: u64) {
+        self.disk.set_headroom(log, bytes);
+    }
+
+    /// Returns the space that is not set aside; see [`Disk::free_bytes`].
+    pub fn free_bytes(&mut self) -> Option<u64> {
+        self.disk.free_bytes()
+    }
+
+    /// Announces a compaction; see [`Disk::prepare_compaction`].
+    pub fn prepare_compaction(&mut self, log: &str) {
+        self.disk.prepare_compaction(log);
+    }
+
     /// Returns the position of the node's latest write.
     #[must_use]
     pub fn position(&self) -> Position {

@@ -126,6 +126,19 @@ pub trait Disk {
     fn is_nearly_full(&mut self) -> bool {
         false
     }
+
+    /// Declares how much the node must be able to append to a log in order to free space, such as
+    /// the size of its next snapshot. The disk is nearly full once only that is left.
+    fn set_headroom(&mut self, _log: &str, _bytes: u64) {}
+
+    /// Returns the free space beyond the headroom of all logs, or `None` if it is unknown.
+    fn free_bytes(&mut self) -> Option<u64> {
+        None
+    }
+
+    /// Declares that the records now in a log will be compacted, so that the disk can store later
+    /// ones apart and then release all of their space.
+    fn prepare_compaction(&mut self, _log: &str) {}
 }
 
 /// A placeholder for nodes without a disk: every write fails, and every read finds nothing.

@@ -7,11 +7,11 @@ use squall_node::{DiskError, Position};
 
 use crate::cx::Cx;
 use crate::entry::{EntryId, Index};
-use crate::log::Log;
+use crate::log::{self, Log};
 use crate::message::{AppendOutcome, Body};
 use crate::raft::{Raft, Role};
 use crate::rules::Rule;
-use crate::snapshot::{SnapshotMeta, SnapshotProducer};
+use crate::snapshot::{self, SnapshotMeta, SnapshotProducer};
 
 /// The progress of a snapshot that is written incrementally.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,8 +50,21 @@ impl Raft {
         }
         let members = self.log.members_at(applied).clone();
         let meta = SnapshotMeta { last: EntryId { term, index: applied }, members };
+        cx.disk().prepare_compaction(snapshot::FILE_NAME);
+        cx.disk().prepare_compaction(log::FILE_NAME);
         let begun = self.snapshots.begin_draft(cx.disk(), meta, self.config.append_bytes);
         self.handle_snapshot_write_result(cx, begun)
+    }
+
+    /// Sets disk space aside for the next snapshot, without which the log could never be compacted.
+    pub fn set_snapshot_headroom(&self, cx: &mut dyn Cx, bytes: u64) {
+        cx.disk().set_headroom(snapshot::FILE_NAME, bytes);
+    }
+
+    /// Returns whether a snapshot is being written or received, or is not durable yet.
+    #[must_use]
+    pub const fn is_storing_snapshot(&self) -> bool {
+        self.snapshots.is_busy()
     }
 
     /// Changes [`Config::catch_up_bytes`](crate::Config::catch_up_bytes) for later snapshots.

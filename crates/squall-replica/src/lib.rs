@@ -79,6 +79,7 @@ pub mod groups;
 
 pub mod control;
 
+mod large_responses;
 mod message;
 mod presence;
 mod recent;

@@ -51,6 +51,11 @@ impl<T> RecentClients<T> {
         self.find(name).map(|client| &client.value)
     }
 
+    pub(crate) fn get_mut(&mut self, name: &str) -> Option<&mut T> {
+        let client = self.clients.get_mut(&hash_text(name));
+        client.filter(|client| client.name == name).map(|client| &mut client.value)
+    }
+
     pub(crate) fn get_by_hash(&self, hash: u64) -> Option<&T> {
         self.clients.get(&hash).map(|client| &client.value)
     }

@@ -40,6 +40,10 @@ pub trait Service {
         refusal
     }
 
+    /// Appends the topics that a request is expected to touch. A command that is blocked on the
+    /// leader is then logged directly after it, before a later request can undo its effect.
+    fn expected_topics(_state: &Self::State, _request: &Self::Message, _topics: &mut Vec<u64>) {}
+
     /// Returns whether a request may shrink the state. Only such requests are accepted when a
     /// majority has only reserve disk space left, or the memory limit is reached.
     fn may_free_space(_request: &Self::Message) -> bool {

@@ -9,6 +9,7 @@ use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{ActorId, Refusal, WireError, code, scan_error, write_error_body};
 use squall_raft::{Index, Rule};
 
+use crate::large_responses::{LargeResponse, LargeResponses, large_size, released_response};
 use crate::presence::ClientPresence;
 use crate::recent::RecentClients;
 use crate::record::{
@@ -23,6 +24,8 @@ pub const SESSIONS_MAX: usize = 10_000;
 /// Maximum number of cached responses to one client's blocking requests while an earlier one is
 /// still waiting. At the limit, the earlier request ends with an unknown outcome.
 const CACHED_RESPONSES_MAX: usize = 100;
+/// The typical size of a session in a snapshot.
+const SESSION_BYTES: usize = 128;
 /// Written in place of the time at the start of a snapshot to mark data that older versions cannot
 /// read.
 const EXTENSION_MARKER: u64 = u64::MAX;
@@ -41,6 +44,7 @@ pub(crate) struct Sessions<S: State> {
     clients: RecentClients<Session<S::Answer>>,
     /// The sessions of blocking requests.
     blocking: RecentClients<BlockingSession<S::Answer>>,
+    pub(crate) large_responses: LargeResponses,
     /// The connected clients, if the state tracks owners.
     pub(crate) presence: ClientPresence,
     /// The version and the encoding of the latest member list. The version is 0 if there is none.
@@ -77,10 +81,34 @@ pub(crate) enum Outcome<A> {
 
 impl<S: State> Sessions<S> {
     pub(crate) fn new(state: S, disabled_rule: Option<Rule>) -> Self {
-        let (clients, blocking, presence) =
-            (RecentClients::new(), RecentClients::new(), ClientPresence::default());
-        let (member_list, owner) = ((0, Vec::new()), Owner::default());
-        Self { state, time_ms: 0, clients, blocking, presence, member_list, disabled_rule, owner }
+        Self {
+            state,
+            time_ms: 0,
+            clients: RecentClients::new(),
+            blocking: RecentClients::new(),
+            large_responses: LargeResponses::default(),
+            presence: ClientPresence::default(),
+            member_list: (0, Vec::new()),
+            disabled_rule,
+            owner: Owner::default(),
+        }
+    }
+
+    /// Returns the approximate size of what [`Sessions::snapshot`] writes.
+    pub(crate) fn snapshot_bytes(&self) -> usize {
+        (self.clients.len() + self.blocking.len()) * SESSION_BYTES
+    }
+
+    /// Frees a response that was removed from `large_responses`, if it is still stored.
+    pub(crate) fn release(&mut self, listed: &LargeResponse) {
+        let LargeResponse { client, request_id, is_blocking, .. } = listed;
+        let stored = match is_blocking {
+            true => self.blocking.get_mut(client).and_then(|it| it.responses.get_mut(request_id)),
+            false => (self.clients.get_mut(client))
+                .filter(|session| session.last_request_id == *request_id)
+                .map(|session| &mut session.response),
+        };
+        stored.into_iter().for_each(|response| *response = released_response());
     }
 
     /// Returns a copy for [`Sessions::apply_speculatively`]. It starts without sessions, which
@@ -217,6 +245,9 @@ impl<S: State> Sessions<S> {
             }
         }
         let answer = self.execute(at, record)?;
+        if let Some(bytes) = large_size::<S>(&answer) {
+            self.large_responses.add(client, last_request_id, false, bytes);
+        }
         if !is_not_yet_refusal(&answer) {
             self.clients.put(
                 client,
@@ -258,6 +289,9 @@ impl<S: State> Sessions<S> {
         open_from: u64,
         answer: CommandResult<S>,
     ) {
+        if let Some(bytes) = large_size::<S>(&answer) {
+            self.large_responses.add(client, number, true, bytes);
+        }
         let known = self.blocking.remove(client);
         let BlockingSession { open_from: before, mut responses } =
             known.unwrap_or(BlockingSession { open_from: 0, responses: BTreeMap::new() });
@@ -387,6 +421,9 @@ fn is_not_yet_refusal<A>(answer: &Result<A, Refusal>) -> bool {
 fn encode_response<S: State>(answer: &CommandResult<S>) -> Vec<u8> {
     let mut out = Vec::new();
     match answer {
+        Ok(_) if large_size::<S>(answer).is_some() => {
+            return encode_response::<S>(&released_response());
+        }
         Ok(answer) => {
             out.push(1);
             put_named_message(&mut out, answer);
@@ -403,7 +440,10 @@ fn decode_response<S: State>(bytes: &[u8]) -> Result<CommandResult<S>, WireError
     let mut from = Reader::new(bytes);
     match from.u8()? {
         0 => Ok(Err(scan_error(from.rest()))),
-        _ => read_named_message(&mut from).map(Ok),
+        // Earlier versions stored large responses too.
+        _ => read_named_message(&mut from).map(Ok).map(|response| {
+            if large_size::<S>(&response).is_some() { released_response() } else { response }
+        }),
     }
 }
 

@@ -91,6 +91,10 @@ pub trait State: Sized {
     /// any pending [`State::tick`].
     const READS_ON_TIME: bool = false;
 
+    /// Whether blocked queries run after each command that touches their topics, rather than once
+    /// for all commands that are applied together. They then see results that do not last.
+    const WAKES_QUERIES_AT_ONCE: bool = false;
+
     /// Whether members compare the output of [`State::canonical_snapshot_from`] to detect
     /// divergence.
     const IS_COMPARABLE: bool = false;
@@ -149,6 +153,11 @@ pub trait State: Sized {
         0
     }
 
+    /// Returns an upper estimate of the size of a snapshot. That much disk space is set aside.
+    fn snapshot_bytes(&self) -> usize {
+        self.bytes()
+    }
+
     /// Returns an upper estimate of the memory that a command may allocate beyond its own size.
     fn growth(&self, _command: &Self::Command) -> usize {
         0
@@ -198,7 +207,7 @@ pub trait State: Sized {
         0
     }
 
-    /// Returns the approximate size of a query result. Implement this if results can be large.
+    /// Returns the approximate size of a result. Implement this if results can be large.
     fn answer_bytes(_answer: &Self::Answer) -> usize {
         0
     }
@@ -208,6 +217,12 @@ pub trait State: Sized {
     /// leader, but is never early.
     fn deadline(&self) -> Option<u64> {
         None
+    }
+
+    /// Returns whether the state is measuring a span of time, such as until a deadline. The leader
+    /// then logs the time even if there are no commands, so that a restart does not lose it.
+    fn is_measuring_time(&self) -> bool {
+        self.deadline().is_some()
     }
 
     /// Handles an expired deadline, and advances or clears it.
@@ -235,6 +250,9 @@ pub trait State: Sized {
 
     /// Adds the values to display for this state on the named member.
     fn show(&self, _member: &str, _out: &mut View) {}
+
+    /// Adds the statistics that only a real member reports, and that traces therefore omit.
+    fn show_statistics(&self, _out: &mut View) {}
 
     /// Returns a view of the current state.
     fn view(&self) -> Self::View;

@@ -72,7 +72,11 @@ const DOMAIN_INCARNATION: u64 = 0x6c69_6665_5f69_6400;
 
 /// Locks the data directory for this process.
 pub(crate) fn lock_directory(data: &Path) -> Result<DirectoryLock, ServeError> {
-    DirectoryLock::acquire(data).map_err(|error| match error {
+    DirectoryLock::acquire(data).map_err(|error| lock_error(data, error))
+}
+
+pub(crate) fn lock_error(data: &Path, error: LockError) -> ServeError {
+    match error {
         LockError::Taken(holder) => ServeError::Taken(data.to_owned(), holder),
         LockError::Foreign(file) => ServeError::Foreign(format!(
             "{}: found {file}, which is not a squall file; --data must be a dedicated directory. \
@@ -82,7 +86,7 @@ pub(crate) fn lock_directory(data: &Path) -> Result<DirectoryLock, ServeError> {
         LockError::Io(error) => {
             ServeError::Disk(DiskError::Failed(format!("{}: {error}", data.display())))
         }
-    })
+    }
 }
 
 /// The identity of a member's data directory, and its records of the other members' directories.
@@ -447,7 +451,7 @@ fn decode_u64s(cell: Option<Vec<u8>>) -> Vec<u64> {
 }
 
 /// Returns the number at the start of a cell, or 0 if there is none.
-pub(crate) fn read_first_u64(store: &mut Store<FileDevice>, cell: &str) -> Result<u64, DiskError> {
+pub(crate) fn read_first_u64(store: &mut dyn Disk, cell: &str) -> Result<u64, DiskError> {
     Ok(decode_u64s(store.get(cell)?).first().copied().unwrap_or(0))
 }
 

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use squall_disk::{DirectoryLock, FileDevice, Store};
+use squall_disk::{DirectoryLock, FileDevice, ReadOnlyDevice, Store};
 use squall_node::{Disk, DiskError};
 
 use crate::directory::{
     GROUP_CELL, IDENTITY_CELL, LEGACY_SYSTEM, ORIGIN_CELL, SYSTEM_CELL, check_fence, identity_text,
-    lock_directory, read_first_u64,
+    lock_directory, lock_error, read_first_u64,
 };
 use crate::member_list::{MemberList, MembershipState};
 use crate::options::ServeError;
@@ -15,7 +15,7 @@ use crate::options::ServeError;
 /// A locked data directory.
 #[derive(Debug)]
 pub struct StoppedMember {
-    store: Store<FileDevice>,
+    files: Files,
     _lock: DirectoryLock,
     /// The system that the data belongs to.
     pub system: String,
@@ -25,24 +25,75 @@ pub struct StoppedMember {
     pub has_left: bool,
 }
 
+#[derive(Debug)]
+enum Files {
+    Writable(Box<Store<FileDevice>>),
+    ReadOnly(Box<Store<ReadOnlyDevice>>),
+}
+
+impl Files {
+    fn disk(&mut self) -> &mut dyn Disk {
+        match self {
+            Self::Writable(store) => &mut **store,
+            Self::ReadOnly(store) => &mut **store,
+        }
+    }
+}
+
+fn foreign_directory_error(data: &Path) -> ServeError {
+    ServeError::Foreign(format!("{} is not the data directory of one member", data.display()))
+}
+
+fn check_directory(data: &Path) -> Result<(), ServeError> {
+    if !data.exists() {
+        return Err(ServeError::Foreign(format!("{} does not exist", data.display())));
+    }
+    if !data.join("LOCK").is_file() {
+        return Err(foreign_directory_error(data));
+    }
+    check_fence(data)
+}
+
 impl StoppedMember {
     /// Opens an existing directory.
     ///
     /// # Errors
     /// Fails if the member is running, or if this is not a member's directory.
     pub fn open(data: &Path) -> Result<Self, ServeError> {
-        let foreign = || {
-            let path = data.display();
-            ServeError::Foreign(format!("{path} is not the data directory of one member"))
-        };
-        if !data.exists() {
-            return Err(ServeError::Foreign(format!("{} does not exist", data.display())));
+        check_directory(data)?;
+        let lock = lock_directory(data)?;
+        Self::identify(data, lock, Files::Writable(Store::new(FileDevice::open(data)?).into()))
+    }
+
+    /// Like [`StoppedMember::open`], but never writes to the directory, and accepts a damaged
+    /// journal; see [`StoppedMember::journal_damage`].
+    ///
+    /// # Errors
+    /// Fails if the member is running, or if this is not a member's directory.
+    pub fn open_read_only(data: &Path) -> Result<Self, ServeError> {
+        check_directory(data)?;
+        let lock = DirectoryLock::acquire_shared(data).map_err(|error| lock_error(data, error))?;
+        Self::identify(data, lock, Files::ReadOnly(Store::new(ReadOnlyDevice::open(data)?).into()))
+    }
+
+    /// Returns the damage to the journal, if any. The logs may then lack their latest records.
+    #[must_use]
+    pub fn journal_damage(&self) -> Option<&DiskError> {
+        match &self.files {
+            Files::Writable(_) => None,
+            Files::ReadOnly(store) => store.device().journal_damage(),
         }
-        if !data.join("LOCK").is_file() {
-            return Err(foreign());
+    }
+
+    /// Makes the damaged logs of a read-only directory end before their first damaged record.
+    pub fn salvage_logs(&mut self, is_enabled: bool) {
+        if let Files::ReadOnly(store) = &mut self.files {
+            store.salvage_logs(is_enabled);
         }
-        check_fence(data)?;
-        let (_lock, mut store) = (lock_directory(data)?, Store::new(FileDevice::open(data)?));
+    }
+
+    fn identify(data: &Path, _lock: DirectoryLock, mut files: Files) -> Result<Self, ServeError> {
+        let (store, foreign) = (files.disk(), || foreign_directory_error(data));
         let mut text = |cell| -> Result<_, DiskError> {
             Ok(store.get(cell)?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
         };
@@ -57,7 +108,7 @@ impl StoppedMember {
         let me = me.ok_or_else(foreign)?;
         let has_left =
             list.is_some_and(|list| list.members[me].standing != MembershipState::Active);
-        Ok(Self { store, _lock, system, me, has_left })
+        Ok(Self { files, _lock, system, me, has_left })
     }
 
     /// Creates the directory of founder `me` of a new cluster. The founders accept each other only
@@ -75,7 +126,13 @@ impl StoppedMember {
         store.put(SYSTEM_CELL, system.as_bytes())?;
         store.put(IDENTITY_CELL, identity_text(&names[me], names, names.len()).as_bytes())?;
         store.put(ORIGIN_CELL, &origin.to_le_bytes())?;
-        Ok(Self { store, _lock, system: system.to_owned(), me, has_left: false })
+        Ok(Self {
+            files: Files::Writable(store.into()),
+            _lock,
+            system: system.to_owned(),
+            me,
+            has_left: false,
+        })
     }
 
     /// Returns the ID of the member's cluster, or 0 if it has never belonged to one.
@@ -83,12 +140,12 @@ impl StoppedMember {
     /// # Errors
     /// Fails if the disk does.
     pub fn cluster_id(&mut self) -> Result<u64, DiskError> {
-        read_first_u64(&mut self.store, GROUP_CELL)
+        read_first_u64(self.files.disk(), GROUP_CELL)
     }
 
     /// Returns the member's files.
     pub fn disk(&mut self) -> &mut dyn Disk {
-        &mut self.store
+        self.files.disk()
     }
 
     /// Makes all writes durable. Until then, they are held in memory.
@@ -96,8 +153,13 @@ impl StoppedMember {
     /// # Errors
     /// Fails if the disk does.
     pub fn sync(&mut self) -> Result<(), DiskError> {
-        self.store.sync()?;
-        self.store.persist_durability_marks()?;
-        self.store.sync()
+        match &mut self.files {
+            Files::Writable(store) => {
+                store.sync()?;
+                store.persist_durability_marks()?;
+                store.sync()
+            }
+            Files::ReadOnly(store) => store.sync(),
+        }
     }
 }

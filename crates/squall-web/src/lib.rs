@@ -37,7 +37,10 @@ pub use cross_site::{add_security_headers, is_allowed_host, is_same_origin, misd
 pub use error::Error;
 pub use index::route_index;
 pub use query::Query;
-pub use server::{ServerHandle, start, start_api, start_api_with_public, start_raw, start_tunnel};
+pub use server::{
+    ServerHandle, start, start_api, start_api_with_public, start_monitoring, start_raw,
+    start_tunnel,
+};
 pub use warnings::Warnings;
 
 // Former names, which released programs still use.

@@ -1,6 +1,6 @@
 //! The server thread and its connections.
 
-use std::io;
+use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::pin::pin;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use axum::{Extension, Router, middleware};
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use squall_disk::{has_critical_descriptor, has_reserved_descriptor};
 use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, watch};
@@ -30,6 +31,10 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay before retrying after `accept` fails.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The response to a client that is turned away for lack of file descriptors.
+const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\n\
+    retry-after: 1\r\ncontent-length: 0\r\n\r\n";
 
 /// A running server, which shuts down when this value is dropped.
 #[derive(Debug)]
@@ -84,9 +89,32 @@ pub fn start_api(
 /// Fails if the listener, runtime or thread cannot be set up.
 pub fn start_api_with_public(
     listener: TcpListener,
+    routers: (Router, Router),
+    limits: Limits,
+    entry: AccessControl,
+) -> io::Result<ServerHandle> {
+    spawn_api(listener, routers, limits, entry, ServeMode::Http)
+}
+
+/// Like [`start_api_with_public`], for health checks and metrics. The server still accepts
+/// connections when others turn clients away for lack of file descriptors.
+///
+/// # Errors
+/// Fails if the listener, runtime or thread cannot be set up.
+pub fn start_monitoring(
+    listener: TcpListener,
+    routers: (Router, Router),
+    entry: AccessControl,
+) -> io::Result<ServerHandle> {
+    spawn_api(listener, routers, Limits::default(), entry, ServeMode::Monitoring)
+}
+
+fn spawn_api(
+    listener: TcpListener,
     (router, public): (Router, Router),
     limits: Limits,
     entry: AccessControl,
+    serve_mode: fn(Router) -> ServeMode,
 ) -> io::Result<ServerHandle> {
     let is_local = listener.local_addr()?.ip().is_loopback();
     let mut router = router
@@ -102,7 +130,7 @@ pub fn start_api_with_public(
     // Layers run after routing, so the path is changed in an outer router.
     let router =
         public.fallback_service(router).layer(middleware::map_request(trim_trailing_slash));
-    spawn_server(listener, ServeMode::Http(router), entry.tls)
+    spawn_server(listener, serve_mode(router), entry.tls)
 }
 
 /// Treats `/task/` as `/task`. A longer path keeps its slash, which may be part of a key.
@@ -153,6 +181,7 @@ pub fn start_raw(
 #[derive(Clone)]
 enum ServeMode {
     Http(Router),
+    Monitoring(Router),
     /// HTTP with routes that may respond without reading the body.
     Raw(Router),
     Tunnel(SocketAddr),
@@ -200,6 +229,12 @@ async fn serve(
                 }
             },
         };
+        if !serve_mode.has_descriptor_for(&stream) {
+            if let (None, Ok(mut stream)) = (&tls, stream.into_std()) {
+                stream.write_all(TOO_MANY_CONNECTIONS).ok();
+            }
+            continue;
+        }
         let (serve_mode, tls, ends) = (serve_mode.clone(), tls.clone(), ends.clone());
         tokio::spawn(async move {
             // Nagle's algorithm can delay small responses by 40 ms. If the connection is already
@@ -222,6 +257,13 @@ async fn serve(
 }
 
 impl ServeMode {
+    fn has_descriptor_for(&self, stream: &TcpStream) -> bool {
+        match self {
+            Self::Monitoring(_) => !has_critical_descriptor(stream),
+            _ => !has_reserved_descriptor(stream),
+        }
+    }
+
     /// Serves one connection until it closes or the server shuts down.
     async fn serve_connection(
         self,
@@ -229,7 +271,7 @@ impl ServeMode {
         mut ends: watch::Receiver<()>,
     ) {
         match self {
-            Self::Http(router) => serve_http(stream, router, ends).await,
+            Self::Http(router) | Self::Monitoring(router) => serve_http(stream, router, ends).await,
             Self::Raw(router) => serve_http(LingeringStream::new(stream), router, ends).await,
             Self::Tunnel(to) => {
                 let Ok(mut inside) = TcpStream::connect(to).await else { return };

@@ -18,6 +18,11 @@ use self::segment::LogCounters;
 use crate::device::{Device, FileId, read_full};
 use crate::store::{PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Syncable};
 
+/// [`Log::end_segment`] ignores a smaller segment.
+const ENDED_SEGMENT_BYTES_MIN: u64 = 256 << 10;
+/// The size limit of a segment grows with every this many, since each takes a file descriptor.
+const SEGMENTS_PER_SIZE: u64 = 16;
+
 /// The in-memory state of a log.
 ///
 /// - `segments` is in ascending order of epochs; each segment continues the one before it.
@@ -34,6 +39,8 @@ pub(crate) struct Log {
     segments: Vec<Segment>,
     end: u64,
     is_sealed: bool,
+    /// See [`Log::end_segment`].
+    wants_new_segment: bool,
     /// The highest epoch seen, including segments outside the chain.
     epoch_max: u32,
     /// Segments outside the chain. The next write to the log removes them.
@@ -195,7 +202,13 @@ impl Log {
         Ok(())
     }
 
-    /// Appends a record, starting a new segment if necessary.
+    /// Puts later records in a new segment, so that compaction can delete all earlier ones.
+    pub(crate) const fn end_segment(&mut self) {
+        self.wants_new_segment = self.end >= ENDED_SEGMENT_BYTES_MIN;
+    }
+
+    /// Appends a record, starting a new segment if necessary. If there is no inode or descriptor
+    /// for one, the last segment keeps growing.
     fn append_record<D: Device>(
         &mut self,
         device: &mut D,
@@ -204,11 +217,31 @@ impl Log {
         payload: &[u8],
         scratch: &mut Vec<u8>,
     ) -> Result<EntryLocation, DiskError> {
+        let (epoch, group, durable) = (self.epoch_max, self.group, self.state.durable_sequence);
+        let header = record::Header { epoch, group, kind, record_type, index, term, durable };
+        let limit = SEGMENT_BYTES_MAX * (1 + self.segments.len() as u64 / SEGMENTS_PER_SIZE);
+        if self.is_sealed || self.wants_new_segment || self.end >= limit {
+            let first = record::Header { epoch: epoch + 1, ..header };
+            match self.write_record(device, &first, payload, scratch) {
+                Err(DiskError::Full) if !self.is_sealed => {}
+                written => return written,
+            }
+        }
+        self.write_record(device, &header, payload, scratch)
+    }
+
+    /// Writes a record to the segment that its header names, which is the last one or a new one.
+    fn write_record<D: Device>(
+        &mut self,
+        device: &mut D,
+        header: &record::Header,
+        payload: &[u8],
+        scratch: &mut Vec<u8>,
+    ) -> Result<EntryLocation, DiskError> {
         scratch.clear();
-        let is_new = self.is_sealed || self.end >= SEGMENT_BYTES_MAX;
+        let (epoch, is_new) = (header.epoch, header.epoch > self.epoch_max);
         let last = self.segments.last().copied();
         debug_assert!(is_new || last.is_some_and(|segment| segment.epoch == self.epoch_max));
-        let epoch = if is_new { self.epoch_max + 1 } else { self.epoch_max };
         if is_new {
             let previous_epoch = last.map_or(0, |segment| segment.epoch);
             let (group, state) = (self.group, self.state);
@@ -216,10 +249,7 @@ impl Log {
                 .encode(scratch);
         }
         let start = scratch.len();
-        let durable = self.state.durable_sequence;
-        let header =
-            record::Header { epoch, group: self.group, kind, record_type, index, term, durable };
-        record::encode(scratch, &header, payload);
+        record::encode(scratch, header, payload);
         let size = u32::try_from(scratch.len() - start).expect("bounded by PAYLOAD_BYTES_MAX");
         let file = match last {
             Some(segment) if !is_new => segment.file,
@@ -230,7 +260,7 @@ impl Log {
         if is_new {
             self.segments.push(Segment { epoch, file });
             self.epoch_max = epoch;
-            self.is_sealed = false;
+            (self.is_sealed, self.wants_new_segment) = (false, false);
             self.drop_orphan_segments(device)?;
         }
         self.end = at + scratch.len() as u64;

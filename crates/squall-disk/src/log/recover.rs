@@ -37,6 +37,7 @@ impl Log {
             let file = device.open(&file_name)?;
             let bytes = segment::read_file(device, file)?;
             let header = Header::decode(&bytes, epoch, group)
+                .or_else(|what| if trust.accepts_loss { Ok(None) } else { Err(what) })
                 .map_err(|what| DiskError::Corrupt(format!("log {name}: {file_name} {what}")))?;
             found.insert(epoch, LoadedSegment { file, bytes, header });
         }
@@ -52,7 +53,7 @@ impl Log {
                 break;
             }
         }
-        let claimed = log.check_no_data_loss(&found)?;
+        let claimed = if trust.accepts_loss { 0 } else { log.check_no_data_loss(&found)? };
         if let Some(durable) = trust.trusted_upto {
             log.rewrite_unsynced_records(device, &found, durable.max(claimed))?;
         }
@@ -79,6 +80,7 @@ impl Log {
             segments: Vec::new(),
             end: 0,
             is_sealed: true,
+            wants_new_segment: false,
             epoch_max,
             orphans: Vec::new(),
             obsolete_segments: Vec::new(),

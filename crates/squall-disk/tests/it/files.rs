@@ -121,3 +121,29 @@ fn data_written_without_fsync_survives_the_process() {
     drop(store);
     assert_eq!(directory.open_store().get("vote").unwrap().as_deref(), Some(&b"n1"[..]));
 }
+
+#[test]
+fn headroom_makes_a_disk_nearly_full_until_it_is_withdrawn() {
+    let directory = TestDir::new("headroom");
+    let mut store = directory.open_store();
+    store.set_headroom("snapshot", 1 << 60);
+    assert!(store.is_nearly_full() && store.free_bytes() == Some(0));
+    store.append("log", 1, 0, b"a removal still fits").unwrap();
+    store.set_headroom("snapshot", 1);
+    assert!(!store.is_nearly_full());
+}
+
+#[test]
+fn a_prepared_compaction_frees_a_segment_that_is_not_full() {
+    let directory = TestDir::new("prepared");
+    let mut store = directory.open_store();
+    store.append("log", 1, 0, &vec![1; 1 << 20]).unwrap();
+    store.prepare_compaction("log");
+    store.append("log", 1, 0, b"later").unwrap();
+    store.compact("log", 1).unwrap();
+    (0..2).for_each(|_| sync(&mut store));
+    drop(store);
+    assert!(!directory.0.join("log.00000001.log").exists());
+    let bounds = directory.open_store().bounds("log").unwrap();
+    assert_eq!((bounds.first, bounds.next), (2, 3));
+}

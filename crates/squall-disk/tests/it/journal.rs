@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use squall_disk::{FileDevice, Store};
+use squall_disk::{FileDevice, ReadOnlyDevice, Store};
 use squall_node::{Disk, DiskError};
 
 use crate::files::{TestDir, sync};
@@ -132,4 +132,23 @@ fn one_log_needs_no_journal() {
         sync(&mut store);
     }
     assert!(!directory.0.join("JOURNAL").exists());
+}
+
+#[test]
+fn a_read_only_device_sees_the_journal_without_replaying_it() {
+    let directory = TestDir::new("read-only");
+    let mut store = directory.open_store();
+    (1..=5).for_each(|mark| append(&mut store, mark, 100));
+    drop(store);
+    let before = read_log_files(&directory);
+    let mut store = Store::new(ReadOnlyDevice::open(&directory.0).unwrap());
+    for log in LOGS {
+        let mut marks = Vec::new();
+        store.read(log, 1, 9, &mut |record| marks.push(record.payload[0])).unwrap();
+        assert_eq!(marks, [1, 2, 3, 4, 5]);
+    }
+    store.put("cell", b"value").unwrap();
+    store.sync().unwrap_err();
+    assert!(read_log_files(&directory) == before && directory.0.join("JOURNAL").exists());
+    assert_eq!(directory.open_store().get("cell"), Ok(None));
 }

@@ -287,6 +287,18 @@ impl Disk for PrefixedDisk<'_> {
     fn is_nearly_full(&mut self) -> bool {
         self.disk.is_nearly_full()
     }
+
+    fn set_headroom(&mut self, log: &str, bytes: u64) {
+        self.disk.set_headroom(&format!("{}{log}", self.prefix), bytes);
+    }
+
+    fn free_bytes(&mut self) -> Option<u64> {
+        self.disk.free_bytes()
+    }
+
+    fn prepare_compaction(&mut self, log: &str) {
+        self.disk.prepare_compaction(&format!("{}{log}", self.prefix));
+    }
 }
 
 impl<N: Node + Clone> Clone for Nested<N>

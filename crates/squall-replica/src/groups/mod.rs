@@ -104,6 +104,11 @@ pub trait ShardedService: Service {
     /// Returns the number of keys in `state`.
     fn keys_count(state: &Self::State) -> usize;
 
+    /// Returns the number of keys in `state` that have an expiry time.
+    fn expiring_keys_count(_state: &Self::State) -> usize {
+        0
+    }
+
     /// Returns the request as a single-key access, if it can be served without a leader.
     fn access(request: &Self::Message) -> Option<KeyAccess<'_>>;
 
@@ -678,7 +683,11 @@ impl<S: ShardedService> Node for Groups<S> {
             out.set("pending", self.pending.len() as u64);
             let count = |group: u16| self.local_state(group, false).map_or(0, S::keys_count);
             let counts: Vec<_> = (0..self.layout.groups).map(count).collect();
-            out.set("keys", counts.iter().sum::<usize>() as u64);
+            let keys: usize = counts.iter().sum();
+            out.set("keys", keys as u64);
+            let states = (0..self.layout.groups).filter_map(|group| self.local_state(group, false));
+            let expiring: usize = states.map(S::expiring_keys_count).sum();
+            out.set("keyspace", format!("0,{keys},{expiring}"));
             let counts: Vec<_> = counts.iter().map(|count| format!("{count}")).collect();
             out.set("keys_by_group", counts.join(" "));
             let recovering =

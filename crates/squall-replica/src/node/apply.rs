@@ -60,9 +60,17 @@ impl<S: Service> Group<S> {
                 }));
             }
             for record in &records {
+                let response_bytes = self.state.large_responses.bytes;
                 let outcome = self.apply_record(ctx, index, record)?;
                 if let Some(from) = senders.next().flatten() {
                     self.reply_with_outcome(ctx, from, outcome);
+                }
+                if S::State::WAKES_QUERIES_AT_ONCE {
+                    self.run_blocked_queries(ctx);
+                }
+                // A short batch of reads can have responses of any total size.
+                if self.state.large_responses.bytes > response_bytes {
+                    self.update_memory_usage(ctx.now());
                 }
             }
             assert_eq!(senders.len(), 0, "an entry has a record for each of its requests");

@@ -149,7 +149,7 @@ impl<S: Service> Group<S> {
         if requests.len() > 1 {
             ctx.reached("replica: several commands share an entry");
         }
-        self.full_since = None;
+        self.full_since.take_if(|_| !self.disk.is_nearly_full);
         self.batch.clients.dedup();
         self.last_write_by_client
             .extend(self.batch.clients.iter().map(|&client| (client, entry_id.index)));

@@ -6,6 +6,8 @@
 //! succeed. After a leader change it is sent again; the response is cached under the request's ID,
 //! so the command takes effect only once.
 
+mod promptness;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
@@ -42,6 +44,9 @@ pub(super) struct BlockingRequests<S: Service> {
     due: BTreeSet<(Instant, u64)>,
     /// The requests to evaluate in this step.
     woken: BTreeSet<u64>,
+    /// The queries among them that a touch has woken, and the number of all queries.
+    woken_queries: Vec<u64>,
+    query_count: usize,
     /// Running counts of touches and of requests.
     touch_count: u64,
     request_count: u64,
@@ -103,6 +108,8 @@ impl<S: Service> BlockingRequests<S> {
             topics: BTreeMap::new(),
             due: BTreeSet::new(),
             woken: BTreeSet::new(),
+            woken_queries: Vec::new(),
+            query_count: 0,
             touch_count: 0,
             request_count: 0,
         }
@@ -170,6 +177,7 @@ impl<S: Service> BlockingRequests<S> {
         let Some(touched) = self.topics.get_mut(&topic) else { return };
         touched.last_touch = self.touch_count;
         let queries = core::mem::take(&mut touched.queries);
+        self.woken_queries.extend(&queries);
         queries.into_iter().for_each(|number| self.wake(number));
         self.wake_next_command(topic);
     }
@@ -237,6 +245,7 @@ impl<S: Service> BlockingRequests<S> {
     fn finish(&mut self, number: u64, is_served: bool) {
         let Some(wait) = self.requests.remove(&number) else { return };
         self.by_sender.remove(&wait.from);
+        self.query_count -= usize::from(wait.query.is_some());
         let has_used_touch = is_served && wait.topics.len() == 1;
         for topic in wait.topics {
             if wait.was_woken_alone && !has_used_touch {
@@ -301,6 +310,7 @@ impl<S: Service> Group<S> {
             return ctx.refuse_after(Position(0), from, &refusal);
         }
         self.blocking.request_count += 1;
+        self.blocking.query_count += usize::from(query.is_some());
         let number = self.blocking.request_count;
         for topic in &topics {
             self.blocking.topics.entry(*topic).or_default().ref_count += 1;
@@ -382,6 +392,7 @@ impl<S: Service> Group<S> {
         }
         let (now, mut view) = (ctx.now(), None);
         self.blocking.wake_due(now);
+        self.blocking.woken_queries.clear();
         while let Some(number) = self.blocking.woken.pop_first() {
             let Some(mut wait) = self.blocking.requests.remove(&number) else { continue };
             let outcome = wait.outcome.take();
@@ -539,11 +550,22 @@ impl<S: Service> Group<S> {
 
 impl<S: Service> Clone for BlockingRequests<S> {
     fn clone(&self) -> Self {
-        let Self { touch_count, request_count, .. } = *self;
+        let Self { touch_count, request_count, query_count, .. } = *self;
+        let woken_queries = self.woken_queries.clone();
         let (requests, by_sender, topics) =
             (self.requests.clone(), self.by_sender.clone(), self.topics.clone());
         let (due, woken) = (self.due.clone(), self.woken.clone());
-        Self { requests, by_sender, topics, due, woken, touch_count, request_count }
+        Self {
+            requests,
+            by_sender,
+            topics,
+            due,
+            woken,
+            woken_queries,
+            query_count,
+            touch_count,
+            request_count,
+        }
     }
 }
 

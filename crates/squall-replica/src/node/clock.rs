@@ -57,9 +57,9 @@ pub(super) struct GroupClock {
     last_read_tick: Option<(Index, u64)>,
     /// When the timer fires.
     timer_deadline: Option<Instant>,
-    /// The term and time that a leader last announced, and when this member last announced the
-    /// time.
+    /// The term and time that a leader last announced.
     leader_time: (Term, u64),
+    /// When this member last announced the time.
     last_announced_at: Instant,
     /// The term of the last entry that this member had as a follower.
     last_term: Term,
@@ -67,6 +67,9 @@ pub(super) struct GroupClock {
 
 /// Interval at which the leader announces the time while a deadline is pending.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
+/// Interval at which an idle leader logs the time while the state is measuring it. A restart loses
+/// at most this and one heartbeat interval.
+const LOG_INTERVAL: Duration = Duration::from_millis(400);
 
 impl GroupClock {
     pub(super) const fn new(now: Instant, has_deadlines: bool) -> Self {
@@ -188,6 +191,21 @@ impl<S: Service> Group<S> {
         // If the proposal fails, it is retried at the next heartbeat.
         if let Some(index) = self.propose_tick(ctx) {
             self.clock.last_tick = Some((index, due, now));
+        }
+    }
+
+    /// Logs the time if the log has been idle, since announcements do not survive a restart. It
+    /// never uses up reserved space.
+    pub(super) fn maybe_log_time(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        let unlogged_ms = self.time_ms(ctx.now()).saturating_sub(self.state.time_ms);
+        if self.clock.is_running
+            && S::State::HAS_DEADLINES
+            && unlogged_ms >= LOG_INTERVAL.as_millis()
+            && self.applied == self.raft.status().last.index
+            && !self.is_low_on_space()
+            && self.state.state.is_measuring_time()
+        {
+            self.propose_tick(ctx);
         }
     }
 

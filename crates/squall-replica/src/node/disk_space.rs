@@ -1,4 +1,8 @@
-//! The leader's handling of full disks, both its own and those of its followers.
+//! The handling of full disks: a member's own, and on the leader also those of its followers.
+//!
+//! Only a snapshot frees space, and it needs space itself. A member therefore sets aside enough for
+//! the next one, and its disk counts as nearly full once little else is left. From then on, only
+//! commands that add no data are accepted.
 
 use alloc::vec::Vec;
 
@@ -7,12 +11,23 @@ use squall_raft::{DiskSpaceStatus, Index};
 
 use super::{Group, Replicated};
 use crate::service::{Priority, Service};
+use crate::state::State;
 
 /// Interval between attempts to free space on a full disk. A leader that fails for twice as long
 /// transfers leadership.
 pub(super) const RECLAIM_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum size of a command that is attempted when a majority has only reserve space left.
-const SMALL_COMMAND_BYTES: usize = 4 << 10;
+/// Maximum size of a command that is attempted when only reserve space is left.
+const SMALL_COMMAND_BYTES: usize = 64 << 10;
+/// The space that is set aside is a multiple of this, so that it rarely changes.
+const HEADROOM_STEP_BYTES: u64 = 64 << 10;
+
+/// A member's own disk, as of the last step.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct DiskSpace {
+    /// The space that is set aside for the next snapshot.
+    pub(super) headroom: u64,
+    pub(super) is_nearly_full: bool,
+}
 
 pub(super) const LEADER_DISK_FULL: &str = "the leader's disk is full";
 const MAJORITY_DISKS_FULL: &str = "the disks of too many members are full";
@@ -24,15 +39,33 @@ pub fn is_disk_full(refusal: &Refusal) -> bool {
 }
 
 impl<S: Service> Group<S> {
+    /// Sets aside the space that the next snapshot still needs, and checks what is left.
+    pub(super) fn update_disk_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        let size = (self.state.state.snapshot_bytes() + self.state.snapshot_bytes()) as u64;
+        let written = match self.snapshots.written_bytes() {
+            None if self.raft.is_storing_snapshot() => size,
+            written => written.unwrap_or(0),
+        };
+        let headroom = size.saturating_sub(written).next_multiple_of(HEADROOM_STEP_BYTES);
+        if headroom != self.disk.headroom {
+            self.raft.set_snapshot_headroom(ctx, headroom);
+        }
+        self.disk = DiskSpace { headroom, is_nearly_full: ctx.disk().is_nearly_full() };
+    }
+
+    /// Returns whether this member's disk is nearly full, or a write to it has failed.
+    pub(super) const fn is_own_disk_full(&self) -> bool {
+        self.disk.is_nearly_full || self.raft.is_full()
+    }
+
     /// Returns whether this member leads, and its own disk or those of a majority are nearly full.
     pub(super) fn is_low_on_space(&self) -> bool {
         self.raft.is_leader()
-            && (self.raft.is_full() || self.raft.free_space() != DiskSpaceStatus::Enough)
+            && (self.is_own_disk_full() || self.raft.free_space() != DiskSpaceStatus::Enough)
     }
 
     /// Returns the reason to refuse a command of this size, if any.
     ///
-    /// When space is scarce, one command is still attempted occasionally, since it may delete data.
     /// A command that a majority cannot store is never attempted, because its outcome would be
     /// unknown.
     pub(super) fn space_refusal_reason(
@@ -57,26 +90,23 @@ impl<S: Service> Group<S> {
             }
             return Some(MAJORITY_DISKS_FULL);
         }
-        let is_scarce = room == DiskSpaceStatus::Reserve || self.raft.is_full();
+        let is_own_full = self.is_own_disk_full();
         match urgency {
+            _ if room == DiskSpaceStatus::Enough && !is_own_full => return None,
             Priority::Urgent => return None,
-            Priority::Deferrable if is_scarce => {
+            Priority::Normal if is_helpful => return None,
+            Priority::Deferrable if !self.disk.is_nearly_full => {
                 self.probe_disk_space(ctx);
-                return Some(if self.raft.is_full() {
-                    LEADER_DISK_FULL
-                } else {
-                    MAJORITY_DISKS_FULL
-                });
+                return Some(if is_own_full { LEADER_DISK_FULL } else { MAJORITY_DISKS_FULL });
             }
             Priority::Deferrable | Priority::Normal => {}
         }
-        if !is_scarce || ctx.now().since(self.last_full_disk_attempt) >= RECLAIM_INTERVAL {
-            self.last_full_disk_attempt =
-                if is_scarce { ctx.now() } else { self.last_full_disk_attempt };
+        // A disk that reports no shortage shows only by a successful write that it has space again.
+        if !self.disk.is_nearly_full
+            && ctx.now().since(self.last_full_disk_attempt) >= RECLAIM_INTERVAL
+        {
+            self.last_full_disk_attempt = ctx.now();
             return None;
-        }
-        if !self.raft.is_full() {
-            return Some(MAJORITY_DISKS_FULL);
         }
         self.on_disk_full(ctx);
         Some(LEADER_DISK_FULL)
@@ -85,6 +115,7 @@ impl<S: Service> Group<S> {
     /// Occasionally writes a tick, since only a write shows that there is space again.
     pub(super) fn probe_disk_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         if self.raft.free_space() != DiskSpaceStatus::None
+            && !self.disk.is_nearly_full
             && ctx.now().since(self.last_space_probe) >= RECLAIM_INTERVAL
         {
             self.last_space_probe = ctx.now();

@@ -1,25 +1,40 @@
 //! The memory limit. Only the leader checks it, before proposing a write: a replica applies every
 //! committed entry whatever its own limit is, so replicas cannot diverge.
+//!
+//! Stored responses share the limit with the data, and give way to it.
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use core::sync::atomic::{AtomicUsize, Ordering};
 
+use squall_node::{Duration, Instant};
 use squall_raft::Index;
+
+use super::Group;
+use crate::service::Service;
+use crate::state::State;
 
 /// The error text for a write that would exceed the memory limit.
 pub const OUT_OF_MEMORY: &str = "out of memory: delete data, or raise --max-memory";
+
+/// A member's large responses may take a quarter of the memory that its data leaves free, within
+/// these bounds. Beyond that, the oldest are released.
+const RESPONSE_BYTES_MIN: usize = 16 << 20;
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
+/// A large response is released after this long. Members retry a request for only 10 s.
+const RESPONSE_LIFETIME: Duration = Duration::from_secs(20);
 
 /// One member's limit, shared by all its groups.
 #[derive(Clone, Debug)]
 pub(crate) struct MemoryLimit {
     bytes: usize,
     used: Arc<AtomicUsize>,
+    response_bytes: Arc<AtomicUsize>,
 }
 
 impl MemoryLimit {
     pub(crate) fn new(bytes: usize) -> Self {
-        Self { bytes, used: Arc::default() }
+        Self { bytes, used: Arc::default(), response_bytes: Arc::default() }
     }
 
     pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
@@ -34,13 +49,14 @@ impl MemoryLimit {
 pub(super) struct MemoryUsage {
     limit: MemoryLimit,
     state_bytes: usize,
+    response_bytes: usize,
     /// The estimated growth of each proposed write that is not yet applied.
     reserved: VecDeque<(Index, usize)>,
 }
 
 impl MemoryUsage {
     pub(super) const fn new(limit: MemoryLimit) -> Self {
-        Self { limit, state_bytes: 0, reserved: VecDeque::new() }
+        Self { limit, state_bytes: 0, response_bytes: 0, reserved: VecDeque::new() }
     }
 
     pub(super) fn has_room_for(&self, bytes: usize) -> bool {
@@ -75,6 +91,37 @@ impl MemoryUsage {
             self.limit.used.fetch_sub(freed, Ordering::Relaxed);
         }
     }
+
+    /// Records the size of this group's large responses, and returns whether those of all fit.
+    fn update_responses(&mut self, bytes: usize) -> bool {
+        let MemoryLimit { bytes: limit, used, response_bytes: total } = &self.limit;
+        if bytes != self.response_bytes {
+            total.fetch_add(bytes, Ordering::Relaxed);
+            total.fetch_sub(core::mem::replace(&mut self.response_bytes, bytes), Ordering::Relaxed);
+        }
+        let free = limit.saturating_sub(used.load(Ordering::Relaxed));
+        total.load(Ordering::Relaxed) <= (free / 4).clamp(RESPONSE_BYTES_MIN, RESPONSE_BYTES_MAX)
+    }
+}
+
+impl<S: Service> Group<S> {
+    /// Accounts for the applied entries, and releases the responses that are too old or too many.
+    pub(super) fn update_memory_usage(&mut self, now: Instant) {
+        if let Some(memory) = &mut self.memory {
+            memory.update(self.applied, self.state.state.bytes());
+        }
+        loop {
+            let bytes = self.state.large_responses.bytes;
+            let fits = match &mut self.memory {
+                Some(memory) => memory.update_responses(bytes),
+                None => bytes <= RESPONSE_BYTES_MAX,
+            };
+            let should_release = |since| !fits || now.since(since) >= RESPONSE_LIFETIME;
+            let oldest = self.state.large_responses.pop_oldest_if(now, should_release);
+            let Some(oldest) = oldest else { return };
+            self.state.release(&oldest);
+        }
+    }
 }
 
 impl Clone for MemoryUsage {
@@ -86,5 +133,6 @@ impl Clone for MemoryUsage {
 impl Drop for MemoryUsage {
     fn drop(&mut self) {
         self.update(Index(u64::MAX), 0);
+        self.update_responses(0);
     }
 }

@@ -41,6 +41,7 @@ use self::clock::GroupClock;
 pub use self::clock::ReplicaTimer;
 pub(crate) use self::contact::ContactTracker;
 use self::digests::Digests;
+use self::disk_space::DiskSpace;
 pub use self::disk_space::is_disk_full;
 use self::evaluation::Evaluator;
 use self::forwarding::PendingRequest;
@@ -138,6 +139,7 @@ struct Group<S: Service> {
     /// The leader and its name, for display.
     leader_name: (Option<ActorId>, String),
     snapshots: Snapshots<S>,
+    disk: DiskSpace,
     /// When the leader's disk became full.
     full_since: Option<Instant>,
     /// When a command was last attempted despite a full disk.
@@ -334,6 +336,7 @@ impl<S: Service> Replicated<S> {
             name: ctx.name(me).unwrap_or_default().into(),
             leader_name: (None, String::new()),
             snapshots: Snapshots::new(ctx.now()),
+            disk: DiskSpace::default(),
             full_since: None,
             last_full_disk_attempt: ctx.now(),
             last_space_probe: ctx.now(),
@@ -462,6 +465,9 @@ impl<S: Service> Node for Replicated<S> {
         out.set("commit", status.commit.0);
         out.set("applied", group.applied.0);
         group.state.state.show(&group.name, out);
+        if self.options.is_once {
+            group.state.state.show_statistics(out);
+        }
     }
 }
 
@@ -561,6 +567,7 @@ where
             name: self.name.clone(),
             leader_name: self.leader_name.clone(),
             snapshots: self.snapshots.clone(),
+            disk: self.disk,
             full_since: self.full_since,
             last_full_disk_attempt: self.last_full_disk_attempt,
             last_space_probe: self.last_space_probe,

@@ -30,7 +30,9 @@ pub struct Options {
     /// zero, so the request is refused and the client can try another member.
     pub wait: Duration,
     /// Whether the network never duplicates messages, as with TCP. A leader that refuses a command
-    /// then cannot have accepted another copy of it. Default: `false`.
+    /// then cannot have accepted another copy of it. An idle leader also
+    /// [logs the time](crate::State::is_measuring_time) only then, so that the saved runs of
+    /// built-in nodes replay unchanged. Default: `false`.
     pub is_once: bool,
 }
 

@@ -24,10 +24,12 @@ impl<S: Service> Group<S> {
             self.evaluator.on_applied(self.applied);
             self.wake_touched_topics(ctx);
         }
-        if let Some(memory) = &mut self.memory {
-            memory.update(self.applied, self.state.state.bytes());
-        }
+        self.update_memory_usage(ctx.now());
+        self.update_disk_space(ctx);
         self.maybe_tick(ctx, options.raft.beat);
+        if options.is_once {
+            self.maybe_log_time(ctx);
+        }
         self.serve_blocking_requests(ctx, options);
         for (token, index) in self.raft.take_confirmed_reads() {
             if let Some(reading) = self.reads.get(&token) {

@@ -17,7 +17,7 @@ impl<S: Service> Group<S> {
         message: Message<S::Message>,
         options: &Options,
     ) {
-        let now = ctx.now();
+        let (now, topics) = (ctx.now(), self.expected_topics(&message));
         match message {
             // Client requests, received directly or through another member.
             Message::Client(request) => {
@@ -54,6 +54,7 @@ impl<S: Service> Group<S> {
             Message::Wish(action) if from.actor == ctx.me() => self.try_rebalance(ctx, &action),
             Message::Wish(_) => {}
         }
+        self.attempt_blocked_commands(ctx, topics, options);
     }
 
     /// Records a client's request and tags it with the client's identity.

@@ -24,6 +24,13 @@ const BYTES_PER_INTERVAL: u64 = 8 << 20;
 const RETAINED_COMMANDS_PER_ENTRY: u64 = 10;
 const RETAINED_BYTES_MIN: u64 = 4 << 20;
 
+/// A snapshot starts early once less than this and its own size are free beyond the headroom.
+const SCARCE_SPACE_BYTES: u64 = 32 << 20;
+/// While space is scarce, a snapshot starts once it frees this much, or a sixteenth of its size.
+const RECLAIMED_BYTES_ENOUGH: u64 = 2 << 20;
+/// The approximate size of an entry on disk, apart from its data.
+const ENTRY_OVERHEAD_BYTES: u64 = 64;
+
 /// A member's snapshot progress. A piece is about the size of an append message.
 pub(super) struct Snapshots<S: Service> {
     /// Total size of the entries applied since the last snapshot.
@@ -32,6 +39,8 @@ pub(super) struct Snapshots<S: Service> {
     pub(super) batched: u64,
     /// Size of the last snapshot.
     last_snapshot_bytes: u64,
+    /// The largest headroom since the last snapshot began.
+    peak_headroom: u64,
     /// The time of the last attempt to free disk space with a snapshot.
     last_reclaim: Instant,
     /// The snapshot that is being written.
@@ -70,11 +79,17 @@ impl<S: Service> Snapshots<S> {
             bytes_since_snapshot: 0,
             batched: 0,
             last_snapshot_bytes: 0,
+            peak_headroom: 0,
             last_reclaim: now,
             writing,
             restoring,
             has_restore_failed: false,
         }
+    }
+
+    /// Returns the size so far of the snapshot that is being written, if there is one.
+    pub(super) fn written_bytes(&self) -> Option<u64> {
+        self.writing.as_ref().map(|writing| writing.bytes)
     }
 
     /// Returns whether a snapshot is being restored. No entries can be applied in the meantime.
@@ -95,17 +110,16 @@ impl<S: Service> Group<S> {
             return self.write_snapshot_chunk(ctx, piece_bytes);
         }
         let since = self.applied.0.saturating_sub(self.raft.snapshot().last.index.0);
-        let is_due = if self.raft.is_full() {
-            since > 0 && ctx.now().since(self.snapshots.last_reclaim) >= RECLAIM_INTERVAL
-        } else {
-            // Stagger the members' snapshots, since they may share a disk.
-            let members = ctx.members();
-            let place = members.iter().position(|&node| node == ctx.me()).unwrap_or(0) as u64;
-            let later = |limit: u64| limit + limit / 2 * place / members.len().max(1) as u64;
-            let most_bytes = options.snapshot_bytes.max(self.snapshots.last_snapshot_bytes);
-            let intervals = 1 + self.snapshots.last_snapshot_bytes / BYTES_PER_INTERVAL;
-            (since + self.snapshots.batched) / intervals >= later(options.snapshot_entries)
-                || self.snapshots.bytes_since_snapshot >= later(most_bytes)
+        self.snapshots.peak_headroom = self.snapshots.peak_headroom.max(self.disk.headroom);
+        let free = ctx.disk().free_bytes();
+        let is_due = match free {
+            // A snapshot that does not fit would use up the reserve, and free nothing.
+            Some(0) => false,
+            Some(free) if self.is_worth_reclaiming(ctx.now(), since, free) => true,
+            _ if self.raft.is_full() && !self.disk.is_nearly_full => {
+                since > 0 && ctx.now().since(self.snapshots.last_reclaim) >= RECLAIM_INTERVAL
+            }
+            _ => self.is_log_long(ctx, since, options),
         };
         if !is_due {
             return;
@@ -114,6 +128,7 @@ impl<S: Service> Group<S> {
         if !self.raft.begin_snapshot(ctx, self.applied) {
             return;
         }
+        self.snapshots.peak_headroom = 0;
         let mut bytes = 0;
         self.state.snapshot(&mut |piece: &[u8]| {
             bytes += piece.len() as u64;
@@ -123,14 +138,44 @@ impl<S: Service> Group<S> {
             self.state.state.view(),
             (self.snapshots.bytes_since_snapshot, self.snapshots.batched),
         );
-        self.limit_retained_log(since, options);
+        self.limit_retained_log(since, free, options);
         self.snapshots.writing = Some(SnapshotWriter { view, cursor: 0, bytes, covered_bytes });
         self.write_snapshot_chunk(ctx, piece_bytes);
     }
 
+    /// Returns whether the `entries` since the last snapshot call for the next one.
+    fn is_log_long(&self, ctx: &Ctx<'_, Replicated<S>>, entries: u64, options: &Options) -> bool {
+        // Stagger the members' snapshots, since they may share a disk.
+        let members = ctx.members();
+        let place = members.iter().position(|&node| node == ctx.me()).unwrap_or(0) as u64;
+        let later = |limit: u64| limit + limit / 2 * place / members.len().max(1) as u64;
+        let most_bytes = options.snapshot_bytes.max(self.snapshots.last_snapshot_bytes);
+        let intervals = 1 + self.snapshots.last_snapshot_bytes / BYTES_PER_INTERVAL;
+        (entries + self.snapshots.batched) / intervals >= later(options.snapshot_entries)
+            || self.snapshots.bytes_since_snapshot >= later(most_bytes)
+    }
+
+    /// Returns whether only `free` bytes are too few to wait for a long log, and a snapshot would
+    /// free enough to justify its cost.
+    fn is_worth_reclaiming(&self, now: Instant, entries: u64, free: u64) -> bool {
+        let (size, snapshots) = (self.disk.headroom, &self.snapshots);
+        let logged = snapshots.bytes_since_snapshot + entries * ENTRY_OVERHEAD_BYTES;
+        let obsolete = logged + (snapshots.peak_headroom - size);
+        match self.disk.is_nearly_full {
+            _ if entries == 0 => false,
+            true => {
+                obsolete >= RECLAIMED_BYTES_ENOUGH.min(size / 16)
+                    && now.since(snapshots.last_reclaim) >= RECLAIM_INTERVAL
+            }
+            false => {
+                free < SCARCE_SPACE_BYTES + size && obsolete >= RECLAIMED_BYTES_ENOUGH.max(free / 2)
+            }
+        }
+    }
+
     /// Limits the log that Raft retains for lagging members. Raft counts entries, which would be
     /// far too many bytes if they are batches. `entries` were applied since the last snapshot.
-    fn limit_retained_log(&mut self, entries: u64, options: &Options) {
+    fn limit_retained_log(&mut self, entries: u64, free: Option<u64>, options: &Options) {
         let Snapshots { bytes_since_snapshot, batched, .. } = self.snapshots;
         let commands = options.raft.catch_up.saturating_mul(RETAINED_COMMANDS_PER_ENTRY);
         let bytes = match self.raft.members().all_nodes().len() {
@@ -140,7 +185,8 @@ impl<S: Service> Group<S> {
                 .saturating_mul(bytes_since_snapshot / (entries + batched))
                 .max(RETAINED_BYTES_MIN),
         };
-        self.raft.set_catch_up_bytes(bytes.min(options.raft.catch_up_bytes));
+        let affordable = if self.disk.is_nearly_full { 0 } else { free.unwrap_or(u64::MAX) / 4 };
+        self.raft.set_catch_up_bytes(bytes.min(affordable).min(options.raft.catch_up_bytes));
     }
 
     /// Writes the next piece once the previous one is durable. Commands thus wait for at most one
@@ -288,24 +334,7 @@ where
     S::State: Clone,
 {
     fn clone(&self) -> Self {
-        let Self {
-            bytes_since_snapshot,
-            batched,
-            last_snapshot_bytes,
-            last_reclaim,
-            has_restore_failed,
-            ..
-        } = *self;
-        let (writing, restoring) = (self.writing.clone(), self.restoring.clone());
-        Self {
-            bytes_since_snapshot,
-            batched,
-            last_snapshot_bytes,
-            last_reclaim,
-            writing,
-            restoring,
-            has_restore_failed,
-        }
+        Self { writing: self.writing.clone(), restoring: self.restoring.clone(), ..*self }
     }
 }
 

@@ -68,6 +68,11 @@ impl Runtime<'_> {
                 true => (clients, self.inbound.max_clients),
                 false => (self.inbound.connections.len() - clients, PEER_CONNECTIONS_MAX),
             };
+            if is_client && squall_disk::has_reserved_descriptor(&stream) && count < limit {
+                stream.write_all(&self.protocol.connection_limit_error()).ok();
+                self.log(format!("rejected a client from {}: too many files are open", from.ip()));
+                continue;
+            }
             if count >= limit && is_client {
                 stream.write_all(&self.protocol.connection_limit_error()).ok();
                 self.log(format!(

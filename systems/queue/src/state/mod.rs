@@ -149,6 +149,19 @@ impl State for Queue {
         bytes.saturating_add(entries * ENTRY_BYTES)
     }
 
+    fn snapshot_bytes(&self) -> usize {
+        let completed = usize::try_from(self.completed_bytes).unwrap_or(usize::MAX);
+        self.bytes().saturating_add(completed + self.completed.len() * ENTRY_BYTES)
+    }
+
+    fn answer_bytes(answer: &QueueResponse) -> usize {
+        match answer {
+            QueueResponse::Job(job) => job.body.len(),
+            QueueResponse::Jobs { jobs, .. } => jobs.iter().map(|job| job.body.len()).sum(),
+            _ => 0,
+        }
+    }
+
     /// A lease's token is derived from its index, so only one lease may begin per entry.
     fn can_batch(command: &Command) -> bool {
         !matches!(command, Command::Reserve(_) | Command::ReserveJob { .. })

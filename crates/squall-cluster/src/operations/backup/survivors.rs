@@ -7,7 +7,7 @@ use squall_node::{ActorId, DiskError};
 use squall_replica::control::archive::{self, ArchiveItem};
 use squall_replica::control::{Index, Term};
 use squall_replica::groups::voting_groups;
-use squall_tcp::StoppedMember;
+use squall_tcp::{ServeError, StoppedMember};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 
@@ -38,7 +38,8 @@ pub fn save_stopped(
 ///
 /// # Errors
 /// Fails if a member is running, if they belong to different clusters, or if they lack some data.
-/// With `skips_lost`, files that cannot be read are omitted instead, and damaged logs are ignored.
+/// With `skips_lost`, files that cannot be read are omitted instead, and a damaged log is used
+/// up to its first damaged record.
 pub fn save_survivors(
     systems: &[&Descriptor],
     rescuers: &[(&str, RescueContents)],
@@ -46,7 +47,7 @@ pub fn save_survivors(
     skips_lost: bool,
     path: &Path,
 ) -> Result<(&'static str, u64), Failure> {
-    let mut members = open_survivors(directories)?;
+    let mut members = open_survivors(directories, skips_lost)?;
     let system = find_system(systems, &members[0].files.system)?;
     let rescue = rescuers.iter().find(|(name, _)| *name == system.name).map(|(_, rescue)| rescue);
     if system.restore.is_some() && rescue.is_none() {
@@ -103,12 +104,32 @@ impl Survivor<'_> {
     }
 }
 
-fn open_survivors(directories: &[PathBuf]) -> Result<Vec<Survivor<'_>>, Failure> {
+/// Warns about damage if the backup may go on without the damaged data, and fails otherwise.
+fn accept_damage(directory: &Path, error: &DiskError, is_accepted: bool) -> Result<(), Failure> {
+    let damage = format!("{}: {error}", directory.display());
+    if is_accepted {
+        print_stderr(&format!("warning: {damage}; the backup may lack the latest writes"));
+        return Ok(());
+    }
+    Err(Failure::data(format!(
+        "{damage}\nTo back up what is intact, which may lack the latest writes, pass --skip-lost"
+    )))
+}
+
+fn open_survivors(directories: &[PathBuf], skips_lost: bool) -> Result<Vec<Survivor<'_>>, Failure> {
     let (mut members, mut first) = (Vec::new(), None);
     for directory in directories {
-        let files = StoppedMember::open(directory).map_err(serve_failure)?;
-        let mut member = Survivor { directory, files };
-        let cluster = member.files.cluster_id().map_err(|error| member.to_read_failure(&error))?;
+        let opened = StoppedMember::open_read_only(directory)
+            .and_then(|mut files| Ok((files.cluster_id()?, files)));
+        let (cluster, files) = match opened {
+            Err(ServeError::Disk(error @ DiskError::Corrupt(_))) if directories.len() > 1 => {
+                accept_damage(directory, &error, skips_lost)?;
+                continue;
+            }
+            opened => opened.map_err(serve_failure)?,
+        };
+        files.journal_damage().map_or(Ok(()), |it| accept_damage(directory, it, skips_lost))?;
+        let member = Survivor { directory, files };
         let identity = (member.files.system.clone(), cluster);
         if *first.get_or_insert_with(|| identity.clone()) != identity {
             let [a, b] = [&directories[0], directory].map(|it| it.display());
@@ -116,7 +137,10 @@ fn open_survivors(directories: &[PathBuf]) -> Result<Vec<Survivor<'_>>, Failure>
         }
         members.push(member);
     }
-    first.map(|_| members).ok_or_else(|| Failure::usage("pass a member's directory with --data"))
+    first.map(|_| members).ok_or_else(|| match directories {
+        [] => Failure::usage("pass a member's directory with --data"),
+        _ => Failure::data("none of these directories is intact enough to be read"),
+    })
 }
 
 /// Returns the member with the most up-to-date log of a group, as an election would choose it.
@@ -126,21 +150,19 @@ fn most_up_to_date_member<'m, 's>(
     group: u16,
     skips_damaged: bool,
 ) -> Result<&'m mut Survivor<'s>, Failure> {
-    let (mut best, mut failure, has_others) = (None, None, members.len() > 1);
+    let (mut best, mut failure) = (None, None);
     for (at, member) in members.iter_mut().enumerate() {
-        match member.last_entry(system, group) {
+        let mut last = member.last_entry(system, group);
+        if let Err(error @ DiskError::Corrupt(_)) = &last {
+            accept_damage(member.directory, error, skips_damaged)?;
+            member.files.salvage_logs(true);
+            last = member.last_entry(system, group);
+            member.files.salvage_logs(false);
+        }
+        match last {
             Ok(last) => best = best.max(last.map(|last| (last, at))),
             // An unfinished recovery has acknowledged nothing, so another member will do.
-            Err(error @ DiskError::Failed(_)) => failure = Some(member.to_read_failure(&error)),
-            Err(error @ DiskError::Corrupt(_)) if has_others => {
-                let damage = format!("{}: {error}", member.directory.display());
-                if !skips_damaged {
-                    return Err(Failure::data(format!(
-                        "{damage}\nTo use the other members' logs, which may lack the latest \
-                         writes, pass --skip-lost"
-                    )));
-                }
-                print_stderr(&format!("warning: {damage}; the backup may lack the latest writes"));
+            Err(error @ (DiskError::Failed(_) | DiskError::Corrupt(_))) => {
                 failure = Some(member.to_read_failure(&error));
             }
             Err(error) => return Err(member.to_read_failure(&error)),

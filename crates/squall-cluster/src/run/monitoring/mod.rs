@@ -14,7 +14,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
 use squall_tcp::Handle;
-use squall_web::{AccessControl, Limits, ServerHandle, start_api_with_public};
+use squall_web::{AccessControl, ServerHandle, start_monitoring};
 use tokio::task::spawn_blocking;
 
 pub use self::health::health_routes;
@@ -48,7 +48,7 @@ impl Monitor {
         let watched =
             Arc::new(MetricsState { probe: HealthProbe::new(handle.clone()), resources, contents });
         let private = Router::new().route("/metrics", get(scrape)).with_state(watched);
-        start_api_with_public(listener, (private, health_routes(handle)), Limits::default(), entry)
+        start_monitoring(listener, (private, health_routes(handle)), entry)
     }
 }
 
