@@ -140,6 +140,7 @@ def _call_s3(
     return response.status, content.decode()
 
 
+_LONG_SCRIPT = f"EVAL redis.call('set',ARGV[1],1)--{'x' * 200_000} 1 KEY KEY"
 _KEY_VALUE = (
     RedisFeature("expiry", 0, "SET KEY v EX 86400", "TTL KEY"),
     RedisFeature("hash", 0, "HSET KEY f v", "HEXISTS KEY f"),
@@ -155,6 +156,7 @@ _KEY_VALUE = (
     RedisFeature(
         "xadd-in-script", 3, "EVAL redis.call('xadd',ARGV[1],'*','f','v') 1 KEY KEY", "XLEN KEY"
     ),
+    RedisFeature("repeated-script", 4, " / ".join(["MULTI", *[_LONG_SCRIPT] * 24, "EXEC"])),
 )
 _SELECT_SCRIPT = "redis.call('select',1);redis.call('set','KEY',1)"
 _CORS = (

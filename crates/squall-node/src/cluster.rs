@@ -11,7 +11,7 @@ use crate::ActorId;
 /// | 1 | the log entries of scripts, membership changes and further Redis commands |
 /// | 2 | the log entry that follows a restore; heartbeats and state digests between members |
 /// | 3 | log entries with several commands; streams and numbered databases; bucket settings |
-pub const FEATURE_LEVEL: u32 = 3;
+pub const FEATURE_LEVEL: u32 = 4;
 
 /// The state of a cluster's member list. Members are only ever appended to the list, so an ID is
 /// never reused.

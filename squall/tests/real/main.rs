@@ -39,6 +39,7 @@ mod keys_over_http;
 mod languages;
 mod leftovers;
 mod lessons;
+mod limits;
 mod live;
 mod long_operations;
 mod members;

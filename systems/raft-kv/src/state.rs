@@ -102,6 +102,10 @@ impl Service for Kv {
         }
     }
 
+    fn expected_topics(state: &Store, request: &Command, topics: &mut Vec<u64>) {
+        state.expected_topics(request, topics);
+    }
+
     fn answer_in_advance(request: &Command) -> Option<Command> {
         let is_certain = matches!(
             request,

@@ -48,6 +48,10 @@ impl Service for ShardRouter {
         Kv::may_free_space(request)
     }
 
+    fn expected_topics(state: &Store, request: &Command, topics: &mut Vec<u64>) {
+        Kv::expected_topics(state, request, topics);
+    }
+
     fn answer_in_advance(request: &Command) -> Option<Command> {
         Kv::answer_in_advance(request)
     }
@@ -130,6 +134,10 @@ impl ShardedService for ShardRouter {
 
     fn keys_count(state: &Store) -> usize {
         state.keys_count()
+    }
+
+    fn expiring_keys_count(state: &Store) -> usize {
+        state.expiring_keys_count()
     }
 
     fn access(request: &Command) -> Option<KeyAccess<'_>> {

@@ -7,6 +7,7 @@
 
 mod databases;
 mod file;
+mod import;
 mod restore;
 mod save;
 mod stream;

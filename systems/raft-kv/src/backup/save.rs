@@ -5,8 +5,8 @@ use std::io::{self, Write};
 
 use super::databases::{DATABASE_MAX, select_database};
 use super::file::{self, KeySet};
-use super::stream;
 use super::target::{Address, AttemptError, RetryTimer, Shard, Target, query_shards};
+use super::{import, stream};
 use crate::client::{Client, RedisReply};
 use crate::slots::slot;
 
@@ -109,6 +109,8 @@ impl Backup<'_> {
         }
         if led.iter().any(|shard| shard.is_cluster) {
             self.database = 0;
+        } else if self.database == DATABASE_MAX {
+            import::check_databases(&mut client)?;
         }
         while self.database > 0 {
             match select_database(&mut client, self.database)? {
@@ -178,8 +180,9 @@ impl Backup<'_> {
             let (mut others, mut again) = (Vec::new(), Vec::new());
             for (key, name) in keys.iter().zip(&types) {
                 if !matches!(name, RedisReply::Text(name) if name == "stream") {
-                    others.push((key, parse_value_type(name)?));
+                    others.push((key, parse_value_type(key, name)?));
                 } else if let Some(stream) = stream::fetch_stream(client, key)? {
+                    stream.entry_fields().try_for_each(|it| import::check_size(key, it))?;
                     self.write(key, |mut out| stream.write(&mut out, key))?;
                 } else {
                     again.push(key.clone());
@@ -234,6 +237,8 @@ impl Backup<'_> {
         if elements.is_empty() {
             return Ok(false);
         }
+        let width = if matches!(kind.write, "HSET" | "ZADD") { 2 } else { 1 };
+        elements.chunks(width).try_for_each(|element| import::check_size(key, element))?;
         if kind.write == "ZADD" {
             // Replies list the member first, but `ZADD` takes the score first.
             elements.as_chunks_mut::<2>().0.iter_mut().for_each(|pair| pair.reverse());
@@ -317,11 +322,12 @@ fn read_pages(
     }
 }
 
-fn parse_value_type(answer: &RedisReply) -> Result<&'static ValueType, AttemptError> {
+fn parse_value_type(key: &[u8], answer: &RedisReply) -> Result<&'static ValueType, AttemptError> {
     match answer {
-        RedisReply::Text(name) => {
-            Ok(COLLECTIONS.iter().find(|it| it.name == name).unwrap_or(&STRING))
-        }
+        // A key that has been deleted reads as a missing string.
+        RedisReply::Text(name) if name == STRING.name || name == "none" => Ok(&STRING),
+        RedisReply::Text(name) => (COLLECTIONS.iter().find(|it| it.name == name))
+            .ok_or_else(|| import::unsupported_type_error(key, name)),
         answer => Err(AttemptError::from_reply(answer)),
     }
 }
@@ -351,8 +357,8 @@ fn leader_changed_error() -> AttemptError {
 }
 
 fn unstable_key_error(key: &[u8]) -> AttemptError {
-    let key = String::from_utf8_lossy(&key[..key.len().min(100)]);
+    let key = import::quote_key(key);
     AttemptError::fatal(format!(
-        "the key {key:?} changes faster than it can be read; pause its writers"
+        "the key {key} changes faster than it can be read; pause its writers"
     ))
 }

@@ -1,4 +1,4 @@
-//! The requests of feature levels 1 and 3. The public enums cannot gain variants, so these are
+//! The requests of feature levels 1 and above. The public enums cannot gain variants, so these are
 //! carried by [`Change::Call`] and [`Query::Call`], under names that clients cannot send.
 
 use squall_node::binary::Reader;
@@ -11,6 +11,9 @@ use crate::message::Command;
 /// A script for the leader to run: its flags, its source, the number of keys, the keys and the
 /// arguments. It never reaches the log.
 pub(crate) const SCRIPT: &str = "sq.script";
+/// Like [`SCRIPT`], in a long transaction. In place of the source, it has a byte with that
+/// source's position among the distinct ones of the transaction.
+pub(crate) const REPEATED_SCRIPT: &str = "sq.script.repeat";
 /// The effects of a script: its encoded reply, and its writes as a transaction.
 pub(crate) const EFFECTS: &str = "sq.effects";
 /// Like [`EFFECTS`], but with writes of feature level 3.

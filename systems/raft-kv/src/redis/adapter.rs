@@ -12,6 +12,7 @@ use super::pipeline::Followup;
 use super::{Dialect, replies, subscribers};
 use crate::message::Command;
 use crate::operations::{Query, Reply as Told};
+use crate::store::KEYSPACE_FIELD;
 
 /// The protocol adapter for Redis clients.
 #[derive(Clone, Copy, Debug, Default)]
@@ -277,11 +278,12 @@ impl Protocol for Redis {
         text.push_str("# Memory\r\nmaxmemory_policy:noeviction\r\n");
         text.push_str("# Persistence\r\nloading:0\r\n# Cluster\r\n");
         text.push_str(&format!("cluster_enabled:{}\r\n", u8::from(client.is_in_cluster)));
+        text.push_str(&keyspace_section(node));
         if client.is_in_cluster {
             return write_reply(out, Reply::Bulk(text.as_bytes()), client.is_resp3);
         }
         text.push_str("# Raft\r\n");
-        for (name, field) in &node.fields {
+        for (name, field) in node.fields.iter().filter(|(name, _)| name != KEYSPACE_FIELD) {
             let value = match field {
                 Field::Int(n) => n.to_string(),
                 Field::Count(n) => n.to_string(),
@@ -293,4 +295,21 @@ impl Protocol for Redis {
         }
         write_reply(out, Reply::Bulk(text.as_bytes()), client.is_resp3);
     }
+}
+
+/// Returns the section of `INFO` that counts the keys in the member's replicas.
+fn keyspace_section(node: &View) -> String {
+    let counts = node.fields.iter().find_map(|(name, field)| match field {
+        Field::Text(counts) if name == KEYSPACE_FIELD => Some(counts.as_str()),
+        _ => None,
+    });
+    let mut text = "# Keyspace\r\n".to_owned();
+    for database in counts.unwrap_or_default().split(' ') {
+        if let [number, keys, expiring] = database.split(',').collect::<Vec<_>>()[..]
+            && keys != "0"
+        {
+            text.push_str(&format!("db{number}:keys={keys},expires={expiring},avg_ttl=0\r\n"));
+        }
+    }
+    text
 }

@@ -9,7 +9,7 @@ use super::{commands, replies};
 use crate::commands::{CommandSpec, Context, KeyPositions, ParseResult, Request, arity_error};
 use crate::message::Command;
 use crate::operations::Change;
-use crate::operations::level1::SCRIPT;
+use crate::operations::level1::{REPEATED_SCRIPT, SCRIPT};
 use crate::script::{self, Job, SCRIPT_BYTES_MAX};
 
 pub(crate) const COMMANDS: &[CommandSpec] =
@@ -48,6 +48,75 @@ impl<'s> Script<'s> {
             is_readonly,
             is_in_cluster,
         })
+    }
+
+    /// Decodes the arguments of a call to [`REPEATED_SCRIPT`].
+    pub(crate) fn decode_repeated(words: &'s [Vec<u8>], sources: &'s [Vec<u8>]) -> Option<Self> {
+        let mut script = Self::decode(words)?;
+        script.job.source = sources.get(usize::from(*script.job.source.first()?))?;
+        Some(script)
+    }
+}
+
+/// A transaction contains a copy of the source for each use of a script, up to this total. Later
+/// uses refer to the first, which needs feature level 4.
+const COPIED_SOURCE_BYTES_MAX: usize = 4 << 20;
+
+/// Returns the first distinct sources in these commands, as many as a byte can refer to.
+fn script_sources<'c>(commands: impl Iterator<Item = &'c Command>) -> Vec<&'c [u8]> {
+    let mut sources = Vec::new();
+    for script in commands.filter_map(|command| Script::decode(command.as_call(SCRIPT)?)) {
+        if sources.len() <= usize::from(u8::MAX) && !sources.contains(&script.job.source) {
+            sources.push(script.job.source);
+        }
+    }
+    sources
+}
+
+impl Command {
+    /// Returns the sources that the [`REPEATED_SCRIPT`] calls of this transaction refer to.
+    pub(crate) fn repeated_script_sources(&self) -> Vec<Vec<u8>> {
+        match self {
+            Self::Exec(transaction)
+                if self.has_command_matching(&|word| word.as_call(REPEATED_SCRIPT).is_some()) =>
+            {
+                script_sources(transaction.words.iter()).into_iter().map(<[u8]>::to_vec).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// The scripts of a transaction that is being queued.
+#[derive(Clone, Debug, Default)]
+pub(super) struct QueuedScripts {
+    /// The positions among the commands of those that [`script_sources`] returns.
+    positions: Vec<usize>,
+    /// The total size of the sources that the commands contain.
+    pub(super) bytes: usize,
+}
+
+impl QueuedScripts {
+    /// Records the `command` that follows the `earlier` ones. Once their sources are large, it is
+    /// made to refer to an earlier one, since `EVALSHA` is much shorter than its script.
+    pub(super) fn add(&mut self, command: &mut Command, earlier: &[Command]) {
+        let Some(script) = command.as_call(SCRIPT).and_then(Script::decode) else { return };
+        let source = script.job.source;
+        let known = self.positions.iter().filter_map(|&at| earlier.get(at)?.as_call(SCRIPT));
+        let (number, length) =
+            (known.map(|args| &args[1]).position(|it| it == source), source.len());
+        match (number.and_then(|it| u8::try_from(it).ok()), command) {
+            (Some(number), Command::Change(Change::Call(words)))
+                if self.bytes > COPIED_SOURCE_BYTES_MAX =>
+            {
+                (words[0], words[2]) = (REPEATED_SCRIPT.into(), vec![number]);
+            }
+            (number, _) => {
+                let is_new = number.is_none() && self.positions.len() <= usize::from(u8::MAX);
+                self.positions.extend(is_new.then_some(earlier.len()));
+                self.bytes += length;
+            }
+        }
     }
 }
 

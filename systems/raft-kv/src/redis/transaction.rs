@@ -4,6 +4,7 @@ use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::commands;
 use super::pipeline::LocalReplies;
+use super::scripts::QueuedScripts;
 use crate::commands::{Context, arity_error};
 use crate::message::Command;
 use crate::operations::databases::SELECT;
@@ -33,6 +34,7 @@ pub(super) struct Session {
 struct QueuedCommands {
     commands: Vec<Command>,
     local_replies: LocalReplies,
+    scripts: QueuedScripts,
     bytes: usize,
     /// The database that the commands so far have selected.
     database: Option<u8>,
@@ -134,7 +136,8 @@ impl Session {
     fn queue(&mut self, name: &str, args: &[&[u8]], context: Context) -> TransactionStep {
         let database =
             self.queued.as_ref().and_then(|open| open.database).unwrap_or(context.database);
-        let command = match commands::parse_command(name, args, Context { database, ..context }) {
+        let mut command = match commands::parse_command(name, args, Context { database, ..context })
+        {
             Some(Ok(
                 Command::Ask(Query::Keys(_) | Query::Scan { .. })
                 | Command::Change(Change::Announce(_)),
@@ -149,10 +152,16 @@ impl Session {
         let Some(open) = &mut self.queued else {
             unreachable!("commands are queued only inside a transaction")
         };
-        let bytes: usize = args.iter().map(|arg| arg.len() + COMMAND_BYTES).sum();
+        // A script's source is counted separately.
+        let counted = args.iter().skip(usize::from(matches!(name, "eval" | "eval_ro")));
+        let bytes: usize = counted.map(|arg| arg.len() + COMMAND_BYTES).sum();
         open.bytes += bytes + COMMAND_BYTES;
         let position = open.commands.len() + open.local_replies.len();
-        let is_long = open.bytes > REQUEST_BYTES_MAX || position == COMMANDS_MAX;
+        if let (Ok(command), false) = (&mut command, open.is_aborted) {
+            open.scripts.add(command, &open.commands);
+        }
+        let is_long =
+            open.bytes + open.scripts.bytes > REQUEST_BYTES_MAX || position == COMMANDS_MAX;
         let mut bytes = Vec::new();
         let selected = command.as_ref().ok().and_then(|command| command.selected_database(SELECT));
         open.database = selected.filter(|it| *it != database).or(open.database);

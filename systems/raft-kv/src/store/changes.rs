@@ -163,6 +163,7 @@ pub(super) fn response_size(answer: &Command) -> usize {
         Command::Value(value) => length(value),
         Command::Values(values) => values.iter().map(length).sum(),
         Command::Reply(reply) => reply.size(),
+        Command::Results(Some(results)) => results.iter().flatten().map(response_size).sum(),
         _ => 0,
     }
 }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use squall_node::Refusal;
 
-use super::command_error;
+use crate::store::limits::Limit;
 
 /// Maximum length of a pattern.
 pub(crate) const PATTERN_BYTES_MAX: usize = 1 << 10;
@@ -24,9 +24,7 @@ impl<'p> Pattern<'p> {
     /// Creates a pattern. `None` matches everything.
     pub(super) fn new(bytes: Option<&'p [u8]>) -> Result<Self, Refusal> {
         match bytes.unwrap_or(b"*") {
-            bytes if bytes.len() > PATTERN_BYTES_MAX => {
-                Err(command_error("the pattern is too long"))
-            }
+            bytes if bytes.len() > PATTERN_BYTES_MAX => Err(Limit::PatternSize.error()),
             bytes => Ok(Self { bytes, steps_left: Cell::new(Some(STEPS_MAX)) }),
         }
     }
@@ -41,10 +39,7 @@ impl<'p> Pattern<'p> {
 
     /// Returns the command's result, or an error if the budget ran out.
     pub(super) fn check_budget<T>(&self, result: T) -> Result<T, Refusal> {
-        self.steps_left
-            .get()
-            .map(|_| result)
-            .ok_or_else(|| command_error("the pattern is too complex"))
+        self.steps_left.get().map(|_| result).ok_or_else(|| Limit::PatternSteps.error())
     }
 }
 

@@ -11,11 +11,13 @@ mod watches;
 
 mod changes;
 mod collections;
+mod counts;
 mod databases;
 mod expiry;
 mod float;
 mod glob;
 mod keys;
+mod limits;
 mod queries;
 #[cfg(feature = "doors")]
 mod scripts;
@@ -28,7 +30,7 @@ mod snapshot;
 use std::collections::BTreeMap;
 
 use squall_node::binary::Reader;
-use squall_node::{Refusal, WireError, code, mix};
+use squall_node::{Refusal, View, WireError, code, mix};
 use squall_replica::groups::{Version, Versioned};
 use squall_replica::{ApplyContext, SnapshotSource, State};
 
@@ -49,6 +51,9 @@ use value_type::ValueType;
 
 /// Maximum size of a value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 8 << 20;
+
+/// The field of a member's view with `DATABASE,KEYS,EXPIRING` for each database that has keys.
+pub(crate) const KEYSPACE_FIELD: &str = "keyspace";
 
 /// Keys and their values. Clones are cheap, both to create and to keep.
 #[derive(Clone, Debug, Default)]
@@ -89,10 +94,16 @@ fn command_error(text: &str) -> Refusal {
 
 impl Store {
     /// Returns the number of keys, including expired ones that have not been removed yet. This
-    /// method and the next two concern database 0.
+    /// method and the next three concern database 0.
     #[must_use]
     pub const fn keys_count(&self) -> usize {
         self.first.pairs.len()
+    }
+
+    /// Returns the number of keys that have an expiry time.
+    #[must_use]
+    pub const fn expiring_keys_count(&self) -> usize {
+        self.first.deadlines.len()
     }
 
     /// Returns a key's string value, with the version of its last leaderless write.
@@ -146,6 +157,7 @@ impl State for Store {
 
     const HAS_DEADLINES: bool = true;
     const READS_ON_TIME: bool = true;
+    const WAKES_QUERIES_AT_ONCE: bool = true;
     const IS_COMPARABLE: bool = true;
 
     fn apply(&mut self, at: ApplyContext, command: &Command) -> Result<Command, Refusal> {
@@ -191,6 +203,11 @@ impl State for Store {
         self.databases().filter_map(|database| database.deadlines.earliest()).min()
     }
 
+    /// The idle times of consumers and pending entries grow without a deadline.
+    fn is_measuring_time(&self) -> bool {
+        self.deadline().is_some() || self.databases().any(|it| it.collections.stream_count > 0)
+    }
+
     fn touched(&mut self, topics: &mut Vec<u64>) {
         self.databases_mut().for_each(|database| database.take_topics(topics));
     }
@@ -211,6 +228,8 @@ impl State for Store {
 
     fn needs_evaluation(command: &Command) -> bool {
         command.has_command_matching(&|nested| nested.as_call(SCRIPT).is_some())
+            || cfg!(feature = "doors")
+                && (limits::may_apply_in_part(command) || counts::has_count(command))
     }
 
     #[cfg(feature = "doors")]
@@ -261,6 +280,13 @@ impl State for Store {
         self.begin_entry(at);
         self.databases_mut()
             .for_each(|database| database.deadlines.sync_to_unix_time(unix_us / 1_000));
+    }
+
+    fn show_statistics(&self, out: &mut View) {
+        let used = self.databases().filter(|it| !it.pairs.is_empty());
+        let counts =
+            used.map(|it| format!("{},{},{}", it.number, it.pairs.len(), it.deadlines.len()));
+        out.set(KEYSPACE_FIELD, counts.collect::<Vec<_>>().join(" "));
     }
 
     fn view(&self) -> Self {

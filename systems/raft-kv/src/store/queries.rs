@@ -5,11 +5,12 @@ use squall_node::Refusal;
 use super::glob::Pattern;
 use super::keys::ONLY_STREAMS;
 use super::pair::KeyValuePair;
-use super::{Database, command_error, not_a_request_error};
+use super::{Database, not_a_request_error};
 use crate::commands::{Handler, split_call};
 use crate::message::Command;
 use crate::operations::{Query, Reply, TypeFilter};
 use crate::store::ValueType;
+use crate::store::limits::Limit;
 
 /// Approximate maximum size of a response, which matches the limit for requests.
 pub(super) const RESPONSE_BYTES_MAX: usize = 12 << 20;
@@ -22,11 +23,6 @@ const SCANNED_MAX: u64 = 10_000;
 const PAGE_BYTES_MAX: usize = 1 << 20;
 /// Number of hash bits in a cursor, limited because some clients store cursors as floats.
 const CURSOR_BITS: u32 = 53;
-
-/// Returns the error for a collection read whose reply would exceed [`RESPONSE_BYTES_MAX`].
-pub(super) fn reply_too_long_error() -> Refusal {
-    command_error("the reply would be too long: request fewer elements")
-}
 
 impl Database {
     pub(super) fn execute_query(&self, question: &Query) -> Result<Command, Refusal> {
@@ -60,7 +56,7 @@ impl Database {
                 };
                 let reply = query(self, command.name, args)?;
                 if reply.size() > RESPONSE_BYTES_MAX {
-                    return Err(reply_too_long_error());
+                    return Err(Limit::ReplyElements.error());
                 }
                 Command::Reply(reply)
             }
@@ -109,7 +105,7 @@ impl Database {
             let value = self.string_value(key).unwrap_or_default();
             left = left
                 .checked_sub(value.map_or(0, <[u8]>::len))
-                .ok_or_else(|| command_error("the reply would be too long: request fewer keys"))?;
+                .ok_or_else(|| Limit::ReplyKeys.error())?;
             values.push(value.map(<[u8]>::to_vec));
         }
         Ok(Command::Values(values))
@@ -117,7 +113,7 @@ impl Database {
 
     fn matching_keys(&self, pattern: &[u8]) -> Result<Command, Refusal> {
         let pattern = Pattern::new(Some(pattern))?;
-        let too_many = || command_error("there are too many keys for KEYS: use SCAN");
+        let too_many = || Limit::KeysListed.error();
         if self.pairs.len() > KEYS_MAX {
             return Err(too_many());
         }

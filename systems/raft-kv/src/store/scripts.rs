@@ -1,15 +1,17 @@
-//! Runs scripts on the leader, and turns them into their effects.
+//! Evaluates requests on the leader: turns scripts into their effects, and enforces the
+//! [limits](super::limits) that must not leave a request half applied.
 
 use squall_node::{Duration, Wire};
 use squall_replica::{ApplyContext, Evaluation, Progress};
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
+use super::limits::Limit;
 use super::transactions::TRANSACTION_GROWTH_MAX;
 use super::{Store, is_removal_only};
 use crate::commands::{Context, command_keys, split_call};
 use crate::message::Command;
 use crate::operations::databases::SELECT;
-use crate::operations::level1::SCRIPT;
+use crate::operations::level1::{REPEATED_SCRIPT, SCRIPT};
 use crate::operations::{Change, Query};
 use crate::redis::{Script, Subscribers, translate_for_script, write_result};
 use crate::script::{Runner, run, spawn_background, try_run_inline};
@@ -23,6 +25,9 @@ impl Store {
         at: ApplyContext,
         command: &mut Command,
     ) -> Progress<Command> {
+        if !command.has_command_matching(&|word| word.as_call(SCRIPT).is_some()) {
+            return Progress::Done(self.evaluate_scripts(at, command));
+        }
         let mut evaluated = command.clone();
         let inline = self.try_evaluate_scripts(at, &mut evaluated, try_run_inline, INLINE_TIME_MAX);
         if let Some(evaluation) = inline {
@@ -56,6 +61,8 @@ impl Store {
     ) -> Option<Evaluation> {
         let mut copy = self.clone();
         copy.begin_entry(at);
+        let is_transaction = matches!(command.split_database().1, Command::Exec(_));
+        let sources: Vec<Vec<u8>> = command.repeated_script_sources();
         let words = match &mut *command {
             Command::Exec(transaction) => &mut transaction.words[..],
             command => std::slice::from_mut(command),
@@ -63,7 +70,8 @@ impl Store {
         let mut budget = ScriptBudget { elapsed: Duration::ZERO, bytes_left: REQUEST_BYTES_MAX };
         let (mut may_free_space, mut exceeded) = (true, None);
         for word in words {
-            if let Some(script) = word.as_call(SCRIPT).and_then(Script::decode) {
+            let repeated = || Script::decode_repeated(word.as_call(REPEATED_SCRIPT)?, &sources);
+            if let Some(script) = word.as_call(SCRIPT).and_then(Script::decode).or_else(repeated) {
                 if budget.elapsed > patience {
                     return None;
                 }
@@ -80,17 +88,20 @@ impl Store {
             } else {
                 may_free_space &= is_removal_only(word);
                 // Later scripts must see the write. The log entry produces its result.
-                copy.execute_nested(word).ok();
+                copy.fit_count(word, !is_transaction);
+                let limit = Limit::exceeded_in(&copy.execute_nested(word));
+                if let Some(limit) = limit.filter(|_| is_transaction) {
+                    exceeded = Some(limit.to_owned());
+                    break;
+                }
             }
         }
         if let Some(limit) = exceeded {
-            let text = match command.split_database().1 {
-                Command::Exec(_) => format!(
-                    "EXECABORT the transaction had no effect, because a script exceeded a limit: \
-                     {limit}"
-                ),
-                _ => format!("ERR the script had no effect, because it exceeded a limit: {limit}"),
+            let text = match is_transaction {
+                true => "EXECABORT the transaction had no effect, because it exceeded a limit",
+                false => "ERR the script had no effect, because it exceeded a limit",
             };
+            let text = format!("{text}: {limit}");
             *command = Command::from_effects(error_reply(&text), Vec::new());
             return Some(Evaluation { took: budget.elapsed, growth: 0, may_free_space: true });
         }
@@ -106,7 +117,7 @@ impl Store {
         budget: &mut ScriptBudget,
         runner: Runner,
     ) -> Option<Result<ScriptEffects, String>> {
-        let (mut writes, mut bytes) = (Vec::new(), 0);
+        let (mut writes, mut bytes, mut exceeded) = (Vec::new(), 0, None);
         let (data_bytes, selected) = (self.data_bytes(), self.selected);
         let is_too_much = |store: &Self, bytes: usize| {
             bytes > budget.bytes_left || store.data_bytes() > data_bytes + TRANSACTION_GROWTH_MAX
@@ -121,7 +132,9 @@ impl Store {
                 command.replace_flushdb_with_flushall();
             }
             let is_redundant = command.selected_database(SELECT) == Some(self.selected);
+            self.fit_count(&mut command, false);
             let (result, mut reply) = (self.execute_nested(&command), Vec::new());
+            exceeded = exceeded.or(Limit::exceeded_in(&result));
             write_result(&mut reply, &result);
             if !is_redundant && (!is_read(&command) || command.selected_database(SELECT).is_some())
             {
@@ -136,6 +149,7 @@ impl Store {
             true => runner(script.job, &mut commands)?,
             false => (Err("the time of its transaction".to_owned()), Default::default()),
         };
+        let outcome = exceeded.map_or(outcome, |limit| Err(limit.to_owned()));
         let outcome = outcome.and_then(|reply| match is_too_much(self, bytes + reply.len()) {
             true => Err("the size of its writes and its reply".to_owned()),
             false => Ok(reply),
@@ -155,7 +169,7 @@ type ScriptEffects = (Vec<u8>, Vec<Command>);
 /// A transaction whose scripts take longer starts over in the background.
 const INLINE_TIME_MAX: Duration = Duration::from_millis(30);
 /// A transaction fails if one of its scripts would start after this long.
-const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(2);
+const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(5);
 /// The size of a write in the log, apart from its arguments.
 const WRITE_OVERHEAD_BYTES: usize = 16;
 

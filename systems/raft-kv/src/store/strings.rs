@@ -7,6 +7,7 @@ use super::{Database, VALUE_BYTES_MAX, command_error, parse_i64};
 use crate::commands::{CommandSpec, KeyPositions, ParseResult, Request, arity_error};
 use crate::message::Command;
 use crate::operations::{Change, Expiry, Query};
+use crate::store::limits::Limit;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::typed_write("append", 3, |it| {
@@ -142,7 +143,7 @@ impl Database {
         self.string_value(key)?;
         let end = offset.saturating_add(part.len());
         if end > VALUE_BYTES_MAX {
-            return Err(command_error("string exceeds maximum allowed size (proto-max-bulk-len)"));
+            return Err(Limit::StringSize.error());
         }
         let length = self.edit_string(key, end, |value| value[offset..end].copy_from_slice(part));
         Ok(Command::Changed(length as u64))

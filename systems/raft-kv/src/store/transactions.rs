@@ -8,7 +8,7 @@ use super::{Store, command_error, not_a_request_error};
 use crate::commands::{Args, CommandSpec, Handler, KeyPositions, split_call};
 use crate::message::Command;
 use crate::operations::databases::START_IN_DATABASE;
-use crate::operations::level1::{EFFECTS, EFFECTS_LEVEL_3, SCRIPT, decode_writes};
+use crate::operations::level1::{EFFECTS, EFFECTS_LEVEL_3, REPEATED_SCRIPT, SCRIPT, decode_writes};
 use crate::operations::{Change, Query, Reply, Transaction};
 
 /// A transaction that adds more data than this is rolled back. The limit is the same on every
@@ -26,6 +26,9 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::global_update(SCRIPT, -4, |_, _, _| Err(not_a_request_error()))
         .with_counted_keys(3)
         .with_feature_level(1),
+    CommandSpec::global_update(REPEATED_SCRIPT, -4, |_, _, _| Err(not_a_request_error()))
+        .with_counted_keys(3)
+        .with_feature_level(4),
 ];
 
 pub(super) fn watch_token(database: u8, index: u64) -> u64 {

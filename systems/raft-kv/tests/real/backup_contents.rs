@@ -165,3 +165,12 @@ fn a_name_in_two_databases_counts_as_two_keys() {
     backup::check(&mut backup_file(&["SELECT 1", "SET k v", "SELECT 0", "SET k v"])).unwrap();
     backup::check(&mut backup_file(&["SELECT 1", "SET k v", "SET k v"])).unwrap_err();
 }
+
+#[test]
+#[ignore = "needs redis-server"]
+fn a_backup_of_redis_names_a_value_that_a_store_cannot_hold() {
+    let redis = RedisServer::start();
+    run_command(&mut connect(redis.address), "SETRANGE yearly-report 9000000 x");
+    let error = backup::save(redis.address, None, &mut Vec::new()).unwrap_err().to_string();
+    assert!(error.contains("\"yearly-report\" has a value of 9000001 bytes"), "{error}");
+}

@@ -176,3 +176,24 @@ fn zero_timestamps(reply: RedisReply) -> RedisReply {
         other => other,
     }
 }
+
+#[test]
+fn a_blocked_client_gets_an_element_that_the_same_pipeline_removes() {
+    let mut group = Group::new("fleeting", &["n0"]);
+    group.start_member(0);
+    for (waits, adds) in [
+        ("BLPOP k 60", "RPUSH k fleeting"),
+        ("BZPOPMIN k 60", "ZADD k 1 fleeting"),
+        ("XREAD BLOCK 60000 STREAMS k 0", "XADD k * a fleeting"),
+    ] {
+        let mut reader = send_blocking(&group, 0, waits);
+        let reading = thread::spawn(move || read_response_line(&mut reader));
+        let mut writer = Connection::open(group.clients[0]);
+        // The reader misses the elements that are added before its request takes effect.
+        wait_until(waits, || {
+            writer.pipeline(&[adds, "DEL k"].map(parse_request));
+            reading.is_finished().then_some(())
+        });
+        assert!(reading.join().unwrap().contains("fleeting"));
+    }
+}

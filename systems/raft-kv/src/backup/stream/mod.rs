@@ -61,6 +61,11 @@ struct PendingEntry {
 }
 
 impl Stream {
+    /// Returns the fields and values of each entry.
+    pub(super) fn entry_fields(&self) -> impl Iterator<Item = &[Vec<u8>]> {
+        self.entries.iter().map(|(_, fields)| &fields[..])
+    }
+
     pub(super) fn write(&self, out: &mut impl Write, key: &[u8]) -> io::Result<()> {
         write_request(out, &[b"DEL", key])?;
         if self.entries.is_empty() {

@@ -1,6 +1,8 @@
 //! Blocking commands, which wait until a list or sorted set has an element. Until then they fail
 //! with `not_yet()`, and are retried whenever one of their keys changes.
 
+use std::iter::repeat_n;
+
 use squall_node::{Refusal, hash_bytes};
 use squall_replica::not_yet;
 
@@ -8,9 +10,10 @@ use super::super::{Database, command_error, not_a_request_error};
 use super::level1::MultiPop;
 use super::lists::parse_is_left;
 use super::{Args, parse_float};
-use crate::commands::{BlockCondition, CommandSpec, KeyPositions};
+use crate::commands::{BlockCondition, CommandSpec, KeyPositions, split_call};
+use crate::message::Command;
 use crate::operations::Reply;
-use crate::store::ValueType;
+use crate::store::{Store, ValueType, topic_in_database};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("blmove", 6, Database::try_blocking_command)
@@ -119,5 +122,25 @@ impl Database {
             return Ok(Reply::List(found));
         }
         Err(not_yet())
+    }
+}
+
+impl Store {
+    /// Appends the topics of the commands that a request may unblock, once for each new element.
+    pub(crate) fn expected_topics(&self, request: &Command, topics: &mut Vec<u64>) {
+        let (number, command) = request.split_database();
+        let Some((command, args @ [key, rest @ ..])) = command.call_args().and_then(split_call)
+        else {
+            return;
+        };
+        let awaited = |key: &[u8], kind, count| repeat_n(key_topic(key, kind), count).collect();
+        let found: Vec<u64> = match command.name {
+            "lpush" | "rpush" => awaited(key, ValueType::List, rest.len()),
+            "lmove" | "rpoplpush" if args.len() > 1 => awaited(&args[1], ValueType::List, 1),
+            "zadd" => awaited(key, ValueType::SortedSet, rest.len() / 2),
+            "xadd" => self.database(number).map(|it| it.group_topics(key)).unwrap_or_default(),
+            _ => return,
+        };
+        topics.extend(found.into_iter().map(|topic| topic_in_database(number, topic)));
     }
 }

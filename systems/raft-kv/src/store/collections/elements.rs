@@ -31,6 +31,12 @@ pub(in crate::store) struct CollectionMeta {
     pub(in crate::store) first: i64,
 }
 
+impl CollectionMeta {
+    fn stream_count(self) -> usize {
+        usize::from(self.kind == ValueType::Stream)
+    }
+}
+
 /// - `metadata` contains the keys that hold a collection.
 /// - Each key in `elements` starts with the id of its collection. The rest of the key, and thus the
 ///   order of the elements, depends on the collection's type.
@@ -45,6 +51,7 @@ pub(in crate::store) struct Collections {
     pub(in crate::store) last_id: u64,
     /// Memory used by the collections, excluding those in `dropped`.
     pub(in crate::store) sizes: CollectionSizes,
+    pub(in crate::store) stream_count: usize,
     pub(super) scan_index: ScanIndex,
 }
 
@@ -84,6 +91,10 @@ impl Collections {
     }
 
     pub(in crate::store) fn put_metadata(&mut self, key: &[u8], head: CollectionMeta) {
+        if self.stream_count > 0 {
+            self.stream_count -= self.metadata(key).map_or(0, CollectionMeta::stream_count);
+        }
+        self.stream_count += head.stream_count();
         self.metadata.insert(key.into(), head);
     }
 
@@ -92,7 +103,9 @@ impl Collections {
         if self.metadata.is_empty() {
             return None;
         }
-        self.metadata.remove(key).map(|(_, head)| head)
+        let (_, head) = self.metadata.remove(key)?;
+        self.stream_count -= head.stream_count();
+        Some(head)
     }
 
     /// Deletes the collection at `key`. Its elements are freed later.
@@ -265,7 +278,7 @@ impl Collections {
         let kind = ValueType::decode(from.u64()?)?;
         let (count, first) = (from.u64()?, from.u64()?.cast_signed());
         let head = CollectionMeta { id, kind, count, first };
-        self.metadata.insert(key.into(), head);
+        self.put_metadata(&key, head);
         self.index_if_large(head);
         Ok(Some(left))
     }

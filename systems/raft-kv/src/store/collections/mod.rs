@@ -19,7 +19,8 @@ mod scan;
 
 use squall_node::Refusal;
 
-use super::queries::{RESPONSE_BYTES_MAX, reply_too_long_error};
+use super::limits::Limit;
+use super::queries::RESPONSE_BYTES_MAX;
 use super::{Database, command_error};
 use crate::commands::{Args, CommandSpec};
 use crate::operations::{Expiry, Reply};
@@ -63,7 +64,7 @@ fn parse_float(text: &[u8]) -> Option<f64> {
 /// Fails if a reply with these values would be too long, before the reply is built.
 fn check_size<'v>(values: impl Iterator<Item = &'v [u8]>) -> Result<(), Refusal> {
     let bytes = values.fold(0_usize, |sum, value| sum.saturating_add(value.len()));
-    if bytes > RESPONSE_BYTES_MAX { Err(reply_too_long_error()) } else { Ok(()) }
+    if bytes > RESPONSE_BYTES_MAX { Err(Limit::ReplyElements.error()) } else { Ok(()) }
 }
 
 fn count_reply(count: usize) -> Reply {

@@ -8,6 +8,7 @@ use super::super::super::{Database, VALUE_BYTES_MAX, command_error};
 use super::super::{Args, SYNTAX_ERROR, bool_reply, count_reply, parse_integer};
 use super::is_option;
 use crate::operations::{Expiry, Reply};
+use crate::store::limits::Limit;
 
 /// Maximum work of one `BITOP`. More would stall the other clients, and is refused.
 const OPERAND_BYTES_MAX: usize = 128 << 20;
@@ -17,7 +18,7 @@ pub(super) fn parse_offset(text: &[u8], width: usize) -> Result<usize, Refusal> 
     let offset =
         parse_integer(text).ok().and_then(|it| usize::try_from(it).ok()?.checked_mul(width));
     let offset = offset.filter(|offset| offset / 8 < VALUE_BYTES_MAX);
-    offset.ok_or_else(|| command_error("bit offset is not an integer or out of range"))
+    offset.ok_or_else(|| Limit::BitOffset.error())
 }
 
 pub(super) fn bit_at(value: &[u8], at: usize) -> bool {
@@ -133,7 +134,7 @@ impl Database {
         let values = values.collect::<Result<Vec<_>, _>>()?;
         let length = values.iter().map(|value| value.len()).max().unwrap_or(0);
         if length.saturating_mul(values.len()) > OPERAND_BYTES_MAX {
-            return Err(command_error("the sources of BITOP are too large"));
+            return Err(Limit::BitOperands.error());
         }
         let mut result = vec![start; length];
         for value in values {

@@ -14,6 +14,7 @@ use super::super::{
 use super::{is_option, parse_at_least};
 use crate::operations::{Reply, Score};
 use crate::store::ValueType;
+use crate::store::limits::Limit;
 
 /// Maximum total number of members in the operands. More would stall the other clients.
 const MEMBERS_MAX: u64 = 10_000_000;
@@ -102,7 +103,7 @@ impl Database {
         };
         let heads = keys.iter().map(head).collect::<Result<Vec<_>, _>>()?;
         if heads.iter().flatten().map(|head| head.count).sum::<u64>() > MEMBERS_MAX {
-            return Err(command_error("the sets have too many members for one command"));
+            return Err(Limit::SetOperands.error());
         }
         Ok((heads, rest))
     }

@@ -7,6 +7,7 @@ use super::super::super::{Database, command_error};
 use super::super::{Args, SYNTAX_ERROR, count_reply, parse_integer};
 use super::is_option;
 use crate::operations::Reply;
+use crate::store::limits::Limit;
 
 /// Maximum product of the two lengths. More would stall the other clients, and is refused.
 const CELLS_MAX: usize = 16 << 20;
@@ -94,7 +95,7 @@ impl Database {
             ));
         }
         if (a.len() + 1).saturating_mul(b.len() + 1) > CELLS_MAX {
-            return Err(command_error("the strings are too long for LCS"));
+            return Err(Limit::LcsOperands.error());
         }
         let mut runs = matching_runs(a, b);
         let total = runs.iter().map(|run| run[2]).sum();

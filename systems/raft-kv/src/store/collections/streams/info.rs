@@ -15,7 +15,8 @@ use crate::commands::{Args, CommandSpec, KeyPositions, ParseResult, Request, par
 use crate::operations::Reply;
 use crate::operations::level1::MAP_CURSOR;
 use crate::store::collections::{CollectionMeta, SYNTAX_ERROR, check_size, parse_integer};
-use crate::store::queries::{RESPONSE_BYTES_MAX, reply_too_long_error};
+use crate::store::limits::Limit;
+use crate::store::queries::RESPONSE_BYTES_MAX;
 use crate::store::{Database, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -42,7 +43,7 @@ fn parse_xinfo(request: &Request<'_>) -> ParseResult {
 }
 
 fn check_reply_size(reply: Reply) -> Result<Reply, Refusal> {
-    if reply.size() > RESPONSE_BYTES_MAX { Err(reply_too_long_error()) } else { Ok(reply) }
+    if reply.size() > RESPONSE_BYTES_MAX { Err(Limit::ReplyElements.error()) } else { Ok(reply) }
 }
 
 fn decode_seen_ms(value: &[u8]) -> i64 {

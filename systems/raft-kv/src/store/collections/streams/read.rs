@@ -188,15 +188,15 @@ impl Store {
 impl Database {
     /// Wakes a blocked consumer in each group of the stream at `key`, if there is one.
     pub(in crate::store) fn wake_stream_groups(&mut self, key: &[u8]) {
-        if let Some(head) =
-            self.collections.metadata(key).filter(|head| head.kind == ValueType::Stream)
-        {
-            self.woken.extend(
-                self.collections
-                    .iter_prefix(head, GROUPS_TAG)
-                    .map(|(group, _)| group_topic(key, group)),
-            );
-        }
+        let topics = self.group_topics(key);
+        self.woken.extend(topics);
+    }
+
+    /// Returns the topics of a stream's groups.
+    pub(in crate::store) fn group_topics(&self, key: &[u8]) -> Vec<u64> {
+        let head = self.collections.metadata(key).filter(|head| head.kind == ValueType::Stream);
+        let groups = head.into_iter().flat_map(|it| self.collections.iter_prefix(it, GROUPS_TAG));
+        groups.map(|(group, _)| group_topic(key, group)).collect()
     }
 
     pub(super) fn wake_group(&mut self, key: &[u8], group: &[u8]) {
