@@ -11,6 +11,7 @@ import sys
 import urllib.error
 import urllib.parse
 import urllib.request
+import zlib
 
 import boto3
 from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
@@ -169,6 +170,25 @@ def test_multipart():
     assert read("parts") == b"new"
     s3.abort_multipart_upload(**B, Key="parts", UploadId=ids[1])
     fails("NoSuchUpload", s3.upload_part, Key="parts", UploadId=ids[1], PartNumber=1)
+
+
+def test_multipart_checksums():
+    bodies = [RANDOM.randbytes(5 * MIB), b"last"]
+    whole = base64.b64encode(zlib.crc32(b"".join(bodies)).to_bytes(4, "big")).decode()
+    upload = {**B, "Key": "summed"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    parts = []
+    for number, body in enumerate(bodies, 1):
+        put = s3.upload_part(**upload, PartNumber=number, Body=body, ChecksumAlgorithm="CRC32")
+        parts.append({"PartNumber": number, **{key: put[key] for key in ["ETag", "ChecksumCRC32"]}})
+    complete = s3.complete_multipart_upload
+    for wrong in [{"ChecksumCRC32": whole}, {"ChecksumSHA1": "A" * 27 + "="}]:
+        chosen = {"Parts": [parts[0], {**parts[1], **wrong}]}
+        fails("InvalidPart", complete, **upload, MultipartUpload=chosen)
+    upload.update(MultipartUpload={"Parts": parts}, ChecksumType="FULL_OBJECT")
+    fails("BadDigest", complete, **upload, ChecksumCRC32=parts[0]["ChecksumCRC32"])
+    complete(**upload, ChecksumCRC32=whole)
+    assert read("summed") == b"".join(bodies)
 
 
 def test_checksums():

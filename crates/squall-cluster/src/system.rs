@@ -102,6 +102,15 @@ pub trait Contents: Debug + Send + Sync {
         Ok(self.depend_on(member)?.then(|| format!("moving data away from {name}")))
     }
 
+    /// Returns the reason why the other members could not take over the data of the member at this
+    /// position, if there is one. `name` is the member's name.
+    ///
+    /// # Errors
+    /// Fails if the cluster is unavailable.
+    fn removal_obstacle(&self, _member: usize, _name: &str) -> io::Result<Option<String>> {
+        Ok(None)
+    }
+
     /// Returns further metrics. This may block for a few seconds.
     fn gauges(&self) -> Vec<Gauge> {
         Vec::new()

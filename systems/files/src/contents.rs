@@ -29,6 +29,19 @@ impl Contents for FileContents {
         progress.map_err(|_| io::Error::other("the index is unavailable"))
     }
 
+    fn removal_obstacle(&self, member: usize, name: &str) -> io::Result<Option<String>> {
+        let member = member.try_into().map_err(io::Error::other)?;
+        let missing = self.1.block_on(self.0.removal_shortfall(member));
+        let missing = missing.map_err(|_| io::Error::other("the index is unavailable"))?;
+        Ok((missing > 0).then(|| {
+            format!(
+                "without {name}, the other members would lack {} MiB of disk space for the files; \
+                 add a member first, or delete files",
+                missing.div_ceil(1 << 20)
+            )
+        }))
+    }
+
     fn gauges(&self) -> Vec<Gauge> {
         let state = self.1.block_on(self.0.redundancy());
         let number = |count: u64| i64::try_from(count).unwrap_or(i64::MAX);

@@ -169,6 +169,10 @@ impl Host for RealHost {
         self.0.disk.accepts_shards()
     }
 
+    fn free_bytes(&self) -> Option<u64> {
+        self.0.disk.free_bytes()
+    }
+
     fn latest_corruption(&self) -> u64 {
         self.0.disk.latest_corruption()
     }

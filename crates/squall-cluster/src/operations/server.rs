@@ -182,8 +182,13 @@ impl Server {
             let Some(list) = report.members_after_change(change, members_min)? else {
                 return Ok(report.list);
             };
-            if let MembershipChange::Remove { name } = change {
-                self.check_removable(&report, name)?;
+            match (change, self.contents.get()) {
+                (MembershipChange::Remove { name }, _) => self.check_removable(&report, name)?,
+                (MembershipChange::Leave { name }, Some(contents)) => {
+                    let obstacle = contents.removal_obstacle(report.member_index(name)?, name)?;
+                    obstacle.map_or(Ok(()), |text| Err(Error::Refused(text)))?;
+                }
+                _ => {}
             }
             proposed = list.version;
             send_control_request(

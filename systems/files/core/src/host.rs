@@ -72,6 +72,11 @@ pub trait Host: Send + Sync + 'static {
         true
     }
 
+    /// Returns the space that is left for shards on this member's disk, if it is known.
+    fn free_bytes(&self) -> Option<u64> {
+        None
+    }
+
     /// Returns a number for the last of this member's shards that was found corrupt and has not
     /// been replaced, or 0 if there is none. Each discovery has a higher number than the earlier
     /// ones. [`ShardRequest::Has`] must report such shards as missing.

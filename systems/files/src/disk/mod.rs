@@ -37,6 +37,8 @@ const STAGING_DIR: &str = "new";
 /// Shards leave this much space free, or a quarter of a small disk, so that the index can still
 /// record deletions.
 const RESERVE_BYTES: u64 = 256 << 20;
+/// Shards leave this many inodes free, or an eighth of those of a small disk.
+const RESERVE_INODES: u64 = 64;
 
 #[derive(Debug)]
 pub(crate) struct Disk {
@@ -52,6 +54,7 @@ pub(crate) struct Disk {
     /// The results of the last [`Disk::check_health`].
     is_detached: AtomicBool,
     free_reserves: AtomicU64,
+    free_bytes: AtomicU64,
     write_failed: Mutex<Option<Instant>>,
     corrupt: CorruptShards,
     reads: Watchdog,
@@ -88,6 +91,7 @@ impl Disk {
             is_rebuilding: home.join(REBUILD_MARKER).exists().into(),
             is_detached: false.into(),
             free_reserves: u64::MAX.into(),
+            free_bytes: u64::MAX.into(),
             write_failed: Mutex::default(),
             corrupt: CorruptShards::load(home),
             reads: Watchdog::default(),
@@ -270,11 +274,23 @@ impl Disk {
         self.free_reserves.load(Relaxed) < 2
     }
 
+    /// Returns the space beyond the reserve when it was last measured, if it is known.
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        Some(self.free_bytes.load(Relaxed)).filter(|bytes| *bytes != u64::MAX)
+    }
+
     /// Returns the free space as a multiple of the reserve.
     fn measure_free_space(&self) -> u64 {
         let reserves = rustix::fs::statvfs(&self.root).map_or(u64::MAX, |disk| {
             let reserve = RESERVE_BYTES.min(disk.f_blocks * disk.f_frsize / 4);
-            (disk.f_bavail * disk.f_frsize).checked_div(reserve).unwrap_or(u64::MAX)
+            let available = disk.f_bavail * disk.f_frsize;
+            // The index needs inodes too. A file system without a fixed number reports none.
+            let lacks_inodes = disk.f_favail < RESERVE_INODES.min(disk.f_files / 8);
+            let available = if lacks_inodes { 0 } else { available };
+            if reserve > 0 {
+                self.free_bytes.store(available.saturating_sub(reserve), Relaxed);
+            }
+            available.checked_div(reserve).unwrap_or(u64::MAX)
         });
         self.free_reserves.store(reserves, Relaxed);
         reserves

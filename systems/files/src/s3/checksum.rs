@@ -47,3 +47,55 @@ impl Checksum {
         }
     }
 }
+
+/// Returns the CRC of consecutive parts, given that of each and its length. Returns `None` if the
+/// header does not name a CRC.
+pub(super) fn combine_crcs(header: &str, parts: &[(Vec<u8>, u64)]) -> Option<String> {
+    let (width, polynomial) = match header.strip_prefix(HEADER_PREFIX)? {
+        "crc32" => (32, u64::from(crc::CRC_32_ISO_HDLC.poly)),
+        "crc32c" => (32, u64::from(crc::CRC_32_ISCSI.poly)),
+        "crc64nvme" => (64, crc::CRC_64_NVME.poly),
+        _ => return None,
+    };
+    // These CRCs are reflected: the highest bit is the coefficient of x^0.
+    let (one, polynomial) = (1_u64 << (width - 1), polynomial.reverse_bits() >> (64 - width));
+    let multiply = |a: u64, mut b: u64| {
+        (0..width).fold(0, |product, bit| {
+            let product = if a & one >> bit == 0 { product } else { product ^ b };
+            b = b >> 1 ^ if b & 1 == 0 { 0 } else { polynomial };
+            product
+        })
+    };
+    let mut whole = 0;
+    for (crc, length) in parts {
+        // Appending n bytes multiplies the CRC so far by x^(8n).
+        let mut power = one >> 8;
+        for bit in 0..u64::BITS - length.leading_zeros() {
+            whole = if length >> bit & 1 == 0 { whole } else { multiply(power, whole) };
+            power = multiply(power, power);
+        }
+        whole ^= crc.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
+    }
+    Some(BASE64.encode(&whole.to_be_bytes()[(64 - width) / 8..]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn combined_crcs_equal_that_of_the_whole() {
+        let bytes: Vec<u8> = (0..5_000_u64).map(|n| squall_node::mix(n).to_le_bytes()[0]).collect();
+        for header in ["crc32", "crc32c", "crc64nvme"].map(|it| format!("{HEADER_PREFIX}{it}")) {
+            let of = |bytes: &[u8]| {
+                let mut checksum = Checksum::from_header(&header).unwrap();
+                checksum.update(bytes);
+                checksum.finish()
+            };
+            let parts = [&bytes[..1], &[], &bytes[1..4_096], &bytes[4_096..]];
+            let parts =
+                parts.map(|it| (BASE64.decode(of(it).as_bytes()).unwrap(), it.len() as u64));
+            assert_eq!(combine_crcs(&header, &parts), Some(of(&bytes)), "{header}");
+        }
+    }
+}

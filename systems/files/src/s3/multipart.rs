@@ -13,8 +13,9 @@ use squall_shards::index::{
 use super::error::Error;
 use super::payload::Payload;
 use super::request::{S3Request, now_ms, unquote_etag};
+use super::verification::{ChosenPart, verify_parts};
 use super::xml::{self, Xml, element};
-use super::{Reply, Server, get, put, verification};
+use super::{Reply, Server, checksum, get, put};
 
 const PARTS_MAX: u16 = 10_000;
 /// Precedes an upload's number, since some SDKs convert any id that looks like one.
@@ -67,9 +68,9 @@ pub(super) async fn put_part(
 ) -> Reply {
     let (upload, number, modified_ms) =
         (parse_upload_key(call)?, parse_part_number(call.parameter("partNumber"))?, now_ms());
-    let (written, etag, response) = if let Some(payload) = payload {
+    let (written, etag, checksum, response) = if let Some(payload) = payload {
         let (written, verified) = put::store_body(server, call, payload).await?;
-        (written, verified.etag.clone(), verified.to_response())
+        (written, verified.etag.clone(), verified.checksum.clone(), verified.to_response())
     } else {
         let source = put::find_copy_source(server, call).await?;
         let range = match call.amz_header("x-amz-copy-source-range") {
@@ -87,9 +88,11 @@ pub(super) async fn put_part(
             xml::etag_element(&etag),
             xml::time_element("LastModified", modified_ms),
         ]);
-        (written, etag, result.into_response("CopyPartResult"))
+        (written, etag, None, result.into_response("CopyPartResult"))
     };
-    let content = written.content(Object { etag, modified_ms, ..Object::default() });
+    // With its checksum stored, completing the upload need not read the part again.
+    let headers = Vec::from_iter(checksum);
+    let content = written.content(Object { etag, modified_ms, headers, ..Object::default() });
     server.store.execute(Command::PutPart(upload, number, content)).await?;
     Ok(response)
 }
@@ -123,23 +126,27 @@ pub(super) async fn list_parts(server: &Server, call: &S3Request<'_>) -> Reply {
     Ok(Xml::from_iter(fields).into_response("ListPartsResult"))
 }
 
-/// Returns the number and the entity tag of each part in a `CompleteMultipartUpload` document.
-fn parse_completed_parts(text: &str) -> Result<Vec<(u16, String)>, Error> {
+/// Returns the parts in a `CompleteMultipartUpload` document.
+fn parse_completed_parts(text: &str) -> Result<Vec<ChosenPart>, Error> {
     let document = xml::parse(text, "CompleteMultipartUpload")?;
-    let mut parts: Vec<(u16, String)> = Vec::new();
+    let mut parts: Vec<ChosenPart> = Vec::new();
     for part in xml::children(document.root_element(), "Part") {
         let number = parse_part_number(xml::child_text(part, "PartNumber"))?;
-        if parts.last().is_some_and(|(last, _)| *last >= number) {
+        if parts.last().is_some_and(|last| last.number >= number) {
             return Err(Error::new(
                 400,
                 "InvalidPartOrder",
                 "The parts must be in ascending order",
             ));
         }
-        parts.push((
-            number,
-            unquote_etag(xml::child_text(part, "ETag").unwrap_or_default()).to_ascii_lowercase(),
-        ));
+        let etag = xml::child_text(part, "ETag").unwrap_or_default();
+        let checksums = part.children().filter_map(|child| {
+            let algorithm = child.tag_name().name().strip_prefix("Checksum")?.to_ascii_lowercase();
+            let value = child.text().map(str::trim).filter(|value| !value.is_empty())?;
+            Some((format!("{}{algorithm}", checksum::HEADER_PREFIX), value.to_owned()))
+        });
+        let etag = unquote_etag(etag).to_ascii_lowercase();
+        parts.push(ChosenPart { number, etag, checksums: checksums.collect() });
     }
     if parts.is_empty() { Err(xml::malformed_xml_error("there are no parts")) } else { Ok(parts) }
 }
@@ -153,7 +160,8 @@ pub(super) async fn complete_upload(
         parse_upload_key(call)?,
         parse_completed_parts(&payload.without_checksum().read_text().await?)?,
     );
-    verification::verify_parts(server, call, &upload, &parts).await?;
+    verify_parts(server, call, &upload, &parts).await?;
+    let parts: Vec<_> = parts.into_iter().map(|part| (part.number, part.etag)).collect();
     let mut md5 = Md5::new();
     for (_, etag) in &parts {
         md5.update(HEX.decode(etag.as_bytes()).map_err(|_| Rejection::InvalidPart)?);

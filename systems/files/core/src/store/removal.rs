@@ -1,6 +1,6 @@
-//! Decides when a leaving member's directory is no longer needed.
+//! Decides whether a member can leave, and when its directory is no longer needed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -14,6 +14,38 @@ use crate::{ExtentId, Layout, Membership, ShardRequest};
 const PROBED_MAX: usize = 16;
 
 impl Store {
+    /// Returns how many bytes the other members lack to hold all files without this one. Returns 0
+    /// if one of them does not report its free space.
+    ///
+    /// # Errors
+    /// Fails if the index is unavailable.
+    pub async fn removal_shortfall(&self, member: u8) -> Result<u64, Error> {
+        let Some(index) = self.current_index().await? else { return Ok(0) };
+        self.refresh_reports().await;
+        let free_bytes = |other: u8| match other == self.config.me {
+            true => self.host.free_bytes(),
+            false => self.lock_state().reports.get(&other)?.free_bytes,
+        };
+        let others = self.membership().active.into_iter().filter(|other| *other != member);
+        let capacities: Option<BTreeMap<u8, u64>> =
+            others.map(|other| Some((other, free_bytes(other)?))).collect();
+        let Some(mut capacities) = capacities else { return Ok(0) };
+        let (mut needed, mut one_shard_each, mut moves_data) = (0, 0, false);
+        for (_, layout) in index.extents() {
+            let shard_bytes = |data: u8| u64::from(layout.size).div_ceil(data.max(1).into());
+            for home in &layout.homes {
+                capacities.entry(*home).and_modify(|bytes| *bytes += shard_bytes(layout.data));
+            }
+            let scheme = self.config.scheme(capacities.len(), layout.size as usize);
+            needed += shard_bytes(scheme.data) * scheme.shard_count() as u64;
+            one_shard_each += shard_bytes(scheme.data);
+            moves_data |= layout.homes.contains(&member);
+        }
+        // A member holds at most one shard of an extent, however large its disk is.
+        let usable: u64 = capacities.values().map(|bytes| one_shard_each.min(*bytes)).sum();
+        Ok(if moves_data { needed.saturating_sub(usable) } else { 0 })
+    }
+
     /// Describes the work that remains before a leaving member can be removed, or returns `None`.
     /// Any further lines of the text are advice.
     ///
@@ -48,7 +80,12 @@ impl Store {
         let remaining = || index.extents().filter(|(_, layout)| layout.homes.contains(&member));
         let count = remaining().count();
         let probed: Vec<_> = remaining().take(PROBED_MAX).collect();
-        let advice = self.describe_unreadable_files(&index, &probed).await;
+        let mut advice = self.describe_unreadable_files(&index, &probed).await;
+        if self.lock_state().full.iter().any(|other| *other != member)
+            || !self.host.accepts_shards()
+        {
+            advice += "\nSome disks are full: delete files, or add a member";
+        }
         let extents = if count == 1 { "extent" } else { "extents" };
         Ok((count > 0)
             .then(|| format!("moving data away from {name}: {count} {extents} left{advice}")))

@@ -34,6 +34,10 @@ pub(super) struct MemberReport {
     pins_garbage: bool,
     /// The number of retired members that all its open and future writes avoid.
     pub(super) avoided: usize,
+    /// See [`Host::free_bytes`](crate::Host::free_bytes). It follows the report, where older
+    /// members ignore it.
+    #[serde(skip)]
+    pub(super) free_bytes: Option<u64>,
 }
 
 /// Keeps all members from removing garbage while it exists.
@@ -48,11 +52,12 @@ impl Drop for GarbagePin<'_> {
 impl StoreState {
     /// Records the response to a ping. That of an older member is empty.
     pub(super) fn record_report(&mut self, member: u8, mut bytes: &[u8]) {
-        let Ok(report) = decode::<MemberReport>(&mut bytes) else {
+        let Ok(mut report) = decode::<MemberReport>(&mut bytes) else {
             self.reports.remove(&member);
             self.full.remove(&member);
             return;
         };
+        report.free_bytes = decode(&mut bytes).ok();
         if !report.accepts_shards {
             self.full.insert(member);
         } else if self.full.remove(&member) {
@@ -84,8 +89,11 @@ impl Store {
             accepts_shards,
             pins_garbage: state.pins > 0,
             avoided: state.open_writes.values().copied().fold(retired, usize::min),
+            free_bytes: self.host.free_bytes(),
         };
-        encode(&report).into()
+        let mut bytes = encode(&report);
+        bytes.extend(report.free_bytes.iter().flat_map(encode));
+        bytes.into()
     }
 
     /// Pings all members that are not known to be down, so that their reports are current.
