@@ -331,6 +331,7 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
       if (code === 'unavailable') return lose(`${server} cannot reach the other servers`);
       if (code === 'auth') return void prove();
       if (code === 'history_truncated') return miss(data);
+      if (code === 'history_replaced') return replace(data);
       return complain(message);
     }
     sent.line.className = 'failed';
@@ -380,6 +381,12 @@ function miss({ room: name, from, oldest }) {
   const first = Math.max(from, (known?.last ?? 0) + 1);
   if (first < oldest) known?.gaps.push({ from: first, oldest });
   if (name === room) draw();
+}
+
+/** A restore has lost the latest messages of a room. @param {{ room: string }} data */
+function replace({ room: name }) {
+  const known = rooms.get(name);
+  if (known) begin(name, known);
 }
 
 /** A message has come, perhaps again. @param {string} name @param {Message} message */

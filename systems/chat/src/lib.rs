@@ -22,6 +22,7 @@ mod rules;
 mod deletion;
 mod memory_limit;
 mod names;
+mod restore;
 mod room;
 mod state;
 

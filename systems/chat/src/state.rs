@@ -14,6 +14,7 @@ use crate::messages::{ChatResponse, Command, NewMessage, Query, RoomPage};
 use crate::names::{
     DIGEST_EDITION, DIGEST_SEPARATOR, GUEST_PREFIX, HAS_DIGEST, NameRegistry, PRIVATE_PREFIX,
 };
+use crate::restore::{self, RestoreRecords};
 use crate::room::{Room, RoomSettings, RoomSnapshot, message_size, presence_pairs};
 use crate::rules::Rule;
 
@@ -72,6 +73,7 @@ pub struct Chat {
     /// The highest [`RoomPage::last`] of any evicted room. New rooms continue from this value, so
     /// that clients resuming in a recreated room miss nothing.
     evicted_last_sequence: u64,
+    restore: Option<RestoreRecords>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -355,14 +357,17 @@ impl State for Chat {
                     self.topics.push(SERVERS_TOPIC);
                 }
                 self.advance_edition(at);
+                self.restore.take_if(|records| records.has_expired(at.time_ms));
                 Ok(if is_known { ChatResponse::Done } else { ChatResponse::Forgotten })
             }
             Command::Claim { user, secret, is_return } => {
                 self.claim_name(at, user, *secret, *is_return)
             }
-            Command::Move { room, user, server, enters, at_ms } => self
-                .update_presence(room, user, server, *enters, *at_ms)
-                .map(|()| ChatResponse::Done),
+            Command::Move { room, user, server, enters, at_ms } => {
+                self.restore.iter_mut().for_each(|records| records.record_visit(room, user));
+                self.update_presence(room, user, server, *enters, *at_ms)
+                    .map(|()| ChatResponse::Done)
+            }
             Command::Type { room, user, begins } => {
                 if self.rooms.get(&room[..]).is_some()
                     && self.with_room(room, |room| room.set_typing(user, *begins))?
@@ -409,6 +414,11 @@ impl State for Chat {
         }
     }
 
+    fn on_backup_restored(&mut self, at: ApplyContext, _unix_us: u64) {
+        let rooms = self.rooms.iter().map(|(name, room)| (Arc::clone(name), room.last));
+        self.restore = Some(RestoreRecords::new(rooms.collect(), at.time_ms));
+    }
+
     fn touched(&mut self, topics: &mut Vec<u64>) {
         topics.append(&mut self.topics);
     }
@@ -435,6 +445,9 @@ impl State for Chat {
     }
 
     fn query(view: &Self, query: &Query) -> Result<ChatResponse, Refusal> {
+        if let Some(page) = restore::answer_query(view.restore.as_ref(), query) {
+            return Ok(ChatResponse::Part(page));
+        }
         match query {
             Query::Since { room, after, changes, most } => {
                 let mut part = match view.rooms.get(&room[..]) {
@@ -487,6 +500,7 @@ impl State for Chat {
                 look_ms: view.names.next_scan_ms,
                 ended: view.removed_presence_version,
                 ended_last: view.evicted_last_sequence,
+                restore: view.restore.clone(),
             };
             write_value(&head, sink);
             return Some(1);
@@ -505,6 +519,15 @@ impl State for Chat {
         write_value(&saved, sink);
         view.rooms.release(next);
         Some(next + 1)
+    }
+
+    fn canonical_snapshot_from(
+        view: &mut Self,
+        cursor: u64,
+        sink: &mut dyn FnMut(&[u8]),
+    ) -> Option<u64> {
+        view.restore = None;
+        Self::snapshot_from(view, cursor, sink)
     }
 
     fn restore_from(
@@ -526,6 +549,7 @@ impl State for Chat {
             (state.behavior.edition, state.removed_presence_version) = (head.edition, head.ended);
             (state.names.next_scan_ms, state.evicted_last_sequence) =
                 (head.look_ms, head.ended_last);
+            state.restore = head.restore;
         } else if piece.is_empty() {
             return Ok(None);
         } else {
@@ -569,6 +593,8 @@ struct SnapshotHeader {
     ended: u64,
     #[serde(default)]
     ended_last: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restore: Option<RestoreRecords>,
 }
 
 fn write_value(value: &impl Serialize, sink: &mut dyn FnMut(&[u8])) {

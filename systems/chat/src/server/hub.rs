@@ -210,6 +210,19 @@ impl ChatHub {
         .await
     }
 
+    /// Returns the last message of the backup if the user's message `last` was lost in a restore.
+    pub(super) async fn replaced_after(
+        &self,
+        (room, user): (&str, &str),
+        last: u64,
+    ) -> Result<Option<u64>, Refusal> {
+        if last == 0 {
+            return Ok(None);
+        }
+        let page = self.query_page(crate::restore::trusted_sequence_query(room, user)).await?;
+        Ok((page.oldest > 0 && page.last < last).then_some(page.last))
+    }
+
     /// Returns the users in a room, without any messages.
     pub(super) async fn read_presence(&self, room: &str) -> Result<RoomPage, Refusal> {
         self.query_page(Query::Since { room: room.to_owned(), after: None, changes: 0, most: 0 })

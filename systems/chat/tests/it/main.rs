@@ -352,3 +352,31 @@ fn small_inactive_rooms_are_evicted_for_new_ones() {
         "{again:?}"
     );
 }
+
+#[test]
+fn after_a_restore_a_users_sequence_numbers_are_trusted_once_the_user_has_returned() {
+    let limit = |chat: &TestChat, user: &str| {
+        let room = format!("\0restored\0lobby\0{user}");
+        match Chat::query(&chat.chat, &Query::Since { room, after: None, changes: 0, most: 0 }) {
+            Ok(ChatResponse::Part(page)) => (page.oldest > 0).then_some(page.last),
+            other => panic!("{other:?}"),
+        }
+    };
+    let (room, user, id) = ("lobby".to_owned(), "ada".to_owned(), String::new());
+    let say = Command::Say(NewMessage {
+        room: room.clone(),
+        user: user.clone(),
+        content: "hello".into(),
+        id,
+        at_ms: 1,
+    });
+    let mut chat = TestChat::default();
+    chat.apply(&say).unwrap();
+    assert_eq!(limit(&chat, "ada"), None);
+    chat.chat.on_backup_restored(ApplyContext { index: Index(2), time_ms: 0 }, 1);
+    chat.apply(&say).unwrap();
+    assert_eq!(limit(&chat, "ada"), Some(1));
+    chat.apply(&Command::Move { room, user, server: "n1".into(), enters: true, at_ms: 2 }).ok();
+    let chat = chat.snapshot_round_trip();
+    assert_eq!([limit(&chat, "ada"), limit(&chat, "bob")], [None, Some(1)]);
+}

@@ -37,30 +37,27 @@ impl Client {
         let own = format!("{PRIVATE_PREFIX}{name}");
         let claim = async {
             let part = self.hub.read_page(&own, None, 0).await?;
+            let replaced = self.hub.replaced_after((&own, &name), last.unwrap_or(0)).await?;
             let owner = (&*name, is_owned.then_some(&*token));
             match tokens::claim_name(&self.hub, owner, is_return, part.edition).await {
                 // A signed token outranks the name's own. The claim only registers the name.
                 Err(refusal) if !(is_signed_in && refusal.is_state_error()) => Err(refusal),
-                _ => Ok(part.last),
+                _ => Ok((part.last, replaced)),
             }
         };
-        let newest = match claim.await {
-            Ok(newest) => Ok(newest),
+        let (newest, replaced) = match claim.await {
+            Ok(found) => found,
             Err(refusal) if refusal.is_state_error() => {
                 let (why, code) = unfit.map_or((&*refusal.text, "auth"), |why| (why, "bad_name"));
                 return self.send_error(why, code).await;
             }
-            Err(refusal) => Err(refusal),
-        };
-        let newest = match newest {
-            Ok(newest) => newest,
             Err(refusal) => {
                 let token = if is_owned { token } else { String::new() };
                 return self.defer(Request::Hello { user, token, last }, &refusal).await;
             }
         };
         let has_last = last.is_some();
-        let last = last.map_or(newest, |last| last.min(newest));
+        let last = replaced.or(last).map_or(newest, |last| last.min(newest));
         let is_renamed = *self.user != *name;
         let subscriptions =
             if is_renamed { std::mem::take(&mut self.subscriptions) } else { Vec::new() };
@@ -74,6 +71,7 @@ impl Client {
             }});
             self.send_json(&connected).await?;
         }
+        self.report_replacement(&own, replaced).await?;
         for sub in
             subscriptions.into_iter().filter(|sub| !sub.feed.room.starts_with(PRIVATE_PREFIX))
         {
@@ -125,13 +123,18 @@ impl Client {
 
     /// Resumes a room after message `last`, possibly on a different member than before.
     pub(super) async fn resume(&mut self, room: &str, last: u64) -> ConnectionResult {
-        let part = match self.hub.read_page(room, Some(last), 1).await {
-            Ok(part) => part,
+        let read = async {
+            let replaced = self.hub.replaced_after((room, &self.user), last).await?;
+            Ok((self.hub.read_page(room, Some(last), 1).await?, replaced))
+        };
+        let (part, replaced) = match read.await {
+            Ok(found) => found,
             Err(refusal) => {
                 return self.defer(Request::Resume { room: room.to_owned(), last }, &refusal).await;
             }
         };
-        let mut cursor = last.min(part.last);
+        self.report_replacement(room, replaced).await?;
+        let mut cursor = replaced.unwrap_or(last).min(part.last);
         if cursor + 1 < part.oldest {
             let text = "Older messages are no longer available";
             let mut error = frames::error_frame(text, "history_truncated", "", self.dialect);
@@ -151,6 +154,16 @@ impl Client {
         }
         self.update_notify.notify_one();
         Ok(())
+    }
+
+    /// Tells the client that the messages it has after `last_kept`, if any, were lost in a restore.
+    async fn report_replacement(&mut self, room: &str, last_kept: Option<u64>) -> ConnectionResult {
+        let Some(last_kept) = last_kept else { return Ok(()) };
+        let text = "The history was restored from a backup, which lacks the latest messages";
+        let mut error = frames::error_frame(text, "history_replaced", "", self.dialect);
+        error["data"]["room"] = room.into();
+        error["data"]["from"] = (last_kept + 1).into();
+        self.send_json(&error).await
     }
 
     pub(super) async fn subscribe(&mut self, room: &str, cursor: u64) {
