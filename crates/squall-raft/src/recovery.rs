@@ -123,7 +123,12 @@ impl Raft {
         remaining.retain(|node| !recovery.removed.contains(node));
         let electorate = match recovery.removed.is_empty() {
             true => self.quorum_members().into_owned(),
-            false => Members::from_voters(&remaining),
+            false => {
+                let is_voter = |node: &NodeId| self.quorum_members().is_voter(*node);
+                Members::from_voters(
+                    &remaining.iter().copied().filter(is_voter).collect::<Vec<_>>(),
+                )
+            }
         };
         let knows = |node: NodeId| peer_terms.get(&node).is_some_and(Option::is_some);
         let is_alone = peer_terms.values().all(Option::is_some);

@@ -77,7 +77,7 @@ impl<S: ShardedService> Groups<S> {
     fn open_group(&mut self, ctx: &mut Ctx<'_, Self>, group: u16) {
         let founders = match self.placement.members(group) {
             // A member that has lost its disk recovers from the group's current members.
-            Some(members) if self.options.recovers => Members::from_voters(&members.all_nodes()),
+            Some(members) if self.options.recovers => members.clone(),
             _ => Members::from_voters(&self.layout.initial_members(group, self.founders(ctx))),
         };
         let (me, members, roster) = (ctx.me(), ctx.members().into(), Arc::default());
