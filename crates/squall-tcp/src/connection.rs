@@ -9,8 +9,8 @@ use rustls::Connection as Tls;
 const ENCRYPTED_BYTES: usize = 64 << 10;
 /// Maximum number of bytes read from one connection before the others get their turn.
 const TURN_BYTES_MAX: usize = 128 << 10;
-/// The capacity above which [`Connection::compact_output`] shrinks the output buffer.
-const IDLE_OUTPUT_BYTES_MAX: usize = 256 << 10;
+/// The capacity above which [`Connection::compact`] shrinks a buffer.
+const IDLE_BUFFER_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of bytes per read call.
 pub(crate) const READ_BYTES: usize = 64 << 10;
 
@@ -129,10 +129,13 @@ impl Connection {
         self.output.len() - self.written + usize::from(encrypted)
     }
 
-    /// Frees the part of a large output buffer that has been sent.
-    pub(crate) fn compact_output(&mut self) {
-        if self.output.capacity() > IDLE_OUTPUT_BYTES_MAX && 2 * self.written >= self.output.len() {
+    /// Frees the used parts of large buffers, which idle connections would otherwise keep.
+    pub(crate) fn compact(&mut self) {
+        if self.output.capacity() > IDLE_BUFFER_BYTES_MAX && 2 * self.written >= self.output.len() {
             self.output = self.output[std::mem::take(&mut self.written)..].to_vec();
+        }
+        if self.input.capacity() > IDLE_BUFFER_BYTES_MAX && self.consumed == self.input.len() {
+            (self.input, self.consumed) = (Vec::new(), 0);
         }
     }
 

@@ -175,3 +175,25 @@ fn a_rescue_writes_nothing_and_saves_what_precedes_the_damage() {
     assert!(fs::read(cluster.shell.path("saved")).unwrap().windows(6).any(|it| it == b"intact"));
     assert!(read_files(&cluster.data_dir(0)) == before);
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn idle_connections_keep_neither_large_requests_nor_their_replies() {
+    let mut cluster = Cluster::new(1);
+    cluster.start(0, "--max-memory 16MiB");
+    let value = vec![b'x'; 2 << 20];
+    cluster.call(0, &[b"SET", b"page", &value]);
+    let resident_mib = || {
+        let pid = cluster.members[0].child.as_ref().unwrap().id();
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
+        let line = status.lines().find_map(|it| it.strip_prefix("RssAnon:")).unwrap();
+        line.split_whitespace().next().unwrap().parse::<u64>().unwrap() >> 10
+    };
+    let mut pool: Vec<_> = (0..100).map(|_| connect(&cluster, 0)).collect();
+    for client in &mut pool {
+        client.call(&[b"EXISTS", &value]).unwrap();
+        let reply = run_transaction(client, &[&[b"GET", b"page"]]);
+        assert!(matches!(reply, RedisReply::List(_)));
+    }
+    assert!(resident_mib() < 120, "{} MiB", resident_mib());
+}

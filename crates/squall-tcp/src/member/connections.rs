@@ -162,9 +162,7 @@ impl Runtime<'_> {
             return self.release_connection(*connection);
         }
         if let ConnectionRole::Client(client) = &mut connection.role {
-            if client.is_subscriber {
-                connection.connection.compact_output();
-            }
+            connection.connection.compact();
             if client.is_under_backpressure(&connection.connection) {
                 self.track_stalled_client(token);
             }
