@@ -28,6 +28,15 @@ pub trait Service {
         None
     }
 
+    /// Returns the result of a read without copying its request, or `None` for any other request.
+    /// It must equal that of the query from [`Service::ask`].
+    fn read_in_place(
+        _state: &Self::State,
+        _request: &Self::Message,
+    ) -> Option<Result<<Self::State as State>::Answer, Refusal>> {
+        None
+    }
+
     /// Like [`State::prefetch`], but called with requests, whose reads may be served at once.
     fn prefetch(_state: &Self::State, _requests: &mut dyn Iterator<Item = &Self::Message>) {}
 

@@ -87,6 +87,11 @@ impl Service for Kv {
         }
     }
 
+    fn read_in_place(state: &Store, request: &Command) -> Option<Result<Command, Refusal>> {
+        let Command::Get(key) = request else { return None };
+        Some(state.get(key))
+    }
+
     fn prefetch(state: &Store, requests: &mut dyn Iterator<Item = &Command>) {
         state.prefetch_keys(requests.filter_map(|request| match request {
             Command::Get(key) => Some(&key[..]),

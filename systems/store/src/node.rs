@@ -71,6 +71,10 @@ impl Service for ShardRouter {
         Kv::as_command(request)
     }
 
+    fn read_in_place(state: &Store, request: &Command) -> Option<Result<Command, Refusal>> {
+        Kv::read_in_place(state, request)
+    }
+
     fn prefetch(state: &Store, requests: &mut dyn Iterator<Item = &Command>) {
         Kv::prefetch(state, requests);
     }

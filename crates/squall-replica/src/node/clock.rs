@@ -209,19 +209,23 @@ impl<S: Service> Group<S> {
         }
     }
 
+    /// Returns whether a deadline has passed that a read must reflect.
+    pub(super) fn is_tick_due(&self, now: Instant) -> bool {
+        S::State::READS_ON_TIME
+            && self.clock.is_running
+            && self.state.state.deadline().is_some_and(|due| due <= self.time_ms(now))
+    }
+
     /// Proposes a tick if a deadline has passed, and returns the index that a new read must wait
     /// for. Returns zero if no tick is needed or it cannot be written, as on a full disk.
     pub(super) fn tick_for_read(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> Index {
         if let Some(restore) = self.restored {
             return restore.read_index();
         }
-        if !S::State::READS_ON_TIME || !self.clock.is_running {
+        if !self.is_tick_due(ctx.now()) {
             return Index::ZERO;
         }
         let time_ms = self.time_ms(ctx.now());
-        if self.state.state.deadline().is_none_or(|due| due > time_ms) {
-            return Index::ZERO;
-        }
         if let Some((index, same)) = self.clock.last_read_tick
             && same == time_ms
         {

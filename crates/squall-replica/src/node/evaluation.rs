@@ -85,6 +85,10 @@ impl<S: Service> Evaluator<S> {
         self.fork.take_if(|(last, _)| last.index <= index);
     }
 
+    pub(super) fn is_idle(&self) -> bool {
+        self.clients.is_empty()
+    }
+
     pub(super) const fn is_running(&self) -> bool {
         self.running.is_some()
     }

@@ -37,6 +37,31 @@ pub(super) struct PendingRead<S: Service> {
 }
 
 impl<S: Service> Group<S> {
+    /// Serves a read if this is the only member and no request is in progress, so that it needs no
+    /// ordering. Returns `false` otherwise.
+    pub(super) fn try_read_at_once(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        from: Sender,
+        request: &S::Message,
+    ) -> bool {
+        let is_idle = self.batch.is_empty()
+            && self.writes.is_empty()
+            && self.awaiting_leader.is_empty()
+            && self.evaluator.is_idle()
+            && self.raft.single_node_read_index().is_some_and(|index| index <= self.applied)
+            && self.raft.status().last.index == self.applied;
+        if !is_idle
+            || S::State::KNOWS_OWNERS
+            || self.restored.is_some()
+            || self.is_tick_due(ctx.now())
+        {
+            return false;
+        }
+        let answer = S::read_in_place(&self.state.state, request);
+        answer.map(|answer| self.reply(ctx, from, answer)).is_some()
+    }
+
     /// Accepts a read, which must see the same client's last command.
     pub(super) fn begin_read(
         &mut self,

@@ -20,6 +20,8 @@ impl<S: Service> Group<S> {
         let (now, topics) = (ctx.now(), self.expected_topics(&message));
         match message {
             // Client requests, received directly or through another member.
+            Message::Client(request)
+                if options.is_once && self.try_read_at_once(ctx, from, &request) => {}
             Message::Client(request) => {
                 let forward = self.record_client_request(ctx, from, request);
                 self.handle_request(

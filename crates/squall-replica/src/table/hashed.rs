@@ -98,8 +98,16 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
 
 /// Scales `part` from the range `0..=whole` to `0..=count`.
 fn interpolate(part: u64, whole: u64, count: usize) -> usize {
-    let step = whole / (count as u64).max(1);
-    usize::try_from(part / step.max(1)).unwrap_or(count).min(count)
+    let scaled = if whole == u64::MAX {
+        (u128::from(part) * count as u128) >> u64::BITS
+    } else {
+        // The highest 16 bits are exact enough for a guess, and a short division is much faster.
+        let shift = (u64::BITS - whole.leading_zeros()).saturating_sub(16);
+        let short = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
+        let product = (part.min(whole) >> shift).saturating_mul(count as u64);
+        u128::from(short(product) / short(whole >> shift).max(1))
+    };
+    usize::try_from(scaled).unwrap_or(count).min(count)
 }
 
 /// Returns the first position that is not `is_before`, in time logarithmic in its distance from

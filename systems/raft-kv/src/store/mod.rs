@@ -119,6 +119,11 @@ impl Store {
         self.first.version(key)
     }
 
+    /// Returns the response to a `GET` in database 0.
+    pub(crate) fn get(&self, key: &[u8]) -> Result<Command, Refusal> {
+        Ok(Command::Value(self.first.string_value(key)?.map(<[u8]>::to_vec)))
+    }
+
     /// Updates the clock and log index before an entry is applied.
     fn begin_entry(&mut self, at: ApplyContext) {
         self.databases_mut().for_each(|database| database.begin_entry(at));
