@@ -156,7 +156,7 @@ _KEY_VALUE = (
     RedisFeature(
         "xadd-in-script", 3, "EVAL redis.call('xadd',ARGV[1],'*','f','v') 1 KEY KEY", "XLEN KEY"
     ),
-    RedisFeature("repeated-script", 4, " / ".join(["MULTI", *[_LONG_SCRIPT] * 24, "EXEC"])),
+    RedisFeature("repeated-script", 1, " / ".join(["MULTI", *[_LONG_SCRIPT] * 24, "EXEC"])),
 )
 _SELECT_SCRIPT = "redis.call('select',1);redis.call('set','KEY',1)"
 _CORS = (

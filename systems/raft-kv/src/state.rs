@@ -132,6 +132,10 @@ impl Service for Kv {
         if level == 0 {
             crate::redis::replace_lock_scripts(request);
         }
+        #[cfg(feature = "doors")]
+        if level < 4 {
+            request.expand_repeated_scripts();
+        }
         if level < 3 {
             request.replace_flushdb_with_flushall();
         }

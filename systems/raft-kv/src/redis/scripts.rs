@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use squall_node::Refusal;
-use squall_wire::resp::{Reply, write_reply};
+use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::{commands, replies};
 use crate::commands::{CommandSpec, Context, KeyPositions, ParseResult, Request, arity_error};
@@ -83,6 +83,27 @@ impl Command {
                 script_sources(transaction.words.iter()).into_iter().map(<[u8]>::to_vec).collect()
             }
             _ => Vec::new(),
+        }
+    }
+
+    /// Gives each [`REPEATED_SCRIPT`] call its own copy of the source, for older members. Does
+    /// nothing if the transaction would become too long.
+    pub(crate) fn expand_repeated_scripts(&mut self) {
+        let sources = self.repeated_script_sources();
+        let (Self::Exec(transaction), false) = (self, sources.is_empty()) else { return };
+        let mut encoded = Vec::new();
+        transaction.encode(&mut encoded);
+        let repeated = transaction.words.iter().filter_map(|word| word.as_call(REPEATED_SCRIPT));
+        let repeated = repeated.filter_map(|args| Script::decode_repeated(args, &sources));
+        if encoded.len() + repeated.map(|it| it.job.source.len()).sum::<usize>() > REQUEST_BYTES_MAX
+        {
+            return;
+        }
+        for word in &mut transaction.words {
+            let repeated = word.as_call(REPEATED_SCRIPT);
+            if let Some(script) = repeated.and_then(|it| Script::decode_repeated(it, &sources)) {
+                *word = script.encode();
+            }
         }
     }
 }
