@@ -351,6 +351,14 @@ impl Raft {
                 return Err(RejectReason::Full);
             }
         }
+        // A follower that has stored everything in its reserve need not wait for its next probe.
+        for follower in leader.followers.values_mut() {
+            if follower.free_space == DiskSpaceStatus::Reserve
+                && follower.match_index.next() == id.index
+            {
+                follower.restart_probe(id.index);
+            }
+        }
         leader.pending_writes.push_back((cx.disk().position(), id.index));
         leader.uncommitted.push_back((id.index, size));
         leader.uncommitted_bytes += size;
@@ -450,11 +458,16 @@ impl Raft {
             AppendOutcome::Full(index) => {
                 cx.mark("raft: a follower's disk is full");
                 let has_all = index >= self.log.last().index;
-                follower.free_space =
-                    if has_all { DiskSpaceStatus::Reserve } else { DiskSpaceStatus::None };
+                let keeps_up =
+                    follower.free_space == DiskSpaceStatus::Reserve && index > follower.match_index;
+                follower.free_space = if has_all || keeps_up {
+                    DiskSpaceStatus::Reserve
+                } else {
+                    DiskSpaceStatus::None
+                };
                 follower.set_match_index(index.min(self.log.last().index));
                 follower.restart_probe(index.next());
-                follower.mode = ReplicationMode::Probe { waits: true };
+                follower.mode = ReplicationMode::Probe { waits: has_all || !keeps_up };
             }
             AppendOutcome::Conflict { prev, term, first } => {
                 self.on_append_rejected(cx, from, prev, (term, first));

@@ -125,6 +125,23 @@ impl Log {
         disk.compact(FILE_NAME, self.base.index.0).map(drop)
     }
 
+    /// Removes the base's record from the disk, where it keeps a whole segment alive, if the
+    /// `snapshot` that ends there supplies its term.
+    pub(crate) fn drop_base_record(
+        &self,
+        mut disk: Files<'_>,
+        snapshot: Index,
+    ) -> Result<(), DiskError> {
+        // Until a reset, that record shows that the later ones conflict with the snapshot.
+        if self.base.index == snapshot
+            && !self.needs_reset
+            && disk.bounds(FILE_NAME)?.first <= snapshot.0
+        {
+            disk.compact(FILE_NAME, snapshot.0)?;
+        }
+        Ok(())
+    }
+
     /// Returns the last entry, which is the base if the log is empty.
     pub(crate) const fn last(&self) -> EntryId {
         self.last

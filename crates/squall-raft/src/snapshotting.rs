@@ -61,6 +61,15 @@ impl Raft {
         cx.disk().set_headroom(snapshot::FILE_NAME, bytes);
     }
 
+    /// Discards the entries that the snapshot covers, which are kept for lagging members.
+    pub fn discard_retained_log(&mut self, cx: &mut dyn Cx) {
+        let last = self.snapshot().last.index;
+        let compacted = self.log.compact(cx.disk(), last);
+        if let Err(error) = compacted.and_then(|()| self.log.drop_base_record(cx.disk(), last)) {
+            self.on_disk_error(cx, "the log", &error);
+        }
+    }
+
     /// Returns whether a snapshot is being written or received, or is not durable yet.
     #[must_use]
     pub const fn is_storing_snapshot(&self) -> bool {

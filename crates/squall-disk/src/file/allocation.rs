@@ -10,7 +10,9 @@ use crate::space::{SPARE_BYTES, available_bytes, is_out_of_space, preallocate_ra
 
 /// Step size for the preallocation of logs.
 const LOG_STEP_BYTES: u64 = 2 << 20;
-/// Step size for cells, and for logs once space is scarce.
+/// Logs use that step only while this much is free, since a member may have dozens of them.
+const AMPLE_BYTES: u64 = 256 << 20;
+/// Step size for cells, and for logs otherwise.
 const SMALL_STEP_BYTES: u64 = 128 << 10;
 /// Space is scarce below this size. It is then measured on every use.
 const SCARCE_BYTES: u64 = 32 << 20;
@@ -52,7 +54,7 @@ impl FileDevice {
         let handle = &self.files[file.index()];
         handle.file()?;
         let is_log = handle.is_log;
-        let step = match is_log && self.available >= SCARCE_BYTES {
+        let step = match is_log && self.available >= AMPLE_BYTES {
             true => LOG_STEP_BYTES,
             false => SMALL_STEP_BYTES,
         };

@@ -26,8 +26,14 @@ const RETAINED_BYTES_MIN: u64 = 4 << 20;
 
 /// A snapshot starts early once less than this and its own size are free beyond the headroom.
 const SCARCE_SPACE_BYTES: u64 = 32 << 20;
-/// While space is scarce, a snapshot starts once it frees this much, or a sixteenth of its size.
+/// A snapshot needs this much space beyond its headroom, or its own size if that is less.
+const SPACE_MARGIN_BYTES: u64 = 512 << 10;
+/// A snapshot starts early only if it frees this much.
+const RECLAIMED_BYTES_MIN: u64 = 512 << 10;
+/// On a nearly full disk, a snapshot starts once it frees this much, or a sixteenth of its size.
 const RECLAIMED_BYTES_ENOUGH: u64 = 2 << 20;
+/// While space is scarce, lagging members have this long to fetch the entries of a snapshot.
+const SCARCE_RETENTION: Duration = Duration::from_millis(200);
 /// The approximate size of an entry on disk, apart from its data.
 const ENTRY_OVERHEAD_BYTES: u64 = 64;
 
@@ -112,9 +118,16 @@ impl<S: Service> Group<S> {
         let since = self.applied.0.saturating_sub(self.raft.snapshot().last.index.0);
         self.snapshots.peak_headroom = self.snapshots.peak_headroom.max(self.disk.headroom);
         let free = ctx.disk().free_bytes();
+        if free.is_some_and(|free| free < SCARCE_SPACE_BYTES + self.disk.headroom)
+            && (self.disk.is_nearly_full
+                || ctx.members().len() == 1
+                || ctx.now().since(self.snapshots.last_reclaim) >= SCARCE_RETENTION)
+        {
+            self.raft.discard_retained_log(ctx);
+        }
         let is_due = match free {
             // A snapshot that does not fit would use up the reserve, and free nothing.
-            Some(0) => false,
+            Some(free) if free <= SPACE_MARGIN_BYTES.min(self.disk.headroom) => false,
             Some(free) if self.is_worth_reclaiming(ctx.now(), since, free) => true,
             _ if self.raft.is_full() && !self.disk.is_nearly_full => {
                 since > 0 && ctx.now().since(self.snapshots.last_reclaim) >= RECLAIM_INTERVAL
@@ -138,7 +151,7 @@ impl<S: Service> Group<S> {
             self.state.state.view(),
             (self.snapshots.bytes_since_snapshot, self.snapshots.batched),
         );
-        self.limit_retained_log(since, free, options);
+        self.limit_retained_log(since, options);
         self.snapshots.writing = Some(SnapshotWriter { view, cursor: 0, bytes, covered_bytes });
         self.write_snapshot_chunk(ctx, piece_bytes);
     }
@@ -167,15 +180,17 @@ impl<S: Service> Group<S> {
                 obsolete >= RECLAIMED_BYTES_ENOUGH.min(size / 16)
                     && now.since(snapshots.last_reclaim) >= RECLAIM_INTERVAL
             }
+            // Up to sixteen groups may share the disk.
             false => {
-                free < SCARCE_SPACE_BYTES + size && obsolete >= RECLAIMED_BYTES_ENOUGH.max(free / 2)
+                let enough = (size.min(free) / 2).max(free / 16).max(RECLAIMED_BYTES_MIN);
+                free < SCARCE_SPACE_BYTES + size && obsolete >= enough
             }
         }
     }
 
     /// Limits the log that Raft retains for lagging members. Raft counts entries, which would be
     /// far too many bytes if they are batches. `entries` were applied since the last snapshot.
-    fn limit_retained_log(&mut self, entries: u64, free: Option<u64>, options: &Options) {
+    fn limit_retained_log(&mut self, entries: u64, options: &Options) {
         let Snapshots { bytes_since_snapshot, batched, .. } = self.snapshots;
         let commands = options.raft.catch_up.saturating_mul(RETAINED_COMMANDS_PER_ENTRY);
         let bytes = match self.raft.members().all_nodes().len() {
@@ -185,8 +200,7 @@ impl<S: Service> Group<S> {
                 .saturating_mul(bytes_since_snapshot / (entries + batched))
                 .max(RETAINED_BYTES_MIN),
         };
-        let affordable = if self.disk.is_nearly_full { 0 } else { free.unwrap_or(u64::MAX) / 4 };
-        self.raft.set_catch_up_bytes(bytes.min(affordable).min(options.raft.catch_up_bytes));
+        self.raft.set_catch_up_bytes(bytes.min(options.raft.catch_up_bytes));
     }
 
     /// Writes the next piece once the previous one is durable. Commands thus wait for at most one

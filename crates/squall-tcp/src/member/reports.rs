@@ -107,8 +107,8 @@ impl Runtime<'_> {
             log(&match is_full {
                 true => {
                     format!(
-                        "the disk holding {data} is full; new data is rejected until space is \
-                         freed"
+                        "the disk holding {data} is full, apart from the space for the next \
+                         snapshot; new data is rejected until space is freed"
                     )
                 }
                 false => format!("the disk holding {data} has free space again"),
