@@ -34,7 +34,18 @@ fn visit_hash(room: &str, user: &str) -> u64 {
 }
 
 impl RestoreRecords {
-    pub(crate) fn new(last_by_room: BTreeMap<Arc<str>, u64>, time_ms: u64) -> Self {
+    /// Starts the records of a restore. A user may also have missed an `earlier` one.
+    pub(crate) fn new(
+        mut last_by_room: BTreeMap<Arc<str>, u64>,
+        time_ms: u64,
+        earlier: Option<&Self>,
+    ) -> Self {
+        if let Some(earlier) = earlier {
+            last_by_room.retain(|room, _| earlier.last_by_room.contains_key(room));
+            last_by_room
+                .iter_mut()
+                .for_each(|(room, last)| *last = earlier.last_by_room[room].min(*last));
+        }
         let (last_by_room, until_ms) = (Arc::new(last_by_room), time_ms + RETENTION_MS);
         Self { last_by_room, visits: Arc::default(), until_ms }
     }

@@ -416,7 +416,8 @@ impl State for Chat {
 
     fn on_backup_restored(&mut self, at: ApplyContext, _unix_us: u64) {
         let rooms = self.rooms.iter().map(|(name, room)| (Arc::clone(name), room.last));
-        self.restore = Some(RestoreRecords::new(rooms.collect(), at.time_ms));
+        self.restore =
+            Some(RestoreRecords::new(rooms.collect(), at.time_ms, self.restore.as_ref()));
     }
 
     fn touched(&mut self, topics: &mut Vec<u64>) {
