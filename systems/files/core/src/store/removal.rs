@@ -14,22 +14,24 @@ use crate::{ExtentId, Layout, Membership, ShardRequest};
 const PROBED_MAX: usize = 16;
 
 impl Store {
-    /// Returns how many bytes the other members lack to hold all files without this one. Returns 0
-    /// if one of them does not report its free space.
+    /// Returns how many bytes the other members lack to hold all files without this one. A member
+    /// that does not report its free space is assumed to have enough.
     ///
     /// # Errors
     /// Fails if the index is unavailable.
     pub async fn removal_shortfall(&self, member: u8) -> Result<u64, Error> {
-        let Some(index) = self.current_index().await? else { return Ok(0) };
-        self.refresh_reports().await;
+        let index = self.current_index().await?;
+        let index = index.ok_or_else(|| Error::Unavailable("the index is not loaded".into()))?;
+        let others = self.membership().active.into_iter().filter(|other| *other != member);
+        // A member that was merely slow may still count as down.
+        let ping = |other| self.call_shard(other, ShardRequest::Ping, Bytes::new());
+        join_all(others.clone().map(ping).collect::<Vec<_>>()).await;
         let free_bytes = |other: u8| match other == self.config.me {
             true => self.host.free_bytes(),
             false => self.lock_state().reports.get(&other)?.free_bytes,
         };
-        let others = self.membership().active.into_iter().filter(|other| *other != member);
-        let capacities: Option<BTreeMap<u8, u64>> =
-            others.map(|other| Some((other, free_bytes(other)?))).collect();
-        let Some(mut capacities) = capacities else { return Ok(0) };
+        let mut capacities: BTreeMap<u8, u64> =
+            others.map(|other| (other, free_bytes(other).unwrap_or(u64::MAX / 2))).collect();
         let (mut needed, mut one_shard_each, mut moves_data) = (0, 0, false);
         for (_, layout) in index.extents() {
             let shard_bytes = |data: u8| u64::from(layout.size).div_ceil(data.max(1).into());
