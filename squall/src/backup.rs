@@ -72,7 +72,13 @@ fn export_store(
     let failed = |error| Failure::cannot_create(format!("{}: {error}", args.file.display()));
     let mut out = BufWriter::new(File::create(path).map_err(failed)?);
     let count = store.save(&mut out).map_err(|error| {
-        let hint = format!("If this is not a Redis port, {ADDRESS_HINT}");
+        if error.kind() == ErrorKind::Unsupported {
+            return Failure::data(format!("cannot back up {at}: {error}"));
+        }
+        let hint = format!(
+            "If the server needs a password, pass --passwords FILE. If this is not a Redis port, \
+             {ADDRESS_HINT}"
+        );
         Failure::input_output(format!("cannot back up {at}: {error}\n{hint}"))
     })?;
     out.get_ref().sync_all().map_err(failed)?;

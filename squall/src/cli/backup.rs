@@ -26,8 +26,8 @@ pub(crate) struct BackupArgs {
     /// needs no majority, but misses the writes that they did not receive.
     #[arg(long, value_name = "DIR", conflicts_with = "at")]
     pub(crate) data: Vec<PathBuf>,
-    /// With --data, omit the stored files of which the survivors have too few shards, and ignore
-    /// a survivor's log if it is damaged.
+    /// With --data, omit the stored files of which the survivors have too few shards, and the
+    /// groups of slots that they lack. Use a damaged log up to its first damaged record.
     #[arg(long, requires = "data", conflicts_with = "at")]
     pub(crate) skip_lost: bool,
     #[command(flatten)]

@@ -202,6 +202,11 @@ impl<'f> Reader<'f> {
         if !self.skip_blanks()? {
             return Err(incomplete());
         }
+        if self.offset == 0 && self.buffer.starts_with(b"REDIS0") {
+            let text = "this is an RDB file, which squall cannot read; load it into Redis, and run \
+                        `squall backup` at that server's port";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
         let mut partial = ParseState::default();
         loop {
             let rest = &self.buffer[self.used..];

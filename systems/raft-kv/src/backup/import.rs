@@ -1,6 +1,8 @@
 //! The data in Redis that a store cannot hold. A backup fails and names it, since it could not be
 //! restored.
 
+use std::io::{self, ErrorKind};
+
 use squall_wire::resp::{BULK_BYTES_MAX, REQUEST_BYTES_MAX};
 
 use super::databases::DATABASE_MAX;
@@ -9,6 +11,9 @@ use crate::client::{Client, RedisReply};
 
 /// The size that an argument adds to a request, apart from its bytes.
 const ARGUMENT_OVERHEAD_BYTES: usize = 16;
+
+/// Maximum number of keys that an error names.
+const LISTED_MAX: usize = 20;
 
 /// Returns the start of a key, quoted for a message.
 pub(super) fn quote_key(key: &[u8]) -> String {
@@ -46,35 +51,64 @@ fn refuse_databases(numbers: Vec<u32>) -> Result<(), AttemptError> {
         return Ok(());
     }
     let numbers: Vec<_> = numbers.into_iter().map(|number| number.to_string()).collect();
-    Err(AttemptError::fatal(format!(
+    let text = format!(
         "the server has keys in database {}, but a store has only databases 0 to {DATABASE_MAX}; \
          MOVE those keys or delete them",
         numbers.join(" and ")
-    )))
+    );
+    Err(AttemptError::Fatal(io::Error::new(ErrorKind::Unsupported, text)))
 }
 
-/// Fails if a key, or the arguments that one command must hold with it, exceed a store's limits.
-pub(super) fn check_size(key: &[u8], arguments: &[Vec<u8>]) -> Result<(), AttemptError> {
-    let sizes = || arguments.iter().map(Vec::len).chain([key.len()]);
-    let (largest, total) =
-        (sizes().max().unwrap_or(0), sizes().map(|it| it + ARGUMENT_OVERHEAD_BYTES));
-    let (what, bytes, limit) = match total.sum::<usize>() + 4 * ARGUMENT_OVERHEAD_BYTES {
-        _ if key.len() > BULK_BYTES_MAX => ("a name", key.len(), BULK_BYTES_MAX),
-        _ if largest > BULK_BYTES_MAX => ("a value", largest, BULK_BYTES_MAX),
-        total if total > REQUEST_BYTES_MAX => ("an element", total, REQUEST_BYTES_MAX),
-        _ => return Ok(()),
-    };
-    Err(AttemptError::fatal(format!(
-        "the key {} has {what} of {bytes} bytes, but a store holds at most {} MiB; split it or \
-         delete it",
-        quote_key(key),
-        limit >> 20
-    )))
+/// The keys that a store cannot hold: their number, and the problems of the first ones.
+#[derive(Default)]
+pub(super) struct UnsupportedKeys {
+    count: usize,
+    problems: Vec<String>,
 }
 
-pub(super) fn unsupported_type_error(key: &[u8], name: &str) -> AttemptError {
-    AttemptError::fatal(format!(
-        "the key {} has the type {name:?}, which a store cannot hold; convert it or delete it",
-        quote_key(key)
-    ))
+impl UnsupportedKeys {
+    fn add(&mut self, key: &[u8], problem: &str) {
+        let text = format!("\n  {} has {problem}", quote_key(key));
+        if !self.problems.contains(&text) {
+            self.count += 1;
+            self.problems.extend((self.count <= LISTED_MAX).then_some(text));
+        }
+    }
+
+    pub(super) fn add_type(&mut self, key: &[u8], name: &str) {
+        self.add(key, &format!("the type {name:?}"));
+    }
+
+    /// Records a key if it, or the arguments that one command must hold with it, are too large.
+    pub(super) fn check_sizes<'e>(
+        &mut self,
+        key: &[u8],
+        mut elements: impl Iterator<Item = &'e [Vec<u8>]>,
+    ) {
+        let problem = elements.find_map(|arguments| {
+            let sizes = || arguments.iter().map(Vec::len).chain([key.len()]);
+            let largest = sizes().max().unwrap_or(0);
+            let total = sizes().sum::<usize>() + (arguments.len() + 5) * ARGUMENT_OVERHEAD_BYTES;
+            let (what, bytes, limit) = match () {
+                () if key.len() > BULK_BYTES_MAX => ("a name", key.len(), BULK_BYTES_MAX),
+                () if largest > BULK_BYTES_MAX => ("a value", largest, BULK_BYTES_MAX),
+                () if total > REQUEST_BYTES_MAX => ("a name and element", total, REQUEST_BYTES_MAX),
+                () => return None,
+            };
+            Some(format!("{what} of {bytes} bytes; the limit is {} MiB", limit >> 20))
+        });
+        problem.iter().for_each(|problem| self.add(key, problem));
+    }
+
+    /// Fails if any key was recorded.
+    pub(super) fn into_result(self) -> io::Result<()> {
+        if self.count == 0 {
+            return Ok(());
+        }
+        let (count, problems) = (self.count, self.problems.concat());
+        let text = format!(
+            "a store cannot hold {count} of the keys:{problems}\nSplit, convert or delete them"
+        );
+        Err(io::Error::new(ErrorKind::Unsupported, text))
+    }
 }

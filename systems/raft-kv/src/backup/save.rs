@@ -49,6 +49,7 @@ const COLLECTIONS: [ValueType; 4] = [
 struct Backup<'o> {
     out: &'o mut dyn Write,
     saved: KeySet,
+    unsupported: import::UnsupportedKeys,
     /// The database that is being saved. The higher ones are complete.
     database: u8,
     /// The database that the commands written so far leave selected.
@@ -71,6 +72,7 @@ impl Target {
         let mut backup = Backup {
             out: &mut out,
             saved,
+            unsupported: import::UnsupportedKeys::default(),
             database: DATABASE_MAX,
             selected: 0,
             done,
@@ -92,6 +94,7 @@ impl Target {
             }
         }
         let count = backup.saved.len();
+        backup.unsupported.into_result()?;
         file::write_end_marker(&mut out, count)?;
         out.flush().map(|()| count)
     }
@@ -180,9 +183,12 @@ impl Backup<'_> {
             let (mut others, mut again) = (Vec::new(), Vec::new());
             for (key, name) in keys.iter().zip(&types) {
                 if !matches!(name, RedisReply::Text(name) if name == "stream") {
-                    others.push((key, parse_value_type(key, name)?));
+                    match parse_value_type(name)? {
+                        Ok(kind) => others.push((key, kind)),
+                        Err(name) => self.unsupported.add_type(key, name),
+                    }
                 } else if let Some(stream) = stream::fetch_stream(client, key)? {
-                    stream.entry_fields().try_for_each(|it| import::check_size(key, it))?;
+                    self.unsupported.check_sizes(key, stream.entry_fields());
                     self.write(key, |mut out| stream.write(&mut out, key))?;
                 } else {
                     again.push(key.clone());
@@ -238,7 +244,7 @@ impl Backup<'_> {
             return Ok(false);
         }
         let width = if matches!(kind.write, "HSET" | "ZADD") { 2 } else { 1 };
-        elements.chunks(width).try_for_each(|element| import::check_size(key, element))?;
+        self.unsupported.check_sizes(key, elements.chunks(width));
         if kind.write == "ZADD" {
             // Replies list the member first, but `ZADD` takes the score first.
             elements.as_chunks_mut::<2>().0.iter_mut().for_each(|pair| pair.reverse());
@@ -322,12 +328,12 @@ fn read_pages(
     }
 }
 
-fn parse_value_type(key: &[u8], answer: &RedisReply) -> Result<&'static ValueType, AttemptError> {
+/// Returns a key's type, or its name if a store lacks it.
+fn parse_value_type(answer: &RedisReply) -> Result<Result<&'static ValueType, &str>, AttemptError> {
     match answer {
         // A key that has been deleted reads as a missing string.
-        RedisReply::Text(name) if name == STRING.name || name == "none" => Ok(&STRING),
-        RedisReply::Text(name) => (COLLECTIONS.iter().find(|it| it.name == name))
-            .ok_or_else(|| import::unsupported_type_error(key, name)),
+        RedisReply::Text(name) if name == STRING.name || name == "none" => Ok(Ok(&STRING)),
+        RedisReply::Text(name) => Ok(COLLECTIONS.iter().find(|it| it.name == name).ok_or(name)),
         answer => Err(AttemptError::from_reply(answer)),
     }
 }

@@ -15,6 +15,9 @@ const COMMANDS_MAX: usize = 50_000;
 /// Upper bound on the size of a command in the log, excluding its arguments.
 const COMMAND_BYTES: usize = 64;
 
+const TOO_LONG_ERROR: &str =
+    "ERR the transaction is too long: the limit is 12 MiB and 50,000 commands";
+
 /// A connection's queued commands and watched keys.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Session {
@@ -188,9 +191,7 @@ impl Session {
             }
             command => {
                 *open = QueuedCommands { is_aborted: true, ..QueuedCommands::default() };
-                TransactionStep::Error(
-                    command.err().unwrap_or_else(|| "ERR the transaction is too long".into()),
-                )
+                TransactionStep::Error(command.err().unwrap_or_else(|| TOO_LONG_ERROR.into()))
             }
         }
     }

@@ -11,6 +11,9 @@ use crate::commands::split_call;
 use crate::message::Command;
 use crate::operations::{Change, Query};
 
+#[cfg(feature = "doors")]
+pub(super) const VALUE_TOO_LARGE: &str = "a value would be too large (8 MiB)";
+
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Limit {
     ReplyElements,
@@ -23,6 +26,8 @@ pub(super) enum Limit {
     KeysListed,
     PatternSize,
     PatternSteps,
+    FloatDigits,
+    HashFloatDigits,
 }
 
 impl Limit {
@@ -38,6 +43,8 @@ impl Limit {
             Self::KeysListed => "there are too many keys for KEYS: use SCAN",
             Self::PatternSize => "the pattern is too long",
             Self::PatternSteps => "the pattern is too complex",
+            Self::FloatDigits => "value has more digits than INCRBYFLOAT supports",
+            Self::HashFloatDigits => "value has more digits than HINCRBYFLOAT supports",
         }
     }
 
@@ -48,7 +55,7 @@ impl Limit {
     /// Returns the description of the limit that a command has exceeded, if any.
     #[cfg(feature = "doors")]
     pub(super) fn exceeded_in(result: &Result<Command, Refusal>) -> Option<&'static str> {
-        const ALL: [Limit; 10] = [
+        const ALL: [Limit; 12] = [
             Limit::ReplyElements,
             Limit::ReplyKeys,
             Limit::StringSize,
@@ -59,9 +66,15 @@ impl Limit {
             Limit::KeysListed,
             Limit::PatternSize,
             Limit::PatternSteps,
+            Limit::FloatDigits,
+            Limit::HashFloatDigits,
         ];
         let refusal = result.as_ref().err()?;
-        ALL.map(Self::text).into_iter().find(|text| *text == refusal.text)
+        Some(match ALL.into_iter().find(|limit| limit.text() == refusal.text)? {
+            Self::ReplyElements | Self::ReplyKeys => "a reply would be too long (12 MiB)",
+            Self::StringSize | Self::BitOffset => VALUE_TOO_LARGE,
+            limit => limit.text(),
+        })
     }
 }
 
@@ -76,10 +89,14 @@ pub(super) fn may_apply_in_part(request: &Command) -> bool {
 fn may_exceed_limit(command: &Command) -> bool {
     match command {
         Command::Ask(Query::MGet(_) | Query::Call(_))
-        | Command::Change(Change::Append { .. } | Change::SetRange { .. }) => true,
+        | Command::Change(
+            Change::Append { .. } | Change::SetRange { .. } | Change::IncrByFloat { .. },
+        ) => true,
         Command::Change(Change::Call(words)) => split_call(words).is_some_and(|(command, _)| {
-            let is_bounded =
-                matches!(command.name, "setbit" | "bitfield" | "xclaim" | "xautoclaim");
+            let is_bounded = matches!(
+                command.name,
+                "setbit" | "bitfield" | "hincrbyfloat" | "xclaim" | "xautoclaim"
+            );
             is_bounded || command.copies || !command.is_write && !command.is_internal()
         }),
         _ => false,

@@ -5,9 +5,9 @@ use squall_node::{Duration, Wire};
 use squall_replica::{ApplyContext, Evaluation, Progress};
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
-use super::limits::Limit;
+use super::limits::{Limit, VALUE_TOO_LARGE};
 use super::transactions::TRANSACTION_GROWTH_MAX;
-use super::{Store, is_removal_only};
+use super::{Store, VALUE_BYTES_MAX, is_removal_only};
 use crate::commands::{Context, command_keys, split_call};
 use crate::message::Command;
 use crate::operations::databases::SELECT;
@@ -123,6 +123,10 @@ impl Store {
             bytes > budget.bytes_left || store.data_bytes() > data_bytes + TRANSACTION_GROWTH_MAX
         };
         let mut commands = |words: Vec<Vec<u8>>| {
+            if words.iter().any(|word| word.len() > VALUE_BYTES_MAX) {
+                exceeded = Some(VALUE_TOO_LARGE);
+                return error_reply("ERR the value is too large");
+            }
             let mut command = match translate_command(script, &words, self.selected) {
                 Ok(_) if is_too_much(self, bytes) => return error_reply("ERR too many writes"),
                 Ok(command) => command,

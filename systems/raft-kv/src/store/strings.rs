@@ -124,9 +124,7 @@ impl Database {
         let sum = float::add_decimals(old, by);
         let sum = sum.map_err(|wrong| match wrong {
             FloatError::NotANumber => command_error("value is not a valid float"),
-            FloatError::TooManyDigits => {
-                command_error("value has more digits than INCRBYFLOAT supports")
-            }
+            FloatError::TooManyDigits => Limit::FloatDigits.error(),
         })?;
         self.set(key, sum.as_bytes(), Expiry::Unchanged);
         Ok(Command::Value(Some(sum.into_bytes())))

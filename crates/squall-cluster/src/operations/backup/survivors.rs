@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use squall_node::{ActorId, DiskError};
 use squall_replica::control::archive::{self, ArchiveItem};
-use squall_replica::control::{Index, Term};
+use squall_replica::control::{EntryId, Index, Term};
 use squall_replica::groups::voting_groups;
 use squall_tcp::{ServeError, StoppedMember};
 use squall_terminal::exit::Failure;
@@ -55,8 +55,17 @@ pub fn save_survivors(
     }
     let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
     let mut file = create_backup_file(path, system).map_err(unwritable)?;
+    let mut lost_count = 0;
     for group in 0..system.group_count() {
-        let member = most_up_to_date_member(&mut members, system, group, skips_lost)?;
+        let member = match most_up_to_date_member(&mut members, system, group, skips_lost) {
+            Err(_) if skips_lost && lost_count + 1 < system.group_count() => {
+                lost_count += 1;
+                print_stderr(&format!("warning: the backup omits all keys of group {group}"));
+                file.write_group_header(EntryId::default()).map_err(unwritable)?;
+                continue;
+            }
+            member => member?,
+        };
         let prefix = system.file_prefix(group);
         let Some(rescue) = rescue else {
             copy_group(member, &prefix, &mut file)?.map_err(unwritable)?;
@@ -76,6 +85,7 @@ pub fn save_survivors(
 struct Survivor<'s> {
     directory: &'s Path,
     files: StoppedMember,
+    reported_damage: Option<DiskError>,
 }
 
 impl Survivor<'_> {
@@ -129,7 +139,7 @@ fn open_survivors(directories: &[PathBuf], skips_lost: bool) -> Result<Vec<Survi
             opened => opened.map_err(serve_failure)?,
         };
         files.journal_damage().map_or(Ok(()), |it| accept_damage(directory, it, skips_lost))?;
-        let member = Survivor { directory, files };
+        let member = Survivor { directory, files, reported_damage: None };
         let identity = (member.files.system.clone(), cluster);
         if *first.get_or_insert_with(|| identity.clone()) != identity {
             let [a, b] = [&directories[0], directory].map(|it| it.display());
@@ -154,7 +164,10 @@ fn most_up_to_date_member<'m, 's>(
     for (at, member) in members.iter_mut().enumerate() {
         let mut last = member.last_entry(system, group);
         if let Err(error @ DiskError::Corrupt(_)) = &last {
-            accept_damage(member.directory, error, skips_damaged)?;
+            if member.reported_damage.as_ref() != Some(error) {
+                accept_damage(member.directory, error, skips_damaged)?;
+                member.reported_damage = Some(error.clone());
+            }
             member.files.salvage_logs(true);
             last = member.last_entry(system, group);
             member.files.salvage_logs(false);
@@ -174,8 +187,13 @@ fn most_up_to_date_member<'m, 's>(
             Failure::data(format!(
                 "{}: this is only a part of the cluster's data, or none of it. Pass the directory \
                  of each surviving member with its own --data, or back up the running cluster with \
-                 --at",
-                names.join(", ")
+                 --at{}",
+                names.join(", "),
+                match system.layout {
+                    Some(_) =>
+                        format!(". To omit group {group} and any other lost one, pass --skip-lost"),
+                    None => String::new(),
+                }
             ))
         }));
     };

@@ -93,7 +93,7 @@ impl Database {
                 let sum = float::add_decimals(&old, by).map_err(|wrong| match wrong {
                     FloatError::NotANumber => command_error("hash value is not a float"),
                     FloatError::TooManyDigits => {
-                        command_error("value has more digits than HINCRBYFLOAT supports")
+                        crate::store::limits::Limit::HashFloatDigits.error()
                     }
                 })?;
                 self.set_field(key, field, sum.as_bytes())?;
