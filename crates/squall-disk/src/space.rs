@@ -9,10 +9,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rustix::io::Errno;
 use squall_node::mix;
 
+use crate::device::SECTOR_BYTES;
+
 /// A ballast file that is deleted when the disk fills up. The node can then still write the votes,
 /// short entries and small snapshots that it needs to free space.
 pub(crate) const SPARE_FILE: &str = "SPARE";
 pub(crate) const SPARE_BYTES: u64 = 4 << 20;
+/// A file that exists only briefly, while a directory is being opened.
+const PROBE_FILE: &str = ".probe";
 
 /// The spare file of a directory.
 #[derive(Debug)]
@@ -27,7 +31,7 @@ impl Spare {
     /// Allocates the file if there is enough space.
     pub(crate) fn new(directory: &Path) -> Self {
         let path = directory.join(SPARE_FILE);
-        let can_preallocate = can_preallocate(&path);
+        let can_preallocate = can_preallocate(directory);
         let spare = Self { path, is_allocated: AtomicBool::new(false), can_preallocate };
         spare.allocate(available_bytes(directory));
         spare
@@ -48,7 +52,7 @@ impl Spare {
     }
 
     fn fill(&self) -> io::Result<()> {
-        let file = open_spare(&self.path)?;
+        let file = OpenOptions::new().write(true).create(true).truncate(false).open(&self.path)?;
         preallocate_range(&file, 0, SPARE_BYTES, false)?;
         if allocated_bytes(&file.metadata()?) >= SPARE_BYTES {
             return Ok(());
@@ -65,22 +69,18 @@ impl Spare {
     }
 }
 
-fn open_spare(path: &Path) -> io::Result<File> {
-    OpenOptions::new().write(true).create(true).truncate(false).open(path)
-}
-
-/// Tries to preallocate the first block of the spare file.
-fn can_preallocate(path: &Path) -> bool {
-    let probe = || -> io::Result<bool> {
-        let file = open_spare(path)?;
-        if is_copy_on_write(&file) {
-            return Ok(false);
-        }
-        preallocate_range(&file, 0, 1, false)?;
-        // The file has a length only if an earlier incarnation had to write it.
-        file.metadata().map(|it| it.blocks() > 0 && it.len() == 0)
-    };
-    probe().unwrap_or_else(|error| is_out_of_space(&error))
+/// Returns whether preallocating a new file takes space. If there is no inode to find out, that is
+/// not relied on.
+fn can_preallocate(directory: &Path) -> bool {
+    let path = directory.join(PROBE_FILE);
+    let Ok(file) = File::create(&path) else { return false };
+    let can_preallocate = !is_copy_on_write(&file)
+        && match preallocate_range(&file, 0, SECTOR_BYTES, false) {
+            Ok(()) => file.metadata().is_ok_and(|it| allocated_bytes(&it) >= SECTOR_BYTES),
+            Err(error) => is_out_of_space(&error),
+        };
+    drop(file);
+    fs::remove_file(&path).is_ok() && can_preallocate
 }
 
 fn allocated_bytes(metadata: &fs::Metadata) -> u64 {
