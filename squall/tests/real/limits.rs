@@ -202,8 +202,8 @@ fn idle_connections_keep_neither_large_requests_nor_their_replies() {
 fn a_script_cannot_store_a_value_that_a_client_could_not() {
     let cluster = Cluster::new_started(1);
     let script = b"redis.call('set', 'a', 1) redis.call('set', 'b', ('x'):rep(9000000))";
-    let mut client = connect(&cluster, 0);
     cluster.call(0, &[b"DEL", b"a"]);
+    let mut client = connect(&cluster, 0);
     let reply = client.call(&[b"EVAL", script, b"0"]).unwrap();
     assert!(matches!(&reply, RedisReply::Error(it) if it.contains("had no effect")), "{reply:?}");
     assert_eq!(cluster.call(0, &[b"DBSIZE"]), RedisReply::Number(0));
