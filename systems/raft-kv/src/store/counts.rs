@@ -61,6 +61,7 @@ mod fitting {
             let collections = &database.collections;
             let heads = command_keys(words).into_iter().filter_map(|key| collections.metadata(key));
             let bytes = heads.map(|head| collections.sizes.get(head.id)).max().unwrap_or(0);
+            let bytes = bytes.min(wanted.saturating_mul(collections.sizes.element_max));
             let has_cursor = words[0].eq_ignore_ascii_case(b"xautoclaim");
             if bytes <= RESPONSE_BYTES_MAX || !is_alone && !has_cursor {
                 return;

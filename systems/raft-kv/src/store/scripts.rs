@@ -5,6 +5,7 @@ use squall_node::{Duration, Wire};
 use squall_replica::{ApplyContext, Evaluation, Progress};
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
+use super::counts::has_count;
 use super::limits::{Limit, VALUE_TOO_LARGE};
 use super::transactions::TRANSACTION_GROWTH_MAX;
 use super::{Store, VALUE_BYTES_MAX, is_removal_only};
@@ -25,6 +26,18 @@ impl Store {
         at: ApplyContext,
         command: &mut Command,
     ) -> Progress<Command> {
+        // Running a command on a copy of the store takes time that grows with the data.
+        if has_count(command) {
+            let mut copy = self.clone();
+            copy.selected = command.split_database().0;
+            let command = match command {
+                Command::Exec(transaction) => &mut transaction.words[1],
+                command => command,
+            };
+            copy.databases_mut().for_each(|database| database.deadlines.advance_clock(at.time_ms));
+            copy.fit_count(command, true);
+            return Progress::Done(Evaluation { may_free_space: true, ..Evaluation::default() });
+        }
         if !command.has_command_matching(&|word| word.as_call(SCRIPT).is_some()) {
             return Progress::Done(self.evaluate_scripts(at, command));
         }

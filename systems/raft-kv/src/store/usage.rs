@@ -12,11 +12,21 @@ use crate::operations::databases::{IN_DATABASE, SELECT, START_IN_DATABASE};
 pub(super) const ENTRY_BYTES: usize = 96;
 
 /// The size of each collection, by id. It is derived from the data and is not stored in snapshots.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct CollectionSizes {
     by_id: Table<u64, usize>,
     pub(super) total: usize,
+    /// An upper bound on the size of an element. Replicas may have different bounds.
+    pub(super) element_max: usize,
 }
+
+impl PartialEq for CollectionSizes {
+    fn eq(&self, other: &Self) -> bool {
+        self.by_id == other.by_id
+    }
+}
+
+impl Eq for CollectionSizes {}
 
 impl CollectionSizes {
     pub(super) fn get(&self, number: u64) -> usize {
@@ -24,6 +34,7 @@ impl CollectionSizes {
     }
 
     pub(super) fn adjust(&mut self, number: u64, added: usize, removed: usize) {
+        self.element_max = self.element_max.max(added);
         if added == removed {
             return;
         }
