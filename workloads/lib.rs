@@ -30,6 +30,7 @@ pub mod logs;
 pub mod maelstrom;
 pub mod mapreduce;
 pub mod membership;
+pub mod operations;
 pub mod placement;
 #[path = "pn-counter/mod.rs"]
 pub mod pn_counter;
@@ -87,4 +88,4 @@ pub const DESIGN_PROBLEMS: &[&Descriptor] =
     &[&crawl::DESCRIPTOR, &logs::DESCRIPTOR, &search::DESCRIPTOR];
 
 /// The other workloads that test only real servers.
-pub const FOR_SERVERS: &[&Descriptor] = &[&bank::DESCRIPTOR];
+pub const FOR_SERVERS: &[&Descriptor] = &[&bank::DESCRIPTOR, &operations::DESCRIPTOR];

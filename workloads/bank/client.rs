@@ -78,9 +78,14 @@ impl Machine for BankClients {
         let has_data = |reply: &Value| {
             reply["balances"].as_array().into_iter().flatten().any(|it| *it != OPENING_BALANCE)
         };
-        Some(ProbeRequests::new([Request::without_fields("read")], has_data, |key| {
-            transfer_request(key, key + 1, 1)
-        }))
+        let read = |_| Request::without_fields("read");
+        // With different amounts, the transfers around the ring of accounts cannot cancel out.
+        let transfer = |key| transfer_request(key, key + 1, 1 + key % 16);
+        let probes = ProbeRequests::new([read(0)], has_data, transfer);
+        Some(
+            probes
+                .with_read_backs(read, |_, before, after| before["balances"] != after["balances"]),
+        )
     }
 
     fn copy(&self) -> Box<dyn Machine> {

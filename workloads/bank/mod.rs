@@ -2,6 +2,7 @@
 
 mod check;
 mod client;
+mod ledger;
 
 use squall_history::Value;
 use squall_workload::Descriptor;

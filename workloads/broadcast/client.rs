@@ -141,7 +141,14 @@ impl Machine for SetClients {
         };
         let has_data =
             |it: &serde_json::Value| !it["value"][0].is_null() || !it["messages"][0].is_null();
-        Some(squall_workload::ProbeRequests::new([READ], has_data, add))
+        let probes = squall_workload::ProbeRequests::new([READ], has_data, add);
+        Some(probes.with_read_backs(
+            |_| READ,
+            |element, _, reply| {
+                let lists = ["value", "messages"].iter().filter_map(|it| reply[it].as_array());
+                lists.flatten().any(|it| *it == element)
+            },
+        ))
     }
 
     fn copy(&self) -> Box<dyn Machine> {

@@ -55,11 +55,13 @@ fn check(seen: &CheckerInput<'_>) -> Outcome {
 /// Returns the probes of a workload that reads and writes integers by key.
 pub(crate) fn probes() -> ProbeRequests {
     // Some servers return 0 for a missing key.
-    ProbeRequests::new(
-        (0..8).map(read_request),
-        |reply| reply["value"].as_u64() > Some(0),
-        |key| write_request(key, 1),
-    )
+    fn has_data(reply: &serde_json::Value) -> bool {
+        reply["value"].as_u64() > Some(0)
+    }
+    let write = |key| write_request(key, 1);
+    ProbeRequests::new((0..8).map(read_request), has_data, write)
+        .with_read_backs(read_request, |_, _, reply| has_data(reply))
+        .with_witnesses(write, read_request)
 }
 
 fn read_request(key: u64) -> Request {

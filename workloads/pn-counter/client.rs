@@ -86,11 +86,10 @@ impl Machine for CounterClients {
 
     fn probes(&self) -> Option<ProbeRequests> {
         let add = |_| Request { f: "add", value: "1".to_owned(), fields: "\"delta\":1".to_owned() };
-        Some(ProbeRequests::new(
-            [READ],
-            |reply| reply["value"].as_i64().is_some_and(|it| it != 0),
-            add,
-        ))
+        let has_data =
+            |reply: &serde_json::Value| reply["value"].as_i64().is_some_and(|it| it != 0);
+        let probes = ProbeRequests::new([READ], has_data, add);
+        Some(probes.with_read_backs(|_| READ, |_, before, after| before["value"] != after["value"]))
     }
 
     fn may_repeat(&self, f: &str) -> bool {

@@ -379,11 +379,9 @@ impl Machine for QueueClients {
     fn probes(&self) -> Option<ProbeRequests> {
         let enqueue =
             |job| build_request("enqueue", &enqueue_fields(&json!(job), 0, 0), &self.omitted);
-        Some(ProbeRequests::new(
-            [self.next_dequeue_request()],
-            |reply| !reply["job"].is_null(),
-            enqueue,
-        ))
+        let dequeue = |_| self.next_dequeue_request();
+        let probes = ProbeRequests::new([dequeue(0)], |reply| !reply["job"].is_null(), enqueue);
+        Some(probes.with_read_backs(dequeue, |_, _, reply| !reply["job"].is_null()))
     }
 
     fn assumed_response(&self, f: &str) -> Option<&'static str> {

@@ -109,6 +109,8 @@ struct StoreClients {
     has_delete: bool,
     has_sessions: bool,
     has_servers: bool,
+    /// Whether the consistency level forbids the loss of an acknowledged write.
+    is_durable: bool,
 }
 
 fn key_request(f: &'static str, key: u64) -> Request {
@@ -128,6 +130,10 @@ impl StoreClients {
             has_delete: plan.is_forwarded("functions", "delete"),
             has_sessions: Guarantee::from_name(consistency_level(plan)).is_some(),
             has_servers: plan.has_servers(),
+            is_durable: match StoreGuarantee::from_name(consistency_level(plan)) {
+                Some(guarantee) => guarantee != StoreGuarantee::Eventual,
+                None => consistency_level(plan).is_empty(),
+            },
         }
     }
 
@@ -188,7 +194,9 @@ impl Machine for StoreClients {
     }
 
     fn probes(&self) -> Option<ProbeRequests> {
-        Some(crate::lin_kv::client::probes())
+        let mut probes = crate::lin_kv::client::probes();
+        probes.witnesses.retain(|_| self.is_durable);
+        Some(probes)
     }
 
     fn may_repeat(&self, f: &str) -> bool {

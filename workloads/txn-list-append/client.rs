@@ -196,12 +196,15 @@ impl Machine for Transactions {
     }
 
     fn probes(&self) -> Option<ProbeRequests> {
-        let has_data = |reply: &Value| {
+        fn has_data(reply: &Value) -> bool {
             let mut steps = reply["txn"].as_array().into_iter().flatten();
             steps.any(|step| step[2].as_u64() > Some(0) || !step[2][0].is_null())
-        };
+        }
         let write = |key| txn_request(&json!([[self.write, key, 1]]));
-        Some(ProbeRequests::new([read_request(0..KEYS_PER_READ_BACK)], has_data, write))
+        let read = |key| read_request(key..=key);
+        let probes = ProbeRequests::new([read_request(0..KEYS_PER_READ_BACK)], has_data, write);
+        let probes = probes.with_read_backs(read, |_, _, reply| has_data(reply));
+        Some(probes.with_witnesses(write, read))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {

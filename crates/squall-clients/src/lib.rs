@@ -35,7 +35,12 @@ use squall_machines::{Machines, Stream};
 use squall_node::{Refusal, code};
 
 pub use self::http::get as http_get;
-pub use self::http::mapping::configure as configure_mapping;
+pub use self::http::mapping::{
+    configure as configure_mapping, configure_for_operations as configure_mapping_for_operations,
+};
+
+/// The name of the field and of the placeholder that stay the same when a request is retried.
+pub const REQUEST_ID: &str = "request_id";
 
 /// All built-in clients.
 pub static CLIENTS: &[&Client] = &[
@@ -200,6 +205,12 @@ fn cas_mismatch_error() -> Refusal {
 /// Returns a prefix for the keys of one run, so that it never sees the data of another.
 fn run_key_prefix() -> String {
     format!("squall-{:08x}", RandomState::new().hash_one(std::process::id()) >> 32)
+}
+
+/// Returns the value of [`REQUEST_ID`] for a request of the client with this name.
+#[must_use]
+pub fn request_id(client: &str, request: &Value) -> Value {
+    format!("{client}-{}", request["msg_id"]).into()
 }
 
 /// Returns the type of a request.

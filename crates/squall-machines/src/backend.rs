@@ -69,9 +69,13 @@ impl Backend {
     pub fn check_supports_power_loss(self) -> Result<(), Unavailable> {
         if self != Self::Namespaces {
             let why = format!("the {} back end cannot discard unsynced writes", self.name());
-            return Err(Unavailable {
-                why,
-                remedy: "use kill, or the namespaces back end on Linux",
+            let is_fallback = self == Self::Proxies && cfg!(target_os = "linux");
+            return Err(match is_fallback.then(|| Self::Namespaces.check()) {
+                Some(Err(cause)) => {
+                    let why = format!("{why}, and namespaces are unavailable: {}", cause.why);
+                    Unavailable { why, ..cause }
+                }
+                _ => Unavailable { why, remedy: "use kill, or the namespaces back end on Linux" },
             });
         }
         let remedy = "enable FUSE: sudo modprobe fuse; in a container, add --device /dev/fuse";

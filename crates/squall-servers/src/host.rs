@@ -7,7 +7,8 @@ use squall_node::{ActorId, Effect, Moment, View};
 use squall_world::faults::FaultAction;
 use squall_world::real::RealNetwork;
 use squall_world::{
-    EventPlan, Host, HostInput, LifecycleChange, LoopWaker, Output, Outputs, Phase, Plan, Progress,
+    EventPlan, Finding, Host, HostInput, LifecycleChange, LoopWaker, Output, Outputs, Phase, Plan,
+    Progress,
 };
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -35,6 +36,16 @@ impl Mailbox {
     pub(crate) fn push_output(&self, incarnation: Option<u32>, output: Output) {
         self.outputs.lock().unwrap_or_else(PoisonError::into_inner).push((incarnation, output));
         self.wake();
+    }
+
+    /// Removes the findings that arrived too late for the World.
+    pub(crate) fn take_findings(&self) -> impl Iterator<Item = Finding> + use<> {
+        let outputs =
+            std::mem::take(&mut *self.outputs.lock().unwrap_or_else(PoisonError::into_inner));
+        outputs.into_iter().filter_map(|(_, output)| match output {
+            Output::Line(line) => line.finding,
+            _ => None,
+        })
     }
 
     pub(crate) fn set_status(&self, status: View) {

@@ -20,17 +20,21 @@
 //! - The load starts only after every node with a port has responded to a client, and one has
 //!   served it.
 //! - Changes to a node are applied in order.
-//! - This crate gives no verdict. The additional checks for real servers are in `servers.rs` of
+//! - This crate gives no verdict. The additional checks for real servers are in `verdict/servers/` of
 //!   `squall-workbench`.
 
+mod assertions;
+mod check;
 mod deprecated;
 mod faults;
 mod file;
+mod final_checks;
 mod host;
 mod logs;
 mod placeholders;
 mod probes;
 mod queues;
+mod read_back;
 mod runtime;
 mod sessions;
 mod startup;
@@ -48,6 +52,7 @@ use squall_machines::Links;
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
 use squall_workload::Workload;
+use squall_workload::operations::{OPERATIONS, OperationSpec};
 use squall_world::{End, Finding, Plan, Report, World, real};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
@@ -98,6 +103,7 @@ pub struct Servers {
     links: Links,
     mailboxes: Arc<[Mailbox]>,
     has_disks: bool,
+    has_check: bool,
     addresses: Vec<(String, SocketAddr)>,
 }
 
@@ -125,6 +131,12 @@ impl Servers {
             let file = knob.file.display();
             return Err(Failure::data(format!("{file} no longer has the command {name:?}")));
         }
+        if let Some(name) = find_changed_operation(plan, &file) {
+            let file = knob.file.display();
+            return Err(Failure::data(format!(
+                "{file} no longer has the operation {name:?} with the arguments of this plan"
+            )));
+        }
         plan.knobs.remove(real::FOLLOWERS_KNOB);
         let latency = Duration::from_micros(plan.network.latency_us);
         let links = Links::new(plan.nodes.len(), latency, plan.seed);
@@ -132,7 +144,7 @@ impl Servers {
         let ((orders, inbox), (started, outcome)) =
             (unbounded_channel(), std::sync::mpsc::channel());
         let (has_disks, shared) = (knob.power, (links.clone(), Arc::clone(&mailboxes)));
-        let leader = LeaderTracker::default();
+        let (leader, has_check) = (LeaderTracker::default(), file.has_check());
         let setting = RuntimeConfig {
             file,
             knob,
@@ -152,6 +164,7 @@ impl Servers {
             links,
             mailboxes,
             has_disks,
+            has_check,
             addresses,
         };
         let started =
@@ -198,7 +211,16 @@ impl Servers {
 
     /// Checks that the servers still accept writes, stops them, and adds the observations about
     /// them to the run's report.
-    pub fn finish(mut self, report: &mut Report) {
+    pub fn finish(self, report: &mut Report) {
+        self.finish_with_history(report, |_| String::new());
+    }
+
+    /// Like [`Servers::finish`], but gives the file's check the history that `format` returns.
+    pub fn finish_with_history(
+        mut self,
+        report: &mut Report,
+        format: impl FnOnce(&Report) -> String,
+    ) {
         let traffic = self.links.traffic();
         let sent = traffic.iter().map(|node| node.sent).sum();
         let affected = traffic.iter().map(|node| node.affected).sum();
@@ -206,21 +228,35 @@ impl Servers {
             .marks
             .extend([(real::PACKETS.to_owned(), sent), (real::AFFECTED.to_owned(), affected)]);
         let is_complete = report.end == End::Done && report.exits.is_empty();
-        let Observations { findings, marks } = self.stop(is_complete).unwrap_or_default();
+        let history =
+            is_complete.then(|| if self.has_check { format(report) } else { String::new() });
+        let Observations { findings, marks } = self.stop(history).unwrap_or_default();
         report.findings.extend(findings.into_iter().map(|finding| (report.lines, finding)));
         report.marks.extend(marks);
     }
 
-    fn stop(&mut self, is_complete: bool) -> Option<Observations> {
-        self.commands.send(RuntimeCommand::Stop { is_complete }).ok();
+    fn stop(&mut self, history: Option<String>) -> Option<Observations> {
+        self.commands.send(RuntimeCommand::Stop(history)).ok();
         self.runtime.take()?.join().ok()?
     }
 }
 
 impl Drop for Servers {
     fn drop(&mut self) {
-        self.stop(false);
+        self.stop(None);
     }
+}
+
+/// Returns the name of an operation of the plan that the file can no longer send.
+fn find_changed_operation(plan: &Plan, file: &ClusterFile) -> Option<String> {
+    let planned: Vec<OperationSpec> =
+        serde_json::from_value(plan.knobs.get(OPERATIONS)?.clone()).ok()?;
+    let is_known = |old: &OperationSpec| {
+        file.operations
+            .iter()
+            .any(|new| new.name == old.name && new.args.keys().eq(old.args.keys()))
+    };
+    planned.into_iter().find(|it| !is_known(it)).map(|it| it.name)
 }
 
 /// Records the client's abilities in the knobs that workloads read.

@@ -8,7 +8,7 @@ use squall_terminal::suggestions::unknown_name_message;
 
 use crate::file::{ClientChoice, ClusterFile, Node, Script};
 
-/// Returns the placeholders for the commands of a node, or for `setup` and adapters.
+/// Returns the placeholders for the commands of a node, or for `setup`, `check` and adapters.
 fn placeholder_names(file: &ClusterFile, node: Option<&Node>) -> Vec<String> {
     let mut own = vec!["peers", "members", "addresses"];
     if let Some(Node { machine, .. }) = node {
@@ -51,7 +51,8 @@ pub(crate) fn check_placeholders(file: &ClusterFile) -> Result<(), Error> {
         .iter()
         .map(|node| (node_scripts(node).collect(), placeholder_names(file, Some(node))));
     let mut groups: Vec<(Vec<&Script>, _)> = of_nodes.collect();
-    groups.push((file.setup.iter().chain(adapter).collect(), placeholder_names(file, None)));
+    let of_guest = file.setup.iter().chain(adapter).chain(&file.check);
+    groups.push((of_guest.collect(), placeholder_names(file, None)));
     groups.push((file.leader.iter().collect(), external_placeholder_names(file)));
     let commands = file.commands.values().flat_map(|it| [&it.begin].into_iter().chain(&it.end));
     let on_node = file.nodes.iter().find(|it| it.machine.port.is_some() && file.compose.is_none());

@@ -1,5 +1,5 @@
 //! The requests outside the history: those that show that a cluster is ready and empty, and those
-//! that show that it still accepts writes at the end.
+//! that show that it still accepts writes at the end. `read_back.rs` looks for those writes.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -32,8 +32,16 @@ pub(crate) enum Readiness {
 }
 
 impl Connector {
-    async fn send(&self, session: &mut dyn Session, request: &Request) -> Result<Value, Refusal> {
-        let body = serde_json::from_str(&request.body(1)).unwrap_or_default();
+    pub(crate) async fn send(
+        &self,
+        session: &mut dyn Session,
+        request: &Request,
+    ) -> Result<Value, Refusal> {
+        // A server may deduplicate requests by their ids.
+        self.probe_count.update(|count| count + 1);
+        let mut body =
+            serde_json::from_str(&request.body(self.probe_count.get())).unwrap_or_default();
+        self.add_request_id("c0", &mut body);
         let response = async {
             match session.send(&body).await? {
                 SendOutcome::Done(fields) => Ok(fields),
@@ -47,6 +55,7 @@ impl Connector {
 
     async fn probe_readiness(&self, node: usize, request: Option<&Request>) -> Readiness {
         let mut session = self.new_session(node, "c0");
+        let request = request.filter(|request| self.nodes_for(request.f).contains(&node));
         let prepared = timeout(self.config.timeout("rpc_timeout_ms"), session.prepare()).await;
         let response = match (prepared.unwrap_or(Err(timeout_refusal())), request) {
             (Err(error), _) => return Readiness::Starting(error.text),
@@ -110,20 +119,29 @@ impl Connector {
         responses.into_iter().find(probes.has_data)
     }
 
-    /// Makes each write succeed on some node. Returns the number that did.
+    /// Has some node serve each write. Returns whether each took effect.
     ///
     /// # Errors
     /// Fails with a finding if one is still refused after the start-up timeout.
-    pub(crate) async fn retry_final_writes(&self, writes: &[Request]) -> Result<u64, Finding> {
-        let (targets, mut turn) = (self.client_facing_nodes(), 0);
+    pub(crate) async fn retry_final_writes(
+        &self,
+        writes: &[Request],
+    ) -> Result<Vec<bool>, Finding> {
+        let (mut accepted, mut turn) = (Vec::new(), 0);
+        let is_custom = !self.config.file.operations.is_empty();
         for write in writes {
+            let targets = self.nodes_for(write.f);
             let deadline = Instant::now() + self.config.timeout("init_timeout_ms");
             loop {
                 let node = targets[turn % targets.len()];
                 let error = match self.send(&mut *self.new_session(node, "c0"), write).await {
+                    Ok(_) => break accepted.push(true),
                     // A full queue or an empty account is a regular result.
-                    Err(error) if error.code != code::PRECONDITION_FAILED => error.text,
-                    _ => break,
+                    Err(it) if it.code == code::PRECONDITION_FAILED => break accepted.push(false),
+                    Err(it) if is_custom && (it.is_state_error() || it.code == code::NOT_YET) => {
+                        break accepted.push(false);
+                    }
+                    Err(error) => error.text,
                 };
                 turn += 1;
                 if turn % targets.len() != 0 {
@@ -137,10 +155,10 @@ impl Connector {
                 sleep(5 * PORT_POLL_INTERVAL).await;
             }
         }
-        Ok(writes.len() as u64)
+        Ok(accepted)
     }
 
-    /// Checks that a node is back, in a cluster whose followers cannot show that by serving a read.
+    /// Checks that the nodes are back, if some cannot show that by serving a final read.
     pub(crate) async fn find_closed_port(&self) -> Option<Finding> {
         let plan = &self.config.plan;
         for node in self

@@ -13,7 +13,7 @@ use squall_machines::{Change, Exit, Links, Status};
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
-use squall_workload::{Request, Workload};
+use squall_workload::{ProbeRequests, Workload};
 use squall_world::{EventPlan, Finding, Line, Output, Phase, Plan, real};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::{LocalSet, spawn_local};
@@ -23,6 +23,7 @@ use crate::faults::Nemesis;
 use crate::faults::leader::LeaderTracker;
 use crate::host::Mailbox;
 use crate::logs::tail;
+use crate::read_back::Written;
 use crate::sessions::{Connector, Sessions};
 use crate::{ClusterFile, ClusterKnob, new_finding, startup, status};
 
@@ -51,6 +52,10 @@ impl RuntimeConfig {
         self.logs.join("commands.log")
     }
 
+    pub(crate) fn adapter_log(&self, node: &str) -> PathBuf {
+        self.logs.join(format!("{node}-adapter.log"))
+    }
+
     /// Returns a timeout from the plan, less a margin, so that the runtime's expires before the
     /// World's and can give the reason.
     pub(crate) fn timeout(&self, knob: &str) -> Duration {
@@ -72,10 +77,9 @@ pub(crate) enum RuntimeCommand {
     /// A fault begins, or ends.
     Fault(Box<EventPlan>, bool),
     EnterPhase(Phase),
-    /// Stops the servers, after the last probes if the run has served its final reads.
-    Stop {
-        is_complete: bool,
-    },
+    /// Stops the servers. If the run has served its final reads, this holds its history for the
+    /// check, and the last probes come first.
+    Stop(Option<String>),
 }
 
 /// What the runtime has found out besides the history.
@@ -100,8 +104,9 @@ pub(crate) struct Cluster {
     pub(crate) sessions: Sessions,
     pub(crate) nemesis: Nemesis,
     pub(crate) followers: Vec<String>,
-    /// The requests that must succeed after the final reads.
-    pub(crate) final_writes: Vec<Request>,
+    pub(crate) probes: Option<ProbeRequests>,
+    /// The writes from before the first fault that must still be there at the end.
+    pub(crate) witnesses: Vec<Written>,
 }
 
 /// Starts the cluster, reports the outcome to `started`, and executes orders until it is stopped.
@@ -153,11 +158,9 @@ impl Cluster {
                 sleep(BYPASS_CHECK_INTERVAL).await;
             }
         });
-        let is_complete = loop {
+        let history = loop {
             tokio::select! {
-                order = orders.recv() => match order
-                    .unwrap_or(RuntimeCommand::Stop { is_complete: false })
-                {
+                order = orders.recv() => match order.unwrap_or(RuntimeCommand::Stop(None)) {
                     RuntimeCommand::Request { node, client, body } => {
                         self.sessions.submit(node, client, body);
                     }
@@ -169,7 +172,7 @@ impl Cluster {
                         self.nemesis.apply_fault_event(*event, begins);
                     }
                     RuntimeCommand::EnterPhase(phase) => self.enter_phase(phase).await,
-                    RuntimeCommand::Stop { is_complete } => break is_complete,
+                    RuntimeCommand::Stop(history) => break history,
                 },
                 Some(exit) = exits.recv() => self.handle_exit(&exit),
                 _ = ticks.tick() => {
@@ -183,8 +186,14 @@ impl Cluster {
         };
         let mut observations = Observations::default();
         if is_closed {
-            self.run_final_checks(is_complete, &mut observations).await;
+            self.run_final_checks(history.as_deref(), &mut observations).await;
         }
+        while let Ok(exit) = exits.try_recv() {
+            self.handle_exit(&exit);
+        }
+        self.nemesis.logs.read_to_end();
+        observations.findings.extend(mailboxes.iter().flat_map(Mailbox::take_findings));
+        observations.marks.extend(self.connector.assertions.take_marks());
         let idle = self
             .nemesis
             .effects
@@ -228,29 +237,6 @@ impl Cluster {
         }
     }
 
-    /// Makes the checks that follow the final reads.
-    async fn run_final_checks(
-        &self,
-        is_complete: bool,
-        Observations { findings, marks }: &mut Observations,
-    ) {
-        let connector = &self.connector;
-        if is_complete && !self.final_writes.is_empty() {
-            let written = connector.retry_final_writes(&self.final_writes).await;
-            let count = written.map_err(|finding| findings.push(finding)).unwrap_or(0);
-            marks.push((real::FINAL_WRITES.to_owned(), count));
-        }
-        if is_complete && !self.followers.is_empty() {
-            findings.extend(connector.find_closed_port().await);
-        }
-        if let Some((node, what)) = connector.machines.find_bypass().await {
-            let help = "nodes must reach each other only at the addresses from placeholders such \
-                        as {peers}; otherwise use the namespaces back end or a Compose file";
-            let name = connector.machines.nodes()[node].machine.name.clone();
-            findings.push(new_finding(real::BYPASS, name, what, String::new(), help));
-        }
-    }
-
     /// Handles a server that has exited. Unless that was expected, it kills the rest of its node.
     fn handle_exit(&mut self, exit: &Exit) {
         let Connector { config, machines, mailboxes, .. } = &self.connector;
@@ -264,7 +250,7 @@ impl Cluster {
         let log = tail(&node.log);
         self.nemesis.logs.append_marker(exit.node, &format!("ended with {}", exit.status));
         self.nemesis.apply_change(exit.node, Change::Kill { loses_power: false });
-        if self.nemesis.damaged.borrow().contains(&exit.node) {
+        if self.nemesis.logs.damaged.borrow().contains(&exit.node) {
             let text =
                 format!("the server exited, as a corrupted or removed one may ({})", exit.status);
             return self.nemesis.logs.add_line_to_trace(exit.node, &text);

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_clients::adapter::Adapter;
-use squall_clients::{SendOutcome, Session, Target, refusal};
+use squall_clients::{REQUEST_ID, SendOutcome, Session, Target, refusal, request_id};
 use squall_config::Error;
 use squall_machines::{LaunchSpec, Machines};
 use squall_node::{Bytes, Form, Refusal, code};
@@ -20,6 +20,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::assertions::Assertions;
+use crate::faults::LostResponses;
 use crate::file::{ClientChoice, Script};
 use crate::host::Mailbox;
 use crate::placeholders;
@@ -39,6 +41,10 @@ pub(crate) struct Connector {
     /// The adapter of each node that has one.
     pub(crate) adapters: BTreeMap<usize, Rc<Adapter>>,
     pub(crate) tokens: Rc<Cell<u64>>,
+    /// The number of requests outside the history so far.
+    pub(crate) probe_count: Rc<Cell<u64>>,
+    pub(crate) assertions: Rc<Assertions>,
+    pub(crate) lost_responses: Rc<LostResponses>,
     pub(crate) is_final: bool,
 }
 
@@ -56,7 +62,7 @@ impl Sessions {
         Self { connector: Rc::new(connector), workload, queues: BTreeMap::new() }
     }
 
-    pub(crate) fn submit(&mut self, node: usize, client: String, request: Value) {
+    pub(crate) fn submit(&mut self, node: usize, client: String, mut request: Value) {
         let connector = Rc::clone(&self.connector);
         let kind = request["type"].as_str().unwrap_or_default();
         if kind == "init" {
@@ -75,6 +81,7 @@ impl Sessions {
             connector.respond((node, &client), &request, Ok(fields));
         } else {
             let deadline = Instant::now() + connector.config.timeout("rpc_timeout_ms");
+            connector.add_request_id(&client, &mut request);
             let queue = self.queues.entry((client.clone(), node)).or_insert_with(|| {
                 let (queue, requests) = unbounded_channel();
                 spawn_local(connector.run_client_session(node, client, requests));
@@ -117,6 +124,25 @@ impl Connector {
             is_final: self.is_final,
             tokens: Rc::clone(&self.tokens),
         }
+    }
+
+    /// Tells an adapter which requests are retries of each other. It gets new message ids for them.
+    pub(crate) fn add_request_id(&self, client: &str, request: &mut Value) {
+        let RuntimeConfig { file, plan, .. } = &*self.config;
+        let may_retry = plan.knobs.contains_key("retries") || !file.operations.is_empty();
+        if may_retry && file.supports_retries() && request.get(REQUEST_ID).is_none() {
+            request[REQUEST_ID] = request_id(client, request);
+        }
+    }
+
+    /// Returns the nodes that receive requests of this type.
+    pub(crate) fn nodes_for(&self, f: &str) -> Vec<usize> {
+        let operation = self.config.file.operations.iter().find(|it| it.name == f);
+        let mut nodes = self.client_facing_nodes();
+        nodes.retain(|node| {
+            operation.is_none_or(|it| it.is_sent_to(&self.config.plan.nodes[*node]))
+        });
+        nodes
     }
 
     /// Returns the nodes that serve clients.
@@ -162,6 +188,21 @@ impl Connector {
         }
     }
 
+    /// Waits for the nodes that only other nodes connect to. Their port may be a UDP port, so this
+    /// gives up after half of the start-up timeout.
+    pub(crate) async fn wait_for_internal_ports(&self) {
+        let all_open = async {
+            for (node, placed) in self.machines.nodes().iter().enumerate() {
+                while let (None, Some(port)) = (placed.machine.port, placed.machine.peer_port)
+                    && self.machines.connect(node, port).await.is_err()
+                {
+                    sleep(PORT_POLL_INTERVAL).await;
+                }
+            }
+        };
+        timeout(self.config.timeout("init_timeout_ms") / 2, all_open).await.ok();
+    }
+
     /// Sends one client's requests in order.
     async fn run_client_session(
         self: Rc<Self>,
@@ -183,11 +224,9 @@ impl Connector {
                         let (this, client) = (Rc::clone(&self), client.clone());
                         spawn_local(async move {
                             let result = timeout_at(deadline, response).await;
-                            this.respond(
-                                (node, &client),
-                                &request,
-                                result.unwrap_or(Err(timeout_refusal())),
-                            );
+                            let result = result.unwrap_or(Err(timeout_refusal()));
+                            let result = this.lost_responses.filter(node, result);
+                            this.respond((node, &client), &request, result);
                         });
                         continue;
                     }
@@ -198,7 +237,7 @@ impl Connector {
                     }
                 }
             };
-            self.respond((node, &client), &request, result);
+            self.respond((node, &client), &request, self.lost_responses.filter(node, result));
         }
     }
 

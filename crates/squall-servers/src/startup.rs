@@ -1,7 +1,7 @@
 //! Starts a cluster, and waits until it serves clients.
 //!
-//! The steps are: each node's `first` and `run`, its port, `setup`, the adapters, and a harmless
-//! request to every node. Whatever is on the disks by then counts as synced.
+//! The steps are: each node's `first` and `run`, its port, `setup`, the adapters, a harmless
+//! request to every node, `check`, and the witnesses. Whatever is on the disks by then counts as synced.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,8 @@ use squall_workload::{Machine, ProbeRequests, Turn};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::faults::{CLOCK_SKEW, Clocks, Nemesis};
+use crate::assertions::Assertions;
+use crate::faults::{CLOCK_SKEW, Clocks, LostResponses, Nemesis};
 use crate::file::{ClientChoice, Node, Script};
 use crate::host::Mailbox;
 use crate::logs::tail;
@@ -84,6 +85,9 @@ pub(crate) async fn start(
         queues: Rc::new(JobQueues::new(machines.nodes().len())),
         adapters: BTreeMap::new(),
         tokens: Rc::default(),
+        probe_count: Rc::default(),
+        assertions: Rc::new(Assertions::new(Arc::clone(mailboxes))),
+        lost_responses: Rc::new(LostResponses::new(setting.plan.seed)),
         is_final: false,
     };
     Startup { connector, exits, finished: BTreeSet::new() }.run().await.map_err(|problem| {
@@ -129,7 +133,9 @@ impl Startup<'_> {
             let late = || startup_error(config.file.nodes[node].line, text, &placed.log);
             self.wait_for_step(connector.wait_for_port(node), late).await?;
         }
-        self.await_internal_nodes().await?;
+        let connector = self.connector.clone();
+        let late = || Error { line: 0, text: "the servers did not start".to_owned() }.into();
+        self.wait_for_step(connector.wait_for_internal_ports(), late).await?;
         for script in &config.file.setup {
             self.run_script(
                 script,
@@ -149,33 +155,33 @@ impl Startup<'_> {
         let probes = workload.probes();
         let followers = self.await_ready_and_empty(&mut *workload, probes.as_ref()).await?;
         self.await_leader().await?;
+        self.try_check().await?;
+        // A check may compare the data with the history, which lacks the witnesses.
+        let needs_witnesses = !config.plan.events.is_empty() && config.file.check.is_none();
+        let witnesses = match probes.as_ref().filter(|_| needs_witnesses) {
+            Some(probes) => self.connector.write_witnesses(probes).await,
+            None => Vec::new(),
+        };
         machines.sync().await;
         let cluster = Cluster {
             sessions: Sessions::new(self.connector.clone(), workload),
             nemesis: Nemesis::new(self.connector.clone(), (launches, clocks), self.finished),
-            final_writes: probes.map(|probes| probes.writes).unwrap_or_default(),
+            probes,
+            witnesses,
             connector: self.connector,
             followers,
         };
         Ok((cluster, abilities))
     }
 
-    /// Waits for the nodes that only other nodes connect to. Their port may be a UDP port, so the
-    /// test starts anyway if one does not open in time.
-    async fn await_internal_nodes(&mut self) -> Result<(), StartupError> {
-        let machines = Rc::clone(&self.connector.machines);
-        let all_open = async {
-            for (node, placed) in machines.nodes().iter().enumerate() {
-                while let (None, Some(port)) = (placed.machine.port, placed.machine.peer_port)
-                    && machines.connect(node, port).await.is_err()
-                {
-                    sleep(PORT_POLL_INTERVAL).await;
-                }
-            }
-        };
-        let all_open = timeout(self.connector.config.timeout("init_timeout_ms") / 2, all_open);
-        let late = || Error { line: 0, text: "the servers did not start".to_owned() }.into();
-        self.wait_for_step(all_open, late).await.map(drop)
+    /// Runs the file's check, if it has one, so that a mistake in it is not blamed on the servers.
+    async fn try_check(&mut self) -> Result<(), StartupError> {
+        let connector = self.connector.clone();
+        let Some(check) = &connector.config.file.check else { return Ok(()) };
+        let failed = |text: String| startup_error(check.line, text, &connector.check_log());
+        // The check has its own time limits.
+        let attempt = connector.run_initial_check(check);
+        self.wait_with_timeout(u64::MAX, attempt, || failed(String::new())).await?.map_err(failed)
     }
 
     /// Waits for a step. Fails if it takes too long, a server exits, or the user interrupts.
@@ -302,7 +308,7 @@ impl Startup<'_> {
         }
         for node in self.connector.client_facing_nodes() {
             let name = &machines.nodes()[node].machine.name;
-            let log = config.logs.join(format!("{name}-adapter.log"));
+            let log = config.adapter_log(name);
             let failed =
                 |why: &dyn std::fmt::Display| startup_error(command.line, why.to_string(), &log);
             let stream = machines
@@ -314,8 +320,10 @@ impl Startup<'_> {
                 let found = new_finding("SQ06", context.0, why.to_owned(), tail(&context.1), help);
                 mailboxes[node].push_output(None, finding_output(node, found));
             };
-            let adapter =
-                Adapter::new(name, stream.map_err(|error| failed(&error))?, Box::new(on_failure));
+            let (assertions, subject) = (Rc::clone(&self.connector.assertions), name.clone());
+            let on_message = Box::new(move |it: &_| assertions.record((node, &subject), it));
+            let stream = stream.map_err(|error| failed(&error))?;
+            let adapter = Adapter::with_assertions(name, stream, Box::new(on_failure), on_message);
             let timeout_ms = u64::try_from(config.timeout("rpc_timeout_ms").as_millis()).ok();
             let init = json!({
                 "type": "init", "node_id": name, "node_ids": config.plan.nodes,
@@ -326,11 +334,7 @@ impl Startup<'_> {
                 .wait_for_step(adapter.init(&init), late)
                 .await?
                 .map_err(|error| failed(&error.text))?;
-            let known: Vec<_> = config.workload.functions.iter().map(|it| it.name).collect();
-            let is_known = |name: &String| known.contains(&name.as_str());
-            if abilities.functions.as_ref().is_some_and(|names| !names.iter().any(is_known)) {
-                let (workload, known) = (config.workload.name, known.join(", "));
-                let text = format!("the adapter supports none of {workload}'s requests: {known}");
+            if let Some(text) = find_unsupported_requests(&config, &abilities) {
                 return Err(Error { line: command.line, text }.into());
             }
             self.connector.adapters.insert(node, adapter);
@@ -442,4 +446,18 @@ impl Startup<'_> {
         };
         self.wait_for_step(found, late).await
     }
+}
+
+/// Describes the problem if an adapter supports too few request types for a test.
+fn find_unsupported_requests(config: &RuntimeConfig, abilities: &Capabilities) -> Option<String> {
+    let supported = abilities.functions.as_ref()?;
+    let is_supported = |name: &str| supported.iter().any(|it| it == name);
+    if !config.file.operations.is_empty() {
+        let name = &config.file.operations.iter().find(|it| !is_supported(&it.name))?.name;
+        return Some(format!("the adapter does not list the operation {name} in its functions"));
+    }
+    let known: Vec<_> = config.workload.functions.iter().map(|it| it.name).collect();
+    let (workload, names) = (config.workload.name, known.join(", "));
+    (!known.into_iter().any(is_supported))
+        .then(|| format!("the adapter supports none of {workload}'s requests: {names}"))
 }

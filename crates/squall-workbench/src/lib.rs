@@ -55,6 +55,7 @@ pub use run::clock::{ClockChoice, ClockPreference, Programs, RunPurpose};
 pub use run::determinism::{Divergence, compare, double_run, run_with_trace};
 pub use run::difference::Difference;
 pub use run::errors::ERRORS;
+pub use run::history::format_client_history;
 pub use run::programs::{
     ProcessEnvironment, build_processes, build_with_input_logs, process_spec, timer_service_env_var,
 };
@@ -85,6 +86,7 @@ pub use verdict::fault_spans::{POWER, fault_name, is_fault_inapplicable};
 pub use verdict::recovery::{required_recovery_secs, sufficient_recovery_secs};
 pub use verdict::results::RunVerdict;
 pub use verdict::run_record::SavedRunError;
+pub use verdict::servers::{explain_idle_fault, is_regular_result};
 
 // Former names, which released programs still use.
 #[doc(hidden)]

@@ -61,6 +61,7 @@ mod host;
 mod latency;
 mod queue;
 
+pub mod exception;
 pub mod faults;
 pub mod real;
 

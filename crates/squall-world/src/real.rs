@@ -15,6 +15,22 @@ pub const BYPASS: &str = "SQ17";
 pub const REFUSES_WRITES: &str = "SQ18";
 /// The finding code for a follower that does not accept connections at the end of a run.
 pub const FOLLOWER_DOWN: &str = "SQ19";
+/// The finding code for a violation that the cluster file's `check` has found.
+pub const CHECK_FAILED: &str = "SQ21";
+/// The finding code for a `check` that never settled.
+pub const CHECK_UNSETTLED: &str = "SQ22";
+/// The finding code for a `check` that crashed or hung.
+pub const CHECK_CRASHED: &str = "SQ23";
+/// The finding code for a write outside the history that was acknowledged, and is gone.
+pub const PROBE_LOST: &str = "SQ24";
+/// The finding code for a write outside the history that could not be read back.
+pub const PROBE_UNREAD: &str = "SQ25";
+/// The mark that counts the attempts of `check` after recovery. It exists if the file has a check.
+pub const CHECK_RUNS: &str = "runs of the check";
+/// The mark that counts the writes outside the history that were to be read back.
+pub const READ_BACKS: &str = "writes to read back";
+/// The mark that counts the `always` assertions that servers and adapters have reported.
+pub const ASSERTIONS: &str = "always assertions";
 /// The mark that counts the writes that succeeded after the final reads.
 pub const FINAL_WRITES: &str = "final writes";
 /// The mark that holds the longest delay of squall's own timers, in ms, if it was a long one.
@@ -31,6 +47,15 @@ pub const BIT_FLIP_FAULT: &str = "bit-flip";
 pub const TRUNCATE_FAULT: &str = "truncate";
 /// The fault that runs a command from the cluster file.
 pub const COMMAND_FAULT: &str = "command";
+/// The fault that discards responses on their way to the clients.
+pub const LOSE_RESPONSE_FAULT: &str = "lose-response";
+
+/// Returns whether squall sets the mark with this name. Any other is a `sometimes` assertion.
+#[must_use]
+pub fn is_reserved_mark(name: &str) -> bool {
+    [PACKETS, AFFECTED, CHECK_RUNS, READ_BACKS, ASSERTIONS, FINAL_WRITES, STALL_MS].contains(&name)
+        || name.starts_with(IDLE_FAULT_PREFIX)
+}
 
 /// Maximum length of a host name.
 const NAME_BYTES_MAX: usize = 63;

@@ -38,6 +38,17 @@ impl Adapter {
     /// Starts to talk to an adapter process. `on_failure` is called if it exits or violates the
     /// protocol.
     pub fn new(node: &str, stream: Stream, on_failure: Box<dyn FnOnce(&str)>) -> Rc<Self> {
+        Self::with_assertions(node, stream, on_failure, Box::new(|_| false))
+    }
+
+    /// Like [`Adapter::new`], but offers every message that is not a response to `on_message`,
+    /// which returns whether it was an assertion.
+    pub fn with_assertions(
+        node: &str,
+        stream: Stream,
+        on_failure: Box<dyn FnOnce(&str)>,
+        on_message: Box<dyn Fn(&Value) -> bool>,
+    ) -> Rc<Self> {
         let (reader, mut writer) = tokio::io::split(stream);
         let (request_tx, mut outbox) = mpsc::channel::<String>(QUEUE_MAX);
         let (last_id, pending, failure) = Default::default();
@@ -50,7 +61,7 @@ impl Adapter {
         });
         let this = Rc::clone(&adapter);
         spawn_local(async move {
-            let why = this.read_responses(reader).await;
+            let why = this.read_responses(reader, &on_message).await;
             on_failure(&why);
             this.failure.replace(Some(why));
             this.pending.take();
@@ -59,7 +70,11 @@ impl Adapter {
     }
 
     /// Dispatches responses until the adapter fails, and returns the reason.
-    async fn read_responses(&self, reader: ReadHalf<Stream>) -> String {
+    async fn read_responses(
+        &self,
+        reader: ReadHalf<Stream>,
+        on_message: &dyn Fn(&Value) -> bool,
+    ) -> String {
         let mut reader = BufReader::new(reader);
         loop {
             let mut line = Vec::new();
@@ -75,7 +90,7 @@ impl Adapter {
                     let request = self.pending.borrow_mut().remove(&id);
                     request.map(|request| request.send(message["body"].clone()));
                 }
-                None if line.trim_ascii().is_empty() => {}
+                None if line.trim_ascii().is_empty() || on_message(&message) => {}
                 None => {
                     let excerpt = indeterminate_error(String::from_utf8_lossy(&line)).text;
                     return format!("the adapter printed a line that is not a response: {excerpt}");

@@ -9,13 +9,14 @@ use hyper::header::HeaderName;
 use serde_json::{Value, json};
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
+use squall_workload::operations::{ArgumentSpec, OperationSpec};
 
 use super::response::{self, StatusCase, StatusOutcome, example_mapping};
 use super::session::MappedSession;
-use crate::{Capabilities, Protocol, Session, Target};
+use crate::{Capabilities, Protocol, REQUEST_ID, Session, Target};
 
 /// The workloads that can be mapped, and their request types.
-const WORKLOADS: &[(&str, &[RequestType])] = &[
+const WORKLOADS: &[(&str, &[RequestType<'_>])] = &[
     ("lin-kv", &[READ, WRITE, optional_request_type("cas", &["key", "from", "to"], &[])]),
     ("store", &[READ, WRITE, optional_request_type("delete", &["key"], &[])]),
     (
@@ -74,24 +75,26 @@ const WORKLOADS: &[(&str, &[RequestType])] = &[
         ],
     ),
 ];
-const READ: RequestType = required_request_type("read", &["key"], &["value"]);
-const WRITE: RequestType = required_request_type("write", &["key", "value"], &[]);
-const COUNTER_REQUESTS: &[RequestType] = &[
+const READ: RequestType<'_> = required_request_type("read", &["key"], &["value"]);
+const WRITE: RequestType<'_> = required_request_type("write", &["key", "value"], &[]);
+const COUNTER_REQUESTS: &[RequestType<'_>] = &[
     required_request_type("add", &["delta"], &[]),
     required_request_type("read", &[], &["value"]),
 ];
-const TXN_REQUESTS: &[RequestType] = &[required_request_type("txn", &["txn"], &["txn"])];
+const TXN_REQUESTS: &[RequestType<'_>] = &[required_request_type("txn", &["txn"], &["txn"])];
 
 /// A request type of a workload.
-pub(super) struct RequestType {
-    pub(super) name: &'static str,
+pub(super) struct RequestType<'a> {
+    pub(super) name: &'a str,
     is_required: bool,
     /// The request fields that the server must receive.
-    inputs: &'static [&'static str],
+    inputs: &'a [&'a str],
     /// The request fields that a mapping may leave out.
-    optional_inputs: &'static [&'static str],
+    optional_inputs: &'a [&'a str],
     /// The fields of a successful response.
-    pub(super) outputs: &'static [&'static str],
+    pub(super) outputs: &'a [&'a str],
+    /// Whether the cluster file defines it. Its result may then have any other fields too.
+    pub(super) is_custom: bool,
 }
 
 type FieldNames = &'static [&'static str];
@@ -100,15 +103,15 @@ const fn required_request_type(
     name: &'static str,
     inputs: FieldNames,
     outputs: FieldNames,
-) -> RequestType {
-    RequestType { name, is_required: true, inputs, optional_inputs: &[], outputs }
+) -> RequestType<'static> {
+    RequestType { name, is_required: true, inputs, optional_inputs: &[], outputs, is_custom: false }
 }
 
 const fn optional_request_type(
     name: &'static str,
     inputs: FieldNames,
     outputs: FieldNames,
-) -> RequestType {
+) -> RequestType<'static> {
     RequestType { is_required: false, ..required_request_type(name, inputs, outputs) }
 }
 
@@ -119,6 +122,8 @@ pub(super) struct Route {
     pub(super) headers: Vec<(HeaderName, String)>,
     pub(super) body: BodyTemplate,
     pub(super) statuses: BTreeMap<u16, Vec<StatusCase>>,
+    /// Whether the request type is the cluster file's own, whose results are recorded unchanged.
+    pub(super) is_custom: bool,
 }
 
 /// The template of a request body.
@@ -153,16 +158,61 @@ pub fn configure(table: &Entry, workload: &str) -> Result<Box<dyn Protocol>, Err
         let known = WORKLOADS.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
         return Err(table.error(format!("{workload} needs an adapter; http supports: {known}")));
     };
+    configure_routes(table, functions, &format!("the {workload} workload"))
+}
+
+/// Reads the mapping for the operations that a cluster file defines.
+///
+/// # Errors
+/// Fails if the mapping is invalid, or lacks an operation, an argument or a result that is used.
+pub fn configure_for_operations(
+    table: &Entry,
+    operations: &[OperationSpec],
+) -> Result<Box<dyn Protocol>, Error> {
+    let fields = |operation| (argument_names(operation), required_results(operation, operations));
+    let fields: Vec<_> = operations.iter().map(fields).collect();
+    let request_types = operations.iter().zip(&fields).map(|(operation, (inputs, outputs))| {
+        let name = &operation.name;
+        RequestType {
+            name,
+            is_required: true,
+            inputs,
+            optional_inputs: &[],
+            outputs,
+            is_custom: true,
+        }
+    });
+    configure_routes(table, &request_types.collect::<Vec<_>>(), "the table operations")
+}
+
+fn argument_names(operation: &OperationSpec) -> Vec<&str> {
+    operation.args.keys().map(String::as_str).collect()
+}
+
+/// Returns the result fields of an operation from which others draw their arguments.
+fn required_results<'o>(source: &OperationSpec, all: &'o [OperationSpec]) -> Vec<&'o str> {
+    let fields = all.iter().flat_map(|it| it.args.values()).filter_map(|argument| match argument {
+        ArgumentSpec::Earlier { operation, field } if *operation == source.name => Some(&**field),
+        _ => None,
+    });
+    Vec::from_iter(BTreeSet::from_iter(fields.filter(|field| !source.args.contains_key(*field))))
+}
+
+fn configure_routes(
+    table: &Entry,
+    functions: &[RequestType<'_>],
+    owner: &str,
+) -> Result<Box<dyn Protocol>, Error> {
     table.check_known_keys(&functions.iter().map(|function| function.name).collect::<Vec<_>>())?;
     let (mut routes, mut optional_fields) = (BTreeMap::new(), Vec::new());
-    for function in *functions {
+    for function in functions {
         let name = function.name;
         match table.get(name) {
             Some(entry) => {
                 routes.insert(name.to_owned(), parse_route(entry, function, &mut optional_fields)?);
             }
             None if function.is_required => {
-                return Err(table.error(format!("the {workload} workload needs http.{name}")));
+                return Err(table.error(format!("{owner} needs http.{name}")));
             }
             None => {}
         }
@@ -173,7 +223,7 @@ pub fn configure(table: &Entry, workload: &str) -> Result<Box<dyn Protocol>, Err
 /// Reads a route, and adds the optional fields that it passes on to `fields`.
 fn parse_route(
     entry: &Entry,
-    function: &RequestType,
+    function: &RequestType<'_>,
     fields: &mut Vec<String>,
 ) -> Result<Route, Error> {
     let request = entry.require("ask", "\"GET /items/{key}\"")?;
@@ -186,7 +236,8 @@ fn parse_route(
             || request.error("ask must be a method and a path, such as \"GET /items/{key}\""),
         )?;
     let (path, body) = (path.to_owned(), BodyTemplate::Text(String::new()));
-    let mut route = Route { method, path, headers: Vec::new(), body, statuses: BTreeMap::new() };
+    let (headers, statuses, is_custom) = (Vec::new(), BTreeMap::new(), function.is_custom);
+    let mut route = Route { method, path, headers, body, statuses, is_custom };
     let mut used = BTreeSet::new();
     for part in entry.table()? {
         match (part.key.as_str(), part.key.parse()) {
@@ -213,8 +264,8 @@ fn parse_route(
     }
     let name = function.name;
     // A server may ignore `limit`, since a history is valid at any page size.
-    if let Some(missing) = function.inputs.iter().find(|it| !used.contains(**it) && **it != "limit")
-    {
+    let is_missing = |input: &&&str| !used.contains(**input) && (is_custom || **input != "limit");
+    if let Some(missing) = function.inputs.iter().find(is_missing) {
         return Err(entry.error(format!("{name} must pass {{{missing}}} to the server")));
     }
     if !route.statuses.values().flatten().any(|it| matches!(it.outcome, StatusOutcome::Success(_)))
@@ -231,10 +282,10 @@ fn parse_route(
 /// Checks the placeholders in all strings of an entry, and adds their names to `used`.
 fn check_placeholders(
     entry: &Entry,
-    function: &RequestType,
+    function: &RequestType<'_>,
     used: &mut BTreeSet<String>,
 ) -> Result<(), Error> {
-    let known = [function.inputs, function.optional_inputs, &["client"]].concat();
+    let known = [function.inputs, function.optional_inputs, &["client", REQUEST_ID]].concat();
     let mut record = |name: &str| {
         let name = name.trim_end_matches(super::session::STRING_SUFFIX);
         used.insert(name.to_owned());

@@ -1,5 +1,6 @@
 //! HTTP connections to a node.
 
+mod escape;
 pub(crate) mod mapping;
 mod response;
 mod session;

@@ -4,6 +4,7 @@ use serde_json::Value;
 use squall_config::{Entry, Error};
 use squall_node::code;
 use squall_terminal::suggestions::unknown_name_message;
+use squall_workload::operations::{MESSAGE_FIELDS, check_name};
 
 use super::mapping::RequestType;
 use crate::to_plain_text;
@@ -14,6 +15,7 @@ const ERROR_CODES: &[(&str, u64)] = &[
     ("temporarily-unavailable", code::TEMPORARILY_UNAVAILABLE),
     ("key-does-not-exist", code::KEY_DOES_NOT_EXIST),
     ("precondition-failed", code::PRECONDITION_FAILED),
+    ("refused", code::PRECONDITION_FAILED),
     ("txn-conflict", code::TXN_CONFLICT),
     ("not-yet", code::NOT_YET),
     ("unknown", crate::UNKNOWN_OUTCOME_CODE),
@@ -60,7 +62,7 @@ impl StatusCase {
 /// Reads the meaning of a status, or a list of cases of which the first that matches applies.
 pub(super) fn parse_cases(
     status: &Entry,
-    function: &RequestType,
+    function: &RequestType<'_>,
 ) -> Result<Vec<StatusCase>, Error> {
     let mut cases: Vec<StatusCase> = Vec::new();
     for entry in status.list() {
@@ -88,7 +90,7 @@ pub(super) fn parse_cases(
     Ok(cases)
 }
 
-pub(super) fn example_mapping(function: &RequestType) -> String {
+pub(super) fn example_mapping(function: &RequestType<'_>) -> String {
     let fields: Vec<_> = function.outputs.iter().map(|it| format!(" {it} = \"/{it}\"")).collect();
     format!("200 = {{{}{}}}", fields.join(","), if fields.is_empty() { "" } else { " " })
 }
@@ -114,7 +116,7 @@ fn parse_error_name(entry: &Entry) -> Result<StatusOutcome, Error> {
 fn parse_outcome(
     entry: &Entry,
     status: &str,
-    function: &RequestType,
+    function: &RequestType<'_>,
 ) -> Result<StatusOutcome, Error> {
     if !entry.is_table() {
         return parse_error_name(entry);
@@ -124,11 +126,16 @@ fn parse_outcome(
     }
     let fields = entry.table()?.iter().filter(|it| !CONDITION_KEYS.contains(&it.key.as_str()));
     let fields: Vec<_> = fields.collect();
-    if function.outputs.is_empty() && !fields.is_empty() {
+    if function.is_custom {
+        for field in &fields {
+            check_name(&field.key, &MESSAGE_FIELDS).map_err(|why| field.error(why))?;
+        }
+    } else if function.outputs.is_empty() && !fields.is_empty() {
         return Err(entry.error(format!("{} has no result: write {status} = {{}}", function.name)));
+    } else {
+        let token: &[&str] = if function.name == "dequeue" { &["token"] } else { &[] };
+        entry.check_known_keys(&[function.outputs, token, &CONDITION_KEYS, &["error"]].concat())?;
     }
-    let token: &[&str] = if function.name == "dequeue" { &["token"] } else { &[] };
-    entry.check_known_keys(&[function.outputs, token, &CONDITION_KEYS, &["error"]].concat())?;
     if let Some(missing) = function.outputs.iter().find(|name| entry.get(name).is_none()) {
         return Err(
             entry.error(format!("the result needs {missing}: {}", example_mapping(function)))

@@ -4,24 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hyper::header::CONTENT_TYPE;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value};
 use squall_config::template;
 use squall_node::{Refusal, code};
 
 use super::HttpClient;
+use super::escape::{Escaper, escape_for_url, escaper};
 use super::mapping::{BodyTemplate, Route};
 use super::response::StatusOutcome;
 use crate::{
-    Pending, SendOutcome, Session, Target, indeterminate_error, refusal, request_type,
-    to_plain_text, unsupported_error,
+    Pending, REQUEST_ID, SendOutcome, Session, Target, indeterminate_error, refusal, request_id,
+    request_type, to_plain_text, unsupported_error,
 };
 
 /// The suffix of a placeholder that stands for a JSON string even if its value is a number.
 pub(super) const STRING_SUFFIX: &str = ".text";
-/// The characters that are escaped in a URL: all but RFC 3986's unreserved ones.
-const URL_ESCAPE_SET: &AsciiSet =
-    &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 pub(super) struct MappedSession {
     routes: Arc<BTreeMap<String, Route>>,
@@ -40,6 +37,9 @@ impl MappedSession {
         let route = routes.get(request_type(request)).ok_or_else(|| unsupported_error(request))?;
         let mut fields = request.clone();
         fields["client"] = self.http.target.client.as_str().into();
+        if fields.get(REQUEST_ID).is_none() {
+            fields[REQUEST_ID] = request_id(&self.http.target.client, request);
+        }
         if let Some((_, token)) =
             self.token.as_ref().filter(|(number, _)| request["token"] == *number)
         {
@@ -64,10 +64,12 @@ impl MappedSession {
                 || indeterminate_error(format!("the response has no {pointer}: {}", text()));
             let value = select_by_pointers(&body, pointer).ok_or_else(absent)?;
             // An id goes back to the server as it came.
+            let is_verbatim = route.is_custom || name == "id";
             result
-                .insert(name.clone(), if name == "id" { value } else { normalize_integers(value) });
+                .insert(name.clone(), if is_verbatim { value } else { normalize_integers(value) });
         }
-        if request_type(request) == "dequeue" && !result.get("token").is_some_and(Value::is_u64) {
+        let is_lease = !route.is_custom && request_type(request) == "dequeue";
+        if is_lease && !result.get("token").is_some_and(Value::is_u64) {
             let number = self.http.target.next_token();
             self.token = result.insert("token".to_owned(), number.into()).map(|it| (number, it));
         }
@@ -90,16 +92,17 @@ fn build_request(
         Some(name) => fields.get(name).map(|value| to_plain_text(value).into()),
         None => fields.get(name).cloned(),
     };
-    let mut escaped = |name: &str| {
-        Some(utf8_percent_encode(&to_plain_text(&value(name)?), URL_ESCAPE_SET).to_string())
-    };
-    let path = template::fill(&route.path, &mut escaped)?;
+    let path = render_escaped(&route.path, &mut value, escape_for_url)?;
     let mut head = hyper::Request::builder().method(&route.method).uri(path);
     for (name, text) in &route.headers {
         head = head.header(name, render_text_template(text, &mut value)?);
     }
     let (body, media_type) = match &route.body {
-        BodyTemplate::Text(text) => (render_text_template(text, &mut value)?, "text/plain"),
+        BodyTemplate::Text(text) => {
+            let media_type = route.headers.iter().find(|(name, _)| name == CONTENT_TYPE);
+            let escape = escaper(media_type.map_or("", |(_, it)| it));
+            (render_escaped(text, &mut value, escape)?, "text/plain")
+        }
         BodyTemplate::Json(json) => {
             (render_json_template(json, &mut value)?.to_string(), "application/json")
         }
@@ -113,7 +116,11 @@ fn build_request(
 type ValueLookup<'v> = &'v mut dyn FnMut(&str) -> Option<Value>;
 
 fn render_text_template(text: &str, value: ValueLookup<'_>) -> Result<String, String> {
-    template::fill(text, &mut |name| value(name).as_ref().map(to_plain_text))
+    render_escaped(text, value, to_plain_text)
+}
+
+fn render_escaped(text: &str, value: ValueLookup<'_>, escape: Escaper) -> Result<String, String> {
+    template::fill(text, &mut |name| value(name).as_ref().map(escape))
 }
 
 /// Fills in all strings of a JSON value. A placeholder that is a whole string keeps its type.

@@ -107,7 +107,7 @@ pub struct TestArgs {
         help_heading = "Real servers",
         conflicts_with_all = [
             "bin", "implementation", "node_count", "node", "nodes", "nodes_file", "node_cwd",
-            "law_breaker", "lww_replicas", "double", "log_stderr", "retries"
+            "law_breaker", "lww_replicas", "double", "log_stderr"
         ]
     )]
     pub(crate) cluster: Option<PathBuf>,
@@ -142,6 +142,7 @@ pub struct TestArgs {
     /// Number of times a client retries a request after a timeout. Each retry has the same id and
     /// goes to the next node; the request must take effect only once.
     #[arg(long, default_value = "0", value_name = "N", help_heading = "Load")]
+    #[arg(default_value_if("cluster", IsPresent, FROM_FILE))]
     pub(crate) retries: String,
     /// Number of requests that each client may have in flight. They must take effect in the order
     /// sent (store only) [default: 1].

@@ -16,6 +16,7 @@ use squall_terminal::stop;
 use squall_workbench::hunt::Hunt;
 use squall_workbench::{RunVerdict, has_program, write_event_sequence};
 use squall_world::faults::{FAULTS, Fault};
+use squall_world::real::is_reserved_mark;
 use squall_world::{ClockKind, Plan};
 
 use super::finding::{FindingOrigin, ReproductionStats, RunSize, SavedFinding};
@@ -37,6 +38,9 @@ pub(super) struct HuntScope {
     pub(super) has_servers: bool,
     /// Whether restarts were left out because the program stores nothing.
     pub(super) lacks_restarts: bool,
+    /// The faults of real servers that are not tried, each with the reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) left_out: Vec<(String, String)>,
     /// The number of runs, unless the hunt has a time budget.
     pub(super) asked: Option<u64>,
     pub(super) shard: Option<Shard>,
@@ -62,6 +66,7 @@ impl HuntScope {
             has_program: false,
             has_servers: plan.has_servers(),
             lacks_restarts: false,
+            left_out: request.test.cluster.iter().flat_map(|it| it.left_out.clone()).collect(),
             asked: request.budget.is_none().then(|| request.runs.end - request.runs.start),
             shard: request.shard,
         }
@@ -174,7 +179,8 @@ impl HuntOutcome {
             "operations": tally.operations, "faults": tally.faults, "goals": tally.goals,
             "warnings": tally.warnings.to_json(), "slow_recoveries": tally.slow_recoveries,
             "not_reproduced": tally.not_reproduced, "undecided": self.undecided,
-            "real_time": self.stress, "untried": self.untried_faults(),
+            "real_time": self.stress, "untried": Vec::from_iter(self.untried_faults().into_iter().map(|it| it.0)),
+            "untried_because": BTreeMap::from_iter(self.untried_faults().into_iter().filter(|it| !it.1.is_empty())),
             "read_data": tally.has_read_data,
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
             "runs": Vec::from_iter(self.finding.iter().map(|finding| &finding.dir)),
@@ -256,9 +262,13 @@ impl HuntOutcome {
         }
         write_row("verdicts", &format_counts(&tally.verdicts), out);
         write_row("faults", &format_counts(&tally.faults), out);
-        let untried = self.untried_faults();
-        if !untried.is_empty() {
-            write_row("not tried", &untried.join(", "), out);
+        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        self.untried_faults()
+            .iter()
+            .for_each(|(name, why)| by_reason.entry(why).or_default().push(name));
+        for (index, (why, names)) in by_reason.iter().enumerate() {
+            let text = [&*names.join(", "), if why.is_empty() { "" } else { ": " }, why].concat();
+            write_row(if index == 0 { "not tried" } else { "" }, &escape_for_display(&text), out);
         }
         if self.scope.lacks_restarts {
             write_row(
@@ -270,23 +280,36 @@ impl HuntOutcome {
         }
     }
 
-    /// Returns the faults that apply to these nodes, but never took effect.
-    fn untried_faults(&self) -> Vec<&'static str> {
-        let applies = |fault: &&Fault| match self.scope.has_program {
+    /// Returns the faults that never took effect. For real servers, each has a reason.
+    fn untried_faults(&self) -> Vec<(&str, &str)> {
+        let (scope, mut tried) = (&self.scope, Vec::new());
+        for name in self.tally.faults.keys() {
+            tried.extend([&**name, name.trim_end_matches("-leader")]);
+        }
+        if scope.has_servers {
+            let idle = scope.faults.iter().filter(|name| !tried.contains(&name.as_str()));
+            let idle = idle.map(|name| (&**name, "no effect, or the budget ended first"));
+            return idle
+                .chain(scope.left_out.iter().map(|(name, why)| (&**name, &**why)))
+                .collect();
+        }
+        let applies = |fault: &&Fault| match scope.has_program {
             true => !fault.needs_simulated_disk(),
             false => !fault.waits_for_write(),
         };
         let names = FAULTS.iter().filter(applies).map(|fault| fault.name);
-        let is_untried = |name: &&str| !self.tally.faults.contains_key(*name);
-        names.filter(is_untried).filter(|_| !self.scope.has_servers).collect()
+        names.filter(|name| !tried.contains(name)).map(|name| (name, "")).collect()
     }
 
     /// Appends the warnings, and the `sometimes` assertions that never held.
     fn write_warnings(&self, out: &mut String) {
         let tally = &self.tally;
         // The goals of built-in nodes include features that a workload never uses.
-        let is_listed = self.scope.has_program && self.finding.is_none();
-        for (name, _) in tally.goals.iter().filter(|(_, runs)| is_listed && **runs == 0) {
+        let is_own = |name: &str| {
+            self.scope.has_program || self.scope.has_servers && !is_reserved_mark(name)
+        };
+        let goals = tally.goals.iter().filter(|(name, _)| is_own(name) && self.finding.is_none());
+        for (name, _) in goals.filter(|(_, runs)| **runs == 0) {
             write_row("never true", &format!("sometimes {}", escape_for_display(name)), out);
         }
         for (f, error) in tally.always_failing_functions().filter(|_| self.finding.is_none()) {

@@ -4,12 +4,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use squall_check::Verdict;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, print_stdout};
 use squall_terminal::stop;
 use squall_workbench::hunt::{HuntRun, fault_counts};
 use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, mix};
 use squall_world::Plan;
+use squall_world::real::CHECK_CRASHED;
 
 use super::finding::{self, FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use super::report::{self, HuntOutcome, HuntScope};
@@ -37,6 +39,16 @@ impl ServerRun {
             Err(_) if stop::is_requested() => Ok(None),
             Err(failure) => Err(failure),
         }
+    }
+
+    /// Returns whether this run fails in the same way as another.
+    fn repeats(&self, other: &Self) -> bool {
+        let mut promises = other.checked.promises.iter();
+        let first = promises.find(|(_, outcome)| outcome.verdict == Verdict::Broken);
+        let is_broken = |(name, _): &(&str, _)| {
+            self.checked.outcome(name).is_some_and(|it| it.verdict == Verdict::Broken)
+        };
+        self.checked.word == other.checked.word && first.is_none_or(is_broken)
     }
 
     /// Shows the run on a line of its own, since there are only a few per minute.
@@ -76,6 +88,9 @@ pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOut
             outcome
                 .undecided
                 .push((run.saved.path, run.checked.explain_verdict().unwrap_or_default()));
+            if run.checked.findings.iter().any(|(finding, _)| finding.code == CHECK_CRASHED) {
+                break;
+            }
         } else {
             previous.replace(run.saved).iter().for_each(SavedRunDir::abandon);
         }
@@ -102,7 +117,7 @@ fn shrink_and_reproduce(
         run.saved.abandon();
         if !stop::is_requested() {
             repeats.tried += 1;
-            repeats.failed += u64::from(run.checked.word == best.checked.word);
+            repeats.failed += u64::from(run.repeats(&best));
             run.print_progress(&format!("repeat {} of {REPEATS}", repeats.tried));
         }
     }
@@ -130,7 +145,7 @@ fn shrink(request: &HuntRequest, best: &mut ServerRun) {
             // A cluster that fails to start once must not lose the finding.
             let Ok(Some(mut run)) = ServerRun::execute(request, plan) else { continue };
             run.print_progress("shrinking");
-            if run.checked.word == best.checked.word && !stop::is_requested() {
+            if run.repeats(best) && !stop::is_requested() {
                 std::mem::swap(best, &mut run);
             }
             run.saved.abandon();

@@ -9,7 +9,8 @@ use std::path::Path;
 use squall_history::trace::{Kind, Line};
 use squall_history::{shorten, wrap_text};
 use squall_terminal::out::{COLUMNS, escape_for_display, format_thousands};
-use squall_workbench::{RunVerdict, workloads};
+use squall_workbench::{RunVerdict, is_regular_result, workloads};
+use squall_world::real::CHECK_FAILED;
 
 use crate::test::report::{MARGIN, ReportData};
 
@@ -33,7 +34,14 @@ pub(crate) fn error_rows(report: &ReportData<'_>) -> Vec<(&'static str, String)>
         let lines: Vec<_> = quotes.iter().take(QUOTES_MAX).flat_map(lines).collect();
         [name].into_iter().chain(std::iter::repeat("")).zip(lines)
     };
-    [("errors", client_errors(report)), ("logged", logged)].into_iter().flat_map(section).collect()
+    let failed_check = report.checked.findings.iter().find(|(it, _)| it.code == CHECK_FAILED);
+    // The headline has the last line, which may be the only one.
+    let output = failed_check.iter().flat_map(|(finding, _)| finding.raw.lines().rev());
+    let mut output: Vec<_> = output.take(QUOTES_MAX).map(str::to_owned).collect();
+    output.reverse();
+    output.truncate(if output.len() > 1 { QUOTES_MAX } else { 0 });
+    let sections = [("check", output), ("errors", client_errors(report)), ("logged", logged)];
+    sections.into_iter().flat_map(section).collect()
 }
 
 /// Returns a text without its numbers, so that errors that differ only in those count as one.
@@ -51,7 +59,10 @@ fn client_errors(ReportData { plan, checked, .. }: &ReportData<'_>) -> Vec<Strin
         else {
             continue;
         };
-        if !machine.as_ref().is_some_and(|machine| machine.is_result(&event.f, name)) {
+        if !machine
+            .as_ref()
+            .is_some_and(|machine| is_regular_result(plan, &**machine, (&event.f, name)))
+        {
             let (_, count, nodes) =
                 groups.entry(strip_numbers(text)).or_insert((text, 0, BTreeSet::new()));
             *count += 1;

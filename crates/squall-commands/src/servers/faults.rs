@@ -114,6 +114,10 @@ impl CustomFaults {
             let power = has(POWER) && (!has("kill") || nth % 2 == 0);
             kill.words.insert("power".to_owned(), power.into());
         }
+        let targets: Vec<_> = plan.nodes.iter().filter(|it| plan.is_target(it)).cloned().collect();
+        for event in plan.events.iter_mut().filter(|it| family(&it.what) == Family::LostResponse) {
+            event.words = self.build_event(&event.what, &targets, &plan.nodes).words;
+        }
         let (victims, mut aimed) = (corruptible_nodes(plan), Vec::new());
         for event in &mut plan.events {
             let (name, id) = (event.what.clone(), event.id);

@@ -2,6 +2,7 @@
 
 mod errors;
 mod faults;
+mod hunted_faults;
 pub(crate) mod report;
 mod schedule;
 mod variations;
@@ -9,22 +10,26 @@ mod variations;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use serde_json::json;
 use squall_config::Entry;
 use squall_servers::{Backend, Clock, ClusterFile, ClusterKnob, Overrides, Servers};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr};
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
+use squall_workload::operations::OPERATIONS;
 use squall_world::faults::Family;
 use squall_world::real::CLUSTER;
 use squall_world::{Bounds, EventPlan, Plan, Shape, World};
 
 use self::faults::{CustomFaults, LEADER_SUFFIX, TORN_WRITE, family};
+use self::hunted_faults::HuntedCluster;
 use self::schedule::Schedule;
 use crate::cli::{FROM_FILE, TestArgs};
 
 /// The defaults for real servers, where neither a flag nor the file sets a value.
-const DEFAULTS: [(&str, &str); 5] = [
+const DEFAULTS: [(&str, &str); 6] = [
+    ("retries", "0"),
     ("time_limit", "30"),
     ("rate", "50"),
     ("recovery", "10"),
@@ -45,6 +50,12 @@ pub(crate) struct Cluster {
     pub(crate) faults: Vec<String>,
     custom_faults: CustomFaults,
     finds_leader: bool,
+    /// The faults that a hunt does not try, each with the reason.
+    pub(crate) left_out: Vec<(String, String)>,
+    /// Whether the file has its own operations or check.
+    is_application: bool,
+    /// Whether a hunt may raise the request rate.
+    varies_rate: bool,
 }
 
 /// A flag's value, which the file may supply if the user has not.
@@ -61,6 +72,7 @@ impl FlagSlot<'_> {
             "rate" => FlagSlot::Defaulted(&mut args.rate),
             "recovery" => FlagSlot::Defaulted(&mut args.recovery),
             "init_timeout" => FlagSlot::Defaulted(&mut args.init_timeout),
+            "retries" => FlagSlot::Defaulted(&mut args.retries),
             "concurrency" => FlagSlot::Optional(&mut args.concurrency),
             "pipeline" => FlagSlot::Optional(&mut args.pipeline),
             "rpc_timeout" => FlagSlot::Optional(&mut args.rpc_timeout),
@@ -94,30 +106,13 @@ impl Cluster {
         parse: SettingsParser,
     ) -> Result<(Self, Settings), Failure> {
         let path = std::path::absolute(path)?;
-        let (workload, rest) = match (&args.workload, &args.words[..]) {
-            (None, [first, rest @ ..]) => (Some(first.as_str()), rest),
-            (named, rest) => (named.as_deref(), rest),
-        };
-        if let Some(arg) = rest.iter().chain(&args.args).next() {
-            return Err(Failure::usage(format!(
-                "unexpected {arg:?}: servers get their arguments from the file"
-            )));
-        }
+        let workload = workload_from_args(args)?;
         let file =
             ClusterFile::read(&path, Overrides { workload, client: args.client.as_deref() })?;
         let custom_faults = CustomFaults::from_cluster_file(&file)?;
         let (mut settings, mut faults) =
             parse_with_file_defaults((&file, &custom_faults), &path, args, parse)?;
-        if settings.dist != Shape::Constant || args.clock == "virtual" {
-            return Err(Failure::usage("real servers run in real time, with a constant --latency"));
-        }
-        let (client, targets) = (args.client.clone(), file.targets());
-        if settings.concurrency < targets.len() as u64 {
-            let (given, needed) = (settings.concurrency, targets.len());
-            return Err(Failure::usage(format!(
-                "--concurrency {given}: each of the {needed} nodes with a port needs a client"
-            )));
-        }
+        check_settings(&file, &settings, args)?;
         let invalid = |error| Failure::data(file.format_error(&error));
         let mut schedule =
             Schedule::read(&file.settings, &settings.nodes, &custom_faults).map_err(invalid)?;
@@ -130,34 +125,46 @@ impl Cluster {
                 "squall: some of the file's faults start after the time limit, so they are skipped",
             );
         }
-        file.guessed_servers_warning()
-            .iter()
-            .for_each(|guess| print_stderr(&format!("squall: {}", escape_for_display(guess))));
+        let guess = file.guessed_servers_warning().map(str::to_owned);
+        for warning in guess.into_iter().chain(file.compose_warnings()) {
+            print_stderr(&format!("squall: {}", escape_for_display(&warning)));
+        }
         let network =
             file.select_backend(args.network.as_deref().map(parse_backend).transpose()?.flatten())?;
         if args.keep_ports && (network != Backend::Proxies || !args.is_interactive) {
             return Err(Failure::usage("--keep-ports requires squall play and --network proxies"));
         }
-        if args.is_hunt && args.nemesis.is_none() && file.settings.get("nemesis").is_none() {
-            let applies = |name: &&str| match *name {
-                POWER => file.uses_data_directory() && network.check_supports_power_loss().is_ok(),
-                name => settings.nodes.len() > 1 || family(name) != Family::Partition,
-            };
-            faults =
-                variations::DEFAULT_FAULTS.into_iter().filter(applies).map(str::to_owned).collect();
-            faults.extend(own_kinds);
+        let operations = file.operations();
+        settings.options.extend((!operations.is_empty()).then(|| (OPERATIONS, json!(operations))));
+        let is_chosen = args.nemesis.is_some() || file.settings.get("nemesis").is_some();
+        let mut left_out = Vec::new();
+        if args.is_hunt {
+            let scope = HuntedCluster { file: &file, settings: &settings, network };
+            if !is_chosen {
+                faults = scope.default_faults(own_kinds);
+            }
+            left_out = scope.left_out(&custom_faults.all_names(), &faults, is_chosen);
         }
         settings.faults = faults.iter().filter_map(|name| faults::find_generator(name)).collect();
         let knob = ClusterKnob {
             file: path,
-            client,
+            client: args.client.clone(),
             network,
             power: false,
-            targets,
+            targets: file.targets(),
             keep_ports: args.keep_ports,
         };
-        let mut cluster =
-            Self { knob, schedule, faults, custom_faults, finds_leader: file.can_find_leader() };
+        let has_rate = args.rate != FROM_FILE || file.settings.get("rate").is_some();
+        let mut cluster = Self {
+            knob,
+            schedule,
+            faults,
+            custom_faults,
+            finds_leader: file.can_find_leader(),
+            left_out,
+            is_application: file.has_check() || !operations.is_empty(),
+            varies_rate: !has_rate && !operations.is_empty(),
+        };
         cluster.check_faults(settings.nodes.len())?;
         cluster.knob.power = cluster.needs_power_loss()
             || args.is_interactive && network.check_supports_power_loss().is_ok();
@@ -216,14 +223,41 @@ impl Cluster {
     /// Turns a plan for a program into one for these servers.
     pub(crate) fn adapt_plan(&self, mut plan: Plan) -> Plan {
         plan.knobs.remove("bin");
-        plan.knobs.insert(CLUSTER.to_owned(), serde_json::json!(self.knob));
+        plan.knobs.insert(CLUSTER.to_owned(), json!(self.knob));
         self.custom_faults.fill_in_events(&mut plan, &self.faults);
-        if !self.schedule.events.is_empty() {
-            plan.events.clone_from(&self.schedule.events);
-            faults::set_leader_faults(&mut plan, &self.schedule.leader_event_ids);
-        }
-        plan
+        if self.schedule.events.is_empty() { plan } else { self.schedule.clone().apply_to(plan) }
     }
+}
+
+/// Returns the workload that the command line names, if any.
+fn workload_from_args(args: &TestArgs) -> Result<Option<&str>, Failure> {
+    let (workload, rest) = match (&args.workload, &args.words[..]) {
+        (None, [first, rest @ ..]) => (Some(first.as_str()), rest),
+        (named, rest) => (named.as_deref(), rest),
+    };
+    match rest.iter().chain(&args.args).next() {
+        Some(arg) => Err(Failure::usage(format!(
+            "unexpected {arg:?}: servers get their arguments from the file"
+        ))),
+        None => Ok(workload),
+    }
+}
+
+/// Rejects the settings that these servers or their client cannot honor.
+fn check_settings(file: &ClusterFile, settings: &Settings, args: &TestArgs) -> Result<(), Failure> {
+    let (given, needed) = (settings.concurrency, file.targets().len());
+    let problem = if settings.dist != Shape::Constant || args.clock == "virtual" {
+        "real servers run in real time, with a constant --latency".to_owned()
+    } else if given < needed as u64 {
+        format!("--concurrency {given}: each of the {needed} nodes with a port needs a client")
+    } else if settings.retries > 0 && !file.supports_retries() {
+        "--retries needs an HTTP mapping or an adapter, which can pass on {request_id}; the \
+         built-in clients send no id by which a server could recognize a retry"
+            .to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(Failure::usage(problem))
 }
 
 fn parse_backend(name: &str) -> Result<Option<Backend>, Failure> {

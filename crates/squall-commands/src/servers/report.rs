@@ -1,11 +1,13 @@
 //! The parts of a report that concern real servers.
 
+use std::collections::BTreeMap;
+
 use squall_servers::{Backend, ClusterKnob};
 use squall_terminal::out::format_thousands;
-use squall_workbench::{CheckedRun, POWER, RunVerdict, workloads};
-use squall_world::faults::FaultAction;
-use squall_world::real::{AFFECTED, FOLLOWERS_KNOB, PACKETS, STALL_MS};
-use squall_world::{End, Plan, node_id};
+use squall_workbench::{CheckedRun, POWER, RunVerdict, explain_idle_fault, fault_name, workloads};
+use squall_world::faults::{Fault, FaultAction};
+use squall_world::real::{AFFECTED, CHECK_FAILED, FOLLOWERS_KNOB, PACKETS, PROBE_LOST, STALL_MS};
+use squall_world::{End, Finding, Plan, node_id};
 
 pub(crate) use super::errors::error_rows as errors;
 
@@ -21,6 +23,11 @@ pub(crate) fn describe_servers(knob: &ClusterKnob) -> String {
         Backend::Proxies => "behind proxies",
     };
     format!("{file} {network}")
+}
+
+/// Returns whether a report shows a finding as the anomaly of a guarantee instead.
+pub(crate) fn is_shown_as_anomaly(finding: &Finding) -> bool {
+    [CHECK_FAILED, PROBE_LOST].contains(&finding.code)
 }
 
 /// Returns the rows about the requests that were left out, and the traffic between the nodes.
@@ -54,15 +61,36 @@ pub(crate) fn report_rows(plan: &Plan, checked: &CheckedRun) -> Vec<(&'static st
 }
 
 /// Returns notes on what the faults did and did not test.
-pub(crate) fn fault_coverage_notes(plan: &Plan, checked: &CheckedRun) -> Vec<String> {
+pub(crate) fn fault_coverage_notes(
+    plan: &Plan,
+    checked: &CheckedRun,
+    requested: &[&Fault],
+) -> Vec<String> {
     let mut doubts = Vec::new();
     let is_due = |at_us: Option<u64>| at_us < Some(plan.phases.main_ms * 1_000);
     let planned = plan.events.iter().filter(|event| is_due(event.at_us));
-    let idle = (planned.clone().count() as u64).saturating_sub(checked.faults.values().sum());
-    if idle > 0 && checked.end == End::Done {
-        doubts.push(format!("{idle} more affected nothing, and did not count"));
+    let mut kinds: BTreeMap<String, (u64, &str)> = BTreeMap::new();
+    for event in planned.clone().filter(|_| checked.end == End::Done) {
+        kinds.entry(fault_name(plan, event)).or_insert((0, explain_idle_fault(plan, event))).0 += 1;
     }
-    if checked.word == RunVerdict::Broken && checked.faults.contains_key(POWER) {
+    for (name, (count, why)) in &kinds {
+        let idle = count.saturating_sub(checked.faults.get(name).copied().unwrap_or(0));
+        doubts.extend((idle > 0).then(|| format!("{idle} of {count} {name} did not count: {why}")));
+    }
+    // `power` is drawn as `kill`.
+    let is_planned =
+        |name: &str| kinds.contains_key(name) || name == "kill" && kinds.contains_key(POWER);
+    let missing = Vec::from_iter(requested.iter().map(|it| it.name).filter(|it| !is_planned(it)));
+    if !missing.is_empty() && checked.end == End::Done {
+        doubts.push(format!(
+            "never injected: {}. The random schedule ended first; raise --time-limit, or lower \
+             --nemesis-interval",
+            missing.join(", ")
+        ));
+    }
+    let has_own_verdict = checked.findings.iter().any(|(it, _)| it.code == CHECK_FAILED);
+    if checked.word == RunVerdict::Broken && checked.faults.contains_key(POWER) && !has_own_verdict
+    {
         let text = "if the test holds with --nemesis kill, the server acknowledges writes before \
                     it syncs them";
         doubts.push(text.to_owned());

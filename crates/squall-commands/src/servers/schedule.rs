@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use serde_json::json;
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
-use squall_world::EventPlan;
 use squall_world::faults::{HuntedOn, OnServers};
+use squall_world::{EventPlan, Plan};
 
-use super::faults::{CustomFaults, LEADER_SUFFIX, is_corruption_fault, on_servers};
+use super::faults::{
+    CustomFaults, LEADER_SUFFIX, is_corruption_fault, on_servers, set_leader_faults,
+};
 use crate::test::parse_seconds_as_ms;
 
 /// The name that stands for the current leader, unless a node has it.
@@ -33,6 +35,12 @@ impl Schedule {
             command.or(opt_in.map(|fault| fault.name))
         });
         kinds.map(str::to_owned).collect()
+    }
+
+    /// Replaces the events of a plan.
+    pub(super) fn apply_to(self, mut plan: Plan) -> Plan {
+        set_leader_faults(&mut plan, &self.leader_event_ids);
+        Plan { events: self.events, ..plan }
     }
 
     /// Sorts and numbers events, each of which comes with whether it is aimed at the leader.

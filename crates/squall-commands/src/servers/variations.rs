@@ -3,30 +3,43 @@
 //! A real run is expensive, so the first runs each try one kind of fault in the shape that most
 //! often exposes a bug: a partition that outlasts a failover, or repeated crashes of all nodes.
 //! Later runs vary the targets and lengths, and alternate with random mixtures of all kinds.
+//!
+//! An application's bugs need the right moment more than a long outage. Its hunt starts with a burst
+//! of concurrent requests, and then with a tour of all faults in one run.
 
 use squall_node::Random;
-use squall_workbench::POWER;
 use squall_world::faults::{Family, OnServers};
-use squall_world::{EventPlan, Plan};
+use squall_world::{EventPlan, OpsPlan, Plan};
 
 use super::Cluster;
 use super::faults::{self, LEADER_SUFFIX};
 use super::schedule::Schedule;
 
-/// The faults of a hunt without `--nemesis`, if they apply to the cluster.
-pub(super) const DEFAULT_FAULTS: [&str; 5] =
-    ["partition", POWER, "kill", "pause", "partition-one-way"];
 /// The length of each crash in a series, in µs.
 const CRASH_US: u64 = 300_000;
+/// A burst has this many times the usual request rate, and lasts a quarter of the usual time.
+const BURST_FACTOR: u64 = 10;
+/// Maximum number of nodes that a tour pauses in turn.
+const TOUR_PAUSES_MAX: usize = 2;
 
 impl Cluster {
     /// Replaces the random schedule of a hunt's run, unless that run is one of the mixtures.
-    pub(crate) fn vary_schedule(&self, mut plan: Plan, run: u64) -> Plan {
+    pub(crate) fn vary_schedule(&self, mut plan: Plan, mut run: u64) -> Plan {
         // Only the random generator can draw the parameters of the other faults.
         let needs_only_targets = |name: &&String| {
             matches!(faults::on_servers(name), OnServers::Nodes | OnServers::Sides)
         };
         let kinds: Vec<_> = self.faults.iter().filter(needs_only_targets).collect();
+        let openings = u64::from(self.varies_rate) + u64::from(self.is_application);
+        if self.varies_rate && run == 0 {
+            plan.phases.main_ms = plan.phases.main_ms.div_ceil(4);
+            plan.ops.gap_max_ns /= BURST_FACTOR;
+            plan.ops.to = OpsPlan::SLOTS_MAX.min(plan.ops.to * BURST_FACTOR / 4);
+            return Schedule::default().apply_to(plan);
+        } else if run < openings && !kinds.is_empty() {
+            return self.tour_schedule(&plan, &kinds).apply_to(plan);
+        }
+        run = run.saturating_sub(openings);
         let count = kinds.len() as u64;
         let turn = if run < count {
             Some(run)
@@ -34,12 +47,41 @@ impl Cluster {
             (!(run - count).is_multiple_of(2)).then(|| (run - count) / 2)
         };
         let kind = turn.and_then(|turn| kinds.get(usize::try_from(turn.checked_rem(count)?).ok()?));
-        if let Some(kind) = kind {
-            let schedule = self.single_fault_schedule(&plan, kind, run < count);
-            faults::set_leader_faults(&mut plan, &schedule.leader_event_ids);
-            plan.events = schedule.events;
+        match kind {
+            Some(kind) => self.single_fault_schedule(&plan, kind, run < count).apply_to(plan),
+            None => plan,
         }
-        plan
+    }
+
+    /// Returns lost responses, pauses and a partition in the first 55 % of a run, and then crashes.
+    fn tour_schedule(&self, plan: &Plan, kinds: &[&String]) -> Schedule {
+        let percent = |share: u64| plan.phases.main_ms * 10 * share;
+        let of_family =
+            |family| Vec::from_iter(kinds.iter().filter(|it| faults::family(it) == family));
+        let (mut random, mut nodes) = (Random::new(plan.seed), plan.nodes.clone());
+        random.shuffle(&mut nodes);
+        // A silent dependency makes the service in front of it time out and retry.
+        nodes.sort_by_key(|node| plan.is_target(node));
+        let mut events = Vec::new();
+        let mut add = |name: &str, nodes: &[String], at_us, for_us| {
+            let shape = self.custom_faults.build_event(name, nodes, &plan.nodes);
+            events.push((EventPlan { at_us: Some(at_us), for_us, ..shape }, false));
+        };
+        for name in of_family(Family::LostResponse) {
+            add(name, &self.knob.targets, percent(2), percent(8));
+        }
+        for name in of_family(Family::Pause) {
+            for (node, at) in nodes.chunks(1).take(TOUR_PAUSES_MAX).zip([(12, 22), (36, 8)]) {
+                add(name, node, percent(at.0), percent(at.1));
+            }
+        }
+        for name in of_family(Family::Partition).iter().take(1) {
+            add(name, &nodes[..1], percent(45), percent(10));
+        }
+        for (name, at) in of_family(Family::Crash).iter().cycle().zip([57, 68, 79, 90]) {
+            add(name, &plan.nodes, percent(at) + random.below(percent(2).max(1)), CRASH_US);
+        }
+        Schedule::from_events(events)
     }
 
     fn single_fault_schedule(&self, plan: &Plan, name: &str, is_first: bool) -> Schedule {
@@ -47,6 +89,8 @@ impl Cluster {
         let (kind, all) = (name.trim_end_matches(LEADER_SUFFIX), &plan.nodes);
         let mut nodes = if self.custom_faults.is_permanent(kind) {
             faults::corruptible_nodes(plan)
+        } else if faults::family(kind) == Family::LostResponse {
+            self.knob.targets.clone()
         } else {
             all.clone()
         };

@@ -390,7 +390,8 @@ fn run(
         let mut report = world.run_to_completion();
         drop(programs);
         if let Some(servers) = servers {
-            servers.finish(&mut report);
+            let format = |it: &_| squall_workbench::format_client_history(&plan, it);
+            servers.finish_with_history(&mut report, format);
         }
         run_dir.write_plan(&plan)?;
         update_plan_digest(&run_dir.path.join("trace.jsonl"), &plan)?;

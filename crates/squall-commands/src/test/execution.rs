@@ -128,7 +128,8 @@ pub(super) fn run_with_servers(
 ) -> Report {
     let mut report = run_world(world, plan, trace);
     servers.record_fault_targets(plan);
-    servers.finish(&mut report);
+    servers
+        .finish_with_history(&mut report, |it| squall_workbench::format_client_history(plan, it));
     report
 }
 

@@ -15,6 +15,7 @@ use squall_workbench::{
     metric_value,
 };
 use squall_world::faults::Fault;
+use squall_world::real::is_reserved_mark;
 use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::suggestion::{Suggestion, SuggestionGoal};
@@ -356,6 +357,7 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         |a: &Finding, b: &Finding| (a.code, &a.what, &a.help) == (b.code, &b.what, &b.help);
     let is_new = |(at, (finding, _)): &(usize, &(Finding, u64))| {
         !findings[..*at].iter().any(|(other, _)| is_same(other, finding))
+            && !servers::is_shown_as_anomaly(finding)
     };
     let different: Vec<_> = findings.iter().enumerate().filter(is_new).collect();
     for (_, (finding, _)) in different.iter().take(FINDINGS_MAX) {
@@ -381,7 +383,7 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
             ));
         }
     }
-    if !findings.is_empty() {
+    if !different.is_empty() {
         out.push('\n');
     }
 }
@@ -494,7 +496,7 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         row(if at == 0 { "faults" } else { "" }, &line.replace('\u{a0}', " "));
     }
     if checked.has_servers() {
-        for doubt in servers::fault_coverage_notes(data.plan, checked) {
+        for doubt in servers::fault_coverage_notes(data.plan, checked, data.requested_faults) {
             let lines = wrap_text(&doubt, COLUMNS - MARGIN - 2, "");
             row(
                 "",
@@ -526,8 +528,8 @@ fn write_unmet_goals(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(
         row("", &format!("{} {}", paint.warning("?"), escape_for_display(unmet)));
     }
     // The goals of built-in nodes include features that a workload never uses.
-    let goals =
-        data.checked.goals.iter().filter(|_| has_program(data.plan) && !data.plan.has_servers());
+    let goals = data.checked.goals.iter().filter(|_| has_program(data.plan));
+    let goals = goals.filter(|(name, _)| !data.plan.has_servers() || !is_reserved_mark(name));
     for (name, _) in goals.filter(|(_, count)| **count == 0) {
         row("never true", &format!("sometimes {}", escape_for_display(name)));
     }
@@ -612,7 +614,11 @@ fn write_next_commands(data: &ReportData<'_>, paint: Painter, out: &mut String) 
     let was_stopped = matches!(data.checked.end, End::Interrupted);
     let is_wrong = data.checked.word != RunVerdict::Held || has_node_bug(data.checked);
     if is_program && data.suggestion.is_none() && is_wrong && !was_stopped {
-        let fix = if data.plan.has_servers() { "change the configuration" } else { "fix the node" };
+        let fix = if data.plan.has_servers() {
+            "change the code or the configuration"
+        } else {
+            "fix the node"
+        };
         row("next", &format!("{fix}, then replay this run:"));
         row("", &replay);
     } else {

@@ -26,8 +26,8 @@ macro_rules! example {
     };
 }
 
-/// The examples. A file named `cluster.*` is written twice, as `weak.*` and `strong.*`, with the
-/// first or second alternative of each `<<weak|strong>>`.
+/// The examples. A file `cluster.*` with alternatives, `<<weak|strong>>`, is written twice: as
+/// `weak.*` and as `strong.*`.
 const EXAMPLES: &[(&str, Files)] = &[
     example!("etcd": "cluster.toml", "cluster.yaml", "Dockerfile"),
     example!("redis": "cluster.toml"),
@@ -38,6 +38,7 @@ const EXAMPLES: &[(&str, Files)] = &[
     example!("nats": "cluster.toml"),
     example!("beanstalkd": "cluster.toml"),
     example!("http": "cluster.toml", "cluster.yaml", "server.py"),
+    example!("shop": "cluster.toml", "check.py", "orders.py", "payments.py", "service.py"),
     example!("squall": "queue.toml", "chat.toml", "raft-kv.toml", "store.toml"),
 ];
 
@@ -104,7 +105,7 @@ fn create_example(args: &NewArgs) -> Result<u8, Failure> {
     };
     let mut files = Vec::new();
     for (file, text) in *sources {
-        match file.strip_prefix("cluster.") {
+        match file.strip_prefix("cluster.").filter(|_| text.contains("<<")) {
             Some(extension) => files.extend([
                 (format!("weak.{extension}"), expand_alternatives(text, 0)),
                 (format!("strong.{extension}"), expand_alternatives(text, 1)),

@@ -65,6 +65,8 @@ trait VolatileDisk {
     fn sync(&self);
     /// Sets whether the next write turns the power off.
     fn tear_next_write(&self, is_armed: bool);
+    /// Keeps syncs from completing until the power is cut. Returns whether one is waiting.
+    fn stall_syncs(&self) -> bool;
     /// Discards all writes that are not durable. `seed` selects the remains of a torn write.
     /// Returns whether the servers have written anything since the load began.
     fn cut_power(&self, seed: u64) -> bool;

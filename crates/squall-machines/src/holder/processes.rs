@@ -28,6 +28,10 @@ const REAP_INTERVAL: Duration = Duration::from_millis(20);
 const KILL_PAUSES_MAX: u32 = 10_000;
 /// Maximum number of 1 ms pauses to wait for a write to tear.
 const TEAR_PAUSES_MAX: u32 = 1_000;
+/// Maximum number of 1 ms pauses for which a power loss waits for a sync to interrupt.
+const SYNC_PAUSES_MAX: u32 = 150;
+/// How long that sync is in progress. A server that does not wait for it can respond meanwhile.
+const LAST_SYNC_TIME: Duration = Duration::from_millis(25);
 /// Maximum size of a log. A larger one is emptied, so that the latest output is kept.
 const LOG_BYTES_MAX: u64 = 256 << 20;
 
@@ -136,7 +140,7 @@ impl Supervisor {
     }
 
     /// Kills all processes and discards their unsynced writes, during their next write if `tear`
-    /// has a seed. Returns whether that tested the disk.
+    /// has a seed, and otherwise during their next sync. Returns whether that tested the disk.
     fn cut_power(&mut self, tear: Option<u64>) -> bool {
         let was_off = self.power.is_off();
         if let Some(disk) = self.disk.as_ref().filter(|_| tear.is_some() && !was_off) {
@@ -145,6 +149,11 @@ impl Supervisor {
                 thread::sleep(Duration::from_millis(1));
             }
             disk.tear_next_write(false);
+        } else if let Some(disk) = self.disk.as_ref().filter(|_| !was_off) {
+            for _ in (0..SYNC_PAUSES_MAX).take_while(|_| !disk.stall_syncs()) {
+                thread::sleep(Duration::from_millis(1));
+            }
+            thread::sleep(LAST_SYNC_TIME);
         }
         let has_torn = !was_off && self.power.is_off();
         // A process that is stopped first cannot react to a failing disk or network.

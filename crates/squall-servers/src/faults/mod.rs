@@ -2,6 +2,7 @@
 
 mod clocks;
 pub(crate) mod leader;
+mod lost_responses;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,10 +13,11 @@ use squall_machines::{Change, Damage, LaunchSpec};
 use squall_node::draw_key;
 use squall_world::EventPlan;
 use squall_world::faults::{self, Fault};
-use squall_world::real::{BIT_FLIP_FAULT, COMMAND_FAULT, TRUNCATE_FAULT};
+use squall_world::real::{BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, TRUNCATE_FAULT};
 use tokio::time::timeout;
 
 pub(crate) use self::clocks::{CLOCK_SKEW, Clocks};
+pub(crate) use self::lost_responses::LostResponses;
 use crate::logs::Logs;
 use crate::sessions::Connector;
 
@@ -46,8 +48,6 @@ pub(crate) struct Nemesis {
     pub(crate) running: Vec<Option<u32>>,
     /// The containers that have done their job, and are never started again.
     pub(crate) finished: BTreeSet<usize>,
-    /// The nodes that have been corrupted or removed. They may refuse to run.
-    pub(crate) damaged: Rc<RefCell<BTreeSet<usize>>>,
     /// The fault that began last, which causes the kills that follow.
     latest_fault: Option<EventPlan>,
 }
@@ -58,12 +58,10 @@ impl Nemesis {
         (launches, clocks): (Vec<Vec<LaunchSpec>>, Clocks),
         finished: BTreeSet<usize>,
     ) -> Self {
-        let paths = connector.machines.nodes().iter().map(|node| node.log.clone());
         Self {
-            logs: Rc::new(Logs::new(paths, std::sync::Arc::clone(&connector.mailboxes))),
+            logs: Rc::new(Logs::new(&connector)),
             running: vec![Some(0); connector.mailboxes.len()],
-            effects: FaultEffects::default(),
-            damaged: Rc::default(),
+            effects: connector.lost_responses.effects.clone(),
             latest_fault: None,
             connector,
             clocks,
@@ -82,6 +80,9 @@ impl Nemesis {
                 (BIT_FLIP_FAULT, false) => self.damage_disk(node, event.id, Damage::BitFlip),
                 (TRUNCATE_FAULT, false) => self.damage_disk(node, event.id, Damage::Truncation),
                 (COMMAND_FAULT, _) => self.run_command(node, &event, begins),
+                (LOSE_RESPONSE_FAULT, _) => {
+                    self.connector.lost_responses.set_active((node, event.id), begins);
+                }
                 (CLOCK_SKEW, true) => self.clocks.begin_skew(node, &event, &self.effects),
                 (CLOCK_SKEW, false) => self.clocks.end_skew(node, event.id, &self.effects),
                 _ => {}
@@ -145,13 +146,12 @@ impl Nemesis {
 
     fn damage_disk(&self, node: usize, id: u64, damage: Damage) {
         let (machines, logs) = (Rc::clone(&self.connector.machines), Rc::clone(&self.logs));
-        let (effects, damaged) = (self.effects.clone(), Rc::clone(&self.damaged));
-        let seed = self.damage_seed(id, node);
+        let (effects, seed) = (self.effects.clone(), self.damage_seed(id, node));
         self.connector.queues.push(node, async move {
             let description = machines.corrupt_file(node, damage, seed).await;
             effects.record(id, description.is_some());
             if let Some(text) = description {
-                damaged.borrow_mut().insert(node);
+                logs.damaged.borrow_mut().insert(node);
                 logs.append_marker(node, &text);
                 logs.add_line_to_trace(node, &format!("squall {text}"));
             }
@@ -164,7 +164,7 @@ impl Nemesis {
             self.apply_change(node, Change::Kill { loses_power: false });
         }
         if event.words.get("remove") == Some(&true.into()) {
-            self.damaged.borrow_mut().insert(node);
+            self.logs.damaged.borrow_mut().insert(node);
         }
         let (connector, logs) = (self.connector.clone(), Rc::clone(&self.logs));
         let (id, effects) = (event.id, self.effects.clone());

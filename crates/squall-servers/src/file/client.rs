@@ -2,9 +2,10 @@
 
 use std::fmt;
 
-use squall_clients::{CLIENTS, Protocol, configure_mapping};
+use squall_clients::{CLIENTS, Protocol, configure_mapping, configure_mapping_for_operations};
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
+use squall_workload::operations::{OPERATIONS, OperationSpec};
 
 use super::{Overrides, Script};
 
@@ -30,9 +31,9 @@ impl fmt::Debug for ClientChoice {
 pub(super) fn parse_client(
     settings: &Entry,
     overrides: Overrides<'_>,
+    operations: &[OperationSpec],
 ) -> Result<(ClientChoice, String, Option<u16>), Error> {
-    let named = settings.get("workload").map(Entry::text).transpose()?;
-    let workload = overrides.workload.map(str::to_owned).or(named);
+    let workload = select_workload(settings, overrides)?;
     let (none, entry) = (Entry::default(), settings.get("client"));
     let in_file = match entry {
         Some(table) if table.is_table() => table.get("use").map(Entry::text).transpose()?,
@@ -62,13 +63,20 @@ pub(super) fn parse_client(
         let missing =
             || entry.error("the http client needs a table named http, which maps requests");
         let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
-        let mapping = configure_mapping(settings.get(HTTP_CLIENT).ok_or_else(missing)?, &workload)?;
+        let table = settings.get(HTTP_CLIENT).ok_or_else(missing)?;
+        let mapping = match operations {
+            [] => configure_mapping(table, &workload)?,
+            _ => configure_mapping_for_operations(table, operations)?,
+        };
         return Ok((ClientChoice::BuiltIn(mapping), workload, None));
     }
     let client = CLIENTS.iter().find(|client| client.name == name);
     let client =
         client.ok_or_else(|| entry.error(unknown_name_message("client", &name, &known)))?;
-    if let Some(unused) = settings.get(HTTP_CLIENT).filter(|_| overrides.client.is_none()) {
+    if let Some(table) = settings.get(OPERATIONS) {
+        let text = format!("operations need an HTTP mapping or an adapter, not the {name} client");
+        return Err(table.error(text));
+    } else if let Some(unused) = settings.get(HTTP_CLIENT).filter(|_| overrides.client.is_none()) {
         return Err(unused.error(format!("this mapping is unused, because the client is {name}")));
     }
     options.check_known_keys(&[&["use"], client.options].concat())?;
@@ -82,4 +90,25 @@ pub(super) fn parse_client(
         );
     }
     Ok((ClientChoice::BuiltIn((client.configure)(options)?), workload, Some(client.port)))
+}
+
+/// Returns the workload that a flag or the file names, if any.
+fn select_workload(settings: &Entry, overrides: Overrides<'_>) -> Result<Option<String>, Error> {
+    let entry = settings.get("workload");
+    let name = overrides.workload.map(str::to_owned).or(entry.map(Entry::text).transpose()?);
+    match (settings.get(OPERATIONS), name.as_deref()) {
+        (Some(_), None | Some(OPERATIONS)) => Ok(Some(OPERATIONS.to_owned())),
+        (Some(table), Some(other)) => Err(entry.unwrap_or(table).error(format!(
+            "the table operations replaces the workload {other}; use only one of them"
+        ))),
+        (None, Some(OPERATIONS)) => Err(entry
+            .unwrap_or(settings)
+            .error("the workload operations needs tables such as [operations.order]")),
+        (None, _) => Ok(name),
+    }
+}
+
+/// Returns whether the client is an HTTP mapping.
+pub(super) fn is_mapping(settings: &Entry, overrides: Overrides<'_>) -> bool {
+    settings.get(HTTP_CLIENT).is_some() && overrides.client.is_none_or(|it| it == HTTP_CLIENT)
 }

@@ -3,6 +3,7 @@
 mod client;
 mod commands;
 mod nodes;
+mod operations;
 mod services;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use std::path::{Path, PathBuf};
 use squall_config::{Entry, Error};
 use squall_machines::{Backend, ComposeFile, Machine};
 use squall_terminal::exit::Failure;
+use squall_workload::operations::{OPERATIONS, OperationSpec};
 
 pub(crate) use self::client::ClientChoice;
 use self::commands::FaultCommand;
@@ -21,8 +23,10 @@ use crate::placeholders;
 /// Maximum size of a cluster file. A larger one is rejected.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 /// The keys that both formats have. A Compose file has them under `x-squall`.
-const COMMON_KEYS: &[&str] =
-    &["workload", "client", "http", "setup", "faults", "leader", "status", "commands"];
+const COMMON_KEYS: &[&str] = &[
+    "workload", OPERATIONS, "client", "http", "setup", "check", "faults", "leader", "status",
+    "commands",
+];
 
 /// The flags that take precedence over the file.
 #[derive(Clone, Copy, Debug, Default)]
@@ -42,6 +46,12 @@ pub struct ClusterFile {
     /// The workload's name.
     pub workload: String,
     pub(crate) client: ClientChoice,
+    /// Whether the client is an HTTP mapping.
+    has_mapping: bool,
+    /// The file's own workload. Empty if it uses a built-in one.
+    pub(crate) operations: Vec<OperationSpec>,
+    /// The command that judges the cluster after recovery.
+    pub(crate) check: Option<Script>,
     /// All machines. Those that are never subject to faults come last.
     pub(crate) nodes: Vec<Node>,
     pub(crate) setup: Vec<Script>,
@@ -54,6 +64,8 @@ pub struct ClusterFile {
     pub(crate) compose: Option<ComposeFile>,
     /// An explanation, if the Compose file does not show which services are the servers.
     pub(crate) guess_warning: Option<String>,
+    /// The settings of a Compose file that a test cannot honor or confine.
+    compose_warnings: Vec<Error>,
 }
 
 /// A machine and its commands.
@@ -99,6 +111,7 @@ impl ClusterFile {
         "recovery",
         "init_timeout",
         "rpc_timeout",
+        "retries",
         "consistency",
         "key_count",
         "max_txn_length",
@@ -154,13 +167,23 @@ impl ClusterFile {
             None => (root.clone(), &["nodes"]),
         };
         settings.check_known_keys(&[COMMON_KEYS, own, Self::FLAGS].concat())?;
-        let (client, workload, port) = client::parse_client(&settings, overrides)?;
+        let mut operations = operations::parse_operations(&settings)?;
+        let (client, workload, port) = client::parse_client(&settings, overrides, &operations)?;
         let (nodes, guess_warning) = match &mut compose {
             Some(compose) => services::parse_services(compose, &root, &settings, port)?,
             None => (nodes::parse_nodes(&settings)?, None),
         };
+        operations::assign_nodes(&settings, &mut operations, &nodes)?;
+        let check = settings.get("check").map(Script::from_entry).transpose()?;
+        if let Some(Script { line, .. }) = check.as_ref().filter(|it| it.text.trim().is_empty()) {
+            return Err(Error { line: *line, text: "check has an empty command".to_owned() });
+        }
         let file = Self {
             path: path.to_owned(),
+            has_mapping: client::is_mapping(&settings, overrides),
+            compose_warnings: services::find_unconfined_settings(&root),
+            operations,
+            check,
             setup: Script::list_from_entry(settings.get("setup"))?,
             leader: settings.get("leader").map(Script::from_entry).transpose()?,
             status: settings.get("status").map(Entry::text).transpose()?,
@@ -200,6 +223,29 @@ impl ClusterFile {
     pub fn can_find_leader(&self) -> bool {
         self.leader.is_some()
             || matches!(&self.client, ClientChoice::BuiltIn(it) if it.can_find_leader())
+    }
+
+    /// Returns the file's own operations, if it has any.
+    #[must_use]
+    pub fn operations(&self) -> &[OperationSpec] {
+        &self.operations
+    }
+
+    /// Returns whether the file has a `check`.
+    #[must_use]
+    pub const fn has_check(&self) -> bool {
+        self.check.is_some()
+    }
+
+    /// Returns whether the client can pass a request's id on, as a mapping or an adapter can.
+    #[must_use]
+    pub const fn supports_retries(&self) -> bool {
+        self.has_mapping || matches!(self.client, ClientChoice::Adapter(_))
+    }
+
+    /// Returns warnings about the settings of a Compose file, each with its line.
+    pub fn compose_warnings(&self) -> impl Iterator<Item = String> {
+        self.compose_warnings.iter().map(|warning| self.format_error(warning))
     }
 
     /// Returns whether any command refers to its node's data directory.

@@ -100,3 +100,27 @@ fn read_service_port(service: &Entry) -> Result<Option<Option<u16>>, Error> {
     };
     own.get("port").map(port).transpose()
 }
+
+/// Finds the settings that a test replaces, and those through which a service can escape it.
+pub(super) fn find_unconfined_settings(root: &Entry) -> Vec<Error> {
+    let mut warnings = Vec::new();
+    for service in root.get("services").and_then(|it| it.table().ok()).unwrap_or_default() {
+        let name = &service.key;
+        if let Some(entry) = service.get("network_mode")
+            && let Ok(mode @ ("host" | "none")) = entry.text().as_deref()
+        {
+            warnings.push(entry.error(format!(
+                "{name} joins the test's network, in place of network_mode: {mode}"
+            )));
+        }
+        let mut volumes = service.get("volumes").into_iter().flat_map(Entry::list);
+        let socket = volumes.find(|it| it.json().to_string().contains("docker.sock"));
+        warnings.extend(socket.map(|entry| {
+            entry.error(format!(
+                "{name} can control containers outside the test through docker.sock, even if it \
+                 is mounted read-only"
+            ))
+        }));
+    }
+    warnings
+}

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde::de::value::MapDeserializer;
 use serde_json::Value;
+use squall_workload::operations::OperationSpec;
 use squall_world::Plan;
 
 pub(crate) const FAILOVER_KNOB: &str = "failover_ms";
@@ -44,6 +45,8 @@ pub(crate) struct Knobs {
     pub(crate) byzantine: Option<u64>,
 
     pub(crate) functions: Option<String>,
+    /// The operations of a cluster file that defines its own.
+    pub(crate) operations: Vec<OperationSpec>,
     pub(crate) topology: Option<String>,
     pub(crate) concurrency: Option<u64>,
     pub(crate) init_timeout_ms: Option<u64>,
@@ -83,12 +86,13 @@ pub(crate) struct Knobs {
     fields: Option<String>,
 }
 
-/// The fields of the knob `cluster` on which a verdict depends.
+/// The fields of the knob `cluster` on which the clients and the verdict depend.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct ClusterKnob {
     pub(crate) network: String,
     pub(crate) keep_ports: bool,
+    pub(crate) power: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -112,6 +116,10 @@ impl Knobs {
     ) -> Result<Self, serde_json::Error> {
         let given = knobs.into_iter().filter(|(_, value)| !value.is_null());
         Self::deserialize(MapDeserializer::new(given.map(|(name, value)| (name.as_str(), value))))
+    }
+
+    pub(crate) fn operation(&self, name: &str) -> Option<&OperationSpec> {
+        self.operations.iter().find(|operation| operation.name == name)
     }
 
     /// Returns the program that runs `node`, or `None` if the node runs in this process.

@@ -1,6 +1,7 @@
 //! Rejects a plan whose workload or knobs are invalid.
 
 use squall_check::consistency::Model;
+use squall_workload::operations::check_name;
 use squall_workload::servers;
 use squall_workload::topology::TOPOLOGIES;
 use squall_world::faults::Fault;
@@ -86,6 +87,10 @@ fn check_knobs(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
         check_pipelining(plan, &knobs, workload).map_err(RunError::Node)?;
     }
     check_limits(plan, &knobs)?;
+    for operation in &knobs.operations {
+        check_name(&operation.name, &[])
+            .map_err(|why| RunError::Plan(format!("invalid knob operations in the plan: {why}")))?;
+    }
     for text in &knobs.asserts {
         Assertion::parse(text)
             .and_then(|assertion| assertion.validate_for(workload))

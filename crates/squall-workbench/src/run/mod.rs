@@ -6,6 +6,7 @@ pub(crate) mod clock;
 pub(crate) mod determinism;
 pub(crate) mod difference;
 pub(crate) mod errors;
+pub(crate) mod history;
 pub(crate) mod overload;
 pub(crate) mod programs;
 pub(crate) mod runner;

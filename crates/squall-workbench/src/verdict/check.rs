@@ -15,6 +15,7 @@ use crate::plan::knobs::Knobs;
 use crate::plan::nodes;
 use crate::plan::workloads::{self, CheckerInput, Workload};
 use crate::run::clock::describe_real_clock_use;
+use crate::run::history::without_final_reads;
 use crate::verdict::fault_spans;
 use crate::verdict::liveness;
 use crate::verdict::maelstrom;
@@ -280,7 +281,7 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
     if recovery::may_need_more_recovery(&promised.guarantees, &run)
         && let Some(reason) = recovery::short_recovery_reason(plan, &run)
     {
-        let early = recovery::without_final_reads(&run.history);
+        let early = without_final_reads(&run.history);
         let whole = std::mem::replace(&mut run.history, early);
         let early = run_checkers(plan, &run, CounterexampleSearch::Skip);
         recovery::downgrade_violations(&mut promised.guarantees, &early.guarantees, &reason);
@@ -378,11 +379,14 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
         let is_by_hand = knobs.asks.is_some();
         // In a hunt, a crash is reported as the cause, rather than the requests that it left open.
         let is_excused = knobs.hunt && (!is_baseline(plan) || !run.exits.is_empty());
-        if !is_excused && (!is_by_hand || outcome.verdict != Verdict::NotExercised) {
+        // The guarantee of `operations` says the same, unless some got no response at all.
+        let is_repeated = !knobs.operations.is_empty() && outcome.verdict != Verdict::Broken;
+        if !is_excused && !is_repeated && (!is_by_hand || outcome.verdict != Verdict::NotExercised)
+        {
             guarantees.push((RESPONSE_GUARANTEE, outcome));
         }
         if plan.has_servers() {
-            guarantees.extend(servers::check_guarantees(plan, workload, run));
+            guarantees.extend(servers::check_guarantees((plan, &knobs), workload, run));
         } else if !run.has_message_storm() {
             let has_faults = !faults.is_empty();
             findings.extend(refused.iter().flat_map(|it| it.findings(workload, has_faults)));

@@ -7,6 +7,7 @@ use squall_world::{HistoryRecord, Plan, RecordKind, node_id};
 
 use crate::plan::knobs::Knobs;
 use crate::plan::workloads::{Machine, Workload};
+use crate::verdict::servers::is_regular_result;
 
 const AVAILABILITY_GUARANTEE: &str = "most requests succeed while no fault is in force";
 const FAILOVER_GUARANTEE: &str = "the majority makes progress while any one node is away";
@@ -38,7 +39,7 @@ pub(crate) fn check_liveness(
     faults: &[FaultSpan],
     outages: &[Outage],
 ) -> Vec<(&'static str, Outcome)> {
-    let service = WorkloadClassifier { workload, machine: (workload.machine)(plan) };
+    let service = WorkloadClassifier { plan, workload, machine: (workload.machine)(plan) };
     let recovery_ns = plan.phases.recovery_ms.saturating_mul(1_000_000);
     let serves = serving::check_without_faults(history, &service, (faults, recovery_ns));
     let fails_over = Knobs::of(plan).failover_ms.map(|failover_ms| {
@@ -52,13 +53,14 @@ pub(crate) fn check_liveness(
 }
 
 struct WorkloadClassifier<'a> {
+    plan: &'a Plan,
     workload: &'a Workload,
     machine: Box<dyn Machine>,
 }
 
 impl Service for WorkloadClassifier<'_> {
     fn is_result(&self, f: &str, error: &str) -> bool {
-        self.machine.is_result(f, error)
+        is_regular_result(self.plan, &*self.machine, (f, error))
     }
 
     fn is_write(&self, f: &str) -> bool {

@@ -9,6 +9,5 @@ pub(crate) mod progress;
 pub(crate) mod recovery;
 pub(crate) mod requests;
 pub(crate) mod results;
-pub(crate) mod run_history;
 pub(crate) mod run_record;
 pub(crate) mod servers;

@@ -6,9 +6,9 @@
 //! that is missing before then is not a violation.
 
 use squall_check::{FaultSpan, Outcome, Reason, ReasonCode, Verdict};
-use squall_history::History;
 use squall_world::Plan;
 
+use crate::run::clients::convergence;
 use crate::verdict::run_record::RunRecord;
 
 /// Maximum recovery time after a fault, in ns. Also the default for `--recovery`.
@@ -49,7 +49,14 @@ pub fn sufficient_recovery_secs(main_ms: u64) -> u64 {
 
 /// Returns a reason if the run ended so early that missing data may still have been in transit.
 pub(crate) fn short_recovery_reason(plan: &Plan, run: &RunRecord) -> Option<Reason> {
-    if plan.has_servers() && plan.nodes.len() == 1 {
+    if convergence::was_cut_short(plan, &run.history) {
+        return Some(Reason {
+            code: ReasonCode::Undecided,
+            text: "the results of the final reads were still changing when the run ended".into(),
+            how_to_decide: "lower --rate, or raise --recovery, so that the backlog drains".into(),
+            numbers: Vec::new(),
+        });
+    } else if plan.has_servers() && plan.nodes.len() == 1 {
         // A single server has no peer to get its data from.
         return None;
     }
@@ -95,14 +102,6 @@ fn recovered_at_ns(faults: &[FaultSpan], end_ns: u64) -> u64 {
         recovered_ns = over_ns + (over_ns - begin_ns).min(RECOVERY_MAX_NS);
     }
     recovered_ns
-}
-
-/// Returns the history as if the run had been cut off before its final reads.
-pub(crate) fn without_final_reads(history: &History) -> History {
-    let mut history = history.clone();
-    history.events.iter_mut().for_each(|event| event.is_final = false);
-    history.mark_interrupted();
-    history
 }
 
 /// Downgrades violations to `not exercised` for a run that was too short, unless they also appear

@@ -23,12 +23,12 @@ use squall_world::{
 };
 
 use crate::plan::knobs::Knobs;
+use crate::run::history::build_history;
 use crate::verdict::check::merge_findings;
 use crate::verdict::fault_spans;
 use crate::verdict::liveness;
 use crate::verdict::requests::EXCEPTION;
 use crate::verdict::results;
-use crate::verdict::run_history::build_history;
 
 /// The input to a run's verdict.
 #[derive(Debug)]
@@ -300,6 +300,11 @@ const FINDING_CODES: &[&str] = &[
     squall_world::real::BYPASS,
     squall_world::real::REFUSES_WRITES,
     squall_world::real::FOLLOWER_DOWN,
+    squall_world::real::CHECK_FAILED,
+    squall_world::real::CHECK_UNSETTLED,
+    squall_world::real::CHECK_CRASHED,
+    squall_world::real::PROBE_LOST,
+    squall_world::real::PROBE_UNREAD,
     OWN_TIME,
     squall_world::DATA_RACE,
     "always",

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::torn_write::TORN_WRITE;
 use super::{ActorLookup, Fault, FaultAction, Skew, resolve_actors};
-use crate::real::{BIT_FLIP_FAULT, COMMAND_FAULT, TRUNCATE_FAULT};
+use crate::real::{BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, TRUNCATE_FAULT};
 
 pub(super) const BIT_FLIP: Fault = Fault {
     name: BIT_FLIP_FAULT,
@@ -27,6 +27,19 @@ pub(super) const COMMAND: Fault = Fault {
     words: &["kind", "nodes", "name", "restart", "remove"],
     load: parse_command_action,
     kind: |words| words["name"].as_str().unwrap_or(COMMAND_FAULT).to_owned(),
+    ..CORRUPTION_DEFAULTS
+};
+
+pub(super) const LOSE_RESPONSE: Fault = Fault {
+    name: LOSE_RESPONSE_FAULT,
+    help: "discards responses that servers have sent to their clients",
+    ops: ("start-lose-response", "stop-lose-response"),
+    ended: "network-healed",
+    // The World itself has nothing to do.
+    load: |words, of| {
+        Ok(FaultAction::Skew { nodes: resolve_actors(&words["nodes"], of)?, skew: Skew::default() })
+    },
+    kind: |_| LOSE_RESPONSE_FAULT.to_owned(),
     ..CORRUPTION_DEFAULTS
 };
 

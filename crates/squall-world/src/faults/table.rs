@@ -29,6 +29,8 @@ pub enum Family {
     Corruption,
     /// A command from a cluster file runs.
     Command,
+    /// Responses from real servers do not reach their clients.
+    LostResponse,
 }
 
 /// The nodes on which a hunt injects a fault by default. A hunt lists its faults in this order.
@@ -99,10 +101,11 @@ const TABLE: &[Row] = {
         // The last `SERVER_ONLY_COUNT` faults need real servers.
         (servers::BIT_FLIP, Family::Corruption, Request, Nodes),
         (servers::TRUNCATE, Family::Corruption, Request, Nodes),
+        (servers::LOSE_RESPONSE, Family::LostResponse, Request, Nodes),
         (servers::COMMAND, Family::Command, Request, Nodes),
     ]
 };
-const SERVER_ONLY_COUNT: usize = 3;
+const SERVER_ONLY_COUNT: usize = 4;
 
 /// Every kind of fault that can be simulated.
 pub const FAULTS: &[Fault] = &{

@@ -189,7 +189,7 @@ impl World {
         self.prepare_real_network_fault(fault);
         self.faults[fault].is_active = true;
         self.faults[fault].has_affected_node =
-            self.affects_any_node(&self.faults[fault].act) || self.is_command_fault(fault);
+            self.affects_any_node(&self.faults[fault].act) || self.is_applied_elsewhere(fault);
         let e = self.trace_fault(fault, true, cause);
         if self.begin_real_network_fault(fault) {
             return;

@@ -3,7 +3,7 @@
 use super::{PlannedFault, RecordKind, World};
 use crate::faults::FaultAction;
 use crate::node_id;
-use crate::real::{COMMAND_FAULT, RealNetwork};
+use crate::real::{COMMAND_FAULT, LOSE_RESPONSE_FAULT, RealNetwork};
 
 impl World {
     /// Declares the nodes to be real servers on this network.
@@ -31,8 +31,8 @@ impl World {
     }
 
     /// Returns whether a fault is in force although its act does nothing.
-    pub(super) fn is_command_fault(&self, fault: usize) -> bool {
-        self.plan.events[fault].what == COMMAND_FAULT
+    pub(super) fn is_applied_elsewhere(&self, fault: usize) -> bool {
+        [COMMAND_FAULT, LOSE_RESPONSE_FAULT].contains(&&*self.plan.events[fault].what)
     }
 
     /// Starts a fault on the real network. Returns `false` if the fault does not apply to one.

@@ -100,16 +100,40 @@ impl FileContents {
         self.length = length;
     }
 
+    /// Clears a range without changing the length.
+    pub(super) fn punch_hole(&mut self, from: u64, to: u64) {
+        let to = to.min(self.length);
+        let stored = self.pages.range(from / PAGE_BYTES..to.max(from).div_ceil(PAGE_BYTES));
+        for page in stored.map(|(page, _)| *page).collect::<Vec<_>>() {
+            let (start, end) = (from.max(page * PAGE_BYTES), to.min((page + 1) * PAGE_BYTES));
+            let count = usize::try_from(end.saturating_sub(start)).unwrap_or(0);
+            self.write(start.min(to), &ZEROS[..count]);
+            if count == ZEROS.len() {
+                self.pages.remove(&page);
+            }
+        }
+    }
+
+    /// Returns whether anything has changed since the last sync.
+    pub(super) fn is_dirty(&self) -> bool {
+        !self.undo.is_empty() || self.length != self.synced_length
+    }
+
     pub(super) fn sync(&mut self) {
         self.undo.clear();
         (self.synced_length, self.shrunk_to) = (self.length, None);
     }
 
     /// Keeps a part of the changes since the last sync: a truncation, some overwritten sectors, and
-    /// a prefix of the appended bytes.
+    /// a prefix of the appended bytes. Half of the time the new length is saved too, as on XFS or
+    /// on ext4 with `data=writeback`, and the sectors that are missing then read as zeros.
     pub(super) fn apply_torn_write(&mut self, random: &mut Random) {
         let base = self.shrunk_to.unwrap_or(self.synced_length);
-        let end = base + random.below((self.length - base).max(1));
+        let mut end = base + random.below((self.length - base).max(1));
+        let length = (random.below(2) == 0).then_some(self.length);
+        if length.is_some() {
+            end = base.max(end - end % SECTOR_BYTES);
+        }
         let per_page = PAGE_BYTES / SECTOR_BYTES;
         let sectors = self.undo.keys().flat_map(|page| page * per_page..(page + 1) * per_page);
         let mut survivors = Vec::new();
@@ -121,6 +145,7 @@ impl FileContents {
         self.roll_back();
         self.resize(base);
         survivors.iter().for_each(|(offset, bytes)| self.write(*offset, bytes));
+        self.resize(length.unwrap_or(self.length));
         self.sync();
     }
 
@@ -152,8 +177,8 @@ mod tests {
     }
 
     #[test]
-    fn a_tear_keeps_whole_overwritten_sectors_and_a_prefix_of_an_append() {
-        let mut mixtures = 0;
+    fn a_tear_keeps_whole_overwritten_sectors_and_a_prefix_of_an_append_or_zeros() {
+        let (mut mixtures, mut prefixes, mut zeros) = (0, 0, 0);
         for seed in 0..50 {
             let mut file = FileContents::default();
             file.write(0, &[1; 2_048]);
@@ -163,22 +188,27 @@ mod tests {
             let bytes = file.read(0, u64::MAX);
             let (old, appended) = bytes.split_at(2_048);
             assert!(old.chunks(512).all(|it| it == [1; 512] || it == [2; 512]));
-            assert!(appended.len() < 100 && appended.iter().all(|byte| *byte == 2));
-            mixtures += usize::from(old.contains(&1) && old.contains(&2) && !appended.is_empty());
+            let is_prefix = appended.len() < 100 && appended.iter().all(|byte| *byte == 2);
+            assert!(is_prefix || appended == [0; 100]);
+            mixtures += usize::from(old.contains(&1) && old.contains(&2));
+            prefixes += usize::from(appended.contains(&2));
+            zeros += usize::from(appended.contains(&0));
         }
-        assert!(mixtures > 25);
+        assert!(mixtures > 25 && prefixes > 10 && zeros > 10);
     }
 
     #[test]
     fn a_file_that_is_truncated_and_rewritten_can_be_torn() {
-        let mut file = FileContents::default();
-        file.write(0, &[1; 600]);
-        file.sync();
-        file.resize(0);
-        file.write(0, &[2; 700]);
-        file.apply_torn_write(&mut Random::new(1));
-        let bytes = file.read(0, u64::MAX);
-        assert!(bytes.len() < 700 && bytes.iter().all(|byte| *byte == 2));
+        for seed in 0..20 {
+            let mut file = FileContents::default();
+            file.write(0, &[1; 600]);
+            file.sync();
+            file.resize(0);
+            file.write(0, &[2; 700]);
+            file.apply_torn_write(&mut Random::new(seed));
+            let bytes = file.read(0, u64::MAX);
+            assert!(bytes != [2; 700] && !bytes.contains(&1));
+        }
     }
 
     #[test]
@@ -190,7 +220,7 @@ mod tests {
             for step in 1..=60_u8 {
                 let at = random.below(5) * PAGE_BYTES + random.below(2) * random.below(PAGE_BYTES);
                 let (start, count) = (usize::try_from(at).unwrap(), usize::from(step) * 150);
-                match random.below(6) {
+                match random.below(7) {
                     0 => {
                         file.sync();
                         synced.clone_from(&model);
@@ -202,6 +232,10 @@ mod tests {
                     2 => {
                         file.resize(at);
                         model.resize(start, 0);
+                    }
+                    3 => {
+                        file.punch_hole(at, at + count as u64);
+                        model.iter_mut().skip(start).take(count).for_each(|byte| *byte = 0);
                     }
                     _ => {
                         file.write(at, &vec![step; count]);

@@ -39,6 +39,8 @@ use super::{PowerSwitch, VolatileDisk};
 pub(super) const CAPACITY_BYTES: u64 = 4 << 30;
 /// Attributes are never cached, because a power loss changes them behind the kernel's back.
 const ATTR_TTL: &Duration = &Duration::ZERO;
+/// The time that a sync takes, if it has anything to save.
+const SYNC_TIME: Duration = Duration::from_millis(2);
 
 #[derive(Clone)]
 struct Disk {
@@ -55,6 +57,10 @@ struct WriteActivity {
     is_armed: bool,
     /// The file that was being written when the power was cut.
     torn_inode: Option<INodeNo>,
+    /// Whether a power loss is imminent, so that no further sync completes.
+    stalls_syncs: bool,
+    /// Whether a sync is waiting for that power loss.
+    has_stalled_sync: bool,
 }
 
 /// Mounts an empty disk, and serves it on a new thread. Only process 1 of a machine's own PID
@@ -94,6 +100,21 @@ impl Disk {
         if self.power.is_off() { Err(Errno::EIO) } else { Ok(sync(&mut tree)) }
     }
 
+    /// Lets the time pass that a sync of this inode takes. The disk serves nothing else meanwhile.
+    fn wait_for_media(&self, ino: INodeNo, thread: u32) {
+        if !self.lock_tree().is_dirty(ino, thread) {
+            return;
+        }
+        loop {
+            thread::sleep(SYNC_TIME);
+            let mut activity = self.lock_activity();
+            activity.has_stalled_sync = activity.stalls_syncs;
+            if !activity.stalls_syncs || self.power.is_off() {
+                return;
+            }
+        }
+    }
+
     /// Records a write, and cuts the power before it is acknowledged if a tear is due.
     fn record_write(&self, ino: INodeNo) {
         let mut activity = self.lock_activity();
@@ -116,8 +137,15 @@ impl VolatileDisk for Disk {
         self.lock_activity().is_armed = is_armed;
     }
 
+    fn stall_syncs(&self) -> bool {
+        let mut activity = self.lock_activity();
+        activity.stalls_syncs = true;
+        activity.has_stalled_sync
+    }
+
     fn cut_power(&self, seed: u64) -> bool {
         let mut activity = self.lock_activity();
+        (activity.stalls_syncs, activity.has_stalled_sync) = (false, false);
         self.lock_tree().roll_back(activity.torn_inode.take().map(|ino| (ino, seed)));
         activity.has_writes
     }
@@ -329,6 +357,7 @@ impl Filesystem for Disk {
         let mut result = self.lock_tree().write(ino, offset, bytes);
         self.record_write(ino);
         if result.is_ok() && flags.0 & libc::O_DSYNC != 0 {
+            self.wait_for_media(ino, request.pid());
             let range = (offset, offset + bytes.len() as u64);
             result = self.sync_if_powered(|tree| tree.sync_write(ino, request.pid(), range));
         }
@@ -342,20 +371,25 @@ impl Filesystem for Disk {
         &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, length: u64, mode: i32,
         reply: ReplyEmpty,
     ) {
-        let end = match mode {
-            0 => offset + length,
-            libc::FALLOC_FL_KEEP_SIZE => 0,
-            _ => return reply.error(Errno::EOPNOTSUPP),
-        };
-        let mut tree = self.lock_tree();
-        reply_empty(tree.modify_contents(ino, &|file| file.resize(file.length().max(end))), reply);
+        let is_clearing = mode & (libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE) != 0;
+        let end = if mode & libc::FALLOC_FL_KEEP_SIZE == 0 { offset + length } else { 0 };
+        if !is_clearing && mode & !libc::FALLOC_FL_KEEP_SIZE != 0 {
+            return reply.error(Errno::EOPNOTSUPP);
+        }
+        let result = self.lock_tree().modify_contents(ino, &|file| {
+            file.punch_hole(offset, if is_clearing { offset + length } else { offset });
+            file.resize(file.length().max(end));
+        });
+        reply_empty(result, reply);
     }
 
     fn fsync(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.wait_for_media(ino, request.pid());
         reply_empty(self.sync_if_powered(|tree| tree.sync(ino, request.pid())).flatten(), reply);
     }
 
-    fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+    fn fsyncdir(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.wait_for_media(ino, request.pid());
         reply_empty(self.sync_if_powered(|tree| tree.sync_directory(ino)), reply);
     }
 

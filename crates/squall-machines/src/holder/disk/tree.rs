@@ -122,6 +122,7 @@ impl Tree {
         let directory = self.inode_mut(parent)?;
         directory.children.insert(name.to_owned(), ino);
         directory.changed.insert(ino);
+        directory.modified = SystemTime::now();
         self.inode_mut(ino)?.links.insert((parent, name.to_owned()));
         self.attributes(ino)
     }
@@ -145,6 +146,7 @@ impl Tree {
         let is_temporary = inode.links.is_empty() && inode.durable_links.is_empty();
         let directory = self.inode_mut(parent)?;
         directory.children.remove(name);
+        directory.modified = SystemTime::now();
         if is_temporary {
             directory.changed.remove(&ino);
         } else {
@@ -238,6 +240,14 @@ impl Tree {
             self.persist_new_name(ino);
         }
         Ok(())
+    }
+
+    /// Returns whether syncing a file or directory on this thread has anything to save.
+    pub(super) fn is_dirty(&self, ino: INodeNo, thread: u32) -> bool {
+        self.inodes.get(&ino).is_some_and(|inode| {
+            !inode.synchronous_writers.contains(&thread)
+                && (inode.contents.is_dirty() || !inode.changed.is_empty())
+        })
     }
 
     pub(super) fn sync_all(&mut self) {

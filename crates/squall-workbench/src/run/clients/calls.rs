@@ -5,10 +5,11 @@ use squall_node::{
 };
 use squall_world::{Envelope, Finding, Op, Output, Outputs, Stage};
 
+use super::convergence::ROUND_FIELD;
 use super::pipeline::CallCompletion;
+use super::retries::RETRIES_FIELD;
 use super::{Call, CallHistory, CallPurpose, ClientTimer, Clients, DOMAIN_SLOT, Phase, Worker};
 use super::{GENEROUS_RECOVERY_MS, REQUEST_FIELD};
-use crate::plan::nodes::deduplicates_requests;
 use crate::run::errors::{self, MALFORMED_REPLY, NET_TIMEOUT};
 use squall_workload::Body;
 use squall_workload::{CRASH, Request, Turn, truncate_for_display};
@@ -110,10 +111,18 @@ impl Clients {
         let f = self.machine.name_of(request.f);
         let node = self.plan.nodes.get(call.node.index()).filter(|_| stage != Stage::Invoke);
         let fields = node.and_then(|node| self.machine.fields(process, node));
-        let fields = match node {
-            Some(_) if call.request.f != f => Some(add_request_field(call.request.f, fields)),
+        let mut fields = match node {
+            Some(_) if call.request.f != f => {
+                Some(add_field(REQUEST_FIELD, &to_json_string(call.request.f), fields))
+            }
             _ => fields,
         };
+        if call.retries > 0 && self.plan.has_servers() {
+            fields = Some(add_field(RETRIES_FIELD, &call.retries, fields));
+        }
+        if is_final && self.rounds.number > 1 {
+            fields = Some(add_field(ROUND_FIELD, &self.rounds.number, fields));
+        }
         out.list.push(Output::Op(Op {
             actor: client,
             stage,
@@ -287,8 +296,13 @@ impl Clients {
                 self.end_operation(at, (client, worker), Stage::Ok, out);
             }
             ResponseKind::Error(error) => {
-                // Even if this attempt was refused, an earlier one may have taken effect.
-                let is_last_word = call.retries == 0 || error.refusal.is_state_error();
+                if self.retry_after_error(at, (client, call), &error.refusal, out) {
+                    return;
+                }
+                // Even if this attempt was refused, an earlier one may have taken effect. Nodes
+                // repeat their first result, but a real server may refuse a retry as a duplicate.
+                let is_repeated = error.refusal.is_state_error() && !self.plan.has_servers();
+                let is_last_word = call.retries == 0 || is_repeated;
                 let is_definite = error.refusal.is_definite() && error.wrong.is_none();
                 let is_definite = is_definite && is_last_word;
                 let stage = self.failure_outcome(call, is_definite);
@@ -350,7 +364,7 @@ impl Clients {
                     format!("reply with {{\"type\":\"{}_ok\",\"in_reply_to\":1}}", call.request.f);
                 self.report_setup_failure(call.node, ("SQ03", what, &help), &call, out);
             }
-            CallPurpose::Operation(_) if call.retries < self.max_retries(call.request.f) => {
+            CallPurpose::Operation(_) if self.has_retries_left(&call) => {
                 self.retry_on_next_node(at, client, call, out);
             }
             CallPurpose::Operation(worker) => {
@@ -362,22 +376,6 @@ impl Clients {
                 self.end_operation(at, (client, worker), stage, out);
             }
         }
-    }
-
-    /// Returns the maximum number of retries for a request of type `f`.
-    fn max_retries(&self, f: &str) -> u64 {
-        let may_repeat =
-            self.machine.may_repeat(f) || deduplicates_requests(self.workload.name, &self.knobs);
-        if may_repeat { self.knobs.retries } else { 0 }
-    }
-
-    /// Retries the request on the next node, which may be able to respond.
-    fn retry_on_next_node(&mut self, at: Moment, client: ActorId, call: Call, out: &mut Outputs) {
-        let place = self.targets.iter().position(|&node| node == call.node).unwrap_or(0);
-        let node = self.targets[(place + 1) % self.targets.len()];
-        let call = Call { node, retries: call.retries + 1, ..call };
-        self.call_histories.entry(client).or_default().retried_ids.insert(call.msg_id);
-        self.start_call(at, client, call, (at.lineage.child(0), self.timeouts.rpc), out);
     }
 
     /// Returns the outcome of an unsuccessful operation. An operation without side effects always
@@ -530,11 +528,11 @@ impl Clients {
     }
 }
 
-/// Adds the name of the operation's last request to the fields of an event.
-fn add_request_field(request: &str, fields: Option<String>) -> String {
+/// Adds a field, whose value is JSON, to those of an event.
+fn add_field(name: &str, value: &dyn std::fmt::Display, fields: Option<String>) -> String {
     let rest = fields.as_deref().and_then(|fields| fields.strip_prefix('{')).unwrap_or("}");
     let comma = if rest == "}" { "" } else { "," };
-    format!("{{\"{REQUEST_FIELD}\":{}{comma}{rest}", to_json_string(request))
+    format!("{{\"{name}\":{value}{comma}{rest}")
 }
 
 /// The hint omits the message id so that equal findings can be merged.

@@ -6,6 +6,8 @@
 //! run can be cloned, and a slot can be omitted without affecting the others.
 
 mod calls;
+pub(crate) mod convergence;
+mod final_retries;
 mod manual;
 mod matching;
 mod panicking;
@@ -24,8 +26,8 @@ use squall_world::{
 
 use squall_workload::{DOMAIN_SLOT, Machine, Request, Workload, slot_random};
 
+pub(crate) use self::final_retries::is_read_only;
 pub(super) use self::panicking::PanickingClients;
-pub(crate) use self::retries::is_read_only;
 use crate::plan::generate::slot_gap;
 use crate::plan::knobs::Knobs;
 use crate::plan::manual::ManualActions;
@@ -120,6 +122,7 @@ pub(crate) struct Clients {
     /// A slot that is waiting for an idle worker.
     waiting_slot: Option<u64>,
     pending_setup: usize,
+    rounds: convergence::Rounds,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,6 +149,10 @@ enum ClientTimer {
     Recovered,
     /// A worker's next request in the final phase is due.
     NextFinalRequest(usize),
+    /// All workers have made their final requests to real servers.
+    RoundEnded,
+    /// A request is due to be retried.
+    Backoff(ActorId, u64),
     /// A request has timed out.
     Timeout(ActorId, u64),
     /// The grace period of a node whose input was closed has expired. Holds the client that sent
@@ -205,7 +212,7 @@ struct Worker {
     progressed_at: Instant,
     /// Requests sent behind the open one, in order.
     queued: VecDeque<pipeline::QueuedCall>,
-    retries: retries::RetryState,
+    retries: final_retries::RetryState,
 }
 
 impl Worker {
@@ -221,7 +228,7 @@ impl Worker {
             next_final_request: None,
             progressed_at: Instant(0),
             queued: VecDeque::new(),
-            retries: retries::RetryState::default(),
+            retries: final_retries::RetryState::default(),
         }
     }
 }
@@ -277,6 +284,7 @@ impl Clients {
             slot_delay: Duration(0),
             waiting_slot: None,
             pending_setup: 0,
+            rounds: convergence::Rounds::default(),
         }
     }
 
@@ -333,6 +341,8 @@ impl ClientTimer {
             Self::MainPhaseEnd => "time limit".to_owned(),
             Self::Recovered => "recovery over".to_owned(),
             Self::NextFinalRequest(worker) => format!("worker {worker} goes on"),
+            Self::RoundEnded => "final requests served".to_owned(),
+            Self::Backoff(..) => "retry".to_owned(),
             Self::Timeout(..) => "client time-out".to_owned(),
             Self::FlushGrace(_) => "last words".to_owned(),
         }
@@ -341,6 +351,7 @@ impl ClientTimer {
 
 impl Host for Clients {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
+        let earlier_outputs = out.list.len();
         match input {
             HostInput::Begin => self.start_init_phase(at, out),
             HostInput::Message { to, envelope, name, .. } => {
@@ -372,6 +383,9 @@ impl Host for Clients {
                 self.handle_misaddressed_message(out);
             }
             HostInput::Synced { .. } => {}
+        }
+        if self.knobs.cluster.is_some() && self.workload.has_final {
+            self.copy_operations(at, &out.list[earlier_outputs..]);
         }
         Progress::Quiescent
     }

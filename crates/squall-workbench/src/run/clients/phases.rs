@@ -3,7 +3,7 @@
 use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, to_json_string};
 use squall_world::{Finding, Output, Outputs, Phase as Told};
 
-use super::retries::RetryDecision;
+use super::final_retries::RetryDecision;
 use super::{
     Call, CallPurpose, ClientTimer, Clients, DOMAIN_INIT, DOMAIN_SLOT, FINAL_IDLE_TIMEOUT,
     FLUSH_GRACE, Phase, SETUP_TIMEOUT, Worker, slot_gap, slot_random,
@@ -113,6 +113,8 @@ impl Clients {
             }
             ClientTimer::Recovered => self.start_final_phase(at, out),
             ClientTimer::NextFinalRequest(worker) => self.send_next_final_request(at, worker, out),
+            ClientTimer::RoundEnded => self.decide_on_next_round(at, out),
+            ClientTimer::Backoff(client, msg_id) => self.end_backoff(at, client, msg_id, out),
             ClientTimer::Timeout(client, msg_id) => self.handle_timeout(at, client, msg_id, out),
             ClientTimer::FlushGrace(client) => self.report_init_timeout(client, out),
         }
@@ -154,9 +156,8 @@ impl Clients {
     }
 
     pub(super) fn worker_turn(&self, worker: usize, slot: u64) -> Turn {
-        // A real server must get a write to tear, after the World already counts it as down.
-        let awaits_write =
-            || self.plan.has_servers() && self.plan.faults().any(|it| it.tears_writes());
+        // A power loss on a real server waits for a write, after the World counts it as down.
+        let awaits_write = || self.knobs.cluster.as_ref().is_some_and(|cluster| cluster.power);
         let is_down = self.down_nodes.contains(&self.target_node(worker)) && !awaits_write();
         Turn { slot, worker, process: self.workers[worker].process, is_down }
     }
@@ -171,7 +172,7 @@ impl Clients {
             }
             Phase::Draining => self.maybe_heal(out),
             Phase::Final if self.workers.iter().all(|worker| worker.has_finished) => {
-                self.finish(out);
+                self.end_round(at, out);
             }
             Phase::Final | Phase::Init | Phase::Setup | Phase::Heal | Phase::Done => {}
         }
@@ -195,13 +196,15 @@ impl Clients {
 
     /// Starts the final phase, in which every worker sends a final request.
     fn start_final_phase(&mut self, at: Moment, out: &mut Outputs) {
-        self.phase = Phase::Final;
-        out.list.push(Output::Phase(Told::Final));
+        if std::mem::replace(&mut self.phase, Phase::Final) != Phase::Final {
+            out.list.push(Output::Phase(Told::Final));
+        }
+        self.start_round(at);
         for worker in 0..self.regular_workers {
             let slot = self.plan.ops.to + worker as u64;
             let turn = self.worker_turn(worker, slot);
             let mut request = self.machine.last(turn);
-            if request.is_none() && self.plan.has_servers() {
+            if request.is_none() && self.plan.has_servers() && self.knobs.operations.is_empty() {
                 // Every real server must show that it has recovered.
                 request = self.machine.next(turn, &mut slot_random(self.plan.seed, slot));
             }
@@ -232,7 +235,10 @@ impl Clients {
         }
         let further = match self.decide_retry(at, worker) {
             RetryDecision::RetryAfter(pause, request) => Some((pause, request)),
-            RetryDecision::GiveUp => None,
+            RetryDecision::GiveUp => {
+                self.rounds.is_unrepeatable = true;
+                None
+            }
             RetryDecision::NoRetry => {
                 let idle = at.now.0 - self.workers[worker].progressed_at.0;
                 self.machine.further(turn).filter(|_| idle < FINAL_IDLE_TIMEOUT.0)

@@ -1,90 +1,88 @@
-//! Retries of final requests. Real servers may need a long time to recover, and a hunt must not
-//! mistake one conflict between concurrent requests for a lack of progress.
+//! Retries of an operation whose outcome is unknown. Every attempt has the same id, so a node must
+//! apply it only once.
 
-use squall_node::{Duration, Instant, Moment, Random};
-use squall_workload::{Machine, Request, Workload};
+use squall_node::{ActorId, Duration, Moment, Refusal, code};
+use squall_world::Outputs;
 
-use super::{Call, CallPurpose, Clients};
+use super::{Call, CallPurpose, ClientTimer, Clients};
+use crate::plan::nodes::deduplicates_requests;
 
-/// How long a worker retries a final request before it gives up.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
-const RETRY_DELAY: Duration = Duration::from_millis(250);
-
-/// A worker's retries in the final phase.
-#[derive(Clone, Debug, Default)]
-pub(super) struct RetryState {
-    /// The request that has just failed.
-    failed_request: Option<Request>,
-    /// The time of the first in a series of failures.
-    failing_since: Option<Instant>,
-    has_succeeded: bool,
-    /// The number of times that the worker has moved on from a node that may refuse requests.
-    pub(super) node_switches: usize,
-}
-
-/// The next step after a final request.
-pub(super) enum RetryDecision {
-    NoRetry,
-    RetryAfter(Duration, Request),
-    GiveUp,
-}
+/// The event field that holds the number of retries of an operation on real servers.
+pub(super) const RETRIES_FIELD: &str = "retries";
+/// The pause before the first retry on real servers. It doubles up to the maximum.
+const BACKOFF_MIN_MS: u64 = 100;
+const BACKOFF_MAX_MS: u64 = 1_000;
 
 impl Clients {
-    /// Records that a request failed with this error. Only a worker's first final request and those
-    /// without side effects are safe to retry.
-    pub(super) fn record_failure(&mut self, call: &Call, error: &str) {
-        let (CallPurpose::Operation(worker), f) = (call.purpose, call.request.f) else { return };
-        let (has_servers, value) = (self.plan.has_servers(), &*call.request.value);
-        let may_refuse = has_servers && self.plan.may_refuse_requests(self.node_name(call.node));
-        let row = &mut self.workers[worker];
-        if !row.is_final || !has_servers && !self.knobs.hunt {
-            return;
-        }
-        // A read-only transaction that aborts has not read anything back.
-        let is_read_back = self.machine.is_read_only(f, value);
-        if is_read_back || !self.machine.is_result(f, error) {
-            row.retries.node_switches += usize::from(may_refuse);
-            let is_read = is_read_only(self.workload, &*self.machine, (f, value));
-            let is_safe = call.first_request.is_none() && (is_read || !row.retries.has_succeeded);
-            row.retries.failed_request = is_safe.then(|| call.request.clone());
-            if is_safe && !is_read && self.knobs.hunt {
-                // A new request has new values, so that a checker cannot see a duplicate.
-                let turn = self.worker_turn(worker, self.plan.ops.to + worker as u64);
-                let fresh = self.workload.shows_progress.then(|| self.machine.last(turn));
-                self.workers[worker].retries.failed_request = fresh.flatten();
+    /// Returns whether a request may be sent once more.
+    pub(super) fn has_retries_left(&self, call: &Call) -> bool {
+        let (f, requested) = (call.request.f, self.knobs.retries);
+        let may_repeat =
+            self.machine.may_repeat(f) || deduplicates_requests(self.workload.name, &self.knobs);
+        let max = match (self.knobs.operation(f), call.purpose) {
+            // Final requests on real servers have their own retries.
+            (_, CallPurpose::Operation(worker))
+                if self.workers[worker].is_final && self.plan.has_servers() =>
+            {
+                0
             }
-        }
-    }
-
-    /// Decides whether a worker repeats the final request that has just ended.
-    pub(super) fn decide_retry(&mut self, at: Moment, worker: usize) -> RetryDecision {
-        let row = &mut self.workers[worker];
-        let Some(request) = row.retries.failed_request.take() else {
-            row.retries.has_succeeded = true;
-            if row.retries.failing_since.take().is_some() {
-                row.progressed_at = at.now;
-            }
-            return RetryDecision::NoRetry;
+            (Some(operation), _) => operation.max_retries(requested),
+            (None, _) if may_repeat => requested,
+            (None, _) => 0,
         };
-        let since = *row.retries.failing_since.get_or_insert(at.now);
-        // In virtual time, equal pauses would repeat the same conflict.
-        let stagger =
-            if self.knobs.hunt { Random::new(at.lineage.0).below(RETRY_DELAY.0 * 4) } else { 0 };
-        let pause = Duration(RETRY_DELAY.0 + stagger);
-        if at.now.since(since) < RETRY_TIMEOUT {
-            RetryDecision::RetryAfter(pause, request)
-        } else {
-            RetryDecision::GiveUp
+        call.retries < max
+    }
+
+    /// Schedules a retry if a real server's error leaves the outcome of an operation unknown, and
+    /// returns whether it did.
+    pub(super) fn retry_after_error(
+        &mut self,
+        at: Moment,
+        (client, call): (ActorId, &Call),
+        error: &Refusal,
+        out: &mut Outputs,
+    ) -> bool {
+        let is_still_unknown = call.retries > 0 && error.code == code::TEMPORARILY_UNAVAILABLE;
+        let is_unknown = !error.is_definite() || is_still_unknown;
+        if !self.plan.has_servers() || !is_unknown || !self.has_retries_left(call) {
+            return false;
+        }
+        self.timers.retain(|_, timer| *timer != ClientTimer::Timeout(client, call.msg_id));
+        self.call_histories.entry(client).or_default().retried_ids.insert(call.msg_id);
+        self.calls.insert(client, call.clone());
+        let pause_ms = BACKOFF_MAX_MS.min(BACKOFF_MIN_MS << call.retries.min(8));
+        let due = ClientTimer::Backoff(client, call.msg_id);
+        self.arm_timer(Duration::from_millis(pause_ms), due, at.lineage.child(0), out);
+        true
+    }
+
+    pub(super) fn end_backoff(
+        &mut self,
+        at: Moment,
+        client: ActorId,
+        msg_id: u64,
+        out: &mut Outputs,
+    ) {
+        match self.calls.get(&client).filter(|call| call.msg_id == msg_id).cloned() {
+            Some(call) => self.retry_on_next_node(at, client, call, out),
+            None => out.stale = true,
         }
     }
-}
 
-/// Returns whether a request has no side effects.
-pub(crate) fn is_read_only(
-    workload: &Workload,
-    machine: &dyn Machine,
-    (f, value): (&str, &str),
-) -> bool {
-    workload.functions.iter().any(|it| it.name == f && it.is_idempotent)
-        || machine.is_read_only(f, value)
+    /// Retries the request on the next node, which may be able to respond.
+    pub(super) fn retry_on_next_node(
+        &mut self,
+        at: Moment,
+        client: ActorId,
+        call: Call,
+        out: &mut Outputs,
+    ) {
+        let place = self.targets.iter().position(|&node| node == call.node).unwrap_or(0);
+        let operation = self.knobs.operation(call.request.f);
+        let mut others = self.targets.iter().cycle().skip(place + 1).take(self.targets.len());
+        let next = others.find(|it| operation.is_none_or(|op| op.is_sent_to(self.node_name(**it))));
+        let call = Call { node: *next.unwrap_or(&call.node), retries: call.retries + 1, ..call };
+        self.call_histories.entry(client).or_default().retried_ids.insert(call.msg_id);
+        self.start_call(at, client, call, (at.lineage.child(0), self.timeouts.rpc), out);
+    }
 }

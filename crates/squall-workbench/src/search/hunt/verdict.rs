@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use squall_check::Verdict;
 use squall_history::{Kind, Value};
 use squall_workload::CRASH;
+use squall_workload::operations::OPERATIONS;
 use squall_workloads::profiles::find_profile;
 use squall_world::{Bounds, End, Plan, World};
 
@@ -18,6 +19,7 @@ use crate::run::runner::Runner;
 use crate::search::sweep::distinct_exceptions;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
 use crate::verdict::results::RunVerdict;
+use crate::verdict::servers::is_regular_result;
 
 /// Maximum number of attempts to reproduce a violation in a nondeterministic program.
 const ATTEMPTS_MAX: usize = 5;
@@ -77,7 +79,7 @@ fn outcomes_by_function(plan: &Plan, checked: &CheckedRun) -> BTreeMap<String, F
         let is_result = machine
             .as_ref()
             .zip(parts.first())
-            .is_some_and(|(it, error)| it.is_result(&event.f, error));
+            .is_some_and(|(it, error)| is_regular_result(plan, &**it, (&event.f, error)));
         let outcomes = all.entry(event.f.to_string()).or_default();
         if event.kind == Kind::Ok || is_result {
             outcomes.served += 1;
@@ -96,6 +98,9 @@ fn has_read_data(plan: &Plan, checked: &CheckedRun) -> Option<bool> {
         let pairs = || value.as_pairs().map(|it| it.iter().map(|(_, value)| size(value)).sum());
         let items = value.as_list().map(|items| items.iter().map(size).sum()).or_else(pairs);
         items.unwrap_or_else(|| usize::from(!value.is_nil() && value.as_int() != Some(0)))
+    }
+    if plan.knobs.contains_key(OPERATIONS) {
+        return None;
     }
     let (f, operations) = (find_profile(&plan.workload, None).read, checked.history.operations());
     let reads = operations.list.iter().filter(|it| it.f() == f && it.outcome() == Kind::Ok);

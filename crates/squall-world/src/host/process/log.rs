@@ -5,11 +5,11 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use super::budget::Reservation;
-use super::exception::{Exception, ExceptionScanner};
 use super::lines::{LineSplitter, SplitLine, TailBuffer};
 use super::race::{DATA_RACE, RaceReportScanner};
 use super::stdout_parser::NodeInfo;
-use crate::host::Output;
+use crate::exception::{Exception, ExceptionScanner};
+use crate::host::{Finding, Output};
 
 /// Maximum size of a node's log. A final line notes the truncation.
 pub const LOG_BYTES_MAX: u64 = 64 << 20;
@@ -162,16 +162,10 @@ impl Stderr {
 }
 
 fn exception_finding(exception: Exception, node_info: &NodeInfo) -> Output {
-    let is_assertion = exception.is_assertion();
-    let Exception { text, message } = exception;
-    if is_assertion {
-        let what = format!("the node's own assertion failed: {text}");
-        // The message may contain values that differ between runs, but the place does not.
-        let place = text.rfind(" (").filter(|_| text.ends_with(')'));
-        let name = place.map_or("assert", |at| text[at + 2..].trim_end_matches(')')).to_owned();
-        let help = "the node's log in the node-logs directory has the stack trace";
-        return node_info.finding("always", name, what, help);
+    if let Some(Finding { code, raw, what, help, .. }) = exception.to_failed_assertion("") {
+        return node_info.finding(code, raw, what, &help);
     }
+    let Exception { text, message } = exception;
     let what = format!("the node printed an exception: {text}");
     let (raw, help) = if message.is_empty() {
         let help = "fix the handler that failed: the node's log in the node-logs directory gives \

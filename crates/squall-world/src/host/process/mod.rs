@@ -34,7 +34,6 @@ mod stdout_parser;
 mod affinity;
 mod budget;
 mod checkpoints;
-mod exception;
 mod exec_error;
 mod interpreter;
 mod interrupt;

@@ -5,6 +5,8 @@
 //! node libraries report a missing message field without a stack trace, but with the source line
 //! that reads it.
 
+use crate::Finding;
+
 /// Maximum length of the extracted error message.
 const TEXT_BYTES_MAX: usize = 300;
 
@@ -13,24 +15,43 @@ const ASSERTION_LINES_MAX: u8 = 60;
 
 /// A detected exception.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Exception {
+#[non_exhaustive]
+pub struct Exception {
     /// The error message.
-    pub(super) text: String,
+    pub text: String,
     /// The message that was being handled, if the node printed it.
-    pub(super) message: String,
+    pub message: String,
 }
 
 impl Exception {
     /// Returns whether this is a failed `assert` statement of Python, JavaScript, Java or Rust.
-    pub(super) fn is_assertion(&self) -> bool {
+    #[must_use]
+    pub fn is_assertion(&self) -> bool {
         is_assertion_error(self.text.as_bytes())
             || ["assertion failed: ", "assertion `"].iter().any(|it| self.text.starts_with(it))
+    }
+
+    /// Returns the finding for a failed assertion in `node`, or `None` for any other exception.
+    #[must_use]
+    pub fn to_failed_assertion(&self, node: &str) -> Option<Finding> {
+        let text = Some(&self.text).filter(|_| self.is_assertion())?;
+        // The message may contain values that differ between runs, but the place does not.
+        let place = text.rfind(" (").filter(|_| text.ends_with(')'));
+        Some(Finding {
+            code: "always",
+            node: node.to_owned(),
+            line_no: None,
+            column: None,
+            raw: place.map_or("assert", |at| text[at + 2..].trim_end_matches(')')).to_owned(),
+            what: format!("the node's own assertion failed: {text}"),
+            help: "the node's log in the node-logs directory has the stack trace".to_owned(),
+        })
     }
 }
 
 /// A scanner that finds stack traces in a stream of lines.
 #[derive(Debug, Default)]
-pub(super) struct ExceptionScanner {
+pub struct ExceptionScanner {
     state: ScanState,
     /// The last unindented line. JavaScript and Java print the error message before the frames.
     last_unindented_line: Vec<u8>,
@@ -54,7 +75,7 @@ enum ScanState {
 
 impl ExceptionScanner {
     /// Scans one line, and returns the exception if the line completes one.
-    pub(super) fn scan_line(&mut self, line: &[u8]) -> Option<Exception> {
+    pub fn scan_line(&mut self, line: &[u8]) -> Option<Exception> {
         let is_indented = line.first().is_none_or(u8::is_ascii_whitespace);
         let is_frame = is_indented && is_stack_frame(line.trim_ascii());
         let found = match self.state {
@@ -103,6 +124,9 @@ impl ExceptionScanner {
 }
 
 fn is_assertion_error(line: &[u8]) -> bool {
+    let in_thread = line.strip_prefix(b"Exception in thread \"");
+    let line = in_thread.and_then(|it| it.splitn(2, |byte| *byte == b'"').nth(1)).unwrap_or(line);
+    let line = line.trim_ascii_start();
     let line = line.strip_prefix(b"java.lang.").unwrap_or(line);
     let rest = line.strip_prefix(b"AssertionError");
     rest.is_some_and(|rest| matches!(rest.first(), None | Some(b':' | b' ')))
@@ -197,6 +221,8 @@ mod tests {
         assert_eq!(assertions(script), ["AssertionError [ERR_ASSERTION]: Expected:"]);
         let rust = "thread 'main' panicked at src/main.rs:3:5:\nassertion failed: x";
         assert_eq!(assertions(rust), ["assertion failed: x"]);
+        let java = "Exception in thread \"a b\" java.lang.AssertionError: x\n\tat A.f(A.java:7)";
+        assert_eq!(assertions(java).len(), 1);
         assert!(assertions("AssertionError: only a log line\nmore").is_empty());
     }
 

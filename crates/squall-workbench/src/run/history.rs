@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use squall_history::{Event, History, JsonReader, Kind, Name, Process, Value, to_name};
-use squall_world::{End, HistoryRecord, Plan, RecordKind, Stage, faults};
+use squall_world::{End, HistoryRecord, Plan, RecordKind, Report, Stage, faults};
 
+use crate::run::clients::convergence;
 use crate::run::errors;
 
 /// Builds the history of a run, including its faults.
@@ -45,10 +46,30 @@ pub(crate) fn build_history(plan: &Plan, recorded: &[HistoryRecord], end: &End) 
             }
         }
     }
+    if plan.has_servers() {
+        convergence::keep_last_round_final(&mut history);
+    }
     if *end != End::Done {
         history.mark_interrupted();
     }
     history
+}
+
+/// Returns the history as if the run had been cut off before its final reads.
+pub(crate) fn without_final_reads(history: &History) -> History {
+    let mut history = history.clone();
+    history.events.iter_mut().for_each(|event| event.is_final = false);
+    history.mark_interrupted();
+    history
+}
+
+/// Formats the clients' events of a run as JSON lines, for a cluster file's check.
+#[must_use]
+pub fn format_client_history(plan: &Plan, report: &Report) -> String {
+    let (history, mut text) = (build_history(plan, &report.history, &report.end), String::new());
+    let events = history.events.iter().filter(|event| event.process.is_client());
+    events.for_each(|event| squall_history::jsonl::write_event(event, &mut text));
+    text
 }
 
 /// Parses the extra fields of an event.

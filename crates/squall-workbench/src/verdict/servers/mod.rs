@@ -1,15 +1,20 @@
 //! The additional checks for real servers, without which a run could be `held` by mistake.
 
+mod own_check;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_check::{Outcome, Reason, ReasonCode, Verdict};
+use squall_check::{Anomaly, Class, Outcome, Reason, ReasonCode, Verdict};
 use squall_history::{Kind, Operation, Value};
-use squall_world::faults::Family;
-use squall_world::real::{BYPASS, FINAL_WRITES, FOLLOWER_DOWN, REFUSES_WRITES, STALL_MS};
+use squall_world::faults::{Family, Fault};
+use squall_world::real::{
+    BYPASS, FINAL_WRITES, FOLLOWER_DOWN, PROBE_LOST, PROBE_UNREAD, READ_BACKS, REFUSES_WRITES,
+    STALL_MS,
+};
 use squall_world::{EventPlan, Plan};
 
 use crate::plan::knobs::Knobs;
-use crate::plan::workloads::Workload;
+use crate::plan::workloads::{Machine, Workload};
 use crate::run::clients::is_read_only;
 use crate::run::errors;
 use crate::verdict::fault_spans::{POWER, fault_name};
@@ -18,8 +23,16 @@ use crate::verdict::run_record::RunRecord;
 const ALL_NODES_SERVE: &str = "every node serves its clients after the last fault";
 const INTACT_NODES_SERVE: &str = "every node that was not corrupted or removed serves its clients";
 const ACCEPTS_WRITES: &str = "the cluster accepts writes after the last fault";
+const KEEPS_PROBES: &str = "writes from before and after the faults can be read back";
 const HISTORY_COMPLETE: &str = "the history contains every request";
 const NO_BYPASS: &str = "all traffic between nodes is subject to faults";
+
+static LOST_PROBE: Class = Class::new(
+    "lost-probe",
+    5,
+    "squall writes extra keys outside the history, and no node returns these.",
+    "look for a shard that has lost its data, or that discards writes",
+);
 
 /// The anomalies that mean only that something did not happen in time.
 const TIMEOUT_ANOMALIES: &[&str] = &[
@@ -44,6 +57,13 @@ pub(crate) fn unchecked_outcome(knobs: &Knobs) -> Option<(&'static str, Outcome)
     is_open.then(|| (HISTORY_COMPLETE, outcome_from_reason(Some((text, "run squall test")))))
 }
 
+/// Returns whether an error is a regular result of the function `f`, and so counts as served. A
+/// real server may decline any request, as a shop does that has sold out.
+#[must_use]
+pub fn is_regular_result(plan: &Plan, machine: &dyn Machine, (f, error): (&str, &str)) -> bool {
+    machine.is_result(f, error) || error == "precondition-failed" && plan.has_servers()
+}
+
 fn outcome_from_reason(reason: Option<(String, &str)>) -> Outcome {
     let verdict = if reason.is_some() { Verdict::Unknown } else { Verdict::Held };
     let reason = reason.map(|(text, how)| Reason {
@@ -58,16 +78,16 @@ fn outcome_from_reason(reason: Option<(String, &str)>) -> Outcome {
 /// Returns the outcomes of the checks. A node that never came back or a key that was never read may
 /// hide lost data, and traffic that bypassed the faults was not tested.
 pub(crate) fn check_guarantees(
-    plan: &Plan,
+    (plan, knobs): (&Plan, &Knobs),
     workload: &Workload,
     run: &RunRecord,
 ) -> Vec<(&'static str, Outcome)> {
     let found = |code| run.findings.iter().find(|it| it.0.code == code).map(|it| it.0.what.clone());
-    let mut promises = Vec::new();
+    let mut promises = Vec::from_iter(own_check::guarantee(knobs, run));
     if run.history.is_complete() {
         let how = "find the cause in node-logs, or allow more time with --recovery";
-        let reason =
-            describe_failed_final_reads(plan, workload, run).or_else(|| found(FOLLOWER_DOWN));
+        let reason = describe_failed_final_reads((plan, knobs), workload, run)
+            .or_else(|| found(FOLLOWER_DOWN));
         let is_complete = !plan.nodes.iter().any(|node| plan.may_lose_node(node));
         let name = if is_complete { ALL_NODES_SERVE } else { INTACT_NODES_SERVE };
         promises.push((name, outcome_from_reason(reason.map(|text| (text, how)))));
@@ -79,6 +99,19 @@ pub(crate) fn check_guarantees(
             outcome_from_reason(found(REFUSES_WRITES).map(|text| (text, how))),
         ));
     }
+    if run.goals.contains_key(READ_BACKS) && run.history.is_complete() {
+        let how = "find the cause in node-logs, or allow more time with --init-timeout";
+        let lost = run.findings.iter().find(|(finding, _)| finding.code == PROBE_LOST);
+        let lost =
+            lost.map(|(it, _)| format!("{}; {} finds nothing on {}", it.what, it.raw, it.node));
+        let outcome = match lost {
+            Some(title) => {
+                Outcome::from_anomaly(Some(Anomaly::new(&LOST_PROBE, title, Vec::new())), 1)
+            }
+            None => outcome_from_reason(found(PROBE_UNREAD).map(|text| (text, how))),
+        };
+        promises.push((KEEPS_PROBES, outcome));
+    }
     if let Some(bypass) = found(BYPASS) {
         let how = "make the nodes use only the addresses from placeholders";
         promises.push((NO_BYPASS, outcome_from_reason(Some((bypass, how)))));
@@ -88,14 +121,14 @@ pub(crate) fn check_guarantees(
 
 /// Describes the nodes that served no final request, or else a final read that never succeeded.
 fn describe_failed_final_reads(
-    plan: &Plan,
+    (plan, knobs): (&Plan, &Knobs),
     workload: &Workload,
     run: &RunRecord,
 ) -> Option<String> {
     let (machine, operations) = ((workload.machine)(plan), run.history.operations());
     let is_served = |op: &&Operation<'_>| {
         let is_result = |(_, name, _)| {
-            machine.is_result(op.f(), name)
+            is_regular_result(plan, &*machine, (op.f(), name))
                 && !machine.is_read_only(op.f(), &op.invocation.value.to_json())
         };
         op.outcome() == Kind::Ok
@@ -111,7 +144,9 @@ fn describe_failed_final_reads(
     };
     let serving: BTreeSet<_> = served.iter().map(|op| node(op)).collect();
     let is_silent = |name: &&String| {
+        // A file's own operations need not include a read for every node.
         plan.is_target(name)
+            && (knobs.operations.is_empty() || failed.iter().any(|op| node(op) == **name))
             && !serving.contains(*name)
             && (serving.is_empty() || !plan.may_refuse_requests(name))
     };
@@ -148,29 +183,44 @@ pub(crate) fn check_faults_exercised(
     let named = events.map(|event| (fault_name(plan, event), event));
     let mut idle = named.filter(|(name, _)| !counts.contains_key(name));
     let (text, how) = idle.find_map(|(name, event)| {
-        let store = "make the servers keep their data in {dir}";
-        let fault = event.fault()?;
-        let (why, how) = match fault.family() {
-            Family::Command if plan.targets_leader(event) => (
-                "its command failed, or there was no leader",
-                "read node-logs/commands.log, and check the leader setting",
-            ),
-            _ if plan.targets_leader(event) => {
-                ("it did not affect a leader", "check the leader setting, or run longer")
-            }
-            _ if name == POWER => ("the servers wrote nothing to {dir}", store),
-            _ if fault.tears_writes() => ("the servers did not write to {dir} at the time", store),
-            Family::Corruption => ("there was no data in {dir}", store),
-            Family::Command => ("its command failed or timed out", "read node-logs/commands.log"),
-            Family::ClockSkew => (
-                "the servers did not read the wall clock through the C library",
-                "leave out this fault; libfaketime cannot affect Go or static programs",
-            ),
-            _ => return None,
-        };
+        let (why, how) = diagnose_idle_fault(plan, event)?;
         Some((format!("{name} tested nothing: {why}"), how))
     })?;
     Some(Outcome { verdict: Verdict::NotExercised, ..outcome_from_reason(Some((text, how))) })
+}
+
+/// Returns why a fault on real servers did not count, given that it did not.
+#[must_use]
+pub fn explain_idle_fault(plan: &Plan, event: &EventPlan) -> &'static str {
+    match (diagnose_idle_fault(plan, event), event.fault().map(Fault::family)) {
+        (Some((why, _)), _) => why,
+        (None, Some(Family::LostResponse)) => "it discarded no response",
+        (None, Some(Family::Crash | Family::Pause)) => "it affected no node",
+        (None, _) => "it affected no packet",
+    }
+}
+
+/// Returns why a fault had no effect and how to change that, if its kind must have one.
+fn diagnose_idle_fault(plan: &Plan, event: &EventPlan) -> Option<(&'static str, &'static str)> {
+    let (fault, store) = (event.fault()?, "make the servers keep their data in {dir}");
+    Some(match fault.family() {
+        Family::Command if plan.targets_leader(event) => (
+            "its command failed, or there was no leader",
+            "read node-logs/commands.log, and check the leader setting",
+        ),
+        _ if plan.targets_leader(event) => {
+            ("it did not affect a leader", "check the leader setting, or run longer")
+        }
+        _ if fault_name(plan, event) == POWER => ("the servers wrote nothing to {dir}", store),
+        _ if fault.tears_writes() => ("the servers did not write to {dir} at the time", store),
+        Family::Corruption => ("there was no data in {dir}", store),
+        Family::Command => ("its command failed or timed out", "read node-logs/commands.log"),
+        Family::ClockSkew => (
+            "the servers did not read the wall clock through the C library",
+            "leave out this fault; libfaketime cannot affect Go or static programs",
+        ),
+        _ => return None,
+    })
 }
 
 /// Turns violations that consist only of timeouts into `unknown` if this computer stalled, or if a

@@ -1,0 +1,68 @@
+//! The faults that a hunt tries on real servers, and the reasons for leaving out the others.
+
+use std::collections::BTreeSet;
+
+use squall_servers::{Backend, ClusterFile};
+use squall_workbench::{POWER, Settings};
+use squall_world::faults::Family;
+use squall_world::real::LOSE_RESPONSE_FAULT;
+
+use super::faults::{LEADER_SUFFIX, TORN_WRITE, family};
+
+/// The faults of a hunt without `--nemesis`, if they apply to the cluster.
+const DEFAULT_FAULTS: [&str; 6] =
+    [LOSE_RESPONSE_FAULT, "partition", POWER, "kill", "pause", "partition-one-way"];
+
+pub(super) struct HuntedCluster<'a> {
+    pub(super) file: &'a ClusterFile,
+    pub(super) settings: &'a Settings,
+    pub(super) network: Backend,
+}
+
+impl HuntedCluster<'_> {
+    /// Returns the default faults that apply, and the opt-in ones of the file's schedule.
+    pub(super) fn default_faults(&self, scheduled: BTreeSet<String>) -> Vec<String> {
+        let usual = DEFAULT_FAULTS.into_iter().filter(|name| self.obstacle(name).is_none());
+        let mut names: Vec<_> = usual.map(str::to_owned).collect();
+        names.extend(Vec::from_iter(scheduled.into_iter().filter(|it| !names.contains(it))));
+        names
+    }
+
+    /// Returns each of `all` faults that is not `hunted`, with the reason.
+    pub(super) fn left_out(
+        &self,
+        all: &[&str],
+        hunted: &[String],
+        is_chosen: bool,
+    ) -> Vec<(String, String)> {
+        let usual = if is_chosen { "not in --nemesis" } else { "only on request, with --nemesis" };
+        let is_hunted =
+            |name: &str| hunted.iter().any(|it| it.trim_end_matches(LEADER_SUFFIX) == name);
+        let reason = |name: &str| self.obstacle(name).unwrap_or_else(|| usual.to_owned());
+        all.iter().filter(|it| !is_hunted(it)).map(|it| ((*it).to_owned(), reason(it))).collect()
+    }
+
+    /// Returns the reason why a fault cannot test these servers, if there is one.
+    fn obstacle(&self, name: &str) -> Option<String> {
+        let needs_power = [POWER, TORN_WRITE].contains(&name);
+        if needs_power && let Err(it) = self.network.check_supports_power_loss() {
+            return Some(format!("{}; try: {}", it.why, it.remedy));
+        }
+        let (retries, nodes) = (self.settings.retries, self.settings.nodes.len());
+        let mut operations = self.file.operations().iter();
+        let text = match family(name) {
+            Family::Partition | Family::Loss | Family::Duplication | Family::Delay
+                if nodes == 1 =>
+            {
+                "there is only one node"
+            }
+            Family::Corruption if nodes < 3 => "corruption needs at least three nodes",
+            Family::LostResponse if retries == 0 && operations.all(|it| it.max_retries(0) == 0) => {
+                "the clients do not retry; see retries and retry in the cluster file"
+            }
+            _ if needs_power && !self.file.uses_data_directory() => "no server uses {dir}",
+            _ => return None,
+        };
+        Some(text.to_owned())
+    }
+}

@@ -1,0 +1,59 @@
+//! The steps between the final reads and the end of a run.
+
+use squall_workload::ProbeRequests;
+use squall_world::real;
+
+use crate::new_finding;
+use crate::runtime::{Cluster, Observations};
+
+impl Cluster {
+    /// Examines the cluster. `history` is `None` if the run was cut short.
+    pub(crate) async fn run_final_checks(&self, history: Option<&str>, seen: &mut Observations) {
+        let (connector, file) = (&self.connector, &self.connector.config.file);
+        if history.is_some() && (!self.followers.is_empty() || !file.operations.is_empty()) {
+            seen.findings.extend(connector.find_closed_port().await);
+        }
+        // The check precedes the final writes, which are not in its history.
+        if let Some(check) = &file.check {
+            let (attempts, finding) = match history {
+                Some(history) => connector.run_final_check(check, history).await,
+                None => (0, None),
+            };
+            seen.marks.push((real::CHECK_RUNS.to_owned(), attempts));
+            seen.findings.extend(finding);
+        }
+        if let Some(probes) =
+            self.probes.as_ref().filter(|it| history.is_some() && !it.writes.is_empty())
+        {
+            self.write_and_read_back(probes, seen).await;
+        }
+        if let Some((node, what)) = connector.machines.find_bypass().await {
+            let help = "nodes must reach each other only at the addresses from placeholders such \
+                        as {peers}; otherwise use the namespaces back end or a Compose file";
+            let name = connector.machines.nodes()[node].machine.name.clone();
+            seen.findings.push(new_finding(real::BYPASS, name, what, String::new(), help));
+        }
+    }
+
+    async fn write_and_read_back(&self, probes: &ProbeRequests, seen: &mut Observations) {
+        let connector = &self.connector;
+        let before = connector.read_before_writes(probes).await;
+        let accepted = connector.retry_final_writes(&probes.writes).await;
+        let accepted = accepted.map_err(|finding| seen.findings.push(finding)).unwrap_or_default();
+        seen.marks.push((real::FINAL_WRITES.to_owned(), accepted.len() as u64));
+        let written =
+            probes.read_backs.iter().zip(accepted).filter(|(_, is_accepted)| *is_accepted);
+        let written: Vec<_> = written.map(|(it, _)| it.clone()).collect();
+        let count = (written.len() + self.witnesses.len()) as u64;
+        seen.marks.extend((count > 0).then(|| (real::READ_BACKS.to_owned(), count)));
+        for (written, when) in
+            [(self.witnesses.clone(), "before the first fault"), (written, "after the last fault")]
+        {
+            if let Some(finding) =
+                connector.read_back((probes, before.clone()), written, when).await
+            {
+                return seen.findings.push(finding);
+            }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The guarantee of a cluster file's own check.
+
+use std::collections::BTreeSet;
+
+use squall_check::{Anomaly, Class, OpRef, Outcome, Verdict};
+use squall_history::{History, Operation, Value};
+use squall_world::real::{ASSERTIONS, CHECK_CRASHED, CHECK_FAILED, CHECK_RUNS, CHECK_UNSETTLED};
+
+use super::outcome_from_reason;
+use crate::plan::knobs::Knobs;
+use crate::verdict::run_record::RunRecord;
+
+const CHECK_PASSES: &str = "the check passes after recovery";
+const ASSERTIONS_HOLD: &str = "the application's own assertions hold";
+/// Maximum number of operations that are shown with a failed check.
+const SHOWN_MAX: usize = 6;
+
+static FAILED_CHECK: Class =
+    Class::new("failed-check", 5, "The cluster file's check has found a violation.", "");
+
+/// Returns the guarantee of the check. Operations without a check are judged by assertions.
+pub(super) fn guarantee(knobs: &Knobs, run: &RunRecord) -> Option<(&'static str, Outcome)> {
+    let found = |code| run.findings.iter().map(|(it, _)| it).find(|it| it.code == code);
+    let Some(&attempts) = run.goals.get(CHECK_RUNS) else {
+        let verdict = match (found("always"), run.goals.contains_key(ASSERTIONS)) {
+            _ if knobs.operations.is_empty() => return None,
+            (Some(_), _) => Verdict::Broken,
+            (None, true) => Verdict::Held,
+            (None, false) => Verdict::NotExercised,
+        };
+        let text = "the file has no check, and no always assertion was reported".to_owned();
+        let reason =
+            (verdict == Verdict::NotExercised).then_some((text, "add check = \"COMMAND\""));
+        return Some((ASSERTIONS_HOLD, Outcome { verdict, ..outcome_from_reason(reason) }));
+    };
+    if let Some(finding) = found(CHECK_FAILED) {
+        let title = match &*finding.what {
+            "" => "the check failed without any output".to_owned(),
+            line => format!("the check failed: {line}"),
+        };
+        let anomaly =
+            Anomaly::new(&FAILED_CHECK, title, named_operations(&run.history, &finding.what));
+        return Some((CHECK_PASSES, Outcome::from_anomaly(Some(anomaly), 1)));
+    }
+    let undecided = found(CHECK_UNSETTLED).or_else(|| found(CHECK_CRASHED));
+    let reason = match undecided {
+        Some(finding) => Some((finding.what.clone(), "see node-logs/check.log")),
+        None if attempts == 0 => {
+            Some(("the run did not get as far as the check".to_owned(), "fix the cause of that"))
+        }
+        None => None,
+    };
+    Some((CHECK_PASSES, outcome_from_reason(reason)))
+}
+
+/// Returns the operations with an argument, such as a request id, that a message mentions. Only a
+/// string with a digit counts, since a number or a word could match by chance.
+fn named_operations(history: &History, message: &str) -> Vec<OpRef> {
+    let words = message.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
+    let words: BTreeSet<_> = words.filter(|it| it.contains(|c: char| c.is_ascii_digit())).collect();
+    let is_named = |op: &&Operation<'_>| {
+        let arguments = op.invocation.value.as_pairs().unwrap_or_default();
+        arguments.iter().filter_map(|(_, it)| Value::as_text(it)).any(|it| words.contains(it))
+    };
+    let operations = history.operations().list;
+    operations.iter().filter(is_named).take(SHOWN_MAX).map(OpRef::from_operation).collect()
+}
