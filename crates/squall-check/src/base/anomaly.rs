@@ -570,6 +570,18 @@ impl Anomaly {
         }
     }
 
+    /// Marks an anomaly as found in the state after a run, which any of its faults may have caused.
+    #[must_use]
+    pub fn about_end_state(self) -> Self {
+        self.with_details(Value::record([("end-state?", Value::Bool(true))]))
+    }
+
+    /// Returns whether [`about_end_state`](Self::about_end_state) has marked the anomaly.
+    #[must_use]
+    pub fn is_about_end_state(&self) -> bool {
+        self.details.get("end-state?").is_some()
+    }
+
     /// Creates an anomaly about the subject `(name, value)`, such as a key or job. The operations
     /// are sorted and deduplicated.
     pub(crate) fn with_subject<'h>(

@@ -361,7 +361,11 @@ impl HuntOutcome {
 /// Appends the violation, the events that led to it, and the faults that it needs.
 fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, out: &mut String) {
     out.push_str(&report::format_violation(&ReportData::new(plan, checked, "hunt")));
-    write_event_sequence(&metadata.sequence, Painter::stdout(), out);
+    // The last requests of a run say nothing about its end state.
+    let anomaly = checked.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
+    if !anomaly.is_some_and(squall_check::Anomaly::is_about_end_state) {
+        write_event_sequence(&metadata.sequence, Painter::stdout(), out);
+    }
     let RunSize { operations, faults } = &metadata.size;
     let is_shrunk =
         metadata.original.is_some() || matches!(metadata.origin, FindingOrigin::Saved(_));

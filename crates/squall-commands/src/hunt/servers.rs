@@ -73,7 +73,7 @@ pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOut
     if request.test.is_json {
         print_stdout(&report::json_start_line(&outcome.scope))?;
     }
-    let mut previous: Option<SavedRunDir> = None;
+    let (mut previous, mut needs_faults) = (None::<SavedRunDir>, false);
     for number in request.runs.clone().take_while(|_| !stop::is_requested()) {
         let begun = Instant::now();
         let Some(run) = ServerRun::execute(request, plan(number))? else { break };
@@ -81,7 +81,8 @@ pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOut
         outcome.tally.add(&HuntRun::from_checked(number, &run.plan, &run.checked));
         if matches!(run.checked.word, RunVerdict::Broken | RunVerdict::NodeError) {
             previous.iter().for_each(SavedRunDir::abandon);
-            outcome.finding = Some(shrink_and_reproduce(request, run, number)?);
+            outcome.finding =
+                Some(shrink_and_reproduce((request, cluster), run, number, needs_faults)?);
             break;
         } else if run.checked.word == RunVerdict::Unknown && !stop::is_requested() {
             // Such a run may hide lost data, so it is kept.
@@ -92,6 +93,7 @@ pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOut
                 break;
             }
         } else {
+            needs_faults |= run.plan.events.is_empty() && run.checked.word == RunVerdict::Held;
             previous.replace(run.saved).iter().for_each(SavedRunDir::abandon);
         }
         if request.deadline().is_some_and(|deadline| Instant::now() + begun.elapsed() > deadline) {
@@ -103,13 +105,14 @@ pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOut
 
 /// Shrinks and repeats a failing run, and keeps its smallest version.
 fn shrink_and_reproduce(
-    request: &HuntRequest,
+    (request, cluster): (&HuntRequest, &Cluster),
     mut best: ServerRun,
     number: u64,
+    needs_faults: bool,
 ) -> Result<SavedFinding, Failure> {
     let original = RunSize::from_run(&best.plan, &best.checked);
     if request.test.shrinks {
-        shrink(request, &mut best);
+        shrink((request, cluster), &mut best, needs_faults);
     }
     let mut repeats = ReproductionStats { tried: 0, failed: 0 };
     while repeats.tried < REPEATS && !stop::is_requested() {
@@ -129,10 +132,14 @@ fn shrink_and_reproduce(
 }
 
 /// Removes all faults, then halves of them and so on, whenever the run still fails without them.
-fn shrink(request: &HuntRequest, best: &mut ServerRun) {
+/// `needs_faults` says whether a run without any has already passed.
+fn shrink(
+    (request, cluster): (&HuntRequest, &Cluster),
+    best: &mut ServerRun,
+    mut needs_faults: bool,
+) {
     let limit = SHRINK_TIME_MIN.max(request.budget.unwrap_or_default() / 4);
     let (begun, mut size) = (Instant::now(), best.plan.events.len());
-    let mut needs_faults = false;
     while size > 0 {
         let mut end = best.plan.events.len();
         while end > 0 && begun.elapsed() < limit && !stop::is_requested() {
@@ -142,6 +149,7 @@ fn shrink(request: &HuntRequest, best: &mut ServerRun) {
             if plan.events.is_empty() && std::mem::replace(&mut needs_faults, true) {
                 continue;
             }
+            cluster.trim_load(&mut plan);
             // A cluster that fails to start once must not lose the finding.
             let Ok(Some(mut run)) = ServerRun::execute(request, plan) else { continue };
             run.print_progress("shrinking");

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use squall_history::{Event, Kind};
 use squall_servers::{Backend, ClusterKnob};
 use squall_terminal::out::format_thousands;
 use squall_workbench::{CheckedRun, POWER, RunVerdict, explain_idle_fault, fault_name, workloads};
+use squall_workload::operations::OPERATIONS;
 use squall_world::faults::{Fault, FaultAction};
 use squall_world::real::{AFFECTED, CHECK_FAILED, FOLLOWERS_KNOB, PACKETS, PROBE_LOST, STALL_MS};
 use squall_world::{End, Finding, Plan, node_id};
@@ -36,6 +38,17 @@ pub(crate) fn report_rows(plan: &Plan, checked: &CheckedRun) -> Vec<(&'static st
     let omitted =
         functions.iter().map(|it| it.name).filter(|it| !plan.is_forwarded("functions", it));
     let (omitted, mut rows) = (omitted.collect::<Vec<_>>().join(", "), Vec::new());
+    let events = || checked.history.events.iter();
+    let is_refusal = |event: &&Event| {
+        let name = event.error.as_ref().and_then(|error| error.as_pair()?.0.as_text());
+        event.kind == Kind::Fail && name == Some("precondition-failed")
+    };
+    let refused = events().filter(|_| plan.workload == OPERATIONS).filter(is_refusal).count();
+    let retried = events().filter(|it| it.other.iter().any(|(name, _)| name == "retries")).count();
+    let [refused, retried] =
+        [refused, retried].map(|it| (it > 0).then(|| format_thousands(it as u64)));
+    rows.extend(refused.map(|it| ("", format!("{it} of the failed ones were regular refusals"))));
+    rows.extend(retried.map(|it| ("retried", format!("{it}, after an unknown outcome"))));
     if !omitted.is_empty() {
         rows.push(("not tested", format!("{omitted}, which the client does not support")));
     }

@@ -53,6 +53,20 @@ impl Cluster {
         }
     }
 
+    /// Cuts the load before and after the faults of an application's plan, so that shrinking is
+    /// quick. Other servers need that time to fail over and to replicate.
+    pub(crate) fn trim_load(&self, plan: &mut Plan) {
+        const MARGIN_US: u64 = 1_000_000;
+        let first_us = plan.events.iter().filter_map(|event| event.at_us).min();
+        let Some(first_us) = first_us.filter(|_| self.is_application) else { return };
+        let mut end_us = 0;
+        for event in &mut plan.events {
+            event.at_us = event.at_us.map(|at_us| at_us - first_us.saturating_sub(MARGIN_US));
+            end_us = end_us.max(event.at_us.unwrap_or(0).saturating_add(event.for_us));
+        }
+        plan.phases.main_ms = plan.phases.main_ms.min(end_us.saturating_add(MARGIN_US) / 1_000);
+    }
+
     /// Returns lost responses, pauses and a partition in the first 55 % of a run, and then crashes.
     fn tour_schedule(&self, plan: &Plan, kinds: &[&String]) -> Schedule {
         let percent = |share: u64| plan.phases.main_ms * 10 * share;
@@ -68,7 +82,7 @@ impl Cluster {
             events.push((EventPlan { at_us: Some(at_us), for_us, ..shape }, false));
         };
         for name in of_family(Family::LostResponse) {
-            add(name, &self.knob.targets, percent(2), percent(8));
+            add(name, &self.knob.targets, percent(2), percent(28));
         }
         for name in of_family(Family::Pause) {
             for (node, at) in nodes.chunks(1).take(TOUR_PAUSES_MAX).zip([(12, 22), (36, 8)]) {

@@ -58,7 +58,7 @@ def serve(address: str, routes: dict[str, Route]) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             if self.command == "POST" and not body:
                 return
-            route = routes.get(f"{self.command} {self.path}", lambda _: (404, {}))
+            route: Route = routes.get(f"{self.command} {self.path}", lambda _: (404, {}))
             status, result = route(json.loads(body or "{}"))
             payload = json.dumps(result).encode()
             self.send_response_only(status)

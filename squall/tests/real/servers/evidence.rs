@@ -55,6 +55,33 @@ fn data_from_an_earlier_run_is_refused() {
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
+fn a_backlog_is_not_lost_data() {
+    let shell = shell_with_set_servers(1, "append backlog", "");
+    run_cluster_test(&shell, "test.toml --recovery 0").assert_code(0);
+    assert!(shell.read("store/latest/history.edn").contains(":round 2"));
+    shell.run("analyze latest").assert_code(0);
+}
+
+#[test]
+#[ignore = "needs namespaces and FUSE"]
+fn final_writes_that_are_discarded_are_broken() {
+    run_cluster_test(&shell_with_set_servers(1, "append discard-late", ""), "test.toml")
+        .assert_code(1)
+        .assert_stdout_contains("16 of 16 writes that were acknowledged after the last fault");
+}
+
+#[test]
+#[ignore = "needs namespaces and FUSE"]
+fn a_power_loss_interrupts_a_sync_that_the_server_does_not_wait_for() {
+    let cuts = "faults = [{ do = 'power', at = '1s', for = '0.1s' }, \
+                { do = 'power', at = '2.4s', for = '0.1s' }, \
+                { do = 'power', at = '3.6s', for = '0.1s' }]";
+    run_cluster_test(&shell_with_set_servers(1, "background plain", cuts), "test.toml")
+        .assert_code(1);
+}
+
+#[test]
+#[ignore = "needs namespaces and FUSE"]
 fn logs_share_a_clock_with_faults_and_operations() {
     let shell = shell_with_set_servers(1, "append plain", KILL);
     run_cluster_test(&shell, "test.toml").assert_code(0);

@@ -1,12 +1,14 @@
 //! `squall test --cluster`, on the service of the `http` example and on squall's own systems.
 //! `cargo xtask servers` runs the examples with third-party servers.
 
+mod applications;
 mod clients;
 mod evidence;
 mod faults;
 mod files;
 mod hosted;
 mod nemesis;
+mod own_checks;
 mod power;
 mod rules;
 

@@ -16,6 +16,8 @@ NAME = os.environ["NAME"]
 # All nodes share the file `shared` in the working directory.
 FILE = Path("shared") if STORAGE in ("shared", "outside") else Path(os.environ["DATA"], "set")
 LOCK = threading.Lock()
+# With a backlog, the time at which each element becomes visible.
+DUE = []
 
 
 def load():
@@ -44,6 +46,8 @@ def store(element):
     os.write(log, record)
     if STORAGE == "append":
         os.fsync(log)
+    elif STORAGE == "background":
+        threading.Thread(target=os.fsync, args=[os.dup(log)]).start()
     elif STORAGE == "syncfs":
         ctypes.CDLL(None).syncfs(log)
     elif STORAGE == "sync":
@@ -65,11 +69,17 @@ def respond(method, path, body):
     if BEHAVIOR == "wall-clock":
         time.sleep(0.001)
         print("skew", round((time.time() - time.monotonic() - ORIGIN) / 60))
+    if method == "GET" and BEHAVIOR == "backlog":
+        return 200, {"set": load()[: sum(due < time.monotonic() for due in DUE)]}
     if method == "GET":
         return 200, {"set": load()}
     if BEHAVIOR == "odd-only" and int(body) % 2 == 0:
         return 200, {"error": {"code": 7}}
+    if BEHAVIOR == "discard-late" and int(body) >= 10**9:
+        return 200, {}
     store(int(body))
+    if BEHAVIOR == "backlog":
+        DUE.append(max([time.monotonic(), *DUE[-1:]]) + 0.08)
     return 200, {}
 
 

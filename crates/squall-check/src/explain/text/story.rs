@@ -123,7 +123,7 @@ pub fn format_story_without_advice(
         wrap_text(&head, WIDTH, "").iter().map(|line| show(TextStyle::Head, line)).collect();
     lines.push(String::new());
     lines.extend(format_numbered_lines(first, scene, show));
-    lines.push(String::new());
+    lines.extend(lines.last().is_some_and(|line| !line.is_empty()).then(String::new));
     let ops_count = ops_to_draw(first).len();
     lines.extend(describe_core_size(first, ops_count, show).map(|text| to_sentence(&text)));
     lines.extend(prefix_with_class(first, first.class.meaning, show));
@@ -180,7 +180,10 @@ fn format_numbered_lines(
 ) -> Vec<String> {
     let steps = format_proof_steps(anomaly, show);
     let ops = ops_to_draw(anomaly);
-    let spans: Vec<FaultSpan> = ops.iter().filter_map(|op| scene.span(op)).collect();
+    let mut spans: Vec<FaultSpan> = ops.iter().filter_map(|op| scene.span(op)).collect();
+    spans.extend(
+        anomaly.is_about_end_state().then_some(FaultSpan { begin_ns: 0, end_ns: u64::MAX }),
+    );
     let faults_max = NUMBERED_LINES_MAX.saturating_sub(ops.len() + steps.len());
     let faults = nearest_faults(scene.faults, &spans, faults_max);
     let ends_count = 2 * (ops.len() + faults.len());

@@ -28,6 +28,7 @@ use squall_workload::{DOMAIN_SLOT, Machine, Request, Workload, slot_random};
 
 pub(crate) use self::final_retries::is_read_only;
 pub(super) use self::panicking::PanickingClients;
+pub(crate) use self::retries::RETRIES_FIELD;
 use crate::plan::generate::slot_gap;
 use crate::plan::knobs::Knobs;
 use crate::plan::manual::ManualActions;

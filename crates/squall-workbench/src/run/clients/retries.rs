@@ -8,7 +8,7 @@ use super::{Call, CallPurpose, ClientTimer, Clients};
 use crate::plan::nodes::deduplicates_requests;
 
 /// The event field that holds the number of retries of an operation on real servers.
-pub(super) const RETRIES_FIELD: &str = "retries";
+pub(crate) const RETRIES_FIELD: &str = "retries";
 /// The pause before the first retry on real servers. It doubles up to the maximum.
 const BACKOFF_MIN_MS: u64 = 100;
 const BACKOFF_MAX_MS: u64 = 1_000;

@@ -105,9 +105,10 @@ pub(crate) fn check_guarantees(
         let lost =
             lost.map(|(it, _)| format!("{}; {} finds nothing on {}", it.what, it.raw, it.node));
         let outcome = match lost {
-            Some(title) => {
-                Outcome::from_anomaly(Some(Anomaly::new(&LOST_PROBE, title, Vec::new())), 1)
-            }
+            Some(title) => Outcome::from_anomaly(
+                Some(Anomaly::new(&LOST_PROBE, title, Vec::new()).about_end_state()),
+                1,
+            ),
             None => outcome_from_reason(found(PROBE_UNREAD).map(|text| (text, how))),
         };
         promises.push((KEEPS_PROBES, outcome));

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use squall_check::{Anomaly, Class, OpRef, Outcome, Verdict};
-use squall_history::{History, Operation, Value};
+use squall_history::{History, Operation};
 use squall_world::real::{ASSERTIONS, CHECK_CRASHED, CHECK_FAILED, CHECK_RUNS, CHECK_UNSETTLED};
 
 use super::outcome_from_reason;
 use crate::plan::knobs::Knobs;
+use crate::run::clients::RETRIES_FIELD;
 use crate::verdict::run_record::RunRecord;
 
 const CHECK_PASSES: &str = "the check passes after recovery";
@@ -40,7 +41,7 @@ pub(super) fn guarantee(knobs: &Knobs, run: &RunRecord) -> Option<(&'static str,
         };
         let anomaly =
             Anomaly::new(&FAILED_CHECK, title, named_operations(&run.history, &finding.what));
-        return Some((CHECK_PASSES, Outcome::from_anomaly(Some(anomaly), 1)));
+        return Some((CHECK_PASSES, Outcome::from_anomaly(Some(anomaly.about_end_state()), 1)));
     }
     let undecided = found(CHECK_UNSETTLED).or_else(|| found(CHECK_CRASHED));
     let reason = match undecided {
@@ -58,10 +59,13 @@ pub(super) fn guarantee(knobs: &Knobs, run: &RunRecord) -> Option<(&'static str,
 fn named_operations(history: &History, message: &str) -> Vec<OpRef> {
     let words = message.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
     let words: BTreeSet<_> = words.filter(|it| it.contains(|c: char| c.is_ascii_digit())).collect();
-    let is_named = |op: &&Operation<'_>| {
-        let arguments = op.invocation.value.as_pairs().unwrap_or_default();
-        arguments.iter().filter_map(|(_, it)| Value::as_text(it)).any(|it| words.contains(it))
+    let describe = |op: &Operation<'_>| {
+        let arguments = op.invocation.value.as_pairs()?.into_iter();
+        let name = arguments.filter_map(|(_, it)| it.as_text()).find(|it| words.contains(it))?;
+        let retries = op.last_event().other.iter().find(|(field, _)| field == RETRIES_FIELD);
+        let sent = retries.and_then(|(_, it)| it.as_int()).map(|it| format!(", {} tries", it + 1));
+        let text = format!("{} {name}{}", op.f(), sent.unwrap_or_default());
+        Some(OpRef { text, ..OpRef::from_operation(op) })
     };
-    let operations = history.operations().list;
-    operations.iter().filter(is_named).take(SHOWN_MAX).map(OpRef::from_operation).collect()
+    history.operations().list.iter().filter_map(describe).take(SHOWN_MAX).collect()
 }
