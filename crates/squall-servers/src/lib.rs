@@ -20,8 +20,8 @@
 //! - The load starts only after every node with a port has responded to a client, and one has
 //!   served it.
 //! - Changes to a node are applied in order.
-//! - This crate gives no verdict. The additional checks for real servers are in `verdict/servers/` of
-//!   `squall-workbench`.
+//! - This crate gives no verdict. The additional checks for real servers are in
+//!   `verdict/servers/` of `squall-workbench`.
 
 mod assertions;
 mod check;

@@ -119,7 +119,8 @@ impl Connector {
             {
                 let (node, error) = search.error;
                 let what = format!(
-                    "{count} of {total} writes that were acknowledged {when} cannot be read: {error}"
+                    "{count} of {total} writes that were acknowledged {when} cannot be read: \
+                     {error}"
                 );
                 let help = "a shard may still be down";
                 return Some(new_finding(PROBE_UNREAD, name(node), what, String::new(), help));

@@ -1,7 +1,8 @@
 //! Starts a cluster, and waits until it serves clients.
 //!
 //! The steps are: each node's `first` and `run`, its port, `setup`, the adapters, a harmless
-//! request to every node, `check`, and the witnesses. Whatever is on the disks by then counts as synced.
+//! request to every node, `check`, and the witnesses. Whatever is on the disks by then counts as
+//! synced.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hyper::Method;
-use hyper::header::HeaderName;
+use hyper::header::{HeaderName, HeaderValue};
 use serde_json::{Value, json};
-use squall_config::{Entry, Error};
+use squall_config::{Entry, Error, template};
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workload::operations::{ArgumentSpec, OperationSpec};
 
 use super::response::{self, StatusCase, StatusOutcome, example_mapping};
-use super::session::MappedSession;
+use super::session::{MappedSession, STRING_SUFFIX};
 use crate::{Capabilities, Protocol, REQUEST_ID, Session, Target};
 
 /// The workloads that can be mapped, and their request types.
@@ -169,6 +169,7 @@ pub fn configure_for_operations(
     table: &Entry,
     operations: &[OperationSpec],
 ) -> Result<Box<dyn Protocol>, Error> {
+    operations.iter().try_for_each(|operation| check_header_values(table, operation))?;
     let fields = |operation| (argument_names(operation), required_results(operation, operations));
     let fields: Vec<_> = operations.iter().map(fields).collect();
     let request_types = operations.iter().zip(&fields).map(|(operation, (inputs, outputs))| {
@@ -183,6 +184,32 @@ pub fn configure_for_operations(
         }
     });
     configure_routes(table, &request_types.collect::<Vec<_>>(), "the table operations")
+}
+
+/// Checks that the headers of an operation's route can carry every value of its arguments.
+fn check_header_values(table: &Entry, operation: &OperationSpec) -> Result<(), Error> {
+    let headers = table.get(&operation.name).and_then(|route| route.get("headers"));
+    for header in headers.and_then(|it| it.table().ok()).unwrap_or_default() {
+        let is_invalid = |it: &&Value| {
+            it.as_str().is_some_and(|it| HeaderValue::from_bytes(it.as_bytes()).is_err())
+        };
+        let mut invalid = None;
+        template::fill(&header.text()?, &mut |name| {
+            if let Some(ArgumentSpec::OneOf(values)) =
+                operation.args.get(name.trim_end_matches(STRING_SUFFIX))
+            {
+                invalid = invalid.or(values.iter().find(is_invalid));
+            }
+            Some(String::new())
+        })
+        .ok();
+        if let Some(value) = invalid {
+            return Err(
+                header.error(format!("a header cannot carry the control character in {value}"))
+            );
+        }
+    }
+    Ok(())
 }
 
 fn argument_names(operation: &OperationSpec) -> Vec<&str> {
@@ -287,7 +314,7 @@ fn check_placeholders(
 ) -> Result<(), Error> {
     let known = [function.inputs, function.optional_inputs, &["client", REQUEST_ID]].concat();
     let mut record = |name: &str| {
-        let name = name.trim_end_matches(super::session::STRING_SUFFIX);
+        let name = name.trim_end_matches(STRING_SUFFIX);
         used.insert(name.to_owned());
         known.contains(&name).then(String::new)
     };

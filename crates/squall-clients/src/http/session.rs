@@ -95,7 +95,7 @@ fn build_request(
     let path = render_escaped(&route.path, &mut value, escape_for_url)?;
     let mut head = hyper::Request::builder().method(&route.method).uri(path);
     for (name, text) in &route.headers {
-        head = head.header(name, render_text_template(text, &mut value)?);
+        head = head.header(name, render_text_template(text, &mut value)?.into_bytes());
     }
     let (body, media_type) = match &route.body {
         BodyTemplate::Text(text) => {

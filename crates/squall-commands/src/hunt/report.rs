@@ -172,6 +172,8 @@ impl HuntOutcome {
         let mut schedules = tally.verdicts.clone();
         schedules.insert("tried".to_owned(), tally.runs);
         schedules.extend(scope.asked.map(|count| ("asked".to_owned(), count)));
+        let untried = self.untried_faults();
+        let explained = untried.iter().filter(|(_, why)| !why.is_empty());
         let verdict = json!({
             "v": 1, "type": "verdict", "verb": "hunt", "verdict": result.as_str(), "exit": exit,
             "workload": scope.workload, "seed": format!("0x{:x}", scope.seed),
@@ -179,8 +181,8 @@ impl HuntOutcome {
             "operations": tally.operations, "faults": tally.faults, "goals": tally.goals,
             "warnings": tally.warnings.to_json(), "slow_recoveries": tally.slow_recoveries,
             "not_reproduced": tally.not_reproduced, "undecided": self.undecided,
-            "real_time": self.stress, "untried": Vec::from_iter(self.untried_faults().into_iter().map(|it| it.0)),
-            "untried_because": BTreeMap::from_iter(self.untried_faults().into_iter().filter(|it| !it.1.is_empty())),
+            "real_time": self.stress, "untried": Vec::from_iter(untried.iter().map(|it| it.0)),
+            "untried_because": BTreeMap::from_iter(explained.copied()),
             "read_data": tally.has_read_data,
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
             "runs": Vec::from_iter(self.finding.iter().map(|finding| &finding.dir)),

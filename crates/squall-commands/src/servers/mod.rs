@@ -126,7 +126,7 @@ impl Cluster {
             );
         }
         let guess = file.guessed_servers_warning().map(str::to_owned);
-        for warning in guess.into_iter().chain(file.compose_warnings()) {
+        for warning in guess.into_iter().chain(file.warnings()) {
             print_stderr(&format!("squall: {}", escape_for_display(&warning)));
         }
         let network =

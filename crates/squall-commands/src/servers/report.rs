@@ -90,10 +90,14 @@ pub(crate) fn fault_coverage_notes(
         let idle = count.saturating_sub(checked.faults.get(name).copied().unwrap_or(0));
         doubts.extend((idle > 0).then(|| format!("{idle} of {count} {name} did not count: {why}")));
     }
-    // `power` is drawn as `kill`.
-    let is_planned =
-        |name: &str| kinds.contains_key(name) || name == "kill" && kinds.contains_key(POWER);
-    let missing = Vec::from_iter(requested.iter().map(|it| it.name).filter(|it| !is_planned(it)));
+    // `power` is drawn as `kill`, so that name appears twice if both were requested.
+    let mut missing = Vec::from_iter(requested.iter().map(|it| it.name));
+    if let Some(at) = missing.iter().position(|it| *it == "kill")
+        && (kinds.contains_key(POWER) || missing[at + 1..].contains(&"kill"))
+    {
+        missing[at] = POWER;
+    }
+    missing.retain(|name| !kinds.contains_key(*name));
     if !missing.is_empty() && checked.end == End::Done {
         doubts.push(format!(
             "never injected: {}. The random schedule ended first; raise --time-limit, or lower \

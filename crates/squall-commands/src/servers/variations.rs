@@ -4,8 +4,8 @@
 //! often exposes a bug: a partition that outlasts a failover, or repeated crashes of all nodes.
 //! Later runs vary the targets and lengths, and alternate with random mixtures of all kinds.
 //!
-//! An application's bugs need the right moment more than a long outage. Its hunt starts with a burst
-//! of concurrent requests, and then with a tour of all faults in one run.
+//! An application's bugs need the right moment more than a long outage. Its hunt starts with a
+//! burst of concurrent requests, and then with a tour of all faults in one run.
 
 use squall_node::Random;
 use squall_world::faults::{Family, OnServers};

@@ -15,7 +15,7 @@ use squall_workbench::{
     metric_value,
 };
 use squall_world::faults::Fault;
-use squall_world::real::is_reserved_mark;
+use squall_world::real::{CHECK_RUNS, is_reserved_mark};
 use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::suggestion::{Suggestion, SuggestionGoal};
@@ -469,6 +469,9 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
     row("operations", &format!("{invoked}: {ok} ok, {fail} failed, {info} unknown"));
     if checked.has_servers() {
         servers::report_rows(data.plan, checked).iter().for_each(|(name, text)| row(name, text));
+        if data.subcommand == "analyze" && checked.goals.contains_key(CHECK_RUNS) {
+            row("check", "its saved result is shown; squall replay runs it again");
+        }
     } else if let Some(functions) = data.plan.text_knob("functions") {
         let functions = functions.replace(',', ", ");
         row("functions", &format!("only {functions}: the node declares no others"));

@@ -57,7 +57,9 @@ impl Connector {
         let text = match self.run_until_settled(check, "", [limit; 2]).await.1 {
             None => return Ok(()),
             Some((Failure::Violation(_), _)) => "reports a violation".to_owned(),
-            Some((Failure::Unsettled, _)) => "keeps exiting with 2, \"not settled\",".to_owned(),
+            Some((Failure::Unsettled, _)) => {
+                "keeps exiting with 2, so it is misused or never settles,".to_owned()
+            }
             Some((Failure::Crash(text), _)) => format!("{text},"),
         };
         Err(format!("error in the test: the check {text} before any load"))
@@ -89,7 +91,7 @@ impl Connector {
             };
             new_finding(code, "check".to_owned(), what, last_lines(&output), help)
         };
-        (attempts, failure.map(finding))
+        if stop::is_requested() { (0, None) } else { (attempts, failure.map(finding)) }
     }
 
     /// Repeats the check while it is unsettled: until its output has not changed for `idle_limit`,
@@ -178,7 +180,13 @@ fn truncate(line: &str) -> String {
     line.chars().take(LINE_CHARS_MAX).collect()
 }
 
+/// Returns the end of an output, without the frames of a Python traceback.
 fn last_lines(output: &str) -> String {
-    let lines: Vec<_> = output.lines().filter(|it| !it.trim().is_empty()).map(truncate).collect();
+    let mut is_in_frames = false;
+    let is_quoted = |line: &&str| {
+        is_in_frames = line.starts_with("Traceback (") || is_in_frames && line.starts_with(' ');
+        !is_in_frames && !line.trim().is_empty()
+    };
+    let lines: Vec<_> = output.lines().filter(is_quoted).map(truncate).collect();
     lines[lines.len().saturating_sub(QUOTED_LINES)..].join("\n")
 }

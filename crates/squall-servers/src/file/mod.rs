@@ -64,8 +64,8 @@ pub struct ClusterFile {
     pub(crate) compose: Option<ComposeFile>,
     /// An explanation, if the Compose file does not show which services are the servers.
     pub(crate) guess_warning: Option<String>,
-    /// The settings of a Compose file that a test cannot honor or confine.
-    compose_warnings: Vec<Error>,
+    /// The settings that a test cannot honor or confine, or that are probably mistakes.
+    warnings: Vec<Error>,
 }
 
 /// A machine and its commands.
@@ -167,6 +167,8 @@ impl ClusterFile {
             None => (root.clone(), &["nodes"]),
         };
         settings.check_known_keys(&[COMMON_KEYS, own, Self::FLAGS].concat())?;
+        let mut warnings = services::find_unconfined_settings(&root);
+        warnings.extend(check_key_order(&settings)?);
         let mut operations = operations::parse_operations(&settings)?;
         let (client, workload, port) = client::parse_client(&settings, overrides, &operations)?;
         let (nodes, guess_warning) = match &mut compose {
@@ -181,7 +183,7 @@ impl ClusterFile {
         let file = Self {
             path: path.to_owned(),
             has_mapping: client::is_mapping(&settings, overrides),
-            compose_warnings: services::find_unconfined_settings(&root),
+            warnings,
             operations,
             check,
             setup: Script::list_from_entry(settings.get("setup"))?,
@@ -243,9 +245,9 @@ impl ClusterFile {
         self.has_mapping || matches!(self.client, ClientChoice::Adapter(_))
     }
 
-    /// Returns warnings about the settings of a Compose file, each with its line.
-    pub fn compose_warnings(&self) -> impl Iterator<Item = String> {
-        self.compose_warnings.iter().map(|warning| self.format_error(warning))
+    /// Returns warnings about the file's settings, each with its line.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.warnings.iter().map(|warning| self.format_error(warning))
     }
 
     /// Returns whether any command refers to its node's data directory.
@@ -309,6 +311,28 @@ impl ClusterFile {
                 format!("{}\n{unavailable}", self.format_error(&error)).trim_end(),
             )),
         }
+    }
+}
+
+/// Finds top-level keys that follow a table's header, which makes them part of that table. In `env`
+/// they are valid, so that yields only a warning.
+fn check_key_order(settings: &Entry) -> Result<Option<Error>, Error> {
+    let misplaced = |table: &Entry| {
+        let is_top_level =
+            |it: &&Entry| [COMMON_KEYS, ClusterFile::FLAGS].concat().contains(&&*it.key);
+        let entry = table.table().ok()?.iter().find(is_top_level)?;
+        let (key, table) = (&entry.key, &table.key);
+        Some(entry.error(format!(
+            "{key} is inside the table {table} here; as a setting, it belongs above the first table"
+        )))
+    };
+    let sections = ["nodes", "http", "commands"].into_iter().filter_map(|key| settings.get(key));
+    let operations = settings.get(OPERATIONS);
+    let tables: Vec<_> =
+        sections.chain(operations).filter_map(|it| it.table().ok()).flatten().collect();
+    match tables.iter().copied().find_map(misplaced) {
+        Some(error) => Err(error),
+        None => Ok(tables.iter().filter_map(|it| it.get("env")).find_map(misplaced)),
     }
 }
 

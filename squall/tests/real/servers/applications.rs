@@ -110,7 +110,7 @@ fn operations_that_nothing_judges_or_that_never_succeed_are_not_exercised() {
 fn servers_can_assert() {
     for (behavior, code, text) in [
         ("always", 1, "always few requests"),
-        ("assert", 1, "the fifth request"),
+        ("assert", 1, "AssertionError: the fifth"),
         ("sometimes", 0, "never true sometimes a busy day"),
     ] {
         let shell = application_shell(behavior, "", ORDER);
@@ -127,7 +127,8 @@ for line in sys.stdin:
     body = json.loads(line)["body"]
     if body["type"] == "pay":
         holds = body["amount"] != 3 or "request_id" not in body
-        print(json.dumps({"dest": "timer", "body": {"type": "always", "name": "not 3", "holds": holds}}))
+        assertion = {"type": "always", "name": "not 3", "holds": holds}
+        print(json.dumps({"dest": "timer", "body": assertion}))
     print(json.dumps({"body": {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}}))
 "#;
     for (amount, code) in [(2, 0), (3, 1)] {
@@ -149,7 +150,8 @@ fn a_mistake_in_the_operations_gets_its_line_and_cause() {
         ("request = ", "type = ", 9, "reserved"),
         ("args =", "weight = 0\nargs =", 9, "weight must be"),
         ("args =", "nodes = ['ap']\nargs =", 9, "node with a port"),
-        ("args =", "retries = 3\nargs =", 9, "unknown key"),
+        ("args =", "wieght = 3\nargs =", 9, "unknown key"),
+        ("409 =", "check = 'true'\n409 =", 14, "above the first table"),
         ("/{request}", "", 10, "must pass {request}"),
         ("/{request}", "/{reqest}", 11, "unknown placeholder"),
         ("[http.order]", "[http.orders]", 10, "unknown key"),

@@ -35,6 +35,7 @@ fn a_crashed_check_is_an_error_in_the_test_and_a_failed_assertion_is_not() {
         (format!("{caught}exit('too many')"), 1, "check failed: too many"),
         ("{}['orders']".to_owned(), 2, "raised KeyError: 'orders'"),
         ("raise ValueError('a\\nb')".to_owned(), 2, "raised ValueError: a"),
+        ("raise OSError(chr(10).join('ab'))".to_owned(), 2, "raised OSError"),
         ("exit(3)".to_owned(), 2, "ended with exit status 3"),
     ] {
         let shell = shell_with_check("python3 check.py");
