@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use squall_node::{Duration, Random, draw_key, hash_text, random_word};
 use squall_workload::DOMAIN_SLOT;
+use squall_workload::operations::OPERATIONS;
 use squall_world::faults::Fault;
 use squall_world::{
     BYZANTINE, ClockKind, DiskPlan, EventPlan, GENERATOR, NetworkPlan, OpsPlan, PhasesPlan, Plan,
@@ -323,8 +324,11 @@ fn make_global_power_loss(settings: &Settings, event: &mut EventPlan) {
 
 /// Delays a kill until one of its targets has sent a response that others rely on.
 fn trigger_on_acknowledgment(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
-    let answers =
-        settings.workload.functions.iter().map(|function| format!("{}_ok", function.name));
+    let listed = settings.options.iter().filter(|(name, _)| *name == OPERATIONS);
+    let operations = listed.filter_map(|(_, list)| list.as_array()).flatten();
+    let functions = settings.workload.functions.iter().map(|function| function.name);
+    let requests = functions.chain(operations.filter_map(|it| it["name"].as_str()));
+    let answers = requests.map(|name| format!("{name}_ok"));
     let own = match &settings.node {
         NodeChoice::Embedded(node) => node.promises,
         NodeChoice::Program(_) | NodeChoice::Own => &[],
@@ -332,7 +336,7 @@ fn trigger_on_acknowledgment(settings: &Settings, event: &mut EventPlan, random:
     let words: Vec<_> = answers.chain(own.iter().map(|&name| name.to_owned())).collect();
     let nodes: Vec<_> = target_nodes(&event.words).collect();
     let (sent, from) = (random.pick(&words).cloned(), random.pick(&nodes).map(|&it| it.to_owned()));
-    event.when = Some(Trigger { sent, from, ..Trigger::default() });
+    event.when = sent.is_some().then(|| Trigger { sent, from, ..Trigger::default() });
 }
 
 fn target_nodes(words: &serde_json::Map<String, Value>) -> impl Iterator<Item = &str> {
