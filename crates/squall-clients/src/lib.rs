@@ -204,7 +204,20 @@ fn cas_mismatch_error() -> Refusal {
 
 /// Returns a prefix for the keys of one run, so that it never sees the data of another.
 fn run_key_prefix() -> String {
-    format!("squall-{:08x}", RandomState::new().hash_one(std::process::id()) >> 32)
+    let random = || RandomState::new().hash_one(std::process::id()) >> 32;
+    format!("squall-{:08x}", if HAS_FIXED_KEYS.get() { 0 } else { random() })
+}
+
+thread_local! {
+    static HAS_FIXED_KEYS: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Makes the clients that `create` configures use the same keys in every run, as a replay needs.
+pub fn with_fixed_keys<T>(create: impl FnOnce() -> T) -> T {
+    let before = HAS_FIXED_KEYS.replace(true);
+    let created = create();
+    HAS_FIXED_KEYS.set(before);
+    created
 }
 
 /// Returns the value of [`REQUEST_ID`] for a request of the client with this name.

@@ -37,7 +37,11 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         return node::run(&plan, dir.as_deref(), name);
     }
     let before = dir.as_deref().and_then(PreviousRun::load);
-    if args.shrink && plan.clock == ClockKind::Wall {
+    if args.shrink && plan.has_servers() {
+        return Err(Failure::usage(
+            "--shrink: only squall hunt shrinks the runs of a cluster file",
+        ));
+    } else if args.shrink && plan.clock == ClockKind::Wall {
         return Err(Failure::usage(format!("--shrink: {}", MinimizeError::Program)));
     }
     stop::install_handler();
@@ -98,7 +102,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {
         print_stderr(&format!("squall: --shrink: {error}"));
     }
-    if diverged && plan.clock == ClockKind::Virtual {
+    if diverged && plan.clock == ClockKind::Virtual && !plan.has_servers() {
         report_divergence(&plan, dir)?;
     }
     Ok(exit)
@@ -185,7 +189,14 @@ fn replay_and_compare(
     // In virtual time the replay is identical to the saved run, so it need not be saved again.
     let is_saved = is_known && plan.clock == ClockKind::Virtual;
     let run = if is_saved { replay_without_saving(plan)? } else { run_and_save(plan, store)? };
-    let compared = compare_runs(plan, &run.0, before, dir);
+    let mut compared = compare_runs(plan, &run.0, before, dir);
+    // squall cannot tell which files a server reads, but a change to one gives a repeatable run.
+    if let (ReplayComparison::Diverged { .. }, Some(before)) = (&compared, before)
+        && plan.has_servers()
+        && replay_without_saving(plan)?.0.hash == run.0.hash
+    {
+        compared = ReplayComparison::ServersChanged { before: before.verdict.clone() };
+    }
     if let (ReplayComparison::Diverged { .. }, Some(dir), Some(before)) = (&compared, dir, before)
         && have_built_in_nodes_changed(plan, &run.0, dir)?
     {
@@ -197,7 +208,10 @@ fn replay_and_compare(
         ));
     }
     // A modified program produces a different run, which is saved separately.
-    let is_new = matches!(compared, ReplayComparison::ProgramChanged { .. });
+    let is_new = matches!(
+        compared,
+        ReplayComparison::ProgramChanged { .. } | ReplayComparison::ServersChanged { .. }
+    );
     Ok((if is_new { run_and_save(plan, store)? } else { run }, compared))
 }
 
@@ -246,6 +260,8 @@ enum ReplayComparison {
     PlanChanged,
     /// The node program has changed since the earlier run.
     ProgramChanged { before: String },
+    /// Simulated servers now make a different run, but the same one each time.
+    ServersChanged { before: String },
     /// A built-in node has changed since an older version saved the run; `now` is the new verdict.
     BuiltInChanged { now: &'static str },
     /// The earlier run was interrupted.
@@ -271,6 +287,10 @@ impl ReplayComparison {
                     "the program has changed: was {before}, now {verdict}, with the same faults"
                 )
             }
+            Self::ServersChanged { before } => format!(
+                "the servers, their environment or squall have changed: was {before}, now \
+                 {verdict}, with the same faults"
+            ),
             Self::BuiltInChanged { now } if *now == verdict => format!(
                 "the built-in node has changed since this run was saved: different events, still \
                  {verdict}"

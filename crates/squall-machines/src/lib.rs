@@ -1,9 +1,10 @@
 //! Runs real servers on a network and disks that can fail. It knows no workload, client or plan.
 //!
 //! **Internal to squall.** It is the layer below `squall-servers`, which decides what to start and
-//! when to inject faults. It provides namespaces, Compose containers and proxies.
+//! when to inject faults. It provides namespaces, Compose containers and proxies in real time, and
+//! a [`Simulation`] in virtual time.
 //!
-//! Each node is a *machine*, which a helper process, its *holder*, stands for:
+//! Each node is a *machine*. In real time, a helper process, its *holder*, stands for it:
 //!
 //! ```text
 //!               squall                                   one machine
@@ -28,7 +29,10 @@
 mod backend;
 mod clock;
 mod compose;
+mod damage;
 mod deprecated;
+#[cfg(target_os = "linux")]
+mod disk;
 mod holder;
 mod holder_connection;
 mod http_messages;
@@ -36,26 +40,36 @@ mod links;
 mod machines;
 mod protocol;
 mod proxies;
+mod simulation;
 mod sockets;
 mod switch;
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use self::backend::{Backend, Unavailable};
 pub use self::clock::Clock;
 pub use self::compose::{ComposeFile, ComposeStep, Service, docker_version, published_address};
-pub use self::holder::{Damage, main as holder_main};
+pub use self::damage::Damage;
+pub use self::holder::main as holder_main;
 pub use self::http_messages::HttpMessage;
 pub use self::links::{Links, Traffic};
 pub use self::machines::Machines;
 pub use self::protocol::{LaunchSpec, Status};
+pub use self::simulation::{FileOperation, Simulation, SimulationConfig};
 
 /// Maximum number of nodes. Their addresses must fit in one small network.
 pub const NODES_MAX: u16 = 100;
+/// How long a power loss waits for a write to tear.
+const TEAR_WAIT: Duration = Duration::from_secs(1);
+/// How long any other power loss waits for a sync to interrupt.
+const SYNC_WAIT: Duration = Duration::from_millis(150);
+/// How long that sync is in progress. A server that does not wait for it can respond meanwhile.
+const LAST_SYNC_TIME: Duration = Duration::from_millis(25);
 
 /// The machines to create.
 #[derive(Debug)]

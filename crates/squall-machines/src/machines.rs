@@ -15,10 +15,11 @@ use crate::compose::{ComposeStep, Project};
 use crate::holder_connection::HolderConnection;
 use crate::protocol::{ControlMessage, HolderRole, NamespaceConfig, Port};
 use crate::proxies::{self, Proxies};
+use crate::simulation::{Identity, Simulation, SimulationConfig};
 use crate::switch::{self, Address, Switch};
 use crate::{
     Backend, Change, Damage, Exit, LaunchSpec, MachinesConfig, ProvisionedMachine, Status, Stream,
-    sockets,
+    damage, sockets,
 };
 
 /// The machines of a run. Dropping them kills their processes and removes their data.
@@ -33,6 +34,8 @@ pub struct Machines {
     hosts: BTreeSet<(String, usize)>,
     proxies: Option<Rc<Proxies>>,
     project: Option<Project>,
+    /// The machines in virtual time, which have no holders.
+    simulation: Option<Rc<Simulation>>,
     is_client_machine_on_switch: bool,
     /// The guest's directory.
     scratch_dir: PathBuf,
@@ -65,6 +68,7 @@ impl Machines {
             hosts: BTreeSet::new(),
             proxies,
             project: None,
+            simulation: None,
             is_client_machine_on_switch: match backend {
                 Backend::Compose => Backend::Namespaces.check().is_ok(),
                 other => *other == Backend::Namespaces,
@@ -96,23 +100,69 @@ impl Machines {
         Ok(Rc::new(machines))
     }
 
+    /// Like [`Machines::create`], in virtual time. The back end is ignored, and the runtime's clock
+    /// must be paused.
+    ///
+    /// # Errors
+    /// Fails if [`Simulation::check`] does.
+    pub fn simulate(
+        blueprint: MachinesConfig,
+        config: SimulationConfig,
+        exits: UnboundedSender<Exit>,
+    ) -> io::Result<Rc<Self>> {
+        let addresses: Vec<_> =
+            (0..=blueprint.nodes.len()).map(|it| vec![switch::machine_address(it)]).collect();
+        let mut machines = Self {
+            nodes: provision_nodes(&blueprint, &addresses, None)?,
+            holders: Vec::new(),
+            addresses,
+            hosts: blueprint.nodes.iter().map(|node| node.name.clone()).zip(0..).collect(),
+            proxies: None,
+            project: None,
+            simulation: None,
+            is_client_machine_on_switch: true,
+            scratch_dir: PathBuf::new(),
+            routes: RefCell::default(),
+        };
+        machines.nodes.iter_mut().for_each(|node| node.dir = squall_kernel::DATA_DIR.into());
+        let identity = |index: usize| Identity {
+            name: machines.host_name(index),
+            ip: machines.addresses[index][0].ip,
+            can_lose_power: blueprint.can_lose_power && index < machines.nodes.len(),
+        };
+        let names = ((0..=machines.nodes.len()).map(identity).collect(), &*machines.hosts_file());
+        machines.simulation = Some(Simulation::create(names, config, blueprint.links, exits)?);
+        Ok(Rc::new(machines))
+    }
+
+    /// Returns the simulation, if the machines run in virtual time.
+    #[must_use]
+    pub const fn simulation(&self) -> Option<&Rc<Simulation>> {
+        self.simulation.as_ref()
+    }
+
+    fn host_name(&self, index: usize) -> String {
+        self.nodes.get(index).map_or("squall", |node| &node.machine.name).to_owned()
+    }
+
+    fn hosts_file(&self) -> String {
+        let hosts =
+            self.hosts.iter().map(|(name, node)| format!("{} {name}\n", self.nodes[*node].ip));
+        let guest = self.addresses[self.client_machine()][0].ip;
+        format!("127.0.0.1 localhost\n{}{guest} squall\n", hosts.collect::<String>())
+    }
+
     fn holder_role(&self, index: usize, can_lose_power: bool) -> HolderRole {
         let node = self.nodes.get(index);
         let dir = node.map_or(&self.scratch_dir, |node| &node.dir).clone();
         if !self.is_client_machine_on_switch {
             return HolderRole::Plain(dir);
         }
-        let hosts =
-            self.hosts.iter().map(|(name, node)| format!("{} {name}\n", self.nodes[*node].ip));
-        let connection = self.addresses[self.client_machine()][0].ip;
-        let hosts =
-            format!("127.0.0.1 localhost\n{}{connection} squall\n", hosts.collect::<String>());
-        let name = node.map_or("squall", |node| &node.machine.name).to_owned();
         HolderRole::Isolate(NamespaceConfig {
-            name,
+            name: self.host_name(index),
             addresses: self.addresses[index].clone(),
-            guest: connection,
-            hosts,
+            guest: self.addresses[self.client_machine()][0].ip,
+            hosts: self.hosts_file(),
             dir,
             can_lose_power: can_lose_power && node.is_some(),
         })
@@ -206,6 +256,8 @@ impl Machines {
     pub async fn connect_to(&self, node: usize, ip: Ipv4Addr, port: u16) -> io::Result<Stream> {
         if let Some(proxies) = &self.proxies {
             return Ok(Box::new(proxies.connect(port).await?));
+        } else if let Some(simulation) = &self.simulation {
+            return Ok(Box::new(simulation.connect(node, ip, port).await?));
         }
         let request = |id| ControlMessage::Connect { id, address: (ip, port).into() };
         Ok(Box::new(self.holders[node].open_stream(request).await?))
@@ -216,6 +268,9 @@ impl Machines {
     /// # Errors
     /// Fails if the guest is gone. If the command fails, the stream ends.
     pub async fn spawn_attached(&self, launch: LaunchSpec) -> io::Result<Stream> {
+        if let Some(simulation) = &self.simulation {
+            return Ok(Box::new(simulation.spawn_attached(self.client_machine(), &launch)));
+        }
         Ok(Box::new(
             self.holders[self.client_machine()]
                 .open_stream(|id| ControlMessage::Attach { id, launch })
@@ -228,6 +283,9 @@ impl Machines {
     /// # Errors
     /// Returns how the command failed.
     pub async fn run(&self, machine: usize, launch: LaunchSpec) -> Result<(), Status> {
+        if let Some(simulation) = &self.simulation {
+            return simulation.run(machine, &launch).await;
+        }
         self.holders[machine].call(|id| ControlMessage::Run { id, launch }).await.map(drop)
     }
 
@@ -247,17 +305,22 @@ impl Machines {
         if let Some(project) = &self.project {
             return project.queue_change(node, change);
         }
-        let control = match change {
-            Change::Start { incarnation, launches } => {
-                ControlMessage::Start { incarnation, launches }
-            }
-            Change::Kill { loses_power: true } => {
+        let control = match (change, &self.simulation) {
+            (Change::Kill { loses_power: true }, _) => {
                 self.cut_power(node, None).await;
                 return;
             }
-            Change::Kill { .. } => ControlMessage::Kill,
-            Change::Pause => ControlMessage::Pause,
-            Change::Resume => ControlMessage::Resume,
+            (Change::Start { incarnation, launches }, Some(simulation)) => {
+                return simulation.start_servers(node, incarnation, &launches);
+            }
+            (Change::Kill { .. }, Some(simulation)) => return simulation.kill(node, false),
+            (change, Some(it)) => return it.set_paused(node, matches!(change, Change::Pause)),
+            (Change::Start { incarnation, launches }, None) => {
+                ControlMessage::Start { incarnation, launches }
+            }
+            (Change::Kill { .. }, None) => ControlMessage::Kill,
+            (Change::Pause, None) => ControlMessage::Pause,
+            (Change::Resume, None) => ControlMessage::Resume,
         };
         self.holders[node].send(control).await;
     }
@@ -266,6 +329,9 @@ impl Machines {
     /// part of it. Returns `false` if there was no such write, or if the servers have not written
     /// to their disk since [`Machines::sync`].
     pub async fn cut_power(&self, node: usize, tear: Option<u64>) -> bool {
+        if let Some(simulation) = &self.simulation {
+            return simulation.cut_power(node, tear).await;
+        }
         self.holders[node]
             .call(|id| ControlMessage::CutPower { id, tear })
             .await
@@ -275,6 +341,11 @@ impl Machines {
     /// Corrupts a file in the data directory of a node that is down. Returns a description of the
     /// damage, or `None` if there is no data.
     pub async fn corrupt_file(&self, node: usize, damage: Damage, seed: u64) -> Option<String> {
+        if let Some(simulation) = &self.simulation {
+            return simulation
+                .change_files(node, |dir| damage::apply(dir, damage, seed, false))
+                .ok()?;
+        }
         let dir = self.nodes[node].dir.clone();
         let reply =
             self.holders[node].call(|id| ControlMessage::Damage { id, dir, damage, seed }).await;
@@ -285,12 +356,14 @@ impl Machines {
     pub async fn wait_for_changes(&self, node: usize) {
         match &self.project {
             Some(project) => project.wait_for_changes(node).await,
+            None if self.simulation.is_some() => {}
             None => drop(self.holders[node].call(|id| ControlMessage::Barrier { id }).await),
         }
     }
 
     /// Makes everything on all disks durable.
     pub async fn sync(&self) {
+        self.simulation.iter().for_each(|simulation| simulation.sync());
         for holder in &self.holders {
             holder.call(|id| ControlMessage::Sync { id }).await.ok();
         }

@@ -5,15 +5,17 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use squall_machines::{Change, Links, Traffic};
 use squall_node::{ActorId, Effect, Moment, View};
 use squall_world::faults::FaultAction;
-use squall_world::real::RealNetwork;
+use squall_world::real::{Advance, RealNetwork};
 use squall_world::{
     EventPlan, Finding, Host, HostInput, LifecycleChange, LoopWaker, Output, Outputs, Phase, Plan,
     Progress,
 };
+use tokio::sync::Notify;
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::Servers;
 use crate::faults::leader::LeaderTracker;
+use crate::lockstep::Pacer;
 use crate::runtime::RuntimeCommand;
 
 /// The minimum time between two updates of a node's packet counts on the page, in ns.
@@ -26,9 +28,15 @@ pub(crate) struct Mailbox {
     /// The node's status, if it has changed.
     status: Mutex<Option<View>>,
     doorbell: OnceLock<(LoopWaker, usize)>,
+    /// In virtual time, it replaces the doorbell.
+    has_output: Option<Arc<Notify>>,
 }
 
 impl Mailbox {
+    pub(crate) fn new(has_output: Option<Arc<Notify>>) -> Self {
+        Self { has_output, ..Self::default() }
+    }
+
     pub(crate) fn set_waker(&self, bell: LoopWaker, place: usize) {
         self.doorbell.get_or_init(|| (bell, place));
     }
@@ -54,7 +62,9 @@ impl Mailbox {
     }
 
     pub(crate) fn wake(&self) {
-        if let Some((bell, place)) = self.doorbell.get() {
+        if let Some(has_output) = &self.has_output {
+            has_output.notify_one();
+        } else if let Some((bell, place)) = self.doorbell.get() {
             bell.notify_output(*place);
         }
     }
@@ -86,6 +96,14 @@ impl ServerHost {
             incarnation: None,
             last_traffic_report: (Traffic::default(), 0),
             has_status: false,
+        }
+    }
+
+    /// In virtual time, there is no output until the World lets the servers advance.
+    fn progress(&self) -> Progress {
+        match self.mailboxes[self.actor.index()].has_output {
+            Some(_) => Progress::Quiescent,
+            None => Progress::Busy,
         }
     }
 
@@ -123,7 +141,7 @@ impl Host for ServerHost {
             let (node, client) = (self.actor.index(), src.to_owned());
             self.commands.send(RuntimeCommand::Request { node, client, body }).ok();
         }
-        Progress::Busy
+        self.progress()
     }
 
     fn collect(&mut self, at: Moment, out: &mut Outputs) -> Progress {
@@ -133,7 +151,7 @@ impl Host for ServerHost {
         out.list.extend(outputs.into_iter().filter(|(of, _)| is_current(of)).map(|(_, it)| it));
         self.report_status(out);
         self.report_traffic(at.now.0, out);
-        Progress::Busy
+        self.progress()
     }
 
     fn life(&mut self, _: Moment, _: ActorId, event: LifecycleChange, _: &mut Outputs) -> Progress {
@@ -154,7 +172,7 @@ impl Host for ServerHost {
         if let Some(change) = change {
             self.commands.send(RuntimeCommand::ChangeNode(self.actor.index(), change)).ok();
         }
-        Progress::Busy
+        self.progress()
     }
 
     fn has_disk(&self) -> bool {
@@ -176,6 +194,7 @@ pub(crate) struct Network {
     pub(crate) commands: UnboundedSender<RuntimeCommand>,
     pub(crate) leader: LeaderTracker,
     pub(crate) plan: Arc<Plan>,
+    pub(crate) pacer: Option<Pacer>,
 }
 
 impl RealNetwork for Network {
@@ -202,6 +221,15 @@ impl RealNetwork for Network {
         self.commands
             .send(RuntimeCommand::Fault(Box::new(self.leader.with_actual_targets(event)), begins))
             .ok();
+    }
+
+    fn advance(&mut self, until_ns: u64) -> Advance {
+        let Some(pacer) = &mut self.pacer else { return Advance::Reached { digest: 0 } };
+        match pacer.advance(until_ns) {
+            _ if pacer.has_failed || squall_terminal::stop::is_requested() => Advance::Stopped,
+            Some(time) => Advance::Output(time),
+            None => Advance::Reached { digest: pacer.digest },
+        }
     }
 
     fn disconnect(&mut self, client: &str) {

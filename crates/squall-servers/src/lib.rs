@@ -10,8 +10,9 @@
 //! Network ───── partitions, delays ─────▶ links
 //! ```
 //!
-//! The World runs the workload and the fault schedule on the wall clock, as it does for any
-//! program. It sees the clients' requests and responses, but no traffic between the servers.
+//! The World runs the workload and the fault schedule, as it does for any program. It sees the
+//! clients' requests and responses, but no traffic between the servers. In virtual time, the same
+//! code runs on simulated machines, and the runtime's clock follows the World's (`lockstep.rs`).
 //!
 //! # Invariants
 //!
@@ -30,6 +31,7 @@ mod faults;
 mod file;
 mod final_checks;
 mod host;
+mod lockstep;
 mod logs;
 mod placeholders;
 mod probes;
@@ -42,7 +44,7 @@ mod status;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -54,15 +56,18 @@ use squall_terminal::exit::Failure;
 use squall_workload::Workload;
 use squall_workload::operations::{OPERATIONS, OperationSpec};
 use squall_world::{End, Finding, Plan, Report, World, real};
+use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use self::faults::leader::LeaderTracker;
 pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
+use self::lockstep::Pacer;
 pub use self::logs::MARKER_PREFIX;
 use self::runtime::{Observations, RuntimeCommand, RuntimeConfig};
 pub use squall_machines::{
-    Backend, Clock, HttpMessage, Unavailable, docker_version, holder_main, published_address,
+    Backend, Clock, HttpMessage, Simulation, Unavailable, docker_version, holder_main,
+    published_address,
 };
 
 /// The value of a plan's `cluster` knob.
@@ -105,6 +110,8 @@ pub struct Servers {
     has_disks: bool,
     has_check: bool,
     addresses: Vec<(String, SocketAddr)>,
+    /// The World's control of virtual time, until the servers are attached to it.
+    pacer: Mutex<Option<Pacer>>,
 }
 
 impl Servers {
@@ -118,29 +125,41 @@ impl Servers {
         workload: &'static Workload,
         logs: PathBuf,
     ) -> Result<Self, Failure> {
+        Self::launch(plan, workload, logs, None)
+    }
+
+    /// Like [`Servers::start`], for a plan in virtual time. The servers' files are kept below the
+    /// second directory.
+    ///
+    /// # Errors
+    /// Also fails if the servers cannot be simulated.
+    pub fn simulate(
+        plan: &mut Plan,
+        workload: &'static Workload,
+        (logs, scratch_dir): (PathBuf, PathBuf),
+    ) -> Result<Self, Failure> {
+        Simulation::check().map_err(Failure::environment)?;
+        squall_clients::with_fixed_keys(|| Self::launch(plan, workload, logs, Some(scratch_dir)))
+    }
+
+    fn launch(
+        plan: &mut Plan,
+        workload: &'static Workload,
+        logs: PathBuf,
+        simulation_dir: Option<PathBuf>,
+    ) -> Result<Self, Failure> {
         let knob = ClusterKnob::from_plan(plan)
             .ok_or_else(|| Failure::data("the plan's knob cluster is invalid"))?;
         let overrides = Overrides { workload: Some(workload.name), client: knob.client.as_deref() };
         let file = ClusterFile::read(&knob.file, overrides)?;
-        if file.names() != plan.nodes || file.targets() != knob.targets {
-            let file = knob.file.display();
-            return Err(Failure::data(format!("{file} no longer has the nodes of this plan")));
-        }
-        let commands = plan.events.iter().filter_map(|event| event.words.get("name")?.as_str());
-        if let Some(name) = commands.clone().find(|name| !file.commands.contains_key(*name)) {
-            let file = knob.file.display();
-            return Err(Failure::data(format!("{file} no longer has the command {name:?}")));
-        }
-        if let Some(name) = find_changed_operation(plan, &file) {
-            let file = knob.file.display();
-            return Err(Failure::data(format!(
-                "{file} no longer has the operation {name:?} with the arguments of this plan"
-            )));
-        }
+        check_file_fits_plan(&file, plan, &knob)?;
         plan.knobs.remove(real::FOLLOWERS_KNOB);
         let latency = Duration::from_micros(plan.network.latency_us);
         let links = Links::new(plan.nodes.len(), latency, plan.seed);
-        let mailboxes: Arc<[Mailbox]> = plan.nodes.iter().map(|_| Mailbox::default()).collect();
+        let has_output = simulation_dir.is_some().then(|| Arc::new(Notify::new()));
+        let mailboxes: Arc<[Mailbox]> =
+            plan.nodes.iter().map(|_| Mailbox::new(has_output.clone())).collect();
+        let (pacer, follower) = has_output.map(lockstep::pair).unzip();
         let ((orders, inbox), (started, outcome)) =
             (unbounded_channel(), std::sync::mpsc::channel());
         let (has_disks, shared) = (knob.power, (links.clone(), Arc::clone(&mailboxes)));
@@ -153,8 +172,10 @@ impl Servers {
             logs,
             links: shared.0,
             leader: leader.clone(),
+            simulation_dir,
         };
-        let runtime = thread::spawn(move || runtime::run(setting, shared.1, inbox, &started));
+        let runtime =
+            thread::spawn(move || runtime::run(setting, shared.1, (inbox, follower), &started));
         let (runtime, addresses) = (Some(runtime), Vec::new());
         let mut servers = Self {
             commands: orders,
@@ -166,6 +187,7 @@ impl Servers {
             has_disks,
             has_check,
             addresses,
+            pacer: Mutex::new(pacer),
         };
         let started =
             outcome.recv().map_err(|_| Failure::environment("the servers did not start"))??;
@@ -201,6 +223,7 @@ impl Servers {
             commands: self.commands.clone(),
             leader: self.leader.clone(),
             plan: Arc::clone(&self.plan),
+            pacer: self.pacer.lock().ok().and_then(|mut pacer| pacer.take()),
         }));
     }
 
@@ -216,11 +239,20 @@ impl Servers {
     }
 
     /// Like [`Servers::finish`], but gives the file's check the history that `format` returns.
-    pub fn finish_with_history(
+    pub fn finish_with_history(self, report: &mut Report, format: impl FnOnce(&Report) -> String) {
+        // Only a simulation can fail.
+        self.finish_simulation(report, format).ok();
+    }
+
+    /// Like [`Servers::finish_with_history`], for servers in virtual time whose World has ended.
+    ///
+    /// # Errors
+    /// Fails if a program did something that cannot be simulated. The report then means nothing.
+    pub fn finish_simulation(
         mut self,
         report: &mut Report,
         format: impl FnOnce(&Report) -> String,
-    ) {
+    ) -> Result<(), Failure> {
         let traffic = self.links.traffic();
         let sent = traffic.iter().map(|node| node.sent).sum();
         let affected = traffic.iter().map(|node| node.affected).sum();
@@ -230,13 +262,15 @@ impl Servers {
         let is_complete = report.end == End::Done && report.exits.is_empty();
         let history =
             is_complete.then(|| if self.has_check { format(report) } else { String::new() });
-        let Observations { findings, marks } = self.stop(history).unwrap_or_default();
+        let Observations { findings, marks, failure } = self.stop(history).unwrap_or_default();
         report.findings.extend(findings.into_iter().map(|finding| (report.lines, finding)));
         report.marks.extend(marks);
+        failure.map_or(Ok(()), |why| Err(Failure::environment(why)))
     }
 
     fn stop(&mut self, history: Option<String>) -> Option<Observations> {
         self.commands.send(RuntimeCommand::Stop(history)).ok();
+        self.pacer = Mutex::default();
         self.runtime.take()?.join().ok()?
     }
 }
@@ -245,6 +279,30 @@ impl Drop for Servers {
     fn drop(&mut self) {
         self.stop(None);
     }
+}
+
+/// Checks that a file still has everything that a plan refers to.
+fn check_file_fits_plan(
+    file: &ClusterFile,
+    plan: &Plan,
+    knob: &ClusterKnob,
+) -> Result<(), Failure> {
+    if file.names() != plan.nodes || file.targets() != knob.targets {
+        let file = knob.file.display();
+        return Err(Failure::data(format!("{file} no longer has the nodes of this plan")));
+    }
+    let commands = plan.events.iter().filter_map(|event| event.words.get("name")?.as_str());
+    if let Some(name) = commands.clone().find(|name| !file.commands.contains_key(*name)) {
+        let file = knob.file.display();
+        return Err(Failure::data(format!("{file} no longer has the command {name:?}")));
+    }
+    if let Some(name) = find_changed_operation(plan, file) {
+        let file = knob.file.display();
+        return Err(Failure::data(format!(
+            "{file} no longer has the operation {name:?} with the arguments of this plan"
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the name of an operation of the plan that the file can no longer send.

@@ -129,6 +129,15 @@ impl Logs {
         self.mailboxes[node].push_output(None, Output::Line(line));
     }
 
+    /// Adds a line about a node's connection to the trace. It counts as a line of that node's log.
+    pub(crate) fn add_connection_to_trace(&self, node: usize, text: &str) {
+        let budget = &mut self.files[node].borrow_mut().line_budget;
+        if let Some(left) = budget.checked_sub(1) {
+            *budget = left;
+            self.add_line_to_trace(node, &format!("[network] {text}"));
+        }
+    }
+
     /// Appends a marker to a node's log.
     pub(crate) fn append_marker(&self, node: usize, text: &str) {
         let file = self.files[..self.mailboxes.len()].get(node);

@@ -22,6 +22,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use crate::faults::Nemesis;
 use crate::faults::leader::LeaderTracker;
 use crate::host::Mailbox;
+use crate::lockstep::Follower;
 use crate::logs::tail;
 use crate::read_back::Written;
 use crate::sessions::{Connector, Sessions};
@@ -45,6 +46,8 @@ pub(crate) struct RuntimeConfig {
     pub(crate) logs: PathBuf,
     pub(crate) links: Links,
     pub(crate) leader: LeaderTracker,
+    /// The parent of the machines' files, if they run in virtual time.
+    pub(crate) simulation_dir: Option<PathBuf>,
 }
 
 impl RuntimeConfig {
@@ -87,6 +90,8 @@ pub(crate) enum RuntimeCommand {
 pub(crate) struct Observations {
     pub(crate) findings: Vec<Finding>,
     pub(crate) marks: Vec<(String, u64)>,
+    /// The reason why a simulation has stopped.
+    pub(crate) failure: Option<String>,
 }
 
 /// The result of a successful start.
@@ -113,10 +118,15 @@ pub(crate) struct Cluster {
 pub(crate) fn run(
     setting: RuntimeConfig,
     mailboxes: Arc<[Mailbox]>,
-    orders: UnboundedReceiver<RuntimeCommand>,
+    (orders, follower): (UnboundedReceiver<RuntimeCommand>, Option<Follower>),
     started: &mpsc::Sender<Result<StartupInfo, Failure>>,
 ) -> Option<Observations> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    match follower {
+        Some(_) => builder.enable_time().start_paused(true),
+        None => builder.enable_all(),
+    };
+    let runtime = builder.build().ok()?;
     let setting = Rc::new(setting);
     let observations = LocalSet::new().block_on(&runtime, async {
         let (sender, mut exits) = unbounded_channel();
@@ -131,6 +141,11 @@ pub(crate) fn run(
                     .collect();
                 let followers = cluster.followers.clone();
                 started.send(Ok(StartupInfo { abilities, addresses, followers })).ok();
+                let simulation = cluster.connector.machines.simulation().cloned();
+                if let Some((follower, simulation)) = follower.zip(simulation) {
+                    let first_limit = follower.await_world();
+                    spawn_local(follower.follow(first_limit, simulation));
+                }
                 Some(cluster.serve(orders, exits).await)
             }
             Err(failure) => started.send(Err(failure)).ok().and(None),
@@ -160,6 +175,7 @@ impl Cluster {
         });
         let history = loop {
             tokio::select! {
+                biased;
                 order = orders.recv() => match order.unwrap_or(RuntimeCommand::Stop(None)) {
                     RuntimeCommand::Request { node, client, body } => {
                         self.sessions.submit(node, client, body);
@@ -177,6 +193,7 @@ impl Cluster {
                 Some(exit) = exits.recv() => self.handle_exit(&exit),
                 _ = ticks.tick() => {
                     self.nemesis.logs.poll();
+                    self.show_connections();
                     self.nemesis.clocks.tick(&self.nemesis.effects);
                     // Lets the World's thread fetch the HTTP messages between the nodes.
                     mailboxes.first().filter(|_| !is_closed).into_iter().for_each(Mailbox::wake);
@@ -204,7 +221,16 @@ impl Cluster {
         let stall_ms =
             u64::try_from(stall.get().as_millis()).ok().filter(|_| stall.get() >= STALL_THRESHOLD);
         observations.marks.extend(stall_ms.map(|ms| (real::STALL_MS.to_owned(), ms)));
+        observations.failure = self.connector.machines.simulation().and_then(|it| it.failure());
         observations
+    }
+
+    /// Adds the changes to the connections between simulated nodes to the trace.
+    fn show_connections(&self) {
+        let simulation = self.connector.machines.simulation();
+        for (node, text) in simulation.into_iter().flat_map(|it| it.take_connection_events()) {
+            self.nemesis.logs.add_connection_to_trace(node, &text);
+        }
     }
 
     async fn enter_phase(&mut self, phase: Phase) {
@@ -249,6 +275,7 @@ impl Cluster {
         let (node, mailbox) = (&machines.nodes()[exit.node], &mailboxes[exit.node]);
         let log = tail(&node.log);
         self.nemesis.logs.append_marker(exit.node, &format!("ended with {}", exit.status));
+        self.nemesis.running[exit.node] = None;
         self.nemesis.apply_change(exit.node, Change::Kill { loses_power: false });
         if self.nemesis.logs.damaged.borrow().contains(&exit.node) {
             let text =

@@ -14,7 +14,9 @@ use serde_json::json;
 use squall_clients::Capabilities;
 use squall_clients::adapter::Adapter;
 use squall_config::Error;
-use squall_machines::{Change, ComposeStep, Exit, LaunchSpec, Machines, MachinesConfig, Status};
+use squall_machines::{
+    Change, ComposeStep, Exit, LaunchSpec, Machines, MachinesConfig, SimulationConfig, Status,
+};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::escape_for_display;
 use squall_terminal::stop;
@@ -75,8 +77,14 @@ pub(crate) async fn start(
         links: setting.links.clone(),
         logs: setting.logs.clone(),
     };
-    let machines = Machines::create(blueprint, sender).await.map_err(|error| {
-        let name = setting.knob.network.name();
+    let (machines, name) = match setting.simulation_dir.clone() {
+        Some(dir) => {
+            let config = SimulationConfig::new(setting.plan.seed, dir, stop::is_requested);
+            (Machines::simulate(blueprint, config, sender), "simulated")
+        }
+        None => (Machines::create(blueprint, sender).await, setting.knob.network.name()),
+    };
+    let machines = machines.map_err(|error| {
         Failure::environment(format!("the {name} back end failed: {error}; see squall doctor"))
     })?;
     let connector = Connector {
@@ -91,35 +99,40 @@ pub(crate) async fn start(
         lost_responses: Rc::new(LostResponses::new(setting.plan.seed)),
         is_final: false,
     };
-    Startup { connector, exits, finished: BTreeSet::new() }.run().await.map_err(|problem| {
-        let mut text = setting.file.format_error(&problem.error);
-        if let Some(log) = problem.log {
-            machines
-                .nodes()
-                .iter()
-                .position(|node| node.log == log)
-                .inspect(|it| machines.save_log(*it));
-            let tail = tail(&log);
-            text.push_str(if tail.is_empty() {
-                "; its log is empty"
-            } else {
-                "; its log ends with:"
-            });
-            for line in tail.lines() {
-                text.push_str(&format!(
-                    "\n  {}",
-                    escape_for_display(&line.chars().take(LINE_CHARS_MAX).collect::<String>())
-                ));
-            }
+    let started = Startup { connector, exits, finished: BTreeSet::new() }.run().await;
+    started.map_err(|problem| explain_failure(problem, setting, &machines))
+}
+
+fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Machines) -> Failure {
+    let simulation = machines.simulation();
+    if let Some(why) = simulation.and_then(|it| it.failure()) {
+        return Failure::environment(why);
+    }
+    let mut text = setting.file.format_error(&problem.error);
+    if let Some(log) = problem.log {
+        machines
+            .nodes()
+            .iter()
+            .position(|node| node.log == log)
+            .inspect(|it| machines.save_log(*it));
+        let tail = tail(&log);
+        text.push_str(if tail.is_empty() { "; its log is empty" } else { "; its log ends with:" });
+        for line in tail.lines() {
+            text.push_str(&format!(
+                "\n  {}",
+                escape_for_display(&line.chars().take(LINE_CHARS_MAX).collect::<String>())
+            ));
         }
-        text.extend(setting.file.guessed_servers_warning().map(|guess| format!("\n{guess}")));
-        if setting.plan.events.iter().any(|event| event.what == CLOCK_SKEW) {
-            text.push_str(
-                "\nclock-skew loads libfaketime into the servers, which hangs some, such as Redis",
-            );
-        }
-        Failure::environment(text)
-    })
+    }
+    text.extend(setting.file.guessed_servers_warning().map(|guess| format!("\n{guess}")));
+    if let Some(missing) = simulation.map(|it| it.missing_features()) {
+        text.extend(missing.iter().map(|it| format!("\nsimulated machines lack {it}")));
+    } else if setting.plan.events.iter().any(|event| event.what == CLOCK_SKEW) {
+        text.push_str(
+            "\nclock-skew loads libfaketime into the servers, which hangs some, such as Redis",
+        );
+    }
+    Failure::environment(text)
 }
 
 impl Startup<'_> {
@@ -207,7 +220,9 @@ impl Startup<'_> {
             if let Ok(result) = timeout(PORT_POLL_INTERVAL, &mut step).await {
                 return Ok(result);
             }
-            if stop::is_requested() {
+            if stop::is_requested()
+                || machines.simulation().is_some_and(|it| it.failure().is_some())
+            {
                 return Err(Error { line: 0, text: "interrupted while starting".to_owned() }.into());
             }
             let Ok(exit) = self.exits.try_recv() else { continue };

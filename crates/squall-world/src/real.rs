@@ -49,6 +49,8 @@ pub const TRUNCATE_FAULT: &str = "truncate";
 pub const COMMAND_FAULT: &str = "command";
 /// The fault that discards responses on their way to the clients.
 pub const LOSE_RESPONSE_FAULT: &str = "lose-response";
+/// The fault that resets the connections between a node and the others.
+pub const RESET_FAULT: &str = "reset";
 
 /// Returns whether squall sets the mark with this name. Any other is a `sometimes` assertion.
 #[must_use]
@@ -84,6 +86,27 @@ pub trait RealNetwork {
     fn notify_fault(&mut self, event: &EventPlan, begins: bool) {
         let _: (&EventPlan, bool) = (event, begins);
     }
+
+    /// Lets servers in virtual time run until `until_ns`, the time of the World's next event.
+    fn advance(&mut self, until_ns: u64) -> Advance {
+        let _: u64 = until_ns;
+        Advance::Reached { digest: 0 }
+    }
+}
+
+/// The result of [`RealNetwork::advance`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Advance {
+    /// The servers have reached that time.
+    Reached {
+        /// A hash of all that they have done, which becomes part of the run's hash.
+        digest: u64,
+    },
+    /// The nodes' hosts have output at this earlier time.
+    Output(u64),
+    /// The run cannot go on.
+    Stopped,
 }
 
 impl Plan {

@@ -70,7 +70,7 @@ pub fn adapt_for_hunt(arg: Arg) -> Arg {
     }
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[non_exhaustive]
 pub struct HuntArgs {
     // This field comes first, because parsing the others removes their arguments from the matches.
@@ -92,7 +92,7 @@ pub struct HuntArgs {
 }
 
 /// The ids of the arguments that are on the command line.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ExplicitArgs(Vec<String>);
 
 impl ExplicitArgs {

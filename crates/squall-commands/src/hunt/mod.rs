@@ -7,6 +7,7 @@ mod report;
 mod request;
 mod servers;
 mod shard;
+mod simulated;
 mod stress;
 mod tally;
 
@@ -30,6 +31,7 @@ use self::request::HuntRequest;
 pub(crate) use self::shard::{SHARD_FILE, merge};
 use self::tally::HuntTally;
 use crate::cli::hunt::HuntArgs;
+use crate::servers::simulation;
 use crate::test::{JunitReport, run_dir_name};
 
 /// The interval between updates of the progress line.
@@ -56,8 +58,8 @@ fn hunt(args: &HuntArgs) -> Result<u8, Failure> {
         .abandon();
     request.test.warn_about_nearby_node();
     stop::install_handler();
-    if let Some(cluster) = &request.test.cluster {
-        let outcome = servers::search(&request, cluster)?;
+    if request.test.cluster.is_some() {
+        let outcome = search_servers(args, &mut request)?;
         return outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()));
     }
     let mut hunt = request.build_hunt(&args.test.clock)?;
@@ -73,6 +75,29 @@ fn hunt(args: &HuntArgs) -> Result<u8, Failure> {
         shard::save(&request, shard, &hunt, &outcome)?;
     }
     outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()))
+}
+
+/// Searches the servers of a cluster file in virtual time, and otherwise in real time.
+fn search_servers(args: &HuntArgs, request: &mut HuntRequest) -> Result<HuntOutcome, Failure> {
+    let mut cluster = request.test.cluster.clone().expect("the hunt has a cluster file");
+    let mut reason = cluster.real_time_reason.clone().filter(|_| args.test.network.is_none());
+    if cluster.is_simulated {
+        match simulated::search(request, &cluster)? {
+            Ok(outcome) => return Ok(outcome),
+            Err(why) if args.test.clock == "virtual" => return Err(simulation::impossible(&why)),
+            Err(why) => reason = Some(why),
+        }
+        let mut args = args.clone();
+        "wall".clone_into(&mut args.test.clock);
+        *request = HuntRequest::from_args(&args)?;
+        cluster = request.test.cluster.clone().unwrap_or(cluster);
+    }
+    request.check_real_time_allowed(reason.as_deref().unwrap_or("--clock wall, or --network"))?;
+    if let Some(why) = reason.as_deref().and_then(|why| why.lines().next()) {
+        let why = why.trim_end_matches("; its log ends with:");
+        print_stderr(&format!("squall: using real time: {}", escape_for_display(why)));
+    }
+    servers::search(request, &cluster)
 }
 
 /// Searches in virtual time, with shims if necessary. Returns `None` if only real time is left.

@@ -375,7 +375,7 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
     let faults = if faults.is_empty() { "no faults".to_owned() } else { format_counts(faults) };
     let has_final = checked.history.events.iter().any(|event| event.is_final);
     let last = if has_final { " and the final requests" } else { "" };
-    // Operations on real servers are not shrunk.
+    // Operations on servers are not shrunk one by one.
     let requests = format!("; {}{last}", pluralize(*operations, "operation"));
     write_row(name, &format!("{faults}{}", if plan.has_servers() { "" } else { &requests }), out);
     if let Some(original) = metadata.original.as_ref().filter(|_| plan.has_servers()) {

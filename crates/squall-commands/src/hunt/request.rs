@@ -56,12 +56,6 @@ impl HuntRequest {
         if seeds.is_none() && args.test.shard.is_some() {
             return Err(Failure::usage("--shard needs --runs N, so that the shards can be merged"));
         }
-        if seeds.is_some() && given("cluster") {
-            return Err(Failure::usage(
-                "--runs and --seeds need virtual time, but real servers run in real time; use \
-                 --budget instead",
-            ));
-        }
         let default_budget = if given("cluster") { DEFAULT_SERVER_BUDGET } else { DEFAULT_BUDGET };
         let default_nil_read = if args.maelstrom_checks { "any" } else { "initial" };
         let nil_read = args.test.nil_read.clone().or_else(|| Some(default_nil_read.to_owned()));
@@ -112,8 +106,9 @@ impl HuntRequest {
         match self.budget {
             Some(_) => Ok(()),
             None => Err(Failure::usage(format!(
-                "--runs and --seeds need virtual time, but this --bin runs in real time: {}; use \
+                "--runs and --seeds need virtual time, but this {} runs in real time: {}; use \
                  --budget instead",
+                if self.test.cluster.is_some() { "cluster" } else { "--bin" },
                 escape_for_display(why)
             ))),
         }

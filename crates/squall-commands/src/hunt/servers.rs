@@ -41,16 +41,6 @@ impl ServerRun {
         }
     }
 
-    /// Returns whether this run fails in the same way as another.
-    fn repeats(&self, other: &Self) -> bool {
-        let mut promises = other.checked.promises.iter();
-        let first = promises.find(|(_, outcome)| outcome.verdict == Verdict::Broken);
-        let is_broken = |(name, _): &(&str, _)| {
-            self.checked.outcome(name).is_some_and(|it| it.verdict == Verdict::Broken)
-        };
-        self.checked.word == other.checked.word && first.is_none_or(is_broken)
-    }
-
     /// Shows the run on a line of its own, since there are only a few per minute.
     fn print_progress(&self, purpose: &str) {
         let faults = report::format_counts(&fault_counts(&self.plan)).replace('\u{a0}', " ");
@@ -61,14 +51,23 @@ impl ServerRun {
     }
 }
 
+/// Returns whether a run fails in the same way as the original one.
+pub(super) fn fails_alike(run: &CheckedRun, original: &CheckedRun) -> bool {
+    let first = original.promises.iter().find(|(_, outcome)| outcome.verdict == Verdict::Broken);
+    let is_broken =
+        |(name, _): &(&str, _)| run.outcome(name).is_some_and(|it| it.verdict == Verdict::Broken);
+    run.word == original.word && first.is_none_or(is_broken)
+}
+
+/// Returns the plan of the run with this number.
+pub(super) fn plan_for_run(request: &HuntRequest, cluster: &Cluster, run: u64) -> Plan {
+    cluster
+        .vary_schedule(request.test.generate_plan(mix(request.seed.wrapping_add(run)) >> 32), run)
+}
+
 /// Tries schedules until one fails or the next would exceed the budget.
 pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOutcome, Failure> {
-    let plan = |run| {
-        cluster.vary_schedule(
-            request.test.generate_plan(mix(request.seed.wrapping_add(run)) >> 32),
-            run,
-        )
-    };
+    let plan = |run| plan_for_run(request, cluster, run);
     let mut outcome = HuntOutcome::new(HuntScope::for_servers(request, &plan(0), &cluster.faults));
     if request.test.is_json {
         print_stdout(&report::json_start_line(&outcome.scope))?;
@@ -120,7 +119,7 @@ fn shrink_and_reproduce(
         run.saved.abandon();
         if !stop::is_requested() {
             repeats.tried += 1;
-            repeats.failed += u64::from(run.repeats(&best));
+            repeats.failed += u64::from(fails_alike(&run.checked, &best.checked));
             run.print_progress(&format!("repeat {} of {REPEATS}", repeats.tried));
         }
     }
@@ -153,7 +152,7 @@ fn shrink(
             // A cluster that fails to start once must not lose the finding.
             let Ok(Some(mut run)) = ServerRun::execute(request, plan) else { continue };
             run.print_progress("shrinking");
-            if run.repeats(best) && !stop::is_requested() {
+            if fails_alike(&run.checked, &best.checked) && !stop::is_requested() {
                 std::mem::swap(best, &mut run);
             }
             run.saved.abandon();

@@ -7,10 +7,13 @@ use squall_terminal::exit::Failure;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::POWER;
 use squall_world::faults::{self, Family, Fault, OnServers};
-use squall_world::real::{COMMAND_FAULT, LEADER_FAULTS_KNOB};
+use squall_world::real::{COMMAND_FAULT, LEADER_FAULTS_KNOB, RESET_FAULT};
 use squall_world::{EventPlan, Plan};
 
 pub(super) const TORN_WRITE: &str = "torn-write";
+pub(super) const KILL_BETWEEN_WRITES: &str = "kill-between-writes";
+/// The faults that only servers in virtual time have.
+pub(super) const SIMULATED_FAULTS: [&str; 2] = [KILL_BETWEEN_WRITES, RESET_FAULT];
 /// The suffix of a fault that is aimed at the current leader.
 pub(super) const LEADER_SUFFIX: &str = "-leader";
 
@@ -89,6 +92,7 @@ impl CustomFaults {
             }
             ("kill" | POWER, _) => ("kill", json!({ "nodes": nodes, "power": name == POWER })),
             (TORN_WRITE, _) => (name, json!({ "nodes": nodes, "power": true })),
+            (KILL_BETWEEN_WRITES, _) => (name, json!({ "nodes": nodes, "power": false })),
             _ if on_servers(name) == OnServers::Link => {
                 let ends = nodes.iter().zip(nodes.iter().rev());
                 let blocked = ends.map(|(node, other)| (node.clone(), json!([other])));
@@ -165,7 +169,10 @@ pub(super) fn corruptible_nodes(plan: &Plan) -> Vec<String> {
 }
 
 fn has_one_target(name: &str) -> bool {
-    name == TORN_WRITE || is_corruption_fault(name) || faults::find(name).is_none()
+    name == TORN_WRITE
+        || SIMULATED_FAULTS.contains(&name)
+        || is_corruption_fault(name)
+        || faults::find(name).is_none()
 }
 
 /// Returns the fault that draws random events for a name. See [`CustomFaults::fill_in_events`].

@@ -7,7 +7,7 @@ use squall_workbench::{POWER, Settings};
 use squall_world::faults::Family;
 use squall_world::real::LOSE_RESPONSE_FAULT;
 
-use super::faults::{LEADER_SUFFIX, TORN_WRITE, family};
+use super::faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, SIMULATED_FAULTS, TORN_WRITE, family};
 
 /// The faults of a hunt without `--nemesis`, if they apply to the cluster.
 const DEFAULT_FAULTS: [&str; 6] =
@@ -17,12 +17,16 @@ pub(super) struct HuntedCluster<'a> {
     pub(super) file: &'a ClusterFile,
     pub(super) settings: &'a Settings,
     pub(super) network: Backend,
+    pub(super) is_simulated: bool,
 }
 
 impl HuntedCluster<'_> {
     /// Returns the default faults that apply, and the opt-in ones of the file's schedule.
     pub(super) fn default_faults(&self, scheduled: BTreeSet<String>) -> Vec<String> {
-        let usual = DEFAULT_FAULTS.into_iter().filter(|name| self.obstacle(name).is_none());
+        let usual = DEFAULT_FAULTS
+            .into_iter()
+            .chain(SIMULATED_FAULTS)
+            .filter(|name| self.obstacle(name).is_none());
         let mut names: Vec<_> = usual.map(str::to_owned).collect();
         names.extend(Vec::from_iter(scheduled.into_iter().filter(|it| !names.contains(it))));
         names
@@ -45,13 +49,21 @@ impl HuntedCluster<'_> {
     /// Returns the reason why a fault cannot test these servers, if there is one.
     fn obstacle(&self, name: &str) -> Option<String> {
         let needs_power = [POWER, TORN_WRITE].contains(&name);
-        if needs_power && let Err(it) = self.network.check_supports_power_loss() {
+        if needs_power
+            && !self.is_simulated
+            && let Err(it) = self.network.check_supports_power_loss()
+        {
             return Some(format!("{}; try: {}", it.why, it.remedy));
         }
         let (retries, nodes) = (self.settings.retries, self.settings.nodes.len());
         let mut operations = self.file.operations().iter();
         let text = match family(name) {
-            Family::Partition | Family::Loss | Family::Duplication | Family::Delay
+            _ if SIMULATED_FAULTS.contains(&name) && !self.is_simulated => "only in virtual time",
+            Family::Partition
+            | Family::Loss
+            | Family::Duplication
+            | Family::Delay
+            | Family::Reset
                 if nodes == 1 =>
             {
                 "there is only one node"
@@ -60,7 +72,11 @@ impl HuntedCluster<'_> {
             Family::LostResponse if retries == 0 && operations.all(|it| it.max_retries(0) == 0) => {
                 "the clients do not retry; see retries and retry in the cluster file"
             }
-            _ if needs_power && !self.file.uses_data_directory() => "no server uses {dir}",
+            _ if (needs_power || name == KILL_BETWEEN_WRITES)
+                && !self.file.uses_data_directory() =>
+            {
+                "no server uses {dir}"
+            }
             _ => return None,
         };
         Some(text.to_owned())

@@ -2,9 +2,11 @@
 
 mod errors;
 mod faults;
+mod flips;
 mod hunted_faults;
 pub(crate) mod report;
 mod schedule;
+pub(crate) mod simulation;
 mod variations;
 
 use std::path::{Path, PathBuf};
@@ -12,7 +14,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 use squall_config::Entry;
-use squall_servers::{Backend, Clock, ClusterFile, ClusterKnob, Overrides, Servers};
+use squall_servers::{Backend, Clock, ClusterFile, ClusterKnob, Overrides, Servers, Simulation};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr};
 use squall_terminal::suggestions::unknown_name_message;
@@ -20,9 +22,9 @@ use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
 use squall_workload::operations::OPERATIONS;
 use squall_world::faults::Family;
 use squall_world::real::CLUSTER;
-use squall_world::{Bounds, EventPlan, Plan, Shape, World};
+use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
 
-use self::faults::{CustomFaults, LEADER_SUFFIX, TORN_WRITE, family};
+use self::faults::{CustomFaults, LEADER_SUFFIX, SIMULATED_FAULTS, TORN_WRITE, family};
 use self::hunted_faults::HuntedCluster;
 use self::schedule::Schedule;
 use crate::cli::{FROM_FILE, TestArgs};
@@ -54,8 +56,13 @@ pub(crate) struct Cluster {
     pub(crate) left_out: Vec<(String, String)>,
     /// Whether the file has its own operations or check.
     is_application: bool,
-    /// Whether a hunt may raise the request rate.
+    /// Whether a hunt may raise the request rate, and whether it starts with a burst.
+    is_rate_free: bool,
     varies_rate: bool,
+    /// Whether the servers run in virtual time.
+    pub(crate) is_simulated: bool,
+    /// The reason why they cannot, if one is known without a trial run.
+    pub(crate) real_time_reason: Option<String>,
 }
 
 /// A flag's value, which the file may supply if the user has not.
@@ -112,7 +119,7 @@ impl Cluster {
         let custom_faults = CustomFaults::from_cluster_file(&file)?;
         let (mut settings, mut faults) =
             parse_with_file_defaults((&file, &custom_faults), &path, args, parse)?;
-        check_settings(&file, &settings, args)?;
+        check_settings(&file, &settings)?;
         let invalid = |error| Failure::data(file.format_error(&error));
         let mut schedule =
             Schedule::read(&file.settings, &settings.nodes, &custom_faults).map_err(invalid)?;
@@ -129,8 +136,7 @@ impl Cluster {
         for warning in guess.into_iter().chain(file.warnings()) {
             print_stderr(&format!("squall: {}", escape_for_display(&warning)));
         }
-        let network =
-            file.select_backend(args.network.as_deref().map(parse_backend).transpose()?.flatten())?;
+        let (network, is_simulated, real_time_reason) = select_backend(&file, args)?;
         if args.keep_ports && (network != Backend::Proxies || !args.is_interactive) {
             return Err(Failure::usage("--keep-ports requires squall play and --network proxies"));
         }
@@ -139,7 +145,7 @@ impl Cluster {
         let is_chosen = args.nemesis.is_some() || file.settings.get("nemesis").is_some();
         let mut left_out = Vec::new();
         if args.is_hunt {
-            let scope = HuntedCluster { file: &file, settings: &settings, network };
+            let scope = HuntedCluster { file: &file, settings: &settings, network, is_simulated };
             if !is_chosen {
                 faults = scope.default_faults(own_kinds);
             }
@@ -163,6 +169,9 @@ impl Cluster {
             finds_leader: file.can_find_leader(),
             left_out,
             is_application: file.has_check() || !operations.is_empty(),
+            is_simulated,
+            real_time_reason,
+            is_rate_free: !has_rate,
             varies_rate: !has_rate && !operations.is_empty(),
         };
         cluster.check_faults(settings.nodes.len())?;
@@ -194,9 +203,10 @@ impl Cluster {
     /// Checks that the cluster and this computer support the requested faults.
     fn check_faults(&self, nodes: usize) -> Result<(), Failure> {
         let network = self.knob.network;
-        let power = self.needs_power_loss().then(|| (POWER, network.check_supports_power_loss()));
-        let clocks = self
-            .has_fault_matching(|it| family(it) == Family::ClockSkew)
+        let power = (self.needs_power_loss() && !self.is_simulated)
+            .then(|| (POWER, network.check_supports_power_loss()));
+        let clocks = (self.has_fault_matching(|it| family(it) == Family::ClockSkew)
+            && !self.is_simulated)
             .then(|| ("clock-skew", Clock::check_supported(network)));
         for (name, checked) in power.into_iter().chain(clocks) {
             checked.map_err(|it| {
@@ -211,6 +221,9 @@ impl Cluster {
             "bit-flip and truncate need a TOML file, whose servers keep their data in {dir}"
         } else if self.has_fault_matching(faults::is_corruption_fault) && nodes < 3 {
             "bit-flip and truncate corrupt only a minority, so they need at least three nodes"
+        } else if self.has_fault_matching(|it| SIMULATED_FAULTS.contains(&it)) && !self.is_simulated
+        {
+            "kill-between-writes and reset need servers in virtual time; add --clock virtual"
         } else if is_aimed && !self.finds_leader {
             "this client cannot find the leader; in the cluster file, set leader to a command that \
              succeeds if {name}, at {ip}:{port}, is the leader"
@@ -223,6 +236,7 @@ impl Cluster {
     /// Turns a plan for a program into one for these servers.
     pub(crate) fn adapt_plan(&self, mut plan: Plan) -> Plan {
         plan.knobs.remove("bin");
+        plan.clock = if self.is_simulated { ClockKind::Virtual } else { plan.clock };
         plan.knobs.insert(CLUSTER.to_owned(), json!(self.knob));
         self.custom_faults.fill_in_events(&mut plan, &self.faults);
         if self.schedule.events.is_empty() { plan } else { self.schedule.clone().apply_to(plan) }
@@ -244,10 +258,10 @@ fn workload_from_args(args: &TestArgs) -> Result<Option<&str>, Failure> {
 }
 
 /// Rejects the settings that these servers or their client cannot honor.
-fn check_settings(file: &ClusterFile, settings: &Settings, args: &TestArgs) -> Result<(), Failure> {
+fn check_settings(file: &ClusterFile, settings: &Settings) -> Result<(), Failure> {
     let (given, needed) = (settings.concurrency, file.targets().len());
-    let problem = if settings.dist != Shape::Constant || args.clock == "virtual" {
-        "real servers run in real time, with a constant --latency".to_owned()
+    let problem = if settings.dist != Shape::Constant {
+        "the servers of a cluster file need a constant --latency".to_owned()
     } else if given < needed as u64 {
         format!("--concurrency {given}: each of the {needed} nodes with a port needs a client")
     } else if settings.retries > 0 && !file.supports_retries() {
@@ -258,6 +272,33 @@ fn check_settings(file: &ClusterFile, settings: &Settings, args: &TestArgs) -> R
         return Ok(());
     };
     Err(Failure::usage(problem))
+}
+
+/// Returns the back end, whether the servers are simulated instead, and why they cannot be.
+fn select_backend(
+    file: &ClusterFile,
+    args: &TestArgs,
+) -> Result<(Backend, bool, Option<String>), Failure> {
+    let requested = args.network.as_deref().map(parse_backend).transpose()?.flatten();
+    let obstacle = match requested {
+        _ if file.is_compose() => {
+            Some("the containers of a Compose file run in real time".to_owned())
+        }
+        Some(backend) => Some(format!("--network {} runs in real time", backend.name())),
+        None if args.is_interactive => Some("squall play runs servers in real time".to_owned()),
+        None => Simulation::check().err(),
+    };
+    match (args.clock.as_str(), obstacle) {
+        ("virtual", Some(why)) => Err(simulation::impossible(&why)),
+        // Simulated machines have the addresses and ports that namespaces would have.
+        (clock, None) if clock == "virtual" || clock == "auto" && args.is_hunt => {
+            Ok((Backend::Namespaces, true, None))
+        }
+        ("auto" | "wall", obstacle) => Ok((file.select_backend(requested)?, false, obstacle)),
+        (other, _) => {
+            Err(Failure::usage(unknown_name_message("clock", other, &["auto", "virtual", "wall"])))
+        }
+    }
 }
 
 fn parse_backend(name: &str) -> Result<Option<Backend>, Failure> {

@@ -9,7 +9,7 @@ use squall_workbench::{CheckedRun, POWER, RunVerdict, explain_idle_fault, fault_
 use squall_workload::operations::OPERATIONS;
 use squall_world::faults::{Fault, FaultAction};
 use squall_world::real::{AFFECTED, CHECK_FAILED, FOLLOWERS_KNOB, PACKETS, PROBE_LOST, STALL_MS};
-use squall_world::{End, Finding, Plan, node_id};
+use squall_world::{ClockKind, End, Finding, Plan, node_id};
 
 pub(crate) use super::errors::error_rows as errors;
 
@@ -17,9 +17,10 @@ pub(crate) use super::errors::error_rows as errors;
 const TYPICAL_TIMEOUT_US: u64 = 10_000_000;
 
 /// Describes the servers and their back end, for the first line of a report.
-pub(crate) fn describe_servers(knob: &ClusterKnob) -> String {
+pub(crate) fn describe_servers(knob: &ClusterKnob, clock: ClockKind) -> String {
     let file = knob.file.file_name().unwrap_or_default().to_string_lossy();
     let network = match knob.network {
+        _ if clock == ClockKind::Virtual => "in virtual time",
         Backend::Namespaces => "in namespaces",
         Backend::Compose => "in Compose containers",
         Backend::Proxies => "behind proxies",

@@ -2,7 +2,8 @@
 //!
 //! A real run is expensive, so the first runs each try one kind of fault in the shape that most
 //! often exposes a bug: a partition that outlasts a failover, or repeated crashes of all nodes.
-//! Later runs vary the targets and lengths, and alternate with random mixtures of all kinds.
+//! Later runs vary the targets and lengths, and alternate with random mixtures of all kinds. In
+//! virtual time, every other one of those is a flip of the majority (`flips.rs`).
 //!
 //! An application's bugs need the right moment more than a long outage. Its hunt starts with a
 //! burst of concurrent requests, and then with a tour of all faults in one run.
@@ -43,6 +44,10 @@ impl Cluster {
         let count = kinds.len() as u64;
         let turn = if run < count {
             Some(run)
+        } else if self.is_simulated && (run - count).is_multiple_of(2) {
+            return self.flip_majority(plan);
+        } else if self.is_simulated {
+            ((run - count) % 4 == 1).then(|| (run - count) / 4)
         } else {
             (!(run - count).is_multiple_of(2)).then(|| (run - count) / 2)
         };

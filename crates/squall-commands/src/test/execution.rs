@@ -69,6 +69,9 @@ pub fn run_in_virtual_time(
     plan: &Arc<Plan>,
     trace: Option<Box<dyn Write>>,
 ) -> Result<Report, Failure> {
+    if plan.has_servers() {
+        return crate::servers::simulation::run(&mut Arc::clone(plan), trace, None);
+    }
     let is_repeatable = trace.is_none();
     let report = run_once(plan, trace)?;
     let is_suspect = report.findings.iter().any(|(_, finding)| finding.may_be_caused_by_stall());

@@ -57,6 +57,9 @@ use squall_terminal::stop;
 /// File in a run's directory that records the command, so that the run can be reproduced from its
 /// exported page alone.
 pub(crate) const COMMAND_FILE: &str = "command.txt";
+use crate::servers::simulation;
+use squall_world::ClockKind;
+
 /// The directory in a run's directory that records the input of each program.
 pub(crate) const INPUTS_DIR: &str = "node-inputs";
 
@@ -82,6 +85,10 @@ fn run_request(args: &TestArgs, mut request: TestRequest) -> Result<u8, Failure>
     stop::install_handler();
     if request.cluster.is_none() {
         request.timing = request.select_clock(&args.clock, RunPurpose::Test)?;
+    } else if request.is_simulated_cluster()
+        && let Some(why) = simulation::find_obstacle(request.generate_plan(0))
+    {
+        return Err(simulation::impossible(&why));
     }
     if stop::is_requested() {
         return Ok(INTERRUPTED);
@@ -206,7 +213,11 @@ pub(crate) fn execute_plan(
     let begun = now();
     run_dir.write_plan(plan)?;
     let trace = Some(MessageLogger::wrap(run_dir.create_trace()?, loud));
-    let report = if plan.has_servers() {
+    let report = if plan.has_servers() && plan.clock == ClockKind::Virtual {
+        let report = simulation::run(plan, trace, Some(&run_dir.node_log_dir()?))?;
+        run_dir.write_plan(plan)?;
+        report
+    } else if plan.has_servers() {
         let started = crate::servers::start(plan, &run_dir.node_log_dir()?)?;
         run_dir.write_plan(plan)?;
         let report = run_with_servers(Arc::make_mut(plan), trace, started);

@@ -269,7 +269,10 @@ pub(crate) fn describe_cluster(plan: &Plan) -> String {
         (count, byzantine) => format!("{count} nodes ({byzantine} Byzantine)"),
     };
     if let Some(knob) = ClusterKnob::from_plan(plan) {
-        return format!("{nodes}, {}", escape_for_display(&servers::describe_servers(&knob)));
+        return format!(
+            "{nodes}, {}",
+            escape_for_display(&servers::describe_servers(&knob, plan.clock))
+        );
     }
     format!("{nodes}, {what}{mixed}, {clock}")
 }
@@ -634,6 +637,9 @@ fn write_next_commands(data: &ReportData<'_>, paint: Painter, out: &mut String) 
     if let Some(hunt) = data.suggestion.and_then(|next| next.hunt.as_ref()) {
         row("or", "search for the bugs that random faults miss:");
         hunt.to_wrapped_lines(MARGIN).iter().for_each(|line| row("", line));
+    }
+    if data.suggestion.is_some_and(|next| next.can_simulate) {
+        row("faster", "add --clock virtual to simulate the servers, with exact replay");
     }
     out.push('\n');
 }

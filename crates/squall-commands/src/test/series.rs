@@ -1,4 +1,4 @@
-//! Runs several seeds sequentially in real time, and summarizes the results.
+//! Runs several seeds one after another, in real time or on servers, and summarizes the results.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -22,10 +22,12 @@ pub(super) fn run(
     let settings = request.settings.clone();
     let total = seeds.end - seeds.start;
     let seconds = total.saturating_mul(settings.time_limit_ms + settings.recovery_ms) / 1_000;
-    print_stderr(&format!(
-        "squall: {total} seeds take about {} in real time; the test stops at the first failure",
-        format_duration(seconds)
-    ));
+    if !request.is_simulated_cluster() {
+        print_stderr(&format!(
+            "squall: {total} seeds take about {} in real time; the test stops at the first failure",
+            format_duration(seconds)
+        ));
+    }
     if let Some(why) = &request.timing.real_time_reason {
         print_stderr(&format!("squall: using real time: {}", escape_for_display(why)));
     }

@@ -158,6 +158,11 @@ impl TestRequest {
         Ok(ClockChoice::select(preference, &self.settings, purpose)?)
     }
 
+    /// Returns whether the test runs the servers of a cluster file in virtual time.
+    pub(crate) fn is_simulated_cluster(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| cluster.is_simulated)
+    }
+
     /// Generates the plan for a seed.
     pub(crate) fn generate_plan(&self, seed: u64) -> Plan {
         let plan = self.timing.plan(&self.settings, seed);

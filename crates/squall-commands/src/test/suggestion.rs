@@ -29,6 +29,8 @@ pub(crate) struct Suggestion {
     pub(super) goal: SuggestionGoal,
     /// A hunt to suggest as well, after a pass.
     pub(super) hunt: Option<CommandLine>,
+    /// Whether servers that ran in real time may also run in virtual time.
+    pub(crate) can_simulate: bool,
 }
 
 /// The goal of a suggested command.
@@ -59,6 +61,7 @@ impl Suggestion {
                 command,
                 goal: SuggestionGoal::TestFurther,
                 hunt: None,
+                can_simulate: false,
             });
         }
         let named;
@@ -70,6 +73,7 @@ impl Suggestion {
                     command,
                     goal: SuggestionGoal::NameWorkload,
                     hunt: None,
+                    can_simulate: false,
                 });
             }
             named = typed.clone().with_flag("-w", settings.workload.name);
@@ -101,7 +105,9 @@ impl Suggestion {
             SuggestionGoal::ReachVerdict
         };
         let hunt = suggest_hunt(typed, request).filter(|_| checked.word == RunVerdict::Held);
-        Some(Self { description, command, goal, hunt })
+        let is_possible = |it: &Cluster| !it.is_simulated && it.real_time_reason.is_none();
+        let can_simulate = request.cluster.as_ref().is_some_and(is_possible);
+        Some(Self { description, command, goal, hunt, can_simulate })
     }
 }
 

@@ -54,7 +54,7 @@ pub(super) fn init_machine(identity: &NamespaceConfig) -> io::Result<Devices> {
         .and_then(|()| mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none))
         .map_err(error_context("create a mount namespace"))?;
     sethostname(name).map_err(error_context("set the host name"))?;
-    let size = format!("size={},mode=700", disk::CAPACITY_BYTES);
+    let size = format!("size={},mode=700", crate::disk::CAPACITY_BYTES);
     let tmpfs = |at: &Path| mount(none, at, Some("tmpfs"), MsFlags::empty(), Some(size.as_str()));
     tmpfs(dir).map_err(error_context("mount a data directory"))?;
     let file = dir.join("hosts");

@@ -4,7 +4,6 @@
 //! relays the clients' connections. It exits when its stdin closes, and takes all processes with
 //! it, so nothing outlives squall even if squall is killed.
 
-mod damage;
 #[cfg(target_os = "linux")]
 mod disk;
 #[cfg(target_os = "linux")]
@@ -26,7 +25,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::channel;
 use std::thread;
 
-pub use self::damage::Damage;
 use self::processes::Supervisor;
 use self::streams::Streams;
 use crate::protocol::{ControlMessage, Frame, HolderRole};

@@ -18,20 +18,14 @@ use nix::unistd::{Pid, getpid};
 use serde_json::{Value, json};
 
 use super::process_tree::descendants;
-use super::{PowerSwitch, VolatileDisk, damage, send_frame};
+use super::{PowerSwitch, VolatileDisk, send_frame};
 use crate::protocol::{ControlMessage, Frame, HolderRole, LaunchSpec, Status};
-use crate::sockets;
+use crate::{LAST_SYNC_TIME, SYNC_WAIT, TEAR_WAIT, damage, sockets};
 
 /// How often to check for processes that have exited.
 const REAP_INTERVAL: Duration = Duration::from_millis(20);
 /// Maximum number of 1 ms pauses to wait for killed processes to die.
 const KILL_PAUSES_MAX: u32 = 10_000;
-/// Maximum number of 1 ms pauses to wait for a write to tear.
-const TEAR_PAUSES_MAX: u32 = 1_000;
-/// Maximum number of 1 ms pauses for which a power loss waits for a sync to interrupt.
-const SYNC_PAUSES_MAX: u32 = 150;
-/// How long that sync is in progress. A server that does not wait for it can respond meanwhile.
-const LAST_SYNC_TIME: Duration = Duration::from_millis(25);
 /// Maximum size of a log. A larger one is emptied, so that the latest output is kept.
 const LOG_BYTES_MAX: u64 = 256 << 20;
 
@@ -119,7 +113,7 @@ impl Supervisor {
                 // The damage must outlast a power loss that is in progress.
                 let was_off = self.power.is_off();
                 self.power.set_off(false);
-                done(id, json!(damage::apply(&dir, damage, seed).ok().flatten()));
+                done(id, json!(damage::apply(&dir, damage, seed, true).ok().flatten()));
                 self.power.set_off(was_off);
             }
             ControlMessage::Pause => self.signal(Signal::SIGSTOP),
@@ -145,12 +139,12 @@ impl Supervisor {
         let was_off = self.power.is_off();
         if let Some(disk) = self.disk.as_ref().filter(|_| tear.is_some() && !was_off) {
             disk.tear_next_write(true);
-            for _ in (0..TEAR_PAUSES_MAX).take_while(|_| !self.power.is_off()) {
+            for _ in (0..TEAR_WAIT.as_millis()).take_while(|_| !self.power.is_off()) {
                 thread::sleep(Duration::from_millis(1));
             }
             disk.tear_next_write(false);
         } else if let Some(disk) = self.disk.as_ref().filter(|_| !was_off) {
-            for _ in (0..SYNC_PAUSES_MAX).take_while(|_| !disk.stall_syncs()) {
+            for _ in (0..SYNC_WAIT.as_millis()).take_while(|_| !disk.stall_syncs()) {
                 thread::sleep(Duration::from_millis(1));
             }
             thread::sleep(LAST_SYNC_TIME);

@@ -140,6 +140,7 @@ impl Connector {
             Ok(mut launch) => {
                 launch.env.push((HISTORY_VARIABLE.to_owned(), history.display().to_string()));
                 tokio::select! {
+                    biased;
                     result = timeout(limit, self.machines.run(guest, launch)) => result.ok(),
                     () = interruption() => Some(Err(Status::Failed("an interruption".to_owned()))),
                 }

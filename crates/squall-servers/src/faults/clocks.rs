@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::Value;
-use squall_machines::{Clock, Machines};
+use squall_machines::{Clock, Machines, Simulation};
 use squall_world::{EventPlan, Plan};
 use tokio::time::Instant;
 
@@ -18,8 +19,13 @@ const STARTUP_TIME: Duration = Duration::from_millis(300);
 /// The clocks of the nodes that the plan skews.
 pub(crate) struct Clocks(BTreeMap<usize, SkewedClock>);
 
+enum Source {
+    Library(Clock),
+    Simulated(Rc<Simulation>, usize),
+}
+
 struct SkewedClock {
-    clock: Clock,
+    clock: Source,
     /// The active faults, by id.
     skews: BTreeMap<u64, Skew>,
     offset_us: i64,
@@ -39,7 +45,11 @@ impl Clocks {
             events.filter_map(|it| it.words.get("nodes")?.as_array()).flatten().collect();
         let is_skewed = |node: &usize| names.iter().any(|name| **name == plan.nodes[*node]);
         let create = |node| {
-            let (clock, started) = (Clock::create(machines, node)?, Instant::now());
+            let clock = match machines.simulation() {
+                Some(simulation) => Source::Simulated(Rc::clone(simulation), node),
+                None => Source::Library(Clock::create(machines, node)?),
+            };
+            let started = Instant::now();
             Ok((node, SkewedClock { clock, skews: BTreeMap::new(), offset_us: 0, started }))
         };
         (0..plan.nodes.len()).filter(is_skewed).map(create).collect::<Result<_, _>>().map(Self)
@@ -47,7 +57,10 @@ impl Clocks {
 
     /// Returns the environment variables for a node's servers.
     pub(crate) fn env_vars(&self, node: usize) -> Vec<(String, String)> {
-        self.0.get(&node).map(|it| it.clock.env()).unwrap_or_default()
+        match self.0.get(&node).map(|it| &it.clock) {
+            Some(Source::Library(clock)) => clock.env(),
+            _ => Vec::new(),
+        }
     }
 
     pub(super) fn record_restart(&mut self, node: usize) {
@@ -82,7 +95,11 @@ impl Clocks {
 impl SkewedClock {
     /// Credits the active faults if a server has read the clock.
     fn record_effects(&self, effects: &FaultEffects) {
-        if self.clock.was_read() && self.started.elapsed() > STARTUP_TIME {
+        let was_read = match &self.clock {
+            Source::Library(clock) => clock.was_read() && self.started.elapsed() > STARTUP_TIME,
+            Source::Simulated(simulation, node) => simulation.was_clock_read(*node),
+        };
+        if was_read {
             self.skews.keys().for_each(|id| effects.record(*id, true));
         }
     }
@@ -93,8 +110,13 @@ impl SkewedClock {
             skew.offset_us + elapsed_ms * skew.rate_ppm / 1_000
         };
         let offset_us = self.skews.values().map(offset).sum();
-        if offset_us != self.offset_us && self.clock.set_offset(offset_us).is_ok() {
-            self.offset_us = offset_us;
+        match &self.clock {
+            Source::Simulated(simulation, node) => simulation.set_clock_offset(*node, offset_us),
+            Source::Library(clock) => {
+                if offset_us != self.offset_us && clock.set_offset(offset_us).is_ok() {
+                    self.offset_us = offset_us;
+                }
+            }
         }
     }
 }

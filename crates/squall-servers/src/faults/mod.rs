@@ -1,6 +1,7 @@
 //! Applies faults to the machines, and records which of them tested anything.
 
 mod clocks;
+mod crash_points;
 pub(crate) mod leader;
 mod lost_responses;
 
@@ -13,7 +14,9 @@ use squall_machines::{Change, Damage, LaunchSpec};
 use squall_node::draw_key;
 use squall_world::EventPlan;
 use squall_world::faults::{self, Fault};
-use squall_world::real::{BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, TRUNCATE_FAULT};
+use squall_world::real::{
+    BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, TRUNCATE_FAULT,
+};
 use tokio::time::timeout;
 
 pub(crate) use self::clocks::{CLOCK_SKEW, Clocks};
@@ -83,6 +86,11 @@ impl Nemesis {
                 (LOSE_RESPONSE_FAULT, _) => {
                     self.connector.lost_responses.set_active((node, event.id), begins);
                 }
+                (RESET_FAULT, true) => {
+                    let simulation = self.connector.machines.simulation();
+                    self.effects
+                        .record(event.id, simulation.is_some_and(|it| it.reset_connections(node)));
+                }
                 (CLOCK_SKEW, true) => self.clocks.begin_skew(node, &event, &self.effects),
                 (CLOCK_SKEW, false) => self.clocks.end_skew(node, event.id, &self.effects),
                 _ => {}
@@ -109,6 +117,7 @@ impl Nemesis {
                 "restarted"
             }
             Change::Kill { loses_power: true } => return self.cut_power(node),
+            Change::Kill { .. } if self.kill_at_crash_point(node) => return,
             Change::Kill { .. } => {
                 self.running[node] = None;
                 "killed"

@@ -285,6 +285,12 @@ impl ClusterFile {
         self.path.parent().unwrap_or(Path::new("/")).to_owned()
     }
 
+    /// Returns whether this is a Compose file.
+    #[must_use]
+    pub const fn is_compose(&self) -> bool {
+        self.compose.is_some()
+    }
+
     /// Checks the requested back end, or picks the best one that works here.
     ///
     /// # Errors

@@ -5,7 +5,9 @@ use serde_json::Value;
 
 use super::torn_write::TORN_WRITE;
 use super::{ActorLookup, Fault, FaultAction, Skew, resolve_actors};
-use crate::real::{BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, TRUNCATE_FAULT};
+use crate::real::{
+    BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, TRUNCATE_FAULT,
+};
 
 pub(super) const BIT_FLIP: Fault = Fault {
     name: BIT_FLIP_FAULT,
@@ -41,6 +43,14 @@ pub(super) const LOSE_RESPONSE: Fault = Fault {
     },
     kind: |_| LOSE_RESPONSE_FAULT.to_owned(),
     ..CORRUPTION_DEFAULTS
+};
+
+pub(super) const RESET: Fault = Fault {
+    name: RESET_FAULT,
+    help: "resets the connections between a simulated server and the others",
+    ops: ("start-reset", "stop-reset"),
+    kind: |_| RESET_FAULT.to_owned(),
+    ..LOSE_RESPONSE
 };
 
 const CORRUPTION_DEFAULTS: Fault = Fault {

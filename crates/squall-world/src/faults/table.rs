@@ -31,6 +31,8 @@ pub enum Family {
     Command,
     /// Responses from real servers do not reach their clients.
     LostResponse,
+    /// The connections between servers are reset.
+    Reset,
 }
 
 /// The nodes on which a hunt injects a fault by default. A hunt lists its faults in this order.
@@ -97,15 +99,16 @@ const TABLE: &[Row] = {
         (disk::DISK_META, Family::Disk, Request, Unsupported),
         (torn_write::TORN_WRITE, Family::Crash, DurablePrograms, Nodes),
         (partition_shapes::PARTITION_LINK, Family::Partition, AnyNode, Link),
-        (torn_write::KILL_BETWEEN_WRITES, Family::Crash, DurablePrograms, Unsupported),
+        (torn_write::KILL_BETWEEN_WRITES, Family::Crash, DurablePrograms, Nodes),
         // The last `SERVER_ONLY_COUNT` faults need real servers.
         (servers::BIT_FLIP, Family::Corruption, Request, Nodes),
         (servers::TRUNCATE, Family::Corruption, Request, Nodes),
         (servers::LOSE_RESPONSE, Family::LostResponse, Request, Nodes),
+        (servers::RESET, Family::Reset, Request, Nodes),
         (servers::COMMAND, Family::Command, Request, Nodes),
     ]
 };
-const SERVER_ONLY_COUNT: usize = 4;
+const SERVER_ONLY_COUNT: usize = 5;
 
 /// Every kind of fault that can be simulated.
 pub const FAULTS: &[Fault] = &{

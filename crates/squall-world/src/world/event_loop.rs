@@ -65,6 +65,8 @@ impl World {
         if self.clock.poll_stop() {
             self.end = Some(End::Interrupted);
             return None;
+        } else if self.real_network.is_some() && !self.advance_servers() {
+            return None;
         }
         let next = self.queue.pop();
         match next {

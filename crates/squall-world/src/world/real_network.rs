@@ -1,9 +1,9 @@
 //! Passes network faults on to a real network, and discounts those that affected nothing.
 
-use super::{PlannedFault, RecordKind, World};
+use super::{End, PlannedFault, RecordKind, World};
 use crate::faults::FaultAction;
 use crate::node_id;
-use crate::real::{COMMAND_FAULT, LOSE_RESPONSE_FAULT, RealNetwork};
+use crate::real::{Advance, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, RealNetwork};
 
 impl World {
     /// Declares the nodes to be real servers on this network.
@@ -12,6 +12,28 @@ impl World {
     /// even while the node is down or paused. A network fault counts only if it affected traffic.
     pub fn attach(&mut self, network: Box<dyn RealNetwork>) {
         self.real_network = Some(network);
+    }
+
+    /// Lets servers in virtual time catch up with the next event. Returns whether they have.
+    #[inline(never)]
+    pub(super) fn advance_servers(&mut self) -> bool {
+        let (Some(due), Some(network)) = (self.queue.next_time(), &mut self.real_network) else {
+            return true;
+        };
+        match network.advance(due) {
+            Advance::Reached { digest } => {
+                self.hash.update(digest);
+                return true;
+            }
+            Advance::Output(time) => {
+                self.advance_time(time);
+                for node in 0..self.plan.nodes.len() {
+                    self.actors[node].host.into_iter().for_each(|host| self.collect_output(host));
+                }
+            }
+            Advance::Stopped => self.end = Some(End::Interrupted),
+        }
+        false
     }
 
     /// Lets the real network choose the targets of a fault that is about to begin, and announces
@@ -32,7 +54,7 @@ impl World {
 
     /// Returns whether a fault is in force although its act does nothing.
     pub(super) fn is_applied_elsewhere(&self, fault: usize) -> bool {
-        [COMMAND_FAULT, LOSE_RESPONSE_FAULT].contains(&&*self.plan.events[fault].what)
+        [COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT].contains(&&*self.plan.events[fault].what)
     }
 
     /// Starts a fault on the real network. Returns `false` if the fault does not apply to one.

@@ -27,6 +27,8 @@ macro_rules! member {
 const LAYERS: &[(&str, u8)] = &[
     ("squall-node", 0),
     ("squall-history", 0),
+    ("squall-kernel", 0),
+    ("squall-layer", 1),
     ("squall-wire", 1),
     ("squall-disk", 1),
     ("squall-check", 1),
@@ -228,9 +230,10 @@ fn check_core_dependencies(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Returns `true` for the core crates: the node contract and the protocols on layer 2.
+/// Returns `true` for the core crates: the node contract, the model of the kernel, and the
+/// protocols on layer 2.
 pub(super) fn is_core(name: &str) -> bool {
-    name == "squall-node" || crate_layer(name) == Some(2)
+    ["squall-node", "squall-kernel"].contains(&name) || crate_layer(name) == Some(2)
 }
 
 /// A group of third-party crates that only certain members may depend on.

@@ -164,10 +164,12 @@ fn check_module_docs(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// The only file that may use `unsafe`: no crate that we use wraps seccomp notifications.
+/// The loader of the system-call layer, which cannot use any crate.
+const LOADER: &str = "crates/squall-layer/loader/";
+/// The only other file that may use `unsafe`: no crate that we use wraps seccomp notifications.
 const SECCOMP_FILTER: &str = "crates/squall-machines/src/holder/disk/syncfs.rs";
 
-/// Only the seccomp filter may use `unsafe`.
+/// Only the loader and the seccomp filter may use `unsafe`.
 pub(crate) const UNSAFE: Rule = Rule {
     name: "unsafe",
     check: check_unsafe,
@@ -184,11 +186,11 @@ pub(crate) const UNSAFE: Rule = Rule {
 fn check_unsafe(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in tree.sources() {
-        if source.path == SECCOMP_FILTER {
+        if source.path == SECCOMP_FILTER || source.path.starts_with(LOADER) {
             continue;
         }
         for place in source.word_offsets("unsafe") {
-            let text = "`unsafe` is allowed only in the seccomp filter of squall-machines";
+            let text = "`unsafe` is allowed only in the loader and in the seccomp filter";
             findings.push(Finding::at_line(&source.path, source.line_number(place), text));
         }
     }

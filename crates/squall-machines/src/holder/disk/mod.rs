@@ -3,11 +3,7 @@
 //! The kernel drops a file's cached pages whenever the file is opened, so a restarted server cannot
 //! read discarded data.
 
-mod attributes;
-mod contents;
-mod names;
 mod syncfs;
-mod tree;
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -30,13 +26,12 @@ use nix::mount::MsFlags;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use self::contents::PAGE_BYTES;
-use self::tree::Tree;
 use super::linux::error_context;
 use super::{PowerSwitch, VolatileDisk};
+use crate::disk::CAPACITY_BYTES;
+use crate::disk::contents::PAGE_BYTES;
+use crate::disk::tree::Tree;
 
-/// The capacity of a machine's disk. Further writes fail with `ENOSPC`.
-pub(super) const CAPACITY_BYTES: u64 = 4 << 30;
 /// Attributes are never cached, because a power loss changes them behind the kernel's back.
 const ATTR_TTL: &Duration = &Duration::ZERO;
 /// The time that a sync takes, if it has anything to save.

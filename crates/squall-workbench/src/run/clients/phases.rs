@@ -156,8 +156,11 @@ impl Clients {
     }
 
     pub(super) fn worker_turn(&self, worker: usize, slot: u64) -> Turn {
-        // A power loss on a real server waits for a write, after the World counts it as down.
-        let awaits_write = || self.knobs.cluster.as_ref().is_some_and(|cluster| cluster.power);
+        // Some kills of a server wait for a write, after the World counts it as down.
+        let awaits_write = || {
+            let has_crash_points = || self.plan.faults().any(|fault| fault.needs_file_hooks());
+            self.knobs.cluster.as_ref().is_some_and(|cluster| cluster.power || has_crash_points())
+        };
         let is_down = self.down_nodes.contains(&self.target_node(worker)) && !awaits_write();
         Turn { slot, worker, process: self.workers[worker].process, is_down }
     }

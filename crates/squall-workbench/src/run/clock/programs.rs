@@ -98,16 +98,19 @@ impl Programs {
             };
             let why = match found {
                 Ok(ProbeResult::Turns | ProbeResult::LateTurns) => continue,
-                Ok(_) if is_go_binary(program) => {
+                Ok(_) if is_go_binary(program) && squall_layer::executable().is_err() => {
                     " is a compiled Go program; pass its source directory to --bin instead"
                 }
                 Ok(_) if shim::is_python_or_node(program) => {
                     " did not start with squall's shim, which Python's -I and -E flags prevent"
                 }
-                Ok(_) => {
-                    " does not use a squall library that supports virtual time, and is not Go \
-                     source, Python or Node.js"
-                }
+                Ok(_) => &match squall_layer::executable() {
+                    Ok(_) => " did not respond to init in virtual time".to_owned(),
+                    Err(why) => format!(
+                        " is not Go source, Python or Node.js, and the system-call layer for other \
+                         programs {why}"
+                    ),
+                },
                 Err(ProgramError::NeedsRealTime(why)) => &format!(" cannot be simulated: {why}"),
                 Err(error) => return Err(error.into()),
             };
@@ -139,7 +142,7 @@ impl Programs {
 pub(super) fn default_real_time_reason(program: &Path, probe: ProbeResult) -> String {
     let faster = if probe != ProbeResult::NoTurns {
         ""
-    } else if shim::is_python_or_node(program) {
+    } else if shim::is_python_or_node(program) || squall_layer::executable().is_ok() {
         "; add --clock virtual for a much faster run that can be replayed"
     } else if is_go_binary(program) {
         "; pass its Go source directory to --bin for a much faster run in virtual time"

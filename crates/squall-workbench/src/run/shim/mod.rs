@@ -3,13 +3,15 @@
 //! A shim replaces the clock, the random numbers and the scheduler of the language's runtime, and
 //! follows the turn protocol on the program's behalf. Go gets it at build time. Python and Node.js
 //! load it through an environment variable, which also reaches a program behind a wrapper script.
+//! Any other program runs on the system-call layer, which does the same for the whole process.
 //!
-//! The plan's `shim` knob selects this, so a replay needs no probe. A shim stops the program before
+//! The plan's `shim` knob selects this. A shim stops the program before
 //! anything that it cannot simulate.
 
 mod cache;
 pub(crate) mod file_hooks;
 mod go;
+mod layer;
 mod scripts;
 
 use std::fs::File;
@@ -72,7 +74,7 @@ impl LaunchMode {
 
 /// Returns the process that runs a program in `mode`. Builds Go source, once per process.
 ///
-/// A program that cannot load a shim, such as a binary, is returned as it is.
+/// A program that needs no shim, or can get none on this computer, is returned as it is.
 ///
 /// # Errors
 /// If the program cannot be built, or its toolchain does not support `mode`.
@@ -82,6 +84,19 @@ pub fn prepare_launch(spec: ProcessSpec, mode: LaunchMode) -> Result<ProcessSpec
 
 /// Like [`prepare_launch`], and adds the [`file_hooks`] if `has_hooks` is set.
 pub(crate) fn prepare_launch_with(
+    spec: ProcessSpec,
+    mode: LaunchMode,
+    has_hooks: bool,
+) -> Result<ProcessSpec, ProgramError> {
+    let prepared = add_language_support(spec.clone(), mode, has_hooks)?;
+    let has_own_shim = go::is_source(&spec.program) || scripts::is_interpreted(&spec.program);
+    if mode == LaunchMode::Shim && !has_own_shim && layer::is_needed(&prepared, &spec)? {
+        return layer::wrap(spec).map(announce_shim);
+    }
+    Ok(prepared)
+}
+
+fn add_language_support(
     mut spec: ProcessSpec,
     mode: LaunchMode,
     has_hooks: bool,
@@ -98,12 +113,14 @@ pub(crate) fn prepare_launch_with(
     } else {
         return Ok(spec);
     }
-    if mode == LaunchMode::Shim {
-        // A node library must act as it does under Maelstrom, and use the runtime's own timers.
-        spec.env.retain(|(name, _)| *name != super::programs::timer_service_env_var().0);
-        spec.env.push((SHIM_VARIABLE.into(), "".into()));
-    }
-    Ok(spec)
+    Ok(if mode == LaunchMode::Shim { announce_shim(spec) } else { spec })
+}
+
+fn announce_shim(mut spec: ProcessSpec) -> ProcessSpec {
+    // A node library must act as it does under Maelstrom, and use the runtime's own timers.
+    spec.env.retain(|(name, _)| *name != super::programs::timer_service_env_var().0);
+    spec.env.push((SHIM_VARIABLE.into(), "".into()));
+    spec
 }
 
 /// Returns the binary that Go source builds to, or any other program itself.

@@ -178,7 +178,7 @@ pub(crate) fn minimize_with(
     effort: MinimizeOptions,
     stop: &AtomicBool,
 ) -> Result<MinimizedPlan, MinimizeError> {
-    if plan.clock == ClockKind::Wall {
+    if plan.clock == ClockKind::Wall || plan.has_servers() {
         return Err(MinimizeError::Program);
     }
     let effort = if has_program(plan) { effort.scaled_for_programs() } else { effort };

@@ -196,6 +196,8 @@ pub fn explain_idle_fault(plan: &Plan, event: &EventPlan) -> &'static str {
     match (diagnose_idle_fault(plan, event), event.fault().map(Fault::family)) {
         (Some((why, _)), _) => why,
         (None, Some(Family::LostResponse)) => "it discarded no response",
+        (None, Some(Family::Reset)) => "it found no connection",
+        _ if event.fault().is_some_and(Fault::needs_file_hooks) => "no such file operation came",
         (None, Some(Family::Crash | Family::Pause)) => "it affected no node",
         (None, _) => "it affected no packet",
     }

@@ -15,21 +15,24 @@ mod linux {
         static PLACE: RefCell<Option<(CpuSet, CpuSet)>> = const { RefCell::new(None) };
     }
 
+    /// Pins this thread to a CPU, unless it is pinned already, and returns that CPU.
+    fn pin() -> Option<CpuSet> {
+        PLACE.with_borrow_mut(|place| {
+            if place.is_none() {
+                *place = choose_cpu().filter(|(_, one)| sched_setaffinity(None, one).is_ok());
+            }
+            place.map(|(_, one)| one)
+        })
+    }
+
+    pub(in super::super) fn pin_thread() {
+        pin();
+    }
+
     /// Pins a process to the same CPU as this thread.
     pub(in super::super) fn pin_process(pid: Pid) {
-        let Some(one) = PLACE.with_borrow_mut(|place| match place {
-            Some((_, one)) => Some(*one),
-            None => {
-                let (usual, one) = choose_cpu()?;
-                sched_setaffinity(None, &one).ok()?;
-                *place = Some((usual, one));
-                Some(one)
-            }
-        }) else {
-            return;
-        };
-        let dir = format!("/proc/{}/task", pid.as_raw_nonzero());
-        for task in std::fs::read_dir(dir).into_iter().flatten().flatten() {
+        let Some(one) = pin() else { return };
+        for task in super::super::linux::threads(pid) {
             let task = task.file_name().to_str().and_then(|task| task.parse().ok());
             // Ignore errors: the thread may have exited in the meantime.
             task.and_then(Pid::from_raw).map(|task| sched_setaffinity(Some(task), &one).ok());
@@ -67,10 +70,13 @@ mod linux {
 }
 
 #[cfg(target_os = "linux")]
-pub(super) use linux::{pin_process, pinned_cpu, unpin_thread};
+pub(super) use linux::{pin_process, pin_thread, pinned_cpu, unpin_thread};
 
 #[cfg(not(target_os = "linux"))]
 pub(super) fn pin_process(_: rustix::process::Pid) {}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) fn pin_thread() {}
 
 #[cfg(not(target_os = "linux"))]
 pub(super) fn unpin_thread() {}

@@ -91,9 +91,23 @@ pub(super) fn lock_spawn() -> MutexGuard<'static, ()> {
 /// Returns `None` if the kernel does not keep these statistics.
 #[cfg(target_os = "linux")]
 pub(super) fn busy_time(pid: Pid) -> Option<[Duration; 2]> {
-    let tasks = std::fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).ok()?.flatten();
-    let times = tasks.filter_map(|task| read_schedstat(&task.path().join("schedstat")));
+    let times = threads(pid).filter_map(|task| read_schedstat(&task.path().join("schedstat")));
     times.reduce(|[computed, queued], [more, longer]| [computed + more, queued + longer])
+}
+
+/// Returns the directories in `/proc` of a node's threads. Those of a node on the system-call layer
+/// belong to the children of its first process.
+#[cfg(target_os = "linux")]
+pub(super) fn threads(pid: Pid) -> impl Iterator<Item = std::fs::DirEntry> {
+    let pid = pid.as_raw_nonzero().to_string();
+    let read = |name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).ok();
+    let is_layer = read("comm").is_some_and(|name| name == "squall-machine\n");
+    let children = is_layer.then(|| read(&format!("task/{pid}/children"))).flatten();
+    let pids =
+        [pid.as_str()].into_iter().chain(children.iter().flat_map(|it| it.split_whitespace()));
+    let dirs: Vec<_> =
+        pids.flat_map(|pid| std::fs::read_dir(format!("/proc/{pid}/task"))).collect();
+    dirs.into_iter().flatten().flatten()
 }
 
 /// Returns how long this thread has waited for a CPU.

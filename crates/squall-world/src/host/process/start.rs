@@ -156,8 +156,11 @@ impl ProcessSpec {
         }
     }
 
-    /// Empties the node's data directory.
+    /// Empties the node's data directory, and the system-call layer's `/tmp` beside it.
     pub(super) fn clear_data_dir(&self) -> io::Result<()> {
+        let mut temporary = self.data.clone().into_os_string();
+        temporary.push(".tmp");
+        fs::remove_dir_all(temporary).ok();
         match fs::remove_dir_all(&self.data) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => {}

@@ -70,6 +70,11 @@ impl ProcessPool {
         affinity::unpin_thread();
     }
 
+    /// Pins this thread, and the threads and processes that it starts later, to one CPU.
+    pub fn pin_thread() {
+        affinity::pin_thread();
+    }
+
     /// Returns the best parent for a pool's directory. Creating and removing files on a disk takes
     /// a quarter of a start, so memory is preferred unless it is scarce or the user has set
     /// `TMPDIR`.

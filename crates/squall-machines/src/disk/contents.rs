@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use squall_node::Random;
 
 const ZEROS: [u8; 4_096] = [0; 4_096];
-pub(super) const PAGE_BYTES: u64 = ZEROS.len() as u64;
+pub(crate) const PAGE_BYTES: u64 = ZEROS.len() as u64;
 
 /// The unit that a disk overwrites atomically.
 const SECTOR_BYTES: u64 = 512;
@@ -14,7 +14,7 @@ type Page = Box<[u8]>;
 
 /// A sparse file. Bytes beyond its length are always zero.
 #[derive(Debug, Default)]
-pub(super) struct FileContents {
+pub(crate) struct FileContents {
     pages: BTreeMap<u64, Page>,
     length: u64,
     /// The durable version of each page that has changed since the last sync; `None` for a hole.
@@ -34,16 +34,16 @@ fn split_into_pages(from: u64, to: u64) -> impl Iterator<Item = (u64, std::ops::
 }
 
 impl FileContents {
-    pub(super) const fn length(&self) -> u64 {
+    pub(crate) const fn length(&self) -> u64 {
         self.length
     }
 
     /// Returns the number of bytes that are stored, which excludes holes.
-    pub(super) fn stored_bytes(&self) -> u64 {
+    pub(crate) fn stored_bytes(&self) -> u64 {
         self.pages.len() as u64 * PAGE_BYTES
     }
 
-    pub(super) fn read(&self, offset: u64, count: u64) -> Vec<u8> {
+    pub(crate) fn read(&self, offset: u64, count: u64) -> Vec<u8> {
         let mut bytes = Vec::new();
         for (page, range) in split_into_pages(offset, offset.saturating_add(count).min(self.length))
         {
@@ -55,7 +55,7 @@ impl FileContents {
         bytes
     }
 
-    pub(super) fn write(&mut self, offset: u64, mut bytes: &[u8]) {
+    pub(crate) fn write(&mut self, offset: u64, mut bytes: &[u8]) {
         let end = offset + bytes.len() as u64;
         for (page, range) in split_into_pages(offset, end) {
             let (piece, rest) = bytes.split_at(range.len());
@@ -67,8 +67,23 @@ impl FileContents {
         self.length = self.length.max(end);
     }
 
+    /// Returns the offset and the bytes of each page that is not a hole.
+    pub(crate) fn pages(&self) -> impl Iterator<Item = (u64, &[u8])> {
+        self.pages.iter().map(|(page, bytes)| (page * PAGE_BYTES, &**bytes))
+    }
+
+    /// Sets the whole contents, and changes only the pages that differ.
+    pub(crate) fn replace(&mut self, bytes: &[u8]) {
+        self.resize(bytes.len() as u64);
+        for (page, new) in (0..).zip(bytes.chunks(ZEROS.len())) {
+            if !self.pages.get(&page).map_or(&ZEROS[..], |old| old).starts_with(new) {
+                self.write(page * PAGE_BYTES, new);
+            }
+        }
+    }
+
     /// Makes only these bytes durable, as `O_DSYNC` does.
-    pub(super) fn sync_range(&mut self, from: u64, to: u64) {
+    pub(crate) fn sync_range(&mut self, from: u64, to: u64) {
         if self.shrunk_to.is_some() {
             // The new length must be saved for the bytes to be found again.
             return self.sync();
@@ -87,7 +102,7 @@ impl FileContents {
         self.synced_length = self.synced_length.max(to);
     }
 
-    pub(super) fn resize(&mut self, length: u64) {
+    pub(crate) fn resize(&mut self, length: u64) {
         if length < self.shrunk_to.unwrap_or(self.synced_length) {
             self.shrunk_to = Some(length);
         }
@@ -101,7 +116,7 @@ impl FileContents {
     }
 
     /// Clears a range without changing the length.
-    pub(super) fn punch_hole(&mut self, from: u64, to: u64) {
+    pub(crate) fn punch_hole(&mut self, from: u64, to: u64) {
         let to = to.min(self.length);
         let stored = self.pages.range(from / PAGE_BYTES..to.max(from).div_ceil(PAGE_BYTES));
         for page in stored.map(|(page, _)| *page).collect::<Vec<_>>() {
@@ -115,11 +130,11 @@ impl FileContents {
     }
 
     /// Returns whether anything has changed since the last sync.
-    pub(super) fn is_dirty(&self) -> bool {
+    pub(crate) fn is_dirty(&self) -> bool {
         !self.undo.is_empty() || self.length != self.synced_length
     }
 
-    pub(super) fn sync(&mut self) {
+    pub(crate) fn sync(&mut self) {
         self.undo.clear();
         (self.synced_length, self.shrunk_to) = (self.length, None);
     }
@@ -127,7 +142,7 @@ impl FileContents {
     /// Keeps a part of the changes since the last sync: a truncation, some overwritten sectors, and
     /// a prefix of the appended bytes. Half of the time the new length is saved too, as on XFS or
     /// on ext4 with `data=writeback`, and the sectors that are missing then read as zeros.
-    pub(super) fn apply_torn_write(&mut self, random: &mut Random) {
+    pub(crate) fn apply_torn_write(&mut self, random: &mut Random) {
         let base = self.shrunk_to.unwrap_or(self.synced_length);
         let mut end = base + random.below((self.length - base).max(1));
         let length = (random.below(2) == 0).then_some(self.length);
@@ -150,7 +165,7 @@ impl FileContents {
     }
 
     /// Discards all changes since the last sync.
-    pub(super) fn roll_back(&mut self) {
+    pub(crate) fn roll_back(&mut self) {
         for (page, bytes) in std::mem::take(&mut self.undo) {
             match bytes {
                 Some(bytes) => self.pages.insert(page, bytes),

@@ -11,22 +11,22 @@ use nix::libc::{XATTR_CREATE, XATTR_REPLACE};
 const BYTES_MAX: usize = 4_096;
 
 #[derive(Debug, Default)]
-pub(super) struct ExtendedAttributes {
+pub(crate) struct ExtendedAttributes {
     current: BTreeMap<OsString, Vec<u8>>,
     durable: BTreeMap<OsString, Vec<u8>>,
 }
 
 impl ExtendedAttributes {
-    pub(super) fn get(&self, name: &OsStr) -> Result<Vec<u8>, Errno> {
+    pub(crate) fn get(&self, name: &OsStr) -> Result<Vec<u8>, Errno> {
         self.current.get(name).cloned().ok_or(Errno::ENODATA)
     }
 
     /// Returns the names, each followed by a zero byte.
-    pub(super) fn list(&self) -> Vec<u8> {
+    pub(crate) fn list(&self) -> Vec<u8> {
         self.current.keys().flat_map(|name| [name.as_bytes(), b"\0"].concat()).collect()
     }
 
-    pub(super) fn set(&mut self, name: &OsStr, value: &[u8], flags: i32) -> Result<(), Errno> {
+    pub(crate) fn set(&mut self, name: &OsStr, value: &[u8], flags: i32) -> Result<(), Errno> {
         let others = self.current.iter().filter(|(other, _)| *other != name);
         let used: usize = others.map(|(name, value)| name.len() + value.len()).sum();
         match self.current.contains_key(name) {
@@ -38,15 +38,15 @@ impl ExtendedAttributes {
         Ok(())
     }
 
-    pub(super) fn remove(&mut self, name: &OsStr) -> Result<(), Errno> {
+    pub(crate) fn remove(&mut self, name: &OsStr) -> Result<(), Errno> {
         self.current.remove(name).map(drop).ok_or(Errno::ENODATA)
     }
 
-    pub(super) fn sync(&mut self) {
+    pub(crate) fn sync(&mut self) {
         self.durable.clone_from(&self.current);
     }
 
-    pub(super) fn roll_back(&mut self) {
+    pub(crate) fn roll_back(&mut self) {
         self.current.clone_from(&self.durable);
     }
 }

@@ -24,11 +24,17 @@ pub enum Damage {
 }
 
 /// Damages a file below `dir`, and describes the damage. Returns `None` if no file has any data.
-/// Half of the time it is the file that was written last, which usually holds the newest data.
-pub(super) fn apply(dir: &Path, damage: Damage, seed: u64) -> io::Result<Option<String>> {
+/// With `uses_times`, it is half of the time the file that was written last, which usually holds
+/// the newest data. Real times would make a simulated run differ from its replay.
+pub(crate) fn apply(
+    dir: &Path,
+    damage: Damage,
+    seed: u64,
+    uses_times: bool,
+) -> io::Result<Option<String>> {
     let (mut random, mut paths) = (Random::new(seed), list_files(dir)?);
     random.shuffle(&mut paths);
-    if random.below(2) == 0 {
+    if random.below(2) == 0 && uses_times {
         paths.sort_by_cached_key(|path| fs::metadata(path).and_then(|it| it.modified()).ok());
     }
     for path in paths.iter().rev() {
@@ -101,12 +107,12 @@ mod tests {
             fs::write(&precious, "mine").unwrap();
             std::os::unix::fs::symlink(&precious, dir.path().join("soft")).unwrap();
             fs::hard_link(&precious, dir.path().join("hard")).unwrap();
-            assert_eq!(apply(dir.path(), Damage::BitFlip, seed).unwrap(), None);
+            assert_eq!(apply(dir.path(), Damage::BitFlip, seed, true).unwrap(), None);
             fs::write(&log, [&[0xff; 2_000][..], &[0; 50_000]].concat()).unwrap();
-            apply(dir.path(), Damage::BitFlip, seed).unwrap().unwrap();
+            apply(dir.path(), Damage::BitFlip, seed, true).unwrap().unwrap();
             let ones = |byte: &u8| byte.count_ones();
             assert_eq!(fs::read(&log).unwrap().iter().map(ones).sum::<u32>(), 8 * 2_000 - 1);
-            apply(dir.path(), Damage::Truncation, seed).unwrap().unwrap();
+            apply(dir.path(), Damage::Truncation, seed, true).unwrap().unwrap();
             assert!((976..2_000).contains(&fs::read(&log).unwrap().len()));
             assert_eq!(fs::read_to_string(&precious).unwrap(), "mine");
         }

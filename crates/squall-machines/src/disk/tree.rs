@@ -12,22 +12,22 @@ use super::attributes::ExtendedAttributes;
 use super::contents::FileContents;
 
 #[derive(Debug)]
-pub(super) struct Inode {
-    pub(super) kind: FileType,
-    pub(super) mode: u32,
-    pub(super) modified: SystemTime,
+pub(crate) struct Inode {
+    pub(crate) kind: FileType,
+    pub(crate) mode: u32,
+    pub(crate) modified: SystemTime,
     /// A file's data, or a symbolic link's target.
-    pub(super) contents: FileContents,
-    pub(super) xattrs: ExtendedAttributes,
-    pub(super) children: BTreeMap<OsString, INodeNo>,
-    pub(super) durable_children: BTreeMap<OsString, INodeNo>,
+    pub(crate) contents: FileContents,
+    pub(crate) xattrs: ExtendedAttributes,
+    pub(crate) children: BTreeMap<OsString, INodeNo>,
+    pub(crate) durable_children: BTreeMap<OsString, INodeNo>,
     /// The inodes that have entered or left this directory since its last sync.
-    pub(super) changed: BTreeSet<INodeNo>,
+    pub(crate) changed: BTreeSet<INodeNo>,
     /// The directory and name of each of its links.
-    pub(super) links: BTreeSet<(INodeNo, OsString)>,
-    pub(super) durable_links: BTreeSet<(INodeNo, OsString)>,
+    pub(crate) links: BTreeSet<(INodeNo, OsString)>,
+    pub(crate) durable_links: BTreeSet<(INodeNo, OsString)>,
     /// Whether it has been deleted, and is no longer open.
-    pub(super) is_forgotten: bool,
+    pub(crate) is_forgotten: bool,
     /// The threads whose next `fsync` only completes a synchronous write.
     synchronous_writers: BTreeSet<u32>,
 }
@@ -52,28 +52,28 @@ impl Inode {
 }
 
 #[derive(Debug)]
-pub(super) struct Tree {
-    pub(super) inodes: BTreeMap<INodeNo, Inode>,
+pub(crate) struct Tree {
+    pub(crate) inodes: BTreeMap<INodeNo, Inode>,
     last_ino: u64,
     /// The number of bytes stored in all files.
-    pub(super) used_bytes: u64,
+    pub(crate) used_bytes: u64,
 }
 
 impl Tree {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let root = Inode::new(FileType::Directory, 0o700);
         Self { inodes: [(INodeNo::ROOT, root)].into(), last_ino: INodeNo::ROOT.0, used_bytes: 0 }
     }
 
-    pub(super) fn inode_mut(&mut self, ino: INodeNo) -> Result<&mut Inode, Errno> {
+    pub(crate) fn inode_mut(&mut self, ino: INodeNo) -> Result<&mut Inode, Errno> {
         self.inodes.get_mut(&ino).ok_or(Errno::ENOENT)
     }
 
-    pub(super) fn lookup(&mut self, parent: INodeNo, name: &OsStr) -> Result<INodeNo, Errno> {
+    pub(crate) fn lookup(&mut self, parent: INodeNo, name: &OsStr) -> Result<INodeNo, Errno> {
         self.inode_mut(parent)?.children.get(name).copied().ok_or(Errno::ENOENT)
     }
 
-    pub(super) fn attributes(&mut self, ino: INodeNo) -> Result<FileAttr, Errno> {
+    pub(crate) fn attributes(&mut self, ino: INodeNo) -> Result<FileAttr, Errno> {
         let inode = self.inode_mut(ino)?;
         Ok(FileAttr {
             ino,
@@ -94,7 +94,7 @@ impl Tree {
         })
     }
 
-    pub(super) fn create(
+    pub(crate) fn create(
         &mut self,
         (parent, name): (INodeNo, &OsStr),
         kind: FileType,
@@ -104,13 +104,13 @@ impl Tree {
         self.link(ino, parent, name)
     }
 
-    pub(super) fn create_unnamed(&mut self, kind: FileType, mode: u32) -> INodeNo {
+    pub(crate) fn create_unnamed(&mut self, kind: FileType, mode: u32) -> INodeNo {
         self.last_ino += 1;
         self.inodes.insert(INodeNo(self.last_ino), Inode::new(kind, mode));
         INodeNo(self.last_ino)
     }
 
-    pub(super) fn link(
+    pub(crate) fn link(
         &mut self,
         ino: INodeNo,
         parent: INodeNo,
@@ -128,7 +128,7 @@ impl Tree {
     }
 
     /// Removes a name. The inode lives until the kernel forgets it, because it may be open.
-    pub(super) fn unlink(&mut self, parent: INodeNo, name: &OsStr) -> Result<(), Errno> {
+    pub(crate) fn unlink(&mut self, parent: INodeNo, name: &OsStr) -> Result<(), Errno> {
         let ino = self.lookup(parent, name)?;
         if !self.inode_mut(ino)?.children.is_empty() {
             return Err(Errno::ENOTEMPTY);
@@ -155,7 +155,7 @@ impl Tree {
         Ok(())
     }
 
-    pub(super) fn rename(
+    pub(crate) fn rename(
         &mut self,
         from: (INodeNo, &OsStr),
         to: (INodeNo, &OsStr),
@@ -169,7 +169,7 @@ impl Tree {
     }
 
     /// Swaps two names, as `RENAME_EXCHANGE` does.
-    pub(super) fn exchange(&mut self, names: [(INodeNo, &OsStr); 2]) -> Result<(), Errno> {
+    pub(crate) fn exchange(&mut self, names: [(INodeNo, &OsStr); 2]) -> Result<(), Errno> {
         let inodes = [self.lookup(names[0].0, names[0].1)?, self.lookup(names[1].0, names[1].1)?];
         self.remove_name(inodes[0], names[0])?;
         self.remove_name(inodes[1], names[1])?;
@@ -178,7 +178,7 @@ impl Tree {
     }
 
     /// Records that the kernel no longer refers to an inode.
-    pub(super) fn forget(&mut self, ino: INodeNo) {
+    pub(crate) fn forget(&mut self, ino: INodeNo) {
         if let Ok(inode) = self.inode_mut(ino) {
             inode.is_forgotten = inode.links.is_empty();
             self.free_if_unused(ino);
@@ -186,7 +186,7 @@ impl Tree {
     }
 
     /// Frees a deleted inode, unless it is open or a power loss could bring it back.
-    pub(super) fn free_if_unused(&mut self, ino: INodeNo) {
+    pub(crate) fn free_if_unused(&mut self, ino: INodeNo) {
         let is_unused = |it: &mut Inode| it.is_forgotten && it.durable_links.is_empty();
         if ino != INodeNo::ROOT && self.inode_mut(ino).is_ok_and(is_unused) {
             self.used_bytes -=
@@ -195,7 +195,7 @@ impl Tree {
     }
 
     /// Changes a file's contents, and keeps track of the space that they use.
-    pub(super) fn modify_contents(
+    pub(crate) fn modify_contents(
         &mut self,
         ino: INodeNo,
         change: &dyn Fn(&mut FileContents),
@@ -209,7 +209,7 @@ impl Tree {
         Ok(())
     }
 
-    pub(super) fn write(&mut self, ino: INodeNo, offset: u64, data: &[u8]) -> Result<(), Errno> {
+    pub(crate) fn write(&mut self, ino: INodeNo, offset: u64, data: &[u8]) -> Result<(), Errno> {
         let is_full = |tree: &Self| tree.used_bytes + data.len() as u64 > CAPACITY_BYTES;
         if is_full(self) {
             // A real file system also commits its deletions when it needs their space.
@@ -223,7 +223,7 @@ impl Tree {
 
     /// Saves the bytes of a write with `O_DSYNC` or `O_SYNC`. The kernel follows such a write with
     /// an `fsync` on the same thread, which must not save the rest of the file.
-    pub(super) fn sync_write(&mut self, ino: INodeNo, thread: u32, (from, to): (u64, u64)) {
+    pub(crate) fn sync_write(&mut self, ino: INodeNo, thread: u32, (from, to): (u64, u64)) {
         if let Ok(inode) = self.inode_mut(ino) {
             inode.contents.sync_range(from, to);
             inode.synchronous_writers.insert(thread);
@@ -231,7 +231,7 @@ impl Tree {
         }
     }
 
-    pub(super) fn sync(&mut self, ino: INodeNo, thread: u32) -> Result<(), Errno> {
+    pub(crate) fn sync(&mut self, ino: INodeNo, thread: u32) -> Result<(), Errno> {
         let inode = self.inode_mut(ino)?;
         if !inode.synchronous_writers.remove(&thread) {
             inode.synchronous_writers.clear();
@@ -243,14 +243,14 @@ impl Tree {
     }
 
     /// Returns whether syncing a file or directory on this thread has anything to save.
-    pub(super) fn is_dirty(&self, ino: INodeNo, thread: u32) -> bool {
+    pub(crate) fn is_dirty(&self, ino: INodeNo, thread: u32) -> bool {
         self.inodes.get(&ino).is_some_and(|inode| {
             !inode.synchronous_writers.contains(&thread)
                 && (inode.contents.is_dirty() || !inode.changed.is_empty())
         })
     }
 
-    pub(super) fn sync_all(&mut self) {
+    pub(crate) fn sync_all(&mut self) {
         for inode in self.inodes.values_mut() {
             inode.contents.sync();
             inode.xattrs.sync();
@@ -259,7 +259,7 @@ impl Tree {
     }
 
     /// Discards everything that is not durable, except a part of the changes to the `torn` file.
-    pub(super) fn roll_back(&mut self, torn: Option<(INodeNo, u64)>) {
+    pub(crate) fn roll_back(&mut self, torn: Option<(INodeNo, u64)>) {
         self.roll_back_names();
         for (ino, inode) in &mut self.inodes {
             inode.synchronous_writers.clear();

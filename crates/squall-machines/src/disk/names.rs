@@ -12,14 +12,14 @@ use super::tree::Tree;
 
 impl Tree {
     /// Saves the name of a file or directory that has never had a durable one.
-    pub(super) fn persist_new_name(&mut self, ino: INodeNo) {
+    pub(crate) fn persist_new_name(&mut self, ino: INodeNo) {
         if self.has_no_durable_link(ino) {
             self.persist_names(vec![ino]);
         }
     }
 
     /// Saves all changes to a directory's entries.
-    pub(super) fn sync_directory(&mut self, ino: INodeNo) {
+    pub(crate) fn sync_directory(&mut self, ino: INodeNo) {
         self.persist_new_name(ino);
         let Ok(directory) = self.inode_mut(ino) else { return };
         directory.xattrs.sync();
@@ -27,7 +27,7 @@ impl Tree {
         self.persist_names(changed.into_iter().collect());
     }
 
-    pub(super) fn sync_all_names(&mut self) {
+    pub(crate) fn sync_all_names(&mut self) {
         self.persist_names(self.inodes.keys().copied().collect());
     }
 
@@ -66,7 +66,7 @@ impl Tree {
     }
 
     /// Restores the durable names, and frees the inodes that have none. No file may be open.
-    pub(super) fn roll_back_names(&mut self) {
+    pub(crate) fn roll_back_names(&mut self) {
         self.inodes.retain(|ino, inode| *ino == INodeNo::ROOT || !inode.durable_links.is_empty());
         for inode in self.inodes.values_mut() {
             inode.links.clone_from(&inode.durable_links);

@@ -1,0 +1,132 @@
+//! The table of system calls.
+
+use alloc::string::String;
+
+use crate::Host;
+use crate::kernel::Kernel;
+use crate::processes::{Process, Thread};
+
+/// The arguments of a system call.
+pub type Args = [u64; 6];
+
+/// The reason why a call has no result.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Stop {
+    /// It failed with this error number.
+    Error(i32),
+    /// Its thread must wait, and then attempt it again.
+    Block,
+    /// It does not return to its caller, as `exit` and `execve` do not.
+    NoReturn,
+    /// It cannot be simulated. The text completes "the program".
+    Unsupported(String),
+}
+
+pub(crate) type Outcome<T = u64> = Result<T, Stop>;
+
+impl From<i32> for Stop {
+    fn from(error: i32) -> Self {
+        Self::Error(error)
+    }
+}
+
+pub(crate) fn fail<T>(error: i32) -> Outcome<T> {
+    Err(Stop::Error(error))
+}
+
+/// Fails with `error` unless `condition` holds.
+pub(crate) fn require(condition: bool, error: i32) -> Outcome<()> {
+    if condition { Ok(()) } else { fail(error) }
+}
+
+pub(crate) fn unsupported<T>(what: impl Into<String>) -> Outcome<T> {
+    Err(Stop::Unsupported(what.into()))
+}
+
+/// A thread that is making a call.
+pub(crate) struct Caller<'a> {
+    pub(crate) kernel: &'a mut Kernel,
+    pub(crate) host: &'a mut dyn Host,
+    pub(crate) tid: u32,
+    pub(crate) pid: u32,
+    /// Whether the call takes no time and switches no thread. That holds for calls on installed
+    /// files, so that a longer `PATH` or a new cache file does not change a run.
+    pub(crate) is_free: bool,
+}
+
+impl Caller<'_> {
+    pub(crate) fn thread(&mut self) -> &mut Thread {
+        self.kernel.threads.get_mut(&self.tid).expect("the calling thread exists")
+    }
+
+    pub(crate) fn process(&mut self) -> &mut Process {
+        self.kernel.processes.get_mut(&self.pid).expect("the calling process exists")
+    }
+}
+
+macro_rules! calls {
+    ($($call:ident => $method:ident),* $(,)?) => {
+        /// A system call that the model answers, with Linux's name and order of arguments.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum Call {
+            $(#[doc = concat!("`", stringify!($method), "`.")] $call,)*
+        }
+
+        impl Caller<'_> {
+            pub(crate) fn dispatch(&mut self, call: Call, args: Args) -> Outcome {
+                match call {
+                    $(Call::$call => self.$method(args),)*
+                }
+            }
+        }
+    };
+}
+
+calls! {
+    // Descriptors.
+    Read => read, Readv => readv, Pread => pread, Preadv => preadv,
+    Write => write, Writev => writev, Pwrite => pwrite, Pwritev => pwritev, Sendfile => sendfile,
+    Close => close, CloseRange => close_range, Dup => dup, Dup2 => dup2, Dup3 => dup3,
+    Fcntl => fcntl, Ioctl => ioctl, Pipe2 => pipe2, Eventfd2 => eventfd2,
+    // Open files.
+    Lseek => lseek, Fstat => fstat, Fsync => fsync, Sync => sync, Ftruncate => ftruncate,
+    Fallocate => fallocate, Flock => flock, Getdents => getdents, Fchdir => fchdir,
+    Fchmod => fchmod, Fchown => fchown, Fstatfs => fstatfs, Mmap => mmap, Msync => msync,
+    MemfdCreate => memfd_create,
+    // Paths.
+    Openat => openat, Statat => statat, Faccessat => faccessat, Readlinkat => readlinkat,
+    Mkdirat => mkdirat, Mknodat => mknodat, Unlinkat => unlinkat, Renameat2 => renameat2,
+    Linkat => linkat, Symlinkat => symlinkat, Fchmodat => fchmodat, Fchownat => fchownat,
+    Utimensat => utimensat, Truncate => truncate, Statfs => statfs, Chdir => chdir,
+    Getcwd => getcwd,
+    // Sockets.
+    Socket => socket, Socketpair => socketpair, Bind => bind, Listen => listen, Accept4 => accept4,
+    Connect => connect, Shutdown => shutdown, Getsockname => getsockname,
+    Getpeername => getpeername, Setsockopt => setsockopt, Getsockopt => getsockopt,
+    Sendto => sendto, Recvfrom => recvfrom, Sendmsg => sendmsg, Recvmsg => recvmsg,
+    Sendmmsg => sendmmsg, Recvmmsg => recvmmsg,
+    // Readiness.
+    EpollCreate1 => epoll_create1, EpollCtl => epoll_ctl, EpollPwait => epoll_pwait,
+    EpollPwait2 => epoll_pwait2, Poll => poll, Ppoll => ppoll, Select => select, Pselect => pselect,
+    // Time.
+    ClockGettime => clock_gettime, ClockGetres => clock_getres, Gettimeofday => gettimeofday,
+    Time => time, Times => times, Nanosleep => nanosleep, ClockNanosleep => clock_nanosleep,
+    SchedYield => sched_yield, Alarm => alarm, Setitimer => setitimer, Getitimer => getitimer,
+    TimerCreate => timer_create, TimerSettime => timer_settime, TimerDelete => timer_delete,
+    TimerfdCreate => timerfd_create, TimerfdSettime => timerfd_settime,
+    TimerfdGettime => timerfd_gettime,
+    // Threads and processes.
+    Clone => clone, Execve => execve, Exit => exit, ExitGroup => exit_group, Wait4 => wait4,
+    Waitid => waitid, Futex => futex, SetTidAddress => set_tid_address, Gettid => gettid,
+    Getpid => getpid, Getppid => getppid, Getpgid => getpgid, Setpgid => setpgid, Setsid => setsid,
+    // Signals.
+    Sigaction => sigaction, Sigprocmask => sigprocmask, Sigaltstack => sigaltstack,
+    Sigreturn => sigreturn, Sigpending => sigpending, Sigsuspend => sigsuspend,
+    Sigtimedwait => sigtimedwait, Kill => kill, Tgkill => tgkill, Signalfd4 => signalfd4,
+    // The machine.
+    Getrandom => getrandom, Uname => uname, Sysinfo => sysinfo, Getrusage => getrusage,
+    Prlimit => prlimit, SchedGetaffinity => sched_getaffinity, Getcpu => getcpu, Prctl => prctl,
+    // Not calls of Linux: the start of a command, and a thread that spins without any call.
+    Start => start, Spin => spin,
+}

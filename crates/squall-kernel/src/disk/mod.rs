@@ -1,0 +1,120 @@
+//! Real files. The real kernel stores them, and the model hides what would differ between runs.
+//!
+//! The data directory and new entries of `/tmp` are *private*: they live in directories of the run,
+//! and get inode numbers, times and a listing order from the model. All other files are *installed*
+//! ones, which are assumed not to change.
+
+mod checkpoints;
+mod names;
+mod open_files;
+mod paths;
+mod status;
+mod system_files;
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::vec::Vec;
+
+use self::paths::Area;
+use crate::calls::Caller;
+use crate::descriptors::FileId;
+use crate::kernel::Kernel;
+use crate::{DiskEvent, Frame};
+
+#[derive(Default)]
+pub(crate) struct Disk {
+    /// The private files, by their real inode numbers.
+    inodes: BTreeMap<u64, Inode>,
+    last_inode: u64,
+    /// The wall time of the last change, which also serves for files that are not known yet.
+    last_change: u64,
+    /// The number of operations until the machine stops, and the kinds that count.
+    countdown: (u64, u32),
+    pub(crate) stalls_syncs: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Inode {
+    number: u64,
+    modified: u64,
+}
+
+pub(crate) struct RealFile {
+    pub(crate) fd: u64,
+    /// The absolute path that the program used.
+    path: Vec<u8>,
+    area: Area,
+    /// The real inode number, if the file is private.
+    inode: u64,
+    /// The entries of a private directory that have not been read yet, once reading has begun.
+    listing: Option<VecDeque<Vec<u8>>>,
+}
+
+/// The kinds of operation in [`Frame::StopAfter`].
+#[derive(Clone, Copy)]
+enum Operation {
+    Write = 1,
+    Sync = 2,
+    Rename = 4,
+    Name = 8,
+}
+
+impl RealFile {
+    pub(crate) fn is_private(&self) -> bool {
+        self.area != Area::Installed
+    }
+}
+
+impl Disk {
+    pub(crate) const fn stop_after(&mut self, operations: u64, kinds: u32) {
+        self.countdown = (operations, kinds);
+    }
+
+    /// Ends all faults. After a power loss, squall replaces the real files.
+    pub(crate) fn reset(&mut self, loses_power: bool) {
+        (self.countdown, self.stalls_syncs) = ((0, 0), false);
+        self.inodes.retain(|_, _| !loses_power);
+    }
+
+    fn inode(&mut self, real: u64) -> &mut Inode {
+        self.inodes.entry(real).or_insert_with(|| {
+            self.last_inode += 1;
+            Inode { number: self.last_inode + 1, modified: self.last_change }
+        })
+    }
+}
+
+impl Kernel {
+    fn report_disk(&mut self, area: Area, event: impl FnOnce() -> DiskEvent) {
+        if area == Area::Data && self.config.reports_disk {
+            self.outbox.push(Frame::Disk { event: event() });
+        }
+    }
+
+    pub(crate) fn close_real(&mut self, file: FileId, real: &RealFile) {
+        self.report_disk(real.area, || DiskEvent::Close { file });
+    }
+
+    fn touch(&mut self, real_inode: u64) {
+        self.disk.last_change = self.clock.wall();
+        self.disk.inode(real_inode).modified = self.clock.wall();
+    }
+}
+
+impl Caller<'_> {
+    /// Counts a completed change to a file, and stops the machine if squall waits for this one.
+    fn count_operation(&mut self, kind: Operation, verb: &str, path: &[u8]) {
+        let (left, kinds) = &mut self.kernel.disk.countdown;
+        let Some(name) = paths::below(path, crate::DATA_DIR.as_bytes()) else { return };
+        if *left == 0 || *kinds & kind as u32 == 0 {
+            return;
+        }
+        *left -= 1;
+        if *left == 0 {
+            let name = alloc::string::String::from_utf8_lossy(name);
+            let name = name.strip_prefix('/').unwrap_or("the data directory");
+            self.kernel.outbox.push(Frame::Stopped { operation: format!("{verb} {name}") });
+            self.kernel.is_paused = true;
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The calls that open a path or change a directory.
+
+use alloc::vec::Vec;
+
+use super::paths::{Area, Path, below};
+use super::{Operation, RealFile};
+use crate::abi::{
+    AT_FDCWD, AT_SYMLINK_NOFOLLOW, EOPNOTSUPP, EXDEV, O_ACCMODE, O_CREAT, O_DIRECT, O_DSYNC,
+    O_TMPFILE, O_TRUNC, O_WRONLY, S_IFIFO, S_IFMT,
+};
+use crate::calls::{Caller, Outcome, require, unsupported};
+use crate::descriptors::Object;
+use crate::memory::c_string;
+use crate::{Arg, Args, Call, DiskEvent};
+
+const RENAME_EXCHANGE: u64 = 2;
+/// `O_SYNC` is this bit together with `O_DSYNC`.
+const O_SYNC_BIT: u64 = 0o4_000_000;
+
+impl Caller<'_> {
+    pub(crate) fn openat(&mut self, [dir, path, flags, mode, ..]: Args) -> Outcome {
+        let path = self.load_path(dir, path)?;
+        match self.open_system_file(&path, flags)? {
+            Some(fd) => Ok(fd),
+            None => self.open_path(&path, flags, mode),
+        }
+    }
+
+    pub(crate) fn open_path(&mut self, path: &Path, flags: u64, mode: u64) -> Outcome {
+        // The model syncs instead of the real kernel, which would only take time.
+        let real_flags = flags & !(O_DSYNC | O_SYNC_BIT | O_DIRECT);
+        // Programs fall back to a file with a name, whose changes can be followed.
+        require(flags & O_TMPFILE == 0, EOPNOTSUPP)?;
+        if path.area == Area::Installed {
+            let fd = self.call_on_path(Call::Openat, path, [real_flags, mode])?;
+            return self.install_real(fd, path, flags, 0);
+        }
+        let is_new = flags & O_CREAT != 0 && self.stat_real(path.dir, &path.real, 0).is_err();
+        let truncates = !is_new && flags & O_TRUNC != 0 && flags & O_ACCMODE != 0;
+        self.save_checkpoint(path.area, is_new || truncates);
+        let real = self.call_on_path(Call::Openat, path, [real_flags, mode])?;
+        if is_new {
+            self.record_creation(path, Vec::new())?;
+        }
+        let inode = self.stat_real_fd(real)?.inode;
+        let fd = self.install_real(real, path, flags, inode)?;
+        if truncates {
+            self.record_resize(fd, 0)?;
+        }
+        Ok(fd)
+    }
+
+    pub(super) fn install_real(&mut self, fd: u64, path: &Path, flags: u64, inode: u64) -> Outcome {
+        let real =
+            RealFile { fd, path: path.absolute.clone(), area: path.area, inode, listing: None };
+        let file = self.kernel.create_file(Object::Real(real), flags);
+        self.kernel.report_disk(path.area, || DiskEvent::Open { path: path.in_data(), file });
+        self.install(file, flags)
+    }
+
+    fn record_creation(&mut self, path: &Path, target: Vec<u8>) -> Outcome {
+        if path.area == Area::Installed {
+            return Ok(0);
+        }
+        let stat = self.stat_real(path.dir, &path.real, AT_SYMLINK_NOFOLLOW)?;
+        // The real kernel may have reused the number of a deleted file.
+        self.kernel.disk.inodes.remove(&stat.inode);
+        self.kernel.touch(stat.inode);
+        let event = || DiskEvent::Create { path: path.in_data(), mode: stat.mode, target };
+        self.record_name_change(path, (Operation::Name, "creating"), event)
+    }
+
+    fn record_name_change(
+        &mut self,
+        path: &Path,
+        (kind, verb): (Operation, &str),
+        event: impl FnOnce() -> DiskEvent,
+    ) -> Outcome {
+        let end = path.absolute.iter().rposition(|byte| *byte == b'/').unwrap_or(0);
+        if let Some((_, parent)) = self.translate(&path.absolute[..end]) {
+            let inode = self.stat_real(AT_FDCWD, &c_string(&parent), 0)?.inode;
+            self.kernel.touch(inode);
+        }
+        self.kernel.report_disk(path.area, event);
+        self.count_operation(kind, verb, &path.absolute);
+        Ok(0)
+    }
+
+    /// Makes a real call that changes a directory.
+    fn change_name<const N: usize>(&mut self, call: Call, path: &Path, rest: [u64; N]) -> Outcome {
+        self.save_checkpoint(path.area, true);
+        self.call_on_path(call, path, rest)
+    }
+
+    pub(crate) fn mkdirat(&mut self, [dir, path, mode, ..]: Args) -> Outcome {
+        let path = self.load_path(dir, path)?;
+        self.change_name(Call::Mkdirat, &path, [mode])?;
+        self.record_creation(&path, Vec::new())
+    }
+
+    pub(crate) fn mknodat(&mut self, [dir, path, mode, ..]: Args) -> Outcome {
+        let path = self.load_path(dir, path)?;
+        self.make_node(&path, mode as u32)
+    }
+
+    pub(crate) fn make_node(&mut self, path: &Path, mode: u32) -> Outcome {
+        if mode & S_IFMT == S_IFIFO {
+            return unsupported("created a named pipe");
+        }
+        self.change_name(Call::Mknodat, path, [mode.into(), 0])?;
+        self.record_creation(path, Vec::new())
+    }
+
+    pub(crate) fn symlinkat(&mut self, [target, dir, path, ..]: Args) -> Outcome {
+        let (target, path) = (self.load_string(target)?, self.load_path(dir, path)?);
+        let target = self.translate(&target).map_or(target, |(_, real)| real);
+        self.save_checkpoint(path.area, true);
+        let args = [Arg::In(&c_string(&target)), Arg::Value(path.dir), Arg::In(&path.real)];
+        self.real(Call::Symlinkat, &mut { args })?;
+        self.record_creation(&path, target)
+    }
+
+    pub(crate) fn unlinkat(&mut self, [dir, path, flags, ..]: Args) -> Outcome {
+        let path = self.load_path(dir, path)?;
+        self.change_name(Call::Unlinkat, &path, [flags])?;
+        let event = || DiskEvent::Remove { path: path.in_data() };
+        self.record_name_change(&path, (Operation::Name, "removing"), event)
+    }
+
+    /// Makes a real call on two paths. The data directory is a file system of its own.
+    fn call_on_paths(&mut self, call: Call, args: Args) -> Outcome<[Path; 2]> {
+        let [from, to] = [self.load_path(args[0], args[1])?, self.load_path(args[2], args[3])?];
+        let is_same_disk = (from.area == Area::Data) == (to.area == Area::Data);
+        require(is_same_disk || !self.kernel.config.reports_disk, EXDEV)?;
+        self.save_checkpoint(to.area, true);
+        let [a, b] = [&from, &to].map(|path| (Arg::Value(path.dir), Arg::In(&path.real)));
+        self.real(call, &mut [a.0, a.1, b.0, b.1, Arg::Value(args[4])])?;
+        Ok([from, to])
+    }
+
+    pub(crate) fn linkat(&mut self, args: Args) -> Outcome {
+        let [from, to] = self.call_on_paths(Call::Linkat, args)?;
+        let event = || DiskEvent::Link { from: from.in_data(), to: to.in_data() };
+        self.record_name_change(&to, (Operation::Name, "linking"), event)
+    }
+
+    pub(crate) fn renameat2(&mut self, args: Args) -> Outcome {
+        let ([from, to], exchanges) =
+            (self.call_on_paths(Call::Renameat2, args)?, args[4] & RENAME_EXCHANGE != 0);
+        let files = self.kernel.files.open.values_mut().filter_map(|file| match &mut file.object {
+            Object::Real(real) => Some(&mut real.path),
+            _ => None,
+        });
+        for path in files.chain(self.kernel.processes.values_mut().map(|it| &mut it.cwd)) {
+            if let Some(rest) = below(path, &from.absolute) {
+                *path = [&to.absolute, rest].concat();
+            } else if let Some(rest) = below(path, &to.absolute).filter(|_| exchanges) {
+                *path = [&from.absolute, rest].concat();
+            }
+        }
+        let event = || DiskEvent::Rename { from: from.in_data(), to: to.in_data(), exchanges };
+        self.record_name_change(&to, (Operation::Rename, "renaming a file to"), event)
+    }
+
+    pub(crate) fn truncate(&mut self, [path, length, ..]: Args) -> Outcome {
+        let path = self.load_path(AT_FDCWD, path)?;
+        let fd = self.open_path(&path, O_WRONLY, 0)?;
+        let result = self.ftruncate([fd, length, 0, 0, 0, 0]);
+        self.remove_descriptor(fd as u32).and(result)
+    }
+}

@@ -1,0 +1,223 @@
+//! The calls on a real file that is open.
+
+use alloc::vec::Vec;
+
+use super::paths::Area;
+use super::{Operation, RealFile};
+use crate::abi::{
+    EACCES, EAGAIN, EINVAL, ENODEV, ESPIPE, MILLISECOND, O_ACCMODE, O_APPEND, O_DSYNC, O_RDWR,
+    SEEK_CUR,
+};
+use crate::calls::{Caller, Outcome, Stop, fail};
+use crate::descriptors::Object;
+use crate::memory::Buffers;
+use crate::scheduler::Wait;
+use crate::{Arg, Args, Call, DiskEvent, Frame, NEVER};
+
+/// The time that a sync takes. It is long enough for other machines to act meanwhile.
+const SYNC_NS: u64 = MILLISECOND;
+const LOCK_NB: u64 = 4;
+const MAP_SHARED: u64 = 1;
+const MAP_ANONYMOUS: u64 = 0x20;
+const PROT_WRITE: u64 = 2;
+const MS_SYNC: u64 = 4;
+const FALLOC_FL_CLEARS: u64 = 0x12;
+
+impl Caller<'_> {
+    pub(super) fn real_file(&mut self, fd: u64) -> Outcome<&mut RealFile> {
+        let id = self.lookup(fd)?;
+        let Object::Real(real) = &mut self.kernel.file(id).object else { return fail(EINVAL) };
+        self.is_free = !real.is_private();
+        Ok(real)
+    }
+
+    pub(crate) fn real_fd(&mut self, fd: u64) -> Outcome {
+        self.real_file(fd).map(|real| real.fd)
+    }
+
+    pub(crate) fn read_real(&mut self, fd: u64, buffers: &Buffers, offset: Option<u64>) -> Outcome {
+        let (fd, mut done) = (self.real_fd(fd)?, 0);
+        for &[address, length] in &buffers.0 {
+            let count = match offset {
+                Some(offset) => self.forward(Call::Pread, [fd, address, length, offset + done]),
+                None => self.forward(Call::Read, [fd, address, length]),
+            }?;
+            done += count;
+            if count < length {
+                break;
+            }
+        }
+        Ok(done)
+    }
+
+    /// A write with `O_DSYNC` first takes the time of a sync.
+    pub(crate) fn write_real(
+        &mut self,
+        fd: u64,
+        buffers: &Buffers,
+        offset: Option<u64>,
+    ) -> Outcome {
+        let (file, flags) = (self.lookup(fd)?, self.file_of(fd)?.flags);
+        let &mut RealFile { fd: real, area, .. } = self.real_file(fd)?;
+        let is_synced = flags & O_DSYNC != 0 && area == Area::Data;
+        if is_synced {
+            self.wait_for_media()?;
+        }
+        let mut bytes = self.gather(buffers, 0, u64::MAX)?;
+        self.save_checkpoint(area, true);
+        let call = if offset.is_some() { Call::Pwrite } else { Call::Write };
+        let (length, at) = (bytes.len() as u64, offset.unwrap_or(0));
+        let count = self.real(
+            call,
+            &mut [Arg::Value(real), Arg::In(&bytes), Arg::Value(length), Arg::Value(at)],
+        )?;
+        if area == Area::Data && self.kernel.config.reports_disk && count > 0 {
+            let offset = match offset {
+                None => self.forward(Call::Lseek, [real, 0, SEEK_CUR])? - count,
+                Some(_) if flags & O_APPEND != 0 => self.stat_real_fd(real)?.size - count,
+                Some(offset) => offset,
+            };
+            bytes.truncate(count as usize);
+            self.kernel.report_disk(area, || DiskEvent::Write { file, offset, bytes, is_synced });
+        }
+        self.record_change(fd, "writing to").map(|_| count)
+    }
+
+    fn record_change(&mut self, fd: u64, verb: &str) -> Outcome {
+        let real = self.real_file(fd)?;
+        if real.is_private() {
+            let (inode, path) = (real.inode, real.path.clone());
+            self.kernel.touch(inode);
+            self.count_operation(Operation::Write, verb, &path);
+        }
+        Ok(0)
+    }
+
+    pub(super) fn record_resize(&mut self, fd: u64, length: u64) -> Outcome {
+        let (file, area) = (self.lookup(fd)?, self.real_file(fd)?.area);
+        self.kernel.report_disk(area, || DiskEvent::Resize { file, length });
+        self.record_change(fd, "resizing")
+    }
+
+    pub(crate) fn ftruncate(&mut self, [fd, length, ..]: Args) -> Outcome {
+        let &mut RealFile { fd: real, area, .. } = self.real_file(fd)?;
+        self.save_checkpoint(area, true);
+        self.forward(Call::Ftruncate, [real, length])?;
+        self.record_resize(fd, length)
+    }
+
+    /// Space is not reserved, because a memory file system would fill it.
+    pub(crate) fn fallocate(&mut self, [fd, mode, offset, length, ..]: Args) -> Outcome {
+        let (file, &mut RealFile { fd: real, area, .. }) = (self.lookup(fd)?, self.real_file(fd)?);
+        let size = self.stat_real_fd(real)?.size;
+        match mode {
+            0 => return self.ftruncate([fd, size.max(offset.saturating_add(length)), 0, 0, 0, 0]),
+            1 => return Ok(0),
+            _ if mode & FALLOC_FL_CLEARS == 0 => return fail(crate::abi::EOPNOTSUPP),
+            _ => self.forward(Call::Fallocate, [real, mode, offset, length])?,
+        };
+        self.kernel.report_disk(area, || DiskEvent::Clear { file, offset, length });
+        let size = self.stat_real_fd(real)?.size;
+        self.record_resize(fd, size)
+    }
+
+    /// Lets the time pass that a sync takes. Before a power loss, the sync never completes.
+    fn wait_for_media(&mut self) -> Outcome<()> {
+        self.is_free = false;
+        if self.kernel.disk.stalls_syncs {
+            self.kernel.outbox.push(Frame::Stopped { operation: "starting a sync".into() });
+            (self.thread().wait, self.thread().deadline) = (Wait::Busy, NEVER);
+            return Err(Stop::Block);
+        }
+        let now = self.kernel.clock.now;
+        self.stay_busy((now + SYNC_NS / 2).next_multiple_of(SYNC_NS) - now)
+    }
+
+    fn complete_sync(&mut self, event: DiskEvent, path: &[u8]) -> Outcome {
+        self.wait_for_media()?;
+        self.kernel.report_disk(Area::Data, || event);
+        self.count_operation(Operation::Sync, "syncing", path);
+        Ok(0)
+    }
+
+    pub(crate) fn fsync(&mut self, [fd, ..]: Args) -> Outcome {
+        let file = self.lookup(fd)?;
+        match &self.kernel.file(file).object {
+            Object::Real(RealFile { area: Area::Data, path, .. }) => {
+                let path = path.clone();
+                self.complete_sync(DiskEvent::Sync { file }, &path)
+            }
+            Object::Real(_) | Object::Log(_) => Ok(0),
+            _ => fail(EINVAL),
+        }
+    }
+
+    pub(crate) fn sync(&mut self, _: Args) -> Outcome {
+        self.complete_sync(DiskEvent::SyncAll, crate::DATA_DIR.as_bytes())
+    }
+
+    pub(crate) fn msync(&mut self, [_, _, flags, ..]: Args) -> Outcome {
+        match flags & MS_SYNC {
+            0 => Ok(0),
+            _ => self.complete_sync(DiskEvent::SyncMapped, crate::DATA_DIR.as_bytes()),
+        }
+    }
+
+    pub(crate) fn mmap(&mut self, mut args @ [_, _, protection, flags, fd, _]: Args) -> Outcome {
+        if flags & MAP_ANONYMOUS == 0 {
+            let (file, mode) = (self.lookup(fd)?, self.file_of(fd)?.flags & O_ACCMODE);
+            let &mut RealFile { fd: real, area, .. } = self.real_file(fd).map_err(|_| ENODEV)?;
+            // `mprotect` can make a mapping writable later, but only one without any access is
+            // likely to be changed so.
+            if flags & MAP_SHARED != 0
+                && mode == O_RDWR
+                && (protection & PROT_WRITE != 0 || protection == 0)
+            {
+                self.kernel.report_disk(area, || DiskEvent::Map { file });
+            }
+            args[4] = real;
+        }
+        self.is_free = true;
+        self.forward(Call::Mmap, args)
+    }
+
+    pub(crate) fn lseek(&mut self, [fd, offset, whence, ..]: Args) -> Outcome {
+        match self.file_of(fd)?.object {
+            Object::Real(_) => {}
+            Object::Stream(_) | Object::Listener(_) | Object::Datagrams(_) => return fail(ESPIPE),
+            _ => return Ok(0),
+        }
+        let real = self.real_file(fd)?;
+        real.listing = real.listing.take().filter(|_| whence == SEEK_CUR);
+        let real = real.fd;
+        self.forward(Call::Lseek, [real, offset, whence])
+    }
+
+    pub(crate) fn flock(&mut self, [fd, operation, ..]: Args) -> Outcome {
+        let Ok(real) = self.real_fd(fd) else { return self.lookup(fd).map(|_| 0) };
+        match operation & LOCK_NB {
+            0 => self.wait_for_lock(Call::Flock, [real, operation | LOCK_NB, 0]),
+            _ => self.forward(Call::Flock, [real, operation]),
+        }
+    }
+
+    /// Repeats a real call that tries to take a lock, once in every ms.
+    pub(crate) fn wait_for_lock(&mut self, call: Call, args: [u64; 3]) -> Outcome {
+        match self.forward(call, args) {
+            Err(Stop::Error(EAGAIN | EACCES)) => {
+                let attempt = &mut self.thread().attempt;
+                (attempt.is_retry, attempt.is_restartable) = (false, true);
+                self.wait(Wait::Deadline, Some(1)).map(|()| 0)
+            }
+            other => other,
+        }
+    }
+
+    pub(crate) fn memfd_create(&mut self, [name, flags, ..]: Args) -> Outcome {
+        let real = self.forward(Call::MemfdCreate, [name, flags])?;
+        let (dir, real_path, absolute) = (0, Vec::new(), b"/memfd".to_vec());
+        let path = super::paths::Path { dir, real: real_path, absolute, area: Area::Temp };
+        let inode = self.stat_real_fd(real)?.inode;
+        self.install_real(real, &path, O_RDWR | (flags & 1) * crate::abi::O_CLOEXEC, inode)
+    }
+}

@@ -1,0 +1,144 @@
+//! The files that describe the machine: those in `/proc`, `/sys` and `/dev`, and the resolver's.
+//! The model provides the ones that runtimes need, and hides the rest.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::paths::{Path, below};
+use crate::abi::{EACCES, ENOENT, ENXIO, O_ACCMODE, S_IFDIR, S_IFREG};
+use crate::calls::{Caller, Outcome, fail, require};
+use crate::descriptors::Object;
+use crate::machine::{CPUS, MEMORY_BYTES, RELEASE};
+use crate::memory::c_string;
+use crate::net::listener::BACKLOG_MAX;
+use crate::{Arg, Call, Stat};
+
+const HIDDEN: [&[u8]; 4] = [b"/proc", b"/sys", b"/var/run/nscd", b"/run/systemd"];
+/// The C library finds the first thread's stack here.
+const MAPS: &[u8] = b"/proc/self/maps";
+const DIRECTORIES: [&[u8]; 3] = [b"/proc", b"/proc/self", b"/sys"];
+const RANDOM_DEVICES: [&[u8]; 2] = [b"/dev/random", b"/dev/urandom"];
+const STANDARD_STREAMS: [&[u8]; 3] = [b"/dev/stdin", b"/dev/stdout", b"/dev/stderr"];
+/// The memory that every process appears to use, in pages.
+const RESIDENT_PAGES: u64 = 8_192;
+
+/// Returns the descriptor that a path stands for.
+fn descriptor_of(path: &[u8]) -> Option<u64> {
+    let standard = STANDARD_STREAMS.iter().position(|it| *it == path).map(|fd| fd as u64);
+    let number = path.strip_prefix(b"/proc/self/fd/").or(path.strip_prefix(b"/dev/fd/"));
+    standard.or_else(|| str::from_utf8(number?).ok()?.parse().ok())
+}
+
+impl Caller<'_> {
+    /// Names the calling process `self`, and follows the links to its executable and its files.
+    pub(super) fn follow_system_link(&mut self, path: Vec<u8>) -> Outcome<Vec<u8>> {
+        if !path.starts_with(b"/proc/") && !path.starts_with(b"/dev/") {
+            return Ok(path);
+        }
+        let own = below(&path, format!("/proc/{}", self.pid).as_bytes());
+        let path = own.map(|rest| [b"/proc/self", rest].concat()).unwrap_or(path);
+        Ok(self.read_system_link(&path)?.filter(|it| it.starts_with(b"/")).unwrap_or(path))
+    }
+
+    pub(super) fn read_system_link(&mut self, path: &[u8]) -> Outcome<Option<Vec<u8>>> {
+        let Some(fd) = descriptor_of(path) else {
+            let is_own = below(path, format!("/proc/{}", self.pid).as_bytes()) == Some(b"/exe");
+            let is_executable = is_own || path == b"/proc/self/exe";
+            return Ok(is_executable.then(|| self.process().executable.clone()));
+        };
+        let id = self.lookup(fd).map_err(|_| ENOENT)?;
+        Ok(Some(match &self.kernel.file(id).object {
+            Object::Real(real) if real.path != b"/memfd" => real.path.clone(),
+            _ => format!("pipe:[{id}]").into(),
+        }))
+    }
+
+    fn system_file_contents(&mut self, path: &[u8]) -> Option<String> {
+        let (pid, kib) = (self.pid, MEMORY_BYTES >> 10);
+        let each_cpu = |describe: fn(u32) -> String| (0..CPUS).map(describe).collect::<String>();
+        Some(match str::from_utf8(path).ok()? {
+            "/etc/hosts" => self.kernel.config.hosts.clone(),
+            "/etc/hostname" | "/proc/sys/kernel/hostname" => self.kernel.config.name.clone() + "\n",
+            "/etc/resolv.conf" => "nameserver 127.0.0.1\n".into(),
+            "/etc/nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files\n".into(),
+            "/proc/sys/kernel/osrelease" => format!("{RELEASE}\n"),
+            "/proc/sys/net/core/somaxconn" => format!("{BACKLOG_MAX}\n"),
+            "/proc/sys/vm/overcommit_memory" => "1\n".into(),
+            "/proc/sys/vm/max_map_count" => "262144\n".into(),
+            "/proc/loadavg" => format!("0.00 0.00 0.00 1/1 {pid}\n"),
+            "/proc/uptime" => "1000.00 1000.00\n".into(),
+            "/proc/meminfo" => {
+                format!("MemTotal: {kib} kB\nMemFree: {0} kB\nMemAvailable: {0} kB\n", kib / 2)
+            }
+            "/proc/cpuinfo" => {
+                each_cpu(|cpu| format!("processor\t: {cpu}\nmodel name\t: squall\n\n"))
+            }
+            "/proc/stat" => {
+                let cpus = each_cpu(|cpu| format!("cpu{cpu} 0 0 0 0 0 0 0 0 0 0\n"));
+                format!("cpu  0 0 0 0 0 0 0 0 0 0\n{cpus}btime 0\n")
+            }
+            "/sys/devices/system/cpu/online"
+            | "/sys/devices/system/cpu/possible"
+            | "/sys/devices/system/cpu/present" => format!("0-{}\n", CPUS - 1),
+            "/proc/self/statm" => format!("{0} {0} 0 0 0 0 0\n", RESIDENT_PAGES),
+            "/proc/self/status" => {
+                format!("Name:\tnode\nPid:\t{pid}\nVmRSS:\t{} kB\n", RESIDENT_PAGES * 4)
+            }
+            "/proc/self/stat" => {
+                let (parent, zeros) = (self.process().parent, |count| "0 ".repeat(count));
+                let memory = format!("{} {RESIDENT_PAGES}", RESIDENT_PAGES << 12);
+                format!("{pid} (node) R {parent} {}{memory} {}0\n", zeros(18), zeros(27))
+            }
+            "/proc/self/cmdline" => {
+                let args: Vec<u8> =
+                    self.process().args.iter().flat_map(|it| c_string(it)).collect();
+                String::from_utf8_lossy(&args).into()
+            }
+            _ => return None,
+        })
+    }
+
+    /// Returns the attributes of a path, unless the real kernel provides the file.
+    pub(super) fn stat_system_file(&mut self, path: &Path) -> Outcome<Option<Stat>> {
+        let path = &path.absolute[..];
+        let stat = |mode, size| Some(Stat { mode, size, links: 1, inode: 1, ..Stat::default() });
+        if let Some(fd) = descriptor_of(path) {
+            return self.stat_fd(fd).map(Some);
+        } else if let Some(contents) = self.system_file_contents(path) {
+            return Ok(stat(S_IFREG | 0o444, contents.len() as u64));
+        } else if DIRECTORIES.contains(&path) {
+            return Ok(stat(S_IFDIR | 0o555, 0));
+        }
+        let is_hidden = path != MAPS && HIDDEN.iter().any(|dir| below(path, dir).is_some());
+        require(!is_hidden, ENOENT).map(|()| None)
+    }
+
+    /// Opens a path, unless the real kernel provides the file.
+    pub(super) fn open_system_file(&mut self, path: &Path, flags: u64) -> Outcome<Option<u64>> {
+        let name = &path.absolute[..];
+        if let Some(fd) = descriptor_of(name) {
+            let file = self.lookup(fd)?;
+            return self.install(file, flags).map(Some);
+        } else if RANDOM_DEVICES.contains(&name) {
+            return self.open_object(Object::Random, flags).map(Some);
+        } else if name == b"/dev/tty" {
+            return fail(ENXIO);
+        }
+        let Some(contents) = self.system_file_contents(name) else {
+            return require(self.stat_system_file(path)?.is_none(), EACCES).map(|()| None);
+        };
+        require(flags & O_ACCMODE == 0, EACCES)?;
+        let fd = self.real(Call::MemfdCreate, &mut [Arg::In(b"file\0"), Arg::Value(0)])?;
+        let length = Arg::Value(contents.len() as u64);
+        self.real(
+            Call::Pwrite,
+            &mut [Arg::Value(fd), Arg::In(contents.as_bytes()), length, Arg::Value(0)],
+        )?;
+        // As a private file, it gets a time from the model.
+        let (area, inode) = (super::Area::Temp, self.stat_real_fd(fd)?.inode);
+        self.kernel.disk.inodes.remove(&inode);
+        let path = Path { dir: 0, real: Vec::new(), absolute: name.to_vec(), area };
+        self.install_real(fd, &path, flags, inode).map(Some)
+    }
+}

@@ -1,0 +1,338 @@
+//! The turns that squall and a simulated machine exchange, and their encoding.
+//!
+//! squall sends the time and the frames that have arrived. The machine runs until all its threads
+//! wait, or for at most [`TURN_NS`], and replies with its own frames and its next deadline. Both
+//! sides come from the same build, so the encoding is not stable.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::{Ipv4Addr, SocketAddrV4};
+
+/// The deadline of a machine that waits only for input.
+pub const NEVER: u64 = u64::MAX;
+/// How far a machine's clock may run ahead within one turn. Its output must take at least this long
+/// to arrive anywhere, so that no effect has an earlier timestamp than its cause.
+pub const TURN_NS: u64 = 1_000_000;
+
+trait Wire: Sized {
+    fn put(&self, out: &mut Vec<u8>);
+    fn take(input: &mut &[u8]) -> Option<Self>;
+
+    fn put_all(items: &[Self], out: &mut Vec<u8>) {
+        items.iter().for_each(|item| item.put(out));
+    }
+
+    fn take_all(count: usize, input: &mut &[u8]) -> Option<Vec<Self>> {
+        (0..count).map(|_| Self::take(input)).collect()
+    }
+}
+
+/// Defines a struct or an enum together with its encoding.
+macro_rules! wire {
+    ($(#[$meta:meta])* struct $name:ident {
+        $($(#[$doc:meta])* $field:ident: $type:ty,)*
+    }) => {
+        $(#[$meta])*
+        #[derive(Clone, Debug, Default, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub struct $name { $($(#[$doc])* pub $field: $type,)* }
+
+        impl Wire for $name {
+            fn put(&self, out: &mut Vec<u8>) {
+                $(self.$field.put(out);)*
+            }
+
+            fn take(input: &mut &[u8]) -> Option<Self> {
+                Some(Self { $($field: Wire::take(input)?,)* })
+            }
+        }
+    };
+    ($(#[$meta:meta])* enum $name:ident {
+        $($(#[$doc:meta])* $variant:ident $({ $($field:ident: $type:ty),* })?,)*
+    }) => {
+        $(#[$meta])*
+        #[derive(Clone, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
+        #[allow(missing_docs, reason = "each variant's comment describes its fields")]
+        pub enum $name { $($(#[$doc])* $variant $({ $($field: $type),* })?,)* }
+
+        const _: () = {
+            enum Tag { $($variant,)* }
+
+            impl Wire for $name {
+                fn put(&self, out: &mut Vec<u8>) {
+                    match self {
+                        $(Self::$variant $({ $($field),* })? => {
+                            out.push(Tag::$variant as u8);
+                            $($($field.put(out);)*)?
+                        })*
+                    }
+                }
+
+                fn take(input: &mut &[u8]) -> Option<Self> {
+                    let tag = u8::take(input)?;
+                    $(if tag == Tag::$variant as u8 {
+                        return Some(Self::$variant $({ $($field: Wire::take(input)?),* })?);
+                    })*
+                    None
+                }
+            }
+        };
+    };
+}
+
+wire! {
+    /// Half of an exchange.
+    struct Turn {
+        /// To a machine, the time in ns. From a machine, when it next needs a turn, or [`NEVER`].
+        time: u64,
+        /// To a machine, its wall clock at time 0, in ns since 1970.
+        wall_offset: u64,
+        /// The frames, in order.
+        frames: Vec<Frame>,
+    }
+}
+
+wire! {
+    /// The identity of a machine.
+    struct Config {
+        /// A number that no other machine of the run has.
+        index: u32,
+        /// The seed of all random bytes and thread schedules.
+        seed: u64,
+        /// The host name.
+        name: String,
+        /// The address. Other addresses in its /24 network are routed through squall.
+        ip: u32,
+        /// The contents of `/etc/hosts`.
+        hosts: String,
+        /// The real directory that appears as [`DATA_DIR`](crate::DATA_DIR).
+        data_dir: Vec<u8>,
+        /// The real directory that receives new entries of `/tmp` and `/dev/shm`.
+        temp_dir: Vec<u8>,
+        /// While this directory exists, the data is copied into it before each change.
+        checkpoint_dir: Option<Vec<u8>>,
+        /// Whether to send a [`DiskEvent`] for each change to the data.
+        reports_disk: bool,
+        /// One call in this many lets another thread run first.
+        preempt_one_in: u64,
+        /// One wake-up in this many is delayed, in a process with several threads. 0 means none.
+        stall_one_in: u64,
+        /// The longest such delay, in ms.
+        stall_max_ms: u64,
+    }
+}
+
+wire! {
+    /// A program to start.
+    struct Command {
+        /// The number by which frames refer to it.
+        id: u32,
+        /// The program's path, followed by its arguments.
+        args: Vec<Vec<u8>>,
+        /// The environment, as `NAME=value`.
+        env: Vec<Vec<u8>>,
+        /// The working directory.
+        cwd: Vec<u8>,
+        /// The stream end that it reads as stdin. By default, stdin is empty.
+        stdin: Option<u64>,
+        /// The stream end that it writes as stdout. By default, stdout goes to its log.
+        stdout: Option<u64>,
+    }
+}
+
+wire! {
+    /// A message to one end of a stream. The ends of a stream differ only in their lowest bit.
+    enum Segment {
+        /// Opens a TCP connection.
+        Connect { src: SocketAddrV4, dest: SocketAddrV4 },
+        /// A listener has taken the connection.
+        Accept,
+        /// The next bytes.
+        Data { bytes: Vec<u8> },
+        /// The peer has read this many bytes, so as many more may be sent.
+        Window { bytes: u64 },
+        /// The peer sends no more data.
+        Finish,
+        /// The peer has refused or aborted the connection.
+        Reset,
+        /// The peer has lost power, which only a keep-alive probe can reveal.
+        Vanish,
+    }
+}
+
+wire! {
+    /// A change to the data directory. Paths are relative to it.
+    enum DiskEvent {
+        /// An entry was created. `mode` includes its type, and `target` is that of a symbolic link.
+        Create { path: Vec<u8>, mode: u32, target: Vec<u8> },
+        /// A file or directory was opened. Later events refer to it as `file`.
+        Open { path: Vec<u8>, file: u64 },
+        /// Its last descriptor was closed.
+        Close { file: u64 },
+        /// A hard link was created.
+        Link { from: Vec<u8>, to: Vec<u8> },
+        /// An entry was renamed, or two were exchanged.
+        Rename { from: Vec<u8>, to: Vec<u8>, exchanges: bool },
+        /// An entry was removed.
+        Remove { path: Vec<u8> },
+        /// Bytes were written, and also synced if the file has `O_DSYNC`.
+        Write { file: u64, offset: u64, bytes: Vec<u8>, is_synced: bool },
+        /// The length was set.
+        Resize { file: u64, length: u64 },
+        /// A range was set to zero.
+        Clear { file: u64, offset: u64, length: u64 },
+        /// The file was mapped for writing, so that it can change without an event.
+        Map { file: u64 },
+        /// A sync of the file has completed.
+        Sync { file: u64 },
+        /// A sync of some mapped file has completed.
+        SyncMapped,
+        /// A sync of the whole file system has completed.
+        SyncAll,
+    }
+}
+
+wire! {
+    /// A message between squall and a machine.
+    enum Frame {
+        /// A segment for the stream end `end`.
+        Segment { end: u64, segment: Segment },
+        /// A UDP datagram.
+        Datagram { src: SocketAddrV4, dest: SocketAddrV4, bytes: Vec<u8> },
+        /// The first frame to a machine.
+        Configure { config: Config },
+        /// Starts a program.
+        Spawn { command: Command },
+        /// Kills all processes. With a power loss, their peers are not told.
+        Kill { loses_power: bool },
+        /// Stops all processes.
+        Pause,
+        /// Continues all processes.
+        Resume,
+        /// Stops all processes after this many changes to the data, of one of the `kinds`: a bit
+        /// each for writes, syncs, renames and other changes to names. Zero cancels that.
+        StopAfter { operations: u64, kinds: u32 },
+        /// Keeps syncs from completing until the next kill.
+        StallSyncs,
+        /// The machine has stopped after a file operation, or a sync has stalled.
+        Stopped { operation: String },
+        /// Output of a command.
+        Log { command: u32, bytes: Vec<u8> },
+        /// A command has ended, with a status as from `waitpid`.
+        Exited { command: u32, status: u32 },
+        /// A change to the data directory.
+        Disk { event: DiskEvent },
+        /// A program has read the wall clock, for the first time since its offset changed.
+        ClockRead,
+        /// A program asked for a feature that the machine lacks, and may be able to do without.
+        Missing { feature: String },
+        /// The machine has halted, because a program did something that cannot be simulated.
+        Unsupported { what: String },
+    }
+}
+
+impl Turn {
+    /// Appends the turn's length, as four bytes, and the turn.
+    pub fn encode(&self, out: &mut Vec<u8>) {
+        let start = out.len();
+        0_u32.put(out);
+        self.put(out);
+        let length = (out.len() - start - 4) as u32;
+        out[start..start + 4].copy_from_slice(&length.to_le_bytes());
+    }
+
+    /// Decodes what [`Turn::encode`] wrote. Returns `None` if that is incomplete.
+    #[must_use]
+    pub fn decode(mut bytes: &[u8]) -> Option<Self> {
+        let length = u32::take(&mut bytes)?;
+        Self::take(&mut bytes.get(..length as usize)?)
+    }
+}
+
+macro_rules! integers {
+    ($($type:ty),*) => {$(
+        impl Wire for $type {
+            fn put(&self, out: &mut Vec<u8>) {
+                out.extend_from_slice(&self.to_le_bytes());
+            }
+
+            fn take(input: &mut &[u8]) -> Option<Self> {
+                Some(Self::from_le_bytes(input.split_off(..size_of::<Self>())?.try_into().ok()?))
+            }
+        }
+    )*};
+}
+
+integers!(u16, u32, u64);
+
+impl Wire for u8 {
+    fn put(&self, out: &mut Vec<u8>) {
+        out.push(*self);
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Self> {
+        input.split_off_first().copied()
+    }
+
+    fn put_all(items: &[Self], out: &mut Vec<u8>) {
+        out.extend_from_slice(items);
+    }
+
+    fn take_all(count: usize, input: &mut &[u8]) -> Option<Vec<Self>> {
+        input.split_off(..count).map(<[Self]>::to_vec)
+    }
+}
+
+impl Wire for bool {
+    fn put(&self, out: &mut Vec<u8>) {
+        out.push(u8::from(*self));
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Self> {
+        u8::take(input).map(|byte| byte != 0)
+    }
+}
+
+impl<T: Wire> Wire for Vec<T> {
+    fn put(&self, out: &mut Vec<u8>) {
+        (self.len() as u32).put(out);
+        T::put_all(self, out);
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Self> {
+        T::take_all(u32::take(input)? as usize, input)
+    }
+}
+
+impl<T: Wire> Wire for Option<T> {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.is_some().put(out);
+        T::put_all(self.as_slice(), out);
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Self> {
+        if bool::take(input)? { T::take(input).map(Some) } else { Some(None) }
+    }
+}
+
+impl Wire for String {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.as_bytes().to_vec().put(out);
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Self> {
+        Self::from_utf8(Wire::take(input)?).ok()
+    }
+}
+
+impl Wire for SocketAddrV4 {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.ip().to_bits().put(out);
+        self.port().put(out);
+    }
+
+    fn take(input: &mut &[u8]) -> Option<Self> {
+        Some(Self::new(Ipv4Addr::from_bits(u32::take(input)?), u16::take(input)?))
+    }
+}

@@ -1,0 +1,157 @@
+//! The state of a machine, and the frames that change it from outside.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::abi::SIGKILL;
+use crate::descriptors::Files;
+use crate::disk::Disk;
+use crate::frames::{Config, Frame, TURN_NS, Turn};
+use crate::net::Network;
+use crate::processes::{Process, Thread};
+use crate::scheduler::Chore;
+use crate::time::Clock;
+use crate::time::timers::Timer;
+
+/// The process that runs no program. It starts the commands, and is the real parent of all others.
+pub const INIT: u32 = 1;
+/// Where programs see their data directory. A path that differed between runs could change them.
+pub const DATA_DIR: &str = "/squall-data";
+/// The distance between the first process ids of two machines, which share a temporary directory.
+const IDS_PER_MACHINE: u32 = 10_000;
+
+/// One simulated machine.
+#[derive(Default)]
+pub struct Kernel {
+    pub(crate) config: Config,
+    pub(crate) clock: Clock,
+    pub(crate) timers: BTreeMap<u64, Timer>,
+    /// The source of the bytes that programs ask for.
+    pub(crate) entropy: Random,
+    /// The source of the scheduler's choices.
+    pub(crate) schedule: Random,
+    pub(crate) threads: BTreeMap<u32, Thread>,
+    pub(crate) processes: BTreeMap<u32, Process>,
+    pub(crate) last_id: u32,
+    /// The thread that has the CPU.
+    pub(crate) current: Option<u32>,
+    /// The work that must be done before any thread continues.
+    pub(crate) chores: VecDeque<Chore>,
+    /// The number of consecutive calls that took no time.
+    pub(crate) free_calls: u32,
+    pub(crate) is_paused: bool,
+    pub(crate) is_halted: bool,
+    pub(crate) files: Files,
+    pub(crate) network: Network,
+    pub(crate) disk: Disk,
+    pub(crate) outbox: Vec<Frame>,
+    /// The missing features that have been reported.
+    missing: Vec<&'static str>,
+}
+
+/// A `SplitMix64` generator.
+#[derive(Default)]
+pub(crate) struct Random(u64);
+
+impl Random {
+    fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ mixed >> 31
+    }
+
+    pub(crate) fn below(&mut self, bound: u64) -> u64 {
+        if bound > 1 { self.next() % bound } else { 0 }
+    }
+
+    pub(crate) fn fill(&mut self, bytes: &mut [u8]) {
+        for chunk in bytes.chunks_mut(8) {
+            chunk.copy_from_slice(&self.next().to_le_bytes()[..chunk.len()]);
+        }
+    }
+}
+
+impl core::fmt::Debug for Kernel {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("Kernel").field("config", &self.config).finish_non_exhaustive()
+    }
+}
+
+impl Kernel {
+    /// Advances the clock, and applies the frames that have arrived.
+    pub fn begin_turn(&mut self, turn: Turn) {
+        self.clock.begin_turn(turn.time, turn.time + TURN_NS, turn.wall_offset);
+        for frame in turn.frames {
+            match frame {
+                Frame::Segment { end, segment } => self.receive_segment(end, segment),
+                Frame::Datagram { src, dest, bytes } => {
+                    self.receive_datagram(src, dest, bytes);
+                }
+                Frame::Configure { config } => self.configure(config),
+                Frame::Spawn { command } => self.spawn(command),
+                Frame::Kill { loses_power } => self.kill_all(loses_power),
+                Frame::Pause => self.is_paused = true,
+                Frame::Resume => self.is_paused = false,
+                Frame::StopAfter { operations, kinds } => self.disk.stop_after(operations, kinds),
+                Frame::StallSyncs => self.disk.stalls_syncs = true,
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns the frames of this turn, and the time at which the machine needs the next.
+    pub fn end_turn(&mut self) -> Turn {
+        Turn {
+            time: self.next_deadline(),
+            wall_offset: 0,
+            frames: core::mem::take(&mut self.outbox),
+        }
+    }
+
+    /// Stops the machine for good. `what` completes "the program", as in "called ptrace".
+    pub fn halt(&mut self, what: String) {
+        if !core::mem::replace(&mut self.is_halted, true) {
+            self.outbox.push(Frame::Unsupported { what });
+        }
+        self.current = None;
+    }
+
+    /// Returns a thread's saved context, which only the [`Host`](crate::Host) interprets.
+    pub fn context_mut(&mut self, thread: u32) -> Option<&mut Vec<u8>> {
+        self.threads.get_mut(&thread).map(|thread| &mut thread.context)
+    }
+
+    /// Notes that a program was refused a feature, which may explain why it fails.
+    pub(crate) fn report_missing(&mut self, feature: &'static str) {
+        if !self.missing.contains(&feature) {
+            self.missing.push(feature);
+            self.outbox.push(Frame::Missing { feature: feature.into() });
+        }
+    }
+
+    fn configure(&mut self, config: Config) {
+        let mut seeds = Random(config.seed);
+        (self.entropy, self.schedule) = (Random(seeds.next()), Random(seeds.next()));
+        self.last_id = (config.index + 1) * IDS_PER_MACHINE;
+        self.config = config;
+    }
+
+    fn kill_all(&mut self, loses_power: bool) {
+        let sent = self.outbox.len();
+        while let Some(pid) = self.processes.keys().next().copied() {
+            self.terminate(pid, SIGKILL);
+            self.processes.remove(&pid);
+        }
+        if loses_power {
+            for frame in &mut self.outbox[sent..] {
+                if let Frame::Segment { segment, .. } = frame {
+                    *segment = crate::Segment::Vanish;
+                }
+            }
+        }
+        self.is_paused = false;
+        self.disk.reset(loses_power);
+    }
+}

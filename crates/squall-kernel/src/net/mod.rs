@@ -1,0 +1,48 @@
+//! TCP and UDP over IPv4, Unix sockets and pipes.
+//!
+//! All streams use the same segments. Those for an end on this machine take effect at once, and
+//! the others go to squall, which delivers them reliably and in order.
+
+mod connection;
+pub(crate) mod datagram;
+mod interfaces;
+pub(crate) mod listener;
+mod messages;
+mod options;
+pub(crate) mod socket;
+pub(crate) mod stream;
+
+use alloc::collections::BTreeMap;
+use core::net::Ipv4Addr;
+
+use crate::descriptors::FileId;
+use crate::kernel::Kernel;
+
+const NETMASK: u32 = 0xffff_ff00;
+
+#[derive(Default)]
+pub(crate) struct Network {
+    /// The file of each stream end that can still receive segments.
+    ends: BTreeMap<u64, FileId>,
+    /// The number of ephemeral ports that have been tried.
+    ports_tried: u32,
+}
+
+impl Kernel {
+    const fn ip(&self) -> Ipv4Addr {
+        Ipv4Addr::from_bits(self.config.ip)
+    }
+
+    fn is_local(&self, ip: Ipv4Addr) -> bool {
+        ip.is_loopback() || ip.is_unspecified() || ip == self.ip()
+    }
+
+    fn is_reachable(&self, ip: Ipv4Addr) -> bool {
+        self.is_local(ip) || self.config.ip != 0 && (ip.to_bits() ^ self.config.ip) & NETMASK == 0
+    }
+
+    /// Returns the first end of a stream that no machine has used.
+    const fn new_end(&mut self) -> u64 {
+        ((self.config.index as u64 + 1) << 40 | self.new_id()) << 1
+    }
+}

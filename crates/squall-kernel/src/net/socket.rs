@@ -1,0 +1,264 @@
+//! Creates sockets, and gives them addresses.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::vec::Vec;
+use core::net::{Ipv4Addr, SocketAddrV4};
+
+use super::datagram::Datagrams;
+use super::stream::{Kind, State, Stream};
+use crate::Args;
+use crate::abi::{
+    AF_INET, AF_INET6, AF_NETLINK, AF_UNIX, AT_FDCWD, EADDRINUSE, EADDRNOTAVAIL, EAFNOSUPPORT,
+    EEXIST, EINVAL, ENOTCONN, ENOTSOCK, EOPNOTSUPP, EPROTONOSUPPORT, IPPROTO_TCP, IPPROTO_UDP,
+    O_NONBLOCK, O_RDWR, S_IFSOCK, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_SEQPACKET,
+    SOCK_STREAM, SOL_SOCKET,
+};
+use crate::calls::{Caller, Outcome, Stop, fail, require, unsupported};
+use crate::descriptors::{FileId, Object};
+use crate::kernel::Kernel;
+use crate::memory::{c_string, integers, number, padded};
+
+/// Linux's default range of ephemeral ports.
+const FIRST_PORT: u32 = 32_768;
+const PORTS: u32 = 28_232;
+const ADDRESS_BYTES_MAX: u32 = 128;
+const TYPE_MASK: u32 = 0xf;
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Address {
+    Unspecified,
+    Inet(SocketAddrV4),
+    /// A path, a name that starts with a zero byte, or nothing.
+    Unix(Vec<u8>),
+    Netlink(u32),
+}
+
+#[derive(Clone)]
+pub(crate) struct Socket {
+    pub(super) family: u32,
+    pub(super) kind: u32,
+    pub(super) local: Address,
+    pub(super) peer: Address,
+    /// The error that the next call reports, or 0.
+    pub(crate) error: i32,
+    /// The options that have been set, by level and name.
+    pub(super) options: BTreeMap<(u32, u32), Vec<u8>>,
+}
+
+impl Address {
+    /// Returns whether a socket that is bound to this address receives traffic for `dest`.
+    pub(super) fn accepts(&self, dest: &Self) -> bool {
+        match (self, dest) {
+            (Self::Inet(own), Self::Inet(dest)) if own.ip().is_unspecified() => {
+                own.port() == dest.port()
+            }
+            _ => self == dest,
+        }
+    }
+
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let with = |family: u32, rest: &[u8]| [&(family as u16).to_le_bytes(), rest].concat();
+        match self {
+            Self::Unspecified => Vec::new(),
+            Self::Inet(it) => {
+                with(AF_INET, &[&it.port().to_be_bytes()[..], &it.ip().octets(), &[0; 8]].concat())
+            }
+            Self::Unix(name) if name.first().is_none_or(|it| *it == 0) => with(AF_UNIX, name),
+            Self::Unix(path) => with(AF_UNIX, &c_string(path)),
+            Self::Netlink(port) => integers(&[AF_NETLINK, *port, 0]),
+        }
+    }
+}
+
+impl Socket {
+    fn new(family: u32, kind: u32, local: Address) -> Self {
+        Self { family, kind, local, peer: Address::Unspecified, error: 0, options: BTreeMap::new() }
+    }
+
+    pub(super) fn take_error(&mut self) -> Outcome<()> {
+        let error = core::mem::take(&mut self.error);
+        require(error == 0, error)
+    }
+}
+
+impl Kernel {
+    pub(super) fn socket(&mut self, id: FileId) -> &mut Socket {
+        self.file(id).socket.as_mut().expect("the file is a socket")
+    }
+
+    /// Returns whether another socket keeps this one from using an address.
+    pub(super) fn is_in_use(&self, id: FileId, address: SocketAddrV4) -> bool {
+        let Some(own) = &self.files.open[&id].socket else { return false };
+        self.files.open.iter().any(|(other_id, file)| {
+            let Some(other @ Socket { local: Address::Inet(bound), .. }) = &file.socket else {
+                return false;
+            };
+            let both = |name| [own, other].iter().all(|it| it.option(SOL_SOCKET, name) > Some(0));
+            let is_listening = matches!(file.object, Object::Listener(_));
+            let ips = [bound.ip(), address.ip()];
+            (bound.port(), other.kind) == (address.port(), own.kind)
+                && *other_id != id
+                && (ips[0] == ips[1] || ips.iter().any(|ip| ip.is_unspecified()))
+                && !both(SO_REUSEPORT)
+                && (is_listening || !both(SO_REUSEADDR))
+        })
+    }
+
+    /// Gives an IPv4 socket an ephemeral port if it has none, and returns its address.
+    pub(super) fn bind_if_unbound(&mut self, id: FileId) -> Outcome<SocketAddrV4> {
+        let Address::Inet(mut address) = self.socket(id).local else { return fail(EINVAL) };
+        for _ in 0..PORTS {
+            if address.port() != 0 {
+                self.socket(id).local = Address::Inet(address);
+                return Ok(address);
+            }
+            let port = (FIRST_PORT + self.network.ports_tried % PORTS) as u16;
+            self.network.ports_tried += 1;
+            let mut sockets = self.files.open.values().filter_map(|file| file.socket.as_ref());
+            let has_port = |it: &Socket| matches!(it.local, Address::Inet(it) if it.port() == port);
+            address.set_port(if sockets.any(has_port) { 0 } else { port });
+        }
+        fail(EADDRNOTAVAIL)
+    }
+}
+
+impl Caller<'_> {
+    pub(super) fn lookup_socket(&mut self, fd: u64) -> Outcome<FileId> {
+        require(self.file_of(fd)?.socket.is_some(), ENOTSOCK)?;
+        self.lookup(fd)
+    }
+
+    pub(crate) fn socket(&mut self, [family, flags, protocol, ..]: Args) -> Outcome {
+        let (family, kind) = (family as u32, flags as u32 & TYPE_MASK);
+        let stream = |kind| Object::Stream(Stream::new(kind, State::Idle, u64::MAX, true));
+        let datagrams = || Object::Datagrams(Datagrams::default());
+        let any = Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
+        let (object, local) = match (family, kind, protocol as u32) {
+            (AF_INET, SOCK_STREAM, 0 | IPPROTO_TCP) => (stream(Kind::Tcp), any),
+            (AF_INET, SOCK_DGRAM, 0 | IPPROTO_UDP) => (datagrams(), any),
+            (AF_UNIX, SOCK_STREAM, _) => (stream(Kind::Unix), Address::Unix(Vec::new())),
+            (AF_UNIX, SOCK_DGRAM | SOCK_SEQPACKET, _) => {
+                (stream(Kind::Packets), Address::Unix(Vec::new()))
+            }
+            (AF_NETLINK, _, 0) => (datagrams(), Address::Netlink(self.pid)),
+            (AF_INET6, ..) => {
+                self.kernel.report_missing("IPv6");
+                return fail(EAFNOSUPPORT);
+            }
+            // Go and the C library probe for MPTCP and for auditing, and do without.
+            (AF_INET, SOCK_STREAM, _) | (AF_NETLINK, ..) => return fail(EPROTONOSUPPORT),
+            _ => return unsupported(format!("opened a socket of family {family} and type {kind}")),
+        };
+        let fd = self.open_object(object, flags)?;
+        self.file_of(fd)?.socket = Some(Socket::new(family, kind, local));
+        Ok(fd)
+    }
+
+    pub(crate) fn socketpair(&mut self, [family, flags, _, out, ..]: Args) -> Outcome {
+        require(family as u32 == AF_UNIX, EOPNOTSUPP)?;
+        let (first, kind) = (self.kernel.new_end(), flags as u32 & TYPE_MASK);
+        let files = [first, first + 1].map(|end| {
+            let unnamed = Address::Unix(Vec::new());
+            let socket = Socket { peer: unnamed.clone(), ..Socket::new(AF_UNIX, kind, unnamed) };
+            let kind = if kind == SOCK_STREAM { Kind::Unix } else { Kind::Packets };
+            let stream = Stream::new(kind, State::Connected, end, true);
+            self.kernel.create_stream(stream, Some(socket), O_RDWR | flags & O_NONBLOCK)
+        });
+        self.install_pair(files, flags, out)
+    }
+
+    pub(super) fn load_address(&mut self, id: FileId, at: u64, length: u64) -> Outcome<Address> {
+        require((2..=ADDRESS_BYTES_MAX).contains(&(length as u32)), EINVAL)?;
+        let bytes = self.load_bytes(at, length as u32 as usize)?;
+        match (number(&bytes[..2]) as u32, &bytes[2..]) {
+            (0, _) => Ok(Address::Unspecified),
+            (family, _) if family != self.kernel.socket(id).family => fail(EAFNOSUPPORT),
+            (AF_INET, &[high, low, a, b, c, d, ..]) if bytes.len() >= 16 => {
+                let (ip, port) = (Ipv4Addr::new(a, b, c, d), u16::from_be_bytes([high, low]));
+                Ok(Address::Inet(SocketAddrV4::new(ip, port)))
+            }
+            (AF_UNIX, name @ [0, ..]) => Ok(Address::Unix(name.to_vec())),
+            (AF_UNIX, path) => {
+                Ok(Address::Unix(path.iter().copied().take_while(|byte| *byte != 0).collect()))
+            }
+            (AF_NETLINK, _) => Ok(Address::Netlink(0)),
+            _ => fail(EINVAL),
+        }
+    }
+
+    /// Stores as much of `bytes` as the buffer holds, and then their real length.
+    pub(super) fn store_address(&mut self, address: &Address, at: u64, length: u64) -> Outcome {
+        if at == 0 {
+            return Ok(0);
+        }
+        let (bytes, room) = (address.encode(), self.load_u32(length)? as usize);
+        self.store(at, &padded(&bytes, room.min(bytes.len())))?;
+        self.store(length, &integers(&[bytes.len() as u32]))
+    }
+
+    pub(crate) fn bind(&mut self, [fd, address, length, ..]: Args) -> Outcome {
+        let id = self.lookup_socket(fd)?;
+        let address = self.load_address(id, address, length)?;
+        let Socket { local, kind, .. } = self.kernel.socket(id).clone();
+        self.kernel.socket(id).local = match (address, local) {
+            (Address::Inet(new), Address::Inet(old)) if old.port() == 0 => {
+                require(self.kernel.is_local(*new.ip()), EADDRNOTAVAIL)?;
+                require(new.port() == 0 || !self.kernel.is_in_use(id, new), EADDRINUSE)?;
+                self.kernel.socket(id).local = Address::Inet(new);
+                Address::Inet(self.kernel.bind_if_unbound(id)?)
+            }
+            // A client of journald binds without a name, and gets no reply.
+            (Address::Unix(name), _) if kind == SOCK_DGRAM && !name.is_empty() => {
+                return unsupported("receives datagrams on a Unix socket");
+            }
+            (Address::Unix(new), Address::Unix(old)) if old.is_empty() => self.bind_unix(new)?,
+            (Address::Netlink(_), local) => local,
+            _ => return fail(EINVAL),
+        };
+        Ok(0)
+    }
+
+    /// A path also gets a real entry, which programs can inspect and remove.
+    fn bind_unix(&mut self, name: Vec<u8>) -> Outcome<Address> {
+        if name.first().is_none_or(|byte| *byte == 0) {
+            let address = Address::Unix(name);
+            return require(self.kernel.find_listener(&address).is_none(), EADDRINUSE)
+                .map(|()| address);
+        }
+        let path = self.resolve(AT_FDCWD, &name)?;
+        match self.make_node(&path, S_IFSOCK | 0o777) {
+            Err(Stop::Error(EEXIST)) => fail(EADDRINUSE),
+            other => other.map(|_| Address::Unix(path.absolute)),
+        }
+    }
+
+    /// Returns the address under which a Unix socket would have been bound.
+    pub(super) fn find_unix_name(&mut self, address: &Address) -> Outcome<Address> {
+        match address {
+            Address::Unix(name) if name.first().is_some_and(|byte| *byte != 0) => {
+                let path = self.resolve(AT_FDCWD, name)?;
+                self.stat_path(&path, 0).map(|_| Address::Unix(path.absolute))
+            }
+            _ => Ok(address.clone()),
+        }
+    }
+
+    pub(crate) fn getsockname(&mut self, [fd, out, length, ..]: Args) -> Outcome {
+        let id = self.lookup_socket(fd)?;
+        let local = self.kernel.socket(id).local.clone();
+        self.store_address(&local, out, length)
+    }
+
+    pub(crate) fn getpeername(&mut self, [fd, out, length, ..]: Args) -> Outcome {
+        let id = self.lookup_socket(fd)?;
+        let peer = self.kernel.socket(id).peer.clone();
+        let is_connected = match self.kernel.stream(id) {
+            Ok(it) if it.kind == Kind::Tcp && it.has_finished && it.is_write_shut => false,
+            Ok(stream) => stream.state == State::Connected,
+            Err(_) => peer != Address::Unspecified,
+        };
+        require(is_connected, ENOTCONN)?;
+        self.store_address(&peer, out, length)
+    }
+}

@@ -1,0 +1,149 @@
+//! Clocks and sleeps.
+
+pub(crate) mod timers;
+
+use crate::abi::{EINVAL, MICROSECOND, MILLISECOND, SECOND};
+use crate::calls::{Caller, Outcome, Stop};
+use crate::kernel::Kernel;
+use crate::memory::words;
+use crate::scheduler::Wait;
+use crate::{Args, Frame};
+
+pub(crate) const CLOCK_REALTIME: u64 = 0;
+pub(crate) const CLOCK_MONOTONIC: u64 = 1;
+const TIMER_ABSTIME: u64 = 1;
+/// The monotonic clock at time 0. Programs subtract timeouts from it.
+const UPTIME_NS: u64 = 1_000 * SECOND;
+/// The time that reading a clock takes, so that no two readings are equal.
+const READING_NS: u64 = 100;
+/// How long a thread that yields or spins lets others run.
+const YIELD_NS: u64 = 20 * MICROSECOND;
+/// The unit of `times`.
+const TICK_NS: u64 = 10 * MILLISECOND;
+
+#[derive(Default)]
+pub(crate) struct Clock {
+    pub(crate) now: u64,
+    pub(crate) turn_end: u64,
+    wall_offset: u64,
+    /// Whether the wall clock has not been read since its offset changed.
+    is_offset_new: bool,
+    /// The time that threads have spent running, which serves as every CPU-time clock.
+    pub(crate) busy: u64,
+}
+
+impl Clock {
+    pub(crate) fn begin_turn(&mut self, now: u64, end: u64, wall_offset: u64) {
+        self.is_offset_new |= self.wall_offset != 0 && self.wall_offset != wall_offset;
+        (self.now, self.turn_end, self.wall_offset) = (self.now.max(now), end, wall_offset);
+    }
+
+    pub(crate) const fn spend(&mut self, ns: u64) {
+        self.now += ns;
+        self.busy += ns;
+    }
+
+    pub(crate) const fn wall(&self) -> u64 {
+        self.now + self.wall_offset
+    }
+
+    /// Returns the reading of the clock with this id.
+    pub(crate) const fn get(&self, id: u64) -> Option<u64> {
+        match id as i32 {
+            0 | 5 | 8 | 11 => Some(self.wall()),
+            1 | 4 | 6 | 7 | 9 => Some(self.now + UPTIME_NS),
+            ..0 | 2 | 3 => Some(self.busy),
+            _ => None,
+        }
+    }
+
+    /// Returns how long it takes until a clock shows `time`.
+    pub(crate) fn until(&self, id: u64, time: u64) -> Outcome {
+        Ok(time.saturating_sub(self.get(id).ok_or(EINVAL)?))
+    }
+}
+
+impl Kernel {
+    /// Reads the clock with this id, in ns. It needs no trap, and switches no thread.
+    pub fn read_clock(&mut self, id: u64) -> Option<u64> {
+        self.clock.spend(READING_NS);
+        let time = self.clock.get(id)?;
+        if time == self.clock.wall() && core::mem::take(&mut self.clock.is_offset_new) {
+            self.outbox.push(Frame::ClockRead);
+        }
+        Some(time)
+    }
+
+    /// Returns whether the running thread must make a call soon, so that the turn can end.
+    #[must_use]
+    pub const fn is_turn_over(&self) -> bool {
+        self.clock.now >= self.clock.turn_end
+    }
+}
+
+impl Caller<'_> {
+    pub(crate) fn clock_gettime(&mut self, [id, out, ..]: Args) -> Outcome {
+        let time = self.kernel.read_clock(id).ok_or(EINVAL)?;
+        self.store(out, &words(&[time / SECOND, time % SECOND]))
+    }
+
+    pub(crate) fn clock_getres(&mut self, [id, out, ..]: Args) -> Outcome {
+        self.kernel.clock.get(id).ok_or(EINVAL)?;
+        self.store_duration(out, 1, 1)
+    }
+
+    pub(crate) fn gettimeofday(&mut self, [out, zone, ..]: Args) -> Outcome {
+        let time = self.kernel.read_clock(CLOCK_REALTIME).ok_or(EINVAL)?;
+        self.store_optional(zone, &[0; 8])?;
+        self.store_duration(out, time, MICROSECOND)
+    }
+
+    pub(crate) fn time(&mut self, [out, ..]: Args) -> Outcome {
+        let seconds = self.kernel.read_clock(CLOCK_REALTIME).ok_or(EINVAL)? / SECOND;
+        self.store_optional(out, &words(&[seconds])).map(|_| seconds)
+    }
+
+    pub(crate) fn times(&mut self, [out, ..]: Args) -> Outcome {
+        self.store_optional(out, &words(&[self.kernel.clock.busy / TICK_NS, 0, 0, 0]))?;
+        Ok((self.kernel.clock.now + UPTIME_NS) / TICK_NS)
+    }
+
+    pub(crate) fn nanosleep(&mut self, [time, left, ..]: Args) -> Outcome {
+        self.clock_nanosleep([CLOCK_MONOTONIC, 0, time, left, 0, 0])
+    }
+
+    pub(crate) fn clock_nanosleep(&mut self, [id, flags, time, left, ..]: Args) -> Outcome {
+        let time = self.load_duration(time, 1)?.ok_or(crate::abi::EFAULT)?;
+        let is_absolute = flags & TIMER_ABSTIME != 0;
+        let duration = if is_absolute { self.kernel.clock.until(id, time)? } else { time };
+        let waited = self.wait(Wait::Deadline, Some(duration));
+        if waited.is_err() && !is_absolute && self.thread().signals.has_deliverable() {
+            let remaining = self.thread().deadline - self.kernel.clock.now;
+            self.store_duration(left, remaining.min(duration), 1)?;
+        }
+        waited.map(|()| 0)
+    }
+
+    pub(crate) fn sched_yield(&mut self, _: Args) -> Outcome {
+        self.stay_busy(YIELD_NS).map(|()| 0)
+    }
+
+    pub(crate) fn spin(&mut self, _: Args) -> Outcome {
+        self.wait(Wait::Deadline, Some(YIELD_NS)).ok();
+        if self.thread().attempt.is_retry || self.thread().signals.has_deliverable() {
+            return Err(Stop::NoReturn);
+        }
+        Err(Stop::Block)
+    }
+
+    /// Lets exactly this much time pass before the call's second attempt.
+    pub(crate) fn stay_busy(&mut self, ns: u64) -> Outcome<()> {
+        let deadline = self.kernel.clock.now + ns;
+        let thread = self.thread();
+        if thread.attempt.is_retry {
+            return Ok(());
+        }
+        (thread.wait, thread.deadline) = (Wait::Busy, deadline);
+        Err(Stop::Block)
+    }
+}

@@ -1,0 +1,127 @@
+//! Chooses the addresses of a program's memory, so that they are the same in every run.
+
+use core::ops::Range;
+
+use squall_kernel::Args;
+
+use super::arch::{self, MMAP, MREMAP, MUNMAP, call};
+use super::state::Local;
+
+pub(super) const PAGE_BYTES: u64 = 4_096;
+/// The loader's executable, as `layout.ld` places it.
+pub(super) const LOADER: Range<u64> = 0x7000_0000..0x7100_0000;
+/// The program's `brk` heap.
+const BREAK: Range<u64> = 0x4f00_0000_0000..0x5000_0000_0000;
+/// Mappings without a given address. No address is used twice, which 16 TiB allow.
+const MAPPINGS: Range<u64> = 0x5000_0000_0000..0x6000_0000_0000;
+/// The first thread's stack.
+pub(super) const STACK: Range<u64> = 0x6000_0000_0000..0x6000_0080_0000;
+/// The shared heap. The real kernel places the loader's first stack and its vDSO above it.
+pub(super) const HEAP: Range<u64> = 0x6100_0000_0000..0x6101_0000_0000;
+
+pub(super) const READ_WRITE: u64 = 3;
+pub(super) const MAP_SHARED: u64 = 1;
+pub(super) const MAP_PRIVATE: u64 = 2;
+pub(super) const MAP_FIXED: u64 = 0x10;
+pub(super) const MAP_ANONYMOUS: u64 = 0x20;
+pub(super) const MAP_NORESERVE: u64 = 0x4000;
+const MAP_32BIT: u64 = 0x40;
+const MAP_FIXED_NOREPLACE: u64 = 0x10_0000;
+const MREMAP_MAYMOVE: u64 = 1;
+const MREMAP_FIXED: u64 = 2;
+const ENOMEM: i64 = -12;
+const EEXIST: i64 = -17;
+/// The limit on the attempts to get past mappings that a program has placed itself.
+const ATTEMPTS_MAX: u32 = 64;
+
+static NEXT_MAPPING: Local = Local::new(MAPPINGS.start);
+static BREAK_END: Local = Local::new(BREAK.start);
+
+/// Removes all of the program's memory.
+pub(super) fn clear() {
+    for range in [0..LOADER.start, LOADER.end..HEAP.start] {
+        call(MUNMAP, [range.start, range.end - range.start]);
+    }
+    NEXT_MAPPING.set(MAPPINGS.start);
+    BREAK_END.set(BREAK.start);
+}
+
+pub(super) fn map_exactly(range: Range<u64>, protection: u64, flags: u64) -> Result<(), i64> {
+    let (length, flags) = (range.end - range.start, flags | MAP_FIXED_NOREPLACE);
+    match call(MMAP, [range.start, length, protection, flags, u64::MAX, 0]) {
+        error @ ..0 => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Does what `mmap` does.
+pub(super) fn map([hint, length, protection, flags, fd, offset]: Args) -> i64 {
+    let at =
+        |address, more| arch::raw(MMAP, [address, length, protection, flags | more, fd, offset]);
+    let is_free = |start: u64| {
+        let overlaps = |range: Range<u64>| start < range.end && range.start < start + length;
+        !overlaps(LOADER) && !overlaps(BREAK) && !overlaps(STACK.start..u64::MAX)
+    };
+    if length > MAPPINGS.end - MAPPINGS.start || flags & MAP_32BIT != 0 || hint > HEAP.end << 1 {
+        return ENOMEM;
+    } else if flags & (MAP_FIXED | MAP_FIXED_NOREPLACE) != 0 {
+        return if hint < LOADER.end && LOADER.start < hint + length {
+            ENOMEM
+        } else {
+            at(hint, 0)
+        };
+    }
+    let hint = hint - hint % PAGE_BYTES;
+    if hint != 0
+        && is_free(hint)
+        && let address @ 0.. = at(hint, MAP_FIXED_NOREPLACE)
+    {
+        return address;
+    }
+    for _ in 0..ATTEMPTS_MAX {
+        let start = NEXT_MAPPING.get();
+        let end = start + length.next_multiple_of(PAGE_BYTES);
+        match if end > MAPPINGS.end { ENOMEM } else { at(start, MAP_FIXED_NOREPLACE) } {
+            EEXIST => NEXT_MAPPING.set((end + 1).next_multiple_of(1 << 30)),
+            result => {
+                NEXT_MAPPING.set(if result < 0 { start } else { end });
+                return result;
+            }
+        }
+    }
+    ENOMEM
+}
+
+/// Does what `mremap` does.
+pub(super) fn remap([old, old_length, length, flags, target, _]: Args) -> i64 {
+    if flags != MREMAP_MAYMOVE {
+        return call(MREMAP, [old, old_length, length, flags, target]);
+    }
+    match call(MREMAP, [old, old_length, length, 0]) {
+        ENOMEM => match map([0, length, 0, MAP_PRIVATE | MAP_ANONYMOUS, u64::MAX, 0]) {
+            error @ ..0 => error,
+            new => call(MREMAP, [old, old_length, length, flags | MREMAP_FIXED, new as u64]),
+        },
+        result => {
+            let end = old + length.next_multiple_of(PAGE_BYTES);
+            if result >= 0 && MAPPINGS.contains(&old) {
+                NEXT_MAPPING.set(NEXT_MAPPING.get().max(end));
+            }
+            result
+        }
+    }
+}
+
+/// Does what `brk` does.
+pub(super) fn move_break(wanted: u64) -> i64 {
+    if BREAK.contains(&wanted) {
+        let [old, new] = [BREAK_END.get(), wanted].map(|end| end.next_multiple_of(PAGE_BYTES));
+        if new < old {
+            call(MUNMAP, [new, old - new]);
+        }
+        if new <= old || map_exactly(old..new, READ_WRITE, MAP_PRIVATE | MAP_ANONYMOUS).is_ok() {
+            BREAK_END.set(wanted);
+        }
+    }
+    BREAK_END.get().cast_signed()
+}

@@ -1,0 +1,73 @@
+//! The real process, as the model sees it.
+
+use alloc::vec::Vec;
+
+use squall_kernel::{Arg, Call, Host, Program, Stat};
+
+use super::arch::{self, SignalFrame};
+use super::state::Machine;
+use super::{address_space, processes, program, traps};
+
+const ENOSYS: i64 = -38;
+
+pub(super) struct RealProcess<'a> {
+    pub(super) machine: &'a mut Machine,
+    /// The registers of the thread that was running.
+    pub(super) frame: &'a mut SignalFrame,
+}
+
+impl Host for RealProcess<'_> {
+    fn read(&mut self, address: u64, buffer: &mut [u8]) -> bool {
+        arch::read_memory(address, buffer)
+    }
+
+    fn write(&mut self, address: u64, bytes: &[u8]) -> bool {
+        arch::write_memory(address, bytes)
+    }
+
+    fn call(&mut self, call: Call, args: &mut [Arg<'_>]) -> i64 {
+        let mut values = [0; 6];
+        for (value, arg) in values.iter_mut().zip(args) {
+            *value = match arg {
+                Arg::Value(value) => *value,
+                Arg::In(bytes) => bytes.as_ptr() as u64,
+                Arg::Out(buffer) => buffer.as_mut_ptr() as u64,
+                _ => 0,
+            };
+        }
+        match call {
+            Call::Mmap => address_space::map(values),
+            _ => arch::number_of(call).map_or(ENOSYS, |number| arch::raw(number, values)),
+        }
+    }
+
+    fn decode_stat(&self, bytes: &[u8]) -> Stat {
+        arch::decode_stat(bytes)
+    }
+
+    fn encode_stat(&self, stat: &Stat) -> Vec<u8> {
+        arch::encode_stat(stat)
+    }
+
+    fn epoll_event_bytes(&self) -> usize {
+        arch::EPOLL_EVENT_BYTES
+    }
+
+    fn architecture(&self) -> &'static str {
+        arch::NAME
+    }
+
+    fn copy_context(&mut self, stack: Option<u64>, tls: Option<u64>) -> Vec<u8> {
+        self.frame.copy_context(stack, tls)
+    }
+
+    fn load(&mut self, program: &Program) -> Result<Vec<u8>, &'static str> {
+        let (entry, stack) = program::load(program, self.machine)?;
+        traps::forget_running_thread();
+        Ok(self.frame.first_context(entry, stack))
+    }
+
+    fn reap(&mut self, process: u32) {
+        processes::reap(self.machine, process);
+    }
+}

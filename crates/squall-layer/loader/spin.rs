@@ -1,0 +1,70 @@
+//! Finds a thread that spins without making any call, which would keep all others from running.
+//!
+//! After some CPU time, the thread is stepped through. If its registers go through a cycle, it is
+//! suspended in the state of that cycle that has the smallest hash. So the moment at which the real
+//! timer fired has no influence on the run.
+
+use super::arch::SignalFrame;
+use super::die;
+use super::state::Local;
+
+/// The CPU time between two ticks.
+pub(super) const TICK_US: u64 = 2_000;
+/// After this many ticks without a call, the program is given up on.
+const TICKS_MAX: u64 = 10_000;
+/// The longest cycle that is recognized.
+const CYCLE_STEPS_MAX: usize = 256;
+/// A cycle must repeat for this many steps. One repeated state proves nothing, because a loop may
+/// keep its counter in memory.
+const PROOF_STEPS: u64 = 1_024;
+
+static TICKS: Local = Local::new(0);
+static STEPS: Local = Local::new(0);
+static PERIOD: Local = Local::new(0);
+static STATES: [Local; CYCLE_STEPS_MAX] = [const { Local::new(0) }; CYCLE_STEPS_MAX];
+
+#[derive(PartialEq, Eq)]
+pub(super) enum Progress {
+    Unknown,
+    Stuck,
+}
+
+/// Records that the running thread has made a call.
+pub(super) fn reset() {
+    TICKS.set(0);
+}
+
+/// Handles a tick that has interrupted the program. Stepping is slow, so it gets ever rarer.
+pub(super) fn tick(frame: &mut SignalFrame) {
+    if frame.is_stepping() {
+        return;
+    }
+    TICKS.set(TICKS.get() + 1);
+    if TICKS.get() > TICKS_MAX {
+        die("computed for 20 s without a system call, perhaps while waiting for another thread");
+    } else if TICKS.get() > 1 && TICKS.get().is_power_of_two() {
+        STEPS.set(0);
+        PERIOD.set(0);
+        frame.set_stepping(true);
+    }
+}
+
+/// Handles one step.
+pub(super) fn step(frame: &mut SignalFrame) -> Progress {
+    let (state, steps) = (frame.hash_registers(), STEPS.get());
+    STEPS.set(steps + 1);
+    if PERIOD.get() == 0 && steps > 0 && state == STATES[0].get() {
+        PERIOD.set(steps);
+    }
+    let cycle = &STATES[..PERIOD.get() as usize];
+    match steps.checked_rem(PERIOD.get()) {
+        None if steps < CYCLE_STEPS_MAX as u64 => STATES[steps as usize].set(state),
+        Some(phase) if cycle[phase as usize].get() == state => {
+            if steps > PROOF_STEPS && cycle.iter().all(|other| state <= other.get()) {
+                return Progress::Stuck;
+            }
+        }
+        _ => frame.set_stepping(false),
+    }
+    Progress::Unknown
+}

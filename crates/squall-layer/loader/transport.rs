@@ -1,0 +1,120 @@
+//! Exchanges turns with squall on the loader's own stdin and stdout.
+
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use squall_kernel::{Kernel, Stdio, Turn};
+
+use super::arch::{self, GETCWD, READ, WRITE, call};
+use super::state::with_shared;
+use super::{FAILED, processes};
+
+const EINTR: i64 = -4;
+const CHUNK_BYTES: usize = 64 << 10;
+
+#[derive(Default)]
+pub(super) struct Transport {
+    /// The translation to lines, for a node on standard input and output.
+    stdio: Option<Stdio>,
+    input: Vec<u8>,
+    has_input_ended: bool,
+    output: Vec<u8>,
+}
+
+/// Applies the first turn.
+pub(super) fn begin(mut args: Vec<Vec<u8>>, env: Vec<Vec<u8>>) {
+    with_shared(|shared| {
+        processes::register_init(&mut shared.machine);
+        if args.len() < 2 {
+            return shared.kernel.begin_turn(shared.transport.read_turn());
+        }
+        let mut cwd = vec![0; 4_096];
+        let length = call(GETCWD, [cwd.as_mut_ptr() as u64, cwd.len() as u64]);
+        cwd.truncate(length.max(1) as usize - 1);
+        let stdio = shared.transport.stdio.insert(Stdio::default());
+        match stdio.start(args.split_off(1), env, cwd) {
+            Some(turn) => shared.kernel.begin_turn(turn),
+            None => arch::exit(FAILED),
+        }
+    });
+}
+
+/// Reports that the machine cannot go on, and ends the process. `what` completes "the program".
+pub(crate) fn die(what: &str) -> ! {
+    // The state that was interrupted is never used again, so it may be inconsistent.
+    with_shared(|shared| {
+        let mut kernel = Kernel::default();
+        kernel.halt(String::from(what));
+        shared.transport.write_turn(kernel.end_turn());
+    });
+    arch::exit(FAILED)
+}
+
+fn write_all(fd: u64, mut bytes: &[u8]) {
+    while !bytes.is_empty() {
+        match call(WRITE, [fd, bytes.as_ptr() as u64, bytes.len() as u64]) {
+            EINTR => {}
+            ..=0 => arch::exit(FAILED),
+            count => bytes = &bytes[count as usize..],
+        }
+    }
+}
+
+impl Transport {
+    pub(super) fn exchange(&mut self, kernel: &mut Kernel) {
+        self.write_turn(kernel.end_turn());
+        kernel.begin_turn(self.read_turn());
+    }
+
+    fn write_turn(&mut self, turn: Turn) {
+        let Some(stdio) = &mut self.stdio else {
+            self.output.clear();
+            turn.encode(&mut self.output);
+            return write_all(1, &self.output);
+        };
+        let output = stdio.write(turn);
+        write_all(2, &output.stderr);
+        write_all(1, &output.stdout);
+        if let Some(status) = output.status {
+            processes::exit_like(status);
+        }
+    }
+
+    /// Reads more input. Returns `false` at its end.
+    fn fill(&mut self) -> bool {
+        self.input.reserve(CHUNK_BYTES);
+        let room = self.input.spare_capacity_mut();
+        match call(READ, [0, room.as_mut_ptr() as u64, room.len() as u64]) {
+            EINTR => {}
+            ..=0 => return false,
+            // SAFETY: the kernel has written this many bytes into the spare capacity.
+            count => unsafe { self.input.set_len(self.input.len() + count as usize) },
+        }
+        true
+    }
+
+    fn read_turn(&mut self) -> Turn {
+        let mut searched = 0;
+        loop {
+            if let Some(stdio) = &mut self.stdio {
+                if let Some(at) = self.input[searched..].iter().position(|byte| *byte == b'\n') {
+                    let turn = stdio.read(Some(&self.input[..searched + at]));
+                    self.input.drain(..=searched + at);
+                    return turn;
+                }
+                searched = self.input.len();
+            } else if let Some(turn) = Turn::decode(&self.input) {
+                self.input.clear();
+                return turn;
+            }
+            if !self.fill() {
+                // A node gets one more turn, in which it may flush its output.
+                match (&mut self.stdio, core::mem::replace(&mut self.has_input_ended, true)) {
+                    (Some(stdio), false) => return stdio.read(None),
+                    _ => arch::exit(0),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! The signal handlers through which a program enters the loader, and the loop that leaves it.
+
+use alloc::format;
+
+use squall_kernel::{Call, Next, Resume};
+
+use super::address_space::{self, LOADER};
+use super::arch::{self, PRCTL, Route, SETITIMER, SIGACTION, SIGALTSTACK, SignalFrame, call};
+use super::host::RealProcess;
+use super::spin::{self, Progress};
+use super::state::{Local, PROCESS, Shared, with_shared};
+use super::{die, processes};
+
+const SIGILL: u32 = 4;
+const SIGTRAP: u32 = 5;
+const SIGBUS: u32 = 7;
+const SIGFPE: u32 = 8;
+const SIGSEGV: u32 = 11;
+const SIGPIPE: u64 = 13;
+const SIGVTALRM: u32 = 26;
+const SIGSYS: u32 = 31;
+/// `SA_SIGINFO`, `SA_RESTORER`, `SA_ONSTACK`, `SA_RESTART` and `SA_NODEFER`.
+const HANDLER_FLAGS: u64 = 0x5c00_0004;
+const SIG_IGN: u64 = 1;
+const TRAP_TRACE: i32 = 2;
+const PR_SET_DUMPABLE: u64 = 4;
+const PR_SET_SYSCALL_USER_DISPATCH: u64 = 59;
+const ITIMER_VIRTUAL: u64 = 1;
+const STACK_BYTES: usize = 512 << 10;
+
+/// The stack on which the handlers run.
+static mut STACK: [u8; STACK_BYTES] = [0; STACK_BYTES];
+/// The thread whose registers are in the signal frame, or 0.
+static RUNNING: Local = Local::new(0);
+/// Whether the loader is handling a call or a fault.
+static IS_HANDLING: Local = Local::new(0);
+
+/// The start of `siginfo_t`.
+#[repr(C)]
+struct SignalInfo {
+    number_and_error: [u32; 2],
+    code: i32,
+    address: u64,
+}
+
+/// Installs the handlers, and starts to trap system calls.
+pub(super) fn install() -> Result<(), &'static str> {
+    let (stack, no_signals) = ([(&raw mut STACK) as u64, 0, STACK_BYTES as u64], [0_u64]);
+    call(SIGALTSTACK, [stack.as_ptr() as u64, 0]);
+    for signal in [SIGILL, SIGTRAP, SIGBUS, SIGFPE, SIGSEGV, SIGVTALRM, SIGSYS] {
+        set_action(signal.into(), handle as *const () as u64);
+    }
+    set_action(SIGPIPE, SIG_IGN);
+    call(arch::SIGPROCMASK, [2, no_signals.as_ptr() as u64, 0, 8]);
+    with_shared(|shared| arch::trap_instructions(&shared.machine))?;
+    if trap_calls() {
+        return Ok(());
+    }
+    Err("needs Syscall User Dispatch, which this kernel or container lacks (it is in Linux 5.11)")
+}
+
+fn set_action(signal: u64, handler: u64) {
+    let action = [handler, HANDLER_FLAGS, arch::restorer(), 0];
+    call(SIGACTION, [signal, action.as_ptr() as u64, 0, 8]);
+}
+
+/// Lets a signal kill the process, without a core dump.
+pub(super) fn restore_default_action(signal: u64) {
+    call(PRCTL, [PR_SET_DUMPABLE, 0]);
+    set_action(signal, 0);
+}
+
+fn trap_calls() -> bool {
+    let gate = arch::gate();
+    call(PRCTL, [PR_SET_SYSCALL_USER_DISPATCH, 1, gate.start, gate.end - gate.start, 0]) == 0
+}
+
+/// Restores what a process does not inherit.
+pub(super) fn begin_in_child() {
+    let period = [0, spin::TICK_US, 0, spin::TICK_US];
+    call(SETITIMER, [ITIMER_VIRTUAL, period.as_ptr() as u64, 0]);
+    forget_running_thread();
+    if !trap_calls() {
+        die("started a process whose system calls cannot be trapped");
+    }
+}
+
+/// Declares the registers in the signal frame obsolete.
+pub(super) fn forget_running_thread() {
+    RUNNING.set(0);
+}
+
+extern "C" fn handle(signal: u32, info: &SignalInfo, frame: &mut SignalFrame) {
+    let is_in_loader = LOADER.contains(&frame.instruction());
+    match signal {
+        SIGSYS => handle_call(frame),
+        SIGVTALRM if is_in_loader || IS_HANDLING.get() != 0 => {}
+        SIGVTALRM => spin::tick(frame),
+        SIGTRAP if info.code == TRAP_TRACE && is_in_loader => frame.set_stepping(false),
+        SIGTRAP if info.code == TRAP_TRACE => {
+            if spin::step(frame) == Progress::Stuck {
+                serve(frame, |shared| shared.kernel.enter(Call::Spin, [0; 6]));
+            }
+        }
+        _ if frame.recover_from_bad_address() => {}
+        _ if IS_HANDLING.get() != 0 || info.code <= 0 => processes::exit_like(signal),
+        SIGSEGV if arch::emulate_instruction(frame, info.code) => {}
+        _ => serve(frame, |shared| shared.kernel.fault(signal, info.code, info.address)),
+    }
+}
+
+fn handle_call(frame: &mut SignalFrame) {
+    let (number, args) = frame.call();
+    let result = match arch::route(number, args) {
+        Route::Model(call, args) => return serve(frame, |shared| shared.kernel.enter(call, args)),
+        Route::SignalReturn => {
+            return match frame.return_from_handler() {
+                Some(mask) => serve(frame, |it| it.kernel.enter(Call::Sigreturn, [mask; 6])),
+                None => serve(frame, |shared| shared.kernel.overflow_stack()),
+            };
+        }
+        Route::Unknown => {
+            let what = format!("made the unsupported system call {}", arch::describe_call(number));
+            return serve(frame, |shared| shared.kernel.halt(what));
+        }
+        Route::Real(args) => arch::raw(number, args),
+        Route::Remap => address_space::remap(args),
+        Route::Break => address_space::move_break(args[0]),
+        Route::Constant(result) => result,
+    };
+    frame.set_stepping(false);
+    frame.set_result(result);
+}
+
+/// Tells the model what the running thread has done, and fills `frame` with the next one to run.
+fn serve(frame: &mut SignalFrame, report: impl FnOnce(&mut Shared)) {
+    IS_HANDLING.set(1);
+    frame.set_stepping(false);
+    spin::reset();
+    with_shared(report);
+    loop {
+        let next = with_shared(|Shared { kernel, machine, .. }| {
+            kernel.run(&mut RealProcess { machine, frame }, PROCESS.get() as u32)
+        });
+        match next {
+            Next::Resume(resume) if with_shared(|shared| switch(shared, frame, &resume)) => break,
+            Next::Resume(_) => with_shared(|shared| shared.kernel.overflow_stack()),
+            Next::Switch(process) => processes::switch_to(process),
+            Next::Fork(child) => processes::fork(child),
+            _ => with_shared(|shared| shared.transport.exchange(&mut shared.kernel)),
+        }
+    }
+    IS_HANDLING.set(0);
+}
+
+/// Puts a thread into the frame. Returns `false` if its signal handler has no room on its stack.
+fn switch(shared: &mut Shared, frame: &mut SignalFrame, resume: &Resume) -> bool {
+    if RUNNING.get() != u64::from(resume.thread) {
+        if let Some(context) = shared.kernel.context_mut(RUNNING.get() as u32) {
+            frame.save(context);
+        }
+        if let Some(context) = shared.kernel.context_mut(resume.thread) {
+            frame.restore(context);
+        }
+        RUNNING.set(resume.thread.into());
+    }
+    match resume.result {
+        Some(result) => frame.set_result(result),
+        None if resume.restarts => frame.repeat_call(),
+        None => {}
+    }
+    resume.signal.as_ref().is_none_or(|delivery| frame.call_handler(delivery))
+}

@@ -1,0 +1,119 @@
+//! Everything that is specific to x86-64: instructions, registers, call numbers and layouts.
+
+mod calls;
+mod frame;
+mod instructions;
+
+use alloc::vec::Vec;
+use core::arch::{asm, global_asm};
+use core::ops::Range;
+
+use squall_kernel::{Args, Stat};
+
+pub(super) use self::calls::*;
+pub(super) use self::frame::SignalFrame;
+pub(super) use self::instructions::{emulate_instruction, trap_instructions};
+
+pub(super) const NAME: &str = "x86_64";
+pub(super) const ELF_MACHINE: u64 = 62;
+/// `struct epoll_event` is packed here.
+pub(super) const EPOLL_EVENT_BYTES: usize = 12;
+pub(super) const PR_SET_NAME: u64 = 15;
+const SECOND: u64 = 1_000_000_000;
+
+// The gate holds the only instructions whose system calls reach the real kernel.
+global_asm!(
+    ".globl gate_start, gate_restorer, gate_end, copy_memory, copy_may_fault, copy_failed",
+    "gate_start:",
+    "mov rax, rdi; mov r11, rsi",
+    "mov rdi, [r11]; mov rsi, [r11 + 8]; mov rdx, [r11 + 16]",
+    "mov r10, [r11 + 24]; mov r8, [r11 + 32]; mov r9, [r11 + 40]",
+    "syscall; ret",
+    "gate_restorer: mov eax, 15; syscall; ud2",
+    "gate_end:",
+    "copy_memory: mov rcx, rdx",
+    "copy_may_fault: rep movsb; mov eax, 1; ret",
+    "copy_failed: xor eax, eax; ret",
+);
+
+unsafe extern "C" {
+    fn gate_start(number: u64, args: &Args) -> i64;
+    fn gate_restorer();
+    fn gate_end();
+    /// Returns `false` if an address is bad; see [`SignalFrame::recover_from_bad_address`].
+    fn copy_memory(to: u64, from: u64, length: usize) -> bool;
+    fn copy_may_fault();
+    fn copy_failed();
+}
+
+/// Makes a real system call.
+///
+/// This function and the two for memory can break the loader, as `/proc/self/mem` can break any
+/// program. They are not `unsafe`, because their arguments mostly come from the program, which can
+/// overwrite the loader anyway. Callers pass their own buffers with their true lengths.
+pub(super) fn raw(number: u64, args: Args) -> i64 {
+    // SAFETY: the gate follows the C calling convention, and the kernel checks all addresses.
+    unsafe { gate_start(number, &args) }
+}
+
+pub(super) fn call<const N: usize>(number: u64, args: [u64; N]) -> i64 {
+    raw(number, core::array::from_fn(|index| args.get(index).copied().unwrap_or(0)))
+}
+
+pub(super) fn exit(code: u64) -> ! {
+    loop {
+        call(EXIT_GROUP, [code]);
+    }
+}
+
+/// Makes a trapped `sched_yield`, as a program would.
+pub(super) fn trap() {
+    // SAFETY: the call has no arguments, and changes only the declared registers. Other threads may
+    // change any memory meanwhile, which the block also allows.
+    unsafe { asm!("syscall", inout("rax") SCHED_YIELD => _, out("rcx") _, out("r11") _) };
+}
+
+pub(super) fn gate() -> Range<u64> {
+    gate_start as *const () as u64..gate_end as *const () as u64
+}
+
+/// Returns the address to which the loader's signal handlers return.
+pub(super) fn restorer() -> u64 {
+    gate_restorer as *const () as u64
+}
+
+pub(super) fn read_memory(address: u64, buffer: &mut [u8]) -> bool {
+    // SAFETY: only the buffer is written, and a bad address makes the copy return `false`.
+    unsafe { copy_memory(buffer.as_mut_ptr() as u64, address, buffer.len()) }
+}
+
+pub(super) fn write_memory(address: u64, bytes: &[u8]) -> bool {
+    // SAFETY: the target is memory of the program, to which no Rust reference exists, and a bad
+    // address makes the copy return `false`.
+    unsafe { copy_memory(address, bytes.as_ptr() as u64, bytes.len()) }
+}
+
+fn to_bytes(words: &[u64]) -> Vec<u8> {
+    words.iter().flat_map(|word| word.to_le_bytes()).collect()
+}
+
+fn to_words<const N: usize>(bytes: &[u8]) -> [u64; N] {
+    core::array::from_fn(|index| u64::from_le_bytes(bytes.as_chunks().0[index]))
+}
+
+pub(super) fn decode_stat(bytes: &[u8]) -> Stat {
+    let (words, mut stat) = (to_words::<13>(bytes), Stat::default());
+    [stat.device, stat.inode, stat.links] = [words[0], words[1], words[2]];
+    [stat.represented_device, stat.size] = [words[5], words[6]];
+    (stat.mode, stat.owner) = (words[3] as u32, [(words[3] >> 32) as u32, words[4] as u32]);
+    stat.modified = words[11].wrapping_mul(SECOND).wrapping_add(words[12]);
+    stat
+}
+
+pub(super) fn encode_stat(stat: &Stat) -> Vec<u8> {
+    let [user, group] = stat.owner.map(u64::from);
+    let identity = [stat.device, stat.inode, stat.links, user << 32 | u64::from(stat.mode), group];
+    let sizes = [stat.represented_device, stat.size, 4_096, stat.size.div_ceil(512)];
+    let times = [[stat.modified / SECOND, stat.modified % SECOND]; 3];
+    to_bytes(&[&identity[..], &sizes, times.as_flattened(), &[0; 3]].concat())
+}

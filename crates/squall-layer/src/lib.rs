@@ -1,0 +1,71 @@
+//! The system-call layer: runs an ordinary Linux program on the model of `squall-kernel`.
+//!
+//! **Internal to squall.** This library only embeds the *loader*, a small executable whose source
+//! is in `loader/`. All of the layer's `unsafe` code, and all that is specific to x86-64, is there.
+//!
+//! Without arguments, the loader is one machine that exchanges [`Turn`](squall_kernel::Turn)s on
+//! its stdin and stdout. With a program and its arguments, it runs that program as a node on
+//! standard input and output, and follows the protocol for shims on its behalf.
+//!
+//! The layer keeps a program from reaching the network by accident. It is not a security boundary:
+//! the program shares its address space with the loader, and can use the user's files.
+
+#[cfg(all(clippy, target_os = "linux", target_arch = "x86_64"))]
+extern crate alloc;
+
+#[cfg(all(clippy, target_os = "linux", target_arch = "x86_64"))]
+#[path = "../loader/mod.rs"]
+#[allow(dead_code, reason = "this copy exists only to be linted")]
+mod loader;
+
+mod machine;
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use squall_kernel::{Frame, Turn};
+
+pub use self::machine::Machine;
+
+const IMAGE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
+
+/// Returns the path at which this process can start the loader.
+///
+/// # Errors
+/// Returns the reason why the layer does not work on this computer. It completes "the layer".
+pub fn executable() -> Result<&'static Path, &'static str> {
+    static LOADER: OnceLock<Result<(File, PathBuf), String>> = OnceLock::new();
+    let loader = LOADER.get_or_init(|| {
+        if IMAGE.is_empty() {
+            return Err(env!("LOADER_PROBLEM").to_owned());
+        }
+        let failed = |error| format!("cannot be started: {error}");
+        let (file, path) = unpack().map_err(failed)?;
+        let reply = Machine::start_at(&path).and_then(|mut it| it.exchange(&Turn::default()));
+        match reply.map_err(failed)?.frames.pop() {
+            Some(Frame::Unsupported { what }) => Err(what),
+            _ => Ok((file, path)),
+        }
+    });
+    loader.as_ref().map(|(_, path)| path.as_path()).map_err(String::as_str)
+}
+
+/// Puts the loader into a file that exists only in memory, and as long as this process.
+#[cfg(target_os = "linux")]
+fn unpack() -> io::Result<(File, PathBuf)> {
+    use std::io::Write;
+    use std::os::fd::AsRawFd;
+
+    use rustix::fs::{MemfdFlags, memfd_create};
+
+    let mut file = File::from(memfd_create("squall-loader", MemfdFlags::CLOEXEC)?);
+    let path = format!("/proc/self/fd/{}", file.as_raw_fd());
+    file.write_all(IMAGE).map(|()| (file, path.into()))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn unpack() -> io::Result<(File, PathBuf)> {
+    Err(io::ErrorKind::Unsupported.into())
+}

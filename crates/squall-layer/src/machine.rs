@@ -1,0 +1,107 @@
+//! squall's end of the connection to a simulated machine.
+
+use std::io::{self, Read, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use squall_kernel::{Frame, Turn};
+
+/// How often a long turn is interrupted, to ask whether to go on waiting.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// A running loader. Dropping it kills all its processes.
+#[derive(Debug)]
+pub struct Machine {
+    init: Child,
+    socket: UnixStream,
+    buffer: Vec<u8>,
+    /// Whether the machine is between two turns.
+    is_idle: bool,
+}
+
+impl Machine {
+    /// Starts a machine. Its first turn must begin with [`Frame::Configure`].
+    ///
+    /// # Errors
+    /// Fails if [`executable`](crate::executable) does, or if no process can be started.
+    pub fn start() -> io::Result<Self> {
+        Self::start_at(crate::executable().map_err(io::Error::other)?)
+    }
+
+    pub(crate) fn start_at(loader: &Path) -> io::Result<Self> {
+        let (socket, theirs) = UnixStream::pair()?;
+        socket.set_read_timeout(Some(POLL_INTERVAL))?;
+        let (theirs, mut command) = (OwnedFd::from(theirs), Command::new(loader));
+        command.arg0("squall-machine").env_clear().stderr(Stdio::null());
+        // In its own process group, it gets no Ctrl-C, and ends only when squall is done with it.
+        let init = command.stdin(theirs.try_clone()?).stdout(theirs).process_group(0).spawn()?;
+        Ok(Self { init, socket, buffer: Vec::new(), is_idle: false })
+    }
+
+    /// Gives the machine a turn, and returns its reply.
+    ///
+    /// # Errors
+    /// Fails if the machine has died.
+    pub fn exchange(&mut self, turn: &Turn) -> io::Result<Turn> {
+        self.exchange_while(turn, &mut |_| true)
+    }
+
+    /// Like [`Machine::exchange`], but waits only while `is_patient` accepts the time that the
+    /// turn has taken.
+    ///
+    /// # Errors
+    /// Fails if the machine has died, or with [`io::ErrorKind::TimedOut`].
+    pub fn exchange_while(
+        &mut self,
+        turn: &Turn,
+        is_patient: &mut dyn FnMut(Duration) -> bool,
+    ) -> io::Result<Turn> {
+        self.is_idle = false;
+        self.buffer.clear();
+        turn.encode(&mut self.buffer);
+        self.socket.write_all(&self.buffer)?;
+        let (mut filled, mut waited) = (0, Duration::ZERO);
+        loop {
+            if let Some(reply) = Turn::decode(&self.buffer[..filled]) {
+                self.is_idle = true;
+                return Ok(reply);
+            }
+            // Most replies are short, and clearing a long buffer would take longer than the turn.
+            self.buffer.resize(filled + filled.clamp(CHUNK_BYTES / 32, CHUNK_BYTES), 0);
+            match self.socket.read(&mut self.buffer[filled..]) {
+                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                Ok(count) => filled += count,
+                Err(error) if is_transient(&error) => {
+                    waited += POLL_INTERVAL;
+                    if !is_patient(waited) {
+                        return Err(io::ErrorKind::TimedOut.into());
+                    }
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+fn is_transient(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted)
+}
+
+impl Drop for Machine {
+    fn drop(&mut self) {
+        // Once init has reaped the processes, none writes to a file any more, and their CPU time
+        // counts as squall's. Otherwise they die when init does.
+        if self.is_idle {
+            let mut turn = Turn::default();
+            turn.frames.push(Frame::Kill { loses_power: true });
+            self.exchange_while(&turn, &mut |waited| waited < 50 * POLL_INTERVAL).ok();
+        }
+        self.init.kill().ok();
+        self.init.wait().ok();
+    }
+}

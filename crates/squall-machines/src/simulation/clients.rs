@@ -1,0 +1,121 @@
+//! The streams between squall's own tasks and a simulated machine.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::rc::{Rc, Weak};
+
+use squall_kernel::{Frame, Segment};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::task::spawn_local;
+
+use super::Simulation;
+use super::commands::Purpose;
+use crate::LaunchSpec;
+use crate::protocol::CHUNK_BYTES;
+
+/// The size of a client's reads. Requests are small, and the buffer is cleared for each connection.
+const READ_BYTES: usize = 4 << 10;
+/// The source ports of clients lie above the machines' own ephemeral ones.
+const FIRST_PORT: u16 = 61_000;
+const PORTS: u64 = 4_000;
+
+/// squall's end of a stream. Dropping it closes the stream.
+struct End {
+    simulation: Weak<Simulation>,
+    machine: usize,
+    /// The end that receives, and the machine's end to which segments are sent.
+    own: u64,
+    peer: u64,
+}
+
+impl End {
+    fn send(&self, segment: Segment) {
+        let frame = Frame::Segment { end: self.peer, segment };
+        let simulation = self.simulation.upgrade();
+        simulation.inspect(|it| it.change(|state| state.machines[self.machine].inbox.push(frame)));
+    }
+
+    /// Returns a stream whose bytes travel through this end.
+    fn into_stream(self, mut segments: UnboundedReceiver<Segment>) -> DuplexStream {
+        let (ours, theirs) = tokio::io::duplex(CHUNK_BYTES);
+        let ((mut reader, mut writer), end) = (tokio::io::split(ours), Rc::new(self));
+        let receiving = Rc::downgrade(&end);
+        spawn_local(async move {
+            let mut unacknowledged = 0;
+            while let Some(segment) = segments.recv().await {
+                match segment {
+                    Segment::Data { bytes } => {
+                        writer.write_all(&bytes).await?;
+                        unacknowledged += bytes.len();
+                    }
+                    Segment::Window { .. } => {}
+                    _ => break,
+                }
+                if unacknowledged >= CHUNK_BYTES {
+                    let bytes = std::mem::take(&mut unacknowledged) as u64;
+                    receiving.upgrade().inspect(|end| end.send(Segment::Window { bytes }));
+                }
+            }
+            writer.shutdown().await
+        });
+        spawn_local(async move {
+            let mut buffer = vec![0; READ_BYTES];
+            while let Ok(count @ 1..) = reader.read(&mut buffer).await {
+                end.send(Segment::Data { bytes: buffer[..count].to_vec() });
+            }
+        });
+        theirs
+    }
+}
+
+impl Drop for End {
+    fn drop(&mut self) {
+        self.send(Segment::Finish);
+        self.simulation.upgrade().inspect(|it| it.state().network.remove_client(self.own));
+    }
+}
+
+impl Simulation {
+    /// Returns a new end, which sends to its own number plus `distance`.
+    fn new_end(
+        self: &Rc<Self>,
+        machine: usize,
+        distance: u64,
+    ) -> (End, UnboundedReceiver<Segment>) {
+        let (mut state, (sender, segments)) = (self.state(), unbounded_channel());
+        state.last_end += 4;
+        let own = state.last_end;
+        state.network.add_client(machine, own, sender);
+        (End { simulation: Rc::downgrade(self), machine, own, peer: own + distance }, segments)
+    }
+
+    /// Connects from a machine to one of its own addresses.
+    pub(crate) async fn connect(
+        self: &Rc<Self>,
+        machine: usize,
+        ip: Ipv4Addr,
+        port: u16,
+    ) -> io::Result<DuplexStream> {
+        let (end, mut segments) = self.new_end(machine, 1);
+        let own_port = FIRST_PORT + u16::try_from(end.own / 4 % PORTS).unwrap_or(0);
+        let (src, dest) = (SocketAddrV4::new(ip, own_port), SocketAddrV4::new(ip, port));
+        end.send(Segment::Connect { src, dest });
+        match segments.recv().await {
+            Some(Segment::Accept) => Ok(end.into_stream(segments)),
+            _ => Err(io::Error::other("connection refused")),
+        }
+    }
+
+    /// Starts a process, and returns its stdin and stdout.
+    pub(crate) fn spawn_attached(
+        self: &Rc<Self>,
+        machine: usize,
+        launch: &LaunchSpec,
+    ) -> DuplexStream {
+        let (end, segments) = self.new_end(machine, 3);
+        let purpose = Purpose::Attached { stdin: end.peer, stdout: end.own + 1 };
+        self.change(|state| state.spawn(machine, launch, purpose));
+        end.into_stream(segments)
+    }
+}

@@ -1,0 +1,120 @@
+//! Starts commands on simulated machines, and reports their ends.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::Write;
+use std::os::unix::ffi::OsStringExt;
+
+use nix::sys::signal::Signal;
+use squall_kernel::{Command, Frame};
+use tokio::sync::oneshot;
+
+use super::{Simulation, State};
+use crate::{Exit, LaunchSpec, Status};
+
+/// The limit on what one command logs. The rest is dropped.
+const LOG_BYTES_MAX: usize = 256 << 20;
+/// The variables that differ between two shells or two days, and the starts of such names. Even
+/// their lengths can move a program's objects, and so change the order of its hash tables.
+const VOLATILE_VARIABLES: [&str; 9] =
+    ["_", "PWD", "OLDPWD", "SHLVL", "TMPDIR", "COLUMNS", "LINES", "WINDOWID", "STY"];
+const VOLATILE_PREFIXES: [&str; 7] =
+    ["SSH_", "TERM", "TMUX", "XDG_SESSION", "DBUS_", "VSCODE_", "GITHUB_"];
+
+/// The reason why a command was started.
+pub(super) enum Purpose {
+    Server { incarnation: u32, index: usize },
+    Request(oneshot::Sender<Status>),
+    Attached { stdin: u64, stdout: u64 },
+}
+
+/// A command whose processes may still write to its log.
+pub(super) struct Running {
+    purpose: Option<Purpose>,
+    log: Option<File>,
+    logged_bytes: usize,
+}
+
+impl Running {
+    pub(super) fn log(&mut self, bytes: &[u8]) {
+        self.logged_bytes += bytes.len();
+        if let Some(log) = self.log.as_mut().filter(|_| self.logged_bytes <= LOG_BYTES_MAX) {
+            log.write_all(bytes).ok();
+        }
+    }
+}
+
+fn environment(launch: &LaunchSpec) -> Vec<Vec<u8>> {
+    let is_kept = |(name, _): &(OsString, OsString)| {
+        let name = name.to_string_lossy();
+        !VOLATILE_VARIABLES.contains(&&*name)
+            && !VOLATILE_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+            && !name.to_lowercase().ends_with("_proxy")
+    };
+    let mut variables: BTreeMap<_, _> = std::env::vars_os().filter(is_kept).collect();
+    // A run that compiles a module would differ from the next one, which finds it compiled.
+    variables.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
+    variables.extend(launch.env.iter().map(|(name, value)| (name.into(), value.into())));
+    let entry =
+        |(name, value): (OsString, OsString)| [name.into_vec(), value.into_vec()].join(&b'=');
+    variables.into_iter().map(entry).collect()
+}
+
+impl State {
+    pub(super) fn spawn(&mut self, machine: usize, launch: &LaunchSpec, purpose: Purpose) {
+        let (machine, mut command) = (&mut self.machines[machine], Command::default());
+        machine.last_command += 1;
+        command.id = machine.last_command;
+        command.args = ["/bin/sh", "-c", &launch.command].map(Vec::from).into();
+        (command.env, command.cwd) =
+            (environment(launch), launch.cwd.clone().into_os_string().into_vec());
+        if let Purpose::Attached { stdin, stdout } = purpose {
+            (command.stdin, command.stdout) = (Some(stdin), Some(stdout));
+        }
+        let log = File::options().create(true).append(true).open(&launch.log).ok();
+        machine
+            .commands
+            .insert(command.id, Running { purpose: Some(purpose), log, logged_bytes: 0 });
+        machine.inbox.push(Frame::Spawn { command });
+    }
+
+    pub(super) fn report_exit(&mut self, node: usize, id: u32, status: u32) {
+        let status = match Signal::try_from((status & 0x7f).cast_signed()) {
+            Ok(signal) => Status::Signal(signal.as_str().to_owned()),
+            Err(_) => Status::Code((status >> 8).cast_signed()),
+        };
+        let commands = &mut self.machines[node].commands;
+        match commands.get_mut(&id).and_then(|running| running.purpose.take()) {
+            Some(Purpose::Server { incarnation, index }) => {
+                self.exits.send(Exit { node, incarnation, command: index, status }).ok();
+            }
+            Some(Purpose::Request(waiter)) => {
+                commands.remove(&id);
+                waiter.send(status).ok();
+            }
+            Some(Purpose::Attached { .. }) | None => {}
+        }
+    }
+}
+
+impl Simulation {
+    pub(crate) fn start_servers(&self, node: usize, incarnation: u32, launches: &[LaunchSpec]) {
+        self.change(|state| {
+            state.network.dark.remove(&node);
+            for (index, launch) in launches.iter().enumerate() {
+                state.spawn(node, launch, Purpose::Server { incarnation, index });
+            }
+        });
+    }
+
+    pub(crate) async fn run(&self, machine: usize, launch: &LaunchSpec) -> Result<(), Status> {
+        let (sender, status) = oneshot::channel();
+        self.change(|state| state.spawn(machine, launch, Purpose::Request(sender)));
+        match status.await {
+            Ok(Status::Code(0)) => Ok(()),
+            Ok(status) => Err(status),
+            Err(_) => Err(Status::Signal(Signal::SIGKILL.as_str().to_owned())),
+        }
+    }
+}

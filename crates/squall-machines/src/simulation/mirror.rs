@@ -1,0 +1,248 @@
+//! Follows the changes to a simulated machine's data, so that a power loss can undo those that are
+//! not durable. The machine works on real files, which are then replaced.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use fuser::{FileType, INodeNo};
+use nix::libc;
+use squall_kernel::DiskEvent;
+
+use crate::disk::tree::Tree;
+
+/// The limit on the symbolic links in a path. A longer chain cannot be followed.
+const LINKS_MAX: u32 = 8;
+/// The tree tells threads apart only because FUSE reports a synchronous write as two requests.
+const THREAD: u32 = 0;
+
+pub(super) struct Mirror {
+    dir: PathBuf,
+    tree: Tree,
+    /// The inode of each open file.
+    open: BTreeMap<u64, INodeNo>,
+    /// The files that can change through a mapping, and those of them that this turn has synced.
+    mapped: BTreeSet<INodeNo>,
+    synced: BTreeSet<INodeNo>,
+    last_written: Option<INodeNo>,
+    /// Whether anything has been written since the load began.
+    has_writes: bool,
+    /// Whether an event did not fit the tree.
+    is_lost: bool,
+}
+
+impl Mirror {
+    pub(super) fn new(dir: PathBuf) -> Self {
+        let (open, mapped, synced, last_written, has_writes, is_lost) = Default::default();
+        Self { dir, tree: Tree::new(), open, mapped, synced, last_written, has_writes, is_lost }
+    }
+
+    pub(super) fn apply(&mut self, event: &DiskEvent) {
+        self.is_lost |= self.try_apply(event).is_none();
+    }
+
+    /// Returns the inode at a path, following symbolic links within the directory.
+    fn find(&mut self, path: &Path, links: u32) -> Option<INodeNo> {
+        let Some((parent, name)) = path.parent().zip(path.file_name()) else {
+            return Some(INodeNo::ROOT);
+        };
+        let directory = self.find(parent, links)?;
+        let ino = self.tree.lookup(directory, name).ok()?;
+        let inode = self.tree.inode_mut(ino).ok()?;
+        if inode.kind != FileType::Symlink {
+            return Some(ino);
+        }
+        let target = parent.join(OsStr::from_bytes(&inode.contents.read(0, u64::MAX)));
+        let target =
+            if target.is_absolute() { target.strip_prefix(&self.dir).ok()? } else { &target };
+        self.find(target, links.checked_sub(1)?)
+    }
+
+    fn entry<'p>(&mut self, path: &'p [u8]) -> Option<(INodeNo, &'p OsStr)> {
+        let path = Path::new(OsStr::from_bytes(path));
+        Some((self.find(path.parent()?, LINKS_MAX)?, path.file_name()?))
+    }
+
+    fn try_apply(&mut self, event: &DiskEvent) -> Option<()> {
+        match event {
+            DiskEvent::Create { path, mode, target } => {
+                let kind = match mode & libc::S_IFMT {
+                    libc::S_IFDIR => FileType::Directory,
+                    libc::S_IFLNK => FileType::Symlink,
+                    _ => FileType::RegularFile,
+                };
+                let entry = self.entry(path)?;
+                let ino = self.tree.create(entry, kind, *mode).ok()?.ino;
+                self.tree.write(ino, 0, target).ok()?;
+                self.tree.inode_mut(ino).ok()?.contents.sync();
+                self.has_writes = true;
+            }
+            DiskEvent::Open { path, file } => {
+                let ino = self.find(Path::new(OsStr::from_bytes(path)), LINKS_MAX)?;
+                self.open.insert(*file, ino);
+            }
+            DiskEvent::Close { file } => self.open.remove(file).map(|ino| self.forget(ino))?,
+            DiskEvent::Link { from, to } => {
+                let (from, to) = (self.entry(from)?, self.entry(to)?);
+                let ino = self.tree.lookup(from.0, from.1).ok()?;
+                self.tree.link(ino, to.0, to.1).ok()?;
+            }
+            DiskEvent::Rename { from, to, exchanges } => {
+                let (from, to) = (self.entry(from)?, self.entry(to)?);
+                match self.tree.lookup(to.0, to.1) {
+                    _ if *exchanges => self.tree.exchange([from, to]).ok()?,
+                    Ok(same) if self.tree.lookup(from.0, from.1) == Ok(same) => {}
+                    replaced => {
+                        self.tree.rename(from, to).ok()?;
+                        replaced.into_iter().for_each(|ino| self.forget(ino));
+                    }
+                }
+            }
+            DiskEvent::Remove { path } => {
+                let (parent, name) = self.entry(path)?;
+                let ino = self.tree.lookup(parent, name).ok()?;
+                self.tree.unlink(parent, name).ok()?;
+                self.forget(ino);
+            }
+            DiskEvent::SyncMapped => self.synced.extend(&self.mapped),
+            DiskEvent::SyncAll => {
+                self.synced.extend(&self.mapped);
+                self.tree.sync_all();
+            }
+            _ => return self.apply_to_file(event),
+        }
+        Some(())
+    }
+
+    fn apply_to_file(&mut self, event: &DiskEvent) -> Option<()> {
+        let (DiskEvent::Write { file, .. }
+        | DiskEvent::Resize { file, .. }
+        | DiskEvent::Clear { file, .. }
+        | DiskEvent::Map { file }
+        | DiskEvent::Sync { file }) = event
+        else {
+            return None;
+        };
+        let (ino, tree) = (*self.open.get(file)?, &mut self.tree);
+        match *event {
+            DiskEvent::Write { offset, ref bytes, is_synced, .. } => {
+                tree.write(ino, offset, bytes).ok()?;
+                if is_synced {
+                    tree.sync_write(ino, THREAD, (offset, offset + bytes.len() as u64));
+                    tree.sync(ino, THREAD).ok()?;
+                }
+            }
+            DiskEvent::Resize { length, .. } => {
+                tree.modify_contents(ino, &|it| it.resize(length)).ok()?
+            }
+            DiskEvent::Clear { offset, length, .. } => {
+                tree.modify_contents(ino, &|it| it.punch_hole(offset, offset + length)).ok()?;
+            }
+            DiskEvent::Map { .. } => drop(self.mapped.insert(ino)),
+            _ if tree.inode_mut(ino).ok()?.kind == FileType::Directory => {
+                tree.sync_directory(ino);
+                return Some(());
+            }
+            _ => {
+                self.synced.extend(self.mapped.get(&ino));
+                return tree.sync(ino, THREAD).ok();
+            }
+        }
+        (self.last_written, self.has_writes) = (Some(ino), true);
+        Some(())
+    }
+
+    fn forget(&mut self, ino: INodeNo) {
+        if self.open.values().all(|open| *open != ino) {
+            self.tree.forget(ino);
+        }
+    }
+
+    /// Saves the mapped files that were synced, as they are now. A kernel may write mapped pages
+    /// early. Returns `None` if the mirror no longer matches the real files.
+    pub(super) fn end_turn(&mut self) -> Option<()> {
+        std::mem::take(&mut self.synced).into_iter().for_each(|ino| self.reload(ino));
+        (!self.is_lost).then_some(())
+    }
+
+    fn path_of(&self, ino: INodeNo) -> Option<PathBuf> {
+        if ino == INodeNo::ROOT {
+            return Some(self.dir.clone());
+        }
+        let (parent, name) = self.tree.inodes.get(&ino)?.links.first()?;
+        Some(self.path_of(*parent)?.join(name))
+    }
+
+    /// Makes the real contents of a file durable, unless it has been deleted.
+    fn reload(&mut self, ino: INodeNo) {
+        let Some(path) = self.path_of(ino) else { return };
+        let replace = |bytes: Vec<u8>| {
+            let reloaded = self.tree.modify_contents(ino, &|contents| contents.replace(&bytes));
+            reloaded.and(self.tree.sync(ino, THREAD)).ok()
+        };
+        self.is_lost |= fs::read(path).ok().and_then(replace).is_none();
+    }
+
+    /// Makes the real contents of all files durable.
+    pub(super) fn reload_all(&mut self) {
+        let is_file = |mode: u32| mode & libc::S_IFMT == libc::S_IFREG;
+        let files = self.tree.inodes.iter().filter(|(_, inode)| is_file(inode.mode));
+        files.map(|(ino, _)| *ino).collect::<Vec<_>>().into_iter().for_each(|ino| self.reload(ino));
+    }
+
+    pub(super) fn sync(&mut self) {
+        self.apply(&DiskEvent::SyncAll);
+        self.end_turn();
+        self.has_writes = false;
+    }
+
+    /// Replaces the real files with what is durable, and with a part of the last write if `tear`
+    /// has a seed. Returns whether the servers have written anything since the load began.
+    pub(super) fn cut_power(&mut self, tear: Option<u64>) -> io::Result<bool> {
+        self.has_writes |= !std::mem::take(&mut self.mapped).is_empty();
+        self.tree.roll_back(self.last_written.take().zip(tear));
+        for entry in fs::read_dir(&self.dir)? {
+            let path = entry?.path();
+            fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path))?;
+        }
+        self.write_out(INodeNo::ROOT, &self.dir, &mut BTreeMap::new()).map(|()| self.has_writes)
+    }
+
+    /// Writes the entries of a directory. `written` has the first path of each file, for its links.
+    fn write_out(
+        &self,
+        directory: INodeNo,
+        at: &Path,
+        written: &mut BTreeMap<INodeNo, PathBuf>,
+    ) -> io::Result<()> {
+        for (name, ino) in &self.tree.inodes[&directory].children {
+            let (path, inode) = (at.join(name), &self.tree.inodes[ino]);
+            match (inode.kind, written.get(ino)) {
+                (FileType::Directory, _) => {
+                    fs::create_dir(&path)?;
+                    self.write_out(*ino, &path, written)?;
+                }
+                (FileType::Symlink, _) => {
+                    symlink(OsStr::from_bytes(&inode.contents.read(0, u64::MAX)), &path)?;
+                    continue;
+                }
+                (_, Some(first)) => fs::hard_link(first, &path)?,
+                (_, None) => {
+                    let file = File::create(&path)?;
+                    inode
+                        .contents
+                        .pages()
+                        .try_for_each(|(at, page)| file.write_all_at(page, at))?;
+                    file.set_len(inode.contents.length())?;
+                }
+            }
+            fs::set_permissions(&path, Permissions::from_mode(inode.mode & 0o7777))?;
+            written.insert(*ino, path);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,322 @@
+//! Machines in virtual time, on the system-call layer.
+//!
+//! Time is that of the Tokio runtime, whose clock must be paused. One task gives each machine a
+//! turn whenever it has input or a deadline. That task blocks while a machine runs, so the clock
+//! stands still, and the order of all events depends only on the seed.
+
+mod clients;
+mod commands;
+mod faults;
+#[cfg_attr(not(target_os = "linux"), path = "no_mirror.rs")]
+mod mirror;
+mod network;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+use std::{fs, io};
+
+use squall_kernel::{Config, Frame, NEVER, TURN_NS, Turn};
+use squall_node::{Random, draw_key, hash_bytes};
+use tempfile::TempDir;
+use tokio::sync::Notify;
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, timeout_at};
+
+use self::commands::Running;
+pub use self::faults::FileOperation;
+use self::mirror::Mirror;
+use self::network::Network;
+use crate::{Exit, Links};
+
+const DOMAIN: u64 = 0x6d61_6368_696e_6501;
+/// The wall clock at the start: 2026-01-01T00:00:00Z, as for all other simulated nodes.
+const EPOCH_NS: u64 = 1_767_225_600_000_000_000;
+/// The real time after which a turn is given up on. It is long, so that a busy computer is not.
+const TURN_TIME_MAX: Duration = Duration::from_secs(300);
+/// The thread schedules, of which each run draws one: how rarely a call switches threads, and how
+/// rarely a thread that wakes up is delayed.
+const SCHEDULES: [(u64, u64); 4] = [(4, 0), (16, 0), (64, 0), (16, 64)];
+const STALL_MS_MAX: u64 = 3;
+
+/// What a simulation needs besides its machines.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct SimulationConfig {
+    seed: u64,
+    scratch_dir: PathBuf,
+    is_cancelled: fn() -> bool,
+}
+
+impl SimulationConfig {
+    /// The machines' files are kept below `scratch_dir`. `is_cancelled` is asked during long turns.
+    #[must_use]
+    pub const fn new(seed: u64, scratch_dir: PathBuf, is_cancelled: fn() -> bool) -> Self {
+        Self { seed, scratch_dir, is_cancelled }
+    }
+}
+
+/// The simulated machines of a run: its nodes, followed by the guest.
+pub struct Simulation {
+    state: RefCell<State>,
+    origin: Instant,
+    /// Wakes the task that gives the turns.
+    has_input: Rc<Notify>,
+    /// It is removed after the machines have stopped.
+    _files: TempDir,
+}
+
+struct State {
+    machines: Vec<Machine>,
+    network: Network,
+    exits: UnboundedSender<Exit>,
+    is_cancelled: fn() -> bool,
+    /// The time of the current turns, in ms.
+    now: u64,
+    /// The last stream end that squall has used.
+    last_end: u64,
+    digest: u64,
+    failure: Option<String>,
+    missing_features: BTreeSet<String>,
+}
+
+struct Machine {
+    name: String,
+    process: squall_layer::Machine,
+    /// The frames for its next turn.
+    inbox: Vec<Frame>,
+    /// When it needs a turn even without input, in ms.
+    deadline: u64,
+    wall_offset: u64,
+    has_read_clock: bool,
+    commands: BTreeMap<u32, Running>,
+    last_command: u32,
+    /// Its real data directory.
+    dir: PathBuf,
+    mirror: Option<Mirror>,
+    /// The file operation at which it has stopped, as it was asked to.
+    stopped_after: Option<String>,
+}
+
+/// The name and the address of a machine, and whether its disk must be able to lose power.
+pub(crate) struct Identity {
+    pub(crate) name: String,
+    pub(crate) ip: std::net::Ipv4Addr,
+    pub(crate) can_lose_power: bool,
+}
+
+impl std::fmt::Debug for Simulation {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Simulation").finish_non_exhaustive()
+    }
+}
+
+impl Simulation {
+    /// Tries the system-call layer.
+    ///
+    /// # Errors
+    /// Returns the reason why it does not work on this computer.
+    pub fn check() -> Result<(), String> {
+        squall_layer::executable().map(drop).map_err(|why| format!("the system-call layer {why}"))
+    }
+
+    pub(crate) fn create(
+        (identities, hosts): (Vec<Identity>, &str),
+        SimulationConfig { seed, scratch_dir, is_cancelled }: SimulationConfig,
+        links: Links,
+        exits: UnboundedSender<Exit>,
+    ) -> io::Result<Rc<Self>> {
+        let files = TempDir::with_prefix_in("squall-", scratch_dir)?;
+        let root = files.path().canonicalize()?;
+        let schedule = Random::new(draw_key(seed, DOMAIN, u64::MAX, 0)).pick(&SCHEDULES).copied();
+        let mut machines = Vec::new();
+        for (index, Identity { name, ip, can_lose_power }) in (0..).zip(&identities) {
+            let (dir, mut config) = (root.join(index.to_string()), Config::default());
+            fs::create_dir(&dir)?;
+            (config.index, config.seed) = (index, draw_key(seed, DOMAIN, index.into(), 0));
+            (config.name, config.ip, config.hosts) = (name.clone(), ip.to_bits(), hosts.to_owned());
+            config.data_dir = dir.clone().into_os_string().into_vec();
+            config.temp_dir = root.join("tmp").into_os_string().into_vec();
+            (config.preempt_one_in, config.stall_one_in) = schedule.unwrap_or_default();
+            (config.stall_max_ms, config.reports_disk) = (STALL_MS_MAX, *can_lose_power);
+            machines.push(Machine {
+                name: name.clone(),
+                process: squall_layer::Machine::start()?,
+                inbox: vec![Frame::Configure { config }],
+                deadline: NEVER,
+                wall_offset: EPOCH_NS,
+                has_read_clock: false,
+                commands: BTreeMap::new(),
+                last_command: 0,
+                mirror: can_lose_power.then(|| Mirror::new(dir.clone())),
+                dir,
+                stopped_after: None,
+            });
+        }
+        let network = Network::new(identities.iter().map(|it| it.ip).collect(), links);
+        let (now, last_end, digest, failure, missing_features) = Default::default();
+        let state = State {
+            machines,
+            network,
+            exits,
+            is_cancelled,
+            now,
+            last_end,
+            digest,
+            failure,
+            missing_features,
+        };
+        let (state, has_input) = (RefCell::new(state), Rc::new(Notify::new()));
+        let simulation = Rc::new(Self {
+            state,
+            origin: Instant::now(),
+            has_input: Rc::clone(&has_input),
+            _files: files,
+        });
+        spawn_local(Self::give_turns(Rc::downgrade(&simulation), has_input));
+        Ok(simulation)
+    }
+
+    async fn give_turns(this: Weak<Self>, has_input: Rc<Notify>) {
+        while let Some(simulation) = this.upgrade() {
+            let (next, origin) = (simulation.state().run_due_turns(), simulation.origin);
+            drop(simulation);
+            match next {
+                NEVER => has_input.notified().await,
+                ms => {
+                    drop(timeout_at(origin + Duration::from_millis(ms), has_input.notified()).await)
+                }
+            }
+        }
+    }
+
+    /// Returns the state at the current time.
+    fn state(&self) -> std::cell::RefMut<'_, State> {
+        let mut state = self.state.borrow_mut();
+        state.now = u64::try_from(self.origin.elapsed().as_millis()).unwrap_or(NEVER);
+        state
+    }
+
+    /// Changes the state, and makes sure that the machines get any input that results.
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        self.has_input.notify_one();
+        change(&mut self.state())
+    }
+
+    /// Returns a hash of everything that the nodes have sent, logged and waited for.
+    #[must_use]
+    pub fn digest(&self) -> u64 {
+        self.state.borrow().digest
+    }
+
+    /// Returns why the simulation has stopped, if it has. The run then means nothing.
+    #[must_use]
+    pub fn failure(&self) -> Option<String> {
+        self.state.borrow().failure.clone()
+    }
+
+    /// Returns the features that programs have asked for in vain, such as IPv6.
+    #[must_use]
+    pub fn missing_features(&self) -> Vec<String> {
+        self.state.borrow().missing_features.iter().cloned().collect()
+    }
+
+    /// Returns each change to a connection between nodes since the previous call, with its node.
+    #[must_use]
+    pub fn take_connection_events(&self) -> Vec<(usize, String)> {
+        let State { network, machines, .. } = &mut *self.state.borrow_mut();
+        let describe = |it: network::Event| {
+            (it.node, format!("{} {}:{}", it.what, machines[it.peer].name, it.port))
+        };
+        network.events.drain(..).map(describe).collect()
+    }
+}
+
+impl State {
+    /// Delivers what has arrived, and runs the machines. Returns when that is next needed.
+    fn run_due_turns(&mut self) -> u64 {
+        while let Some((machine, frame)) = self.network.take_arrival(self.now) {
+            self.machines[machine].inbox.push(frame);
+        }
+        for index in 0..self.machines.len() {
+            let machine = &self.machines[index];
+            if !machine.inbox.is_empty() || machine.deadline <= self.now {
+                self.run_turn(index);
+            }
+        }
+        let deadlines = self.machines.iter().map(|machine| machine.deadline);
+        let next = deadlines.fold(self.network.next_arrival(), u64::min);
+        if self.failure.is_some() { NEVER } else { next }
+    }
+
+    fn run_turn(&mut self, index: usize) {
+        if self.failure.is_some() {
+            return self.machines[index].inbox.clear();
+        }
+        let (machine, mut turn) = (&mut self.machines[index], Turn::default());
+        (turn.time, turn.wall_offset) = (self.now * TURN_NS, machine.wall_offset);
+        turn.frames = std::mem::take(&mut machine.inbox);
+        let is_patient = &mut |waited| waited < TURN_TIME_MAX && !(self.is_cancelled)();
+        let reply = match machine.process.exchange_while(&turn, is_patient) {
+            Ok(reply) => reply,
+            Err(error) if error.kind() == io::ErrorKind::TimedOut => {
+                return self.fail(index, "blocked in a call to the real kernel");
+            }
+            Err(_) => return self.fail(index, "was killed from outside, or crashed the layer"),
+        };
+        machine.deadline = if reply.time == NEVER { NEVER } else { reply.time.div_ceil(TURN_NS) };
+        self.add_to_digest(index, &reply.time.to_le_bytes());
+        reply.frames.into_iter().for_each(|frame| self.handle_frame(index, frame));
+        let mirror = self.machines[index].mirror.as_mut();
+        if mirror.is_some_and(|mirror| mirror.end_turn().is_none()) {
+            self.fail(index, "changed its data in a way that a power loss cannot follow");
+        }
+    }
+
+    fn handle_frame(&mut self, index: usize, frame: Frame) {
+        let machine = &mut self.machines[index];
+        match frame {
+            Frame::Segment { end, segment } => {
+                // A client may send random bytes, such as a WebSocket key, which the reply repeats.
+                if let squall_kernel::Segment::Data { bytes } = &segment
+                    && !self.network.is_client(end)
+                {
+                    self.add_to_digest(index, bytes);
+                }
+                self.network.send(self.now + 1, index, end, segment);
+            }
+            Frame::Datagram { src, dest, bytes } => {
+                self.add_to_digest(index, &bytes);
+                self.network.send_datagram(self.now + 1, index, (src, dest), bytes);
+            }
+            Frame::Log { command, bytes } => {
+                machine.commands.get_mut(&command).into_iter().for_each(|it| it.log(&bytes));
+                self.add_to_digest(index, &bytes);
+            }
+            Frame::Exited { command, status } => self.report_exit(index, command, status),
+            Frame::Disk { event } => machine.mirror.iter_mut().for_each(|it| it.apply(&event)),
+            Frame::Stopped { operation } => machine.stopped_after = Some(operation),
+            Frame::ClockRead => machine.has_read_clock = true,
+            Frame::Missing { feature } => drop(self.missing_features.insert(feature)),
+            Frame::Unsupported { what } => self.fail(index, &what),
+            _ => {}
+        }
+    }
+
+    /// The guest's output is left out, because a check may print the path of its history.
+    fn add_to_digest(&mut self, index: usize, bytes: &[u8]) {
+        if index + 1 < self.machines.len() {
+            self.digest = draw_key(self.digest, DOMAIN, index as u64, hash_bytes(bytes));
+        }
+    }
+
+    fn fail(&mut self, index: usize, what: &str) {
+        let is_guest = index + 1 == self.machines.len();
+        let name = if is_guest { "an adapter or a command" } else { &self.machines[index].name };
+        self.failure.get_or_insert_with(|| format!("{name} {what}"));
+    }
+}

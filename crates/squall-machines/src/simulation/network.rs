@@ -1,0 +1,244 @@
+//! The network between simulated machines.
+//!
+//! TCP is modeled as its users see it: segments arrive once and in order. One that a fault drops is
+//! retransmitted with exponential backoff, and holds up those behind it. Datagrams can be lost,
+//! duplicated and reordered.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::time::Duration;
+
+use squall_kernel::{Frame, NEVER, Segment};
+use tokio::sync::mpsc::UnboundedSender;
+
+use crate::Links;
+
+/// Linux's shortest retransmission timeout.
+const TIMEOUT_MS_MIN: u64 = 200;
+/// Linux backs off further, which would only add to the time that a cluster needs to recover.
+const TIMEOUT_MS_MAX: u64 = 1_600;
+/// The limit on the events that wait to be shown. Further ones are not.
+const EVENTS_MAX: usize = 64;
+
+pub(super) struct Network {
+    addresses: Vec<Ipv4Addr>,
+    links: Links,
+    /// The route to each end of each open connection.
+    routes: BTreeMap<u64, Route>,
+    /// What happens next, by its time and a sequence number.
+    agenda: BTreeMap<(u64, u64), Item>,
+    scheduled: u64,
+    /// The machines that have lost power.
+    pub(super) dark: BTreeSet<usize>,
+    pub(super) events: Vec<Event>,
+}
+
+/// A change to a connection between two nodes, as the node that opened it sees it.
+pub(super) struct Event {
+    pub(super) node: usize,
+    pub(super) what: &'static str,
+    pub(super) peer: usize,
+    pub(super) port: u16,
+}
+
+enum Item {
+    Segment(u64, Segment),
+    Retransmission(u64),
+    Frame(usize, Frame),
+}
+
+/// One direction of a connection.
+#[derive(Default)]
+struct Route {
+    src: usize,
+    dest: usize,
+    /// The port that was connected to.
+    port: u16,
+    /// The task that receives the segments, if the end is in squall itself.
+    client: Option<UnboundedSender<Segment>>,
+    /// The segments that wait for a retransmission.
+    held: VecDeque<Segment>,
+    /// The retransmission timeout, or 0 if no retransmission is pending.
+    timeout_ms: u64,
+    last_arrival: u64,
+    is_accepted: bool,
+    has_finished: bool,
+}
+
+fn milliseconds(delay: Duration) -> u64 {
+    u64::try_from(delay.as_millis()).unwrap_or(0)
+}
+
+impl Network {
+    pub(super) fn new(addresses: Vec<Ipv4Addr>, links: Links) -> Self {
+        let (routes, agenda, scheduled, dark, events) = Default::default();
+        Self { addresses, links, routes, agenda, scheduled, dark, events }
+    }
+
+    fn schedule(&mut self, time: u64, item: Item) {
+        self.scheduled += 1;
+        self.agenda.insert((time, self.scheduled), item);
+    }
+
+    pub(super) fn next_arrival(&self) -> u64 {
+        self.agenda.first_key_value().map_or(NEVER, |((time, _), _)| *time)
+    }
+
+    fn machine_at(&self, address: SocketAddrV4) -> Option<usize> {
+        self.addresses.iter().position(|ip| ip == address.ip())
+    }
+
+    fn is_between_nodes(&self, src: usize, dest: usize) -> bool {
+        src != dest && src.max(dest) + 1 < self.addresses.len()
+    }
+
+    pub(super) fn is_client(&self, end: u64) -> bool {
+        self.routes.get(&end).is_some_and(|route| route.client.is_some())
+    }
+
+    /// Opens a route from a machine to an end in squall itself.
+    pub(super) fn add_client(
+        &mut self,
+        machine: usize,
+        end: u64,
+        client: UnboundedSender<Segment>,
+    ) {
+        let route = Route { src: machine, dest: machine, client: Some(client), ..Route::default() };
+        self.routes.insert(end, route);
+    }
+
+    pub(super) fn remove_client(&mut self, end: u64) {
+        self.routes.remove(&end);
+    }
+
+    /// Sends a segment from machine `src` to `end`. It leaves at `time`.
+    pub(super) fn send(&mut self, time: u64, src: usize, end: u64, segment: Segment) {
+        if let Segment::Connect { dest: address, .. } = segment
+            && let Some(dest) = self.machine_at(address)
+        {
+            let route = |src, dest| Route { src, dest, port: address.port(), ..Route::default() };
+            self.routes.extend([(end, route(src, dest)), (end ^ 1, route(dest, src))]);
+        }
+        match (self.routes.get_mut(&end), segment) {
+            // What a machine without power has not got through is never retransmitted.
+            (Some(route), Segment::Vanish) if route.client.is_none() => {
+                route.held.clear();
+                let time = time.max(route.last_arrival);
+                self.schedule(time, Item::Segment(end, Segment::Vanish));
+            }
+            (Some(route), segment) => {
+                route.held.push_back(segment);
+                if route.timeout_ms == 0 {
+                    self.transmit(time, end);
+                }
+            }
+            (None, Segment::Connect { .. } | Segment::Data { .. }) => {
+                let reset = Frame::Segment { end: end ^ 1, segment: Segment::Reset };
+                self.schedule(time, Item::Frame(src, reset));
+            }
+            (None, _) => {}
+        }
+    }
+
+    /// Sends the held segments of a route, until one is lost or gets no acknowledgment.
+    fn transmit(&mut self, time: u64, end: u64) {
+        let Some(mut route) = self.routes.remove(&end) else { return };
+        let (src, dest) = (route.src, route.dest);
+        let is_exposed = self.is_between_nodes(src, dest);
+        let lacks_ack =
+            is_exposed && (self.links.check_blocked(dest, src) || self.dark.contains(&dest));
+        let mut must_wait = lacks_ack && (route.timeout_ms > 0 || self.dark.contains(&dest));
+        while !must_wait && let Some(segment) = route.held.pop_front() {
+            let fate = is_exposed.then(|| self.links.decide_packet_outcome(src, dest, false));
+            let fate = fate.unwrap_or_default();
+            must_wait = fate.is_lost || lacks_ack;
+            if fate.is_lost {
+                route.held.push_front(segment);
+            } else {
+                route.last_arrival = route.last_arrival.max(time + milliseconds(fate.delay));
+                self.schedule(route.last_arrival, Item::Segment(end, segment));
+            }
+        }
+        let doubled = (2 * route.timeout_ms).clamp(TIMEOUT_MS_MIN, TIMEOUT_MS_MAX);
+        route.timeout_ms = if must_wait { doubled } else { 0 };
+        if must_wait {
+            self.schedule(time + doubled, Item::Retransmission(end));
+        }
+        self.routes.insert(end, route);
+    }
+
+    pub(super) fn send_datagram(
+        &mut self,
+        time: u64,
+        from: usize,
+        (src, dest): (SocketAddrV4, SocketAddrV4),
+        bytes: Vec<u8>,
+    ) {
+        let Some(to) = self.machine_at(dest) else { return };
+        let fate = self.links.decide_packet_outcome(from, to, true);
+        let delays = [Some(fate.delay), fate.duplicate_delay.map(|more| fate.delay + more)];
+        for delay in delays.into_iter().flatten().filter(|_| !fate.is_lost) {
+            let datagram = Frame::Datagram { src, dest, bytes: bytes.clone() };
+            self.schedule(time + milliseconds(delay), Item::Frame(to, datagram));
+        }
+    }
+
+    /// Resets the connections between a node and all others. Returns whether there were any.
+    pub(super) fn reset_connections(&mut self, time: u64, node: usize) -> bool {
+        let is_affected = |route: &Route| {
+            self.is_between_nodes(route.src, route.dest) && [route.src, route.dest].contains(&node)
+        };
+        let affected = self.routes.iter().filter(|(_, route)| is_affected(route));
+        let affected: Vec<_> = affected.map(|(end, route)| (*end, route.dest)).collect();
+        for &(end, dest) in &affected {
+            self.note(end, &Segment::Reset);
+            self.routes.remove(&end);
+            self.schedule(time, Item::Frame(dest, Frame::Segment { end, segment: Segment::Reset }));
+        }
+        !affected.is_empty()
+    }
+
+    /// Returns the next frame that has reached a machine by `now`. Clients get theirs directly.
+    pub(super) fn take_arrival(&mut self, now: u64) -> Option<(usize, Frame)> {
+        while self.next_arrival() <= now {
+            match self.agenda.pop_first()?.1 {
+                Item::Frame(machine, frame) => return Some((machine, frame)),
+                Item::Retransmission(end) => self.transmit(now, end),
+                Item::Segment(end, segment) => {
+                    self.note(end, &segment);
+                    let Some(route) = self.routes.get_mut(&end) else { continue };
+                    if let Some(client) = &route.client {
+                        client.send(segment).ok();
+                        continue;
+                    }
+                    route.has_finished |= segment == Segment::Finish;
+                    route.is_accepted |= segment == Segment::Accept;
+                    let (dest, ends) = (route.dest, [end, end ^ 1]);
+                    let is_done = |end: &u64| self.routes.get(end).is_none_or(|it| it.has_finished);
+                    if segment == Segment::Reset || ends.iter().all(is_done) {
+                        ends.iter().for_each(|end| drop(self.routes.remove(end)));
+                    }
+                    return Some((dest, Frame::Segment { end, segment }));
+                }
+            }
+        }
+        None
+    }
+
+    /// Records a segment that opens or ends a connection between nodes.
+    fn note(&mut self, end: u64, segment: &Segment) {
+        // The end that connects is the even one.
+        let Some(route) = self.routes.get(&(end & !1)).filter(|_| self.events.len() < EVENTS_MAX)
+        else {
+            return;
+        };
+        let what = match segment {
+            _ if !self.is_between_nodes(route.src, route.dest) => return,
+            Segment::Accept => "connected to",
+            Segment::Reset if route.is_accepted => "lost its connection to",
+            Segment::Finish if end & 1 == 0 => "lost its connection to",
+            _ => return,
+        };
+        self.events.push(Event { node: route.dest, what, peer: route.src, port: route.port });
+    }
+}

@@ -1,0 +1,28 @@
+//! Stands in for `mirror.rs` on platforms where no simulated machine can start.
+
+use std::io;
+use std::path::PathBuf;
+
+use squall_kernel::DiskEvent;
+
+pub(super) struct Mirror;
+
+impl Mirror {
+    pub(super) fn new(_: PathBuf) -> Self {
+        Self
+    }
+
+    pub(super) const fn apply(&mut self, _: &DiskEvent) {}
+
+    pub(super) const fn end_turn(&mut self) -> Option<()> {
+        None
+    }
+
+    pub(super) const fn reload_all(&mut self) {}
+
+    pub(super) const fn sync(&mut self) {}
+
+    pub(super) fn cut_power(&mut self, _: Option<u64>) -> io::Result<bool> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}

@@ -1,0 +1,54 @@
+//! `kill-between-writes`: kills a simulated server right after one of its file operations.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde_json::Value;
+use squall_machines::FileOperation;
+use squall_node::Random;
+use squall_world::faults::Fault;
+
+use super::Nemesis;
+
+/// The values of an event's `operation`.
+const OPERATIONS: [(&str, FileOperation); 5] = [
+    ("any", FileOperation::Any),
+    ("write", FileOperation::Write),
+    ("sync", FileOperation::Sync),
+    ("rename", FileOperation::Rename),
+    ("name", FileOperation::Name),
+];
+/// The part of the fault's length for which the kill waits, in percent.
+const WAIT_PERCENT: u64 = 90;
+/// An event without `after` waits for up to this many operations of any kind, or for one rename.
+const OPERATIONS_MAX: u64 = 6;
+
+impl Nemesis {
+    /// Starts the kill if the latest fault asks for one. Returns whether it does.
+    pub(super) fn kill_at_crash_point(&mut self, node: usize) -> bool {
+        let event =
+            self.latest_fault.as_ref().filter(|it| it.fault().is_some_and(Fault::needs_file_hooks));
+        // A server that has crashed by itself is not running any more.
+        let event = event.filter(|_| self.running[node].is_some());
+        let Some((event, simulation)) = event.zip(self.connector.machines.simulation().cloned())
+        else {
+            return false;
+        };
+        let name = event.words.get("operation").and_then(Value::as_str);
+        let kind = OPERATIONS.iter().find(|it| Some(it.0) == name).unwrap_or(&OPERATIONS[0]).1;
+        let most = if kind == FileOperation::Rename { 1 } else { OPERATIONS_MAX };
+        let drawn = 1 + Random::new(self.damage_seed(event.id, node)).below(most);
+        let count = event.words.get("after").and_then(Value::as_u64).unwrap_or(drawn);
+        let (id, limit) = (event.id, Duration::from_micros(event.for_us / 100 * WAIT_PERCENT));
+        let (logs, effects) = (Rc::clone(&self.logs), self.effects.clone());
+        self.running[node] = None;
+        self.connector.queues.push(node, async move {
+            let operation = simulation.kill_after(node, (count, kind), limit).await;
+            effects.record(id, operation.is_some());
+            let text = operation.map_or("killed".to_owned(), |it| format!("killed after {it}"));
+            logs.append_marker(node, &text);
+            logs.add_line_to_trace(node, &format!("[squall] {text}"));
+        });
+        true
+    }
+}
