@@ -120,6 +120,7 @@ calls! {
     Clone => clone, Execve => execve, Exit => exit, ExitGroup => exit_group, Wait4 => wait4,
     Waitid => waitid, Futex => futex, SetTidAddress => set_tid_address, Gettid => gettid,
     Getpid => getpid, Getppid => getppid, Getpgid => getpgid, Setpgid => setpgid, Setsid => setsid,
+    Shmget => shmget, Shmat => shmat, Shmctl => shmctl,
     // Signals.
     Sigaction => sigaction, Sigprocmask => sigprocmask, Sigaltstack => sigaltstack,
     Sigreturn => sigreturn, Sigpending => sigpending, Sigsuspend => sigsuspend,

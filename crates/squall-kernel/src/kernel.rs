@@ -9,6 +9,7 @@ use crate::descriptors::Files;
 use crate::disk::Disk;
 use crate::frames::{Config, Frame, TURN_NS, Turn};
 use crate::net::Network;
+use crate::processes::shared_memory::Segments;
 use crate::processes::{Process, Thread};
 use crate::scheduler::Chore;
 use crate::time::Clock;
@@ -34,6 +35,7 @@ pub struct Kernel {
     pub(crate) threads: BTreeMap<u32, Thread>,
     pub(crate) processes: BTreeMap<u32, Process>,
     pub(crate) last_id: u32,
+    pub(crate) segments: Segments,
     /// The thread that has the CPU.
     pub(crate) current: Option<u32>,
     /// The work that must be done before any thread continues.
@@ -152,6 +154,7 @@ impl Kernel {
             }
         }
         self.is_paused = false;
+        self.segments.clear();
         self.disk.reset(loses_power);
     }
 }

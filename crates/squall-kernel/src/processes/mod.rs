@@ -2,6 +2,7 @@
 
 mod exec;
 mod futex;
+pub(crate) mod shared_memory;
 mod signal_calls;
 pub(crate) mod signals;
 

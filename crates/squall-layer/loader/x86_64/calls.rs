@@ -5,6 +5,8 @@ use alloc::string::String;
 
 use squall_kernel::{Args, Call};
 
+use super::as_seen;
+
 /// Defines the numbers of the calls that the loader makes itself.
 macro_rules! numbers {
     ($($name:ident = $number:literal),*) => { $(pub(crate) const $name: u64 = $number;)* };
@@ -67,7 +69,8 @@ macro_rules! table {
 
 table! {
     0 Read, 1 Write, 3 Close, 5 Fstat, 7 Poll, 8 Lseek, 9 Mmap, 13 Sigaction, 14 Sigprocmask,
-    16 Ioctl, 17 Pread, 18 Pwrite, 19 Readv, 20 Writev, 23 Select, 24 SchedYield, 26 Msync, 32 Dup,
+    16 Ioctl, 17 Pread, 18 Pwrite, 19 Readv, 20 Writev, 23 Select, 24 SchedYield, 26 Msync,
+    29 Shmget, 30 Shmat, 31 Shmctl, 32 Dup,
     33 Dup2, 35 Nanosleep, 36 Getitimer, 37 Alarm, 38 Setitimer, 39 Getpid, 40 Sendfile, 41 Socket,
     42 Connect, 44 Sendto, 45 Recvfrom, 46 Sendmsg, 47 Recvmsg, 48 Shutdown, 49 Bind, 50 Listen,
     51 Getsockname, 52 Getpeername, 53 Socketpair, 54 Setsockopt, 55 Getsockopt, 56 Clone,
@@ -94,8 +97,12 @@ pub(crate) fn route(number: u64, args: Args) -> Route {
         (15, _) => Route::SignalReturn,
         (12, _) => Route::Break,
         (MREMAP, _) => Route::Remap,
-        // mprotect, munmap, mincore, umask, and the calls that get users, groups and capabilities.
-        (10 | MUNMAP | 27 | 95 | 102 | 104 | 107 | 108 | 115 | 118 | 120 | 125, _)
+        // getuid, getgid, geteuid and getegid.
+        (102 | 104 | 107 | 108, _) => {
+            Route::Constant(as_seen(super::raw(number, args) as u32).into())
+        }
+        // mprotect, munmap, mincore, umask, and the other calls that get groups and capabilities.
+        (10 | MUNMAP | 27 | 95 | 115 | 118 | 120 | 125, _)
         | (ARCH_PRCTL, [ARCH_SET_FS | ARCH_GET_FS, ..])
         | (28, [_, _, MADV_DONTNEED | MADV_REMOVE | MADV_WIPEONFORK, ..]) => Route::Real(args),
         // The kernel would free these pages at a time of its own choosing.
@@ -105,10 +112,23 @@ pub(crate) fn route(number: u64, args: Args) -> Route {
         (ARCH_PRCTL, _) | (28, [_, _, 19..=u64::MAX, ..]) => Route::Constant(EINVAL),
         // getpriority, whose result is offset by 20.
         (140, _) => Route::Constant(20),
-        // Hints about memory, files and scheduling; robust futexes; and membarrier, none of whose
+        // Hints about memory, files and scheduling; robust futexes; shmdt; and membarrier, none of whose
         // commands is supported or needed.
         (
-            28 | 141 | 142 | 144..=147 | 149..=152 | 187 | 203 | 221 | 251 | 252 | 273 | 277 | 324,
+            28
+            | 67
+            | 141
+            | 142
+            | 144..=147
+            | 149..=152
+            | 187
+            | 203
+            | 221
+            | 251
+            | 252
+            | 273
+            | 277
+            | 324,
             _,
         ) => Route::Constant(0),
         // Extended attributes.
@@ -170,7 +190,6 @@ const fn modernize(number: u64, [a, b, c, d, ..]: Args) -> Option<(Call, Args)> 
 /// Names an unsupported call, if it is a common one.
 pub(crate) fn describe_call(number: u64) -> String {
     let name = match number {
-        29 => "shmget (System V shared memory)",
         64 => "semget (System V semaphores)",
         68 => "msgget (System V message queues)",
         101 => "ptrace",

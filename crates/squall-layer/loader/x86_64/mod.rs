@@ -19,6 +19,7 @@ pub(super) const ELF_MACHINE: u64 = 62;
 /// `struct epoll_event` is packed here.
 pub(super) const EPOLL_EVENT_BYTES: usize = 12;
 pub(super) const PR_SET_NAME: u64 = 15;
+const NOBODY: u32 = 65_534;
 const SECOND: u64 = 1_000_000_000;
 
 // The gate holds the only instructions whose system calls reach the real kernel.
@@ -93,6 +94,11 @@ pub(super) fn write_memory(address: u64, bytes: &[u8]) -> bool {
     unsafe { copy_memory(address, bytes.as_ptr() as u64, bytes.len()) }
 }
 
+/// Returns the user or group id that a program sees. Many servers refuse to run as root.
+const fn as_seen(id: u32) -> u32 {
+    if id == 0 { NOBODY } else { id }
+}
+
 fn to_bytes(words: &[u64]) -> Vec<u8> {
     words.iter().flat_map(|word| word.to_le_bytes()).collect()
 }
@@ -111,7 +117,7 @@ pub(super) fn decode_stat(bytes: &[u8]) -> Stat {
 }
 
 pub(super) fn encode_stat(stat: &Stat) -> Vec<u8> {
-    let [user, group] = stat.owner.map(u64::from);
+    let [user, group] = stat.owner.map(as_seen).map(u64::from);
     let identity = [stat.device, stat.inode, stat.links, user << 32 | u64::from(stat.mode), group];
     let sizes = [stat.represented_device, stat.size, 4_096, stat.size.div_ceil(512)];
     let times = [[stat.modified / SECOND, stat.modified % SECOND]; 3];
