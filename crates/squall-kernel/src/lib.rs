@@ -44,6 +44,8 @@ mod processes;
 mod readiness;
 mod scheduler;
 mod stdio;
+#[cfg(test)]
+mod tests;
 mod time;
 
 pub use self::calls::{Args, Call};

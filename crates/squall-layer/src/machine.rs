@@ -19,7 +19,9 @@ const CHUNK_BYTES: usize = 64 << 10;
 pub struct Machine {
     init: Child,
     socket: UnixStream,
-    buffer: Vec<u8>,
+    output: Vec<u8>,
+    /// It only grows, because clearing it would take longer than most turns.
+    input: Vec<u8>,
     /// Whether the machine is between two turns.
     is_idle: bool,
 }
@@ -37,10 +39,10 @@ impl Machine {
         let (socket, theirs) = UnixStream::pair()?;
         socket.set_read_timeout(Some(POLL_INTERVAL))?;
         let (theirs, mut command) = (OwnedFd::from(theirs), Command::new(loader));
-        command.arg0("squall-machine").env_clear().stderr(Stdio::null());
+        command.arg0("squall-machine").stderr(Stdio::null());
         // In its own process group, it gets no Ctrl-C, and ends only when squall is done with it.
         let init = command.stdin(theirs.try_clone()?).stdout(theirs).process_group(0).spawn()?;
-        Ok(Self { init, socket, buffer: Vec::new(), is_idle: false })
+        Ok(Self { init, socket, output: Vec::new(), input: Vec::new(), is_idle: false })
     }
 
     /// Gives the machine a turn, and returns its reply.
@@ -62,18 +64,17 @@ impl Machine {
         is_patient: &mut dyn FnMut(Duration) -> bool,
     ) -> io::Result<Turn> {
         self.is_idle = false;
-        self.buffer.clear();
-        turn.encode(&mut self.buffer);
-        self.socket.write_all(&self.buffer)?;
+        self.output.clear();
+        turn.encode(&mut self.output);
+        self.socket.write_all(&self.output)?;
         let (mut filled, mut waited) = (0, Duration::ZERO);
         loop {
-            if let Some(reply) = Turn::decode(&self.buffer[..filled]) {
+            if let Some(reply) = Turn::decode(&self.input[..filled]) {
                 self.is_idle = true;
                 return Ok(reply);
             }
-            // Most replies are short, and clearing a long buffer would take longer than the turn.
-            self.buffer.resize(filled + filled.clamp(CHUNK_BYTES / 32, CHUNK_BYTES), 0);
-            match self.socket.read(&mut self.buffer[filled..]) {
+            self.input.resize(self.input.len().max(filled + CHUNK_BYTES), 0);
+            match self.socket.read(&mut self.input[filled..]) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(count) => filled += count,
                 Err(error) if is_transient(&error) => {

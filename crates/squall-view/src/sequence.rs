@@ -267,8 +267,10 @@ impl SequenceBuilder {
             (true, "kill-between-writes") => {
                 let words =
                     line.targets.and_then(|it| serde_json::from_str::<Value>(it.get()).ok());
-                let count = words.and_then(|words| words["after"].as_u64()).unwrap_or(1);
-                format!("kill {targets} after file operation {count} of this step")
+                match words.and_then(|words| words["after"].as_u64()) {
+                    Some(count) => format!("kill {targets} after file operation {count} of this step"),
+                    None => format!("kill {targets} after one of its next file operations"),
+                }
             }
             (true, _) => {
                 steps.pop_if(|it| just_before(it) && it.text == format!("{what} ends"));

@@ -38,6 +38,8 @@ mod hunts;
 mod injected_bugs;
 mod keys_over_http;
 mod languages;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod layer;
 mod leftovers;
 mod lessons;
 mod limits;

@@ -236,9 +236,9 @@ pub struct TestArgs {
     #[arg(long, value_name = "RULE", help_heading = "Checks")]
     pub(crate) nil_read: Option<String>,
 
-    /// Clock for programs: virtual (for Go source, Python, Node.js and squall's libraries), wall
-    /// (real time), or auto. In a test, auto selects virtual time only for Go source and squall's
-    /// libraries.
+    /// Clock for programs and servers: virtual, wall (real time), or auto. Virtual time works for
+    /// Go source, Python, Node.js and squall's libraries, and on x86-64 Linux for any program. In a
+    /// test, auto selects it only for Go source and squall's libraries.
     #[arg(long, default_value = "auto", value_name = "CLOCK", help_heading = "Timeouts")]
     pub(crate) clock: String,
     /// How long a node may take to respond to init, in seconds.

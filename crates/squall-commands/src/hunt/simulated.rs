@@ -17,7 +17,7 @@ use super::report::{self, HuntOutcome, HuntScope};
 use super::request::HuntRequest;
 use super::servers::{fails_alike, plan_for_run};
 use crate::servers::Cluster;
-use crate::servers::simulation::{find_obstacle, run_and_check};
+use crate::servers::simulation::{Scratch, find_obstacle, run_and_check};
 
 /// The number of runs with an unknown verdict that are saved. The rest are only counted.
 const UNDECIDED_MAX: usize = 3;
@@ -35,7 +35,7 @@ pub(super) fn search(
     request: &HuntRequest,
     cluster: &Cluster,
 ) -> Result<Result<HuntOutcome, String>, Failure> {
-    let first = plan_for_run(request, cluster, 0);
+    let (first, _scratch) = (plan_for_run(request, cluster, 0), Scratch::shared()?);
     if let Some(why) = find_obstacle(first.clone()) {
         return Ok(Err(why));
     }

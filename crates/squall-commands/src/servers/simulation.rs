@@ -1,14 +1,15 @@
 //! Runs the servers of a cluster file in virtual time, and finds out whether that is possible.
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use squall_servers::Servers;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_workbench::{CheckedRun, RunVerdict, WorkerPool, WorldBuilder, check_plan, check_run};
 use squall_world::{Bounds, Guard, Plan, ProcessPool, Report};
+use tempfile::TempDir;
 
 use crate::test::spawn_cleanup_guard;
 
@@ -17,17 +18,26 @@ const TRIAL_MS: u64 = 500;
 const DIVERGENCE_REASON: &str = "two runs of one seed differed, so a server depends on something \
     that is not simulated, such as a file outside {dir} that it changes";
 
-/// Returns the directory for the files of all simulations, which is removed when squall exits.
-fn scratch_dir() -> Result<PathBuf, Failure> {
-    static DIR: Mutex<Option<(PathBuf, Guard)>> = Mutex::new(None);
-    let mut known = DIR.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some((dir, _)) = &*known {
-        return Ok(dir.clone());
+/// The directory for the files of simulations, and the guard that removes it if squall is killed.
+pub(crate) struct Scratch {
+    dir: TempDir,
+    _guard: Guard,
+}
+
+impl Scratch {
+    /// Returns the directory that is in use, or else a new one.
+    pub(crate) fn shared() -> Result<Arc<Self>, Failure> {
+        static CURRENT: Mutex<Weak<Scratch>> = Mutex::new(Weak::new());
+        let mut current = CURRENT.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(scratch) = current.upgrade() {
+            return Ok(scratch);
+        }
+        let (dir, mut guard) = (TempDir::with_prefix("squall-")?, spawn_cleanup_guard()?);
+        guard.register_dir(dir.path());
+        let scratch = Arc::new(Self { dir, _guard: guard });
+        *current = Arc::downgrade(&scratch);
+        Ok(scratch)
     }
-    let mut guard = spawn_cleanup_guard()?;
-    let dir = tempfile::TempDir::with_prefix(format!("squall-{}-", std::process::id()))?.keep();
-    guard.register_dir(&dir);
-    Ok(known.insert((dir, guard)).0.clone())
 }
 
 /// Runs a plan, and records in it what the run has determined. Without `logs`, the servers' output
@@ -40,12 +50,13 @@ pub(crate) fn run(
     trace: Option<Box<dyn Write>>,
     logs: Option<&Path>,
 ) -> Result<Report, Failure> {
-    let (workload, scratch) = (check_plan(plan)?, scratch_dir()?);
-    let unsaved = tempfile::TempDir::new_in(&scratch)?;
+    let (workload, scratch) = (check_plan(plan)?, Scratch::shared()?);
+    let unsaved = TempDir::new_in(&scratch.dir)?;
     let logs = std::path::absolute(logs.unwrap_or(unsaved.path()))?;
     // The threads and processes of the run inherit the CPU, and never run at the same time.
     ProcessPool::pin_thread();
-    let servers = Servers::simulate(Arc::make_mut(plan), workload, (logs, scratch))?;
+    let servers =
+        Servers::simulate(Arc::make_mut(plan), workload, (logs, unsaved.path().to_owned()))?;
     let mut world = WorldBuilder::new(plan, Bounds::WORKBENCH)?.world;
     servers.attach_to_world(&mut world);
     if let Some(trace) = trace {

@@ -22,7 +22,8 @@ pub struct NewArgs {
     /// Workload that the node implements, such as echo or broadcast. In python and typescript, you
     /// can also generate a worker for squall run queue, or a chat-client for squall run chat; in
     /// those and go, an adapter for squall test --cluster. After cluster: etcd, redis,
-    /// redis-sentinel, redis-cluster, postgres, sqlite, nats, beanstalkd, http or squall.
+    /// redis-sentinel, redis-cluster, postgres, sqlite, nats, beanstalkd, pysyncobj, http, shop or
+    /// squall.
     #[arg(default_value = "echo")]
     pub(crate) workload: String,
     /// Output directory [default: the workload's name].

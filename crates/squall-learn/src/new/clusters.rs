@@ -37,6 +37,7 @@ const EXAMPLES: &[(&str, Files)] = &[
     example!("sqlite": "cluster.toml", "server.py"),
     example!("nats": "cluster.toml"),
     example!("beanstalkd": "cluster.toml"),
+    example!("pysyncobj": "cluster.toml", "server.py"),
     example!("http": "cluster.toml", "cluster.yaml", "server.py"),
     example!("shop": "cluster.toml", "check.py", "orders.py", "payments.py", "service.py"),
     example!("squall": "queue.toml", "chat.toml", "raft-kv.toml", "store.toml"),

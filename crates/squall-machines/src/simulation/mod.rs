@@ -266,7 +266,7 @@ impl State {
             Err(error) if error.kind() == io::ErrorKind::TimedOut => {
                 return self.fail(index, "blocked in a call to the real kernel");
             }
-            Err(_) => return self.fail(index, "was killed from outside, or crashed the layer"),
+            Err(_) => return self.fail(index, "crashed the layer or was killed from outside"),
         };
         machine.deadline = if reply.time == NEVER { NEVER } else { reply.time.div_ceil(TURN_NS) };
         self.add_to_digest(index, &reply.time.to_le_bytes());
@@ -317,6 +317,6 @@ impl State {
     fn fail(&mut self, index: usize, what: &str) {
         let is_guest = index + 1 == self.machines.len();
         let name = if is_guest { "an adapter or a command" } else { &self.machines[index].name };
-        self.failure.get_or_insert_with(|| format!("{name} {what}"));
+        self.failure.get_or_insert_with(|| format!("{name} {what}, which cannot be simulated"));
     }
 }

@@ -39,6 +39,14 @@ fn read_lines(shell: &Shell, path: &str) -> Vec<Value> {
 }
 
 #[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn a_random_kill_can_wait_for_the_response_to_an_operation() {
+    let shell = application_shell("plain", "check = 'true'", ORDER);
+    let flags = "--clock virtual --nemesis kill --time-limit 5 --recovery 1 --seeds 0..4";
+    crate::process::run(&shell, &format!("test --cluster test.toml {flags}")).assert_code(0);
+}
+
+#[test]
 fn arguments_stay_text_and_can_come_from_earlier_results() {
     let tables = r#"
 [operations]

@@ -123,7 +123,8 @@ fn after_a_stall_timeouts_are_unknown_but_lost_data_is_still_broken() {
 #[ignore = "needs namespaces and FUSE"]
 fn a_hunt_finds_the_fault_that_is_needed_and_repeats_it() {
     let shell = shell_with_set_servers(1, "unsynced plain", "");
-    let line = "hunt --cluster test.toml --seed 1 --time-limit 3 --nemesis pause,power";
+    let line =
+        "hunt --cluster test.toml --clock wall --seed 1 --time-limit 3 --nemesis pause,power";
     let ended = RunningCommand::start(&shell, line).finish(200).output;
     ended
         .assert_code(1)

@@ -11,6 +11,8 @@ mod nemesis;
 mod own_checks;
 mod power;
 mod rules;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod simulation;
 
 use std::fs;
 

@@ -71,7 +71,8 @@ fn the_shop_holds_and_a_hunt_finds_its_bugs() {
     for (bug, text) in [("stock-race", "needs      no faults"), ("ignore-request-id", " orders.")] {
         let faulty = file.replace("run = \"", &format!("run = \"BUG={bug} "));
         fs::write(shell.path("test.toml"), faulty).unwrap();
-        let ended = RunningCommand::start(&shell, "hunt --cluster test.toml --seed 1").finish(300);
+        let ended = RunningCommand::start(&shell, "hunt --cluster test.toml --seed 1 --clock wall")
+            .finish(300);
         ended.output.assert_code(1).assert_stdout_contains(text);
     }
 }

@@ -1,0 +1,120 @@
+//! The servers of a cluster file in virtual time.
+
+use std::fs;
+
+use super::{example_shell, run_cluster_test, shell_with_set_servers, write_cluster_file};
+use crate::process::{RunningCommand, latest_results};
+use crate::shell::{CommandOutput, Shell};
+
+const POWER_LOSS: &str = r#"faults = [{ do = "power", at = "2s", for = "1s" }]"#;
+
+fn simulate(shell: &Shell) -> CommandOutput {
+    run_cluster_test(shell, "test.toml --clock virtual")
+}
+
+fn hunt(shell: &Shell, flags: &str) -> CommandOutput {
+    RunningCommand::start(shell, &format!("hunt --cluster test.toml {flags}")).finish(300).output
+}
+
+#[test]
+fn an_unchanged_file_gets_its_verdict_and_replays_exactly() {
+    let shell = example_shell();
+    let ended = run_cluster_test(&shell, "weak.toml --clock virtual");
+    ended.assert_code(1).assert_stdout_contains("weak.toml in virtual time");
+    assert!(shell.read("store/latest/trace.jsonl").contains("[network] connected to n1:8000"));
+    shell.run("replay latest").assert_code(1).assert_stdout_contains("identical run");
+    fs::write(shell.path("weak.toml"), shell.read("strong.toml")).unwrap();
+    shell.run("replay latest").assert_code(0).assert_stdout_contains("was broken, now held");
+}
+
+#[test]
+fn a_power_loss_keeps_exactly_what_was_synced() {
+    let lossy = ["unsynced", "rename", "dsync-header"].map(|storage| (storage, 1));
+    let safe = ["append", "rename-and-sync", "dsync", "syncfs"].map(|storage| (storage, 0));
+    for (storage, code) in lossy.into_iter().chain(safe) {
+        let shell = shell_with_set_servers(1, &format!("{storage} plain"), POWER_LOSS);
+        simulate(&shell).assert_code(code);
+    }
+}
+
+#[test]
+fn a_torn_write_leaves_a_partial_record() {
+    let faults = r#"faults = [{ do = "torn-write", at = "1s", for = "1s" }]"#;
+    let shell = shell_with_set_servers(1, "append plain", faults);
+    let ended = run_cluster_test(&shell, "test.toml --clock virtual");
+    ended.assert_stdout_contains("the log ends with the partial record");
+}
+
+#[test]
+fn a_node_is_killed_right_after_a_file_operation() {
+    let faults = r#"faults = [{ do = "kill-between-writes", at = "1s", for = "1s" }]"#;
+    let shell = shell_with_set_servers(1, "rename plain", faults);
+    simulate(&shell).assert_code(0);
+    assert!(shell.read("store/latest/node-logs/n1.log").contains(" s: killed after "));
+    let refused = run_cluster_test(&shell, "test.toml --network proxies");
+    assert!(refused.assert_code(64).stderr.contains("add --clock virtual"));
+}
+
+#[test]
+fn a_reset_ends_an_idle_connection_and_a_partition_does_not() {
+    for (fault, is_ended) in [("reset", true), ("partition", false)] {
+        let faults =
+            format!(r#"faults = [{{ do = "{fault}", nodes = "n1", at = "1s", for = "2s" }}]"#);
+        let shell = shell_with_set_servers(2, "append watch", &faults);
+        simulate(&shell);
+        let log = shell.read("store/latest/node-logs/n2.log");
+        assert!(log.contains("connected"), "{log}");
+        assert_eq!(log.contains("disconnected"), is_ended, "{log}");
+    }
+}
+
+#[test]
+fn a_skew_moves_only_the_wall_clock() {
+    let faults = r#"faults = [{ do = "clock-skew", by = "-5m", at = "1s", for = "1s" }]"#;
+    let shell = shell_with_set_servers(1, "append wall-clock", faults);
+    simulate(&shell).assert_code(0);
+    let log = shell.read("store/latest/node-logs/n1.log");
+    assert!(log.contains("skew -5\n") && log.contains("skew 0\n"), "{log}");
+}
+
+#[test]
+fn a_hunt_chooses_virtual_time_and_its_finding_is_shrunk_and_replays() {
+    let shell = shell_with_set_servers(1, "unsynced plain", "");
+    let ended = hunt(&shell, "--runs 4 --time-limit 3 --nemesis pause,power");
+    ended.assert_code(1).assert_stdout_contains("test.toml in virtual time");
+    ended.assert_stdout_contains("needs      power 1");
+    assert_eq!(latest_results(&shell)["verdict"], "broken");
+    shell.run("replay latest").assert_code(1).assert_stdout_contains("identical run");
+}
+
+#[test]
+fn an_unsupported_call_is_an_error_in_virtual_time_and_moves_a_hunt_to_real_time() {
+    let shell = example_shell();
+    write_cluster_file(&shell, &[(super::RUN_LINE, "run = \"mkfifo {dir}/p; python3 server.py\"")]);
+    let error = simulate(&shell).assert_code(69).stderr.clone();
+    assert!(error.contains("--clock virtual is not possible: n1 created a named pipe"), "{error}");
+    let ended = hunt(&shell, "--budget 1 --time-limit 1 --recovery 0");
+    assert!(ended.stderr.contains("using real time: n1 created a named pipe"), "{}", ended.stderr);
+    assert!(!ended.stdout.contains("test.toml in virtual time"), "{}", ended.stdout);
+}
+
+#[test]
+fn servers_that_differ_between_two_runs_are_not_called_deterministic() {
+    let shell = example_shell();
+    let run = "run = \"echo x >> runs; wc -l < runs; exec python3 server.py\"";
+    write_cluster_file(&shell, &[(super::RUN_LINE, run)]);
+    assert!(simulate(&shell).assert_code(69).stderr.contains("two runs of one seed differed"));
+}
+
+#[test]
+fn no_process_of_a_spinning_server_survives_squall() {
+    for signal in ["INT", "KILL"] {
+        let shell = example_shell();
+        let spin = "run = \"mkdir -p ready/1; echo > ready/1/spinning; while :; do :; done\"";
+        write_cluster_file(&shell, &[(super::RUN_LINE, spin)]);
+        let running = RunningCommand::start(&shell, "test --cluster test.toml --clock virtual");
+        running.wait_for_file("ready", "spinning");
+        running.signal(signal);
+        running.finish(60);
+    }
+}
