@@ -28,7 +28,7 @@ step_python_style() {
   local tests=(tests/nodes/{beginner,gossip,quorum,unanswered}.py tests/lazy)
   tests+=(tests/clients/*.py deploy/sweep/test_ray_sweep.py)
   tests+=(tests/{applications,limits,operations,proxy,servers,shims,course})
-  tests+=(squall/tests/real/{servers,in_terminal.py})
+  tests+=(squall/tests/real/{servers,in_terminal.py} crates/squall-layer/tests/real)
   local older='broadcast|echo|g-set|kafka|lin-kv|lock|pn-counter|txn-list-append|unique-ids'
   for program in workloads/*/starters/node.py; do
     [[ $program =~ ^workloads/($older)/ ]] || sources+=("$program")

@@ -37,13 +37,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         return node::run(&plan, dir.as_deref(), name);
     }
     let before = dir.as_deref().and_then(PreviousRun::load);
-    if args.shrink && plan.has_servers() {
-        return Err(Failure::usage(
-            "--shrink: only squall hunt shrinks the runs of a cluster file",
-        ));
-    } else if args.shrink && plan.clock == ClockKind::Wall {
-        return Err(Failure::usage(format!("--shrink: {}", MinimizeError::Program)));
-    }
+    args.shrink.then(|| check_shrinkable(&plan)).transpose()?;
     stop::install_handler();
     let (mut run, mut compared) =
         replay_and_compare(&plan, &args.store, before.as_ref(), dir.as_deref())?;
@@ -106,6 +100,15 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         report_divergence(&plan, dir)?;
     }
     Ok(exit)
+}
+
+fn check_shrinkable(plan: &Plan) -> Result<(), Failure> {
+    let why = match plan.clock {
+        ClockKind::Wall => MinimizeError::Program.to_string(),
+        _ if plan.has_servers() => "only squall hunt shrinks the runs of a cluster file".to_owned(),
+        ClockKind::Virtual => return Ok(()),
+    };
+    Err(Failure::usage(format!("--shrink: {why}")))
 }
 
 /// Reads a plan from a file, and points it at the programs to use on this machine.

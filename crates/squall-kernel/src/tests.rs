@@ -154,7 +154,7 @@ fn a_thread_that_polls_cannot_keep_the_turn_from_ending() {
 fn the_seed_alone_orders_the_threads() {
     let order = |seed| {
         let mut machine = Machine::new(seed);
-        (0..3).for_each(|_| drop(machine.begin(Call::Clone, &[0x10_f00])));
+        (0..3).for_each(|_| assert!(machine.begin(Call::Clone, &[0x10_f00]).is_some()));
         (0..50).map(|_| machine.begin(Call::Getpid, &[]).unwrap().thread).collect::<Vec<_>>()
     };
     assert_eq!(order(1), order(1));

@@ -268,7 +268,7 @@ impl SequenceBuilder {
                 let words =
                     line.targets.and_then(|it| serde_json::from_str::<Value>(it.get()).ok());
                 match words.and_then(|words| words["after"].as_u64()) {
-                    Some(count) => format!("kill {targets} after file operation {count} of this step"),
+                    Some(n) => format!("kill {targets} after file operation {n} of this step"),
                     None => format!("kill {targets} after one of its next file operations"),
                 }
             }

@@ -29,7 +29,8 @@ fn next_id(mode: &str) -> u64 {
 fn main() {
     for line in io::stdin().lines().map(Result::unwrap) {
         thread::spawn(move || {
-            let (src, dest, number) = (field(&line, "src"), field(&line, "dest"), field(&line, "msg_id"));
+            let (src, dest, number) =
+                (field(&line, "src"), field(&line, "dest"), field(&line, "msg_id"));
             let body = match field(&line, "type") {
                 "\"init\"" => "\"init_ok\"".to_owned(),
                 _ => {
@@ -37,7 +38,9 @@ fn main() {
                     format!("\"generate_ok\",\"id\":[{dest},{id}]")
                 }
             };
-            println!(r#"{{"src":{dest},"dest":{src},"body":{{"in_reply_to":{number},"type":{body}}}}}"#);
+            println!(
+                r#"{{"src":{dest},"dest":{src},"body":{{"in_reply_to":{number},"type":{body}}}}}"#
+            );
         });
     }
 }

@@ -112,8 +112,8 @@ fn shrink_and_save(
     finding::record_finding_with(request, (saved.path, best.0, checked), origin, shrinking)
 }
 
-/// Removes faults, then ends the load earlier, then shortens the faults. Returns `false` if time ran
-/// out first.
+/// Removes faults, then ends the load earlier, then shortens the faults. Returns `false` if time
+/// ran out first.
 fn shrink(request: &HuntRequest, best: &mut Run) -> bool {
     let deadline = request.shrink_time.and_then(|limit| Instant::now().checked_add(limit));
     let is_late = || stop::is_requested() || deadline.is_some_and(|it| Instant::now() > it);

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use super::paths::Area;
 use super::{Operation, RealFile};
 use crate::abi::{
-    EACCES, EAGAIN, EINVAL, ENODEV, ESPIPE, MILLISECOND, O_ACCMODE, O_APPEND, O_DSYNC, O_RDWR,
-    SEEK_CUR,
+    EACCES, EAGAIN, EINVAL, ENODEV, EOPNOTSUPP, ESPIPE, MILLISECOND, O_ACCMODE, O_APPEND,
+    O_CLOEXEC, O_DSYNC, O_RDWR, SEEK_CUR,
 };
 use crate::calls::{Caller, Outcome, Stop, fail};
 use crate::descriptors::Object;
@@ -20,6 +20,7 @@ const LOCK_NB: u64 = 4;
 const MAP_SHARED: u64 = 1;
 const MAP_ANONYMOUS: u64 = 0x20;
 const PROT_WRITE: u64 = 2;
+const MFD_CLOEXEC: u64 = 1;
 const MS_SYNC: u64 = 4;
 const FALLOC_FL_CLEARS: u64 = 0x12;
 
@@ -113,7 +114,7 @@ impl Caller<'_> {
         match mode {
             0 => return self.ftruncate([fd, size.max(offset.saturating_add(length)), 0, 0, 0, 0]),
             1 => return Ok(0),
-            _ if mode & FALLOC_FL_CLEARS == 0 => return fail(crate::abi::EOPNOTSUPP),
+            _ if mode & FALLOC_FL_CLEARS == 0 => return fail(EOPNOTSUPP),
             _ => self.forward(Call::Fallocate, [real, mode, offset, length])?,
         };
         self.kernel.report_disk(area, || DiskEvent::Clear { file, offset, length });
@@ -218,6 +219,6 @@ impl Caller<'_> {
         let (dir, real_path, absolute) = (0, Vec::new(), b"/memfd".to_vec());
         let path = super::paths::Path { dir, real: real_path, absolute, area: Area::Temp };
         let inode = self.stat_real_fd(real)?.inode;
-        self.install_real(real, &path, O_RDWR | (flags & 1) * crate::abi::O_CLOEXEC, inode)
+        self.install_real(real, &path, O_RDWR | ((flags & MFD_CLOEXEC) * O_CLOEXEC), inode)
     }
 }

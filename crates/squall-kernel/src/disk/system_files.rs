@@ -81,7 +81,7 @@ impl Caller<'_> {
             "/sys/devices/system/cpu/online"
             | "/sys/devices/system/cpu/possible"
             | "/sys/devices/system/cpu/present" => format!("0-{}\n", CPUS - 1),
-            "/proc/self/statm" => format!("{0} {0} 0 0 0 0 0\n", RESIDENT_PAGES),
+            "/proc/self/statm" => format!("{RESIDENT_PAGES} {RESIDENT_PAGES} 0 0 0 0 0\n"),
             "/proc/self/status" => {
                 format!("Name:\tnode\nPid:\t{pid}\nVmRSS:\t{} kB\n", RESIDENT_PAGES * 4)
             }

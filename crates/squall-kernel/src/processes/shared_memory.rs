@@ -1,5 +1,5 @@
-//! System V shared memory, as far as PostgreSQL uses it: one process attaches a new segment, and its
-//! children inherit that. A real segment would outlive the run.
+//! System V shared memory, as far as PostgreSQL uses it: one process attaches a new segment, and
+//! its children inherit that. A real segment would outlive the run.
 
 use alloc::collections::BTreeMap;
 

@@ -112,8 +112,8 @@ pub(crate) fn route(number: u64, args: Args) -> Route {
         (ARCH_PRCTL, _) | (28, [_, _, 19..=u64::MAX, ..]) => Route::Constant(EINVAL),
         // getpriority, whose result is offset by 20.
         (140, _) => Route::Constant(20),
-        // Hints about memory, files and scheduling; robust futexes; shmdt; and membarrier, none of whose
-        // commands is supported or needed.
+        // Hints about memory, files and scheduling; robust futexes; shmdt; and membarrier, none of
+        // whose commands is supported or needed.
         (
             28
             | 67

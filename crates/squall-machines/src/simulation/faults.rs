@@ -46,7 +46,7 @@ impl Simulation {
 
     pub(crate) fn set_paused(&self, node: usize, is_paused: bool) {
         self.change(|state| {
-            state.apply(node, if is_paused { Frame::Pause } else { Frame::Resume })
+            state.apply(node, if is_paused { Frame::Pause } else { Frame::Resume });
         });
     }
 

@@ -137,7 +137,7 @@ impl Mirror {
                 }
             }
             DiskEvent::Resize { length, .. } => {
-                tree.modify_contents(ino, &|it| it.resize(length)).ok()?
+                tree.modify_contents(ino, &|it| it.resize(length)).ok()?;
             }
             DiskEvent::Clear { offset, length, .. } => {
                 tree.modify_contents(ino, &|it| it.punch_hole(offset, offset + length)).ok()?;

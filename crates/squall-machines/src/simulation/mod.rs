@@ -188,7 +188,9 @@ impl Simulation {
             match next {
                 NEVER => has_input.notified().await,
                 ms => {
-                    drop(timeout_at(origin + Duration::from_millis(ms), has_input.notified()).await)
+                    drop(
+                        timeout_at(origin + Duration::from_millis(ms), has_input.notified()).await,
+                    );
                 }
             }
         }

@@ -290,7 +290,9 @@ class Processes(Calls):
         return sorted(signal.pthread_sigmask(how, [self.signal()]))
 
     def do_kill(self):
-        self.random.choice([signal.raise_signal, lambda it: os.kill(os.getpid(), it)])(self.signal())
+        self.random.choice([signal.raise_signal, lambda it: os.kill(os.getpid(), it)])(
+            self.signal()
+        )
         return sorted(signal.sigpending()), sorted(self.handled)
 
     def do_take(self):

@@ -1,6 +1,7 @@
 //! Runs real programs on the layer, and compares them with themselves and with the real kernel.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::fs;
 use std::os::unix::ffi::OsStringExt;
@@ -81,7 +82,7 @@ fn compile(dir: &Path) -> String {
 }
 
 fn compare_with_real_kernel(kind: &str) {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/sequences.py");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/real/sequences.py");
     let (dir, seeds) = (tempfile::tempdir().unwrap(), std::env::var("SEQUENCES"));
     let args = [&python_path(), "-B", script, kind, seeds.as_deref().unwrap_or("25")];
     let real = RealCommand::new(args[0]).args(&args[1..]).current_dir(&dir).output().unwrap();
