@@ -193,7 +193,10 @@ fn check_procfs() -> CheckResult {
 fn check_backends() -> Vec<CheckResult> {
     let namespaces = Backend::Namespaces.check();
     let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_supports_power_loss());
+    let remedy = "use x86-64 Linux; Go source, Python and Node.js nodes do not need it";
+    let layer = squall_servers::Simulation::check().map_err(|why| Unavailable { why, remedy });
     let checks = [
+        ("simulation", layer, "--clock virtual can run any program or server"),
         (Backend::Namespaces.name(), namespaces, "--cluster can run any server"),
         ("power", power, "--cluster can discard unsynced writes"),
         (Backend::Compose.name(), Backend::Compose.check(), "--cluster can run Compose files"),

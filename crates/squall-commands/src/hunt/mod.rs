@@ -89,7 +89,11 @@ fn search_servers(args: &HuntArgs, request: &mut HuntRequest) -> Result<HuntOutc
         }
         let mut args = args.clone();
         "wall".clone_into(&mut args.test.clock);
-        *request = HuntRequest::from_args(&args)?;
+        // The faults that were asked for may exist only in virtual time.
+        let why = reason.as_deref().unwrap_or_default();
+        *request = HuntRequest::from_args(&args).map_err(|failure| {
+            Failure::environment(format!("{why}; in real time: {}", failure.into_text()))
+        })?;
         cluster = request.test.cluster.clone().unwrap_or(cluster);
     }
     request.check_real_time_allowed(reason.as_deref().unwrap_or("--clock wall, or --network"))?;

@@ -85,7 +85,7 @@ pub(crate) fn find_obstacle(mut plan: Plan) -> Option<String> {
     let mut runs = Vec::new();
     let pool = WorkerPool::new(0..2, 2, stop::flag());
     if let Err(failure) = pool.run(|_| run_and_check(plan.clone()), |(_, run)| runs.push(run)) {
-        return Some(failure.into_text());
+        return (!stop::is_requested()).then(|| failure.into_text());
     }
     let [first, second] = &runs[..] else { return None };
     if first.word == RunVerdict::NodeError && first.findings.iter().any(|(it, _)| it.code == "SQ06")

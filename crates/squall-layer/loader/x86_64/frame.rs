@@ -37,6 +37,7 @@ const CONTEXT_WORDS: usize = 38;
 const XSAVE_SIZE: usize = 468;
 const XSAVE_FEATURES: usize = 512;
 const MXCSR: usize = 24;
+const XMM_REGISTERS: usize = 160;
 const DEFAULT_MXCSR: u32 = 0x1f80;
 
 /// `ucontext_t`.
@@ -103,10 +104,12 @@ impl SignalFrame {
         self.registers[FLAGS] = self.registers[FLAGS] & !TRAP_FLAG | (u64::from(is_on) * TRAP_FLAG);
     }
 
-    pub(crate) fn hash_registers(&self) -> u64 {
+    /// A loop may count in a vector register alone, so those are included.
+    pub(crate) fn hash_registers(&mut self) -> u64 {
+        let vectors = to_words::<32>(&self.floating_point()[XMM_REGISTERS..]);
         let mix =
             |hash: u64, it: &u64| (hash ^ hash >> 29 ^ it).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.registers[..=RIP].iter().fold(0, mix)
+        self.registers[..=RIP].iter().chain(&vectors).fold(0, mix)
     }
 
     /// Makes a copy from or to the program's memory fail, if that is what has faulted.

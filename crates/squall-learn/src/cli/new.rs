@@ -10,7 +10,7 @@ Examples:
   squall new go kafka --dir my-log
   squall new python worker                a task worker for squall run queue
   squall new typescript chat-client       a client for squall run chat
-  squall new cluster shop                 a test of an application and its invariants
+  squall new cluster shop                 a test of your own application
   squall new cluster etcd                 a test of real servers
   squall new python adapter               a client for testing any other server";
 

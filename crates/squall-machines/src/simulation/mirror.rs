@@ -189,6 +189,7 @@ impl Mirror {
 
     /// Makes the real contents of all files durable.
     pub(super) fn reload_all(&mut self) {
+        // A socket is kept as an empty file, but cannot be read.
         let is_file = |mode: u32| mode & libc::S_IFMT == libc::S_IFREG;
         let files = self.tree.inodes.iter().filter(|(_, inode)| is_file(inode.mode));
         files.map(|(ino, _)| *ino).collect::<Vec<_>>().into_iter().for_each(|ino| self.reload(ino));
@@ -204,12 +205,23 @@ impl Mirror {
     /// has a seed. Returns whether the servers have written anything since the load began.
     pub(super) fn cut_power(&mut self, tear: Option<u64>) -> io::Result<bool> {
         self.has_writes |= !std::mem::take(&mut self.mapped).is_empty();
+        self.copy_permissions();
         self.tree.roll_back(self.last_written.take().zip(tear));
         for entry in fs::read_dir(&self.dir)? {
             let path = entry?.path();
             fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path))?;
         }
         self.write_out(INodeNo::ROOT, &self.dir, &mut BTreeMap::new()).map(|()| self.has_writes)
+    }
+
+    /// A change of permissions has no event, and is always durable, as it is in real time.
+    fn copy_permissions(&mut self) {
+        let mode = |ino: &INodeNo| {
+            Some((*ino, fs::symlink_metadata(self.path_of(*ino)?).ok()?.permissions().mode()))
+        };
+        for (ino, mode) in self.tree.inodes.keys().filter_map(mode).collect::<Vec<_>>() {
+            self.tree.inodes.entry(ino).and_modify(|inode| inode.mode = mode);
+        }
     }
 
     /// Writes the entries of a directory. `written` has the first path of each file, for its links.

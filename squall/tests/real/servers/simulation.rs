@@ -38,6 +38,16 @@ fn a_power_loss_keeps_exactly_what_was_synced() {
 }
 
 #[test]
+fn a_script_in_the_data_directory_is_still_executable_after_a_power_loss() {
+    let shell = shell_with_set_servers(1, "append plain", POWER_LOSS);
+    let first =
+        "first = \"echo 'exec $@' > {dir}/start; chmod +x {dir}/start\"\nrun = \"{dir}/start";
+    fs::write(shell.path("test.toml"), shell.read("test.toml").replace("run = \"exec", first))
+        .unwrap();
+    simulate(&shell).assert_code(0);
+}
+
+#[test]
 fn a_torn_write_leaves_a_partial_record() {
     let faults = r#"faults = [{ do = "torn-write", at = "1s", for = "1s" }]"#;
     let shell = shell_with_set_servers(1, "append plain", faults);
@@ -51,7 +61,7 @@ fn a_node_is_killed_right_after_a_file_operation() {
     let shell = shell_with_set_servers(1, "rename plain", faults);
     simulate(&shell).assert_code(0);
     assert!(shell.read("store/latest/node-logs/n1.log").contains(" s: killed after "));
-    let refused = run_cluster_test(&shell, "test.toml --network proxies");
+    let refused = run_cluster_test(&example_shell(), "strong.toml --nemesis kill-between-writes");
     assert!(refused.assert_code(64).stderr.contains("add --clock virtual"));
 }
 
