@@ -377,6 +377,12 @@ async def main(address):
                 for at in [2**64 - 1, 2**64]:
                     wish = {"type": kind, "room": "r", "since": at, "last_seq": at}
                     await ben.send(json.dumps(wish))
+            # With the lobby and "r", this makes 50 rooms.
+            for at in range(48):
+                await ben.send(json.dumps({"type": "resume", "room": f"r{at}", "last_seq": 0}))
+            await ben.send('{"type":"resume","room":"extra","last_seq":0}')
+            while "Too many rooms" not in await asyncio.wait_for(ben.recv(), 20): pass
+            await refused('{"type":"join","room":"extra"}', "Too many rooms")
         # What cannot ends that connection.
         join = frame(b'{"type":"join","room":"r"}')
         for bytes_, code in [

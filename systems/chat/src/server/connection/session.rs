@@ -97,8 +97,7 @@ impl Client {
     }
 
     pub(super) async fn join(&mut self, room: &str) -> ConnectionResult {
-        let is_there = self.subscription_index(room).is_some();
-        if !is_there && self.subscriptions.len() >= ROOMS_MAX {
+        if !self.can_subscribe(room) {
             return self.send_error("Too many rooms", "too_many").await;
         }
         let part = match self.hub.read_page(room, None, JOIN_MESSAGES).await {
@@ -115,14 +114,21 @@ impl Client {
             let messages = frames::truncate_to_frame(&part.messages, true);
             self.send_json(&frames::history_frame(room, messages, self.dialect)).await?;
         }
-        if !is_there {
+        if self.subscription_index(room).is_none() {
             self.subscribe(room, part.last).await;
         }
         Ok(())
     }
 
+    fn can_subscribe(&self, room: &str) -> bool {
+        self.subscriptions.len() < ROOMS_MAX || self.subscription_index(room).is_some()
+    }
+
     /// Resumes a room after message `last`, possibly on a different member than before.
     pub(super) async fn resume(&mut self, room: &str, last: u64) -> ConnectionResult {
+        if !self.can_subscribe(room) {
+            return self.send_error("Too many rooms", "too_many").await;
+        }
         let read = async {
             let replaced = self.hub.replaced_after((room, &self.user), last).await?;
             Ok((self.hub.read_page(room, Some(last), 1).await?, replaced))
