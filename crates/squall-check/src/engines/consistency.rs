@@ -8,6 +8,7 @@
 //! satisfied, only that it is *not ruled out*.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use crate::base::sort;
 
@@ -291,6 +292,12 @@ impl ModelSet {
 
     /// Returns `model` and all models that it implies.
     fn implied_by(model: Model) -> Self {
+        static IMPLIED: LazyLock<Vec<ModelSet>> =
+            LazyLock::new(|| Model::all().map(ModelSet::follow_implications).collect());
+        IMPLIED[usize::from(model.0)]
+    }
+
+    fn follow_implications(model: Model) -> Self {
         let mut found = Self::default();
         let mut stack = vec![model];
         while let Some(model) = stack.pop() {
