@@ -36,6 +36,8 @@ fn doc_prints_topics_and_never_overwrites_files() {
         ("node error", "exit code is 76"),
         ("sq09", "chmod +x"),
         ("clock-skew", "--nemesis clock-skew"),
+        ("power", "--nemesis power"),
+        ("lose-response", "A fault of real servers"),
     ] {
         shell.run(&format!("doc {topic}")).assert_code(0).assert_stdout_contains(says);
         assert!(!shell.path(topic).exists(), "{topic} is printed, not written");

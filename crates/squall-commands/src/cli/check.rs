@@ -27,7 +27,7 @@ pub fn after_long_help() -> String {
     let mut text = "Models and the functions that they support:\n".to_owned();
     for checker in CHECKERS {
         let Checker { name, promise, calls, .. } = checker;
-        text.push_str(&format!("  {name:<16}{promise}\n  {:<16}{calls}\n", ""));
+        text.push_str(&format!("  {name:<18}{promise}\n  {:<18}{calls}\n", ""));
     }
     let keys = "If each key is a separate object, every event needs either a \"key\" field or a \
          value of the form [KEY VALUE] ([KEY nil] for a read).";

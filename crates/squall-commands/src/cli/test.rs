@@ -19,8 +19,9 @@ Examples:
 
 pub(super) const AFTER_HELP: &str = "\
 Built-in nodes run in virtual time, which is much faster than real time and fully determined by \
-the seed. So do programs given with --bin that use squall's libraries; other programs run in real \
-time. Arguments after -- are passed to the nodes.
+the seed. So do programs given with --bin that use squall's libraries, and Go source. Other \
+programs run in real time, unless you pass --clock virtual. Arguments after -- are passed to the \
+nodes.
 
 Durations accept a unit: 500ms, 1.5s, 2m. Each flag's default unit is shown as S or MS.
 
@@ -334,6 +335,7 @@ fn nemesis_help() -> String {
     faults.sort_by_key(|fault| fault.family());
     let names = Vec::from_iter(faults.iter().map(|fault| fault.name)).join(" ");
     format!(
-        "Comma-separated faults to inject: {names}. For real servers, also: power bit-flip truncate"
+        "Comma-separated faults to inject: {names}. For real servers, also: power bit-flip \
+         truncate lose-response reset"
     )
 }

@@ -10,11 +10,11 @@ use std::path::Path;
 
 use squall_check::{ANOMALIES, Class};
 use squall_node::Refusal;
-use squall_workbench::ERRORS;
 use squall_workbench::nodes;
 use squall_workbench::services::SERVICES;
 use squall_workbench::workloads::{self, WORKLOADS, Workload};
-use squall_world::faults::{FAULTS, Fault};
+use squall_workbench::{ERRORS, POWER};
+use squall_world::faults::{self, FAULTS, Family};
 
 use crate::cli::DocArgs;
 use crate::test::workload_of_node;
@@ -70,15 +70,15 @@ pub fn run(args: &DocArgs) -> Result<u8, Failure> {
 #[must_use]
 pub fn topic_names() -> Vec<String> {
     let names = TOPICS.iter().map(|(name, _)| *name).chain([verdicts::TOPIC]);
-    let names =
-        names.chain(WORKLOADS.iter().map(|it| it.name)).chain(FAULTS.iter().map(|it| it.name));
+    let names = names.chain(WORKLOADS.iter().map(|it| it.name));
+    let names = names.chain(simulated_faults().chain(server_faults()).map(|(name, _)| name));
     let names = names.chain(ANOMALIES.iter().map(|it| it.name));
     names.map(str::to_owned).chain(verdicts::names()).collect()
 }
 
 fn explain(word: &str) -> Option<String> {
     let topic = || TOPICS.iter().find(|(known, _)| *known == word).map(|(_, render)| render());
-    let fault = || FAULTS.iter().find(|fault| fault.name == word).map(render_fault_section);
+    let fault = || explain_fault(word);
     let workload = workloads::find(word).map(render_workload_section);
     let anomaly = || ANOMALIES.iter().find(|it| it.name == word).map(|it| render_anomaly(it));
     workload.or_else(topic).or_else(fault).or_else(|| verdicts::explain(word)).or_else(anomaly)
@@ -152,8 +152,10 @@ fn render_workload_section(workload: &Workload) -> String {
         let (request, answer) = call.split_once(" -> ").unwrap_or((call, ""));
         writeln!(out, "| `{request}` | `{answer}` |").ok();
     }
-    out.push_str("\nBuilt-in nodes (`--impl`):\n\n");
-    for node in nodes::for_workload(name) {
+    for (at, node) in nodes::for_workload(name).enumerate() {
+        if at == 0 {
+            out.push_str("\nBuilt-in nodes (`--impl`):\n\n");
+        }
         writeln!(out, "- `{}`: {}", node.name, node.help).ok();
     }
     if !options.is_empty() {
@@ -191,10 +193,30 @@ fn render_services() -> String {
     out
 }
 
-fn render_fault_section(fault: &Fault) -> String {
-    let (name, mut out) = (fault.name, format!("## {}\n\n", fault.name));
-    write_paragraph(0, &format!("A fault: {}.", fault.help), &mut out);
-    out + &format!("\nTo inject it, add `--nemesis {name}` to `squall test` or `squall hunt`.")
+/// A fault's name and description.
+type FaultHelp = (&'static str, &'static str);
+
+fn simulated_faults() -> impl Iterator<Item = FaultHelp> {
+    FAULTS.iter().map(|fault| (fault.name, fault.help))
+}
+
+/// Returns the faults that only real servers have.
+fn server_faults() -> impl Iterator<Item = FaultHelp> {
+    let others = faults::all().skip(FAULTS.len()).filter(|it| it.family() != Family::Command);
+    let power = (POWER, "kills nodes, and discards their unsynced writes");
+    [power].into_iter().chain(others.map(|fault| (fault.name, fault.help)))
+}
+
+fn explain_fault(word: &str) -> Option<String> {
+    let is_named = |(name, _): &FaultHelp| *name == word;
+    let (kind, (name, help)) = match simulated_faults().find(is_named) {
+        Some(fault) => ("A fault", fault),
+        None => ("A fault of real servers (`--cluster`)", server_faults().find(is_named)?),
+    };
+    let mut out = format!("## {name}\n\n");
+    write_paragraph(0, &format!("{kind}: {help}."), &mut out);
+    out += &format!("\nTo inject it, add `--nemesis {name}` to `squall test` or `squall hunt`.");
+    Some(out)
 }
 
 fn render_anomaly(Class { name, meaning, suggestion, .. }: &Class) -> String {
@@ -205,8 +227,9 @@ fn render_faults() -> String {
     let mut out =
         "## Faults\n\n`--nemesis` can inject these faults into the nodes and their network.\n\n"
             .to_owned();
-    for fault in FAULTS {
-        writeln!(out, "- `{}`: {}", fault.name, fault.help).ok();
-    }
+    let item = |(name, help): FaultHelp| format!("- `{name}`: {help}\n");
+    out.extend(simulated_faults().map(item));
+    out.push_str("\nReal servers (`--cluster`) also have these:\n\n");
+    out.extend(server_faults().map(item));
     out
 }

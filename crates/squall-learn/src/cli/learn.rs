@@ -155,7 +155,7 @@ pub struct GradeArgs {
     /// Write the grades to this JUnit XML file.
     #[arg(long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
-    /// Time limit for each submission, in seconds or with a unit.
+    /// Time limit for each check of a submission, in seconds or with a unit.
     #[arg(long, value_name = "S", default_value = "10m")]
     pub(crate) timeout: String,
     /// Number of submissions to check at once [default: number of cores].

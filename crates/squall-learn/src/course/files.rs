@@ -6,6 +6,8 @@ use std::io;
 use std::path::Path;
 use std::sync::OnceLock;
 
+use squall_terminal::out::print_stderr;
+
 use super::{Lesson, LessonProgram, Session};
 
 #[path = "../../scan.rs"]
@@ -61,7 +63,11 @@ fn read_override_dir(
         let text = std::fs::read_to_string(source).ok()?;
         Some((&*path.leak(), &*text.leak()))
     };
-    Some(files(home).ok()?.into_iter().filter_map(read).collect::<Vec<_>>().leak())
+    let warn = |error: &io::Error| {
+        print_stderr(&format!("squall: ignoring {variable}={}: {error}", home.display()));
+    };
+    let found = files(home).inspect_err(warn).ok()?;
+    Some(found.into_iter().filter_map(read).collect::<Vec<_>>().leak())
 }
 
 fn assemble_lesson(name: &'static str, files: Files) -> Option<Lesson> {
