@@ -35,12 +35,23 @@ step_python_style() {
   done
   "$tools/linters/bin/ruff" check lessons "${sources[@]}" "${tests[@]}"
   "$tools/linters/bin/ruff" format --check lessons "${sources[@]}" "${tests[@]}"
+  # Single-file nodes can share one run of mypy once their modules have distinct names.
+  mkdir "$scratch/nodes"
   for program in lessons/*/*/python/node.py "${sources[@]}"; do
-    MYPYPATH=nodes/python:tests PYTHONPATH=$tools/linters \
-      python3 -m mypy --cache-dir "$scratch/mypy" \
-      --ignore-missing-imports --disallow-untyped-defs --follow-imports=silent --no-error-summary \
-      "$program"
+    case $program in
+      lessons/* | workloads/* | benches/bugs/*/node.py)
+        cp "$program" "$scratch/nodes/${program//[\/-]/_}"
+        ;;
+      *) check_python_types "$program" ;;
+    esac
   done
+  check_python_types "$scratch/nodes"
+}
+
+check_python_types() {
+  MYPYPATH=nodes/python:tests PYTHONPATH=$tools/linters \
+    python3 -m mypy --cache-dir "$scratch/mypy" --ignore-missing-imports --disallow-untyped-defs \
+    --follow-imports=silent --no-error-summary "$@"
 }
 
 # Prints the tracked files that match the patterns, each followed by NUL. In an exported tree, every
