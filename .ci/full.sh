@@ -55,7 +55,7 @@ step_release() {
   done
 }
 
-# The dev build has all assertions enabled.
+# The dev build checks for arithmetic overflow.
 step_sweeps() {
   use_dev_build
   .ci/sweeps.sh "$squall"

@@ -219,7 +219,7 @@ impl Log {
 
     /// Appends an entry to the end of the log.
     pub(crate) fn append(&mut self, mut disk: Files<'_>, entry: Entry) -> Result<(), DiskError> {
-        debug_assert_eq!(entry.id.index, self.last.index.next(), "log indexes must be consecutive");
+        assert_eq!(entry.id.index, self.last.index.next(), "log indexes must be consecutive");
         if self.needs_reset {
             self.clear_file(&mut disk)?;
             self.needs_reset = false;
@@ -337,7 +337,7 @@ impl Log {
         upto: Index,
         bytes: usize,
     ) -> Result<Vec<Entry>, DiskError> {
-        debug_assert!(from > self.base.index, "compacted entries cannot be read from the log");
+        assert!(from > self.base.index, "compacted entries cannot be read from the log");
         let mut budget = bytes;
         let mut fits = |entry: &Entry| {
             let size = entry_size(entry);

@@ -297,7 +297,7 @@ pub trait State: Sized {
         cursor: u64,
         sink: &mut dyn FnMut(&[u8]),
     ) -> Option<u64> {
-        debug_assert!(cursor == 0, "the default implementation writes the snapshot in one call");
+        assert!(cursor == 0, "the default implementation writes the snapshot in one call");
         Self::snapshot(view, sink);
         None
     }
@@ -324,7 +324,7 @@ pub trait State: Sized {
         cursor: u64,
         from: &mut SnapshotSource<'_>,
     ) -> Result<Option<u64>, WireError> {
-        debug_assert!(cursor == 0, "the default implementation reads the snapshot in one call");
+        assert!(cursor == 0, "the default implementation reads the snapshot in one call");
         *state = Self::restore(from)?;
         Ok(None)
     }

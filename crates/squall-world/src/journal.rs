@@ -56,7 +56,7 @@ impl TraceWriter {
 
     /// Writes a line, which must have the next line number.
     pub(crate) fn write_line(&mut self, line: &Line<'_>) {
-        debug_assert_eq!(line.e, self.lines, "lines are numbered without gaps");
+        assert_eq!(line.e, self.lines, "lines are numbered without gaps");
         self.lines += 1;
         if self.sink.is_some() {
             self.write_json(line);
@@ -327,7 +327,7 @@ fn write_body(out: &mut Vec<u8>, (form, bytes): (Form, &[u8])) {
             let from = out.len();
             out.resize(from + bytes.len().div_ceil(3) * 4, 0);
             let written = STANDARD.encode_slice(bytes, &mut out[from..]);
-            debug_assert!(written.is_ok(), "base64 needs four characters for every three bytes");
+            assert!(written.is_ok(), "base64 needs four characters for every three bytes");
             out.extend_from_slice(b"\"}}");
         }
     }

@@ -658,7 +658,7 @@ impl Anomalies {
         *count += number;
         if examples.len() < SHOWN_MAX {
             let mut anomaly = build();
-            debug_assert_eq!(anomaly.class, class);
+            assert_eq!(anomaly.class, class);
             anomaly.ops.truncate(OPS_MAX);
             examples.push(anomaly);
         }

@@ -241,7 +241,7 @@ impl Log {
         scratch.clear();
         let (epoch, is_new) = (header.epoch, header.epoch > self.epoch_max);
         let last = self.segments.last().copied();
-        debug_assert!(is_new || last.is_some_and(|segment| segment.epoch == self.epoch_max));
+        assert!(is_new || last.is_some_and(|segment| segment.epoch == self.epoch_max));
         if is_new {
             let previous_epoch = last.map_or(0, |segment| segment.epoch);
             let (group, state) = (self.group, self.state);

@@ -193,7 +193,7 @@ impl DriverBase {
     /// Begins a step whose first effect will have index `first`.
     #[inline]
     pub(super) fn begin_step(&mut self, at: Moment, first: usize) {
-        debug_assert!(
+        assert!(
             self.conditional.is_empty(),
             "the previous step left messages neither sent nor held"
         );
@@ -332,7 +332,7 @@ impl DriverBase {
     /// order.
     /// Returns whether the node asked to be notified.
     pub(super) fn handle_synced(&mut self, upto: Position, fx: &mut Effects) -> bool {
-        debug_assert!(upto <= self.written, "a sync cannot cover future writes");
+        assert!(upto <= self.written, "a sync cannot cover future writes");
         self.syncing = None;
         self.durable = self.durable.max(upto);
         let durable = self.durable;

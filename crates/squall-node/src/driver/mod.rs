@@ -218,7 +218,7 @@ impl<N: Node> Driver<N> {
         let (before, mut messages) = (fx.list.len(), Vec::with_capacity(requests.len()));
         self.core.begin_step(at, before);
         for arrival in requests {
-            debug_assert!(arrival.in_reply_to.is_none(), "a batch contains no replies");
+            assert!(arrival.in_reply_to.is_none(), "a batch contains no replies");
             let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
             match N::Message::decode(arrival.name, arrival.form, arrival.body) {
                 Ok(body) => messages.push((from, body)),

@@ -34,7 +34,7 @@ impl<K: Ord, V> MonotonicMap<K, V> {
 
     /// Adds a row. `key` must be greater than all previous keys.
     pub(super) fn push(&mut self, key: K, value: V) {
-        debug_assert!(self.rows.last().is_none_or(|(last, _)| *last < key), "keys must increase");
+        assert!(self.rows.last().is_none_or(|(last, _)| *last < key), "keys must increase");
         self.rows.push((key, Some(value)));
     }
 

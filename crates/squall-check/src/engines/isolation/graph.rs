@@ -184,7 +184,7 @@ impl TimeEdges {
     /// Computes the time order of `ops`, given their outcomes. The operations are the first
     /// vertices of the graph.
     pub(crate) fn new(ops: &[Operation<'_>], fates: &[TxnOutcome], clock: TimeOrder) -> Self {
-        debug_assert!(ops.is_sorted_by_key(|op| op.start));
+        assert!(ops.is_sorted_by_key(|op| op.start));
         let order = match clock {
             TimeOrder::None => TimeEdgeSource::None,
             TimeOrder::Process => TimeEdgeSource::Processes(process_order_edges(ops, fates)),

@@ -192,7 +192,7 @@ impl Model for CachedModel<'_> {
             return after;
         }
         let after = self.object.step(action, state);
-        debug_assert!(
+        assert!(
             after.is_some() || !self.is_total[action as usize],
             "a total operation must always be legal"
         );

@@ -449,7 +449,7 @@ impl<'p, M: Model> Search<'p, M> {
         let mut entry = self.entries[HEAD as usize].next;
         while entry != HEAD && entry <= self.hi {
             let Entry { op, is_completion, next, .. } = self.entries[entry as usize];
-            debug_assert!(!is_completion, "no completion can precede hi");
+            assert!(!is_completion, "no completion can precede hi");
             let slot = self.positions[op as usize].slot;
             match words.get_mut(slot as usize / 64) {
                 Some(word) => *word |= 1 << (slot % 64),
