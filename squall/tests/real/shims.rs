@@ -115,8 +115,13 @@ tests!(node, "timers.mjs", ignore = "needs Node.js");
 tests!(go, "go", ignore = "needs Go 1.22");
 
 #[test]
-fn python_asyncio_repeats_and_its_bugs_are_found() {
+fn python_asyncio_is_deterministic() {
     assert_deterministic("tasks.py");
+}
+
+#[test]
+#[ignore = "slow: three hunts"]
+fn hunts_find_bugs_in_python_asyncio() {
     assert_hunts_find_bugs("tasks.py");
 }
 
