@@ -60,9 +60,9 @@ def await_count(clients, count):
                 reply = error
 
 
-def receive_until(subscriber, last):
+def receive(subscriber, count):
     messages = []
-    while last not in messages[-1:]:
+    while len(messages) < count:
         message = subscriber.get_message(timeout=TIMEOUT_S)
         assert message, f"no message after {messages[-3:]}"
         if message["data"] != "probe":
@@ -75,13 +75,14 @@ def main():
     subscribers = [subscribe(client, "subscribe", CHANNEL) for client in clients]
     subscribers += [subscribe(client, "psubscribe", "n*") for client in clients]
     await_count(clients, len(subscribers))
-    sent = []
+    # The key whose group replicates each message, or None for the channel's own group.
+    sent = {}
 
     def publish(method, at, key, count=2):
         messages = [f"{method.__name__} at {at} with {key}, {n} of {count}" for n in range(count)]
         counts = method(clients[at], messages, key)
         assert counts == [len(subscribers)] * count, (messages[0], counts)
-        sent.extend(messages)
+        sent.update(dict.fromkeys(messages, key if method in (in_transaction, in_script) else None))
 
     for at in range(len(clients)):
         for key in (None, *KEYS):
@@ -89,10 +90,11 @@ def main():
                 publish(method, at, key)
         publish(in_pipeline, at, None, PIPELINE_MESSAGES)
     RedisCluster("127.0.0.1", int(sys.argv[1])).publish(CHANNEL, "from a cluster client")
-    sent.append("from a cluster client")
+    sent["from a cluster client"] = None
     for number, subscriber in enumerate(subscribers):
-        received = receive_until(subscriber, sent[-1])
-        for actual, expected in zip(received, sent):
+        # Groups have different leaders, so only the messages of one group stay in order.
+        received = sorted(receive(subscriber, len(sent)), key=lambda it: sent[it] or "")
+        for actual, expected in zip(received, sorted(sent, key=lambda it: sent[it] or "")):
             assert actual == expected, f"subscriber {number} got {actual!r}, not {expected!r}"
     # The writes next to the messages took effect once, too.
     assert [clients[0].get(key) for key in KEYS] == [str(3 * len(clients))] * len(KEYS)
