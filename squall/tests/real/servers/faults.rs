@@ -160,8 +160,9 @@ fn a_run_has_junit_and_can_be_replayed_with_a_new_configuration() {
 #[ignore = "needs namespaces and FUSE"]
 fn faults_can_be_typed_in_squall_play() {
     let shell = example_shell();
-    let script = "write x 7 at n2\npower n1\nread x at n1\nstart n1\nwait 4s\nread x at n3\n\
-                  isolate n3\nwait 1s\nread x at n3\nheal\nfinish\n";
+    // A power loss first waits for a sync, so the node can still answer for a moment.
+    let script = "write x 7 at n2\npower n1\nwait 2s\nread x at n1\nstart n1\nwait 4s\n\
+                  read x at n3\nisolate n3\nwait 1s\nread x at n3\nheal\nfinish\n";
     let line = "play --cluster strong.toml --no-page --recovery 1 --seed 1";
     let ended = RunningCommand::start_with_stdin(&shell, line, script).finish(120).output;
     ended

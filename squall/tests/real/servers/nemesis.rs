@@ -10,15 +10,17 @@ use crate::process::latest_results;
 #[test]
 #[ignore = "needs namespaces, FUSE and curl"]
 fn faults_follow_the_leader() {
+    // The kill comes last, because there is no leader until the server has started again.
     let settings = r#"leader = "curl -sf {ip}:{port}/leader"
 faults = [
-    { do = "kill", nodes = ["leader"], at = "1s", for = "0.1s" },
-    { do = "pause", nodes = "leader", at = "3s", for = "0.1s" },
+    { do = "pause", nodes = "leader", at = "1s", for = "0.1s" },
+    { do = "kill", nodes = ["leader"], at = "3s", for = "0.1s" },
 ]"#;
     let shell = shell_with_set_servers(3, "shared plain", settings);
     run_cluster_test(&shell, "test.toml")
         .assert_code(0)
-        .assert_stdout_contains("kill-leader 1, pause-leader 1");
+        .assert_stdout_contains("kill-leader 1")
+        .assert_stdout_contains("pause-leader 1");
     let log = |node| shell.read(&format!("store/latest/node-logs/{node}.log"));
     assert!(log("n2").contains("killed") && log("n2").contains("paused"));
     assert!(!log("n1").contains("killed"));
