@@ -13,10 +13,11 @@ const SEEDS: u64 = 20;
 
 /// Returns the first seed that shows the rule's anomaly when the rule is disabled.
 fn first_anomalous_seed(shell: &Shell, command: &str, rule: &Rule) -> Option<u64> {
+    // A node's own assertion is reported as a finding.
+    let finding = if rule.anomaly == "always" { "assertion on" } else { rule.anomaly };
+    let signs = [format!("\n  {}: ", rule.anomaly), format!("\n  ! {finding} ")];
     (0..SEEDS).find(|seed| {
         let ended = shell.run(&format!("{command} --seed {seed} -- --without {}", rule.name));
-        // A node's own assertion is reported as a finding.
-        let signs = [format!("\n  {}: ", rule.anomaly), format!("\n  ! {} ", rule.anomaly)];
         ended.code == Some(1) && signs.iter().any(|sign| ended.stdout.contains(sign))
     })
 }

@@ -377,8 +377,8 @@ async def main(address):
                 for at in [2**64 - 1, 2**64]:
                     wish = {"type": kind, "room": "r", "since": at, "last_seq": at}
                     await ben.send(json.dumps(wish))
-            # With the lobby and "r", this makes 50 rooms.
-            for at in range(48):
+            # With "r", this makes 50 rooms.
+            for at in range(49):
                 await ben.send(json.dumps({"type": "resume", "room": f"r{at}", "last_seq": 0}))
             await ben.send('{"type":"resume","room":"extra","last_seq":0}')
             while "Too many rooms" not in await asyncio.wait_for(ben.recv(), 20): pass

@@ -30,7 +30,7 @@ use Forgery::{Invented, Missing, Mistyped, Repeated};
 /// for all), field, the forgeries that still apply, and the reason.
 const EXEMPT_FIELDS: &[(&str, &str, &[Forgery], &str)] = &[
     ("*", "error.text", &[], "free text"),
-    ("*", "error.code", &[Mistyped, Missing], "codes from 1000 on are the node's own"),
+    ("*", "error.code", &[Mistyped], "codes from 1000 on are the node's own, and none means 0"),
     ("store", "read_ok.value", &[Invented, Mistyped], "JavaScript omits an undefined value"),
     ("unique-ids", "generate_ok.id", &[Missing, Repeated], "any new value is an id"),
 ];
