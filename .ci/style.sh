@@ -14,7 +14,7 @@ step_clippy() {
 
 step_rustdoc() {
   RUSTDOCFLAGS='-D warnings' \
-    cargo doc --quiet --target-dir "$target/lint" --no-deps --workspace --locked
+    cargo doc --quiet --target-dir "$target/lint" --no-deps --workspace --locked --keep-going
 }
 
 # Lints and type-checks all Python, except the files that predate these checks.

@@ -3,9 +3,9 @@
 //! **Internal to squall.** This library only embeds the *loader*, a small executable whose source
 //! is in `loader/`. All of the layer's `unsafe` code, and all that is specific to x86-64, is there.
 //!
-//! Without arguments, the loader is one machine that exchanges [`Turn`](squall_kernel::Turn)s on
-//! its stdin and stdout. With a program and its arguments, it runs that program as a node on
-//! standard input and output, and follows the protocol for shims on its behalf.
+//! Without arguments, the loader is one machine that exchanges [`Turn`]s on its stdin and stdout.
+//! With a program and its arguments, it runs that program as a node on standard input and output,
+//! and follows the protocol for shims on its behalf.
 //!
 //! The layer keeps a program from reaching the network by accident. It is not a security boundary:
 //! the program shares its address space with the loader, and can use the user's files.

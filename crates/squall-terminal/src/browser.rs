@@ -17,7 +17,7 @@ pub fn describe_page(url: &str, subject: &str) -> String {
     format!("{url}{separator} shows {subject}")
 }
 
-/// Prints a page's URL and its `subject`. Then calls [`open`], unless `no_open` is set.
+/// Prints a page's URL and its `subject`. Then calls [`open()`], unless `no_open` is set.
 pub fn announce(url: &str, subject: &str, no_open: bool) -> Result<(), Failure> {
     print_stdout(&format!("{}; press Ctrl-C to stop", describe_page(url, subject)))?;
     if !no_open {
