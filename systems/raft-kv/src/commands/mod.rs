@@ -61,6 +61,8 @@ pub(crate) struct CommandSpec {
     pub(crate) frees_space: bool,
     /// Whether a call stores a result that can be as large as its source keys.
     pub(crate) copies: bool,
+    /// Whether a call stores nothing but its arguments, and replies with a number or a status.
+    pub(crate) is_plain_write: bool,
     pub(crate) blocks: Option<BlockingFn>,
     /// The [feature level](squall_node::FEATURE_LEVEL) that members need for a call.
     pub(crate) level: u32,
@@ -80,6 +82,7 @@ impl CommandSpec {
             is_write: false,
             frees_space: false,
             copies: false,
+            is_plain_write: false,
             blocks: None,
             level: 0,
             tips: &[],
@@ -140,6 +143,10 @@ impl CommandSpec {
 
     pub(crate) const fn mark_copies_data(self) -> Self {
         Self { copies: true, ..self }
+    }
+
+    pub(crate) const fn mark_plain_write(self) -> Self {
+        Self { is_plain_write: true, ..self }
     }
 
     pub(crate) const fn with_blocking(self, blocks: BlockingFn) -> Self {

@@ -15,6 +15,10 @@ use crate::operations::{Change, Query, Reply, Transaction};
 /// replica, unlike the memory limit, so it can be enforced while the entry is applied.
 pub(super) const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
 
+/// Plain writes with at most this many arguments in total stay far below the limits on a
+/// transaction's growth and replies. A larger transaction is prepared for a rollback.
+const PLAIN_ARGUMENTS_MAX: usize = 10_000;
+
 /// A watch token has the number of its database above this bit, and a log index below.
 const DATABASE_SHIFT: u32 = 56;
 
@@ -92,6 +96,11 @@ impl Store {
         if transaction.watched.iter().any(has_changed) {
             return Ok(Command::Results(None));
         }
+        // While a copy for the rollback exists, every write has to copy a path of its table.
+        if !may_roll_back(transaction) {
+            let results = transaction.words.iter().map(|word| self.execute_nested(word));
+            return Ok(Command::Results(Some(results.collect())));
+        }
         let before = self.clone();
         let (mut left, mut results) = (RESPONSE_BYTES_MAX, Vec::new());
         for word in &transaction.words {
@@ -140,5 +149,28 @@ impl Store {
         }
         self.selected = selected;
         Ok(Reply::from_encoded(reply.clone()))
+    }
+}
+
+fn may_roll_back(transaction: &Transaction) -> bool {
+    let arguments: Option<usize> = transaction.words.iter().map(plain_write_arguments).sum();
+    arguments.is_none_or(|count| count > PLAIN_ARGUMENTS_MAX)
+}
+
+/// Returns the number of keys and elements in a [plain write](CommandSpec::is_plain_write), or
+/// `None` for any other command.
+fn plain_write_arguments(command: &Command) -> Option<usize> {
+    match command {
+        Command::Set { .. }
+        | Command::Change(
+            Change::Set { gives_old: false, .. } | Change::IncrBy { .. } | Change::Expire { .. },
+        ) => Some(1),
+        Command::Del(words) | Command::Change(Change::MSet { pairs: words, .. }) => {
+            Some(words.len())
+        }
+        Command::Change(Change::Call(words)) => {
+            split_call(words)?.0.is_plain_write.then_some(words.len())
+        }
+        _ => None,
     }
 }

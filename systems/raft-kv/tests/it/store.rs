@@ -260,6 +260,45 @@ fn transaction_with_oversized_replies_has_no_effect() {
     assert_eq!(get(&store, "k"), None);
 }
 
+fn call(words: &[&str]) -> Command {
+    Command::Change(Change::Call(words.iter().map(|word| word.as_bytes().to_vec()).collect()))
+}
+
+fn apply_transaction(store: &mut Store, words: Vec<Command>) -> Result<Command, Refusal> {
+    store.apply(apply_context_at(0), &Command::Exec(Transaction { watched: vec![], words }))
+}
+
+#[test]
+fn writes_that_return_values_are_rolled_back_if_the_replies_are_oversized() {
+    let long = "x".repeat(7 << 20);
+    let swap = Command::Change(Change::Set {
+        key: b"long".to_vec(),
+        value: long.clone().into(),
+        only_if: None,
+        expiry: Expiry::Never,
+        gives_old: true,
+    });
+    for write in [swap, call(&["lpop", "list"])] {
+        let mut store = Store::default();
+        let data = vec![set_command("long", &long, None), call(&["rpush", "list", &long, &long])];
+        apply_transaction(&mut store, data).unwrap();
+        let words = vec![set_command("k", "v", None), write.clone(), write];
+        assert!(apply_transaction(&mut store, words).is_err());
+        assert_eq!(get(&store, "k"), None);
+    }
+}
+
+#[test]
+fn a_failed_plain_write_does_not_undo_the_others_in_its_transaction() {
+    let mut store = Store::default();
+    let words = vec![set_command("k", "v", None), call(&["sadd", "k", "member"])];
+    let Ok(Command::Results(Some(results))) = apply_transaction(&mut store, words) else {
+        panic!("the transaction was refused")
+    };
+    assert!(matches!(results[..], [Ok(Command::Done(true)), Err(_)]), "{results:?}");
+    assert_eq!(get(&store, "k"), Some(b"v".to_vec()));
+}
+
 /// The expected sums come from Redis on a typical machine.
 #[test]
 fn floats_are_added_or_rejected() {

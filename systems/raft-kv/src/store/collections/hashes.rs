@@ -15,22 +15,22 @@ use crate::store::limits::Limit;
 use crate::store::{Database, ValueType, command_error, parse_i64};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("hdel", -3, Database::hdel).mark_frees_space(),
+    CommandSpec::update("hdel", -3, Database::hdel).mark_frees_space().mark_plain_write(),
     CommandSpec::query("hexists", 3, Database::hexists),
     CommandSpec::query("hget", 3, Database::hget),
     CommandSpec::query("hgetall", 2, Database::hgetall),
-    CommandSpec::update("hincrby", 4, Database::hincrby),
+    CommandSpec::update("hincrby", 4, Database::hincrby).mark_plain_write(),
     CommandSpec::update("hincrbyfloat", 4, Database::hincrbyfloat),
     CommandSpec::query("hkeys", 2, Database::hkeys),
     CommandSpec::query("hlen", 2, Database::hlen),
     CommandSpec::query("hmget", -3, Database::hmget),
-    CommandSpec::update("hmset", -4, Database::hset),
+    CommandSpec::update("hmset", -4, Database::hset).mark_plain_write(),
     CommandSpec::query("hrandfield", -2, Database::hrandfield)
         .with_parser(parse_with_seed_and_protocol)
         .with_feature_level(1),
     CommandSpec::query("hscan", -3, Database::hscan),
-    CommandSpec::update("hset", -4, Database::hset),
-    CommandSpec::update("hsetnx", 4, Database::hsetnx),
+    CommandSpec::update("hset", -4, Database::hset).mark_plain_write(),
+    CommandSpec::update("hsetnx", 4, Database::hsetnx).mark_plain_write(),
     CommandSpec::query("hstrlen", 3, Database::hstrlen),
     CommandSpec::query("hvals", 2, Database::hvals),
 ];

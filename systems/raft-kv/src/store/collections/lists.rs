@@ -24,18 +24,18 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
         .mark_frees_space(),
     CommandSpec::update("lpop", -2, Database::lpop).mark_frees_space(),
     CommandSpec::query("lpos", -3, Database::lpos),
-    CommandSpec::update("lpush", -3, Database::lpush),
-    CommandSpec::update("lpushx", -3, Database::lpush),
+    CommandSpec::update("lpush", -3, Database::lpush).mark_plain_write(),
+    CommandSpec::update("lpushx", -3, Database::lpush).mark_plain_write(),
     CommandSpec::query("lrange", 4, Database::lrange),
-    CommandSpec::update("lrem", 4, Database::lrem).mark_frees_space(),
-    CommandSpec::update("lset", 4, Database::lset),
-    CommandSpec::update("ltrim", 4, Database::ltrim).mark_frees_space(),
+    CommandSpec::update("lrem", 4, Database::lrem).mark_frees_space().mark_plain_write(),
+    CommandSpec::update("lset", 4, Database::lset).mark_plain_write(),
+    CommandSpec::update("ltrim", 4, Database::ltrim).mark_frees_space().mark_plain_write(),
     CommandSpec::update("rpop", -2, Database::lpop).mark_frees_space(),
     CommandSpec::update("rpoplpush", 3, Database::rpoplpush)
         .with_keys(KeyPositions::TWO)
         .mark_frees_space(),
-    CommandSpec::update("rpush", -3, Database::lpush),
-    CommandSpec::update("rpushx", -3, Database::lpush),
+    CommandSpec::update("rpush", -3, Database::lpush).mark_plain_write(),
+    CommandSpec::update("rpushx", -3, Database::lpush).mark_plain_write(),
 ];
 
 /// Encodes a position so that byte order matches numeric order.

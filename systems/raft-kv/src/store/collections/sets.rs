@@ -16,7 +16,7 @@ use crate::store::calls::{
 use crate::store::{Database, ValueType, command_error, not_a_request_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("sadd", -3, Database::sadd),
+    CommandSpec::update("sadd", -3, Database::sadd).mark_plain_write(),
     CommandSpec::query("scard", 2, Database::scard),
     CommandSpec::query("sdiff", -2, Database::sunion).with_keys(KeyPositions::ALL),
     CommandSpec::update("sdiffstore", -3, Database::sunionstore)
@@ -34,7 +34,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
         .mark_frees_space(),
     CommandSpec::update("spop", -2, Database::spop).mark_frees_space(),
     CommandSpec::query("srandmember", -2, Database::srandmember).with_parser(parse_with_seed),
-    CommandSpec::update("srem", -3, Database::srem).mark_frees_space(),
+    CommandSpec::update("srem", -3, Database::srem).mark_frees_space().mark_plain_write(),
     CommandSpec::query("sscan", -3, Database::sscan),
     CommandSpec::query("sunion", -2, Database::sunion).with_keys(KeyPositions::ALL),
     CommandSpec::update("sunionstore", -3, Database::sunionstore)

@@ -19,9 +19,9 @@ use crate::store::calls::{
 use crate::store::{Database, ValueType, command_error};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    CommandSpec::update("zadd", -4, Database::zadd),
+    CommandSpec::update("zadd", -4, Database::zadd).mark_plain_write(),
     CommandSpec::query("zcard", 2, Database::zcard),
-    CommandSpec::update("zincrby", 4, Database::zincrby),
+    CommandSpec::update("zincrby", 4, Database::zincrby).mark_plain_write(),
     CommandSpec::query("zmscore", -3, Database::zmscore),
     CommandSpec::update("zpopmax", -2, Database::zpopmin).mark_frees_space(),
     CommandSpec::update("zpopmin", -2, Database::zpopmin).mark_frees_space(),
@@ -29,7 +29,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
         .with_parser(parse_with_seed_and_protocol)
         .with_feature_level(1),
     CommandSpec::query("zrank", 3, Database::zrank),
-    CommandSpec::update("zrem", -3, Database::zrem).mark_frees_space(),
+    CommandSpec::update("zrem", -3, Database::zrem).mark_frees_space().mark_plain_write(),
     CommandSpec::query("zrevrank", 3, Database::zrank),
     CommandSpec::query("zscan", -3, Database::zscan),
     CommandSpec::query("zscore", 3, Database::zscore),

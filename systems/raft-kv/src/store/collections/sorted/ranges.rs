@@ -21,9 +21,15 @@ pub(in crate::store) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::query("zrange", -4, Database::zrange),
     CommandSpec::query("zrangebylex", -4, Database::zrange),
     CommandSpec::query("zrangebyscore", -4, Database::zrange),
-    CommandSpec::update("zremrangebylex", 4, Database::zremrange).mark_frees_space(),
-    CommandSpec::update("zremrangebyrank", 4, Database::zremrange).mark_frees_space(),
-    CommandSpec::update("zremrangebyscore", 4, Database::zremrange).mark_frees_space(),
+    CommandSpec::update("zremrangebylex", 4, Database::zremrange)
+        .mark_frees_space()
+        .mark_plain_write(),
+    CommandSpec::update("zremrangebyrank", 4, Database::zremrange)
+        .mark_frees_space()
+        .mark_plain_write(),
+    CommandSpec::update("zremrangebyscore", 4, Database::zremrange)
+        .mark_frees_space()
+        .mark_plain_write(),
     CommandSpec::query("zrevrange", -4, Database::zrange),
     CommandSpec::query("zrevrangebylex", -4, Database::zrange),
     CommandSpec::query("zrevrangebyscore", -4, Database::zrange),
