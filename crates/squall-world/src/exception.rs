@@ -13,6 +13,8 @@ const TEXT_BYTES_MAX: usize = 300;
 /// Maximum number of lines between the first line of a JavaScript assertion and its frames.
 const ASSERTION_LINES_MAX: u8 = 60;
 
+const PYTHON_TRACEBACK: &[u8] = b"Traceback (most recent call last):";
+
 /// A detected exception.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -59,6 +61,9 @@ pub struct ExceptionScanner {
     continuation_lines: u8,
     /// The innermost frame of a Python traceback, such as `(node.py, line 3)`.
     location: String,
+    /// The number of Python tracebacks whose error message may be yet to come. Python prints a
+    /// traceback in pieces, so lines from other threads can interrupt it.
+    open_tracebacks: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -78,12 +83,11 @@ impl ExceptionScanner {
     pub fn scan_line(&mut self, line: &[u8]) -> Option<Exception> {
         let is_indented = line.first().is_none_or(u8::is_ascii_whitespace);
         let is_frame = is_indented && is_stack_frame(line.trim_ascii());
+        let ends_traceback = self.track_python_tracebacks(line);
+        let is_python_assertion = ends_traceback && is_assertion_error(line);
         let found = match self.state {
-            ScanState::PythonFrames if is_indented => {
-                self.location = parse_python_location(line)
-                    .unwrap_or_else(|| std::mem::take(&mut self.location));
-                return None;
-            }
+            ScanState::PythonFrames if is_indented => return None,
+            _ if is_python_assertion => Some((line, &[][..])),
             ScanState::PythonFrames | ScanState::RustMessage => Some((line, &[][..])),
             ScanState::Text if is_frame && !self.last_unindented_line.is_empty() => {
                 Some((&*self.last_unindented_line, &[][..]))
@@ -98,8 +102,7 @@ impl ExceptionScanner {
             message: truncate_line(message),
         });
         if let Some(found) = &mut found
-            && self.state == ScanState::PythonFrames
-            && found.is_assertion()
+            && is_python_assertion
         {
             // An assertion need not have a message, so its place identifies it.
             found.text.push_str(&std::mem::take(&mut self.location));
@@ -110,7 +113,7 @@ impl ExceptionScanner {
             self.continuation_lines = ASSERTION_LINES_MAX;
         }
         self.state = match line {
-            b"Traceback (most recent call last):" => ScanState::PythonFrames,
+            PYTHON_TRACEBACK => ScanState::PythonFrames,
             _ if is_rust_panic(line) => ScanState::RustMessage,
             _ if is_frame => ScanState::Frames,
             _ => ScanState::Text,
@@ -121,6 +124,28 @@ impl ExceptionScanner {
         }
         found
     }
+
+    /// Follows Python's tracebacks through interruptions. Returns whether the line ends one.
+    fn track_python_tracebacks(&mut self, line: &[u8]) -> bool {
+        if line == PYTHON_TRACEBACK {
+            self.open_tracebacks += 1;
+        } else if self.open_tracebacks == 0 {
+            return false;
+        } else if let Some(location) = parse_python_location(line) {
+            self.location = location;
+        } else if is_python_error(line) {
+            self.open_tracebacks -= 1;
+            return true;
+        }
+        false
+    }
+}
+
+/// Matches a line that begins with a conventional exception name, such as `KeyError: 'a'`.
+fn is_python_error(line: &[u8]) -> bool {
+    let name = line.split(|byte| *byte == b':').next().unwrap_or_default().trim_ascii_end();
+    !name.iter().any(u8::is_ascii_whitespace)
+        && (name.ends_with(b"Error") || name.ends_with(b"Exception"))
 }
 
 fn is_assertion_error(line: &[u8]) -> bool {
@@ -224,6 +249,25 @@ mod tests {
         let java = "Exception in thread \"a b\" java.lang.AssertionError: x\n\tat A.f(A.java:7)";
         assert_eq!(assertions(java).len(), 1);
         assert!(assertions("AssertionError: only a log line\nmore").is_empty());
+    }
+
+    #[test]
+    fn other_threads_may_interrupt_a_python_traceback_anywhere() {
+        let pieces = [
+            "Traceback (most recent call last):\n",
+            "  File \"/a/server.py\", line 9, in serve\n    f()\n",
+            "  File \"/a/b.py\", line 3, in f\n    assert x\n",
+            "AssertionError: no x\n",
+        ];
+        let other_traceback = "Traceback (most recent call last):\nKeyError: 1\n";
+        for interruption in ["noise\n", "INFO: a request\n\n  with details\n", other_traceback] {
+            for at in 0..=pieces.len() {
+                let log = pieces[..at].concat() + interruption + &pieces[at..].concat();
+                let mut found = scan_exceptions(&(log.clone() + "AssertionError: only a log line"));
+                found.retain(|text| text.starts_with("AssertionError"));
+                assert_eq!(found, ["AssertionError: no x (b.py, line 3)"], "{log}");
+            }
+        }
     }
 
     #[test]
