@@ -17,13 +17,15 @@ status is decided before rounding.
 
 `cargo xtask scorecard --out docs/scorecard.md` generates this page; see
 [what it needs](../CONTRIBUTING.md#add-a-benchmark). With a topic, it measures only those rows, and
-the others keep their result and commit.
+the others keep their result, commit and machine.
 ";
 
 /// The content of a cell that has no value.
 const EMPTY_CELL: &str = "–";
 const MISSED: &str = "missed";
 const FAILED: &str = "failed";
+/// The start of the line that names a topic's machine.
+const MACHINE_PREFIX: &str = "Machine: ";
 
 /// A line of the terminal table: topic, metric, result, target, status and note.
 type Cells = [String; 6];
@@ -37,6 +39,7 @@ struct Entry {
     target: String,
     status: String,
     commit: String,
+    machine: String,
 }
 
 /// Formats a number with its unit, using thousands separators and about three significant digits
@@ -134,15 +137,22 @@ pub(super) fn render_page(
     stamp: &RunMetadata,
     before: &str,
 ) -> String {
-    let RunMetadata { commit, date, machine } = stamp;
-    let previous = parse_page(before);
-    let entries: Vec<(&str, Entry)> = rows
-        .iter()
-        .zip(outcomes)
-        .map(|(row, outcome)| (row.topic, page_entry(row, outcome, commit, &previous)))
+    let results = || rows.iter().zip(outcomes);
+    let is_measured = |topic| {
+        results().any(|(row, outcome)| row.topic == topic && !matches!(outcome, Outcome::NotRun))
+    };
+    let mut previous = parse_page(before);
+    // All results of a topic are from the same machine.
+    for row in rows.iter().filter(|row| is_measured(row.topic)) {
+        if previous.get(row.figure).is_some_and(|old| old.machine != stamp.machine) {
+            previous.remove(row.figure);
+        }
+    }
+    let entries: Vec<(&str, Entry)> = results()
+        .map(|(row, outcome)| (row.topic, page_entry(row, outcome, stamp, &previous)))
         .collect();
     let mut page = String::from(INTRODUCTION);
-    page += &format!("\nLast updated on {date} at commit {commit}. Machine: {machine}.\n");
+    page += &format!("\nLast updated on {} at commit {}.\n", stamp.date, stamp.commit);
     page += &render_missed_targets(&entries);
     for group in entries.chunk_by(|a, b| a.0 == b.0) {
         page += &render_section(group[0].0, group);
@@ -154,12 +164,13 @@ pub(super) fn render_page(
 fn page_entry(
     row: &Row,
     outcome: &Outcome,
-    commit: &str,
+    stamp: &RunMetadata,
     previous: &BTreeMap<String, Entry>,
 ) -> Entry {
     let [_, metric, result, target, status, details] =
         row_cells(row, outcome).map(|cell| cell.replace('|', "/").replace('\n', " "));
-    let entry = Entry { metric, result, details, target, status, commit: commit.into() };
+    let (commit, machine) = (stamp.commit.clone(), stamp.machine.clone());
+    let entry = Entry { metric, result, details, target, status, commit, machine };
     if !matches!(outcome, Outcome::NotRun) {
         return entry;
     }
@@ -194,9 +205,12 @@ fn render_section(topic: &str, entries: &[(&str, Entry)]) -> String {
         text += "\n\n";
     }
     text += &format!("Command: `cargo xtask scorecard {topic}`\n\n");
+    if let Some((_, entry)) = entries.iter().find(|(_, entry)| entry.commit != EMPTY_CELL) {
+        text += &format!("{MACHINE_PREFIX}{}\n\n", entry.machine);
+    }
     text +=
         "| metric | result | details | target | status | commit |\n|---|---:|---|---:|---|---|\n";
-    for (_, Entry { metric, result, details, target, status, commit }) in entries {
+    for (_, Entry { metric, result, details, target, status, commit, .. }) in entries {
         text += &format!("| {metric} | {result} | {details} | {target} | {status} | {commit} |\n");
     }
     text
@@ -209,15 +223,17 @@ fn topic_title(topic: &str) -> &str {
 /// Returns a page's entries by metric. The summary of missed targets has only four columns, so its
 /// rows are skipped.
 fn parse_page(page: &str) -> BTreeMap<String, Entry> {
-    let lines = page.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
-    let mut entries = BTreeMap::new();
-    for line in lines {
-        let cells: Vec<String> = line.split(" | ").map(String::from).collect();
+    let (mut entries, mut machine) = (BTreeMap::new(), "");
+    for line in page.lines() {
+        machine = line.strip_prefix(MACHINE_PREFIX).unwrap_or(machine);
+        let row = line.strip_prefix("| ").and_then(|line| line.strip_suffix(" |"));
+        let cells: Vec<String> = row.unwrap_or_default().split(" | ").map(String::from).collect();
         if let Ok([metric, result, details, target, status, commit]) =
             <[String; 6]>::try_from(cells)
         {
-            entries
-                .insert(metric.clone(), Entry { metric, result, details, target, status, commit });
+            let machine = machine.to_owned();
+            let entry = Entry { metric, result, details, target, status, commit, machine };
+            entries.insert(entry.metric.clone(), entry);
         }
     }
     entries

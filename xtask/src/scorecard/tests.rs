@@ -133,6 +133,19 @@ fn a_row_that_was_not_run_keeps_its_previous_result() {
 }
 
 #[test]
+fn a_result_is_never_attributed_to_another_machine() {
+    let rows = [MET_ROW, Row { quick: None, ..MISSED_ROW }, SLOW_ROW];
+    let full = measure_rows(&rows, &options(None, Effort::Full));
+    let first = render_page(&rows, &full, &run_metadata("first"), "");
+    let elsewhere = RunMetadata { machine: "a laptop".into(), ..run_metadata("second") };
+    let quick = measure_rows(&rows, &options(None, Effort::Quick));
+    let second = render_page(&rows, &quick, &elsewhere, &first);
+    let (measured, kept) = second.split_once("## b").expect("the page has both topics");
+    assert!(measured.contains("Machine: a laptop\n") && !measured.contains("first"), "{measured}");
+    assert!(kept.contains("Machine: a machine\n") && kept.contains("| first |"), "{kept}");
+}
+
+#[test]
 fn the_page_survives_a_round_trip() {
     let rows =
         [MET_ROW, MISSED_ROW, FAILING_ROW, row("shown", Target::informational("s")), SLOW_ROW];
