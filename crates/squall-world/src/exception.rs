@@ -10,7 +10,7 @@ use crate::Finding;
 /// Maximum length of the extracted error message.
 const TEXT_BYTES_MAX: usize = 300;
 
-/// Maximum number of lines between the first line of a JavaScript assertion and its frames.
+/// Maximum number of lines between the first line of a failed assertion and its frames.
 const ASSERTION_LINES_MAX: u8 = 60;
 
 const PYTHON_TRACEBACK: &[u8] = b"Traceback (most recent call last):";
@@ -57,7 +57,7 @@ pub struct ExceptionScanner {
     state: ScanState,
     /// The last unindented line. JavaScript and Java print the error message before the frames.
     last_unindented_line: Vec<u8>,
-    /// The number of further lines that may belong to the message of a JavaScript assertion.
+    /// The number of further lines that may belong to the message of a failed assertion.
     continuation_lines: u8,
     /// The innermost frame of a Python traceback, such as `(node.py, line 3)`.
     location: String,
@@ -109,7 +109,9 @@ impl ExceptionScanner {
         }
         let is_continued = self.continuation_lines > 0 && !is_frame;
         self.continuation_lines = if is_continued { self.continuation_lines - 1 } else { 0 };
-        if line.starts_with(b"AssertionError [") {
+        // A message may have several lines, and Java's other threads may print lines in between.
+        let is_java_assertion = !line.starts_with(b"AssertionError") && is_assertion_error(line);
+        if line.starts_with(b"AssertionError [") || is_java_assertion && !is_indented {
             self.continuation_lines = ASSERTION_LINES_MAX;
         }
         self.state = match line {
@@ -248,6 +250,7 @@ mod tests {
         assert_eq!(assertions(rust), ["assertion failed: x"]);
         let java = "Exception in thread \"a b\" java.lang.AssertionError: x\n\tat A.f(A.java:7)";
         assert_eq!(assertions(java).len(), 1);
+        assert_eq!(assertions(&java.replace('\n', "\nINFO another thread\n")), assertions(java));
         assert!(assertions("AssertionError: only a log line\nmore").is_empty());
     }
 
