@@ -23,14 +23,17 @@ var (
 	mu      sync.Mutex
 	seen    = map[float64]bool{}
 	counter int
+	calls   int
 	garbage []byte
 )
 
 func add(delta int) int {
-	if mode != "data-race" {
-		mu.Lock()
-		defer mu.Unlock()
+	if mode == "data-race" {
+		// Clients never see this value, so the race cannot also break a guarantee.
+		calls++
 	}
+	mu.Lock()
+	defer mu.Unlock()
 	counter += delta
 	return counter
 }
