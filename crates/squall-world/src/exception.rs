@@ -5,6 +5,8 @@
 //! node libraries report a missing message field without a stack trace, but with the source line
 //! that reads it.
 
+use std::mem;
+
 use crate::Finding;
 
 /// Maximum length of the extracted error message.
@@ -64,6 +66,9 @@ pub struct ExceptionScanner {
     /// The number of Python tracebacks whose error message may be yet to come. Python prints a
     /// traceback in pieces, so lines from other threads can interrupt it.
     open_tracebacks: usize,
+    /// Whether the source line of the innermost frame is an assertion. After an interruption, only
+    /// this tells the error message from a line that merely looks like one.
+    frame_is_assertion: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -84,7 +89,9 @@ impl ExceptionScanner {
         let is_indented = line.first().is_none_or(u8::is_ascii_whitespace);
         let is_frame = is_indented && is_stack_frame(line.trim_ascii());
         let ends_traceback = self.track_python_tracebacks(line);
-        let is_python_assertion = ends_traceback && is_assertion_error(line);
+        let is_python_assertion = ends_traceback
+            && is_assertion_error(line)
+            && (mem::take(&mut self.frame_is_assertion) || self.state == ScanState::PythonFrames);
         let found = match self.state {
             ScanState::PythonFrames if is_indented => return None,
             _ if is_python_assertion => Some((line, &[][..])),
@@ -105,7 +112,7 @@ impl ExceptionScanner {
             && is_python_assertion
         {
             // An assertion need not have a message, so its place identifies it.
-            found.text.push_str(&std::mem::take(&mut self.location));
+            found.text.push_str(&mem::take(&mut self.location));
         }
         let is_continued = self.continuation_lines > 0 && !is_frame;
         self.continuation_lines = if is_continued { self.continuation_lines - 1 } else { 0 };
@@ -134,13 +141,21 @@ impl ExceptionScanner {
         } else if self.open_tracebacks == 0 {
             return false;
         } else if let Some(location) = parse_python_location(line) {
-            self.location = location;
+            (self.location, self.frame_is_assertion) = (location, false);
+        } else if is_python_assert_statement(line) {
+            self.frame_is_assertion = true;
         } else if is_python_error(line) {
             self.open_tracebacks -= 1;
             return true;
         }
         false
     }
+}
+
+/// Matches the source line of a frame, such as `    assert x`.
+fn is_python_assert_statement(line: &[u8]) -> bool {
+    let starts: [&[u8]; 3] = [b"    assert ", b"    assert(", b"    raise AssertionError"];
+    starts.iter().any(|start| line.starts_with(start))
 }
 
 /// Matches a line that begins with a conventional exception name, such as `KeyError: 'a'`.
@@ -252,6 +267,8 @@ mod tests {
         assert_eq!(assertions(java).len(), 1);
         assert_eq!(assertions(&java.replace('\n', "\nINFO another thread\n")), assertions(java));
         assert!(assertions("AssertionError: only a log line\nmore").is_empty());
+        let other = python.replace("AssertionError", "  File \"q.py\", line 1\nqueue.Empty");
+        assert!(assertions(&(other + "AssertionError: only a log line")).is_empty());
     }
 
     #[test]
