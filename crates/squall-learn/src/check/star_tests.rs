@@ -14,8 +14,10 @@ use crate::rules::{self, Rules, RulesOutcome, TestedProgram, Violation};
 use crate::status_line::StatusTicker;
 use crate::{debugging, from_scratch, machine_load};
 
-/// The findings that a node gets if it runs out of real time, even in a simulation.
-const TIMEOUT_FINDINGS: &[&str] = &["SQ03"];
+/// The finding for an incomplete setup, whose time limit is in real time even in a simulation.
+const SETUP_FINDING: &str = "SQ03";
+/// The finding for an unexpected exit.
+const EXIT_FINDING: &str = "SQ06";
 
 /// The outcome of a star's tests.
 pub(super) enum StarOutcome {
@@ -31,9 +33,14 @@ pub(super) enum StarOutcome {
 impl StarOutcome {
     /// Returns the outcome of a run that did not hold.
     fn from_failure(run: DecidingRun) -> Self {
-        let has_timed_out =
-            run.judged.findings.iter().any(|(it, _)| TIMEOUT_FINDINGS.contains(&it.code));
-        let is_doubtful = run.plan.clock == ClockKind::Wall || has_timed_out;
+        let findings = || run.judged.findings.iter().map(|(finding, _)| finding);
+        let has_exited =
+            |node: &str| findings().any(|it| it.code == EXIT_FINDING && it.node == node);
+        let is_doubtful = match findings().find(|it| it.code == SETUP_FINDING) {
+            // Load can make the setup time out, but cannot make a node crash during it.
+            Some(setup) => !has_exited(&setup.node),
+            None => run.plan.clock == ClockKind::Wall,
+        };
         let load = is_doubtful.then(machine_load::describe_if_busy).flatten();
         load.map_or_else(|| Self::Run(run.into()), Self::Busy)
     }
