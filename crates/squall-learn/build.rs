@@ -16,9 +16,11 @@ fn embed_files(
     home: &str,
     files: fn(&Path) -> io::Result<Vec<scan::SourceFile>>,
 ) -> io::Result<()> {
-    let home = Path::new(home).canonicalize()?;
-    let entry = |(path, source)| format!("({path:?}, include_str!({source:?})),\n");
-    let entries: String = files(&home)?.into_iter().map(entry).collect();
+    // Cargo does not run this script again after a checkout is moved, so the paths are relative.
+    let root = r#"env!("CARGO_MANIFEST_DIR"), "/""#;
+    let entry =
+        |(path, source)| format!("({path:?}, include_str!(concat!({root}, {source:?}))),\n");
+    let entries: String = files(Path::new(home))?.into_iter().map(entry).collect();
     let out = env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?;
     fs::write(Path::new(&out).join(format!("{name}.rs")), format!("&[{entries}]"))
 }
