@@ -1,10 +1,11 @@
 //! The built-in nodes of `balance`, which share their policies and their retry budget with
 //! `squall run balancer`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde_json::{Value, json};
 use squall_balance::{Candidate, Picker, Policy, RetryBudget};
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Node, Sender, View, code};
 use squall_stdio::Json;
 use squall_workload::rules::{Rule, Rules};
@@ -53,10 +54,10 @@ pub(super) struct Balancer {
     picker: Picker,
     budget: RetryBudget,
     /// The number of requests in flight at each server.
-    in_flight: BTreeMap<ActorId, u64>,
+    in_flight: SortedMap<ActorId, u64>,
     /// The clients that wait for each key that is being fetched.
-    waiting: BTreeMap<u64, Vec<Sender>>,
-    cache: BTreeMap<u64, Value>,
+    waiting: SortedMap<u64, Vec<Sender>>,
+    cache: SortedMap<u64, Value>,
     /// When each cached key expires, earliest first.
     expiries: VecDeque<(Instant, u64)>,
 }

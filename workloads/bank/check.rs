@@ -1,14 +1,12 @@
 //! Checks the total and each balance of every read. The total alone would not reveal a transfer
 //! that was lost or repeated, or a bank that has lost everything.
 
-use std::collections::BTreeSet;
-
 use squall_check::{Anomaly, Class, OpRef, Outcome, Verdict, bank};
+use squall_collections::SortedSet;
 use squall_history::{History, Kind, Operation, Value};
 use squall_workload::CheckerInput;
 
-use super::ledger::{Balances, Ledger};
-use super::{ACCOUNTS, OPENING_BALANCE};
+use super::ledger::{ACCOUNTS, Balances, Ledger, OPENING_BALANCE};
 use crate::txn_list_append::durability::{self, LOST_COMMIT};
 
 static WRONG_BALANCE: Class = Class::new(
@@ -53,7 +51,7 @@ fn find_wrong_balance(history: &History) -> Option<Anomaly> {
     };
     let mut last = reads.iter().filter(|(read, _)| read.is_final());
     last.find_map(|read| describe(&ledger, read, &LOST_COMMIT, "after recovery, ")).or_else(|| {
-        let nodes: BTreeSet<_> = operations.iter().map(|op| &op.invocation.node).collect();
+        let nodes: SortedSet<_> = operations.iter().map(|op| &op.invocation.node).collect();
         let read = match nodes.len() {
             1 => reads.iter().find(|(read, balances)| !ledger.has_snapshot(read, balances)),
             count => (0..ACCOUNTS.into())
@@ -88,7 +86,7 @@ fn find_lasting_error<'r, 'h>(
         wrong.extend((low > 0 || high < 0).then_some(entry));
     }
     wrong.retain(|(read, balances)| !ledger.has_snapshot(read, balances));
-    let nodes: BTreeSet<_> = wrong.iter().map(|(read, _)| &read.invocation.node).collect();
+    let nodes: SortedSet<_> = wrong.iter().map(|(read, _)| &read.invocation.node).collect();
     let period_ns = wrong.last()?.0.invocation.time - wrong[0].0.invocation.time;
     (nodes.len() == node_count && period_ns >= PERIOD_NS_MIN).then_some(wrong[0])
 }

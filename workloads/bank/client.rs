@@ -6,7 +6,7 @@ use squall_workload::{
     Body, Function, Machine, ProbeRequests, Request, Turn, Workload, typed_field,
 };
 
-use super::{ACCOUNTS, OPENING_BALANCE};
+use super::ledger::{ACCOUNTS, OPENING_BALANCE};
 
 /// The largest amount of a transfer.
 const AMOUNT_MAX: u64 = 20;

@@ -2,7 +2,9 @@
 
 use squall_history::{Kind, Operation};
 
-use super::{ACCOUNTS, OPENING_BALANCE};
+/// The number of accounts, and the balance with which each starts.
+pub(super) const ACCOUNTS: u8 = 8;
+pub(super) const OPENING_BALANCE: i64 = 100;
 
 /// An amount for each account.
 pub(super) type Balances = [i64; ACCOUNTS as usize];

@@ -8,10 +8,6 @@ use squall_history::Value;
 use squall_workload::Descriptor;
 use squall_workload::wording::{format_field, format_list};
 
-/// The number of accounts, and the balance with which each starts.
-const ACCOUNTS: u8 = 8;
-const OPENING_BALANCE: i64 = 100;
-
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     checker: Some("bank"),

@@ -16,10 +16,10 @@
 //! The same node implements `g-set`, where adding an element is a broadcast.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use serde::Deserialize;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{
     ActorId, Ctx, Duration, Form, Input, Instant, Node, Outcome, Policy, Sender, View, Wire,
     WireError, code,
@@ -73,10 +73,10 @@ pub struct Broadcast {
     rules: Rules,
     /// The field of a read response that holds the values.
     key: &'static str,
-    known: BTreeSet<i64>,
+    known: SortedSet<i64>,
     outbox: Vec<(i64, Option<ActorId>)>,
     hub: Option<ActorId>,
-    peers: BTreeMap<ActorId, Peer>,
+    peers: SortedMap<ActorId, Peer>,
     is_batching: bool,
 }
 
@@ -93,7 +93,7 @@ struct Peer {
     is_unresponsive: bool,
     timeout: Duration,
     /// Pushes that were acknowledged out of order.
-    out_of_order_acks: BTreeMap<usize, usize>,
+    out_of_order_acks: SortedMap<usize, usize>,
 }
 
 /// Messages exchanged with clients and other nodes.
@@ -148,10 +148,10 @@ impl Broadcast {
         Ok(Self {
             rules: Rules::parse(args, RULES)?,
             key: "messages",
-            known: BTreeSet::new(),
+            known: SortedSet::new(),
             outbox: Vec::new(),
             hub: None,
-            peers: BTreeMap::new(),
+            peers: SortedMap::new(),
             is_batching: false,
         })
     }
@@ -179,7 +179,7 @@ impl Broadcast {
             in_flight: 0,
             is_unresponsive: false,
             timeout: ACK_TIMEOUT_MIN,
-            out_of_order_acks: BTreeMap::new(),
+            out_of_order_acks: SortedMap::new(),
         };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
         self.schedule_push(ctx);

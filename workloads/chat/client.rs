@@ -3,10 +3,9 @@
 //! A client that gets no response resends its message with the same id. In the final phase, every
 //! client reads all rooms from beginning to end.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::{Value, json};
 use squall_check::checkers::CheckSettings;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
@@ -60,18 +59,18 @@ struct ChatClients {
     /// resent until the run ends, because saved runs must replay with the same bytes.
     has_servers: bool,
     /// The acknowledged posts that have been resent.
-    resent: BTreeSet<String>,
+    resent: SortedSet<String>,
     texts_count: u64,
     /// By worker: the number of messages it has posted, and the message that it will resend.
-    post_counts: BTreeMap<usize, u64>,
-    to_resend: BTreeMap<usize, Request>,
+    post_counts: SortedMap<usize, u64>,
+    to_resend: SortedMap<usize, Request>,
     /// By process: its worker and its pending request.
-    pending: BTreeMap<i64, (usize, Request)>,
+    pending: SortedMap<i64, (usize, Request)>,
     /// By worker and room: the sequence number of the last message read.
-    cursors: BTreeMap<(usize, usize), u64>,
+    cursors: SortedMap<(usize, usize), u64>,
     /// By worker, in the final phase: the room it is reading, its number of empty reads, and
     /// whether the last response had new messages.
-    final_reads: BTreeMap<usize, FinalRead>,
+    final_reads: SortedMap<usize, FinalRead>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]

@@ -4,9 +4,8 @@
 //! values for the same key, and some return to a recent key. In the final phase, every worker
 //! proposes a value for a new key, and then for its share of the earlier keys.
 
-use std::collections::BTreeMap;
-
 use squall_check::{Anomaly, Class, OpRef, Outcome};
+use squall_collections::{SortedMap, sort};
 use squall_history::{Kind, Operation, Value};
 use squall_node::{Duration, Random};
 use squall_workload::{Body, CheckerInput, Function, Machine, Request, Turn, Workload, field};
@@ -28,7 +27,7 @@ pub(super) static CONSENSUS: Workload = Workload {
             workers,
             values: KeyValues::new(plan),
             keys: 0,
-            revisited_keys: BTreeMap::new(),
+            revisited_keys: SortedMap::new(),
         })
     },
     check,
@@ -50,7 +49,7 @@ struct Proposers {
     /// One more than the largest key of the main phase.
     keys: u64,
     /// The number of earlier keys that each worker has returned to in the final phase.
-    revisited_keys: BTreeMap<usize, u64>,
+    revisited_keys: SortedMap<usize, u64>,
 }
 
 fn propose_request(key: u64, value: u64) -> Request {
@@ -106,14 +105,14 @@ static UNPROPOSED_VALUE: Class = Class::new(
 /// Checks agreement and validity. Sound and complete.
 fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
-    let mut proposed_at: BTreeMap<&Value, usize> = BTreeMap::new();
+    let mut proposed_at: SortedMap<&Value, usize> = SortedMap::new();
     for op in operations.list.iter().filter(|op| op.outcome() != Kind::Fail) {
         proposed_at.entry(&op.invocation.value).or_insert(op.start);
     }
     let mut decided: Vec<_> =
         operations.list.iter().filter(|op| op.outcome() == Kind::Ok).collect();
-    decided.sort_by_key(|op| op.end);
-    let mut first: BTreeMap<&Value, (&Operation<'_>, &Value)> = BTreeMap::new();
+    sort::by_key(&mut decided, |op| op.end);
+    let mut first: SortedMap<&Value, (&Operation<'_>, &Value)> = SortedMap::new();
     let anomaly = decided.iter().find_map(|&op| {
         let (key, value) = op.value().as_pair()?;
         let (earlier, chosen) = *first.entry(key).or_insert((op, value));

@@ -6,9 +6,8 @@
 //! | `lowest-id` | the node with the lowest id that seems alive chooses | a live node seems dead |
 //! | `two-phase-commit` | the first node collects votes from all nodes, then announces its choice | any node is away: it blocks |
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::Value;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Never, Node, Sender, View};
 use squall_workload::model::{persist, recover};
 use squall_workload::rules::{Rule, Rules};
@@ -56,17 +55,17 @@ struct UndecidedKey {
     since: Instant,
     clients: Vec<Sender>,
     attempts: u32,
-    votes: BTreeSet<ActorId>,
+    votes: SortedSet<ActorId>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct NaiveConsensus {
     protocol: Protocol,
     rules: Rules,
-    undecided: BTreeMap<u64, UndecidedKey>,
-    chosen: BTreeMap<u64, Value>,
+    undecided: SortedMap<u64, UndecidedKey>,
+    chosen: SortedMap<u64, Value>,
     /// The time of each node's latest heartbeat.
-    last_heartbeat: BTreeMap<ActorId, Instant>,
+    last_heartbeat: SortedMap<ActorId, Instant>,
     is_leader: bool,
 }
 
@@ -76,13 +75,13 @@ impl NaiveConsensus {
             reject_args(args)?;
         }
         let (rules, undecided, chosen) =
-            (Rules::parse(args, RULES)?, BTreeMap::new(), BTreeMap::new());
+            (Rules::parse(args, RULES)?, SortedMap::new(), SortedMap::new());
         Ok(Self {
             protocol,
             rules,
             undecided,
             chosen,
-            last_heartbeat: BTreeMap::new(),
+            last_heartbeat: SortedMap::new(),
             is_leader: false,
         })
     }

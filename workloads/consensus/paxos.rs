@@ -10,10 +10,9 @@
 //!
 //! Two proposers can preempt each other indefinitely, so each backs off for a random time.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{ActorId, Ctx, Duration, Input, Never, Node, Sender, View};
 use squall_workload::messages;
 use squall_workload::model::{persist, recover};
@@ -63,20 +62,20 @@ struct Proposer {
 #[derive(Clone, Debug, Default)]
 struct Round {
     ballot: u64,
-    promises: BTreeSet<ActorId>,
+    promises: SortedSet<ActorId>,
     /// The value to adopt, with the ballot in which it was accepted.
     reported: Option<(u64, Value)>,
     /// The value that was sent in phase 2, once it has begun.
     proposed: Option<Value>,
-    accepts: BTreeSet<ActorId>,
+    accepts: SortedSet<ActorId>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Synod {
     rules: Rules,
-    acceptors: BTreeMap<u64, Acceptor>,
-    proposers: BTreeMap<u64, Proposer>,
-    chosen: BTreeMap<u64, Value>,
+    acceptors: SortedMap<u64, Acceptor>,
+    proposers: SortedMap<u64, Proposer>,
+    chosen: SortedMap<u64, Value>,
     /// The key of the latest message, whose state the page shows.
     displayed_key: u64,
 }

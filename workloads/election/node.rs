@@ -8,9 +8,9 @@
 //!   message reveals them.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedSet;
 use squall_node::{
     ActorId, Ctx, Duration, Form, Input, Never, Node, View, Wire, WireError, to_json_string,
 };
@@ -75,7 +75,7 @@ pub struct Election {
     vote: Vote,
     role: Role,
     leader: Option<ActorId>,
-    votes: BTreeSet<ActorId>,
+    votes: SortedSet<ActorId>,
 }
 
 /// Messages exchanged with clients and other nodes.

@@ -7,11 +7,10 @@
 //! | those of a register | reads, listings and writes of a key are not linearizable |
 //! | `orphan-data` | in the end, the nodes store more than four times the size of the files |
 
-use std::collections::BTreeMap;
-
 use squall_check::checkers::CheckSettings;
 use squall_check::linear::NilRead;
 use squall_check::{Anomaly, Class, OpRef, Outcome, in_force};
+use squall_collections::SortedMap;
 use squall_history::{Kind, Operation, Value};
 use squall_workload::CheckerInput;
 
@@ -99,7 +98,7 @@ fn check_readable(seen: &CheckerInput<'_>, op: &Operation<'_>) -> Option<Anomaly
 fn check_storage_overhead(all: &[Operation<'_>]) -> (Option<u64>, Option<Anomaly>) {
     let last =
         |f| all.iter().filter(move |op| op.f() == f && op.is_final() && op.outcome() == Kind::Ok);
-    let tags: BTreeMap<_, _> = last("read").filter_map(key_and_tag).collect();
+    let tags: SortedMap<_, _> = last("read").filter_map(key_and_tag).collect();
     let sizes =
         tags.values().flatten().map(|tag| super::client::file_contents(tag.cast_unsigned()).len());
     let live = sizes.sum::<usize>() as u64;

@@ -2,9 +2,8 @@
 //!
 //! The history has each file's number instead of its content, or 0 for content that nobody wrote.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::{Duration, Random, mix};
 use squall_workload::{
     Body, Function, Machine, Request, Turn, Workload, field, is_integer, truncate_for_display,
@@ -75,7 +74,7 @@ struct Clients {
     /// The last tag that was sent for each key.
     tags: Vec<Option<u64>>,
     /// The number of final requests that each worker has made.
-    final_request_counts: BTreeMap<usize, u64>,
+    final_request_counts: SortedMap<usize, u64>,
 }
 
 impl Clients {
@@ -89,7 +88,7 @@ impl Clients {
             damage_count: 0,
             damaged_at: 0,
             tags: Vec::new(),
-            final_request_counts: BTreeMap::new(),
+            final_request_counts: SortedMap::new(),
         }
     }
 

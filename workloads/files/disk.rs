@@ -1,7 +1,6 @@
 //! A simulated member's shards: a log of all changes, and its result in memory.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Ctx, DiskError, Node};
 use squall_shards::{Bytes, ShardError, ShardName, ShardRequest, decode, encode, seal};
 use squall_workload::rules::Rules;
@@ -14,10 +13,10 @@ const LOG: &str = "shards";
 #[derive(Debug, Default)]
 pub(super) struct Shards {
     rules: Rules,
-    stored: BTreeMap<ShardName, Bytes>,
+    stored: SortedMap<ShardName, Bytes>,
     /// Used only by mistakes: the records that have not been written, and the damaged shards.
     unwritten: Vec<Vec<u8>>,
-    damaged: BTreeSet<ShardName>,
+    damaged: SortedSet<ShardName>,
 }
 
 impl Shards {

@@ -2,12 +2,12 @@
 //! timers.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, mpsc};
 
 use futures_channel::oneshot;
 use serde_json::json;
+use squall_collections::SortedMap;
 use squall_node::{
     Ctx, Duration, Form, Input, Launcher, NestingHost, Never, Node, Outgoing, Position, Sender,
     Token, View, Wire, WireError, code, scan_error,
@@ -56,9 +56,9 @@ struct RunningMember {
     tasks: Tasks,
     /// The last number given to a request or a sleep. Later incarnations use higher ones.
     last_id: u64,
-    index_replies: BTreeMap<u64, IndexReply>,
-    shard_replies: BTreeMap<u64, ShardReply>,
-    sleeps: BTreeMap<u64, oneshot::Sender<()>>,
+    index_replies: SortedMap<u64, IndexReply>,
+    shard_replies: SortedMap<u64, ShardReply>,
+    sleeps: SortedMap<u64, oneshot::Sender<()>>,
 }
 
 #[derive(Clone, Debug)]

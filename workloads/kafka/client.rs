@@ -6,10 +6,9 @@
 //! its offsets are committed. In the final phase, every worker restarts as a new client, is
 //! assigned all keys from offset 0, and polls until it has seen every acknowledged message.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::{Value, json};
 use squall_check::checkers::CheckSettings;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
@@ -60,7 +59,7 @@ const FINAL_POLLS_MAX: u32 = 50;
 const ASSIGN: &str = "list_committed_offsets";
 
 /// Offsets by key.
-type Offsets = BTreeMap<String, u64>;
+type Offsets = SortedMap<String, u64>;
 
 #[derive(Clone)]
 struct KafkaClients {
@@ -74,22 +73,22 @@ struct KafkaClients {
     /// The probability that a slot is a crash, as a numerator over [`CRASH_EVERY_NS`].
     crash_weight: u64,
     /// The offsets that each client polls next.
-    positions: BTreeMap<i64, Offsets>,
+    positions: SortedMap<i64, Offsets>,
     /// The offsets that each client advances past once its commit succeeds. If the commit fails,
     /// the poll fails too, and the client polls the same offsets again.
-    pending_positions: BTreeMap<i64, Offsets>,
+    pending_positions: SortedMap<i64, Offsets>,
     /// The offsets that each client tried to commit in its current operation, or received as
     /// committed.
-    committed: BTreeMap<i64, Offsets>,
+    committed: SortedMap<i64, Offsets>,
     /// The highest offset that was acknowledged for each key.
     highest_offsets: Offsets,
     /// Number of messages sent. This bounds the number of polls with new messages, unless a node
     /// invents messages.
     sent: u32,
     /// By worker: the number of empty requests and of all requests in the final phase.
-    final_request_counts: BTreeMap<usize, (u32, u32)>,
+    final_request_counts: SortedMap<usize, (u32, u32)>,
     /// Clients whose last poll returned new messages.
-    clients_with_new_messages: BTreeSet<i64>,
+    clients_with_new_messages: SortedSet<i64>,
 }
 
 impl KafkaClients {
@@ -103,13 +102,13 @@ impl KafkaClients {
             next_slot: plan.ops.from,
             keys: ActiveKeys::new(plan),
             crash_weight: (plan.ops.gap_max_ns / 2).saturating_mul(workers),
-            positions: BTreeMap::new(),
-            pending_positions: BTreeMap::new(),
-            committed: BTreeMap::new(),
-            highest_offsets: BTreeMap::new(),
+            positions: SortedMap::new(),
+            pending_positions: SortedMap::new(),
+            committed: SortedMap::new(),
+            highest_offsets: SortedMap::new(),
             sent: 0,
-            final_request_counts: BTreeMap::new(),
-            clients_with_new_messages: BTreeSet::new(),
+            final_request_counts: SortedMap::new(),
+            clients_with_new_messages: SortedSet::new(),
         }
     }
 
@@ -168,7 +167,7 @@ impl Machine for KafkaClients {
                 assign_request(&[&key])
             } else if self.is_eager && polls && self.needs_assignment(at.process, &mut random) {
                 let draws = (0..EAGER_KEY_DRAWS).map(|_| self.keys.draw_read_key(&mut random));
-                let keys: BTreeSet<String> = draws.map(|key| key.to_string()).collect();
+                let keys: SortedSet<String> = draws.map(|key| key.to_string()).collect();
                 assign_request(&Vec::from_iter(&keys))
             } else if polls {
                 self.poll_request(at.process)
@@ -323,9 +322,9 @@ impl Machine for KafkaClients {
 }
 
 /// Parses the messages and offsets of a poll response, treating `null` as an empty list.
-fn parse_messages(reply: &Body<'_>) -> Result<BTreeMap<String, Vec<(u64, Value)>>, String> {
+fn parse_messages(reply: &Body<'_>) -> Result<SortedMap<String, Vec<(u64, Value)>>, String> {
     let text = field(reply, "msgs")?.get();
-    let found: BTreeMap<String, Option<Vec<(u64, Value)>>> =
+    let found: SortedMap<String, Option<Vec<(u64, Value)>>> =
         serde_json::from_str(text).map_err(|_| {
             format!(
                 "\"msgs\" must be {{key:[[offset,message]]}}, got {}",
@@ -339,7 +338,7 @@ fn parse_offsets(reply: &Body<'_>) -> Result<Offsets, String> {
     let text = field(reply, "offsets")?.get();
     let wrong =
         |_| format!("\"offsets\" must be {{key:offset}}, got {}", truncate_for_display(text));
-    let offsets: BTreeMap<String, i128> = serde_json::from_str(text).map_err(wrong)?;
+    let offsets: SortedMap<String, i128> = serde_json::from_str(text).map_err(wrong)?;
     // A negative offset means that nothing is committed.
     Ok(offsets.into_iter().filter_map(|(key, at)| Some((key, at.try_into().ok()?))).collect())
 }

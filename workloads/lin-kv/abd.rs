@@ -11,9 +11,9 @@
 //! There is no compare-and-set, because that would require consensus.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use squall_collections::SortedMap;
 use squall_node::{
     ActorId, Ctx, Duration, Form, Input, Never, Node, Policy, QuorumOutcome, QuorumRequirement,
     QuorumResult, Sender, View, Wire, WireError, code, to_json_string,
@@ -150,7 +150,7 @@ impl Wire for Message {
 /// The in-memory state of a replica, which mirrors its disk.
 #[derive(Clone, Debug, Default)]
 pub struct Replica {
-    values: BTreeMap<String, (Tag, String)>,
+    values: SortedMap<String, (Tag, String)>,
     /// The largest counter issued in this incarnation.
     issued: u64,
 }

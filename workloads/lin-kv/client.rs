@@ -5,11 +5,10 @@
 //! processes have used it, which bounds each key's history. On real servers it also moves at
 //! regular intervals, so that there are old keys to lose, and data on every shard.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use squall_check::Outcome;
 use squall_check::checkers::CheckSettings;
 use squall_check::linear::NilRead;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
@@ -78,15 +77,15 @@ struct LinKv {
     nodes: usize,
     has_cas: bool,
     next_key: u64,
-    groups: BTreeMap<usize, KeyGroup>,
+    groups: SortedMap<usize, KeyGroup>,
     /// For real servers, the number of keys that each worker has read back in the final phase.
-    read_back: Option<BTreeMap<usize, u64>>,
+    read_back: Option<SortedMap<usize, u64>>,
 }
 
 #[derive(Clone)]
 struct KeyGroup {
     key: u64,
-    processes: BTreeSet<i64>,
+    processes: SortedSet<i64>,
     operations: u64,
 }
 
@@ -94,8 +93,8 @@ impl LinKv {
     fn new(plan: &Plan) -> Self {
         let functions = plan.text_knob("functions").unwrap_or("read,write,cas");
         let has_cas = functions.split(',').any(|f| f == "cas");
-        let read_back = plan.has_servers().then(BTreeMap::new);
-        Self { nodes: plan.nodes.len(), has_cas, next_key: 0, groups: BTreeMap::new(), read_back }
+        let read_back = plan.has_servers().then(SortedMap::new);
+        Self { nodes: plan.nodes.len(), has_cas, next_key: 0, groups: SortedMap::new(), read_back }
     }
 
     /// Returns a worker's next final read. Every key is read through every node, because a key that
@@ -112,7 +111,7 @@ impl LinKv {
         let limit = size.max(20);
         let group = self.groups.entry(at.worker / size).or_insert_with(|| {
             self.next_key += 1;
-            KeyGroup { key: self.next_key - 1, processes: BTreeSet::new(), operations: 0 }
+            KeyGroup { key: self.next_key - 1, processes: SortedSet::new(), operations: 0 }
         });
         group.processes.insert(at.process);
         group.operations += u64::from(self.read_back.is_some());

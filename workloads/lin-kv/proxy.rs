@@ -5,8 +5,7 @@
 //!
 //! An argument can select `seq-kv` or `lww-kv` instead, to demonstrate their weaker guarantees.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::{ActorId, CallError, Ctx, Duration, Input, Never, Node, Policy, Sender, code};
 
 use squall_workload::kv::Message;
@@ -19,7 +18,7 @@ pub struct Proxy {
     name: &'static str,
     service: Option<ActorId>,
     /// A cache of the writes that this node has seen. It may be stale.
-    cache: BTreeMap<String, String>,
+    cache: SortedMap<String, String>,
 }
 
 const SERVICES: [&str; 3] = ["lin-kv", "seq-kv", "lww-kv"];
@@ -67,7 +66,7 @@ impl Proxy {
             })?,
         };
         let name = service.unwrap_or(&SERVICES[0]);
-        Ok(Self { rules, name, service: None, cache: BTreeMap::new() })
+        Ok(Self { rules, name, service: None, cache: SortedMap::new() })
     }
 
     /// Forwards a client's request to the service.

@@ -1,7 +1,6 @@
 //! `raft`: the node of `squall run raft-kv`, adapted to the messages of `lin-kv`.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::binary::{put_bytes, put_u64};
 use squall_node::{Refusal, WireError, code, hash_text, mix};
 use squall_raft_kv::message::Command;
@@ -87,7 +86,7 @@ pub(crate) fn write_string_map(
 /// Reads a map written by [`write_string_map`].
 pub(crate) fn read_string_map(
     from: &mut SnapshotSource<'_>,
-) -> Result<BTreeMap<String, String>, WireError> {
+) -> Result<SortedMap<String, String>, WireError> {
     let text = |from: &mut SnapshotSource<'_>| {
         let text = String::from_utf8(from.bytes()?);
         text.map_err(|error| WireError::Malformed(error.to_string()))

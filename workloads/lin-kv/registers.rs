@@ -1,9 +1,9 @@
 //! The state machine that Multi-Paxos and PBFT replicate, and the requests that wait for it.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedMap;
 use squall_node::{Ctx, Form, Instant, Node, Sender, Wire, WireError, code};
 use squall_workload::kv;
 
@@ -106,9 +106,9 @@ impl Response {
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Registers {
-    values: BTreeMap<String, String>,
+    values: SortedMap<String, String>,
     /// The id of each client's latest command, and its response.
-    latest: BTreeMap<String, (u64, Response)>,
+    latest: SortedMap<String, (u64, Response)>,
 }
 
 impl Registers {
@@ -155,7 +155,7 @@ pub(crate) struct PendingCommand {
 
 /// The pending commands, at most one per client.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PendingCommands(BTreeMap<String, PendingCommand>);
+pub(crate) struct PendingCommands(SortedMap<String, PendingCommand>);
 
 impl PendingCommands {
     pub(crate) fn add(&mut self, command: Command, client: Option<Sender>, now: Instant) {

@@ -8,9 +8,8 @@
 //! killed therefore still holds it after the restart, and other clients can test whether the node
 //! remembers that.
 
-use std::collections::BTreeSet;
-
 use squall_check::checkers::CheckSettings;
+use squall_collections::SortedSet;
 use squall_node::Random;
 
 use squall_workload::Body;
@@ -40,7 +39,7 @@ pub(crate) static LOCK: Workload = Workload {
 #[derive(Clone, Default)]
 struct LockClients {
     /// Processes that have acquired the lock and not yet released it.
-    holders: BTreeSet<i64>,
+    holders: SortedSet<i64>,
 }
 
 impl Machine for LockClients {

@@ -3,10 +3,9 @@
 //! Lines become searchable after an unspecified delay, so only the final `read` must return all
 //! acknowledged ones. Any other search must return those that an earlier search has shown.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use squall_check::{Anomaly, Class, OpRef, Outcome};
+use squall_collections::{SortedMap, sort};
 use squall_history::{Kind, Operation};
 use squall_workload::{CheckerInput, from_history_value, truncate_for_display};
 
@@ -59,9 +58,9 @@ struct Search {
 
 struct Checker<'h> {
     /// The writes that may have taken effect, by ID.
-    writes: BTreeMap<u64, Op<'h>>,
+    writes: SortedMap<u64, Op<'h>>,
     /// For each line, the first search to return it.
-    first_seen: BTreeMap<u64, Op<'h>>,
+    first_seen: SortedMap<u64, Op<'h>>,
 }
 
 pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
@@ -70,9 +69,9 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let number = |op: Op<'_>, key| Some(op.value().get(key)?.as_int()?.cast_unsigned());
     let id = |op: Op<'_>| Some(op.invocation.value.get("id")?.as_int()?.cast_unsigned());
     let writes = all().filter(|op| op.outcome() != Kind::Fail).filter_map(|op| Some((id(op)?, op)));
-    let mut checker = Checker { writes: writes.collect(), first_seen: BTreeMap::new() };
+    let mut checker = Checker { writes: writes.collect(), first_seen: SortedMap::new() };
     let mut succeeded: Vec<_> = all().filter(|op| op.outcome() == Kind::Ok).collect();
-    succeeded.sort_by_key(|op| op.end);
+    sort::by_key(&mut succeeded, |op| op.end);
     let anomaly =
         succeeded.iter().filter(|op| id(op).is_none()).find_map(|op| checker.check_search(op));
     let growth = succeeded.iter().filter_map(|op| number(op, "growth_mb")).max().unwrap_or(0);
@@ -90,9 +89,9 @@ fn build_anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option
 impl<'h> Checker<'h> {
     fn check_search(&mut self, op: Op<'h>) -> Option<Anomaly> {
         let Search { filter, lines } = from_history_value(op.value())?;
-        let mut counts: BTreeMap<u64, usize> = BTreeMap::new();
+        let mut counts: SortedMap<u64, usize> = SortedMap::new();
         // For each host, the returned line whose write began last.
-        let mut newest: BTreeMap<&str, (u64, Op<'h>)> = BTreeMap::new();
+        let mut newest: SortedMap<&str, (u64, Op<'h>)> = SortedMap::new();
         for (reported, found) in &lines {
             let (id, write) = match self.find_write(reported, found) {
                 Ok(known) => known,
@@ -141,7 +140,7 @@ impl<'h> Checker<'h> {
         &self,
         op: Op<'h>,
         filter: &Filter,
-        counts: &BTreeMap<u64, usize>,
+        counts: &SortedMap<u64, usize>,
     ) -> Option<Anomaly> {
         let matching = || {
             self.writes

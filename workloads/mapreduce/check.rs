@@ -5,10 +5,9 @@
 //! | `overcount`, `undercount` | a word's count differs from that of a sequential run |
 //! | `job-stuck` | a request timed out, although no fault was in force while it waited |
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use squall_check::{Anomaly, Class, OpRef, Outcome, in_force};
+use squall_collections::{SortedMap, sort};
 use squall_history::{Kind, Operation};
 use squall_workload::{CheckerInput, from_history_value, truncate_for_display};
 
@@ -50,7 +49,7 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
         .find_map(|op| check_counts(seen.plan.seed, op))
         .or_else(|| operations.list.iter().find_map(|op| check_progress(seen, op)));
     let mut times_ms: Vec<_> = succeeded().map(|op| duration_ns(op) / 1_000_000).collect();
-    times_ms.sort_unstable();
+    sort::ascending(&mut times_ms);
     let percentiles = [("job-p50", 50), ("job-p90", 90)].into_iter();
     percentiles
         .filter_map(|(name, percent)| Some((name, *times_ms.get(times_ms.len() * percent / 100)?)))
@@ -66,7 +65,7 @@ fn duration_ns(op: &Operation<'_>) -> u64 {
 fn check_counts(seed: u64, op: &Operation<'_>) -> Option<Anomaly> {
     let JobOutput { job, counts } = from_history_value(op.value())?;
     // Each word's reported and true count.
-    let mut both: BTreeMap<_, _> = counts.iter().map(|(word, n)| (&**word, (*n, 0))).collect();
+    let mut both: SortedMap<_, _> = counts.iter().map(|(word, n)| (&**word, (*n, 0))).collect();
     for word in (0..SPLITS).flat_map(|split| words_in_split(seed, job, split)) {
         both.entry(word).or_default().1 += 1;
     }

@@ -1,8 +1,7 @@
 //! The clients of `mapreduce`. Each repeats its job until it succeeds, and then starts another.
 
-use std::collections::BTreeMap;
-
 use serde_json::json;
+use squall_collections::SortedMap;
 use squall_node::Random;
 use squall_workload::{Body, Function, Machine, Request, Turn, Workload, typed_field};
 
@@ -32,7 +31,7 @@ pub(super) static MAPREDUCE: Workload = Workload {
 struct JobClients {
     started: u64,
     /// Each worker's unfinished job.
-    jobs: BTreeMap<usize, u64>,
+    jobs: SortedMap<usize, u64>,
 }
 
 pub(super) fn job_request(job: u64) -> Request {
@@ -53,7 +52,7 @@ impl Machine for JobClients {
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
-        let counts: BTreeMap<String, u64> =
+        let counts: SortedMap<String, u64> =
             typed_field(reply, "counts", "a map from words to their counts")?;
         reply.deny_unknown_keys(&["counts"])?;
         Ok(request.value_with("counts", json!(Vec::from_iter(counts))))

@@ -5,8 +5,7 @@
 //! - A map output that a reducer cannot fetch is computed again (§3.3).
 //! - A task whose attempts are alive but slow gets a backup attempt (§3.6).
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Duration, Instant, Sender, code};
 use squall_workload::rules::Rules;
 
@@ -43,8 +42,8 @@ struct Attempt {
 struct Job {
     clients: Vec<Sender>,
     splits: u64,
-    running: BTreeMap<u64, Attempt>,
-    committed: BTreeMap<u64, Attempt>,
+    running: SortedMap<u64, Attempt>,
+    committed: SortedMap<u64, Attempt>,
     /// The sum of the committed reduce outputs.
     counts: WordCounts,
 }
@@ -52,10 +51,10 @@ struct Job {
 #[derive(Clone, Debug)]
 pub(super) struct Coordinator {
     rules: Rules,
-    jobs: BTreeMap<u64, Job>,
+    jobs: SortedMap<u64, Job>,
     attempts: u64,
     /// When each suspected worker last failed.
-    failed_at: BTreeMap<ActorId, Instant>,
+    failed_at: SortedMap<ActorId, Instant>,
 }
 
 impl Job {
@@ -81,7 +80,7 @@ impl Job {
 
 impl Coordinator {
     pub(super) const fn new(rules: Rules) -> Self {
-        Self { rules, jobs: BTreeMap::new(), attempts: 0, failed_at: BTreeMap::new() }
+        Self { rules, jobs: SortedMap::new(), attempts: 0, failed_at: SortedMap::new() }
     }
 
     pub(super) fn job_count(&self) -> usize {

@@ -1,8 +1,7 @@
 //! The input of `mapreduce`, and the file server `s1` that stores it.
 
-use std::collections::BTreeMap;
-
 use serde_json::json;
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Never, Node, Random, Sender, code, mix};
 use squall_stdio::Json;
 use squall_workload::handler_launcher;
@@ -12,7 +11,7 @@ pub(super) const SERVERS: Servers = Servers {
     count: 1,
     launch: |plan, _| {
         let stall = Duration::from_secs(plan.number_knob("stall").unwrap_or(STALL_SECONDS));
-        handler_launcher(FileServer { seed: plan.seed, stall, idle_at: BTreeMap::new(), reads: 0 })
+        handler_launcher(FileServer { seed: plan.seed, stall, idle_at: SortedMap::new(), reads: 0 })
     },
 };
 /// The name of the file server.
@@ -42,7 +41,7 @@ struct FileServer {
     seed: u64,
     stall: Duration,
     /// When each node's last read will be finished.
-    idle_at: BTreeMap<ActorId, Instant>,
+    idle_at: SortedMap<ActorId, Instant>,
     reads: u64,
 }
 

@@ -1,14 +1,13 @@
 //! The messages of the built-in node.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_workload::messages;
 
 /// The number of reduce tasks in a job, and therefore of partitions in a map task's output.
 pub(super) const REDUCERS: usize = 3;
 
 /// How often each word occurs.
-pub(super) type WordCounts = BTreeMap<String, u64>;
+pub(super) type WordCounts = SortedMap<String, u64>;
 /// The place of a map task's output: the name of the worker, and the attempt that produced it.
 pub(super) type OutputLocation = (String, u64);
 

@@ -1,7 +1,6 @@
 //! A worker: runs attempts, and keeps map outputs in memory for the reducers to fetch.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{ActorId, Duration, Instant, hash_text};
 use squall_workload::rules::Rules;
 
@@ -31,7 +30,7 @@ enum AttemptState {
     /// A finished map attempt, with one partition of its output for each reducer.
     Mapped([WordCounts; REDUCERS]),
     Fetching {
-        missing: BTreeSet<u64>,
+        missing: SortedSet<u64>,
         counts: WordCounts,
     },
 }
@@ -39,7 +38,7 @@ enum AttemptState {
 #[derive(Clone, Debug)]
 pub(super) struct Worker {
     rules: Rules,
-    attempts: BTreeMap<u64, Attempt>,
+    attempts: SortedMap<u64, Attempt>,
 }
 
 impl Attempt {
@@ -50,7 +49,7 @@ impl Attempt {
 
 impl Worker {
     pub(super) const fn new(rules: Rules) -> Self {
-        Self { rules, attempts: BTreeMap::new() }
+        Self { rules, attempts: SortedMap::new() }
     }
 
     pub(super) fn running_count(&self) -> usize {
@@ -109,7 +108,7 @@ impl Worker {
     pub(super) fn tick(&mut self, step: &mut StepContext<'_, '_>) {
         let now = step.ctx.now();
         self.attempts.retain(|_, it| now.since(it.started) < RETENTION);
-        let (mut running, mut overdue) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        let (mut running, mut overdue) = (SortedMap::<_, Vec<_>>::new(), Vec::new());
         for (id, attempt) in self.attempts.iter().filter(|(_, attempt)| attempt.is_running()) {
             match attempt.state {
                 AttemptState::Fetching { .. } if now.since(attempt.started) >= FETCH_TIMEOUT => {

@@ -14,9 +14,8 @@
 //! closely follows another fault. Periods with delays, late duplicates, clock skew or more than 20
 //! % loss are not judged.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use squall_check::{Anomaly, Class, OpRef, Outcome};
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Kind, Operation};
 use squall_workload::CheckerInput;
 
@@ -40,18 +39,18 @@ static FALSE_DEATH: Class = Class::new(
 
 /// What the faults in a period require of the views.
 struct ExpectedView<'h> {
-    healthy: BTreeSet<&'h str>,
+    healthy: SortedSet<&'h str>,
     /// Whether a view must have all healthy nodes.
     is_settled: bool,
 }
 
 pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
-    let nodes: BTreeSet<&str> = seen.plan.nodes.iter().map(String::as_str).collect();
+    let nodes: SortedSet<&str> = seen.plan.nodes.iter().map(String::as_str).collect();
     let period_ns = u64::from(nodes.len().max(1).ilog10() + 1) * SECONDS_PER_DIGIT * SECOND_NS;
     let (faults, operations) = (faults::relevant_faults(seen), seen.history.operations());
     let failed: Vec<_> = faults.iter().map(|fault| failed_nodes(&nodes, fault)).collect();
     // Many views share their faults, and working out the connectivity takes quadratic time.
-    let mut known: BTreeMap<Vec<usize>, ExpectedView<'_>> = BTreeMap::new();
+    let mut known: SortedMap<Vec<usize>, ExpectedView<'_>> = SortedMap::new();
     let (mut anomaly, mut detection_ns, mut views) = (None, 0, 0);
     for op in operations.list.iter().filter(|op| op.outcome() == Kind::Ok) {
         let (begin, end) = (op.invocation.time, op.last_event().time);
@@ -68,7 +67,7 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
             continue;
         };
         let view = op.value().as_list().unwrap_or_default();
-        let view: BTreeSet<&str> = view.iter().filter_map(|name| name.as_text()).collect();
+        let view: SortedSet<&str> = view.iter().filter_map(|name| name.as_text()).collect();
         for &at in recent.iter().filter(|at| faults[**at].end_ns[0] > end) {
             let Some(node) = failed[at].intersection(&view).next() else { continue };
             let waited_ns = begin.saturating_sub(faults[at].begin_ns);
@@ -106,28 +105,31 @@ fn anomaly_for_op(class: &'static Class, title: String, op: &Operation<'_>) -> A
 }
 
 /// Returns the nodes from which the majority receives nothing while the fault lasts.
-fn failed_nodes<'h>(nodes: &BTreeSet<&'h str>, fault: &Fault<'h>) -> BTreeSet<&'h str> {
+fn failed_nodes<'h>(nodes: &SortedSet<&'h str>, fault: &Fault<'h>) -> SortedSet<&'h str> {
     match &fault.effect {
         FaultEffect::Kill(targets) | FaultEffect::Pause(targets) => targets.clone(),
         FaultEffect::Cut(links) => {
             let majority = faults::majority_connected_nodes(nodes, links, nodes.len());
-            let minority = nodes - &majority;
+            let minority: SortedSet<_> = nodes.difference(&majority).copied().collect();
             let is_mute = |from: &&str| majority.iter().all(|to| links.contains(&(*from, *to)));
-            if minority.iter().all(is_mute) { minority } else { BTreeSet::new() }
+            if minority.iter().all(is_mute) { minority } else { SortedSet::new() }
         }
-        FaultEffect::Asynchrony => BTreeSet::new(),
+        FaultEffect::Asynchrony => SortedSet::new(),
     }
 }
 
 fn expected_view<'f, 'h: 'f>(
-    nodes: &BTreeSet<&'h str>,
+    nodes: &SortedSet<&'h str>,
     effects: impl Iterator<Item = &'f FaultEffect<'h>>,
 ) -> ExpectedView<'h> {
-    let (mut running, mut cut, mut has_pause) = (nodes.clone(), BTreeSet::new(), false);
+    let (mut running, mut cut, mut has_pause) = (nodes.clone(), SortedSet::new(), false);
     for effect in effects {
         match effect {
-            FaultEffect::Kill(targets) => running = &running - targets,
-            FaultEffect::Pause(targets) => (running, has_pause) = (&running - targets, true),
+            FaultEffect::Kill(targets) => running.retain(|node| !targets.contains(node)),
+            FaultEffect::Pause(targets) => {
+                running.retain(|node| !targets.contains(node));
+                has_pause = true;
+            }
             FaultEffect::Cut(links) => cut.extend(links),
             FaultEffect::Asynchrony => running.clear(),
         }

@@ -1,7 +1,6 @@
 //! `membership`: clients repeatedly ask each node for its view.
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_node::Random;
 use squall_workload::{
     Body, Function, Machine, Request, Turn, Workload, field, truncate_for_display,
@@ -28,7 +27,7 @@ pub(super) static MEMBERSHIP: Workload = Workload {
 
 #[derive(Clone)]
 struct MembershipClients {
-    nodes: BTreeSet<String>,
+    nodes: SortedSet<String>,
 }
 
 impl Machine for MembershipClients {
@@ -43,7 +42,7 @@ impl Machine for MembershipClients {
     fn reply(&self, _request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let text = field(reply, "alive")?.get();
         reply.deny_unknown_keys(&["alive"])?;
-        match serde_json::from_str::<BTreeSet<String>>(text) {
+        match serde_json::from_str::<SortedSet<String>>(text) {
             Ok(alive) if alive.is_subset(&self.nodes) => Ok(serde_json::json!(alive).to_string()),
             _ => Err(format!(
                 "\"alive\" must be a list of node names, got {}",

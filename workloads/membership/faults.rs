@@ -1,7 +1,6 @@
 //! What the faults of a run imply about each node's health.
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_history::{Event, Value};
 use squall_workload::CheckerInput;
 use squall_world::faults::{FAULTS, Family};
@@ -19,10 +18,10 @@ pub(super) struct Fault<'h> {
 }
 
 pub(super) enum FaultEffect<'h> {
-    Kill(BTreeSet<&'h str>),
-    Pause(BTreeSet<&'h str>),
+    Kill(SortedSet<&'h str>),
+    Pause(SortedSet<&'h str>),
     /// These links are cut, each given as its sender and its receiver.
-    Cut(BTreeSet<(&'h str, &'h str)>),
+    Cut(SortedSet<(&'h str, &'h str)>),
     /// No timeout can be expected to work: messages are late, too many are lost, or clocks drift.
     Asynchrony,
 }
@@ -72,9 +71,9 @@ fn node_names(list: &[Value]) -> impl Iterator<Item = &str> {
 }
 
 /// Reads a map from each node to the set of nodes that it cannot receive from.
-fn parse_blocked_links(blocked: &Value) -> Option<BTreeSet<(&str, &str)>> {
+fn parse_blocked_links(blocked: &Value) -> Option<SortedSet<(&str, &str)>> {
     let Value::Map(pairs) = blocked else { return None };
-    let mut links = BTreeSet::new();
+    let mut links = SortedSet::new();
     for (receiver, senders) in pairs.iter() {
         let (Some(receiver), Value::Set(senders)) = (receiver.as_text(), senders) else { continue };
         links.extend(node_names(senders).map(|sender| (sender, receiver)));
@@ -101,10 +100,10 @@ fn longest_duplicate_delay(seen: &CheckerInput<'_>) -> Option<u64> {
 /// Returns those of the `running` nodes that can exchange messages with a majority of the cluster.
 /// Any two of them can communicate, at least through a third node.
 pub(super) fn majority_connected_nodes<'h>(
-    running: &BTreeSet<&'h str>,
-    cut: &BTreeSet<(&'h str, &'h str)>,
+    running: &SortedSet<&'h str>,
+    cut: &SortedSet<(&'h str, &'h str)>,
     cluster_size: usize,
-) -> BTreeSet<&'h str> {
+) -> SortedSet<&'h str> {
     let is_linked = |a, b| !cut.contains(&(a, b)) && !cut.contains(&(b, a));
     let reach = |node| match cut.is_empty() {
         true => running.len(),

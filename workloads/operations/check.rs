@@ -1,8 +1,7 @@
 //! Checks that a run has exercised every operation. Their meaning is unknown.
 
-use std::collections::BTreeSet;
-
 use squall_check::{Outcome, Reason, ReasonCode, Verdict};
+use squall_collections::SortedSet;
 use squall_history::{Kind, Operation, Value};
 use squall_workload::operations::OperationSpec;
 use squall_workload::{CheckerInput, add_note};
@@ -38,12 +37,12 @@ fn error_part<'h>(op: &Operation<'h>, index: usize) -> Option<&'h str> {
     op.completion?.error.as_ref()?.as_list()?.get(index).and_then(Value::as_text)
 }
 
-fn nodes_that_never_serve<'h>(sent: &[&Operation<'h>]) -> BTreeSet<&'h str> {
+fn nodes_that_never_serve<'h>(sent: &[&Operation<'h>]) -> SortedSet<&'h str> {
     let node = |op: &&Operation<'h>| op.invocation.node.as_deref();
     let is_served = |op: &&Operation<'_>| {
         op.outcome() == Kind::Ok || error_part(op, 0).is_some_and(|it| REFUSALS.contains(&it))
     };
-    let mut nodes: BTreeSet<_> = sent.iter().filter_map(node).collect();
+    let mut nodes: SortedSet<_> = sent.iter().filter_map(node).collect();
     nodes.retain(|name| {
         let mut received = sent.iter().filter(|op| node(op) == Some(name));
         received.clone().count() >= FAILURES_MIN && !received.any(is_served)

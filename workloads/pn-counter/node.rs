@@ -9,9 +9,9 @@
 //! - The counter's value is the sum of all increments minus the sum of all decrements.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use squall_collections::SortedMap;
 use squall_node::{
     ActorId, Ctx, Duration, Form, Input, Node, Outcome, Policy, Sender, View, Wire, WireError,
     code, mix,
@@ -62,8 +62,8 @@ type Totals = [u64; 2];
 #[derive(Clone, Debug, Default)]
 pub struct Counter {
     rules: Rules,
-    totals: BTreeMap<ActorId, Totals>,
-    peers: BTreeMap<ActorId, Peer>,
+    totals: SortedMap<ActorId, Totals>,
+    peers: SortedMap<ActorId, Peer>,
     is_batching: bool,
 }
 
@@ -257,7 +257,7 @@ impl Node for Counter {
 }
 
 /// Encodes each node id with its totals in 20 bytes, little-endian.
-fn encode_totals(totals: &BTreeMap<ActorId, Totals>) -> Vec<u8> {
+fn encode_totals(totals: &SortedMap<ActorId, Totals>) -> Vec<u8> {
     let mut out = Vec::new();
     for (id, [plus, minus]) in totals {
         out.extend_from_slice(&id.0.to_le_bytes());

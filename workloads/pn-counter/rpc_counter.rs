@@ -3,11 +3,11 @@
 //! Calls are retried, so the sum is right only if each `add` runs at most once. Faults leave many
 //! outcomes unknown, which would hide a repetition from the checker, so the server also asserts it.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
 
 use serde_json::{Value, json};
+use squall_collections::SortedSet;
 use squall_node::{Ctx, Duration, Input, Launcher, Never, Node, Sender, View, code};
 use squall_rpc::sim::Endpoint;
 use squall_rpc::{Client, Context, Error, Outcome, Policy, RetrySemantics, Server, service};
@@ -63,7 +63,7 @@ struct RpcCounter {
     running: Option<(Endpoint, CounterClient)>,
     sum: Arc<AtomicI64>,
     /// The ids of all adds that have run.
-    ids: BTreeSet<u64>,
+    ids: SortedSet<u64>,
     adds: Channel<(u64, i64)>,
     finished: Channel<CompletedRequest>,
 }
@@ -79,7 +79,7 @@ pub(crate) fn launch(args: &[String]) -> Result<Launcher, String> {
         rules,
         running: None,
         sum: Arc::default(),
-        ids: BTreeSet::new(),
+        ids: SortedSet::new(),
         adds: mpsc::channel(),
         finished: mpsc::channel(),
     }))

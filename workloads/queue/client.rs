@@ -4,10 +4,9 @@
 //! lease, or crashes. A producer that gets no response enqueues the job again with the same key. In
 //! the final phase, workers drain the queue until the outcome of every accepted job is known.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::{Value, json};
 use squall_check::checkers::CheckSettings;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
@@ -71,19 +70,19 @@ struct QueueClients {
     lease_ms: u64,
     jobs_count: u64,
     /// The job that each process holds.
-    leases: BTreeMap<i64, LeasedJob>,
+    leases: SortedMap<i64, LeasedJob>,
     /// Each worker's last request, unless it succeeded.
-    pending: BTreeMap<usize, (i64, Request)>,
+    pending: SortedMap<usize, (i64, Request)>,
     /// The job that each worker will enqueue again.
-    to_resend: BTreeMap<usize, Request>,
+    to_resend: SortedMap<usize, Request>,
     /// Accepted jobs that are not yet known to be finished.
-    unfinished: BTreeSet<String>,
+    unfinished: SortedSet<String>,
     /// Jobs that are known to be finished or are dead letters.
-    finished: BTreeSet<String>,
+    finished: SortedSet<String>,
     /// Clients that have just completed a job.
-    just_completed: BTreeSet<i64>,
+    just_completed: SortedSet<i64>,
     /// Each worker's number of empty responses in the final phase.
-    empty_responses: BTreeMap<usize, u32>,
+    empty_responses: SortedMap<usize, u32>,
     /// Number of jobs completed in the final phase.
     drained: usize,
 }
@@ -116,13 +115,13 @@ impl QueueClients {
             omitted,
             lease_ms: gap_ms.saturating_mul(LEASE_OPS).clamp(LEASE_MS_MIN, LEASE_MS_MAX),
             jobs_count: 0,
-            leases: BTreeMap::new(),
-            pending: BTreeMap::new(),
-            to_resend: BTreeMap::new(),
-            unfinished: BTreeSet::new(),
-            finished: BTreeSet::new(),
-            just_completed: BTreeSet::new(),
-            empty_responses: BTreeMap::new(),
+            leases: SortedMap::new(),
+            pending: SortedMap::new(),
+            to_resend: SortedMap::new(),
+            unfinished: SortedSet::new(),
+            finished: SortedSet::new(),
+            just_completed: SortedSet::new(),
+            empty_responses: SortedMap::new(),
             drained: 0,
         }
     }

@@ -8,9 +8,8 @@
 //! | totality: if one honest node delivers a message, all of them eventually do | `partial-delivery` |
 //! | validity: an honest sender's message is eventually delivered | `undelivered` |
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use squall_check::{Anomaly, Class, OpRef, Outcome};
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Kind, Operation, Value};
 use squall_workload::CheckerInput;
 use squall_world::{Twins, node_id};
@@ -86,13 +85,13 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
 #[derive(Default)]
 struct Log<'h> {
     /// The position in the history at which each message was first sent.
-    sent: BTreeMap<(MessageId<'h>, &'h Value), usize>,
+    sent: SortedMap<(MessageId<'h>, &'h Value), usize>,
     /// The messages that honest senders have acknowledged.
     acknowledged: Vec<(MessageId<'h>, Op<'h>)>,
     /// The successful reads from honest nodes.
     reads: Vec<Op<'h>>,
     /// The first read that contains each message, and the value in it.
-    delivered: BTreeMap<MessageId<'h>, (Op<'h>, &'h Value)>,
+    delivered: SortedMap<MessageId<'h>, (Op<'h>, &'h Value)>,
 }
 
 impl Log<'_> {
@@ -131,7 +130,8 @@ impl Log<'_> {
 
     fn check_liveness(&self) -> Option<Anomaly> {
         self.reads.iter().filter(|read| read.is_final()).find_map(|&read| {
-            let has: BTreeSet<MessageId<'_>> = delivered_messages(read).map(|(id, _)| id).collect();
+            let has: SortedSet<MessageId<'_>> =
+                delivered_messages(read).map(|(id, _)| id).collect();
             let node = node_name(read);
             if let Some(&(id, send)) = self.acknowledged.iter().find(|(id, _)| !has.contains(id)) {
                 let title =

@@ -9,10 +9,9 @@
 //! Every vote is retried until it is acknowledged. A node persists the votes that it receives, and
 //! replays them after a restart, which repeats its own votes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{ActorId, Ctx, Duration, Input, Node, Policy, Sender, View};
 use squall_workload::messages;
 use squall_workload::model::{persist, recover};
@@ -74,7 +73,7 @@ enum Phase {
 #[derive(Clone, Debug, Default)]
 struct BroadcastInstance {
     /// The nodes that have voted in each step for each value, which is given as JSON text.
-    votes: BTreeMap<(Phase, String), BTreeSet<ActorId>>,
+    votes: SortedMap<(Phase, String), SortedSet<ActorId>>,
     has_echoed: bool,
     is_ready: bool,
     delivered: Option<Value>,
@@ -83,7 +82,7 @@ struct BroadcastInstance {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Bracha {
     rules: Rules,
-    instances: BTreeMap<(String, u64), BroadcastInstance>,
+    instances: SortedMap<(String, u64), BroadcastInstance>,
 }
 
 impl Bracha {

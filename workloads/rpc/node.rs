@@ -1,8 +1,7 @@
 //! The built-in node of `rpc`: a client stub with one connection to each server.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Input, Never, Node, Policy, Sender, code};
 use squall_rpc::{Encoding, Error};
 use squall_stdio::Json;
@@ -37,7 +36,7 @@ pub(super) const RULES: &[Rule] = &[BUFFERING, REQUEST_IDS, FALLBACK];
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClientStub {
     rules: Rules,
-    links: BTreeMap<ActorId, ServerConnection>,
+    links: SortedMap<ActorId, ServerConnection>,
 }
 
 /// The connection to one server.
@@ -48,7 +47,7 @@ struct ServerConnection {
     has_old_schema: bool,
     last_id: u64,
     /// The client and the user of each call, by request id.
-    calls: BTreeMap<u64, (Sender, Value)>,
+    calls: SortedMap<u64, (Sender, Value)>,
     unsent: Vec<u8>,
     received: Vec<u8>,
 }

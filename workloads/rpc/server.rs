@@ -1,11 +1,11 @@
 //! The servers of `rpc`: `squall-rpc` services behind a simulated socket. Like TCP, the socket
 //! keeps the order of the bytes but not the boundaries between writes.
 
-use std::collections::BTreeMap;
 use std::pin::pin;
 use std::task::{self, Poll, Waker};
 
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Input, Never, Node, Sender, code, mix};
 use squall_rpc::{Context, Encoding, Error, Server, service};
 use squall_stdio::Json;
@@ -24,7 +24,7 @@ pub(super) const SERVERS: Servers = Servers {
         } else {
             Server::new(OldSchema::dispatcher(users), 0)
         };
-        handler_launcher(Socket { server, connections: BTreeMap::new(), last_number: 0 })
+        handler_launcher(Socket { server, connections: SortedMap::new(), last_number: 0 })
     },
 };
 
@@ -93,7 +93,7 @@ impl NewSchema for UserService {
 struct Socket {
     server: Server,
     /// Each node has at most one connection.
-    connections: BTreeMap<ActorId, Connection>,
+    connections: SortedMap<ActorId, Connection>,
     /// The last number given to a connection or a response.
     last_number: u64,
 }
@@ -103,7 +103,7 @@ struct Connection {
     id: u64,
     input: Vec<u8>,
     /// The responses of the calls in progress, by number.
-    running: BTreeMap<u64, Vec<u8>>,
+    running: SortedMap<u64, Vec<u8>>,
     output: Vec<u8>,
     /// The `read` that waits for output.
     reader: Option<Sender>,

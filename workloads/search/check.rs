@@ -3,6 +3,7 @@
 
 use serde::Deserialize;
 use squall_check::{Anomaly, Class, OpRef, Outcome};
+use squall_collections::sort;
 use squall_history::{Kind, Operation};
 use squall_workload::{CheckerInput, from_history_value, truncate_for_display};
 
@@ -72,13 +73,13 @@ fn brute_force_search(query: &str, mode: Mode) -> Vec<&'static Entry> {
     };
     let mut matches: Vec<_> =
         ENTRIES.iter().filter_map(|it| Some((distance(&it.0)?, it))).collect();
-    matches.sort();
+    sort::ascending(&mut matches);
     matches.into_iter().map(|(_, entry)| entry).collect()
 }
 
 fn find_mismatch(op: &Operation<'_>) -> Option<Anomaly> {
     let Search { query, mode, limit, mut results } = from_history_value(op.value())?;
-    results.iter_mut().for_each(|(_, definitions)| definitions.sort());
+    results.iter_mut().for_each(|(_, definitions)| sort::ascending(definitions));
     let matches = brute_force_search(&query.trim().to_lowercase(), mode);
     let (class, problem) = compare_results(&results, &matches, limit)?;
     let mode = format!("{mode:?}").to_lowercase();

@@ -8,9 +8,8 @@
 //! | `read` | `[key [value …]]` |
 //! | `write` | `[key {value, replaces}]` |
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use squall_check::{Anomaly, Class, OpRef, Outcome};
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{History, Kind, Operation, Value};
 use squall_node::{Duration, Random};
 use squall_workload::{Body, Machine, Request, Turn, field, truncate_for_display};
@@ -19,7 +18,7 @@ use squall_workload::{Body, Machine, Request, Turn, field, truncate_for_display}
 pub(super) struct SiblingClients {
     inner: Box<dyn Machine>,
     /// The values and the context of the last read, by process and key. All are JSON text.
-    last_read: BTreeMap<(i64, String), (String, String)>,
+    last_read: SortedMap<(i64, String), (String, String)>,
 }
 
 fn request_key(request: &Request) -> &str {
@@ -28,7 +27,7 @@ fn request_key(request: &Request) -> &str {
 
 impl SiblingClients {
     pub(super) const fn new(inner: Box<dyn Machine>) -> Self {
-        Self { inner, last_read: BTreeMap::new() }
+        Self { inner, last_read: SortedMap::new() }
     }
 
     /// Turns a write into a read if its client has not read the key since it last wrote it.
@@ -132,9 +131,9 @@ type Op<'h> = &'h Operation<'h>;
 #[derive(Default)]
 struct KeyHistory<'h> {
     /// The writes that may have taken effect, by value.
-    writes: BTreeMap<&'h Value, Op<'h>>,
+    writes: SortedMap<&'h Value, Op<'h>>,
     /// For each replaced value, a write that replaces it: an acknowledged one if there is any.
-    replaced: BTreeMap<&'h Value, Op<'h>>,
+    replaced: SortedMap<&'h Value, Op<'h>>,
     reads: Vec<(Op<'h>, &'h [Value])>,
 }
 
@@ -142,7 +141,7 @@ struct KeyHistory<'h> {
 /// an unknown outcome may or may not have taken effect.
 pub(super) fn check(history: &History) -> Outcome {
     let operations = history.operations();
-    let mut keys: BTreeMap<&Value, KeyHistory<'_>> = BTreeMap::new();
+    let mut keys: SortedMap<&Value, KeyHistory<'_>> = SortedMap::new();
     for op in operations.list.iter().filter(|op| op.outcome() != Kind::Fail) {
         let Some((key, value)) = op.value().as_pair() else { continue };
         let (key, is_ok) = (keys.entry(key).or_default(), op.outcome() == Kind::Ok);
@@ -177,7 +176,7 @@ impl KeyHistory<'_> {
             let ops = ops.iter().copied().chain([read]).map(OpRef::from_operation).collect();
             Some(Anomaly::new(class, title, ops))
         };
-        let mut has = BTreeSet::new();
+        let mut has = SortedSet::new();
         let is_written = |value| self.writes.get(value).is_some_and(|it| Some(it.start) < read.end);
         if let Some(value) = values.iter().find(|&value| !is_written(value) || !has.insert(value)) {
             let what = format!("has {} more often than it was written", value.to_edn());

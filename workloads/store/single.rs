@@ -1,9 +1,8 @@
 //! `single`: a single-node store with a write-ahead log. All other nodes forward their requests to
 //! the first node.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::{CallError, Ctx, Duration, Input, Node, Policy, Sender, View, code};
 use squall_stdio::Json;
 
@@ -43,7 +42,7 @@ pub(crate) const RULES: &[Rule] = &[PERSIST, LOG_FIRST, LOG_DELETES];
 pub(crate) struct SingleNodeStore {
     rules: Rules,
     /// The values, indexed by the JSON text of their keys.
-    values: BTreeMap<String, Value>,
+    values: SortedMap<String, Value>,
     /// Records that are not in the log yet.
     unwritten: Vec<String>,
 }

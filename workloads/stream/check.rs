@@ -8,10 +8,9 @@
 //! | `early-close` | an event was late, or a window closed, before any event justified it |
 //! | `window-not-closed` | a read lacks a window that was due for 5 s without faults |
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 use squall_check::{Anomaly, Class, OpRef, Outcome, in_force};
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{Kind, Operation};
 use squall_workload::{CheckerInput, from_history_value};
 
@@ -86,13 +85,13 @@ type Op<'h> = &'h Operation<'h>;
 
 struct Checker<'h> {
     /// The events that may have been counted, by window.
-    windows: BTreeMap<u64, Vec<(Op<'h>, Event)>>,
+    windows: SortedMap<u64, Vec<(Op<'h>, Event)>>,
     /// The number of windows that the events sent so far allow to close.
     sent: RunningMax,
     /// The number of windows that the events accepted so far require to close.
     accepted: RunningMax,
     /// The first total that was read for each window.
-    totals: BTreeMap<u64, (Op<'h>, u64)>,
+    totals: SortedMap<u64, (Op<'h>, u64)>,
 }
 
 /// A running maximum over time.
@@ -100,7 +99,7 @@ struct RunningMax(Vec<(u64, u64)>);
 
 impl RunningMax {
     fn new(mut points: Vec<(u64, u64)>) -> Self {
-        points.sort_unstable();
+        sort::ascending(&mut points);
         (1..points.len()).for_each(|at| points[at].1 = points[at].1.max(points[at - 1].1));
         Self(points)
     }
@@ -115,7 +114,7 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let value = |op: Op<'_>| {
         from_history_value(if op.outcome() == Kind::Ok { op.value() } else { &op.invocation.value })
     };
-    let (mut windows, mut late) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    let (mut windows, mut late) = (SortedMap::<_, Vec<_>>::new(), Vec::new());
     let (mut sent, mut accepted) = (Vec::new(), Vec::new());
     for op in operations.list.iter().filter(|op| op.outcome() != Kind::Fail) {
         let Some::<Event>(event) = value(op) else { continue };
@@ -131,7 +130,7 @@ pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
         list.push((op, event));
     }
     let (sent, accepted) = (RunningMax::new(sent), RunningMax::new(accepted));
-    let mut checker = Checker { windows, sent, accepted, totals: BTreeMap::new() };
+    let mut checker = Checker { windows, sent, accepted, totals: SortedMap::new() };
     let succeeded = || operations.list.iter().filter(|op| op.outcome() == Kind::Ok);
     let reads: Vec<(Op<'_>, WindowTotals)> =
         succeeded().filter_map(|op| Some((op, from_history_value(op.value())?))).collect();
@@ -171,7 +170,7 @@ impl<'h> Checker<'h> {
         let events = || self.windows.get(&window).into_iter().flatten();
         let certain = || events().filter(|(_, event)| event.status.is_some());
         let sum = certain().fold(0, |sum, (_, event)| event.amount.saturating_add(sum));
-        let mut possible = BTreeSet::from([sum]);
+        let mut possible = SortedSet::from([sum]);
         // Larger amounts come only from users, and could make the set exponentially large.
         for (_, event) in events().filter(|(_, event)| event.status.is_none()) {
             if event.amount > AMOUNT_MAX && total >= sum {

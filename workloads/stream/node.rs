@@ -7,8 +7,7 @@
 //! - The operator reads every source's log by offset, and closes a window once all sources have
 //!   passed it. After a crash, it resumes from its latest checkpoint and reads the rest again.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Never, Node, Sender, View, code};
 use squall_workload::messages;
 use squall_workload::model::{persist, recover};
@@ -59,7 +58,7 @@ pub(super) struct Stream {
     /// The state in the latest checkpoint.
     saved: Operator,
     /// When each source last sent records.
-    last_received: BTreeMap<usize, Instant>,
+    last_received: SortedMap<usize, Instant>,
 }
 
 impl Stream {

@@ -2,9 +2,8 @@
 //!
 //! Invariant: the totals include exactly the records before each source's offset.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedMap;
 use squall_workload::rules::Rules;
 
 use super::WINDOW_MS;
@@ -33,7 +32,7 @@ pub(super) struct Operator {
     pub(super) sources: Vec<Position>,
     /// The totals of the closed windows, which never change.
     pub(super) closed: Vec<u64>,
-    open: BTreeMap<u64, u64>,
+    open: SortedMap<u64, u64>,
 }
 
 impl Operator {

@@ -4,12 +4,11 @@
 //! last of which is chosen about half the time. The values written to a key are consecutive
 //! integers from 1, and a key that reaches its write limit is replaced by a new one.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
 use squall_check::Outcome;
 use squall_check::checkers::CheckSettings;
 use squall_check::consistency::Model;
+use squall_collections::SortedMap;
 use squall_history::Event;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
@@ -77,9 +76,9 @@ pub(crate) struct Transactions {
     keys: ActiveKeys,
     length_max: u64,
     /// Number of reads of 0 in each client's last transaction, if there were any.
-    zero_reads: BTreeMap<i64, usize>,
+    zero_reads: SortedMap<i64, usize>,
     /// For real servers, the number of keys that each worker has read back in the final phase.
-    read_back: Option<BTreeMap<usize, u64>>,
+    read_back: Option<SortedMap<usize, u64>>,
     nodes: usize,
 }
 
@@ -87,8 +86,8 @@ impl Transactions {
     pub(crate) fn new(plan: &Plan, write: &'static str) -> Self {
         let length_max = plan.number_knob("max_txn_length").unwrap_or(4).max(1);
         let (seed, next_slot) = (plan.seed, plan.ops.from);
-        let (keys, zero_reads) = (ActiveKeys::new(plan), BTreeMap::new());
-        let (read_back, nodes) = (plan.has_servers().then(BTreeMap::new), plan.nodes.len());
+        let (keys, zero_reads) = (ActiveKeys::new(plan), SortedMap::new());
+        let (read_back, nodes) = (plan.has_servers().then(SortedMap::new), plan.nodes.len());
         Self { seed, write, next_slot, keys, length_max, zero_reads, read_back, nodes }
     }
 

@@ -6,9 +6,8 @@
 //! different nodes in any way, so a value cannot have replaced a write only if its own transaction
 //! completed on the same node before that write began.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use squall_check::{Anomaly, Class, OpRef, Outcome, Verdict};
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{History, Kind, Operation, Value};
 
 pub(crate) static LOST_COMMIT: Class = Class::new(
@@ -36,7 +35,7 @@ fn steps<'h>(op: &Operation<'h>) -> impl Iterator<Item = (&'h str, &'h Value, &'
 /// Adds an anomaly to `outcome` if a committed write is missing from a final read.
 pub(super) fn check_durability(history: &History, outcome: &mut Outcome) {
     let operations = history.operations();
-    let mut writes: BTreeMap<&Value, Vec<Write<'_>>> = BTreeMap::new();
+    let mut writes: SortedMap<&Value, Vec<Write<'_>>> = SortedMap::new();
     for transaction in &operations.list {
         for (f, key, value) in steps(transaction).filter(|(f, ..)| *f != "r") {
             writes.entry(key).or_default().push(Write {
@@ -46,7 +45,7 @@ pub(super) fn check_durability(history: &History, outcome: &mut Outcome) {
             });
         }
     }
-    let (mut first, mut lost) = (None, BTreeSet::new());
+    let (mut first, mut lost) = (None, SortedSet::new());
     for read in operations.list.iter().filter(|op| op.is_final() && op.outcome() == Kind::Ok) {
         for (_, key, found) in steps(read) {
             for write in lost_writes(writes.get(key).map_or(&[], Vec::as_slice), found) {
@@ -75,7 +74,7 @@ pub(crate) fn report_anomaly(anomaly: Anomaly, outcome: &mut Outcome) {
 
 /// Returns the committed writes that a final read of their key proves to be lost.
 fn lost_writes<'w, 'h>(writes: &'w [Write<'h>], found: &Value) -> Vec<&'w Write<'h>> {
-    let elements: BTreeSet<_> = found.as_list().unwrap_or_default().iter().collect();
+    let elements: SortedSet<_> = found.as_list().unwrap_or_default().iter().collect();
     let source = writes.iter().find(|write| write.value == found).map(|write| write.transaction);
     let precedes = |earlier: &Operation<'_>, later: &Operation<'_>| {
         earlier.outcome() == Kind::Ok

@@ -12,10 +12,10 @@
 //! can read the same value and both overwrite it.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::{
     ActorId, Ctx, Duration, Form, Input, Node, Outcome, Policy, Sender, View, Wire, WireError,
     code, mix,
@@ -61,11 +61,11 @@ pub struct LocalTxn {
     rules: Rules,
     clock: u64,
     /// The registers, indexed by the JSON text of their keys.
-    registers: BTreeMap<String, VersionedRegister>,
+    registers: SortedMap<String, VersionedRegister>,
     /// The keys written by this node's clients, indexed by sequence number.
-    outbox: BTreeMap<u64, String>,
+    outbox: SortedMap<u64, String>,
     writes: u64,
-    peers: BTreeMap<ActorId, Peer>,
+    peers: SortedMap<ActorId, Peer>,
     is_batching: bool,
 }
 

@@ -8,6 +8,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use squall_collections::sort;
 use squall_node::DiskError;
 
 use crate::device::{Device, FileId, SyncMark};
@@ -445,7 +446,7 @@ pub(crate) fn list_files(directory: &Path) -> Result<Vec<String>, DiskError> {
                 names.push(name);
             }
         }
-        names.sort_unstable();
+        sort::ascending(&mut names);
         Ok(names)
     };
     list().map_err(|error| io_error(directory, &error))

@@ -11,7 +11,6 @@
 //! A record is `crc32c u32 · length u32 · lap u64`, then for each piece
 //! `name length u32 · name · offset u64 · length u32 · bytes`.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
@@ -19,6 +18,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{DiskError, WireError};
 
@@ -125,7 +125,7 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
     if !is_in_use {
         check_remainder(directory, &bytes, records.last())?;
     }
-    let mut logs: BTreeMap<String, Option<File>> = BTreeMap::new();
+    let mut logs: SortedMap<String, Option<File>> = SortedMap::new();
     for record in records {
         let mut from = Reader::new(record.pieces);
         while let Ok((name, offset, piece)) = decode_write(&mut from) {
@@ -144,7 +144,7 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
 }
 
 /// The writes that a journal holds, by the name of their file.
-pub(crate) type JournaledWrites = BTreeMap<String, Vec<PendingWrite>>;
+pub(crate) type JournaledWrites = SortedMap<String, Vec<PendingWrite>>;
 
 /// Returns the writes that [`replay`] would make. Of a damaged journal, it returns those before the
 /// damage, and the error.

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use squall_collections::sort;
 use squall_node::DiskError;
 
 use crate::device::{Device, FileId, SyncMark};
@@ -71,7 +72,7 @@ impl Device for ReadOnlyDevice {
         let unopened = on_disk.filter(|name| self.files.iter().all(|file| file.name != *name));
         let open = self.files.iter().filter(|file| !file.is_removed).map(|file| &*file.name);
         let mut names: Vec<String> = unopened.chain(open).map(str::to_owned).collect();
-        names.sort_unstable();
+        sort::ascending(&mut names);
         names.dedup();
         Ok(names)
     }

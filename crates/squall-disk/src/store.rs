@@ -1,7 +1,6 @@
 //! The disk of a node: cells and logs on a device.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::{Bounds, Disk, DiskError, READ_BYTES_MAX, Record, draw_key, hash_text, mix};
 
 use crate::cell::Cell;
@@ -44,13 +43,13 @@ pub struct Store<D> {
     is_damaged: bool,
     /// The durability marks from [`MARKS_CELL`] and from the last sync's hint. `None` until they
     /// are loaded.
-    marks: Option<BTreeMap<String, u64>>,
+    marks: Option<SortedMap<String, u64>>,
     /// See [`Store::ignore_checksums`].
     ignores_checksums: bool,
     /// See [`Store::salvage_logs`].
     salvages_logs: bool,
     /// The arguments of [`Disk::set_headroom`], and their sum.
-    headroom: (BTreeMap<String, u64>, u64),
+    headroom: (SortedMap<String, u64>, u64),
     scratch: Vec<u8>,
 }
 
@@ -77,7 +76,7 @@ impl<D: Device> Store<D> {
             marks: None,
             ignores_checksums: false,
             salvages_logs: false,
-            headroom: (BTreeMap::new(), 0),
+            headroom: (SortedMap::new(), 0),
             scratch: Vec::new(),
         }
     }
@@ -255,7 +254,7 @@ impl<D: Device> Store<D> {
             let text = String::from_utf8(cell.unwrap_or_default()).unwrap_or_default();
             let text = text + &self.device.left().unwrap_or_default();
             let lines = text.lines().filter_map(|line| line.split_once(' '));
-            let mut marks = BTreeMap::new();
+            let mut marks = SortedMap::new();
             for (name, upto) in
                 lines.filter_map(|(name, upto)| Some((name, upto.parse::<u64>().ok()?)))
             {
@@ -479,7 +478,7 @@ pub(crate) trait Syncable {
 /// The cells or logs loaded in this incarnation.
 #[derive(Clone, Debug)]
 struct FileTable<T> {
-    indices: BTreeMap<String, usize>,
+    indices: SortedMap<String, usize>,
     entries: Vec<TableEntry<T>>,
 }
 
@@ -544,7 +543,7 @@ impl<T: Syncable> FileTable<T> {
 
 impl<T> Default for FileTable<T> {
     fn default() -> Self {
-        Self { indices: BTreeMap::new(), entries: Vec::new() }
+        Self { indices: SortedMap::new(), entries: Vec::new() }
     }
 }
 

@@ -9,13 +9,13 @@
 //! Any input yields a value or a [`ParseError`]. If an object repeats a key, the last value wins.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
 use std::io;
 
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
+use squall_collections::{SortedSet, sort};
 
 use crate::lines::strip_bom;
 use crate::lookalikes::diagnose_json_mistake;
@@ -87,7 +87,7 @@ fn write_value(value: &Value, out: &mut String, pairs: bool) {
         Value::List(items) => write_array(items.iter(), out, pairs),
         Value::Set(items) => {
             let mut items: Vec<&Value> = items.iter().collect();
-            items.sort();
+            sort::ascending(&mut items);
             write_array(items.into_iter(), out, pairs);
         }
         Value::Map(members) if pairs && !has_distinct_string_keys(members) => {
@@ -111,7 +111,7 @@ fn write_value(value: &Value, out: &mut String, pairs: bool) {
 
 /// Returns whether the keys can be written as distinct JSON strings.
 fn has_distinct_string_keys(members: &[(Value, Value)]) -> bool {
-    let mut names = BTreeSet::new();
+    let mut names = SortedSet::new();
     members.iter().all(|(key, _)| key.as_text().is_some_and(|name| names.insert(name)))
 }
 

@@ -10,10 +10,11 @@
 //! a comma. Unknown fields are preserved. Keywords become strings, sets become sorted arrays, and
 //! maps with non-string keys become arrays of pairs.
 
-use std::collections::BTreeSet;
 use std::io::{self, BufRead, Read as _};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
+
+use squall_collections::SortedSet;
 
 use crate::event::{Event, Header, History, Name};
 use crate::event_fields::{EventFields, is_transaction_step};
@@ -343,7 +344,7 @@ fn find_duplicate_key(object: &[u8]) -> Option<String> {
     fn find_duplicate_in_fragment(part: &JsonFragment<'_>) -> Option<String> {
         let mut parts = Vec::new();
         if part.source_text().starts_with('{') {
-            let mut names = BTreeSet::new();
+            let mut names = SortedSet::new();
             for (name, part) in part.members().ok()? {
                 if !names.insert(name.clone()) {
                     return Some(name.into_owned());

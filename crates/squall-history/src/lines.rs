@@ -1,6 +1,6 @@
 //! Line handling: the positions of events, comments, and truncated last lines.
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use crate::event::History;
 use crate::problem::Problem;
@@ -52,7 +52,7 @@ impl SourceMap {
     pub fn locate(&self, history: &History, problems: &mut [Problem]) {
         let is_open = |problem: &&Problem| problem.line == 0;
         let indices = problems.iter().filter(is_open).filter_map(|problem| problem.event);
-        let mut places: BTreeMap<u64, Vec<usize>> =
+        let mut places: SortedMap<u64, Vec<usize>> =
             indices.map(|index| (index, Vec::new())).collect();
         if places.is_empty() {
             return;

@@ -1,9 +1,9 @@
 //! Merges the traces of a real cluster's members.
 
-use std::collections::BTreeMap;
 use std::io::{self, BufRead, ErrorKind, Write};
 
 use serde::Deserialize;
+use squall_collections::SortedMap;
 
 use crate::trace::{Header, Kind, Line, Role, Stamp};
 
@@ -36,7 +36,7 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
         |name: &str| header.actors.iter().any(|it| it.name == name && it.role == Role::Node);
     let (mut written, mut begin) = (0, None);
     // Messages in flight, by sender and timestamp.
-    let mut in_flight: BTreeMap<(String, Stamp), u64> = BTreeMap::new();
+    let mut in_flight: SortedMap<(String, Stamp), u64> = SortedMap::new();
     while let Some(at) = earliest_trace_index(&parts) {
         let part = &mut parts[at];
         let wrong = |error: &dyn ToString| trace_error(at, part.merged_numbers.len() + 1, error);

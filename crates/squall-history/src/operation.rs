@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
+use squall_collections::sort;
+
 use crate::event::{Event, History, Kind, Process};
 use crate::problem::{Problem, ProblemCode};
 use crate::value::Value;
@@ -352,7 +354,7 @@ impl<'h> PairingState<'h> {
     /// at its operation's provisional start.
     fn shift_for_missing_invocations(&mut self) {
         let list = &mut self.paired.list;
-        self.unpaired.sort_by_key(|&at| list[at].start);
+        sort::by_key(&mut self.unpaired, |&at| list[at].start);
         let begins: Vec<u32> = self.unpaired.iter().map(|&at| list[at].start).collect();
         if begins.is_empty() {
             return;
@@ -368,7 +370,7 @@ impl<'h> PairingState<'h> {
         for ((before, &at), begin) in (0..).zip(&self.unpaired).zip(&begins) {
             list[at].start = begin + before;
         }
-        list.sort_by_key(|operation| operation.start);
+        sort::by_key(list, |operation| operation.start);
     }
 }
 

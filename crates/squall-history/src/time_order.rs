@@ -1,6 +1,6 @@
 //! Compares the order of events with their timestamps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use squall_collections::{SortedMap, SortedSet, sort};
 
 use crate::event::{Event, History, Kind, Process};
 use crate::jsonl::ParsedHistory;
@@ -26,7 +26,7 @@ fn find_order_conflict(events: &[Event]) -> Option<(usize, usize)> {
     // The completed operation with the latest start time.
     let mut latest: InvocationTime = (0, 0);
     // Per open operation: its invocation, and the value of `latest` at that point.
-    let mut open: BTreeMap<&Process, (InvocationTime, InvocationTime)> = BTreeMap::new();
+    let mut open: SortedMap<&Process, (InvocationTime, InvocationTime)> = SortedMap::new();
     let clients = events.iter().enumerate().filter(|(_, event)| event.process.is_client());
     for (place, event) in clients.filter(|(_, event)| event.time > 0) {
         match event.kind {
@@ -55,7 +55,7 @@ pub fn sorted_by_time(history: &History) -> Option<History> {
     if history.events.is_sorted_by_key(|event| event.time) {
         return None;
     }
-    let mut last: BTreeMap<&Process, u64> = BTreeMap::new();
+    let mut last: SortedMap<&Process, u64> = SortedMap::new();
     for event in history.events.iter().filter(|event| event.process.is_client()) {
         let last = last.entry(&event.process).or_default();
         if event.time < *last {
@@ -64,7 +64,7 @@ pub fn sorted_by_time(history: &History) -> Option<History> {
         *last = event.time;
     }
     let mut events = history.events.clone();
-    events.sort_by_key(|event| event.time);
+    sort::by_key(&mut events, |event| event.time);
     let mut sorted = History { header: history.header.clone(), events };
     sorted.assign_event_indices();
     Some(sorted)
@@ -77,12 +77,12 @@ pub fn sorted_by_time(history: &History) -> Option<History> {
 pub fn with_concurrent_ties(history: &History) -> Option<History> {
     history.header.check.get(ORDER_KEY)?;
     // Per process: how often it invoked an operation at the same timestamp as its last completion.
-    let mut incarnations: BTreeMap<Process, u32> = BTreeMap::new();
+    let mut incarnations: SortedMap<Process, u32> = SortedMap::new();
     let mut events = Vec::with_capacity(history.events.len());
     let mut has_changed = false;
     for moment in history.events.chunk_by(|a, b| a.time == b.time) {
         let is_shared = moment.iter().any(|event| event.process != moment[0].process);
-        let mut ended: BTreeSet<&Process> = BTreeSet::new();
+        let mut ended: SortedSet<&Process> = SortedSet::new();
         let mut named = Vec::with_capacity(moment.len());
         for event in moment {
             if event.kind != Kind::Invoke {
@@ -98,7 +98,7 @@ pub fn with_concurrent_ties(history: &History) -> Option<History> {
             named.push(event);
         }
         if is_shared {
-            named.sort_by_key(|event| event.kind != Kind::Invoke);
+            sort::by_key(&mut named, |event| event.kind != Kind::Invoke);
         }
         events.append(&mut named);
     }
@@ -122,7 +122,7 @@ pub fn with_early_lock_releases(history: &History) -> Option<History> {
             }
         }
         // First previous holders, then clients that both acquire and release, then all others.
-        clients.sort_by_key(|(_, own)| {
+        sort::by_key(&mut clients, |(_, own)| {
             let releases = own.iter().position(|event| event.f == "release");
             let takes = own.iter().position(|event| event.f != "release");
             match (releases, takes) {
@@ -156,7 +156,7 @@ impl ParsedHistory {
     pub fn sort_by_time(&mut self) {
         let mut events: Vec<(usize, Event)> =
             std::mem::take(&mut self.history.events).into_iter().enumerate().collect();
-        events.sort_by_key(|(_, event)| event.time);
+        sort::by_key(&mut events, |(_, event)| event.time);
         let mut lines = SourceMap::default();
         for (place, (before, event)) in events.into_iter().enumerate() {
             lines.add(place, self.lines.position(before).unwrap_or_default());

@@ -1,6 +1,6 @@
 //! Builds histories from lists of timed calls, for programs that do not log events.
 
-use std::collections::BTreeMap;
+use squall_collections::{SortedMap, sort};
 
 use crate::event::{Event, History, Kind, Process};
 use crate::value::Value;
@@ -30,10 +30,10 @@ impl History {
     #[must_use]
     pub fn from_calls(calls: impl IntoIterator<Item = TimedCall>) -> Self {
         let mut calls: Vec<TimedCall> = calls.into_iter().collect();
-        calls.sort_by_key(|call| (call.from_ns, call.to_ns));
+        sort::by_key(&mut calls, |call| (call.from_ns, call.to_ns));
         // Per process: the number of unknown outcomes, and the time and tie-breaking rank of its
         // last completion.
-        let mut incarnations: BTreeMap<i64, (u64, Option<(u64, u32)>)> = BTreeMap::new();
+        let mut incarnations: SortedMap<i64, (u64, Option<(u64, u32)>)> = SortedMap::new();
         let mut events = Vec::new();
         for call in calls {
             let (incarnation, last) = incarnations.entry(call.process).or_default();
@@ -63,7 +63,7 @@ impl History {
             let completion = Event::new(kind, process, call.f, value);
             events.push((end, Event { time: call.to_ns, ..completion }));
         }
-        events.sort_by_key(|(turn, event)| (event.time, *turn));
+        sort::by_key(&mut events, |(turn, event)| (event.time, *turn));
         Self::new(events.into_iter().map(|(_, event)| event))
     }
 }

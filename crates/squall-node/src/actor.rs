@@ -1,9 +1,10 @@
 //! Actor identities: dense ids internally, names at the boundaries.
 
-use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
+
+use squall_collections::SortedMap;
 
 /// The id of an actor in a run: a node, a service or a client. Ids are dense from 0, so that tables
 /// can be plain vectors. An actor's name (`n0`, `c3`, `lin-kv`) appears only on the wire and in the
@@ -68,7 +69,7 @@ pub struct Sender {
 #[derive(Clone, Debug, Default)]
 pub struct Roster {
     names: Vec<Arc<str>>,
-    ids: BTreeMap<Arc<str>, ActorId>,
+    ids: SortedMap<Arc<str>, ActorId>,
 }
 
 impl Roster {

@@ -1,7 +1,8 @@
 //! Quorum counting, independent of messages.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+
+use squall_collections::SortedSet;
 
 use crate::{ActorId, QuorumRequirement};
 
@@ -14,8 +15,8 @@ use crate::{ActorId, QuorumRequirement};
 pub struct Quorum {
     need: QuorumRequirement,
     voter_count: usize,
-    yes: BTreeSet<ActorId>,
-    no: BTreeSet<ActorId>,
+    yes: SortedSet<ActorId>,
+    no: SortedSet<ActorId>,
 }
 
 impl Quorum {
@@ -35,7 +36,7 @@ impl Quorum {
                 distinct(new);
             }
         }
-        Self { need, voter_count, yes: BTreeSet::new(), no: BTreeSet::new() }
+        Self { need, voter_count, yes: SortedSet::new(), no: SortedSet::new() }
     }
 
     /// Records a yes vote from `member`.
@@ -86,7 +87,7 @@ impl Quorum {
     }
 }
 
-fn count_votes(members: &[ActorId], voters: &BTreeSet<ActorId>) -> usize {
+fn count_votes(members: &[ActorId], voters: &SortedSet<ActorId>) -> usize {
     members.iter().filter(|member| voters.contains(member)).count()
 }
 

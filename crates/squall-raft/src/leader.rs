@@ -1,9 +1,10 @@
 //! The leader: log replication and follower progress tracking (R §5.3, §5.4.2; D §10.2).
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Unbounded};
 
+use squall_collections::SortedMap;
 use squall_node::{ActorId as NodeId, Bytes, DiskError, Position};
 
 use crate::config::Config;
@@ -32,7 +33,7 @@ const APPEND_STALLS_MAX: u8 = 2;
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderState {
     /// The replication progress of the other members.
-    pub(crate) followers: BTreeMap<NodeId, FollowerProgress>,
+    pub(crate) followers: SortedMap<NodeId, FollowerProgress>,
     /// The first entry of this term. The commit index may be stale until it is committed (R §8).
     pub(crate) term_start_index: Index,
     /// The last index that is durable on the leader's own disk.

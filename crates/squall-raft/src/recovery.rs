@@ -10,10 +10,10 @@
 //! Several members can recover at once if the rest form a majority, because the quorum of every
 //! past election and commit then includes at least one intact member.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::binary::{Reader, put_u64};
 use squall_node::{ActorId as NodeId, DiskError};
 
@@ -35,9 +35,9 @@ pub(crate) struct Recovery {
     /// Distinguishes current responses from those sent to an earlier incarnation.
     nonce: u64,
     /// The other members' terms, with `None` for those that have also lost their disks.
-    peer_terms: BTreeMap<NodeId, Option<Term>>,
+    peer_terms: SortedMap<NodeId, Option<Term>>,
     /// The members that have been removed since the recovery began.
-    removed: BTreeSet<NodeId>,
+    removed: SortedSet<NodeId>,
 }
 
 impl Recovery {

@@ -1,9 +1,9 @@
 //! Tracks the clients that have changed the state, so that it can be notified when they disconnect.
 
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::binary::{put_bytes, put_u32, put_u64};
 use squall_node::{ActorId, WireError};
 
@@ -16,14 +16,14 @@ use crate::state::{Owner, SnapshotSource};
 /// of the era's clients are treated as disconnected, and its requests are rejected. If the member
 /// was merely unreachable, it starts the next era.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ClientPresence(BTreeMap<ActorId, MemberClients>);
+pub(crate) struct ClientPresence(SortedMap<ActorId, MemberClients>);
 
 #[derive(Clone, Debug, Default)]
 struct MemberClients {
     /// The first era that has not ended.
     era: u64,
     /// The first request ID and the era of each client.
-    connected: BTreeMap<String, (u64, u64)>,
+    connected: SortedMap<String, (u64, u64)>,
 }
 
 impl ClientPresence {
@@ -101,12 +101,12 @@ impl ClientPresence {
     }
 
     pub(crate) fn decode(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
-        let mut members = BTreeMap::new();
+        let mut members = SortedMap::new();
         for _ in 0..from.u64()? {
             let member = from.take(4)?;
             let member = ActorId(member.first_chunk().map_or(0, |&it| u32::from_le_bytes(it)));
             let (era, count) = (from.u64()?, from.u64()?);
-            let mut connected = BTreeMap::new();
+            let mut connected = SortedMap::new();
             for _ in 0..count {
                 connected.insert(from.read_string()?, (from.u64()?, from.u64()?));
             }

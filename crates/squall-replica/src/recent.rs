@@ -1,13 +1,12 @@
 //! A map by client name that evicts the least recently active client.
 
-use alloc::collections::btree_map::Entry;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::hash_text;
 use squall_raft::Index;
 
-use crate::sessions::SESSIONS_MAX;
+use crate::SESSIONS_MAX;
 
 /// Entries are found by the hash of the name. If two names collide, one evicts the other.
 ///
@@ -16,8 +15,8 @@ use crate::sessions::SESSIONS_MAX;
 ///   about to be evicted, so that a command need not reorder anything.
 #[derive(Clone, Debug)]
 pub(crate) struct RecentClients<T> {
-    clients: BTreeMap<u64, Client<T>>,
-    by_age: BTreeSet<(Index, u64)>,
+    clients: SortedMap<u64, Client<T>>,
+    by_age: SortedSet<(Index, u64)>,
 }
 
 #[derive(Clone, Debug)]
@@ -31,7 +30,7 @@ struct Client<T> {
 
 impl<T> RecentClients<T> {
     pub(crate) const fn new() -> Self {
-        Self { clients: BTreeMap::new(), by_age: BTreeSet::new() }
+        Self { clients: SortedMap::new(), by_age: SortedSet::new() }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -87,16 +86,16 @@ impl<T> RecentClients<T> {
 
     pub(crate) fn put(&mut self, name: &str, active: Index, value: T) {
         let hash = hash_text(name);
-        match self.clients.entry(hash) {
-            Entry::Occupied(entry) => {
-                let client = entry.into_mut();
+        match self.clients.get_mut(&hash) {
+            Some(client) => {
                 (client.active, client.value) = (active, value);
                 if client.name != name {
                     client.name = name.into();
                 }
             }
-            Entry::Vacant(entry) => {
-                entry.insert(Client { name: name.into(), active, listed: active, value });
+            None => {
+                let client = Client { name: name.into(), active, listed: active, value };
+                self.clients.insert(hash, client);
                 self.by_age.insert((active, hash));
                 self.evict();
             }

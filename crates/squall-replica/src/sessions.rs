@@ -1,10 +1,9 @@
 //! Client sessions, which make a request take effect only once however often it is retried
 //! (Ongaro's dissertation, §6.3).
 
-use alloc::collections::BTreeMap;
-
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{ActorId, Refusal, WireError, code, scan_error, write_error_body};
 use squall_raft::{Index, Rule};
@@ -66,7 +65,7 @@ struct Session<A> {
 #[derive(Clone, Debug)]
 struct BlockingSession<A> {
     open_from: u64,
-    responses: BTreeMap<u64, Result<A, Refusal>>,
+    responses: SortedMap<u64, Result<A, Refusal>>,
 }
 
 /// The outcome of a command.
@@ -294,7 +293,7 @@ impl<S: State> Sessions<S> {
         }
         let known = self.blocking.remove(client);
         let BlockingSession { open_from: before, mut responses } =
-            known.unwrap_or(BlockingSession { open_from: 0, responses: BTreeMap::new() });
+            known.unwrap_or(BlockingSession { open_from: 0, responses: SortedMap::new() });
         let mut open_from = before.max(open_from);
         responses = responses.split_off(&open_from);
         responses.insert(number, answer);
@@ -318,7 +317,7 @@ impl<S: State> Sessions<S> {
             // Keep the responses of a later client with the same name.
             let known = self.blocking.remove(&owner.client);
             let responses =
-                known.map_or_else(BTreeMap::new, |mut it| it.responses.split_off(&open_from));
+                known.map_or_else(SortedMap::new, |mut it| it.responses.split_off(&open_from));
             self.blocking.put(&owner.client, at.index, BlockingSession { open_from, responses });
         }
         self.presence.remove_client(member, owner);
@@ -404,7 +403,7 @@ fn restore_blocking_sessions<S: State>(
     for _ in 0..from.u64()? {
         let (client, at) = (from.read_string()?, Index(from.u64()?));
         let (open_from, count) = (from.u64()?, from.u64()?);
-        let mut responses = BTreeMap::new();
+        let mut responses = SortedMap::new();
         for _ in 0..count {
             responses.insert(from.u64()?, decode_response::<S>(&from.bytes()?)?);
         }

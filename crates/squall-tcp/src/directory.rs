@@ -28,9 +28,9 @@
 mod admission;
 mod fence;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_disk::{DirectoryLock, FileDevice, LockError, Store};
 use squall_node::binary::put_u64;
 use squall_node::{Disk, DiskError, draw_key};
@@ -109,7 +109,7 @@ pub(crate) struct DirectoryIdentity {
     /// The latest durable checkpoint number.
     pub(crate) checkpoint: u64,
     /// The highest checkpoint number that each peer's directory has reported, by directory ID.
-    checkpoints: BTreeMap<u64, u64>,
+    checkpoints: SortedMap<u64, u64>,
     pub(crate) id: u64,
     /// Whether this directory replaces a lost one.
     pub(crate) is_replacement: bool,
@@ -121,7 +121,7 @@ pub(crate) struct DirectoryIdentity {
     /// The IDs of directories that have been replaced.
     replaced: Vec<u64>,
     /// Members that have reported that they do not belong to a group yet.
-    ungrouped_members: BTreeSet<usize>,
+    ungrouped_members: SortedSet<usize>,
     /// This directory's recent incarnation IDs, ending with the current one.
     incarnation_ids: Vec<u64>,
     /// The ID (0 for none) and number of the latest incarnation seen from each member.
@@ -176,7 +176,7 @@ impl DirectoryIdentity {
             group: number,
             directory_ids,
             replaced: group.collect(),
-            ungrouped_members: BTreeSet::new(),
+            ungrouped_members: SortedSet::new(),
             names,
             founders,
             me,
@@ -186,7 +186,7 @@ impl DirectoryIdentity {
             expected_group: stored.cluster,
             is_in_grace_period: false,
             checkpoint: read_first_u64(&mut store, CHECKPOINT_CELL)?,
-            checkpoints: BTreeMap::new(),
+            checkpoints: SortedMap::new(),
             incarnation_ids: incarnations.to_vec(),
             peer_incarnations,
             incarnation: 0,

@@ -1,11 +1,11 @@
 //! A handle through which other threads in the process control a member.
 
 use std::any::Any;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
 
 use mio::Waker;
+use squall_collections::SortedSet;
 use squall_node::{ActorId, View, Wire};
 
 use crate::MemberHandle;
@@ -73,7 +73,7 @@ pub(crate) struct HandleReceiver {
     /// Number of messages sent to each member in this incarnation.
     pub(crate) sent_counts: Vec<u64>,
     /// Members whose messages are dropped; see [`Handle::drop_messages_from`].
-    pub(crate) blocked_peers: BTreeSet<ActorId>,
+    pub(crate) blocked_peers: SortedSet<ActorId>,
     /// See [`Handle::enable_tls`].
     pub(crate) security: Option<TlsConfig>,
     /// See [`Handle::accept_operator_connections`].
@@ -84,7 +84,7 @@ impl HandleReceiver {
     pub(crate) fn new(waker: Arc<Waker>, mailbox: Arc<Mailbox>, members_count: usize) -> Self {
         let (requests, inbox) = mpsc::sync_channel(REQUESTS_MAX);
         let handle = Handle { requests, waker, mailbox };
-        let (sent_counts, blocked_peers) = (vec![0; members_count], BTreeSet::new());
+        let (sent_counts, blocked_peers) = (vec![0; members_count], SortedSet::new());
         let (security, operators) = (None, None);
         Self {
             handle,

@@ -1,7 +1,6 @@
 //! Records a member's events in the format described in `docs/trace.md`.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
@@ -9,6 +8,7 @@ use std::path::Path;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::value::RawValue;
+use squall_collections::SortedMap;
 use squall_history::trace::{self, Header, Kind, Line, Role, Stamp, TRACE_VERSION};
 use squall_node::clock::Hybrid;
 use squall_node::{
@@ -39,7 +39,7 @@ pub(crate) struct Recorder {
     /// Number of lines written.
     lines: u64,
     /// The name of each pending timer, and the event that set it.
-    timers: BTreeMap<Token, (String, u64)>,
+    timers: SortedMap<Token, (String, u64)>,
     error: Option<io::Error>,
 }
 
@@ -71,7 +71,7 @@ impl Recorder {
         let mut out = BufWriter::new(file);
         serde_json::to_writer(&mut out, &header)?;
         out.write_all(b"\n")?;
-        let (me, timers) = (names[me].to_owned(), BTreeMap::new());
+        let (me, timers) = (names[me].to_owned(), SortedMap::new());
         Ok(Self { out, me, incarnation, lines: 0, timers, error: None })
     }
 

@@ -1,10 +1,11 @@
 //! [`Run`]: the data from which the diagrams are drawn.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, BufRead};
 use std::ops::RangeInclusive;
 
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::trace::{Header, Kind, Line, Role};
 use squall_history::{History, Operation, Value};
 
@@ -104,7 +105,7 @@ pub(crate) enum DeliveryOutcome {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Actors {
     pub(crate) list: Vec<(String, Role)>,
-    index_by_name: BTreeMap<String, usize>,
+    index_by_name: SortedMap<String, usize>,
 }
 
 impl Actors {
@@ -336,7 +337,7 @@ pub fn format_targets(targets: &str) -> String {
     let names = |value: &Value| {
         let names = value.as_list().unwrap_or_default().iter().filter_map(Value::as_text);
         let mut names: Vec<_> = names.collect();
-        names.sort_by_key(|name| natural_sort_key(name));
+        sort::by_key(&mut names, |name| natural_sort_key(name));
         names.join(" ")
     };
     if let Some(nodes) = targets.get("nodes") {
@@ -352,7 +353,7 @@ pub fn format_targets(targets: &str) -> String {
             Some((natural_sort_key(deaf.as_text()?), natural_sort_key(silent)))
         })
     });
-    let cuts: BTreeSet<_> = cuts.collect();
+    let cuts: SortedSet<_> = cuts.collect();
     if cuts.iter().all(|&(one, other)| cuts.contains(&(other, one))) {
         // All cuts are symmetric, so list each pair once.
         let pairs = cuts.iter().filter(|(one, other)| one < other);

@@ -1,9 +1,9 @@
 //! Messages in transit between actors.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Bytes, Form, Lineage, hash_text};
 
 use crate::journal::NameFragment;
@@ -51,7 +51,7 @@ struct InternedName {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SymbolTable {
     names: Vec<InternedName>,
-    by_name: BTreeMap<Arc<str>, Symbol>,
+    by_name: SortedMap<Arc<str>, Symbol>,
     /// The addresses and lengths of recently used static names, so that most lookups only compare
     /// two words.
     recent: [Option<(usize, usize, Symbol)>; 8],

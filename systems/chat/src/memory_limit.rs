@@ -1,5 +1,7 @@
 //! The memory limit for the messages of all rooms combined.
 
+use squall_collections::sort;
+
 /// Maximum total size of all histories, in bytes, since every member holds them in memory and in
 /// its snapshot. Above it, the oldest messages of the largest rooms are evicted.
 pub const HISTORY_BYTES_MAX: u64 = 256 << 20;
@@ -10,7 +12,7 @@ pub(crate) const HISTORY_BYTES_TARGET: u64 = HISTORY_BYTES_MAX / 16 * 15;
 /// Returns the per-room size cap that keeps the sum of `sizes` within `total`. Rooms below the cap
 /// are unaffected, and the others get equal shares.
 pub(crate) fn room_size_cap(mut sizes: Vec<u64>, total: u64) -> u64 {
-    sizes.sort_unstable();
+    sort::ascending(&mut sizes);
     let (mut left, mut count) = (total, sizes.len() as u64);
     for size in sizes {
         let share = left / count;

@@ -6,10 +6,10 @@
 //! These records affect no command, and older versions do not keep them, so replicas are not
 //! compared on them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{hash_text, mix};
 
 use crate::messages::{Query, RoomPage};
@@ -23,9 +23,9 @@ const QUERY_PREFIX: &str = "\0restored\0";
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct RestoreRecords {
     /// The last sequence number of each room in the backup.
-    last_by_room: Arc<BTreeMap<Arc<str>, u64>>,
+    last_by_room: Arc<SortedMap<Arc<str>, u64>>,
     /// The hashes of the users and rooms that they have entered since.
-    visits: Arc<BTreeSet<u64>>,
+    visits: Arc<SortedSet<u64>>,
     until_ms: u64,
 }
 
@@ -36,7 +36,7 @@ fn visit_hash(room: &str, user: &str) -> u64 {
 impl RestoreRecords {
     /// Starts the records of a restore. A user may also have missed an `earlier` one.
     pub(crate) fn new(
-        mut last_by_room: BTreeMap<Arc<str>, u64>,
+        mut last_by_room: SortedMap<Arc<str>, u64>,
         time_ms: u64,
         earlier: Option<&Self>,
     ) -> Self {

@@ -1,9 +1,9 @@
 //! A chat room: its messages and the users present.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use squall_collections::{SortedMap, SortedSet};
 use squall_replica::Table;
 
 use crate::messages::{Message, NewMessage, RoomPage};
@@ -29,9 +29,9 @@ pub(crate) struct Room {
     ids: Table<Arc<str>, u64>,
     pub(crate) bytes: u64,
     /// The users present, each with the members it is connected through (there may be several).
-    pub(crate) users: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
+    pub(crate) users: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
     /// The users who are currently typing.
-    typing: BTreeSet<Arc<str>>,
+    typing: SortedSet<Arc<str>>,
     /// When each user last joined or posted, by the clock of its member. For display only.
     last_seen: Table<Arc<str>, u64>,
     /// Version counter, incremented whenever the names in `users` or `typing` change.
@@ -264,9 +264,9 @@ pub(crate) struct RoomSnapshot {
     oldest: u64,
     pub(crate) last: u64,
     pub(crate) messages: Vec<Arc<Message>>,
-    people: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
+    people: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
     #[serde(default)]
-    typing: BTreeSet<Arc<str>>,
+    typing: SortedSet<Arc<str>>,
     changes: u64,
     #[serde(default)]
     seen: Vec<(Arc<str>, u64)>,

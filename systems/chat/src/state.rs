@@ -1,9 +1,9 @@
 //! The replicated state: rooms and their messages, presence, and name ownership.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use squall_collections::{SortedMap, sort};
 use squall_node::binary::put_bytes;
 use squall_node::{Refusal, View, WireError, code, hash_bytes, hash_text, mix};
 use squall_replica::{ApplyContext, SnapshotSource, State, Table, not_yet};
@@ -55,7 +55,7 @@ pub struct Chat {
     rooms: Table<Arc<str>, Arc<Room>>,
     names: NameRegistry,
     /// Members that serve clients.
-    servers: BTreeMap<Arc<str>, Server>,
+    servers: SortedMap<Arc<str>, Server>,
     /// Topics that have changed since the last call to [`State::touched`].
     topics: Vec<u64>,
     behavior: RoomSettings,
@@ -64,7 +64,7 @@ pub struct Chat {
     /// Total number of messages posted.
     posted_count: u64,
     /// The clients of each member, with the number of rooms that each client is in.
-    clients_by_server: BTreeMap<Arc<str>, BTreeMap<Arc<str>, usize>>,
+    clients_by_server: SortedMap<Arc<str>, SortedMap<Arc<str>, usize>>,
     /// Total size of all rooms, in bytes.
     bytes: u64,
     /// The highest [`RoomPage::changes`] of any removed room. New rooms continue from this value,
@@ -158,7 +158,7 @@ impl Chat {
                 (name.starts_with(PRIVATE_PREFIX), room.eviction_key(), Arc::clone(name))
             })
             .collect();
-        empty.sort_unstable();
+        sort::ascending(&mut empty);
         for (_, _, name) in empty.into_iter().take(EVICTION_BATCH) {
             let (_, room) = self.rooms.remove(&name[..]).expect("the room exists");
             self.bytes -= room.bytes;
@@ -433,7 +433,7 @@ impl State for Chat {
         };
         let mut names: Vec<String> =
             here.into_iter().flatten().map(|(user, _)| brief(user)).take(NAMES_SHOWN).collect();
-        let others = here.map_or(0, BTreeMap::len).saturating_sub(NAMES_SHOWN);
+        let others = here.map_or(0, SortedMap::len).saturating_sub(NAMES_SHOWN);
         if others > 0 {
             names.push(format!("{others} more"));
         }
@@ -581,7 +581,7 @@ impl State for Chat {
 #[derive(Serialize, Deserialize)]
 struct SnapshotHeader {
     names: Vec<(Arc<str>, u64)>,
-    servers: BTreeMap<Arc<str>, Server>,
+    servers: SortedMap<Arc<str>, Server>,
     #[serde(default)]
     said: u64,
     #[serde(default)]

@@ -1,8 +1,7 @@
 //! The acceptor of Multi-Paxos. One promise covers all slots.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedMap;
 use squall_node::Ctx;
 use squall_workload::model::persist;
 use squall_workload::rules::Rules;
@@ -23,7 +22,7 @@ pub(crate) struct Vote {
 pub(super) struct Acceptor {
     pub(super) promised: u64,
     /// The latest vote for each slot.
-    accepted: BTreeMap<u64, Vote>,
+    accepted: SortedMap<u64, Vote>,
 }
 
 impl Acceptor {

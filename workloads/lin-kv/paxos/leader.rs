@@ -1,7 +1,6 @@
 //! The proposer of Multi-Paxos: phase 1 makes it the leader, and phase 2 chooses each entry.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{ActorId, Ctx, Duration};
 
 use super::acceptor::Vote;
@@ -25,16 +24,16 @@ pub(super) enum Role {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Candidate {
-    promises: BTreeSet<ActorId>,
+    promises: SortedSet<ActorId>,
     /// For each slot, the reported vote with the highest ballot.
-    reported: BTreeMap<u64, Vote>,
+    reported: SortedMap<u64, Vote>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Leader {
     next_slot: u64,
     /// The proposals that have not been chosen yet, each with the nodes that have accepted it.
-    pending: BTreeMap<u64, (Entry, BTreeSet<ActorId>)>,
+    pending: SortedMap<u64, (Entry, SortedSet<ActorId>)>,
 }
 
 /// A candidate's or leader's ballot is always `highest_ballot`, since a higher one deposes it.
@@ -100,7 +99,7 @@ impl MultiPaxos {
         }
         let mut reported = std::mem::take(&mut candidate.reported);
         let (first, end) = (self.log_len(), reported.keys().next_back().map_or(0, |last| last + 1));
-        self.role = Role::Leader(Leader { next_slot: first, pending: BTreeMap::new() });
+        self.role = Role::Leader(Leader { next_slot: first, pending: SortedMap::new() });
         self.send_heartbeats(ctx);
         for slot in first..end {
             self.propose(ctx, reported.remove(&slot).and_then(|vote| vote.entry));
@@ -121,7 +120,7 @@ impl MultiPaxos {
         let Role::Leader(leader) = &mut self.role else { return };
         let slot = leader.next_slot;
         leader.next_slot += 1;
-        leader.pending.insert(slot, (entry.clone(), BTreeSet::new()));
+        leader.pending.insert(slot, (entry.clone(), SortedSet::new()));
         self.broadcast(
             ctx,
             Message::Accept { vote: Vote { ballot: self.highest_ballot, slot, entry } },

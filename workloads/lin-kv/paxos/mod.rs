@@ -13,9 +13,8 @@
 mod acceptor;
 mod leader;
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Input, Never, Node, Sender, View};
 use squall_workload::model::{digest, persist, recover};
 use squall_workload::rules::{Rule, Rules};
@@ -99,7 +98,7 @@ pub(crate) struct MultiPaxos {
     /// The chosen entries up to the first gap, all of which have been executed.
     log: Vec<Entry>,
     /// The chosen entries after that gap.
-    chosen_after_gap: BTreeMap<u64, Entry>,
+    chosen_after_gap: SortedMap<u64, Entry>,
     registers: Registers,
     waiting: PendingCommands,
     ticks: u64,

@@ -18,9 +18,8 @@ mod normal;
 mod rules;
 mod view_change;
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Never, Node, Position, View};
 use squall_workload::messages;
 use squall_workload::model::{persist, recover};
@@ -83,7 +82,7 @@ pub(super) struct Pbft {
     /// The highest sequence number in use in this view.
     assigned: u64,
     /// The sequence numbers above the stable checkpoint.
-    slots: BTreeMap<u64, Slot>,
+    slots: SortedMap<u64, Slot>,
     stable: Checkpoint,
 
     executed: u64,
@@ -91,12 +90,12 @@ pub(super) struct Pbft {
     unreported: Vec<(Position, u64, u64)>,
     registers: Registers,
     /// The checkpoints that are not stable yet.
-    unstable: BTreeMap<u64, Registers>,
-    votes: BTreeMap<VoteKey, Vec<ActorId>>,
+    unstable: SortedMap<u64, Registers>,
+    votes: SortedMap<VoteKey, Vec<ActorId>>,
     /// The reports for each view that has not begun, by sender.
-    view_changes: BTreeMap<u64, BTreeMap<ActorId, ViewChangeReport>>,
+    view_changes: SortedMap<u64, SortedMap<ActorId, ViewChangeReport>>,
     /// The highest view that each replica is known to have reached.
-    views: BTreeMap<ActorId, u64>,
+    views: SortedMap<ActorId, u64>,
     waiting: PendingCommands,
     /// The earliest time from which the view's timeout counts.
     since: Instant,

@@ -5,9 +5,8 @@
 //! replica derives the same proposals. A committed request is in at least one honest report, so it
 //! keeps its sequence number.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration};
 use squall_workload::model::digest;
 
@@ -126,7 +125,7 @@ impl Pbft {
     /// number after the latest checkpoint, the entry that was prepared in the highest view, or a
     /// no-op.
     pub(super) fn install_view(&mut self, view: u64, reports: Vec<ViewChangeReport>) {
-        let mut latest: BTreeMap<u64, &Proposal> = BTreeMap::new();
+        let mut latest: SortedMap<u64, &Proposal> = SortedMap::new();
         let prepared = reports.iter().flat_map(|report| &report.prepared);
         for proposal in prepared.filter(|_| self.rules.is_enabled(&CARRY_OVER)) {
             let known = latest.entry(proposal.seq).or_insert(proposal);

@@ -1,12 +1,11 @@
 //! A leader's log of writes, with a version vector that summarizes it.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use squall_collections::SortedMap;
 
 /// For each leader, the number of its writes that have been seen.
-pub(crate) type VersionVector = BTreeMap<String, u64>;
+pub(crate) type VersionVector = SortedMap<String, u64>;
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct Write {
@@ -41,7 +40,7 @@ pub(super) struct Log {
     /// All applied writes, in the order in which they were applied.
     writes: Vec<Write>,
     /// For each key, the writes that no other write has replaced.
-    siblings: BTreeMap<String, Vec<Write>>,
+    siblings: SortedMap<String, Vec<Write>>,
 }
 
 impl Log {

@@ -10,10 +10,9 @@
 
 mod log;
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use squall_collections::SortedMap;
 use squall_node::{Ctx, Duration, Input, Node, Policy, Sender, View};
 use squall_workload::messages;
 use squall_workload::model::{persist, recover};
@@ -98,7 +97,7 @@ pub(super) struct MultiLeader {
     /// A Lamport clock.
     time: u64,
     /// For each key, the oldest write that a read from a random replica may return.
-    oldest_readable: BTreeMap<String, Write>,
+    oldest_readable: SortedMap<String, Write>,
     rounds: usize,
 }
 

@@ -1,10 +1,7 @@
 //! The registry of anomaly classes, and the types that describe a detected anomaly.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{Event, History, Kind, Operation, Value, shorten};
-
-use crate::base::sort;
 
 /// Maximum number of anomalies per class in an outcome. Further ones are only counted.
 const SHOWN_MAX: usize = 8;
@@ -637,7 +634,7 @@ impl Anomaly {
 /// Collects anomalies, keeping the first eight of each class and counting all of them.
 #[derive(Default)]
 pub(crate) struct Anomalies {
-    by_class: BTreeMap<(u8, &'static str), (u64, Vec<Anomaly>)>,
+    by_class: SortedMap<(u8, &'static str), (u64, Vec<Anomaly>)>,
 }
 
 impl Anomalies {
@@ -705,8 +702,7 @@ impl Core {
     /// Extracts the core's events from `history`.
     #[must_use]
     pub fn extract_from(&self, history: &History) -> History {
-        let wanted: std::collections::BTreeSet<u64> =
-            self.ops.iter().flat_map(|op| [op.index, op.invoke]).collect();
+        let wanted: SortedSet<u64> = self.ops.iter().flat_map(|op| [op.index, op.invoke]).collect();
         let is_in = |event: &&Event| event.process.is_client() && wanted.contains(&event.index);
         let events = history.events.iter().filter(is_in).cloned().collect();
         History { header: history.header.clone(), events }

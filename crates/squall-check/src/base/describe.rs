@@ -1,7 +1,6 @@
 //! Short descriptions of operations whose value is a map, showing only the relevant fields.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{Event, History, Value, shorten};
 
 use crate::base::anomaly::{Anomaly, OpRef};
@@ -22,7 +21,7 @@ pub(crate) fn shorten_descriptions(
     if fields.is_empty() || outcome.anomalies.is_empty() {
         return;
     }
-    let mut events: BTreeMap<u64, &Event> = BTreeMap::new();
+    let mut events: SortedMap<u64, &Event> = SortedMap::new();
     events.extend(history.events.iter().map(|event| (event.index, event)));
     for Anomaly { ops, core, .. } in &mut outcome.anomalies {
         let of_core = core.iter_mut().flat_map(|core| &mut core.ops);

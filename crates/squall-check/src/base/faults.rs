@@ -1,5 +1,6 @@
 //! The periods in which faults were active.
 
+use squall_collections::sort;
 use squall_history::{Event, History, Operation, Process, Value};
 
 /// An inclusive interval in which a fault was active, in nanoseconds on the history's clock.
@@ -72,7 +73,7 @@ pub(crate) fn recorded_fault_spans(history: &History) -> Vec<FaultSpan> {
         }
     }
     spans.extend(open.into_iter().map(|(_, begin_ns)| FaultSpan { begin_ns, end_ns: u64::MAX }));
-    spans.sort_unstable();
+    sort::ascending(&mut spans);
     spans
 }
 

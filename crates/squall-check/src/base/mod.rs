@@ -7,5 +7,4 @@ pub(crate) mod intern;
 pub(crate) mod micro_operation;
 pub(crate) mod parallel;
 pub(crate) mod requests;
-pub(crate) mod sort;
 pub(crate) mod verdict;

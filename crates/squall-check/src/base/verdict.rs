@@ -1,9 +1,9 @@
 //! Verdicts and outcomes of checkers.
 
+use squall_collections::sort;
 use squall_history::{Problem, ProblemCode, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, CERTAIN_CLASSES, Class};
-use crate::base::sort;
 
 /// A checker's conclusion about a guarantee. Variants are ordered by severity; when verdicts are
 /// combined, the most severe wins.

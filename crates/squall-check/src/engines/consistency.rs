@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use crate::base::sort;
+use squall_collections::sort;
 
 /// Maximum number of models that [`not_ruled_out`] lists. The rest are only counted.
 const LISTED_MODELS_MAX: usize = 3;

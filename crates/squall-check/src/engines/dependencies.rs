@@ -2,6 +2,7 @@
 
 pub(crate) mod locks;
 
+use squall_collections::sort;
 use squall_history::{Kind, Operation, Value};
 
 use crate::base::intern::DeterministicMap;
@@ -135,7 +136,7 @@ impl Dependencies {
         ties.producers.resize(names.0.len(), Vec::new());
         ties.observers.resize(names.0.len(), Vec::new());
         let spans = &ties.spans;
-        ties.observers.iter_mut().for_each(|ops| ops.sort_by_key(|&op| spans[op].1));
+        ties.observers.iter_mut().for_each(|ops| sort::by_key(ops, |&op| spans[op].1));
         ties.dependents.resize(vouched.0.len(), Vec::new());
         ties
     }
@@ -196,7 +197,7 @@ impl Dependencies {
             }
         }
         // An operation can belong to several rows.
-        found.sort_unstable();
+        sort::ascending(&mut found);
         found.dedup();
         found
     }
@@ -371,7 +372,7 @@ pub(crate) fn string_data_flow(
     };
     let words: DeterministicMap<&str, ()> = written().map(|word| (word, ())).collect();
     let mut lens: Vec<usize> = written().map(str::len).collect();
-    lens.sort_unstable();
+    sort::ascending(&mut lens);
     lens.dedup();
     let pieces_count = read().map(str::len).sum::<usize>().saturating_mul(lens.len());
     // A write of the empty string cannot be traced in reads.

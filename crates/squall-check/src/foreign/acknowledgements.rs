@@ -11,8 +11,7 @@
 //! | `cas [1 2]` → 1, the previous value | a success; any other value is a failure |
 //! | `add 1` or `remove 1` → `false` | an unknown outcome; the client continues as a new process |
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Event, History, Kind, LoggedOutcome, Process, Value};
 
 /// Functions that take an argument and return nothing.
@@ -45,9 +44,9 @@ struct NumericResponses<'h> {
     /// Whether clients add or write strings, in which case a number cannot be one of their values.
     has_string_arguments: bool,
     /// Functions whose responses may be the new size or the number of items changed.
-    counting_functions: BTreeSet<&'h str>,
+    counting_functions: SortedSet<&'h str>,
     /// Functions for which some response explicitly reported success.
-    reporting_success: BTreeSet<&'h str>,
+    reporting_success: SortedSet<&'h str>,
 }
 
 /// A summary of one function's numeric responses.
@@ -78,8 +77,8 @@ impl<'h> NumericResponses<'h> {
     fn infer(history: &'h History, is_sum: bool) -> Option<Self> {
         let (mut all, mut has_words, mut has_counts) = (Self::default(), false, false);
         let (mut has_sum, mut has_nothing) = (false, false);
-        let mut counted: BTreeMap<&str, ResponseStats> = BTreeMap::new();
-        let mut arguments: BTreeMap<&Process, &Value> = BTreeMap::new();
+        let mut counted: SortedMap<&str, ResponseStats> = SortedMap::new();
+        let mut arguments: SortedMap<&Process, &Value> = SortedMap::new();
         for event in &history.events {
             let inner = strip_key(&event.value);
             if event.kind == Kind::Invoke {
@@ -132,12 +131,12 @@ pub(crate) fn drop_acknowledgements(history: &mut History, is_sum: bool) {
     else {
         return;
     };
-    let own = |names: BTreeSet<&str>| names.into_iter().map(str::to_owned).collect();
-    let (counting_functions, reporting_success): (BTreeSet<String>, BTreeSet<String>) =
+    let own = |names: SortedSet<&str>| names.into_iter().map(str::to_owned).collect();
+    let (counting_functions, reporting_success): (SortedSet<String>, SortedSet<String>) =
         (own(counting_functions), own(reporting_success));
-    let mut arguments: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut arguments: SortedMap<Process, Value> = SortedMap::new();
     // The number of ambiguous responses that each client has received so far.
-    let mut incarnations: BTreeMap<Process, u32> = BTreeMap::new();
+    let mut incarnations: SortedMap<Process, u32> = SortedMap::new();
     for event in &mut history.events {
         let process = event.process.clone();
         if event.kind == Kind::Invoke {

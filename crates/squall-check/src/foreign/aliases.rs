@@ -1,8 +1,7 @@
 //! Support for other tools' histories: alternative function names, and results that checkers
 //! normally ignore.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{Event, History, Kind, Process, Value, leftover_result_field, normalize_name};
 
 use super::checker::Checker;
@@ -19,7 +18,7 @@ pub fn with_checkable_results(
 ) -> Option<(&'static str, History)> {
     let (name, is_counter) = (checker.traits.with_results?, checker.traits.is_sum);
     // The index of each process's latest invocation.
-    let mut pending: BTreeMap<&Process, usize> = BTreeMap::new();
+    let mut pending: SortedMap<&Process, usize> = SortedMap::new();
     let mut found = Vec::new();
     let mut differs = false;
     for (place, event) in history.events.iter().enumerate() {

@@ -3,8 +3,7 @@
 //! The type of object, and whether values have keys, are inferred from the events. If the events
 //! allow two interpretations and only one of them is broken, the user must decide which is right.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{
     Event, History, Kind, LoggedOutcome, Name, Process, Value, normalize_name,
     with_concurrent_ties, with_early_lock_releases,
@@ -188,7 +187,7 @@ impl Checker {
         candidates.into_iter().find(|value| {
             let mut other = history.clone();
             // Keys to which this value was actually written.
-            let mut written: BTreeSet<Value> = BTreeSet::new();
+            let mut written: SortedSet<Value> = SortedSet::new();
             let mut has_changed = false;
             for event in other.events.iter_mut().filter(|it| inner(it).as_ref() == Some(value)) {
                 let key = event.value.as_pair().map(|(key, _)| key.clone()).unwrap_or_default();
@@ -341,9 +340,9 @@ fn tokens_as_success_flags(history: &History) -> Option<History> {
 #[derive(Default)]
 struct UnwrittenReadFinder<'h> {
     is_keyed: bool,
-    written: BTreeSet<(&'h Value, &'h Value)>,
+    written: SortedSet<(&'h Value, &'h Value)>,
     /// The argument of each process's latest invocation.
-    last_arguments: BTreeMap<&'h Process, &'h Value>,
+    last_arguments: SortedMap<&'h Process, &'h Value>,
 }
 
 impl<'h> UnwrittenReadFinder<'h> {
@@ -425,7 +424,7 @@ impl TypeMismatch {
     #[must_use]
     pub fn find(history: &History, outcome: &Outcome) -> Option<Self> {
         let blamed = outcome.anomalies.iter().filter(|anomaly| !anomaly.is_allowed);
-        let blamed: BTreeSet<u64> =
+        let blamed: SortedSet<u64> =
             blamed.flat_map(|anomaly| anomaly.ops.iter().map(|op| op.index)).collect();
         // Values that were read but not yet seen written with the same type, keyed by spelling.
         let mut read: DeterministicMap<ScalarText<'_>, Vec<&Value>> = DeterministicMap::default();
@@ -443,7 +442,7 @@ impl TypeMismatch {
         if read.is_empty() {
             return None;
         }
-        let mut written: BTreeMap<&Value, &Value> = BTreeMap::new();
+        let mut written: SortedMap<&Value, &Value> = SortedMap::new();
         // The argument of a read does not count as written.
         let writes = |event: &&Event| {
             event.kind == Kind::Invoke && canonical_register_function(&event.f) != Some("read")

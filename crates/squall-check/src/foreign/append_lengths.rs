@@ -4,9 +4,9 @@
 //! response to a different request. Reads resolve the ambiguity: a length equals the element's
 //! position in the list.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_history::{History, Kind, Process, Value};
 
 use crate::base::micro_operation::{MicroOpKind, MicroOperation};
@@ -55,7 +55,7 @@ fn restored_values(history: &History) -> Option<Vec<(usize, Value)>> {
 
 /// Returns the index of each `ok` completion, with the requested and the returned steps.
 fn completed_transactions(history: &History) -> impl Iterator<Item = (usize, &[Value], &[Value])> {
-    let mut pending: BTreeMap<&Process, &[Value]> = BTreeMap::new();
+    let mut pending: SortedMap<&Process, &[Value]> = SortedMap::new();
     history.events.iter().enumerate().filter_map(move |(place, event)| {
         let steps = event.value.as_list().unwrap_or_default();
         if event.kind == Kind::Invoke {
@@ -86,8 +86,8 @@ fn parse_append<'h>(request: &'h Value, response: &'h Value) -> Option<Completed
 }
 
 /// Maps each key and element to the element's 1-based position in the first read that contains it.
-fn element_positions(history: &History) -> BTreeMap<(&Value, &Value), i64> {
-    let mut places = BTreeMap::new();
+fn element_positions(history: &History) -> SortedMap<(&Value, &Value), i64> {
+    let mut places = SortedMap::new();
     for event in history.events.iter().filter(|event| event.kind == Kind::Ok) {
         let steps =
             event.value.as_list().unwrap_or_default().iter().filter_map(MicroOperation::parse);
@@ -102,7 +102,7 @@ fn element_positions(history: &History) -> BTreeMap<(&Value, &Value), i64> {
 
 fn are_responses_lengths(
     appends: &[CompletedAppend<'_>],
-    places: &BTreeMap<(&Value, &Value), i64>,
+    places: &SortedMap<(&Value, &Value), i64>,
 ) -> bool {
     let mut is_confirmed = false;
     for CompletedAppend { key, element, response } in appends {

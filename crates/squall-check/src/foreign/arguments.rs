@@ -7,8 +7,7 @@
 //! | `cas ["a" 1 2]` | `cas ["a" [1 2]]` |
 //! | `delete ["x" ""]`, `get` → `""`, if no `""` is ever written (Go) | nil |
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Event, History, Kind, Process, Value};
 
 /// Functions that take a value and return none.
@@ -25,13 +24,13 @@ pub(crate) fn copy_from_completions(history: &mut History) {
             continue;
         }
         // A constant is an acknowledgement, such as "OK".
-        let values: BTreeSet<_> = of_kind(Kind::Ok).map(|event| &event.value).collect();
+        let values: SortedSet<_> = of_kind(Kind::Ok).map(|event| &event.value).collect();
         let is_number = values.iter().all(|value| value.as_int().is_some());
         let is_flag = |value: &&Value| value.is_nil() || matches!(value, Value::Bool(_));
         if values.iter().any(is_flag) || values.len() < 2 && !is_number {
             continue;
         }
-        let mut invocations: BTreeMap<Process, usize> = BTreeMap::new();
+        let mut invocations: SortedMap<Process, usize> = SortedMap::new();
         for at in 0..history.events.len() {
             let event = &history.events[at];
             if !is_meant(&event) {

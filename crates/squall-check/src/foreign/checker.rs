@@ -1,7 +1,6 @@
 //! A named checker, and how it prepares and checks a history.
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_history::{Event, History, LoggedOutcome, Operation, PROBLEMS_MAX, Problem, Value};
 
 use super::acknowledgements::drop_acknowledgements;
@@ -99,7 +98,7 @@ impl Checker {
         let certain = self.traits.certain_classes;
         let mut outcome = outcome.with_problems_except(certain, strange);
         // The checker may already have reported some of these events itself.
-        let mut reported = BTreeSet::new();
+        let mut reported = SortedSet::new();
         outcome.problems.retain(|problem| problem.event.is_none_or(|event| reported.insert(event)));
         outcome
     }

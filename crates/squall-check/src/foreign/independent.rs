@@ -2,8 +2,7 @@
 //!
 //! Such a history is valid if the history of each object is valid.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Event, History, Kind, PROBLEMS_MAX, Process, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly};
@@ -12,10 +11,10 @@ use crate::foreign::summary::is_keyed_by_header;
 
 /// Checks the history of each key separately. Result: `:results` (a map from key to result) and
 /// `:failures` (the keys with violations).
-pub(crate) fn check_by_key(history: &History, check: impl Fn(&History) -> Outcome) -> Outcome {
-    let mut events_by_key: BTreeMap<&Value, Vec<Event>> = BTreeMap::new();
+pub(crate) fn check_by_key(history: &History, check: &dyn Fn(&History) -> Outcome) -> Outcome {
+    let mut events_by_key: SortedMap<&Value, Vec<Event>> = SortedMap::new();
     // A completion without a value belongs to the key of its invocation.
-    let mut pending_keys: BTreeMap<&Process, &Value> = BTreeMap::new();
+    let mut pending_keys: SortedMap<&Process, &Value> = SortedMap::new();
     for event in history.events.iter().filter(|event| event.process.is_client()) {
         let pair = event.value.as_pair();
         let key = pair.map(|(key, _)| key).or_else(|| pending_keys.get(&event.process).copied());
@@ -91,7 +90,7 @@ pub(crate) fn has_ambiguous_lock_names(history: &History) -> bool {
         let named = invocations.map(|event| (&event.process, &event.value));
         let is_missing = |(process, _): &(&Process, &Value)| **process == Process::Missing;
         are_client_names(named.clone()) || {
-            let names: BTreeSet<&Value> = named.clone().map(|(_, name)| name).collect();
+            let names: SortedSet<&Value> = named.clone().map(|(_, name)| name).collect();
             names.len() > 1 && named.clone().all(|named| is_missing(&named))
         }
     }
@@ -107,7 +106,7 @@ fn lock_invocations(history: &History) -> impl Iterator<Item = &Event> + Clone {
 
 /// Returns whether there are several processes and they map one-to-one to the values.
 fn are_client_names<'h>(named: impl Iterator<Item = (&'h Process, &'h Value)>) -> bool {
-    let (mut by_process, mut by_value) = (BTreeMap::new(), BTreeMap::new());
+    let (mut by_process, mut by_value) = (SortedMap::new(), SortedMap::new());
     let mut is_own = true;
     for (process, value) in named {
         is_own &= *by_process.entry(process).or_insert(value) == value
@@ -146,7 +145,7 @@ pub(crate) fn drop_client_names(history: &mut History) {
         (false, true) => true,
         _ => return,
     };
-    let mut invoked: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut invoked: SortedMap<Process, Value> = SortedMap::new();
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
         let is_invoke = event.kind == Kind::Invoke;
         if is_invoke {
@@ -174,7 +173,7 @@ fn has_numeric_lock_names(history: &History) -> bool {
 /// Clears the values of lock operations, so that all refer to a single lock. An event without a
 /// process takes its value as the process.
 pub(crate) fn drop_lock_names(history: &mut History) {
-    let mut pending: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut pending: SortedMap<Process, Value> = SortedMap::new();
     for event in history.events.iter_mut().filter(|event| event.f != "write") {
         if event.process == Process::Missing
             && let Some(client) = Process::from_value(&event.value)
@@ -204,8 +203,8 @@ pub(crate) fn with_names_as_keys(history: &History, has_tokens: bool) -> Option<
     }
     let is_one = acquisitions().all(|event| event.value == *first);
     let is_token = |event: &Event| has_tokens && event.f == "acquire" && event.kind == Kind::Ok;
-    let mut names: BTreeMap<&Process, &Value> = BTreeMap::new();
-    let paired = |event: &'_ Event, names: &BTreeMap<&Process, &Value>| {
+    let mut names: SortedMap<&Process, &Value> = SortedMap::new();
+    let paired = |event: &'_ Event, names: &SortedMap<&Process, &Value>| {
         let name = names.get(&event.process).copied().unwrap_or(&Value::Nil);
         let is_repeated = event.value == *name && !is_token(event);
         let payload = if is_repeated { Value::Nil } else { event.value.clone() };

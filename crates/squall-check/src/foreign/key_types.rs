@@ -4,8 +4,7 @@
 //! JSON object keys and command-line arguments are always strings, so the two are usually the same
 //! key. They certainly are if a request for `1` gets a response about `"1"`.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Event, History, Kind, Process, Value};
 
 /// Maximum number of events to scan. A history that mixes key types does so from the start, and
@@ -33,7 +32,7 @@ impl KeyPosition {
     }
 
     /// Returns `value` with each string key that spells one of `numbers` converted to that number.
-    fn with_numeric_keys(self, value: &Value, numbers: &BTreeSet<i64>) -> Value {
+    fn with_numeric_keys(self, value: &Value, numbers: &SortedSet<i64>) -> Value {
         let number = |key: &Value| match parse_canonical_int(key)
             .filter(|number| numbers.contains(number))
         {
@@ -75,16 +74,16 @@ pub(crate) fn is_int_string_pair(one: &Value, other: &Value) -> bool {
 }
 
 /// Returns the keys that appear both as numbers and as strings.
-fn mixed_type_keys(history: &History, keys: KeyPosition) -> BTreeSet<i64> {
+fn mixed_type_keys(history: &History, keys: KeyPosition) -> SortedSet<i64> {
     let events = || {
         let events = history.events.iter().take(EVENTS_MAX);
         events.filter(|event| event.process.is_client())
     };
-    let mut texts = BTreeSet::new();
+    let mut texts = SortedSet::new();
     events().for_each(|event| {
         keys.for_each_key(&event.value, |key| texts.extend(parse_canonical_int(key)));
     });
-    let mut both = BTreeSet::new();
+    let mut both = SortedSet::new();
     if !texts.is_empty() {
         let is_text = |number: &i64| texts.contains(number);
         let mut take = |key: &Value| both.extend(key.as_int().filter(is_text));
@@ -109,7 +108,7 @@ pub(crate) fn unify_keys_from_responses(
 
 /// Returns whether any response spells a key with a different type than its request did.
 fn has_response_with_other_key_type(history: &History, keys: KeyPosition) -> bool {
-    let mut pending: BTreeMap<&Process, &Event> = BTreeMap::new();
+    let mut pending: SortedMap<&Process, &Event> = SortedMap::new();
     history.events.iter().take(EVENTS_MAX).filter(|event| event.process.is_client()).any(|event| {
         if event.kind == Kind::Invoke {
             pending.insert(&event.process, event);
@@ -134,7 +133,7 @@ pub(crate) fn with_unified_keys(history: &History, keys: KeyPosition) -> Option<
     Some(history)
 }
 
-fn convert_keys_to_numbers(history: &mut History, keys: KeyPosition, numbers: &BTreeSet<i64>) {
+fn convert_keys_to_numbers(history: &mut History, keys: KeyPosition, numbers: &SortedSet<i64>) {
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
         event.value = keys.with_numeric_keys(&event.value, numbers);
     }

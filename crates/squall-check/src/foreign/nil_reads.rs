@@ -4,8 +4,7 @@
 //! passes. Since a store that has lost its data also returns nil, the outcome notes how many there
 //! are.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Event, History, Kind, Value};
 
 use crate::base::verdict::{Outcome, Verdict};
@@ -36,9 +35,9 @@ pub(crate) fn annotate_register_outcome(
         Some((key, value)) => (Some(key.clone()), value.clone()),
         None => (None, event.value.clone()),
     };
-    let mut has_value = BTreeSet::new();
+    let mut has_value = SortedSet::new();
     // For each process, whether the key had a value when its read began, and the key itself.
-    let mut begun = BTreeMap::new();
+    let mut begun = SortedMap::new();
     let mut count = 0_usize;
     for event in history.events.iter().filter(|event| event.process.is_client()) {
         match (&*event.f, event.kind) {

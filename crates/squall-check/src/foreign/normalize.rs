@@ -12,8 +12,7 @@
 //! | `set 1`, `Get` → 1 on a register | `write 1`, `read` → 1 |
 //! | `put 1`, `get` → 1 on a store, without any key | the same operations on the key nil |
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{
     Event, History, Kind, Process, Value, normalize_name, returns_argument_and_result,
 };
@@ -106,7 +105,7 @@ pub(crate) fn pair_with_keys(history: &mut History, is_known: bool, answers: Res
     }
     let written = WrittenPairs::from_history(history);
     // The index of each process's latest invocation.
-    let mut pending: BTreeMap<Process, usize> = BTreeMap::new();
+    let mut pending: SortedMap<Process, usize> = SortedMap::new();
     for place in 0..history.events.len() {
         let event = &history.events[place];
         if !event.process.is_client() {
@@ -171,10 +170,10 @@ fn has_keyed_invocations(history: &History) -> bool {
 
 /// The written keys and values, used to disambiguate two-element lists.
 struct WrittenPairs {
-    keys: BTreeSet<Value>,
+    keys: SortedSet<Value>,
     /// The written `(key, value)` pairs. Empty if no two-element list was written, in which case
     /// such a list is always a key and its value.
-    values: BTreeSet<(Value, Value)>,
+    values: SortedSet<(Value, Value)>,
     /// Whether some response omits its key, which suggests that others may too.
     has_bare_responses: bool,
 }
@@ -192,7 +191,7 @@ impl WrittenPairs {
                 Some((key, new.unwrap_or(value)))
             })
         };
-        let mut keys = BTreeSet::new();
+        let mut keys = SortedSet::new();
         for (key, _) in writes() {
             if !keys.contains(key) {
                 keys.insert(key.clone());
@@ -271,7 +270,7 @@ impl WrittenPairs {
 
 /// Returns whether some response cannot be a pair that starts with the requested key.
 fn has_bare_responses(history: &History) -> bool {
-    let mut pending: BTreeMap<&Process, &Value> = BTreeMap::new();
+    let mut pending: SortedMap<&Process, &Value> = SortedMap::new();
     let clients =
         history.events.iter().filter(|event| event.process.is_client() && is_query(event));
     for event in clients {
@@ -324,7 +323,7 @@ fn is_collection(value: &Value) -> bool {
 
 /// Converts string keys in maps to numbers, if messages are sent only to numeric keys.
 pub(crate) fn convert_keys_to_numbers(history: &mut History) {
-    let mut sent: BTreeSet<&Value> = BTreeSet::new();
+    let mut sent: SortedSet<&Value> = SortedSet::new();
     for event in history.events.iter().filter(|event| is_client_invocation(event)) {
         let steps = event.value.as_list().unwrap_or_default().iter().filter_map(Value::as_list);
         let sends = steps.filter(|step| step.first().and_then(Value::as_text) == Some("send"));
@@ -369,7 +368,7 @@ fn has_map(value: &Value) -> bool {
 
 /// Inserts the argument before each result that lacks it, after the key if there is one.
 pub(crate) fn pair_with_arguments(history: &mut History) {
-    let mut pending: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut pending: SortedMap<Process, Value> = SortedMap::new();
     let answering = |event: &&mut Event| returns_argument_and_result(&event.f);
     for event in history.events.iter_mut().filter(answering) {
         if event.kind == Kind::Invoke {
@@ -411,7 +410,7 @@ pub(crate) fn treat_nil_as_missing(history: &mut History) {
     if !history.events.iter().any(swaps) || !history.events.iter().any(has_result) {
         return;
     }
-    let mut pending: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut pending: SortedMap<Process, Value> = SortedMap::new();
     for event in history.events.iter_mut().filter(|event| swaps(event)) {
         if event.kind == Kind::Invoke {
             pending.insert(event.process.clone(), event.value.clone());
@@ -427,7 +426,7 @@ pub(crate) fn treat_nil_as_missing(history: &mut History) {
 
 /// Attributes each `release` without a lock name to the lock that its client last acquired.
 pub(crate) fn infer_released_locks(history: &mut History) {
-    let mut acquired: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut acquired: SortedMap<Process, Value> = SortedMap::new();
     for event in &mut history.events {
         match (&*event.f, event.value.as_pair()) {
             ("acquire" | "try-acquire", Some((name, _))) if event.kind == Kind::Invoke => {

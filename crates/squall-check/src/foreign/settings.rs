@@ -92,7 +92,7 @@ impl CheckSettings {
         check: impl Fn(&History) -> Outcome,
     ) -> Outcome {
         if self.has_keys(history) {
-            independent::check_by_key(history, check)
+            independent::check_by_key(history, &check)
         } else {
             check(history)
         }

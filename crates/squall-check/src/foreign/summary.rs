@@ -1,7 +1,8 @@
 //! Infers the type of object from the events of a history.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::engines::linear::reports_missing_key;
@@ -64,7 +65,7 @@ impl<'h> HistorySummary<'h> {
         let (mut writes_lists, mut reads_others) = (false, false);
         let mut puts_empty = false;
         // The argument of each process's latest invocation.
-        let mut pending: BTreeMap<&Process, &Value> = BTreeMap::new();
+        let mut pending: SortedMap<&Process, &Value> = SortedMap::new();
         for event in history.events.iter().filter(|event| event.process.is_client()) {
             sight.functions.insert(&event.f);
             let put = match event.value.as_pair() {
@@ -148,7 +149,7 @@ pub(crate) fn is_likely_keyed(history: &History) -> bool {
     }
     let mut has_pair = false;
     // Processes with a pending invocation that has no value.
-    let mut asked_nothing: BTreeSet<&Process> = BTreeSet::new();
+    let mut asked_nothing: SortedSet<&Process> = SortedSet::new();
     for event in history.events.iter().filter(|event| event.process.is_client()) {
         let is_answered = event.kind == Kind::Ok && !asked_nothing.is_empty();
         let is_pair = is_pair_with_key(event);
@@ -189,7 +190,7 @@ pub(crate) fn has_ambiguous_keys(history: &History) -> bool {
     }
     let is_read = |event: &Event| matches!(&*event.f, "read" | "get" | "dequeue" | "peek");
     let events = || history.events.iter().filter(|event| event.process.is_client());
-    let mut keys = BTreeSet::new();
+    let mut keys = SortedSet::new();
     for event in events().filter(|event| event.kind == Kind::Invoke) {
         match event.value.as_pair() {
             None if event.value.is_nil() && is_read(event) => {}

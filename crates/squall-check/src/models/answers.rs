@@ -11,8 +11,7 @@
 //! `:answered-count`, `:ok-count`, `:definite-error-count`, `:indefinite-error-count` and
 //! `:verdict`.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{History, Kind, Name, Operation, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, NO_ANSWER, OpRef};
@@ -68,8 +67,8 @@ struct Counts {
 
 /// Counts the calls of each function. Functions that `options` lists are included even if they were
 /// never called.
-fn count_calls(history: &History, options: &Options) -> BTreeMap<Name, Counts> {
-    let mut by_f: BTreeMap<Name, Counts> = BTreeMap::new();
+fn count_calls(history: &History, options: &Options) -> SortedMap<Name, Counts> {
+    let mut by_f: SortedMap<Name, Counts> = SortedMap::new();
     for f in &options.functions {
         by_f.entry(f.clone()).or_default();
     }

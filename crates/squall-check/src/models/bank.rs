@@ -15,8 +15,7 @@
 //! Sound, and complete for these rules. Runs in linear time. Result: `:read-count`, `:error-count`,
 //! `:total`, `:first-error` (the first invalid read, or nil).
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_history::{History, Kind, Operation, Value};
 
 use crate::base::anomaly::{
@@ -42,7 +41,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
     let mut problems = Vec::new();
     let mut anomalies = Anomalies::default();
-    let mut accounts: Option<BTreeSet<&Value>> =
+    let mut accounts: Option<SortedSet<&Value>> =
         (!options.accounts.is_empty()).then(|| options.accounts.iter().collect());
     let mut total = options.total.map(i128::from);
     let (mut read_count, mut error_count, mut first_error) = (0_u64, 0_u64, Value::Nil);
@@ -116,7 +115,7 @@ fn accounts_in_transfers<'h>(operations: &[Operation<'h>]) -> impl Iterator<Item
 /// Returns the first rule that a read violates, with a description.
 fn find_violation(
     balances: &[(&Value, &Value)],
-    accounts: &BTreeSet<&Value>,
+    accounts: &SortedSet<&Value>,
     (sum, total): (i128, i128),
     options: &Options,
 ) -> Option<(&'static Class, String)> {

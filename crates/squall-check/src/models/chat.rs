@@ -22,8 +22,7 @@
 //! Servers may lag behind each other until the final phase. Sound; takes `n log n` steps. Result:
 //! `:record_send-count` (acknowledged), `:room-count`, `:read-count` (messages).
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{
@@ -57,9 +56,9 @@ struct ReceivedMessage<'h> {
 #[derive(Default)]
 struct Room<'h> {
     /// Sent messages, by text.
-    sent: BTreeMap<&'h Value, Vec<SentMessage<'h>>>,
+    sent: SortedMap<&'h Value, Vec<SentMessage<'h>>>,
     /// The first read of each sequence number.
-    received: BTreeMap<i64, ReceivedMessage<'h>>,
+    received: SortedMap<i64, ReceivedMessage<'h>>,
     /// Final reads that returned no messages, each with its `since`.
     empty_final_reads: Vec<(i64, &'h Operation<'h>)>,
 }
@@ -79,7 +78,7 @@ pub(crate) const DISPLAY_FIELDS: describe::DisplayFields =
 fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
     let (mut found, mut problems) = (Anomalies::default(), Vec::new());
-    let (mut rooms, mut read_count) = (BTreeMap::<&Value, Room<'_>>::new(), 0_u64);
+    let (mut rooms, mut read_count) = (SortedMap::<&Value, Room<'_>>::new(), 0_u64);
     for op in &operations.list {
         let is_read = match op.f() {
             "say" => record_send(op, &mut rooms),
@@ -127,7 +126,10 @@ fn find_anomalies(history: &History) -> Outcome {
 }
 
 /// Records a `record_send` operation. Returns `None` if a required field is missing.
-fn record_send<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'h>>) -> Option<()> {
+fn record_send<'h>(
+    op: &'h Operation<'h>,
+    rooms: &mut SortedMap<&'h Value, Room<'h>>,
+) -> Option<()> {
     if op.outcome() == Kind::Fail {
         return Some(());
     }
@@ -144,7 +146,7 @@ fn record_send<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'
 
 fn record_read<'h>(
     op: &'h Operation<'h>,
-    rooms: &mut BTreeMap<&'h Value, Room<'h>>,
+    rooms: &mut SortedMap<&'h Value, Room<'h>>,
     read_count: &mut u64,
     found: &mut Anomalies,
 ) -> Option<()> {
@@ -217,7 +219,7 @@ fn record_read<'h>(
 
 /// Finds messages that were never sent, have the wrong sender, or were read under two numbers.
 fn check_message_integrity(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    let mut places: BTreeMap<&Value, (i64, &ReceivedMessage<'_>)> = BTreeMap::new();
+    let mut places: SortedMap<&Value, (i64, &ReceivedMessage<'_>)> = SortedMap::new();
     for (&sequence, got) in &room.received {
         let text = got.text.to_edn();
         let send = room.sent.get(got.text);
@@ -322,7 +324,7 @@ fn check_order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
         let acknowledged = sends.iter().filter(|it| it.sequence.is_some());
         moments.extend(acknowledged.filter_map(|it| it.op.end).min().map(|end| (end, true, at)));
     }
-    moments.sort_unstable();
+    sort::ascending(&mut moments);
     let mut highest: Option<usize> = None;
     for (_, is_end, at) in moments {
         let sequence = |at: usize| all[at].0.2;

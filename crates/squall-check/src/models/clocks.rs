@@ -26,15 +26,14 @@
 //! letters).
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
 
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{Event, History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{
     Anomalies, Anomaly, EFFECT_BEFORE_CAUSE, FALSE_ORDER, LOST, OpRef, PHANTOM,
 };
 use crate::base::describe;
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::dependencies::{DataFlow, DependencyOptions};
 
@@ -47,7 +46,7 @@ const CONCURRENT_SAMPLES_MAX: usize = 8;
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Timestamp<'h> {
     Number(i64),
-    Vector(BTreeMap<&'h Value, i64>),
+    Vector(SortedMap<&'h Value, i64>),
 }
 
 impl<'h> Timestamp<'h> {
@@ -69,7 +68,7 @@ impl<'h> Timestamp<'h> {
             _ => return None,
         };
         let nodes = mine.keys().chain(theirs.keys());
-        let count = |of: &BTreeMap<_, i64>, node| of.get(node).copied().unwrap_or(0);
+        let count = |of: &SortedMap<_, i64>, node| of.get(node).copied().unwrap_or(0);
         let mut all = nodes.map(|node| count(mine, node).cmp(&count(theirs, node)));
         all.try_fold(Ordering::Equal, |so_far, next| match (so_far, next) {
             (Ordering::Equal, next) => Some(next),
@@ -104,7 +103,7 @@ struct SendRequest<'h> {
 }
 
 /// The requests for each letter. A client may retry a request whose outcome is unknown.
-type SendRequests<'h> = BTreeMap<&'h Value, Vec<SendRequest<'h>>>;
+type SendRequests<'h> = SortedMap<&'h Value, Vec<SendRequest<'h>>>;
 
 /// The position of an event: the index of its diary, and its index in that diary.
 type EventId = (usize, usize);
@@ -114,7 +113,7 @@ struct Execution<'h> {
     logs: Vec<EventLog<'h>>,
     requests: SendRequests<'h>,
     /// The first send event of each letter, or `None` if several nodes sent it.
-    sent: BTreeMap<&'h Value, Option<EventId>>,
+    sent: SortedMap<&'h Value, Option<EventId>>,
 }
 
 /// Checks a history in which nodes exchange letters and record their timestamps.
@@ -133,7 +132,7 @@ fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
     // Fallback node names, for events without a `node` field.
     let clients: Vec<Value> = operations.list.iter().map(placeholder_node).collect();
-    let (mut logs, mut requests) = (BTreeMap::new(), SendRequests::new());
+    let (mut logs, mut requests) = (SortedMap::new(), SendRequests::new());
     let mut problems = Vec::new();
     for (op, client) in operations.list.iter().zip(&clients) {
         let node = target_node(op).unwrap_or(client);
@@ -149,7 +148,7 @@ fn find_anomalies(history: &History) -> Outcome {
         }
     }
     let (nodes, logs): (Vec<_>, Vec<_>) = logs.into_iter().unzip();
-    let mut world = Execution { nodes, logs, requests, sent: BTreeMap::new() };
+    let mut world = Execution { nodes, logs, requests, sent: SortedMap::new() };
     for place in world.event_ids() {
         let entry = world.entry(place);
         if entry.is_sent {
@@ -206,8 +205,8 @@ pub fn require_delivery(history: &History, outcome: Outcome) -> Outcome {
     let operations = history.operations();
     let done = |f| operations.list.iter().filter(move |op| op.f() == f && op.outcome() == Kind::Ok);
     let events = done("diary").filter_map(parse_entries).flatten();
-    let arrived: BTreeSet<_> = events.filter(|it| !it.is_sent).map(|it| it.letter).collect();
-    let read: BTreeSet<_> =
+    let arrived: SortedSet<_> = events.filter(|it| !it.is_sent).map(|it| it.letter).collect();
+    let read: SortedSet<_> =
         done("diary").filter(|op| op.is_final()).filter_map(target_node).collect();
     let field = |op: &Operation<'_>, name| op.invocation.value.get(name).cloned();
     let posts = done("post").filter(|op| field(op, "to").is_some_and(|to| read.contains(&to)));
@@ -394,8 +393,8 @@ impl<'h> Execution<'h> {
     fn causal_pasts(&self) -> Vec<Vec<Vec<usize>>> {
         let count = self.nodes.len();
         let mut causal_pasts: Vec<Vec<Vec<usize>>> = vec![Vec::new(); count];
-        let mut waiting: BTreeMap<EventId, Vec<usize>> = BTreeMap::new();
-        let mut ready: BTreeSet<usize> = (0..count).collect();
+        let mut waiting: SortedMap<EventId, Vec<usize>> = SortedMap::new();
+        let mut ready: SortedSet<usize> = (0..count).collect();
         while let Some(node) = ready.pop_first() {
             while causal_pasts[node].len() < self.logs[node].entries.len() {
                 let place = (node, causal_pasts[node].len());

@@ -23,8 +23,7 @@
 //! successful adds), `:uncertain-count`, `:read-count` and `:stale-read-count` (reads that miss an
 //! add acknowledged before they began, which an eventually consistent counter allows).
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{History, Kind, Operation, Operations, Problem, Value};
 
 use crate::base::anomaly;
@@ -32,7 +31,6 @@ use crate::base::anomaly::{
     Anomalies, Anomaly, COUNTER_OUT_OF_BOUNDS, NON_MONOTONIC_READ, NOT_CONVERGED, OpRef,
 };
 use crate::base::requests;
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
 
 /// Maximum range of sums that is enumerated exactly.
@@ -152,7 +150,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
 struct FinalReadsResult {
     errors: Vec<Value>,
     /// Start positions of the invalid reads.
-    starts: BTreeSet<usize>,
+    starts: SortedSet<usize>,
     undecided: Option<Reason>,
 }
 
@@ -167,9 +165,9 @@ impl FinalReadsResult {
     ) -> Self {
         // Cached sums that exclude adds begun after a read ended, keyed by the number of adds
         // included.
-        let mut sums_before: BTreeMap<usize, AcceptableSums> = BTreeMap::new();
+        let mut sums_before: SortedMap<usize, AcceptableSums> = SortedMap::new();
         let mut errors = Vec::new();
-        let mut reported: BTreeSet<usize> = BTreeSet::new();
+        let mut reported: SortedSet<usize> = SortedSet::new();
         let mut undecided = None;
         for read in finals {
             let begun_count = count_started_adds(adds, read);
@@ -245,7 +243,7 @@ impl AcceptableSums {
     /// completed by then is uncertain.
     fn compute(adds: &[Add<'_>], start: usize) -> Self {
         let mut certain = 0;
-        let mut uncertain: BTreeMap<i128, u64> = BTreeMap::new();
+        let mut uncertain: SortedMap<i128, u64> = SortedMap::new();
         for add in adds {
             if add.operation.outcome() == Kind::Ok && add.operation.end < Some(start) {
                 certain += add.delta;
@@ -494,7 +492,7 @@ fn find_non_monotonic_reads<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies:
     steps.extend(reads.iter().map(|read| (read.operation.start, Err(read))));
     sort::by_key(&mut steps[..], |(start, _)| *start);
     // Each session's sum of adds, and its highest read.
-    let mut known: BTreeMap<_, (i128, Option<&Read<'h>>)> = BTreeMap::new();
+    let mut known: SortedMap<_, (i128, Option<&Read<'h>>)> = SortedMap::new();
     for (_, step) in steps {
         match step {
             Ok(add) => known.entry(session(add.operation)).or_default().0 += add.delta,

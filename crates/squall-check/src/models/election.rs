@@ -15,13 +15,11 @@
 //!
 //! Sound; takes `n log n` steps. Result: `:leader-count` (terms with a leader), `:answer-count`.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, NO_LEADER, OpRef, TERM_WENT_BACK, TWO_LEADERS};
 use crate::base::describe;
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::models::clocks::{format_name, placeholder_node, target_node};
 
@@ -88,7 +86,7 @@ fn find_anomalies(history: &History) -> Outcome {
 
 /// Finds terms with two leaders. Returns the number of terms that have a leader.
 fn check_one_leader_per_term(answers: &[LeaderResponse<'_>], found: &mut Anomalies) -> u64 {
-    let mut first: BTreeMap<i64, LeaderResponse<'_>> = BTreeMap::new();
+    let mut first: SortedMap<i64, LeaderResponse<'_>> = SortedMap::new();
     for answer in answers {
         let Some(leader) = answer.leader else { continue };
         let other = first.entry(answer.term).or_insert(*answer);
@@ -115,9 +113,9 @@ fn check_monotonic_terms(answers: &[LeaderResponse<'_>], found: &mut Anomalies) 
         moments.push((answer.op.start, at));
         moments.extend(answer.op.end.map(|end| (end, at)));
     }
-    moments.sort_unstable();
+    sort::ascending(&mut moments);
     // Each node's completed response with the highest term so far.
-    let mut highest: BTreeMap<&Value, &LeaderResponse<'_>> = BTreeMap::new();
+    let mut highest: SortedMap<&Value, &LeaderResponse<'_>> = SortedMap::new();
     for (moment, at) in moments {
         let answer = &answers[at];
         let before = highest.get(answer.node).filter(|before| before.term > answer.term);
@@ -138,7 +136,7 @@ fn check_monotonic_terms(answers: &[LeaderResponse<'_>], found: &mut Anomalies) 
 /// Finds nodes that know of no leader in the final phase, or disagree with the others.
 fn check_final_agreement(answers: &[LeaderResponse<'_>], found: &mut Anomalies) {
     let last = answers.iter().filter(|answer| answer.op.is_final());
-    let last: BTreeMap<&Value, &LeaderResponse<'_>> =
+    let last: SortedMap<&Value, &LeaderResponse<'_>> =
         last.map(|answer| (answer.node, answer)).collect();
     let highest = last.values().filter(|answer| answer.leader.is_some());
     let Some(highest) = highest.max_by_key(|answer| answer.term) else {

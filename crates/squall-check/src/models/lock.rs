@@ -24,8 +24,7 @@
 //! violations, or nil) and, if there are no errors, `:linearizable` (the result of the
 //! specification check).
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::{
     History, Kind as Ended, Operation, Operations, PROBLEMS_MAX, Problem, ProblemCode, Process,
     Value,
@@ -35,7 +34,6 @@ use crate::base::anomaly::{
     Anomalies, Anomaly, Class, FOREIGN_RELEASE, MUTUAL_EXCLUSION, OpRef, STALE_WRITE_ACCEPTED,
     TOKEN_NOT_INCREASING, TOKEN_REUSED,
 };
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Verdict};
 use crate::engines::linear;
 
@@ -103,7 +101,7 @@ pub fn check(history: &History, kind: Kind, options: &linear::Options) -> Outcom
         Vec::new()
     };
     let mut anomalies = Anomalies::default();
-    let mut by_key: BTreeMap<&Value, Vec<LockOp<'_>>> = BTreeMap::new();
+    let mut by_key: SortedMap<&Value, Vec<LockOp<'_>>> = SortedMap::new();
     for step in &steps {
         by_key.entry(step.key).or_default().push(*step);
     }
@@ -187,7 +185,7 @@ fn parse_lock_op<'h>(op: &'h Operation<'h>, is_keyed: bool) -> Option<LockOp<'h>
 /// Finds releases by a process that has not acquired the lock since it last released it.
 fn find_non_holder_releases(steps: &[LockOp<'_>], limit: usize, found: &mut Anomalies) {
     // Each process's highest possible hold count, and its last release.
-    let mut held: BTreeMap<&Process, (usize, Option<&Operation<'_>>)> = BTreeMap::new();
+    let mut held: SortedMap<&Process, (usize, Option<&Operation<'_>>)> = SortedMap::new();
     for step in steps {
         let is_ok = step.op.outcome() == Ended::Ok;
         let (count, last) = held.entry(&step.op.invocation.process).or_default();
@@ -227,7 +225,7 @@ fn find_overlaps(steps: &[LockOp<'_>], limit: usize, found: &mut Anomalies) {
     }
     sort::by_key(&mut moments[..], |(place, _)| *place);
     // The definite holders, each with its hold count and first acquire.
-    let mut holders: BTreeMap<&Process, (usize, &Operation<'_>)> = BTreeMap::new();
+    let mut holders: SortedMap<&Process, (usize, &Operation<'_>)> = SortedMap::new();
     for (_, step) in &moments {
         let process = &step.op.invocation.process;
         if step.action == LockAction::Release {

@@ -14,8 +14,7 @@
 //! therefore counts as exceeded only by a margin of three standard deviations for a sample of that
 //! size: 1.5 √n keys. Result: `:moved-percent` and `:fullest-percent`, the maximum of each.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, TOO_MANY_MOVED, TWO_PLACES, UNBALANCED};
@@ -28,7 +27,7 @@ const FORMAT_HINT: &str =
     "expected {\"key\":K,\"servers\":[…],\"server\":S}, where S is one of the servers";
 
 /// The first response for each key, for one set of servers.
-type Placements<'h> = BTreeMap<&'h Value, (&'h Value, &'h Operation<'h>)>;
+type Placements<'h> = SortedMap<&'h Value, (&'h Value, &'h Operation<'h>)>;
 
 /// Checks a history of `place` requests.
 #[must_use]
@@ -44,7 +43,7 @@ pub(crate) const REPORT_FIELDS: describe::DisplayFields =
 
 fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
-    let mut all: BTreeMap<BTreeSet<&Value>, Placements<'_>> = BTreeMap::new();
+    let mut all: SortedMap<SortedSet<&Value>, Placements<'_>> = SortedMap::new();
     let (mut found, mut problems, mut compared) = (Anomalies::default(), Vec::new(), 0_usize);
     for op in operations.list.iter().filter(|op| op.f() == "place" && op.outcome() == Kind::Ok) {
         let Some((key, servers, server)) = parse_placement(op) else {
@@ -65,7 +64,7 @@ fn find_anomalies(history: &History) -> Outcome {
     for (servers, answers) in &all {
         fullest = fullest.max(check_balance(servers, answers, &mut found));
         let has_one_more =
-            |more: &BTreeSet<&Value>| more.len() == servers.len() + 1 && more.is_superset(servers);
+            |more: &SortedSet<&Value>| more.len() == servers.len() + 1 && servers.is_subset(more);
         for (_, after) in all.iter().filter(|(more, _)| has_one_more(more)) {
             moved = moved.max(check_key_movement(servers.len(), [answers, after], &mut found));
         }
@@ -90,9 +89,9 @@ fn find_anomalies(history: &History) -> Outcome {
 /// Returns the key, the set of servers and the chosen server.
 fn parse_placement<'h>(
     op: &'h Operation<'h>,
-) -> Option<(&'h Value, BTreeSet<&'h Value>, &'h Value)> {
+) -> Option<(&'h Value, SortedSet<&'h Value>, &'h Value)> {
     let request = &op.invocation.value;
-    let servers: BTreeSet<_> = request.get("servers")?.as_list()?.iter().collect();
+    let servers: SortedSet<_> = request.get("servers")?.as_list()?.iter().collect();
     let server = op.value().get("server").filter(|server| servers.contains(server))?;
     Some((request.get("key")?, servers, server))
 }
@@ -112,11 +111,11 @@ fn is_underloaded(count: usize, keys: usize, servers: usize) -> bool {
 
 /// Checks the balance of keys, and returns the percentage of keys on the fullest server.
 fn check_balance(
-    names: &BTreeSet<&Value>,
+    names: &SortedSet<&Value>,
     answers: &Placements<'_>,
     found: &mut Anomalies,
 ) -> usize {
-    let mut counts: BTreeMap<&Value, usize> = names.iter().map(|name| (*name, 0)).collect();
+    let mut counts: SortedMap<&Value, usize> = names.iter().map(|name| (*name, 0)).collect();
     answers.values().for_each(|(server, _)| *counts.entry(server).or_default() += 1);
     let counts = || counts.iter().map(|(server, count)| (*server, *count));
     let Some(fullest) = counts().max_by_key(|(_, count)| *count) else { return 0 };

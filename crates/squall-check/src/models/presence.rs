@@ -16,8 +16,7 @@
 //! last request got no response. Result: `:shown-count` and `:gone-count`, the number of times that
 //! each rule was tested.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, Class, GHOST, NOT_SHOWN, format_client};
@@ -74,7 +73,7 @@ pub(crate) const REPORT_FIELDS: describe::DisplayFields = &[("alive", &["user"])
 fn find_anomalies(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
     let (mut heartbeats, mut problems) =
-        (BTreeMap::<&Value, Vec<Heartbeat<'_>>>::new(), Vec::new());
+        (SortedMap::<&Value, Vec<Heartbeat<'_>>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| op.f() == "alive") {
         let Some(user) = op.invocation.value.get("user") else {
             problems.push(op.malformed_value_problem(FORMAT_HINT));

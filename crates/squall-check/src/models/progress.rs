@@ -9,8 +9,7 @@
 //!
 //! Result: `:by-node`, per node `:asked-count` and `:answered-count`.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{History, Kind, Name, Operation, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, NO_PROGRESS, OpRef};
@@ -23,7 +22,7 @@ const STATE_ERRORS: &[&str] = &["key-does-not-exist", "key-already-exists", "pre
 #[must_use]
 pub fn check(history: &History) -> Outcome {
     let operations = history.operations();
-    let mut by_node: BTreeMap<Name, Vec<&Operation<'_>>> = BTreeMap::new();
+    let mut by_node: SortedMap<Name, Vec<&Operation<'_>>> = SortedMap::new();
     for operation in operations.list.iter().filter(|operation| operation.is_final()) {
         if let Some(node) = &operation.invocation.node {
             by_node.entry(node.clone()).or_default().push(operation);

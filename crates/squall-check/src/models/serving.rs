@@ -9,8 +9,7 @@
 //! One serving node at a time is enough for both checks, because followers may reject requests
 //! instead of forwarding them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{History, Kind, Operation, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, MOSTLY_REFUSED, OpRef, UNAVAILABLE};
@@ -71,9 +70,9 @@ pub fn check_without_faults(
     let recovering =
         |span: &FaultSpan| FaultSpan { end_ns: span.end_ns.saturating_add(recovery_ns), ..*span };
     let mut faults: Vec<_> = faults.iter().map(recovering).collect();
-    faults.sort_unstable();
+    sort::ascending(&mut faults);
     // Keyed by the number of earlier faults, and by function; `None` stands for all functions.
-    let mut groups: BTreeMap<(usize, Option<&str>), RequestSamples<'_>> = BTreeMap::new();
+    let mut groups: SortedMap<(usize, Option<&str>), RequestSamples<'_>> = SortedMap::new();
     let (mut begun, mut calm_ns) = (0, 0);
     for op in operations.list.iter().filter(|op| is_request(op)) {
         while let Some(span) = faults.get(begun).filter(|it| it.begin_ns <= op.invocation.time) {
@@ -154,7 +153,7 @@ pub fn check_during_outages(
 ) -> Outcome {
     let operations = history.operations();
     let requests: Vec<_> = operations.list.iter().filter(|op| is_request(op)).collect();
-    let (mut found, mut untested) = (Anomalies::default(), BTreeSet::new());
+    let (mut found, mut untested) = (Anomalies::default(), SortedSet::new());
     for Outage { node, span } in outages {
         let from_ns = span.begin_ns.saturating_add(failover_ns);
         let sample = |op: &&Operation<'_>| {
@@ -224,8 +223,8 @@ fn count_served(samples: &RequestSamples<'_>) -> usize {
 
 fn group_by_node<'h>(
     samples: impl Iterator<Item = (&'h Operation<'h>, bool)>,
-) -> BTreeMap<Option<&'h str>, RequestSamples<'h>> {
-    let mut nodes: BTreeMap<_, RequestSamples<'h>> = BTreeMap::new();
+) -> SortedMap<Option<&'h str>, RequestSamples<'h>> {
+    let mut nodes: SortedMap<_, RequestSamples<'h>> = SortedMap::new();
     for sample in samples {
         nodes.entry(sample.0.invocation.node.as_deref()).or_default().push(sample);
     }

@@ -1,12 +1,11 @@
 //! Statistics on a history: operation outcomes, availability and client exceptions.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
+use squall_collections::{SortedMap, sort};
 use squall_history::{Event, History, Kind, Name, Value};
 
 use crate::base::anomaly::{Anomaly, OpRef, UNAVAILABLE};
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
 /// Functions that are not required to succeed.
@@ -53,7 +52,7 @@ impl Counts {
 #[must_use]
 pub fn check(history: &History, refusals_count: &[Name]) -> Outcome {
     let mut all = Counts::default();
-    let mut by_f: BTreeMap<&Name, Counts> = BTreeMap::new();
+    let mut by_f: SortedMap<&Name, Counts> = SortedMap::new();
     for event in history.events.iter().filter(|event| event.process.is_client()) {
         all.add(event.kind);
         by_f.entry(&event.f).or_default().add(event.kind);
@@ -139,7 +138,7 @@ fn fraction(part: u64, whole: u64) -> Value {
 /// :example}`, omitted if empty.
 #[must_use]
 pub fn exceptions(history: &History) -> Outcome {
-    let mut by_class: BTreeMap<&Value, (u64, &Event)> = BTreeMap::new();
+    let mut by_class: SortedMap<&Value, (u64, &Event)> = SortedMap::new();
     for event in history.events.iter().filter(|event| event.kind == Kind::Info) {
         if let Some(exception) = &event.exception {
             let class = exception.get("class").unwrap_or(exception);

@@ -19,15 +19,13 @@
 //! take effect at any later time, even between two final reads. Sound, and complete for these
 //! rules. All but the last rule take n log n time. Result: `:read-count`, `:final-read-count`.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{
     ABORTED_READ, Anomalies, Anomaly, Class, DIVERGED, FORGOTTEN_WRITE, FUTURE_READ, STALE_READ,
     THIN_AIR_READ, format_client,
 };
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::linear::{self, NilRead};
 
@@ -96,7 +94,7 @@ type Op<'h> = &'h Operation<'h>;
 #[derive(Default)]
 struct KeyOps<'h> {
     /// Writes and deletes, grouped by value and in order of invocation.
-    writes: BTreeMap<&'h Value, Writes<'h>>,
+    writes: SortedMap<&'h Value, Writes<'h>>,
     /// The end positions of the acknowledged writes, sorted. Each is paired with the
     /// latest-starting write that had ended by then.
     acknowledged: Vec<(usize, Op<'h>)>,
@@ -123,7 +121,7 @@ fn write_end_position(write: Op<'_>) -> usize {
 #[must_use]
 pub fn check(history: &History, promise: StoreGuarantee, options: &linear::Options) -> Outcome {
     let operations = history.operations();
-    let (mut keys, mut problems) = (BTreeMap::<&Value, KeyOps<'_>>::new(), Vec::new());
+    let (mut keys, mut problems) = (SortedMap::<&Value, KeyOps<'_>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| ["read", "write", "delete"].contains(&op.f())) {
         let is_read = op.f() == "read";
         let has_value = is_read && op.outcome() == Kind::Ok;

@@ -12,13 +12,12 @@
 //! frequent), `:range` (lowest and highest id, or nils if there are none).
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, DUPLICATE_ID, ID_GAP, NON_MONOTONIC_ID, OpRef};
 use crate::base::intern::DeterministicMap;
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
 /// Maximum number of ids listed in `:duplicated`.
@@ -103,7 +102,7 @@ pub fn check(history: &History, options: &Options) -> Outcome {
 fn find_duplicate_in_batches<'h>(
     acknowledged: &[(&'h Value, &Operation<'h>)],
 ) -> Option<&'h Value> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for (id, _) in acknowledged {
         let numbers = id.as_list().filter(|list| list.len() > 2)?;
         for number in numbers {
@@ -119,10 +118,10 @@ fn find_duplicate_in_batches<'h>(
 /// Returns the ids that were issued more than once, each with its operations.
 fn find_duplicates<'h>(
     given: &[(&'h Value, &'h Operation<'h>)],
-) -> BTreeMap<&'h Value, Vec<&'h Operation<'h>>> {
+) -> SortedMap<&'h Value, Vec<&'h Operation<'h>>> {
     let mut first: DeterministicMap<&Value, &Operation<'_>> = DeterministicMap::default();
     first.reserve(given.len());
-    let mut duplicates: BTreeMap<&Value, Vec<&Operation<'_>>> = BTreeMap::new();
+    let mut duplicates: SortedMap<&Value, Vec<&Operation<'_>>> = SortedMap::new();
     for &(id, operation) in given {
         if let Some(first) = first.insert(id, operation) {
             duplicates.entry(id).or_insert_with(|| vec![first]).push(operation);
@@ -199,7 +198,7 @@ fn check_no_gaps(
 }
 
 /// Returns the most frequently duplicated ids, with their counts.
-fn most_duplicated_ids(duplicates: &BTreeMap<&Value, Vec<&Operation<'_>>>) -> Value {
+fn most_duplicated_ids(duplicates: &SortedMap<&Value, Vec<&Operation<'_>>>) -> Value {
     let mut list: Vec<(&Value, usize)> =
         duplicates.iter().map(|(id, given)| (*id, given.len())).collect();
     sort::by_key(&mut list[..], |&(_, count)| Reverse(count));

@@ -1,7 +1,8 @@
 //! Log recovery: follows the chain of segments, replays it, and discards any torn tail.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
+use squall_collections::SortedMap;
 use squall_node::DiskError;
 
 use super::record::{self, ALIGN, RecordType};
@@ -11,7 +12,7 @@ use crate::device::{Device, FileId};
 use crate::store::{TrustLevel, name_checksum};
 
 /// All segments of a log that are on the disk, by epoch.
-type SegmentsByEpoch = BTreeMap<u32, LoadedSegment>;
+type SegmentsByEpoch = SortedMap<u32, LoadedSegment>;
 
 /// The granularity at which the zeros at the end of a segment are skipped.
 const ZERO_SKIP_BYTES: usize = 512;

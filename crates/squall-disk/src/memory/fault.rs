@@ -1,7 +1,6 @@
 //! Simulated disk faults other than power loss.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::{DiskError, draw_key, random_word};
 
 use super::MemoryDevice;
@@ -62,7 +61,7 @@ pub(super) struct Faults {
     /// lost data.
     pub(super) has_failed: bool,
     /// The corruption that overlays each damaged sector.
-    damage: BTreeMap<(FileId, u64), SectorDamage>,
+    damage: SortedMap<(FileId, u64), SectorDamage>,
 }
 
 #[derive(Clone, Debug)]

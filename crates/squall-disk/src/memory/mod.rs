@@ -3,8 +3,7 @@
 mod fault;
 mod power_loss;
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::DiskError;
 
 pub use self::fault::DiskFault;
@@ -22,8 +21,8 @@ use crate::device::{Device, FileId, SECTOR_BYTES, SyncMark};
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDevice {
     files: Vec<FileImage>,
-    names: BTreeMap<String, FileId>,
-    durable_names: BTreeMap<String, FileId>,
+    names: SortedMap<String, FileId>,
+    durable_names: SortedMap<String, FileId>,
     pending: Vec<Change>,
     /// The concatenated bytes of the pending writes.
     pending_data: Vec<u8>,

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use squall_collections::sort;
+
 use super::literals;
 use super::write::is_keyword_name;
 use crate::lookalikes::{find_typographic_quote, non_ascii_space_len};
@@ -213,7 +215,7 @@ impl<'a> EdnReader<'a> {
             "" => keys.collect(),
             _ => keys.map(|key| qualify_key(namespace, key)).collect(),
         };
-        keys.sort();
+        sort::ascending(&mut keys);
         let twice = keys.windows(2).find(|pair| pair[0] == pair[1]);
         Ok(twice.map(|pair| pair[0].clone()).unwrap_or_default())
     }

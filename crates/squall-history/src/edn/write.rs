@@ -1,5 +1,7 @@
 //! Formats a [`Value`] as EDN, either on one line or pretty-printed.
 
+use squall_collections::sort;
+
 use super::literals::is_tag_entry;
 use crate::json::{push_display, push_integer};
 use crate::lookalikes::non_ascii_space_len;
@@ -164,7 +166,7 @@ fn write_items<'v>(
 
 fn sorted_refs(items: &[Value]) -> Vec<&Value> {
     let mut items: Vec<&Value> = items.iter().collect();
-    items.sort();
+    sort::ascending(&mut items);
     items
 }
 

@@ -9,7 +9,7 @@
 //! | `[["send","k",[0,7]]]` | `[["send","k",7]]` |
 //! | `[["poll",{"k":[[0,7]]}]]` | `[["poll"]]` |
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use super::keys::{KEY_FIELDS, unkeyed_value};
 use super::results::{find_result_field, returns_argument_and_result};
@@ -110,7 +110,7 @@ fn has_fencing_tokens(events: &[Event], has_keys: bool) -> Result<bool, (usize, 
     });
     let mut acquired = acquired.filter_map(|(at, event)| Some((at, event, inner(event)?)));
     let Some((place, first, number)) = acquired.next() else { return Ok(false) };
-    let mut own: BTreeMap<&Process, i64> = BTreeMap::from([(&first.process, number)]);
+    let mut own: SortedMap<&Process, i64> = SortedMap::from([(&first.process, number)]);
     let (mut keeps, mut changes, mut differs) = (false, false, false);
     let mut is_own = first.process == Process::Client(number);
     for (_, event, other) in acquired {

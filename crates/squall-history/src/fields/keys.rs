@@ -1,6 +1,6 @@
 //! Recognizes keys under field names other than `key`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use squall_collections::{SortedMap, SortedSet};
 
 use super::outcomes::{LoggedOutcome, normalize_name};
 use crate::event::{Event, History, Kind, Name};
@@ -130,7 +130,7 @@ fn is_likely_key_field(events: &[Event], name: &str) -> bool {
         event.other.iter().find(|(field, _)| field == name).map(|(_, value)| value.clone())
     };
     let Some(objects) = requests().map(object).collect::<Option<Vec<_>>>() else { return false };
-    let different: BTreeSet<_> = objects.iter().collect();
+    let different: SortedSet<_> = objects.iter().collect();
     if different.len() < 2 || different.len() == objects.len() {
         return false;
     }
@@ -139,8 +139,8 @@ fn is_likely_key_field(events: &[Event], name: &str) -> bool {
     }
     // Be stricter with unknown names: a field that is constant per client describes the client, and
     // a number may be a counter.
-    let by_client: BTreeSet<_> = requests().map(|event| &event.process).zip(&objects).collect();
-    let clients: BTreeSet<_> = requests().map(|event| &event.process).collect();
+    let by_client: SortedSet<_> = requests().map(|event| &event.process).zip(&objects).collect();
+    let clients: SortedSet<_> = requests().map(|event| &event.process).collect();
     let names = || different.iter().all(|object| object.as_text().is_some());
     let is_named_so = ["id", "key", "name"].iter().any(|end| normalize_name(name).ends_with(end));
     by_client.len() > clients.len()
@@ -154,7 +154,7 @@ fn is_likely_key_field(events: &[Event], name: &str) -> bool {
 fn find_key_field(events: &[Event]) -> Option<&'static str> {
     let invocations =
         events.iter().filter(|event| event.kind == Kind::Invoke && event.process.is_client());
-    let mut fields = KEY_FIELDS.map(|name| (name, 0, BTreeSet::new()));
+    let mut fields = KEY_FIELDS.map(|name| (name, 0, SortedSet::new()));
     for event in invocations {
         let steps = event.value.as_list().unwrap_or_default();
         if event.f == "txn" || !steps.is_empty() && steps.iter().all(is_transaction_step) {
@@ -183,7 +183,7 @@ fn pair_values_with_keys(events: &mut [Event], name: &str) {
 /// Converts values such as `{"key":"x","value":1}` to pairs, if all invocations have that shape.
 fn unpack_key_value_objects(events: &mut [Event]) -> bool {
     let parts = |value: &Value| -> Option<(Value, Value)> {
-        let pairs: BTreeMap<&str, &Value> = value
+        let pairs: SortedMap<&str, &Value> = value
             .as_pairs()?
             .into_iter()
             .map(|(name, value)| Some((name.as_text()?, value)))

@@ -21,13 +21,13 @@ mod results;
 pub(crate) mod spans;
 mod transactions;
 
+use squall_collections::SortedMap;
+
 pub use keys::{keyed_by_any_field, keyed_by_common_field};
 pub use outcomes::{
     FailureField, LoggedOutcome, downgrade_ok_on_error, indicates_error, normalize_name,
 };
 pub use results::{is_known_field, leftover_result_field, returns_argument_and_result};
-
-use std::collections::BTreeMap;
 
 use crate::event::{Event, Kind, Name, Process};
 use crate::jsonl::ParsedHistory;
@@ -73,7 +73,7 @@ fn fill_completion_functions(events: &mut [Event]) {
     if !events.iter().any(is_unnamed) || events.iter().all(|event| event.f.is_empty()) {
         return;
     }
-    let mut begun: BTreeMap<Process, Name> = BTreeMap::new();
+    let mut begun: SortedMap<Process, Name> = SortedMap::new();
     for event in events {
         if event.kind == Kind::Invoke {
             begun.insert(event.process.clone(), event.f.clone());

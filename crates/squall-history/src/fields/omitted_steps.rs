@@ -6,7 +6,7 @@
 //! | `[["r","x",null],["w","y",1]]` | `[["r","x",1]]` | `[["r","x",1],["w","y",1]]` |
 //! | `[["r","x",null]]` | `[]` | no value: the read's result is unknown |
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use crate::event::{Event, History, Kind, Process};
 use crate::event_fields::is_transaction_step;
@@ -25,7 +25,7 @@ pub(super) fn fill_omitted_steps(history: &mut History) {
         return;
     }
     // The position of each process's last invocation.
-    let mut invoked: BTreeMap<&Process, usize> = BTreeMap::new();
+    let mut invoked: SortedMap<&Process, usize> = SortedMap::new();
     let mut found = Vec::new();
     for (place, event) in history.events.iter().enumerate() {
         if event.kind == Kind::Invoke {

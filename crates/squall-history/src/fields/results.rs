@@ -6,7 +6,7 @@
 //! | `ok` with `"output":5`, and no value or the argument again | `"value":5` |
 //! | `ok` of a `write` with `"result":"stored"` | no value: a write returns none |
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use crate::event::{Event, History, Kind, Process};
 use crate::event_fields::is_transaction_step;
@@ -114,7 +114,7 @@ pub(super) fn move_results_to_values(history: &mut History) {
     }
     let has_keys = has_keys(history);
     // The argument of each process's last invocation.
-    let mut invoked: BTreeMap<Process, Value> = BTreeMap::new();
+    let mut invoked: SortedMap<Process, Value> = SortedMap::new();
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
         if event.kind == Kind::Invoke {
             invoked.insert(event.process.clone(), event.value.clone());

@@ -14,7 +14,7 @@
 //! Only the order of the times matters, so any consistent unit works. At equal times, starts are
 //! ordered before ends, so the operations count as concurrent unless they belong to one client.
 
-use std::collections::BTreeMap;
+use squall_collections::{SortedMap, sort};
 
 use crate::edn::parse_unix_nanos;
 use crate::event::{Event, Kind, Name, Process};
@@ -230,7 +230,7 @@ struct ClientState {
 struct SpanSplitter {
     time_fields: TimeFields,
     /// The lanes of each process. Threads that share a name become separate clients.
-    lanes: BTreeMap<Process, Vec<ClientState>>,
+    lanes: SortedMap<Process, Vec<ClientState>>,
     /// Per operation: whether it ended at the same time as its client started the next one.
     touches_next: Vec<bool>,
 }
@@ -253,7 +253,7 @@ impl SpanSplitter {
             return Err(refused(0, &history.events[0], &hint));
         }
         self.touches_next = vec![false; spans.len()];
-        spans.sort_by(|a, b| (&a.begin, &a.end).cmp(&(&b.begin, &b.end)));
+        sort::by(&mut spans, |a, b| (&a.begin, &a.end).cmp(&(&b.begin, &b.end)));
         let has_keys = history.header.check.get("independent").is_some();
         let conventions = ValueConventions::infer(&history.events, has_keys)
             .map_err(|(place, hint)| refused(place, &history.events[place], &hint))?;
@@ -278,7 +278,7 @@ impl SpanSplitter {
                 *turn = u32::MAX;
             }
         }
-        moments.sort_by(|a, b| (a.0, a.1).cmp(&(b.0, b.1)));
+        sort::by(&mut moments, |a, b| (a.0, a.1).cmp(&(b.0, b.1)));
         // If any time has a fraction, whole numbers are in seconds too.
         let are_seconds = moments.iter().any(|(time, ..)| matches!(time, Value::Number(_)));
         let mut split = ParsedHistory { problems, lines_skipped, ..ParsedHistory::default() };

@@ -12,7 +12,7 @@
 //!
 //! Either all transactions in a history are converted, or none are.
 
-use std::collections::BTreeMap;
+use squall_collections::{SortedMap, sort};
 
 use crate::event::{Event, History, Kind, Name, Process};
 use crate::value::Value;
@@ -89,7 +89,7 @@ pub(super) fn normalize_transactions(history: &mut History) {
     let Some(mut all) = clients().map(steps).collect::<Option<Vec<_>>>() else { return };
     convert_numeric_keys(&mut all);
     // The position of each process's last invocation.
-    let mut invoked: BTreeMap<&Process, usize> = BTreeMap::new();
+    let mut invoked: SortedMap<&Process, usize> = SortedMap::new();
     for (at, event) in clients().enumerate() {
         if event.kind == Kind::Invoke {
             invoked.insert(&event.process, at);
@@ -191,7 +191,7 @@ impl StepParser {
         for (name, given) in members.iter() {
             steps.extend(self.parse_arguments(parse_function(name.as_text()?)?, given)?);
         }
-        steps.sort_by_key(|step| !step.is_read());
+        sort::by_key(&mut steps, |step| !step.is_read());
         Some(steps)
     }
 

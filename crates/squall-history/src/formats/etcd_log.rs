@@ -10,7 +10,7 @@
 //! from the invocation. A nil read means that nothing has been written yet, and a failed cas means
 //! that the comparison failed.
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use super::jepsen_log;
 use crate::event::Kind;
@@ -46,7 +46,7 @@ fn event_offset(line: &str) -> Option<usize> {
 pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
     let mut read = jepsen_log::read_lines(text, event_offset)?;
     // The argument of the last invocation of each process.
-    let mut arguments = BTreeMap::new();
+    let mut arguments = SortedMap::new();
     for event in read.history.events.iter_mut().filter(|event| event.process.is_client()) {
         if event.kind == Kind::Invoke {
             arguments.insert(event.process.clone(), event.value.clone());

@@ -1,6 +1,6 @@
 //! Builds histories whose transactions are ordered only within each session, not in real time.
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use crate::event::{Event, Kind, Process};
 use crate::jsonl::ParsedHistory;
@@ -32,7 +32,7 @@ impl Transaction {
 #[derive(Default)]
 pub(super) struct Sessions {
     transactions: Vec<(i64, Transaction)>,
-    indices: BTreeMap<(i64, i64), usize>,
+    indices: SortedMap<(i64, i64), usize>,
     problems: Vec<Problem>,
     pub(super) comments_count: usize,
 }

@@ -2,11 +2,12 @@
 //! outputs and outgoing messages. It is compiled once for all nodes.
 
 use alloc::borrow::Cow;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::cell::Cell;
+
+use squall_collections::{SortedMap, SortedSet};
 
 use super::calls::{Call, CallId, CallTimer};
 use super::monotonic_map::MonotonicMap;
@@ -57,12 +58,12 @@ pub(crate) struct DriverBase {
     pub(crate) moment: Moment,
     draws: Cell<u64>,
     timers_armed: u64,
-    buggified: BTreeMap<&'static str, u64>,
+    buggified: SortedMap<&'static str, u64>,
     name_hash_cache: NameHashCache,
     /// The reason for halting, if the node halts at the end of this step.
     pub(crate) halt_reason: Option<String>,
     /// The goals that have already been declared to the runtime.
-    pub(crate) goals: BTreeSet<&'static str>,
+    pub(crate) goals: SortedSet<&'static str>,
     pub(super) derives_lineage: bool,
     send_counts: Vec<(ActorId, u64, u64)>,
     /// The index of the first effect of this step that may have to wait for a sync.
@@ -84,8 +85,8 @@ pub(crate) struct DriverBase {
     pub(super) call_id_counter: u64,
     pub(super) calls: MonotonicMap<CallId, Call>,
     /// The open quorum calls.
-    pub(super) quorums: BTreeSet<CallId>,
-    pub(super) calls_by_msg_id: BTreeMap<u64, CallId>,
+    pub(super) quorums: SortedSet<CallId>,
+    pub(super) calls_by_msg_id: SortedMap<u64, CallId>,
     pub(super) new_calls: Vec<CallId>,
 
     /// Calls that have ended, in order, and that the node has not been given yet.
@@ -153,10 +154,10 @@ impl DriverBase {
             moment,
             draws: Cell::new(0),
             timers_armed: 0,
-            buggified: BTreeMap::new(),
+            buggified: SortedMap::new(),
             name_hash_cache: NameHashCache::default(),
             halt_reason: None,
-            goals: BTreeSet::new(),
+            goals: SortedSet::new(),
             derives_lineage: true,
             send_counts: Vec::new(),
             first_effect: 0,
@@ -173,8 +174,8 @@ impl DriverBase {
             msg_id_counter: (u64::from(incarnation) << 32).max(1),
             call_id_counter: 0,
             calls: MonotonicMap::new(),
-            quorums: BTreeSet::new(),
-            calls_by_msg_id: BTreeMap::new(),
+            quorums: SortedSet::new(),
+            calls_by_msg_id: SortedMap::new(),
             new_calls: Vec::new(),
             finished: Vec::new(),
             scratch: Vec::new(),

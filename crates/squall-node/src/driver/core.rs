@@ -1,10 +1,12 @@
 //! The part of a driver that holds the node's own types: timer values, the continuations of open
 //! calls, and inputs that are ready for the handler.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::vec::Vec;
 use core::ops::{Deref, DerefMut};
+
+use squall_collections::SortedMap;
 
 use super::base::{DriverBase, EncodedMessage};
 use super::calls::CallId;
@@ -27,7 +29,7 @@ const EXPIRED_MAX: usize = 16;
 /// - `pending` has a row for each open call of `base`.
 pub(crate) struct DriverCore<N: Node> {
     pub(crate) base: DriverBase,
-    timers: BTreeMap<N::Timer, Token>,
+    timers: SortedMap<N::Timer, Token>,
     pub(super) due: MonotonicMap<Token, N::Timer>,
     pending: MonotonicMap<CallId, OpenCall<N>>,
     pub(super) ready: VecDeque<Input<N>>,
@@ -44,7 +46,7 @@ struct Responses<M> {
 impl<N: Node> DriverCore<N> {
     pub(super) fn new(identity: Identity, rules: Rules) -> Self {
         let (base, timers, ready) =
-            (DriverBase::new(identity, rules), BTreeMap::new(), VecDeque::new());
+            (DriverBase::new(identity, rules), SortedMap::new(), VecDeque::new());
         Self { base, timers, due: MonotonicMap::new(), pending: MonotonicMap::new(), ready }
     }
 

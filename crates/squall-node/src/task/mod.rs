@@ -14,7 +14,6 @@ mod command;
 mod cx;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cell::RefCell;
@@ -22,6 +21,8 @@ use core::fmt;
 use core::future::Future;
 use core::pin::Pin;
 use core::task::{Context, Poll, Waker};
+
+use squall_collections::{SortedMap, SortedSet};
 
 use self::command::{Command, OpResult};
 pub use self::cx::{Cx, StoredRecord};
@@ -60,7 +61,7 @@ type Task = Pin<Box<dyn Future<Output = ()>>>;
 /// An adapter that implements [`Node`] for an `async` node.
 pub struct Async<A: AsyncNode> {
     shared: Rc<RefCell<SharedState<A>>>,
-    tasks: BTreeMap<TaskId, Task>,
+    tasks: SortedMap<TaskId, Task>,
     task_id_counter: TaskId,
 }
 
@@ -72,12 +73,12 @@ pub(crate) struct SharedState<A: AsyncNode> {
     pub(crate) op_id_counter: OpId,
     pub(crate) commands: Vec<Command<A::Message>>,
     pub(crate) spawned: Vec<Task>,
-    pub(crate) results: BTreeMap<OpId, OpResult<A::Message>>,
+    pub(crate) results: SortedMap<OpId, OpResult<A::Message>>,
     pub(crate) running: TaskId,
     /// The task that is waiting for each operation. Dropping a future removes its entry.
-    pub(crate) waiting: BTreeMap<OpId, TaskId>,
+    pub(crate) waiting: SortedMap<OpId, TaskId>,
     /// Tasks to poll, because an operation that they were waiting for has completed.
-    pub(crate) woken: BTreeSet<TaskId>,
+    pub(crate) woken: SortedSet<TaskId>,
 }
 
 impl<A: AsyncNode> Async<A> {
@@ -90,12 +91,12 @@ impl<A: AsyncNode> Async<A> {
             op_id_counter: 0,
             commands: Vec::new(),
             spawned: Vec::new(),
-            results: BTreeMap::new(),
+            results: SortedMap::new(),
             running: 0,
-            waiting: BTreeMap::new(),
-            woken: BTreeSet::new(),
+            waiting: SortedMap::new(),
+            woken: SortedSet::new(),
         };
-        Self { shared: Rc::new(RefCell::new(shared)), tasks: BTreeMap::new(), task_id_counter: 0 }
+        Self { shared: Rc::new(RefCell::new(shared)), tasks: SortedMap::new(), task_id_counter: 0 }
     }
 
     fn add_task(&mut self, task: Task) -> TaskId {

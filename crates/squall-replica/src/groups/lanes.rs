@@ -4,9 +4,10 @@
 //! other member. When the route changes, new requests are held until the old route has answered
 //! all earlier ones.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Instant, Sender};
 
 use super::{Groups, Level, ShardedService};
@@ -17,8 +18,8 @@ pub(super) type PipelineKey = (ActorId, u16);
 /// The unanswered requests of all clients. Their number is bounded by the clients' windows.
 #[derive(Clone, Debug)]
 pub(super) struct ClientPipelines<M> {
-    relayed: BTreeMap<PipelineKey, ClientPipeline>,
-    held: BTreeMap<PipelineKey, VecDeque<(Sender, M, Level)>>,
+    relayed: SortedMap<PipelineKey, ClientPipeline>,
+    held: SortedMap<PipelineKey, VecDeque<(Sender, M, Level)>>,
     /// See [`Groups::without_lanes`].
     is_disabled: bool,
 }
@@ -35,7 +36,7 @@ struct ClientPipeline {
 
 impl<M> ClientPipelines<M> {
     pub(super) const fn new() -> Self {
-        Self { relayed: BTreeMap::new(), held: BTreeMap::new(), is_disabled: false }
+        Self { relayed: SortedMap::new(), held: SortedMap::new(), is_disabled: false }
     }
 
     pub(super) fn begin_request(&mut self, key: PipelineKey, is_write: bool) {

@@ -22,13 +22,13 @@ mod scan;
 mod versions;
 
 use alloc::borrow::ToOwned;
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::{Drain, Vec};
 use core::any::Any;
 use core::fmt;
 
+use squall_collections::SortedMap;
 use squall_node::{
     ActorId, Ctx, Duration, FEATURE_LEVEL, Form, IncomingMessage, Input, Instant, Nested,
     NestingHost, Never, Node, Outgoing, Refusal, Sender, Token, View, Wire, code, scan_error,
@@ -173,27 +173,27 @@ pub struct Groups<S: ShardedService> {
     placement: Placement,
     /// The local groups, when each departing one began to leave, and how often each has been opened
     /// in this incarnation.
-    replicas: BTreeMap<u16, Nested<Replicated<S>>>,
-    leaving_since: BTreeMap<u16, Instant>,
-    open_counts: BTreeMap<u16, u32>,
+    replicas: SortedMap<u16, Nested<Replicated<S>>>,
+    leaving_since: SortedMap<u16, Instant>,
+    open_counts: SortedMap<u16, u32>,
     /// The requests of this step for each local group, which it is given together.
     inboxes: Vec<Vec<(Sender, Word<S::Message>)>>,
     /// The last entry of each group whose announcement has reached this member.
-    announced: BTreeMap<u16, Index>,
+    announced: SortedMap<u16, Index>,
     /// When this member last tried to transfer the leadership of each group.
-    last_transfer_at: BTreeMap<u16, Instant>,
+    last_transfer_at: SortedMap<u16, Instant>,
     /// The latest known term and leader of each group.
-    leaders: BTreeMap<u16, (Term, ActorId)>,
+    leaders: SortedMap<u16, (Term, ActorId)>,
     /// This member's ID, and the names of all members.
     me: ActorId,
-    names: BTreeMap<ActorId, String>,
-    peers: BTreeMap<ActorId, PeerState>,
+    names: SortedMap<ActorId, String>,
+    peers: SortedMap<ActorId, PeerState>,
     contact: ContactTracker,
-    scatter_gathers: BTreeMap<u64, ScatterGather<S::Message>>,
-    relayed: BTreeMap<u64, RelayedRequest>,
+    scatter_gathers: SortedMap<u64, ScatterGather<S::Message>>,
+    relayed: SortedMap<u64, RelayedRequest>,
     lanes: ClientPipelines<S::Message>,
     /// When this member last led each group while that group had keys.
-    last_led: BTreeMap<u16, Instant>,
+    last_led: SortedMap<u16, Instant>,
     /// The time of the last periodic check.
     last_check: Instant,
     memory_limit: Option<MemoryLimit>,
@@ -219,21 +219,21 @@ impl<S: ShardedService> Groups<S> {
             address,
             founders: usize::MAX,
             placement: Placement::new_empty(),
-            replicas: BTreeMap::new(),
-            leaving_since: BTreeMap::new(),
-            open_counts: BTreeMap::new(),
+            replicas: SortedMap::new(),
+            leaving_since: SortedMap::new(),
+            open_counts: SortedMap::new(),
             inboxes: Vec::new(),
-            announced: BTreeMap::new(),
-            last_transfer_at: BTreeMap::new(),
-            leaders: BTreeMap::new(),
+            announced: SortedMap::new(),
+            last_transfer_at: SortedMap::new(),
+            leaders: SortedMap::new(),
             me: ActorId(0),
-            names: BTreeMap::new(),
-            peers: BTreeMap::new(),
+            names: SortedMap::new(),
+            peers: SortedMap::new(),
             contact: ContactTracker::new(Instant(0)),
-            scatter_gathers: BTreeMap::new(),
-            relayed: BTreeMap::new(),
+            scatter_gathers: SortedMap::new(),
+            relayed: SortedMap::new(),
             lanes: ClientPipelines::new(),
-            last_led: BTreeMap::new(),
+            last_led: SortedMap::new(),
             last_check: Instant(0),
             memory_limit: None,
             levels: Levels::new(),

@@ -6,11 +6,11 @@
 //! snapshots, rebalancing and backups need no special handling. The write stops being pending when
 //! the local state contains it.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::binary::Reader;
 use squall_node::{Ctx, DiskError, Duration, Instant, Position, Sender};
 
@@ -40,7 +40,7 @@ const IN_FLIGHT_BYTES_MAX: u64 = 4 << 20;
 /// - Each write has a record in the log. Records before the oldest write can be compacted.
 #[derive(Clone, Debug)]
 pub(super) struct PendingWrites {
-    writes: BTreeMap<GroupKey, PendingWrite>,
+    writes: SortedMap<GroupKey, PendingWrite>,
     /// The index of the last record, the total size of all records, and the size of those before
     /// the oldest write.
     last_index: u64,
@@ -50,7 +50,7 @@ pub(super) struct PendingWrites {
     /// logs then contain their writes.
     compactable: Option<(u64, Position)>,
     /// Writes submitted to groups that have left this member, by request ID.
-    forwarded: BTreeMap<u64, (GroupKey, Version)>,
+    forwarded: SortedMap<u64, (GroupKey, Version)>,
 }
 
 #[derive(Clone, Debug)]
@@ -79,14 +79,14 @@ impl PendingWrite {
 
 impl PendingWrites {
     pub(super) const fn new() -> Self {
-        let writes = BTreeMap::new();
+        let writes = SortedMap::new();
         Self {
             writes,
             last_index: 0,
             bytes: 0,
             dropped_bytes: 0,
             compactable: None,
-            forwarded: BTreeMap::new(),
+            forwarded: SortedMap::new(),
         }
     }
 

@@ -4,9 +4,9 @@
 //! newest entry wins, so all members converge quickly. A group's membership is changed by its
 //! leader through its own log, so a stale table cannot lose data.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::binary::{Reader, put_u32, put_u64};
 use squall_node::{ActorId, WireError};
 use squall_raft::{Index, Members};
@@ -21,8 +21,8 @@ use super::Layout;
 ///   increments the counter, and the highest value wins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Placement {
-    membership_counters: BTreeMap<ActorId, u64>,
-    groups: BTreeMap<u16, (Index, Members)>,
+    membership_counters: SortedMap<ActorId, u64>,
+    groups: SortedMap<u16, (Index, Members)>,
 }
 
 /// A change to a group's membership.
@@ -38,7 +38,7 @@ pub struct Move {
 
 impl Placement {
     pub(super) const fn new_empty() -> Self {
-        Self { membership_counters: BTreeMap::new(), groups: BTreeMap::new() }
+        Self { membership_counters: SortedMap::new(), groups: SortedMap::new() }
     }
 
     /// Returns the initial placement.
@@ -126,7 +126,7 @@ impl Placement {
         can_learn: impl Fn(ActorId) -> bool,
     ) -> Option<Move> {
         let present = self.cluster_members();
-        let load: BTreeMap<_, _> = self
+        let load: SortedMap<_, _> = self
             .membership_counters
             .keys()
             .map(|&it| (it, self.groups_hosted_by(it).len()))

@@ -6,10 +6,11 @@
 //! first ensures that W replicas have that value, since a later read could otherwise return an
 //! older one.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Instant, Position, Refusal, Sender, code};
 
 use super::versions::{GroupKey, KeyAccess, QuorumMessage, Version, Versioned};
@@ -30,8 +31,8 @@ const NO_RESPONSE: u64 = 0;
 ///   requests take effect in the order the client sent them.
 #[derive(Clone, Debug)]
 pub(super) struct QuorumCoordinator<M> {
-    operations: BTreeMap<u64, Operation<M>>,
-    queues: BTreeMap<(ActorId, GroupKey), VecDeque<u64>>,
+    operations: SortedMap<u64, Operation<M>>,
+    queues: SortedMap<(ActorId, GroupKey), VecDeque<u64>>,
     /// Responses from this member's own replicas, each with the position that must be durable
     /// before it counts.
     local_responses: VecDeque<(Position, u64, QuorumMessage)>,
@@ -52,7 +53,7 @@ struct Operation<M> {
     /// The newest value that the query has found.
     newest: Versioned,
     /// The replicas that have responded in this phase, with their versions.
-    responses: BTreeMap<ActorId, Version>,
+    responses: SortedMap<ActorId, Version>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,8 +67,8 @@ enum Phase {
 impl<M> QuorumCoordinator<M> {
     pub(super) const fn new() -> Self {
         Self {
-            operations: BTreeMap::new(),
-            queues: BTreeMap::new(),
+            operations: SortedMap::new(),
+            queues: SortedMap::new(),
             local_responses: VecDeque::new(),
         }
     }
@@ -120,7 +121,7 @@ impl<S: ShardedService> Groups<S> {
             sent_at: ctx.now(),
             phase: if is_first { Phase::Querying } else { Phase::Queued },
             newest: Versioned::default(),
-            responses: BTreeMap::new(),
+            responses: SortedMap::new(),
         };
         self.quorums.operations.insert(self.last_request_id, operation);
         self.send_current_phase(ctx, self.last_request_id);

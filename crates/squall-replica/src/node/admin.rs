@@ -1,9 +1,9 @@
 //! Serves operators' requests, and keeps the group's membership in line with the member list.
 
-use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Refusal};
 use squall_raft::{EntryId, Index, Members, Term};
 
@@ -21,7 +21,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 const NOT_LEADER: &str = "this member is not the leader";
 
 /// The exports in progress, by number.
-pub(super) type Exports<S> = BTreeMap<u64, Export<S>>;
+pub(super) type Exports<S> = SortedMap<u64, Export<S>>;
 
 pub(super) enum Export<S: Service> {
     /// Waiting for a majority to confirm the leader of this term.

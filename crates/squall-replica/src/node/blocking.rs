@@ -8,9 +8,9 @@
 
 mod promptness;
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_node::{ActorId, Ctx, Duration, Instant, PeerHint, Position, Refusal, Sender, code};
 
 use super::forwarding::{PendingRequest, retryable_refusal};
@@ -38,12 +38,12 @@ type ClientResponse<S> = Result<Message<<S as Service>::Message>, Refusal>;
 /// - A parked request is in `due` and in the sets of its topics. Any other request is in `woken` or
 ///   is waiting for a response.
 pub(super) struct BlockingRequests<S: Service> {
-    requests: BTreeMap<u64, BlockingRequest<S>>,
-    by_sender: BTreeMap<Sender, u64>,
-    topics: BTreeMap<u64, Topic>,
-    due: BTreeSet<(Instant, u64)>,
+    requests: SortedMap<u64, BlockingRequest<S>>,
+    by_sender: SortedMap<Sender, u64>,
+    topics: SortedMap<u64, Topic>,
+    due: SortedSet<(Instant, u64)>,
     /// The requests to evaluate in this step.
-    woken: BTreeSet<u64>,
+    woken: SortedSet<u64>,
     /// The queries among them that a touch has woken, and the number of all queries.
     woken_queries: Vec<u64>,
     query_count: usize,
@@ -59,8 +59,8 @@ struct Topic {
     ref_count: usize,
     /// The sequence number of the topic's last touch.
     last_touch: u64,
-    commands: BTreeSet<u64>,
-    queries: BTreeSet<u64>,
+    commands: SortedSet<u64>,
+    queries: SortedSet<u64>,
 }
 
 struct BlockingRequest<S: Service> {
@@ -103,11 +103,11 @@ enum NextAction<S: Service> {
 impl<S: Service> BlockingRequests<S> {
     pub(super) const fn new() -> Self {
         Self {
-            requests: BTreeMap::new(),
-            by_sender: BTreeMap::new(),
-            topics: BTreeMap::new(),
-            due: BTreeSet::new(),
-            woken: BTreeSet::new(),
+            requests: SortedMap::new(),
+            by_sender: SortedMap::new(),
+            topics: SortedMap::new(),
+            due: SortedSet::new(),
+            woken: SortedSet::new(),
             woken_queries: Vec::new(),
             query_count: 0,
             touch_count: 0,
@@ -302,7 +302,7 @@ impl<S: Service> Group<S> {
             // This is a duplicate, and shares the original's response.
             return;
         }
-        topics.sort_unstable();
+        sort::ascending(&mut topics);
         topics.dedup();
         if self.blocking.requests.len() >= WAITS_MAX || topics.len() > TOPICS_MAX {
             let refusal =

@@ -1,10 +1,10 @@
 //! Tracks this member's clients, for states that need to know their identities and disconnects.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Ctx, Duration, Instant, Node, PeerHint, Sender};
 
 use super::{Group, Replicated};
@@ -23,14 +23,14 @@ const MEMBER_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Clients {
     /// See [`ClientPresence`](crate::presence::ClientPresence).
     era: u64,
-    connected: BTreeMap<ActorId, Client>,
+    connected: SortedMap<ActorId, Client>,
     /// Disconnected clients, each with its last request ID and the time when the leader was
     /// notified.
-    leaving: BTreeMap<Owner, (u64, Option<Instant>)>,
+    leaving: SortedMap<Owner, (u64, Option<Instant>)>,
     /// When the leader was last notified of a new era.
     era_announced_at: Option<Instant>,
     /// When this member last heard from each of the others. Used only while it leads.
-    last_seen: BTreeMap<ActorId, Instant>,
+    last_seen: SortedMap<ActorId, Instant>,
     /// The time of the last check for silent members.
     last_expiry_check: Instant,
 }
@@ -52,10 +52,10 @@ impl Clients {
     pub(super) const fn new(incarnation: u32, now: Instant) -> Self {
         Self {
             era: (incarnation as u64) << 32,
-            connected: BTreeMap::new(),
-            leaving: BTreeMap::new(),
+            connected: SortedMap::new(),
+            leaving: SortedMap::new(),
             era_announced_at: None,
-            last_seen: BTreeMap::new(),
+            last_seen: SortedMap::new(),
             last_expiry_check: now,
         }
     }
@@ -113,7 +113,7 @@ impl<S: Service> Group<S> {
         if first > self.clients.era {
             ctx.reached("replica: a member learns that its clients were expired");
             // The state treats clients that are still connected as new ones.
-            (self.clients.era, self.clients.connected) = (first, BTreeMap::new());
+            (self.clients.era, self.clients.connected) = (first, SortedMap::new());
         }
         let Some(leader) = self.leader(me) else { return };
         let is_due =

@@ -1,7 +1,6 @@
 //! Detects when a member is cut off from its group, and may therefore serve stale reads.
 
-use alloc::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Duration, Instant};
 
 /// A member is cut off after this long without contact with a majority. This exceeds both the
@@ -12,12 +11,12 @@ pub(crate) const CUT_OFF_AFTER: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug)]
 pub(crate) struct ContactTracker {
     started: Instant,
-    last_seen: BTreeMap<ActorId, Instant>,
+    last_seen: SortedMap<ActorId, Instant>,
 }
 
 impl ContactTracker {
     pub(crate) const fn new(started: Instant) -> Self {
-        Self { started, last_seen: BTreeMap::new() }
+        Self { started, last_seen: SortedMap::new() }
     }
 
     pub(crate) fn record_contact(&mut self, member: ActorId, now: Instant) {

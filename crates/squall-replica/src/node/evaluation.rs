@@ -8,8 +8,9 @@
 //! take turns with other inputs, and a slow one continues in the background while all writes wait.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 
+use squall_collections::SortedMap;
 use squall_node::{Ctx, Duration, Refusal, Sender, hash_text};
 use squall_raft::{EntryId, EntryKind, Index, Term};
 
@@ -46,7 +47,7 @@ pub(super) struct Evaluator<S: Service> {
     running: Option<RunningEvaluation<S>>,
     queue: VecDeque<QueuedRequest<S>>,
     /// The number of queued and running requests of each client, by hash of its name.
-    clients: BTreeMap<u64, usize>,
+    clients: SortedMap<u64, usize>,
     /// Whether the request that is being served comes from the queue.
     is_draining: bool,
     is_timer_set: bool,
@@ -79,7 +80,7 @@ impl<S: Service> Evaluator<S> {
             busy_time: Duration::ZERO,
             running: None,
             queue: VecDeque::new(),
-            clients: BTreeMap::new(),
+            clients: SortedMap::new(),
             is_draining: false,
             is_timer_set: false,
         }

@@ -1,10 +1,10 @@
 //! Forwards requests to the leader and relays its responses.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::{
     ActorId, CallError, Ctx, Duration, Instant, Outcome as Answered, PeerHint, Policy, Position,
     Refusal, Sender, code,
@@ -163,9 +163,9 @@ impl<S: Service> Group<S> {
         // Requests that are still waiting for the local disk are sent later, and may find a
         // connection then.
         let is_held = |it: &PendingRequest<S>| it.written > ctx.durable();
-        let (held, mut unsent): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        let (held, unsent): (SortedMap<_, _>, SortedMap<_, _>) =
             core::mem::take(&mut self.forwarded).into_iter().partition(|(_, it)| is_held(it));
-        self.awaiting_leader.append(&mut unsent);
+        self.awaiting_leader.extend(unsent);
         self.forward_target = leader.filter(|_| !held.is_empty());
         self.forwarded = held;
         let is_over = |it: &PendingRequest<S>| ctx.now().since(it.received_at) >= wait;

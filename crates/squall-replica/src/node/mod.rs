@@ -21,13 +21,13 @@ mod resume;
 mod snapshots;
 mod writes;
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::{Drain, Vec};
 use core::any::Any;
 use core::fmt;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Sender, View, code};
 use squall_raft::{EntryId, Index, Members, Raft, Term, Timer};
 
@@ -110,18 +110,18 @@ struct Group<S: Service> {
     /// The last entry that an earlier incarnation may have applied.
     replay_end: Index,
     batch: Batch<S>,
-    writes: BTreeMap<Index, ProposedWrite>,
+    writes: SortedMap<Index, ProposedWrite>,
     /// The last command of each client, by hash of its name, which the client's next read must see.
     /// Those that have been applied are removed at each heartbeat.
-    last_write_by_client: BTreeMap<u64, Index>,
+    last_write_by_client: SortedMap<u64, Index>,
     /// Reads by number and by client. Once its read index is known, a read is added to
     /// `ready_reads` and waits for that entry to be applied.
-    reads: BTreeMap<u64, PendingRead<S>>,
-    reads_by_client: BTreeSet<(u64, u64, u64)>,
-    ready_reads: BTreeSet<(Index, u64)>,
-    forwarded: BTreeMap<u64, PendingRequest<S>>,
+    reads: SortedMap<u64, PendingRead<S>>,
+    reads_by_client: SortedSet<(u64, u64, u64)>,
+    ready_reads: SortedSet<(Index, u64)>,
+    forwarded: SortedMap<u64, PendingRequest<S>>,
     /// The unanswered commands that an earlier leader may have accepted.
-    resent: BTreeSet<Sender>,
+    resent: SortedSet<Sender>,
     forward_target: Option<ActorId>,
     /// When the connection to the leader broke. The leader counts as reachable again after its next
     /// message.
@@ -131,7 +131,7 @@ struct Group<S: Service> {
     /// If there is no leader, the deadline for finding one. `awaiting_leader` holds the requests
     /// queued in the meantime.
     leader_deadline: Option<Instant>,
-    awaiting_leader: BTreeMap<u64, PendingRequest<S>>,
+    awaiting_leader: SortedMap<u64, PendingRequest<S>>,
     /// Whether requests are also queued during a leadership transfer, and after a leader is lost.
     queues_during_transfer: bool,
     /// This member's name.
@@ -320,18 +320,18 @@ impl<S: Service> Replicated<S> {
             state: Sessions::new((self.initial)(), self.options.raft.without),
             applied: Index::ZERO,
             batch: Batch::new(),
-            writes: BTreeMap::new(),
-            last_write_by_client: BTreeMap::new(),
-            reads: BTreeMap::new(),
-            reads_by_client: BTreeSet::new(),
-            ready_reads: BTreeSet::new(),
-            forwarded: BTreeMap::new(),
-            resent: BTreeSet::new(),
+            writes: SortedMap::new(),
+            last_write_by_client: SortedMap::new(),
+            reads: SortedMap::new(),
+            reads_by_client: SortedSet::new(),
+            ready_reads: SortedSet::new(),
+            forwarded: SortedMap::new(),
+            resent: SortedSet::new(),
             forward_target: None,
             leader_disconnected_at: None,
             last_request_id: 0,
             leader_deadline: Some(ctx.now() + self.options.wait),
-            awaiting_leader: BTreeMap::new(),
+            awaiting_leader: SortedMap::new(),
             queues_during_transfer: self.options.wait > Duration(0),
             name: ctx.name(me).unwrap_or_default().into(),
             leader_name: (None, String::new()),

@@ -1,9 +1,9 @@
 //! Linearizable reads. The leader provides a read index, and any member that has applied that entry
 //! can respond.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code, hash_text};
 use squall_raft::Index;
 
@@ -203,7 +203,7 @@ impl<S: Service> Group<S> {
         if numbers.is_empty() {
             return;
         }
-        let (mut view, mut sizes) = (None, BTreeMap::<u64, usize>::new());
+        let (mut view, mut sizes) = (None, SortedMap::<u64, usize>::new());
         for number in numbers {
             let Some(reading) = self.take_pending_read(number) else { continue };
             let PendingRead {

@@ -204,10 +204,9 @@ impl<S: Service> Group<S> {
         let now = ctx.now();
         let is_over = |since: Instant| now.since(since) >= timeout;
         let mut last = None;
-        while let Some(oldest) =
-            self.writes.first_entry().filter(|it| is_over(it.get().received_at))
+        while let Some((index, ProposedWrite { senders, .. })) =
+            self.writes.pop_first_if(|_, write| is_over(write.received_at))
         {
-            let (index, ProposedWrite { senders, .. }) = oldest.remove_entry();
             for from in senders.into_iter().flatten() {
                 self.respond(ctx, from, Err(indefinite_error(reason)));
             }

@@ -1,5 +1,7 @@
 mod operator_errors;
 
+use squall_collections::{SortedMap, SortedSet};
+
 use super::*;
 
 /// Returns member `me` of a three-member cluster, with a new directory whose ID is `id`.
@@ -7,7 +9,7 @@ fn new_directory(me: usize, id: u64) -> DirectoryIdentity {
     let mut directory_ids = vec![0; 3];
     directory_ids[me] = id;
     let names = ["a", "b", "c"].map(str::to_owned).to_vec();
-    let (replaced, ungrouped_members) = (Vec::new(), BTreeSet::new());
+    let (replaced, ungrouped_members) = (Vec::new(), SortedSet::new());
     let (incarnation_ids, peer_incarnations, incarnation) = (vec![100 * id], vec![(0, 0); 3], 0);
     DirectoryIdentity {
         names,
@@ -18,7 +20,7 @@ fn new_directory(me: usize, id: u64) -> DirectoryIdentity {
         expected_group: 0,
         is_in_grace_period: false,
         checkpoint: 0,
-        checkpoints: BTreeMap::new(),
+        checkpoints: SortedMap::new(),
         me,
         id,
         is_replacement: false,

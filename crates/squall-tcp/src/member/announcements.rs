@@ -1,6 +1,7 @@
 //! Delivers the node's announcements to subscribers, and bounds the memory that they hold.
 
 use mio::Token;
+use squall_collections::sort;
 use squall_node::Outgoing;
 
 use super::Runtime;
@@ -46,7 +47,7 @@ impl Runtime<'_> {
         }
         drop(announce);
         if total > limit {
-            backlogs.sort_unstable();
+            sort::ascending(&mut backlogs);
         }
         while total > limit
             && let Some((backlog, token)) = backlogs.pop()

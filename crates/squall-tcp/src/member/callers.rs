@@ -1,9 +1,10 @@
 //! Serving requests from other threads in this process.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use futures_channel::oneshot;
+use squall_collections::SortedMap;
 use squall_node::{ActorId, DriverInput, Outgoing, PeerHint, Sender};
 
 use super::protocol::EncodedRequest;
@@ -20,7 +21,7 @@ pub(super) struct Callers {
     /// Requests not yet delivered to the node.
     waiting: VecDeque<Call>,
     /// Requests that the node has not answered yet.
-    outstanding: BTreeMap<ActorId, OutstandingCall>,
+    outstanding: SortedMap<ActorId, OutstandingCall>,
 }
 
 #[derive(Debug)]
@@ -32,7 +33,7 @@ struct OutstandingCall {
 
 impl Callers {
     pub(super) fn new(mailbox: Arc<Mailbox>) -> Self {
-        Self { mailbox, waiting: VecDeque::new(), outstanding: BTreeMap::new() }
+        Self { mailbox, waiting: VecDeque::new(), outstanding: SortedMap::new() }
     }
 
     /// Returns the number of outstanding requests, each of which counts as a client.

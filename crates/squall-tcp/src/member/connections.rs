@@ -429,7 +429,7 @@ impl Runtime<'_> {
     /// Flushes each client's output in one write, and resumes paused clients if possible.
     pub(super) fn flush_clients(&mut self) {
         if !self.is_request_budget_exhausted() {
-            self.inbound.readable_clients.append(&mut self.inbound.paused);
+            self.inbound.readable_clients.extend(std::mem::take(&mut self.inbound.paused));
         }
         for token in std::mem::take(&mut self.inbound.needs_flush) {
             if let Some(connection) = self.inbound.connections.remove(&token) {

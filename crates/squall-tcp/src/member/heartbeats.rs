@@ -1,10 +1,10 @@
 //! Heartbeats between members. An open connection does not show that its peer is running, since
 //! the kernel keeps those of a frozen process open.
 
-use std::collections::BTreeMap;
 use std::time::Duration as StdDuration;
 
 use serde_json::Value;
+use squall_collections::SortedMap;
 use squall_node::{Disk, Duration, Instant};
 
 use super::Runtime;
@@ -26,7 +26,7 @@ pub(super) struct Heartbeats {
     pub(super) due: Instant,
     pub(super) published: Value,
     /// For each connected member, the time of its last message and its last heartbeat.
-    received: BTreeMap<usize, (Instant, Heartbeat)>,
+    received: SortedMap<usize, (Instant, Heartbeat)>,
 }
 
 impl Heartbeats {

@@ -14,7 +14,6 @@ mod reports;
 mod sharing;
 mod stalls;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,6 +21,7 @@ use std::time::{Duration as StdDuration, Instant as StdInstant};
 
 use mio::net::TcpListener;
 use mio::{Events, Poll, Token};
+use squall_collections::{SortedMap, SortedSet};
 use squall_disk::{DirectoryLock, FileDevice, Store, SyncMark};
 use squall_node::clock::Hybrid;
 use squall_node::{
@@ -76,7 +76,7 @@ struct Runtime<'a> {
     /// The client listener, or `None` if the door is closed.
     client_listener: Option<TcpListener>,
     /// When each log message was last emitted, for rate limiting.
-    last_logged: BTreeMap<String, Instant>,
+    last_logged: SortedMap<String, Instant>,
     reported: ReportedState,
     handles: HandleReceiver,
     callers: Callers,
@@ -123,11 +123,11 @@ struct TimeState {
 /// The inbound connections of clients and peers, and their backlog.
 struct Connections {
     /// Incoming connections, by token.
-    connections: BTreeMap<Token, Box<InboundConnection>>,
+    connections: SortedMap<Token, Box<InboundConnection>>,
     max_clients: usize,
     next_token: usize,
     /// The connection of each client actor.
-    by_actor: BTreeMap<ActorId, Token>,
+    by_actor: SortedMap<ActorId, Token>,
     /// Pending follow-up requests, each with its client and request ID.
     follow_ups: Vec<(ActorId, u64, EncodedRequest)>,
     /// Names of departed clients, available for reuse, each with its last request ID.
@@ -135,19 +135,19 @@ struct Connections {
     /// Listeners that may still have pending connections.
     ready_listeners: Vec<Token>,
     /// Member connections with unread input.
-    readable_peers: BTreeSet<Token>,
+    readable_peers: SortedSet<Token>,
     /// Client connections with unread input; `last_served` is the one that was served last.
-    readable_clients: BTreeSet<Token>,
+    readable_clients: SortedSet<Token>,
     last_served: Token,
     /// The number of requests in the batch.
     batched: usize,
     /// Total size of unanswered requests; `paused` lists the clients waiting for it to drop.
     outstanding_bytes: usize,
-    paused: BTreeSet<Token>,
+    paused: SortedSet<Token>,
     buffer: Vec<u8>,
     /// Clients with output queued in this turn.
-    needs_flush: BTreeSet<Token>,
-    stalls: BTreeMap<Token, stalls::StalledClient>,
+    needs_flush: SortedSet<Token>,
+    stalls: SortedMap<Token, stalls::StalledClient>,
     /// See [`Handle::limit_subscriber_backlog`](crate::Handle::limit_subscriber_backlog).
     backlog_limit: usize,
 }
@@ -157,7 +157,7 @@ struct Peers {
     links: Vec<Option<Link>>,
     resolver: Resolver,
     /// Disconnected members to which a request was addressed in this turn.
-    unreached: BTreeSet<usize>,
+    unreached: SortedSet<usize>,
     /// The latest incarnation number from each member's hello.
     incarnations: Vec<u32>,
     cluster: u64,

@@ -1,7 +1,6 @@
 //! Opens a member's data directory and listeners.
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -10,6 +9,7 @@ use std::{fmt, io};
 
 use mio::net::TcpListener;
 use mio::{Poll, Waker};
+use squall_collections::{SortedMap, SortedSet};
 use squall_disk::{DirectoryLock, FileDevice, Store};
 use squall_node::clock::Hybrid;
 use squall_node::{
@@ -238,7 +238,7 @@ impl Resources {
         let peers = Peers {
             links: Vec::new(),
             resolver: Resolver::new(Arc::clone(&self.waker)),
-            unreached: BTreeSet::new(),
+            unreached: SortedSet::new(),
             incarnations: Vec::new(),
             cluster: hash_text(&member_names(&self.options)[..self.list.founders].join(",")),
             list: self.list,
@@ -275,7 +275,7 @@ impl Resources {
             handles: self.handles,
             callers: self.callers,
             directory: self.directory,
-            last_logged: BTreeMap::new(),
+            last_logged: SortedMap::new(),
             reported: ReportedState::default(),
             has_started: false,
             operator_error: None,
@@ -301,22 +301,22 @@ impl Resources {
 impl Connections {
     fn new(members: usize) -> Self {
         Self {
-            connections: BTreeMap::new(),
+            connections: SortedMap::new(),
             max_clients: raise_open_file_limit(),
             next_token: FIRST_LINK + members,
-            by_actor: BTreeMap::new(),
+            by_actor: SortedMap::new(),
             follow_ups: Vec::new(),
             free_client_ids: Vec::new(),
             ready_listeners: Vec::new(),
-            readable_peers: BTreeSet::new(),
-            readable_clients: BTreeSet::new(),
+            readable_peers: SortedSet::new(),
+            readable_clients: SortedSet::new(),
             last_served: CLIENT_LISTENER,
             batched: 0,
             outstanding_bytes: 0,
-            paused: BTreeSet::new(),
+            paused: SortedSet::new(),
             buffer: vec![0; READ_BYTES],
-            needs_flush: BTreeSet::new(),
-            stalls: BTreeMap::new(),
+            needs_flush: SortedSet::new(),
+            stalls: SortedMap::new(),
             backlog_limit: usize::MAX,
         }
     }

@@ -1,5 +1,7 @@
 //! Plots of arbitrary time series, with the run's faults shaded.
 
+use squall_collections::sort;
+
 use super::frame::{self, LegendEntry, PlotArea, tick_step};
 use super::{CANVAS_SIZE, LogScale};
 use crate::DrawError;
@@ -50,7 +52,7 @@ impl Curves {
         let peak = |curve: &Curve| curve.points.iter().map(|(_, value)| *value).max();
         let mut lines: Vec<_> = self.lines.iter().filter(|it| peak(it) > Some(0)).collect();
         // Keep the series with the highest peaks; ties keep their order.
-        lines.sort_by_key(|curve| std::cmp::Reverse(peak(curve)));
+        sort::by_key(&mut lines, |curve| std::cmp::Reverse(peak(curve)));
         let all = lines.len();
         lines.truncate(PENS.len());
         let title = format!("{}: {}", run.workload, self.title);

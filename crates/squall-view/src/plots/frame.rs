@@ -1,6 +1,6 @@
 //! The elements common to all plots: axes, fault shading and the legend.
 
-use std::collections::BTreeSet;
+use squall_collections::SortedSet;
 
 use super::CANVAS_SIZE;
 use crate::DrawError;
@@ -41,7 +41,7 @@ pub(super) struct LegendEntry {
 impl PlotArea {
     /// Lays out `count` panels side by side.
     pub(super) fn layout_row(count: usize, run: &Run<'_>) -> Vec<Self> {
-        let kinds: BTreeSet<_> = run.faults.iter().map(|fault| fault.kind.clone()).collect();
+        let kinds: SortedSet<_> = run.faults.iter().map(|fault| fault.kind.clone()).collect();
         let kinds: Vec<_> = kinds.into_iter().collect();
         let width = (f32::from(CANVAS_SIZE.0) - 16.0) / count.max(1) as f32;
         let place = |at: usize| Self {

@@ -8,6 +8,7 @@ mod latency;
 mod rate;
 mod scale;
 
+use squall_collections::sort;
 use squall_history::{Kind, Operation};
 
 pub use curves::{Curve, Curves};
@@ -81,7 +82,7 @@ fn group_into_panels<'r>(run: &'r Run<'_>) -> Vec<Panel<'r>> {
             }
         }
     }
-    panels.sort_by_key(|panel| std::cmp::Reverse(panel.operations.len()));
+    sort::by_key(&mut panels, |panel| std::cmp::Reverse(panel.operations.len()));
     if panels.len() > PANELS_MAX {
         let rest = panels.split_off(PANELS_MAX - 1);
         let names: Vec<_> = rest.iter().map(|panel| panel.name.as_str()).collect();

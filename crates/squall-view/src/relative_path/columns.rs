@@ -1,7 +1,6 @@
 //! Assigns actors to the columns of the message diagram.
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_history::trace::Role;
 
 use crate::run::Run;
@@ -27,7 +26,7 @@ pub(super) struct Columns {
 impl Columns {
     pub(super) fn from_run(run: &Run<'_>) -> Self {
         let messages = run.first.iter().chain(&run.last);
-        let seen: BTreeSet<usize> = messages.flat_map(|it| [it.from, it.to]).collect();
+        let seen: SortedSet<usize> = messages.flat_map(|it| [it.from, it.to]).collect();
         let actors = &run.actors.list;
         let of_role = |role| seen.iter().copied().filter(move |it| actors[*it].1 == role);
         let clients: Vec<usize> = of_role(Role::Client).collect();

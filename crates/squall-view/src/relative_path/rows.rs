@@ -1,6 +1,6 @@
 //! Assigns trace events to the rows of the message diagram.
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use crate::run::{DeliveryOutcome, Run};
 
@@ -10,13 +10,13 @@ pub(super) struct Rows {
     pub(super) count: usize,
     /// The row that represents all omitted messages.
     pub(super) gap: Option<usize>,
-    row_by_event: BTreeMap<u64, usize>,
+    row_by_event: SortedMap<u64, usize>,
 }
 
 impl Rows {
     /// Creates a row for the start and end of each message and fault that is drawn.
     pub(super) fn from_run(run: &Run<'_>) -> Self {
-        let mut lines = BTreeMap::new();
+        let mut lines = SortedMap::new();
         // Events that fall within the gap get no rows of their own.
         let after =
             if run.messages_between > 0 { run.last.front().map(|it| it.sent) } else { None };
@@ -33,7 +33,7 @@ impl Rows {
         let faults = run.faults.iter().flat_map(|fault| [Some(fault.begin), fault.end]);
         lines.extend(faults.flatten().filter(|at| is_drawn(at.0) && is_near(at.0)));
         let mut rows =
-            Self { times: Vec::new(), count: 0, gap: None, row_by_event: BTreeMap::new() };
+            Self { times: Vec::new(), count: 0, gap: None, row_by_event: SortedMap::new() };
         for (e, at) in lines {
             if after.is_some_and(|after| after.0 == e) {
                 rows.gap = Some(rows.times.len());

@@ -1,12 +1,11 @@
 //! Tracks the links that are cut by the faults in force.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::Value;
 
 /// The links that each fault cuts, as pairs of sender and receiver.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CutLinks(BTreeMap<u64, BTreeSet<(String, String)>>);
+pub(super) struct CutLinks(SortedMap<u64, SortedSet<(String, String)>>);
 
 impl CutLinks {
     /// Starts a fault, or ends it if `targets` is `None`. Returns whether it affects any links.
@@ -18,13 +17,13 @@ impl CutLinks {
 
     /// Returns all cut links, without duplicates.
     pub(super) fn cut_links(&self) -> impl Iterator<Item = &(String, String)> {
-        self.0.values().flatten().collect::<BTreeSet<_>>().into_iter()
+        self.0.values().flatten().collect::<SortedSet<_>>().into_iter()
     }
 }
 
 /// Returns the links that a partition cuts. Its targets are either mutually isolated groups, or a
 /// list of blocked senders for each node.
-pub(super) fn partition_links(targets: &Value) -> BTreeSet<(String, String)> {
+pub(super) fn partition_links(targets: &Value) -> SortedSet<(String, String)> {
     if let Some(groups) = targets.get("groups").and_then(Value::as_list) {
         let groups: Vec<Vec<&str>> = groups.iter().map(parse_names).collect();
         let ends = groups.iter().enumerate().flat_map(|(at, group)| {

@@ -25,10 +25,11 @@
 mod cuts;
 mod sentences;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::fmt::Write;
 use std::io::BufRead;
 
+use squall_collections::SortedMap;
 use squall_history::trace::{Header, Kind, Line, Role};
 
 use self::cuts::CutLinks;
@@ -74,7 +75,7 @@ pub struct Scene {
     operations_count: u32,
     cuts: CutLinks,
     /// The role and term of each node that reports them.
-    roles: BTreeMap<String, (String, u64)>,
+    roles: SortedMap<String, (String, u64)>,
     /// The latest term and its candidates, or `None` once one of them has won.
     election: (u64, Option<Vec<String>>),
     end_us: u64,

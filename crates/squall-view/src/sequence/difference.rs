@@ -1,8 +1,8 @@
 //! Finds the first message in which two runs differ.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::BufRead;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::trace::{Header, Kind, Line, Role};
 
 use super::fields::describe_body;
@@ -47,9 +47,9 @@ fn sent_by_nodes(trace: &mut dyn BufRead) -> impl Iterator<Item = Sent> {
     let mut lines = trace.lines().map_while(Result::ok);
     let header = lines.next().and_then(|line| serde_json::from_str::<Header>(&line).ok());
     let actors = header.into_iter().flat_map(|header| header.actors);
-    let nodes: BTreeSet<_> = actors.filter(|it| it.role == Role::Node).map(|it| it.name).collect();
-    let (mut in_flight, mut inputs) = (BTreeMap::new(), BTreeMap::new());
-    let mut clients: BTreeMap<String, String> = BTreeMap::new();
+    let nodes: SortedSet<_> = actors.filter(|it| it.role == Role::Node).map(|it| it.name).collect();
+    let (mut in_flight, mut inputs) = (SortedMap::new(), SortedMap::new());
+    let mut clients: SortedMap<String, String> = SortedMap::new();
     lines.filter_map(move |text| {
         let line = serde_json::from_str::<Line<'_>>(&text).ok()?;
         let (actor, to) = (line.a.to_string(), line.to.as_deref().unwrap_or_default());

@@ -1,11 +1,12 @@
 //! Reads the events of a trace, and finds the causal ancestors of its violation.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io::BufRead;
 
 use serde_json::Value;
 use serde_json::value::RawValue;
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::strip_colors;
 use squall_history::trace::{Header, Kind, Line, Role};
 
@@ -92,13 +93,13 @@ pub(super) struct Remark {
 
 #[derive(Default)]
 pub(super) struct Events {
-    pub(super) nodes: BTreeSet<String>,
+    pub(super) nodes: SortedSet<String>,
     /// The nodes and services, apart from the timer.
-    pub(super) servers: BTreeSet<String>,
+    pub(super) servers: SortedSet<String>,
     /// The messages, including those of clients, by the line of their send.
-    pub(super) messages: BTreeMap<u64, Message>,
+    pub(super) messages: SortedMap<u64, Message>,
     /// The operations, by the history index of their invocation.
-    pub(super) operations: BTreeMap<u64, Operation>,
+    pub(super) operations: SortedMap<u64, Operation>,
     pub(super) faults: Vec<Fault>,
     pub(super) logs: VecDeque<Remark>,
     pub(super) findings: Vec<Remark>,
@@ -113,19 +114,19 @@ pub(super) struct Events {
     /// The number of messages between servers, operations and log lines.
     pub(super) total: usize,
     /// The last moment of each actor that can have influenced the violation.
-    horizons: BTreeMap<String, Moment>,
+    horizons: SortedMap<String, Moment>,
 }
 
 #[derive(Default)]
 struct Reader {
     events: Events,
-    proof: BTreeSet<u64>,
+    proof: SortedSet<u64>,
     /// The input that each actor is handling, and the request that has led to it.
-    inputs: BTreeMap<String, (Moment, Option<Origin>)>,
+    inputs: SortedMap<String, (Moment, Option<Origin>)>,
     /// The names of the messages that each restarted node has sent since.
-    sent_since_restart: BTreeMap<String, BTreeSet<String>>,
+    sent_since_restart: SortedMap<String, SortedSet<String>>,
     /// The pending operation of each process.
-    pending: BTreeMap<i64, u64>,
+    pending: SortedMap<i64, u64>,
     period: usize,
 }
 
@@ -170,7 +171,7 @@ impl Events {
     /// sender's horizon, but only to a line before the arrival, so one backward pass suffices.
     fn mark_ancestors(&mut self) {
         let mut delivered: Vec<_> = self.messages.values_mut().collect();
-        delivered.sort_by_key(|message| message.received);
+        sort::by_key(&mut delivered, |message| message.received);
         for message in delivered.into_iter().rev() {
             let horizon = self.horizons.get(&message.key.to);
             if message.received.zip(horizon).is_some_and(|(received, last)| received <= *last) {
@@ -237,7 +238,7 @@ impl Reader {
             }
             Kind::Life if action == "start" && line.incarnation > Some(0) => {
                 events.state.restart(&line.a);
-                self.sent_since_restart.insert(line.a.to_string(), BTreeSet::new());
+                self.sent_since_restart.insert(line.a.to_string(), SortedSet::new());
             }
             Kind::Life if action == "kill" => {
                 let last = events.messages.values_mut().rev().take(RECENT_MAX);

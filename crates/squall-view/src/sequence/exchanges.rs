@@ -1,6 +1,6 @@
 //! Folds messages with the same content into exchanges, tests them, and ranks them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use squall_collections::{SortedMap, SortedSet};
 
 use super::MessageKey;
 use super::events::{Events, Message};
@@ -41,7 +41,7 @@ pub(super) struct Exchange<'a> {
 impl Exchange<'_> {
     pub(super) fn keys(&self) -> Vec<MessageKey> {
         let delivered = self.messages.iter().filter(|it| it.received.is_some());
-        delivered.map(|it| it.key.clone()).collect::<BTreeSet<_>>().into_iter().collect()
+        delivered.map(|it| it.key.clone()).collect::<SortedSet<_>>().into_iter().collect()
     }
 
     /// Estimates how much the exchange explains. Being needed is not enough: so is each step of an
@@ -69,7 +69,7 @@ impl Exchange<'_> {
 }
 
 /// Returns the features of all messages between servers.
-pub(super) fn all_features(events: &Events) -> BTreeSet<String> {
+pub(super) fn all_features(events: &Events) -> SortedSet<String> {
     let messages = events.messages.values().filter(|it| events.is_between_servers(it));
     messages.flat_map(|it| features(&it.key.name, &it.fields)).collect()
 }
@@ -78,19 +78,19 @@ pub(super) fn all_features(events: &Events) -> BTreeSet<String> {
 /// without faults, if they are known.
 pub(super) fn collect<'a>(
     events: &'a Events,
-    normal: Option<&BTreeSet<String>>,
+    normal: Option<&SortedSet<String>>,
 ) -> Vec<Exchange<'a>> {
     let messages = || events.messages.values().filter(|it| events.is_between_servers(it));
     let folded = fold(events);
-    let contents: BTreeSet<_> = folded.iter().map(|it| (&it[0].key.name, &it[0].fields)).collect();
-    let mut frequencies: BTreeMap<String, usize> = BTreeMap::new();
+    let contents: SortedSet<_> = folded.iter().map(|it| (&it[0].key.name, &it[0].fields)).collect();
+    let mut frequencies: SortedMap<String, usize> = SortedMap::new();
     for feature in contents.iter().flat_map(|(name, fields)| features(name, fields)) {
         *frequencies.entry(feature).or_default() += 1;
     }
     let is_faulty = |it: &Message| it.key.is_copy || it.is_late;
     let has_few_faulty =
         messages().filter(|it| it.is_ancestor && is_faulty(it)).count() <= FAULTY_MAX;
-    let mut sends: BTreeMap<_, usize> = BTreeMap::new();
+    let mut sends: SortedMap<_, usize> = SortedMap::new();
     let link_of = |it: &'_ Message| (it.key.from.clone(), it.key.to.clone(), it.key.name.clone());
     messages().for_each(|it| *sends.entry((link_of(it), &it.fields)).or_default() += 1);
     let (mut exchanges, effects) = (Vec::new(), weigh_effects(events));
@@ -135,12 +135,12 @@ pub(super) fn collect<'a>(
 /// Groups the messages between servers into exchanges.
 fn fold<'a>(events: &'a Events) -> Vec<Vec<&'a Message>> {
     let messages = || events.messages.values().filter(|it| events.is_between_servers(it));
-    let mut fan_outs: BTreeMap<_, usize> = BTreeMap::new();
+    let mut fan_outs: SortedMap<_, usize> = SortedMap::new();
     let step_of = |it: &'_ Message| (it.key.from.clone(), it.key.name.clone(), it.sent.t);
     for message in messages().filter(|it| !it.key.is_copy) {
         *fan_outs.entry((step_of(message), &message.fields)).or_default() += 1;
     }
-    let by_arrival: BTreeMap<_, _> =
+    let by_arrival: SortedMap<_, _> =
         messages().filter_map(|it| Some((it.received?.e, it))).collect();
     let content = |it: &'a Message| (&it.key.name, &it.fields);
     let passes_on = |it: &&'a Message| {
@@ -148,8 +148,8 @@ fn fold<'a>(events: &'a Events) -> Vec<Vec<&'a Message>> {
             .and_then(|line| by_arrival.get(&line))
             .is_some_and(|input| content(input) == content(it))
     };
-    let relayed: BTreeSet<_> = messages().filter(passes_on).map(content).collect();
-    let mut folded: BTreeMap<_, Vec<&Message>> = BTreeMap::new();
+    let relayed: SortedSet<_> = messages().filter(passes_on).map(content).collect();
+    let mut folded: SortedMap<_, Vec<&Message>> = SortedMap::new();
     for it in messages() {
         let is_broadcast = fan_outs.get(&(step_of(it), &it.fields)).is_some_and(|count| *count > 1);
         let is_relayed = it.origin.is_some() && relayed.contains(&(&it.key.name, &it.fields));
@@ -164,18 +164,18 @@ fn fold<'a>(events: &'a Events) -> Vec<Vec<&'a Message>> {
 
 /// Weighs messages, by the line of their send, for their effect: they cause a notable change of
 /// state, lead to a message that does, or are the witness's last news of their kind.
-fn weigh_effects(events: &Events) -> BTreeMap<u64, i32> {
+fn weigh_effects(events: &Events) -> SortedMap<u64, i32> {
     let ancestors = events.messages.values().filter(|it| it.is_ancestor);
-    let by_arrival: BTreeMap<u64, &Message> =
+    let by_arrival: SortedMap<u64, &Message> =
         ancestors.filter_map(|it| Some((it.received?.e, it))).collect();
     let is_news = |it: &&&Message| {
         Some(&it.key.to) == events.witness.as_ref()
             && it.period > 0
             && events.nodes.contains(&it.key.from)
     };
-    let last_news: BTreeMap<_, _> =
+    let last_news: SortedMap<_, _> =
         by_arrival.values().filter(is_news).map(|it| (&it.key.name, it.sent.e)).collect();
-    let mut weights: BTreeMap<u64, i32> = last_news.into_values().map(|line| (line, 6)).collect();
+    let mut weights: SortedMap<u64, i32> = last_news.into_values().map(|line| (line, 6)).collect();
     // Of several elections, the last one is the most likely to have gone wrong.
     let last_leader = events.state.notable().filter(|it| it.0 == ChangeKind::Leader).last();
     let regressions = events.state.notable().filter(|it| it.0 == ChangeKind::Regression);

@@ -1,9 +1,8 @@
 //! The fields of a message: their text, and whether they carry the values of a request.
 
-use std::collections::BTreeSet;
-
 use serde_json::Value;
 use serde_json::value::RawValue;
+use squall_collections::SortedSet;
 use squall_history::trace::Line;
 
 /// The fields that tell a reader nothing. `b64` holds a binary body.
@@ -60,7 +59,7 @@ fn words(text: &str) -> Vec<&str> {
 
 /// Returns what is left of a message without its numbers and ids: each pair of adjacent words, such
 /// as `ok false`, with the message's name.
-pub(super) fn features(name: &str, fields: &str) -> BTreeSet<String> {
+pub(super) fn features(name: &str, fields: &str) -> SortedSet<String> {
     let fields = fields.replace("[]", " empty ").replace("{}", " empty ");
     let generalize =
         |word| if str::contains(word, |it: char| it.is_ascii_digit()) { "#" } else { word };
@@ -73,7 +72,7 @@ pub(super) fn features(name: &str, fields: &str) -> BTreeSet<String> {
 /// The signs that a message is about certain requests. Each is a list of phrases, all of which must
 /// occur in the message.
 #[derive(Default)]
-pub(super) struct Signatures(BTreeSet<Vec<Vec<String>>>);
+pub(super) struct Signatures(SortedSet<Vec<Vec<String>>>);
 
 impl Signatures {
     /// Adds a client's request: its arguments together, each of its micro-operations, and its

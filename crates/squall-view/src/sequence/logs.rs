@@ -1,6 +1,6 @@
 //! Chooses the log lines that a story shows.
 
-use std::collections::BTreeMap;
+use squall_collections::{SortedMap, sort};
 
 use super::events::{Events, Remark};
 
@@ -13,7 +13,7 @@ const COMPLAINTS: [&str; 7] = ["err", "fail", "warn", "unexpected", "unknown", "
 /// Returns the lines that precede the violation, the most informative first. Of each routine kind,
 /// only the last line is returned.
 pub(super) fn rank(events: &Events) -> Vec<(&Remark, bool)> {
-    let mut kinds: BTreeMap<String, Vec<&Remark>> = BTreeMap::new();
+    let mut kinds: SortedMap<String, Vec<&Remark>> = SortedMap::new();
     let precedes = |it: &&Remark| events.precedes_violation(&it.node, it.at.t);
     for line in events.logs.iter().filter(precedes) {
         let kind = line.text.chars().filter(|it| it.is_alphabetic()).collect();
@@ -26,7 +26,7 @@ pub(super) fn rank(events: &Events) -> Vec<(&Remark, bool)> {
         let skipped = if is_rare { 0 } else { lines.len() - 1 };
         ranked.extend(lines.into_iter().skip(skipped).map(|line| (line, is_rare)));
     }
-    ranked.sort_by_key(|(line, is_rare)| (*is_rare, is_complaint(&line.text), line.at));
+    sort::by_key(&mut ranked, |(line, is_rare)| (*is_rare, is_complaint(&line.text), line.at));
     ranked.reverse();
     ranked
 }

@@ -3,10 +3,11 @@
 //! Most state only grows. So what matters is a list item that is replaced or removed, a number that
 //! decreases, a value that a restart loses, and a new leader.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde_json::Value;
 use serde_json::value::RawValue;
+use squall_collections::{SortedMap, sort};
 
 use super::events::{Moment, Remark};
 use super::fields::format_value;
@@ -17,7 +18,7 @@ const CHANGES_MAX: usize = 10_000;
 const REGRESSIONS_MAX: usize = 3;
 const LENGTH_SUFFIX: &str = ".length";
 
-type Fields = BTreeMap<String, Value>;
+type Fields = SortedMap<String, Value>;
 
 /// The kinds of changes, from the least to the most informative.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,13 +30,13 @@ pub(super) enum ChangeKind {
 
 #[derive(Default)]
 pub(super) struct StateChanges {
-    current: BTreeMap<String, Fields>,
+    current: SortedMap<String, Fields>,
     /// The state of each restarted node that has not shown its new one yet.
-    before_restart: BTreeMap<String, Fields>,
+    before_restart: SortedMap<String, Fields>,
     /// Each change, with the field or list if it is a regression.
     changes: VecDeque<(ChangeKind, Remark, String)>,
     /// For each field or list, the number of its changes and of its regressions.
-    counts: BTreeMap<String, (usize, usize)>,
+    counts: SortedMap<String, (usize, usize)>,
 }
 
 impl StateChanges {
@@ -106,7 +107,7 @@ fn describe_change(old: &Value, new: &Value) -> String {
     let plain = |old, new| format!("{} → {}", show(old), show(new));
     let Some(fields) = old.as_object().filter(|_| new.is_object()) else { return plain(old, new) };
     let mut differing: Vec<_> = fields.iter().filter(|(name, it)| **it != new[*name]).collect();
-    differing.sort_by_key(|(_, value)| value.is_object() || value.is_array());
+    sort::by_key(&mut differing, |(_, value)| value.is_object() || value.is_array());
     let parts = differing.iter().map(|(name, it)| format!("{name} {}", plain(it, &new[*name])));
     if differing.is_empty() { plain(old, new) } else { parts.collect::<Vec<_>>().join(", ") }
 }

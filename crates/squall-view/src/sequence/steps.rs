@@ -1,6 +1,6 @@
 //! Chooses the steps of a story, and puts them into words.
 
-use std::collections::{BTreeMap, BTreeSet};
+use squall_collections::{SortedMap, SortedSet, sort};
 
 use super::events::{Events, Fault, Message, Moment, Operation, Remark};
 use super::exchanges::{self, Exchange};
@@ -52,8 +52,9 @@ fn seconds(us: u64) -> String {
 pub(super) fn select(events: &Events, mut exchanges: Vec<Exchange<'_>>) -> EventSequence {
     let is_long = exchanges.len() > UNRELATED_EXCHANGES_MAX;
     let proof = || events.operations.values().filter(|it| it.is_proof);
-    exchanges
-        .retain(|it| it.serves_proof || it.carries_proof || !is_long || proof().next().is_none());
+    if is_long && proof().next().is_some() {
+        exchanges.retain(|it| it.serves_proof || it.carries_proof);
+    }
     exchanges::sort(&mut exchanges);
     let mut placed = node_steps(events);
     // An operation may take two steps.
@@ -72,15 +73,15 @@ pub(super) fn select(events: &Events, mut exchanges: Vec<Exchange<'_>>) -> Event
     let logs = placed.iter().filter(|it| it.1.kind == StepKind::Log).count();
     let operations = choose_operations(events, &chosen);
     let shown = logs + operations.len() + chosen.iter().map(|it| it.messages.len()).sum::<usize>();
-    let others: BTreeSet<u64> = placed.iter().map(|it| it.0).collect();
+    let others: SortedSet<u64> = placed.iter().map(|it| it.0).collect();
     placed.extend(message_steps(events, &chosen, &others));
     let first =
         placed.iter().map(|it| it.1.t).chain(operations.iter().map(|it| it.invoked.t)).min();
     placed.extend(fault_steps(events, first.unwrap_or(0)));
     placed.extend(operation_steps(&operations, &placed.iter().map(|it| it.0).collect()));
-    placed.sort_by_key(|(line, step)| (step.t, *line));
+    sort::by_key(&mut placed, |(line, step)| (step.t, *line));
     let mut steps: Vec<SequenceStep> = placed.into_iter().map(|(_, step)| step).collect();
-    let mut marks = BTreeMap::new();
+    let mut marks = SortedMap::new();
     for step in steps.iter_mut().filter(|step| !step.needed.is_empty()) {
         let next = marks.len() + 1;
         step.mark = Some(*marks.entry(step.needed.clone()).or_insert(next));
@@ -95,14 +96,14 @@ fn choose_exchanges<'e, 'a>(
     sorted: &'e [Exchange<'a>],
     fixed: usize,
 ) -> (Vec<&'e Exchange<'a>>, usize) {
-    let mut repetitions: BTreeMap<&str, i32> = BTreeMap::new();
+    let mut repetitions: SortedMap<&str, i32> = SortedMap::new();
     let rank = |it: &'e Exchange<'a>| {
         let earlier = repetitions.entry(&it.messages[0].key.name).or_insert(-1);
         *earlier += 1;
         (it.score() - REPETITION_PENALTY * *earlier, it)
     };
     let mut ranked: Vec<_> = sorted.iter().map(rank).collect();
-    ranked.sort_by_key(|(score, _)| -score);
+    sort::by_key(&mut ranked, |(score, _)| -score);
     let (mut chosen, mut lines) = (Vec::new(), 0);
     for (score, exchange) in ranked {
         let first = exchange.messages[0];
@@ -127,9 +128,9 @@ fn node_steps(events: &Events) -> Vec<Placed> {
     let changes = events.state.notable();
     let mut changes: Vec<_> =
         changes.filter(|(_, it)| events.precedes_violation(&it.node, it.at.t)).collect();
-    changes.sort_by_key(|(kind, remark)| (*kind, remark.at));
+    sort::by_key(&mut changes, |(kind, remark)| (*kind, remark.at));
     let changes = changes.into_iter().rev().take(CHANGES_MAX).map(|(_, remark)| remark);
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let findings = events.findings.iter().filter(|it| seen.insert(&it.text)).take(FINDINGS_MAX);
     let states = changes.chain(&events.claims).map(|it| remark_step(it, StepKind::State));
     states.chain(findings.map(|it| remark_step(it, StepKind::Finding))).collect()
@@ -143,7 +144,7 @@ fn choose_operations<'a>(events: &'a Events, chosen: &[&Exchange<'_>]) -> Vec<&'
     let mut others: Vec<_> = others.into_iter().filter(|(_, it)| !it.is_final).collect();
     if others.len() > OTHER_OPERATIONS_MAX {
         let origins = chosen.iter().filter_map(|it| it.messages[0].origin);
-        let origins: BTreeSet<u64> = origins.map(|it| it.operation).collect();
+        let origins: SortedSet<u64> = origins.map(|it| it.operation).collect();
         others.retain(|(index, _)| origins.contains(index));
     }
     shown.extend(others.into_iter().rev().take(OTHER_OPERATIONS_MAX));
@@ -151,7 +152,7 @@ fn choose_operations<'a>(events: &'a Events, chosen: &[&Exchange<'_>]) -> Vec<&'
 }
 
 /// An operation takes one step, unless one of the `others` lies between its request and its result.
-fn operation_steps(operations: &[&Operation], others: &BTreeSet<u64>) -> Vec<Placed> {
+fn operation_steps(operations: &[&Operation], others: &SortedSet<u64>) -> Vec<Placed> {
     let mut steps = Vec::new();
     for Operation { client, node, invoked, request, completion, is_proof, .. } in operations {
         let asking =
@@ -187,7 +188,7 @@ fn fault_steps(events: &Events, first_us: u64) -> Vec<Placed> {
         events.faults.len() <= FAULTS_MAX || fault.end.is_none_or(|end| end.t >= first_us)
     };
     let mut faults: Vec<_> = events.faults.iter().filter(is_relevant).collect();
-    faults.sort_by_key(|fault| (is_crash(fault), fault.begin));
+    sort::by_key(&mut faults, |fault| (is_crash(fault), fault.begin));
     let describe = |it: &Fault| step(it.begin, StepKind::Fault, String::new(), &describe_fault(it));
     faults.into_iter().rev().take(FAULTS_MAX).map(describe).collect()
 }
@@ -219,11 +220,15 @@ struct Burst<'a> {
     messages: Vec<&'a Message>,
 }
 
-fn message_steps(events: &Events, chosen: &[&Exchange<'_>], others: &BTreeSet<u64>) -> Vec<Placed> {
-    let mut firsts: BTreeMap<u64, (usize, &Message)> = BTreeMap::new();
+fn message_steps(
+    events: &Events,
+    chosen: &[&Exchange<'_>],
+    others: &SortedSet<u64>,
+) -> Vec<Placed> {
+    let mut firsts: SortedMap<u64, (usize, &Message)> = SortedMap::new();
     for (index, exchange) in chosen.iter().enumerate() {
-        let mut links = BTreeSet::new();
-        let senders: BTreeSet<_> =
+        let mut links = SortedSet::new();
+        let senders: SortedSet<_> =
             exchange.messages.iter().filter(|it| it.is_ancestor).map(|it| &it.key.from).collect();
         let matters = |it: &&&Message| {
             let is_missed = it.is_lost && exchange.serves_proof;
@@ -264,11 +269,11 @@ fn burst_step(
     exchange: &Exchange<'_>,
 ) -> Placed {
     let first = messages[0];
-    let senders: BTreeSet<&str> = messages.iter().map(|it| &*it.key.from).collect();
-    let recipients = |is_lost| -> BTreeSet<&str> {
+    let senders: SortedSet<&str> = messages.iter().map(|it| &*it.key.from).collect();
+    let recipients = |is_lost| -> SortedSet<&str> {
         messages.iter().filter(|it| it.is_lost == is_lost).map(|it| &*it.key.to).collect()
     };
-    let list = |names: &BTreeSet<&str>, implied: &BTreeSet<&str>| {
+    let list = |names: &SortedSet<&str>, implied: &SortedSet<&str>| {
         let text = Vec::from_iter(names.iter().copied()).join(" ");
         let is_all = events.nodes.iter().all(|it| names.contains(&**it) || implied.contains(&**it));
         match names.len() {
@@ -277,7 +282,7 @@ fn burst_step(
             _ => text,
         }
     };
-    let mut actors = list(&senders, &BTreeSet::new());
+    let mut actors = list(&senders, &SortedSet::new());
     for (arrow, names) in [('→', recipients(false)), ('↛', recipients(true))] {
         actors.extend((!names.is_empty()).then(|| format!(" {arrow} {}", list(&names, &senders))));
     }

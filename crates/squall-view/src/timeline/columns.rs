@@ -3,8 +3,7 @@
 //! After an operation with an unknown outcome, a client continues under a new process number but
 //! keeps its column. The number of columns therefore equals the number of concurrent clients.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{Kind, Operation, Process};
 
 use super::process_name;
@@ -14,7 +13,7 @@ pub(super) struct Columns<'h> {
     pub(super) names: Vec<String>,
     /// For each operation, its column and the time in ns until the next one starts in that column.
     pub(super) placements: Vec<(usize, u64)>,
-    by_process: BTreeMap<&'h Process, usize>,
+    by_process: SortedMap<&'h Process, usize>,
     /// Each column's last operation, with its completion time if its process may have ended there.
     last_operations: Vec<(usize, Option<u64>)>,
 }
@@ -24,7 +23,7 @@ impl<'h> Columns<'h> {
         let mut columns = Self {
             names: Vec::new(),
             placements: Vec::with_capacity(operations.len()),
-            by_process: BTreeMap::new(),
+            by_process: SortedMap::new(),
             last_operations: Vec::new(),
         };
         for (place, operation) in operations.iter().enumerate() {

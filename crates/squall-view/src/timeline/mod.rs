@@ -6,6 +6,7 @@ mod columns;
 
 use std::fmt::{self, Write};
 
+use squall_collections::sort;
 use squall_history::{Kind, Operation, Process, Value};
 
 use self::columns::Columns;
@@ -271,7 +272,7 @@ fn process_name(process: &Process) -> String {
 /// Returns a timeline height that is just enough to fit the labels of most operations.
 fn required_height(run: &Run<'_>, operations: &[Operation<'_>], columns: &Columns<'_>) -> f32 {
     let mut rooms: Vec<u64> = columns.placements.iter().map(|(_, room_ns)| *room_ns).collect();
-    rooms.sort_unstable();
+    sort::ascending(&mut rooms);
     let usual = rooms.get(rooms.len() / 4).copied().unwrap_or(run.end_ns).max(1);
     let height = LINE_HEIGHT * (run.end_ns as f32 / usual as f32);
     height.min(HEIGHT_PER_OP_MAX * operations.len() as f32).max(HEIGHT_MIN)

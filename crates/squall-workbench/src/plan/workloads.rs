@@ -1,9 +1,9 @@
 //! The registry of workloads, which are defined in the top-level directory `workloads/`.
 
 use std::any::TypeId;
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use squall_collections::SortedMap;
 use squall_workload::servers::Servers;
 use squall_world::Plan;
 
@@ -44,9 +44,9 @@ pub fn descriptor(name: &str) -> Option<&'static Descriptor> {
 }
 
 /// Returns the callers' own workloads by name. A plan refers to its workload only by that.
-fn custom_workloads() -> MutexGuard<'static, BTreeMap<&'static str, (TypeId, &'static Descriptor)>>
+fn custom_workloads() -> MutexGuard<'static, SortedMap<&'static str, (TypeId, &'static Descriptor)>>
 {
-    static ALL: Mutex<BTreeMap<&str, (TypeId, &Descriptor)>> = Mutex::new(BTreeMap::new());
+    static ALL: Mutex<SortedMap<&str, (TypeId, &Descriptor)>> = Mutex::new(SortedMap::new());
     ALL.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -1,9 +1,9 @@
 //! Finds and describes the first event at which two traces diverge.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use serde_json::value::RawValue;
+use squall_collections::SortedMap;
 use squall_history::trace::{Kind, Line};
 
 /// A description of the first line at which two traces differ.
@@ -176,11 +176,11 @@ fn describe_differences(a: Option<&str>, b: Option<&str>) -> String {
 
 /// Returns the view of `actor` after the lines in `before`.
 fn last_view(before: &[&str], actor: &str) -> Option<String> {
-    let mut values: BTreeMap<String, serde_json::Value> = BTreeMap::new();
+    let mut values: SortedMap<String, serde_json::Value> = SortedMap::new();
     for line in before.iter().filter(|line| line.contains("\"k\":\"view\"")) {
         let Some(line) = parse_line(line).filter(|line| line.a == actor) else { continue };
         let fields = line.fields.map_or("{}", RawValue::get);
-        let changed: BTreeMap<String, serde_json::Value> =
+        let changed: SortedMap<String, serde_json::Value> =
             serde_json::from_str(fields).unwrap_or_default();
         values.extend(changed);
     }

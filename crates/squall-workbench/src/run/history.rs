@@ -1,7 +1,6 @@
 //! Converts the records of a run into a history in Maelstrom's form.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{Event, History, JsonReader, Kind, Name, Process, Value, to_name};
 use squall_world::{End, HistoryRecord, Plan, RecordKind, Report, Stage, faults};
 
@@ -102,7 +101,7 @@ fn nemesis_values(plan: &Plan, event: usize, begins: bool) -> [Value; 2] {
     let of = |name: &str| squall_world::node_id(&plan.nodes, name);
     let done = match event.to_action(&of) {
         Ok(faults::FaultAction::Cut(cuts)) => {
-            let mut blocked: BTreeMap<_, Vec<Value>> = BTreeMap::new();
+            let mut blocked: SortedMap<_, Vec<Value>> = SortedMap::new();
             for (src, dest) in cuts {
                 let name = |id: squall_node::ActorId| Value::str(plan.nodes[id.index()].as_str());
                 blocked.entry(name(dest)).or_default().push(name(src));

@@ -1,10 +1,10 @@
 //! Observes the messages between nodes in a short, fault-free run.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::trace::{Kind, Line};
 use squall_world::{Plan, Report, World};
 
@@ -55,7 +55,10 @@ pub(crate) fn observe(mut world: World, plan: &Plan) -> Observation {
     Observation { report, traffic, has_disk_writes: writes.load(Ordering::Relaxed) }
 }
 
-fn summarize_traffic(words: &BTreeMap<String, MessageStats>, nodes_count: usize) -> TrafficSummary {
+fn summarize_traffic(
+    words: &SortedMap<String, MessageStats>,
+    nodes_count: usize,
+) -> TrafficSummary {
     let is_sign = |uses: &MessageStats| {
         let is_of_one = uses.from.len() == 1 && uses.to.len() + 1 == nodes_count;
         is_of_one && uses.first_ns >= ELECTION_NS_MIN
@@ -77,8 +80,8 @@ fn summarize_traffic(words: &BTreeMap<String, MessageStats>, nodes_count: usize)
 struct MessageStats {
     count: u64,
     first_ns: u64,
-    from: BTreeSet<String>,
-    to: BTreeSet<String>,
+    from: SortedSet<String>,
+    to: SortedSet<String>,
 }
 
 /// A trace writer that collects message types.
@@ -86,7 +89,7 @@ struct MessageStats {
 struct TrafficRecorder {
     nodes: Vec<String>,
     line: Vec<u8>,
-    stats_by_type: Arc<Mutex<BTreeMap<String, MessageStats>>>,
+    stats_by_type: Arc<Mutex<SortedMap<String, MessageStats>>>,
     has_writes: Arc<AtomicBool>,
 }
 

@@ -2,9 +2,8 @@
 //! `elle/CLASS/N.svg` draws it. `elle/incompatible-order/KEY.svg` shows reads of a list that
 //! contradict each other.
 
-use std::collections::BTreeMap;
-
 use squall_check::Anomaly;
+use squall_collections::SortedMap;
 use squall_history::Value;
 use squall_view::{Conflict, LogDiagram, LogLine};
 
@@ -23,7 +22,7 @@ fn cycles(checked: &CheckedRun) -> impl Iterator<Item = (&Anomaly, &[Value])> {
 
 /// Returns a diagram of each cycle, numbered from 0 within its class.
 pub(crate) fn cycle_diagrams(checked: &CheckedRun) -> Vec<(String, Conflict)> {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut counts: SortedMap<&str, usize> = SortedMap::new();
     let picture = |(anomaly, _): (&Anomaly, _)| {
         let (class, n) = (anomaly.class.name, counts.entry(anomaly.class.name).or_default());
         *n += 1;
@@ -34,8 +33,8 @@ pub(crate) fn cycle_diagrams(checked: &CheckedRun) -> Vec<(String, Conflict)> {
 
 /// Returns a diagram for each key whose reads have incompatible orders. Each read is a row, and
 /// elements that differ from the first read are highlighted.
-pub(crate) fn incompatible_order_diagrams(checked: &CheckedRun) -> BTreeMap<String, LogDiagram> {
-    let mut orders: BTreeMap<String, LogDiagram> = BTreeMap::new();
+pub(crate) fn incompatible_order_diagrams(checked: &CheckedRun) -> SortedMap<String, LogDiagram> {
+    let mut orders: SortedMap<String, LogDiagram> = SortedMap::new();
     let anomalies = checked.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
     for anomaly in anomalies.filter(|anomaly| anomaly.class.name == INCOMPATIBLE_ORDER) {
         let lists = anomaly.details.get("values").and_then(Value::as_list).unwrap_or_default();
@@ -61,8 +60,8 @@ pub(crate) fn incompatible_order_diagrams(checked: &CheckedRun) -> BTreeMap<Stri
 }
 
 /// Returns a text file for each class of cycle that was found.
-pub(crate) fn cycle_reports(checked: &CheckedRun) -> BTreeMap<String, String> {
-    let mut texts = BTreeMap::new();
+pub(crate) fn cycle_reports(checked: &CheckedRun) -> SortedMap<String, String> {
+    let mut texts = SortedMap::new();
     for (anomaly, cycle) in cycles(checked) {
         let text: &mut String =
             texts.entry(format!("elle/{}.txt", anomaly.class.name)).or_default();

@@ -1,8 +1,7 @@
 //! Per-key histories and results in `independent/KEY/`, for workloads that check each key
 //! separately.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::formats::edn;
 use squall_history::{History, Value};
 use squall_view::Conflict;
@@ -33,7 +32,7 @@ pub(crate) fn split_by_key(checked: &CheckedRun) -> Vec<KeyHistory> {
         Some(KeyHistory { key, history, result, conflict })
     };
     let mut parts: Vec<KeyHistory> = results.into_iter().filter_map(part).collect();
-    let places: BTreeMap<i64, usize> = parts.iter().map(|part| part.key).zip(0..).collect();
+    let places: SortedMap<i64, usize> = parts.iter().map(|part| part.key).zip(0..).collect();
     for event in &checked.history.events {
         if !event.process.is_client() {
             // Faults apply to all keys.

@@ -1,10 +1,11 @@
 //! The worker pool, which runs numbered jobs on several threads and reports them in order.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::channel;
 use std::thread;
+
+use squall_collections::SortedMap;
 
 /// Runs one job for each number of a range. The results do not depend on the number of threads.
 #[derive(Debug)]
@@ -93,7 +94,7 @@ impl<'s> WorkerPool<'s> {
             for sender in std::iter::repeat_n(sender, usize::try_from(self.threads).unwrap_or(1)) {
                 scope.spawn(move || results().try_for_each(|it| sender.send(it)).ok());
             }
-            let (mut early, mut expected) = (BTreeMap::new(), self.first);
+            let (mut early, mut expected) = (SortedMap::new(), self.first);
             for (number, result) in finished {
                 early.insert(number, result);
                 while let Some(result) = early.remove(&expected) {

@@ -47,6 +47,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use squall_check::{Anomaly, Class, OpRef, Outcome};
+use squall_collections::sort;
 use squall_history::Kind;
 use squall_node::Random;
 use squall_stdio::serde_wire::to_json;
@@ -134,7 +135,7 @@ impl Violation {
         proof: impl IntoIterator<Item = &'h Operation<M>>,
     ) -> Self {
         let mut proof: Vec<_> = proof.into_iter().map(|it| it.reference.clone()).collect();
-        proof.sort_by_key(|operation| operation.invoke);
+        sort::by_key(&mut proof, |operation| operation.invoke);
         Self { title: title.into(), proof }
     }
 }

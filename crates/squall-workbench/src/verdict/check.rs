@@ -1,12 +1,13 @@
 //! Checks the history of a run to reach a verdict.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use squall_check::statistics::{self, Target};
 use squall_check::text::{Advice, AppliedFault, FaultEffect, RunContext};
 use squall_check::{FaultSpan, Outcome, Verdict, answers, truncation_span};
+use squall_collections::SortedSet;
 use squall_history::{Event, History, Name, Value, trace};
 use squall_world::{End, Finding, Plan, Report};
 
@@ -108,7 +109,7 @@ impl CheckedRun {
         let troubles =
             troubles.filter(|it| about_messages.is_none() || *it == FaultEffect::Restart);
         let advice = troubles.filter_map(|trouble| Advice::for_anomaly(anomaly.class, trouble));
-        advice.chain(about_messages).collect::<BTreeSet<_>>().into_iter().collect()
+        advice.chain(about_messages).collect::<SortedSet<_>>().into_iter().collect()
     }
 
     /// Returns a hint about communication between nodes that applies regardless of faults.
@@ -153,7 +154,7 @@ impl CheckedRun {
     /// Returns whether clients used several nodes, yet no node ever sent a message to another.
     fn has_no_peer_messages(&self) -> bool {
         let targets = self.history.events.iter().filter_map(|event| event.node.as_ref());
-        let has_several = targets.collect::<BTreeSet<_>>().len() > 1;
+        let has_several = targets.collect::<SortedSet<_>>().len() > 1;
         has_several && metric_value(&self.results, "server-messages").as_deref() == Some("0")
     }
 

@@ -1,9 +1,10 @@
 //! Determines which faults took effect and when they were in force.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use squall_check::text::{AppliedFault, FaultEffect};
 use squall_check::{FaultSpan, Outcome, Reason, ReasonCode, Verdict};
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::Value;
 use squall_node::ActorId;
 use squall_world::faults::{self, FAULTS, Family, Fault, FaultAction};
@@ -24,8 +25,8 @@ pub const POWER: &str = "power";
 /// - A restarted node counts as down until it responds to `init` or that request times out. Missing
 ///   responses in that period are attributed to the kill.
 pub(crate) fn compute_spans(plan: &Plan, recorded: &[HistoryRecord]) -> Vec<FaultSpan> {
-    let mut open: BTreeMap<usize, u64> = BTreeMap::new();
-    let mut starting: BTreeMap<ActorId, u64> = BTreeMap::new();
+    let mut open: SortedMap<usize, u64> = SortedMap::new();
+    let mut starting: SortedMap<ActorId, u64> = SortedMap::new();
     let mut spans = Vec::new();
     for HistoryRecord { time_ns: now, what } in recorded {
         match *what {
@@ -52,7 +53,7 @@ pub(crate) fn compute_spans(plan: &Plan, recorded: &[HistoryRecord]) -> Vec<Faul
     }
     spans.extend(open.into_values().map(|begin_ns| FaultSpan { begin_ns, end_ns: u64::MAX }));
     spans.extend(starting.into_values().map(|begin_ns| startup_span(plan, begin_ns, u64::MAX)));
-    spans.sort_unstable();
+    sort::ascending(&mut spans);
     spans
 }
 
@@ -178,7 +179,7 @@ pub(crate) fn not_exercised_outcome(
     } else if plan.events.is_empty() || !counts.is_empty() {
         return None;
     }
-    let planned: BTreeSet<_> = plan.events.iter().map(|event| fault_name(plan, event)).collect();
+    let planned: SortedSet<_> = plan.events.iter().map(|event| fault_name(plan, event)).collect();
     let planned: Vec<_> = planned.into_iter().collect();
     let waited = plan.events.iter().all(|event| event.when.is_some());
     let how_to_decide = if plan.has_servers() {

@@ -5,9 +5,9 @@
 //! polled. This module treats each request separately, so that it can name the one that failed.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 
 use squall_check::{Anomaly, FaultSpan, Outcome, Reason, ReasonCode, Verdict, in_force};
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Event, History, Kind, Name, Operation, Process, Value, shorten, to_name};
 use squall_node::{Refusal, code};
 use squall_world::Finding;
@@ -37,7 +37,7 @@ pub(crate) fn split_into_requests<'h>(
     }
     let is_request = |f: &str| workload.functions.iter().any(|function| function.name == f);
     let mut events: Vec<Event> = Vec::with_capacity(history.events.len());
-    let mut open: BTreeMap<&Process, usize> = BTreeMap::new();
+    let mut open: SortedMap<&Process, usize> = SortedMap::new();
     for event in &history.events {
         if event.kind == Kind::Invoke {
             open.insert(&event.process, events.len());
@@ -71,7 +71,7 @@ fn is_unanswered(operation: &Operation<'_>) -> bool {
 #[derive(Default)]
 struct UnansweredRequests<'h> {
     /// The first unanswered request and the count, by function.
-    functions: BTreeMap<&'h str, (String, u64)>,
+    functions: SortedMap<&'h str, (String, u64)>,
     /// The time at which each request was sent.
     sent_at_ns: Vec<u64>,
 }
@@ -97,8 +97,8 @@ pub(crate) fn unanswered_findings(
         return Vec::new();
     }
     let operations = requests.operations().list;
-    let (mut functions, mut answered) = (BTreeSet::new(), BTreeMap::<&str, LastResponse>::new());
-    let mut nodes: BTreeMap<&str, UnansweredRequests<'_>> = BTreeMap::new();
+    let (mut functions, mut answered) = (SortedSet::new(), SortedMap::<&str, LastResponse>::new());
+    let mut nodes: SortedMap<&str, UnansweredRequests<'_>> = SortedMap::new();
     for operation in &operations {
         let Some(node) = operation.invocation.node.as_deref() else { continue };
         let (begin_ns, end_ns) = (operation.invocation.time, operation.last_event().time);
@@ -150,7 +150,7 @@ impl UnansweredRequests<'_> {
     }
 
     /// Returns a finding for each function.
-    fn findings_by_function(self, answered: &BTreeSet<&str>, node: &str) -> Vec<(Finding, u64)> {
+    fn findings_by_function(self, answered: &SortedSet<&str>, node: &str) -> Vec<(Finding, u64)> {
         let finding = |(f, (first, count)): (&str, (String, u64))| {
             let what = format!("{f} got no reply, although no fault was in force");
             let help = if answered.contains(f) {
@@ -253,7 +253,7 @@ pub(crate) struct RefusedFunction {
     refusal: Refusal,
     error: &'static str,
     /// The first refused request and the count, by node.
-    nodes: BTreeMap<Name, (String, u64)>,
+    nodes: SortedMap<Name, (String, u64)>,
 }
 
 /// Returns the functions that never succeeded, and were refused while no fault was in force.
@@ -266,7 +266,7 @@ pub(crate) fn find_refused_functions(
         return Vec::new();
     }
     let operations = requests.operations().list;
-    let mut functions: BTreeMap<&str, Vec<(&Operation<'_>, ErrorDetails<'_>)>> = BTreeMap::new();
+    let mut functions: SortedMap<&str, Vec<(&Operation<'_>, ErrorDetails<'_>)>> = SortedMap::new();
     for operation in &operations {
         let (begin, end) = (operation.invocation.time, operation.last_event().time);
         if let Some(error) = operation.error().and_then(errors::parse_history_error)
@@ -289,8 +289,8 @@ type ErrorDetails<'h> = (u64, &'static str, &'h str);
 
 impl RefusedFunction {
     fn from_refusals(f: &str, refusals: &[(&Operation<'_>, ErrorDetails<'_>)]) -> Option<Self> {
-        let mut counts: BTreeMap<ErrorDetails<'_>, u64> = BTreeMap::new();
-        let mut nodes: BTreeMap<Name, (String, u64)> = BTreeMap::new();
+        let mut counts: SortedMap<ErrorDetails<'_>, u64> = SortedMap::new();
+        let mut nodes: SortedMap<Name, (String, u64)> = SortedMap::new();
         for (operation, error) in refusals {
             *counts.entry(*error).or_default() += 1;
             if let Some(node) = &operation.invocation.node {

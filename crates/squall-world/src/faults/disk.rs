@@ -7,6 +7,7 @@
 //! is then restarted. The effect of a power loss on a disk is part of `kill`.
 
 use serde_json::{Value, json};
+use squall_collections::sort;
 use squall_disk::DiskFault;
 use squall_node::Random;
 
@@ -62,7 +63,7 @@ const DISK_DEFAULTS: Fault = Fault {
     draw: |random, nodes| {
         let mut some = shuffled(random, nodes);
         some.truncate((nodes.len().saturating_sub(1) / 2).max(1));
-        some.sort();
+        sort::ascending(&mut some);
         json!({ "kind": "minority", "nodes": some })
     },
     load: |_, _| Err("no fault".to_owned()),

@@ -8,6 +8,7 @@
 //! is restarted with the others when the event ends.
 
 use serde_json::{Value, json};
+use squall_collections::sort;
 use squall_node::Random;
 
 use super::{ActorLookup, Fault, FaultAction, draw_node_subset, resolve_actors};
@@ -37,6 +38,6 @@ fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, Strin
         .as_bool()
         .ok_or_else(|| "a kill needs \"power\": true or false".to_owned())?;
     let mut nodes = resolve_actors(&words["nodes"], of)?;
-    nodes.sort_unstable();
+    sort::ascending(&mut nodes);
     Ok(FaultAction::Down { nodes, power })
 }

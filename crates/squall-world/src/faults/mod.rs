@@ -18,10 +18,10 @@ mod torn_write;
 
 pub use self::clock::Skew;
 pub use self::table::{FAULTS, Family, HuntedOn, OnServers, all};
-use std::collections::BTreeSet;
 
 use crate::plan::TIME_MAX_US;
 use serde_json::Value;
+use squall_collections::{SortedSet, sort};
 pub use squall_disk::DiskFault;
 use squall_node::{ActorId, Lineage, Random, draw_key, random_word, scale};
 
@@ -185,7 +185,7 @@ impl FaultAction {
             Self::Cut(links) => {
                 let ids = (0..cluster_size).filter_map(|id| u32::try_from(id).ok()).map(ActorId);
                 let ids: Vec<ActorId> = ids.collect();
-                let links: BTreeSet<_> = links.iter().copied().collect();
+                let links: SortedSet<_> = links.iter().copied().collect();
                 let is_cut = |a, b| links.contains(&(a, b)) || links.contains(&(b, a));
                 let reached = |a| ids.iter().filter(|&&b| a == b || !is_cut(a, b)).count();
                 ids.iter().copied().filter(|&id| reached(id) * 2 <= cluster_size).collect()
@@ -253,7 +253,7 @@ fn draw_node_subset(random: &mut Random, nodes: &[String]) -> (&'static str, Vec
         _ => ("all", n),
     };
     let mut targets = all[..size.min(n)].to_vec();
-    targets.sort();
+    sort::ascending(&mut targets);
     (kind, targets)
 }
 

@@ -1,8 +1,7 @@
 //! `partition`: one of Maelstrom's four kinds of partition, chosen uniformly.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
+use squall_collections::{SortedMap, sort};
 use squall_node::Random;
 
 use super::{ActorLookup, Fault, FaultAction, resolve_actors, shuffled};
@@ -52,7 +51,7 @@ pub(super) fn ring_to_bridge_partition(random: &mut Random, words: &Value) -> Op
 ///
 /// Up to five nodes are arranged in a ring, and each sees a majority-sized window around itself.
 /// For larger clusters, the least connected nodes are linked until each sees a majority.
-pub(super) fn ring_partition(order: &[String]) -> BTreeMap<&String, Vec<&String>> {
+pub(super) fn ring_partition(order: &[String]) -> SortedMap<&String, Vec<&String>> {
     let n = order.len();
     let majority = n / 2 + 1;
     let sees: Vec<Vec<bool>> = if n <= 5 {
@@ -71,7 +70,7 @@ pub(super) fn ring_partition(order: &[String]) -> BTreeMap<&String, Vec<&String>
     let blocked = |node: usize| {
         let unseen = (0..n).filter(|&other| !sees[node][other]).map(|other| &order[other]);
         let mut unseen: Vec<_> = unseen.collect();
-        unseen.sort();
+        sort::ascending(&mut unseen);
         (&order[node], unseen)
     };
     (0..n).map(blocked).collect()
@@ -110,6 +109,6 @@ pub(super) fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAc
     } else {
         return Err("a partition needs \"groups\" or \"blocked\"".to_owned());
     }
-    cuts.sort_unstable();
+    sort::ascending(&mut cuts);
     Ok(FaultAction::Cut(cuts))
 }

@@ -1,8 +1,7 @@
 //! `partition-one-way`: partitions that block traffic in one direction only.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::Random;
 
 use super::{Fault, partition, shuffled};
@@ -29,7 +28,7 @@ fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     let (some, rest) = all.split_at(size.min(all.len()));
     let is_mute = random.below(2) == 0;
     let (silent, deaf) = if is_mute { (some, rest) } else { (rest, some) };
-    let blocked: BTreeMap<&String, &[String]> = deaf.iter().map(|node| (node, silent)).collect();
+    let blocked: SortedMap<&String, &[String]> = deaf.iter().map(|node| (node, silent)).collect();
     let kind = format!("{kind}-{}", if is_mute { "mute" } else { "deaf" });
     json!({ "kind": kind, "blocked": blocked })
 }

@@ -1,6 +1,6 @@
 //! Plan validation: the constraints that the types cannot express.
 
-use std::collections::BTreeSet;
+use squall_collections::SortedSet;
 
 use super::{EventPlan, OpsPlan, Plan, PlanError, StartCondition, node_id};
 use crate::edit::Edit;
@@ -23,7 +23,7 @@ impl Plan {
             let count = self.nodes.len();
             return Err(PlanError(format!("the plan has {count} nodes; the limit is {NODES_MAX}")));
         }
-        let mut names = BTreeSet::new();
+        let mut names = SortedSet::new();
         for name in &self.nodes {
             let check = if self.has_servers() { check_server_name } else { check_node_name };
             check(name).map_err(PlanError)?;
@@ -31,7 +31,7 @@ impl Plan {
                 return Err(PlanError(format!("the plan lists node {name} twice")));
             }
         }
-        let mut ids = BTreeSet::new();
+        let mut ids = SortedSet::new();
         if let Some(event) = self.events.iter().find(|event| !ids.insert(event.id)) {
             let id = event.id;
             return Err(PlanError(format!("the plan has two events with id {id}")));

@@ -1,9 +1,9 @@
 //! Rejects duplicate keys anywhere in a plan, including in the parts that are maps.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use squall_collections::SortedSet;
 
 use super::PlanError;
 
@@ -31,7 +31,7 @@ impl<'d> Visitor<'d> for UniqueKeys {
     }
 
     fn visit_map<M: MapAccess<'d>>(self, mut map: M) -> Result<Self, M::Error> {
-        let mut keys = BTreeSet::new();
+        let mut keys = SortedSet::new();
         while let Some(key) = map.next_key::<String>()? {
             let Self = map.next_value()?;
             if keys.contains(&key) {

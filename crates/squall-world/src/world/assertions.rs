@@ -3,11 +3,10 @@
 //! Built-in nodes report them as effects. Programs address them to the `timer` service, but they
 //! are handled here and never posted, so adding an assertion does not change a run's hash.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Check};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -26,7 +25,7 @@ const ONE_NODE_HELP: &str = "check what the node did just before this";
 const TWO_NODES_HELP: &str = "check what both nodes did just before this";
 
 /// The first value that a program reported for each name and key, by their hash.
-pub(super) type ReportedValues = BTreeMap<u128, ReportedValue>;
+pub(super) type ReportedValues = SortedMap<u128, ReportedValue>;
 
 #[derive(Clone, Debug)]
 pub(super) struct ReportedValue {

@@ -1,5 +1,6 @@
 //! The event loop, which advances time and ends a run at its bounds.
 
+use squall_collections::sort;
 use squall_history::trace::{Kind, Line, Role};
 use squall_node::{ActorId, Lineage, draw_key};
 
@@ -189,7 +190,7 @@ impl World {
             .filter(|actor| actor.instant_events.0 == self.now)
             .map(|actor| (actor.name.to_string(), actor.instant_events.1))
             .collect();
-        counts.sort_by_key(|(name, count)| (u64::MAX - count, name.clone()));
+        sort::by_key(&mut counts, |(name, count)| (u64::MAX - count, name.clone()));
         counts.truncate(2);
         counts
     }

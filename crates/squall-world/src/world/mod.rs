@@ -35,6 +35,7 @@ use std::fmt;
 use std::io::Write;
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_history::trace::{Header, Role};
 use squall_node::{ActorId, Effect, Lineage, Position, Roster, Token};
 
@@ -258,7 +259,7 @@ pub struct World {
     service_time_ns: u64,
     queue: EventQueue<Event>,
     actors: Vec<Actor>,
-    names: BTreeMap<Arc<str>, ActorId>,
+    names: SortedMap<Arc<str>, ActorId>,
     hosts: Vec<Box<dyn Host>>,
     clients: Option<usize>,
     /// Hosts that have received input since the last flush. May contain duplicates.
@@ -297,11 +298,11 @@ pub struct World {
     stops_on_message_storm: bool,
     /// The first value reported for each claim on which nodes must agree, and the node that
     /// reported it.
-    first_claims: BTreeMap<(u64, &'static str), (u64, assertions::Claimant)>,
+    first_claims: SortedMap<(u64, &'static str), (u64, assertions::Claimant)>,
     /// The values that programs have passed to `agree`.
     claims: assertions::ReportedValues,
     /// The state that each program has shown in its current incarnation, if the run is traced.
-    shown_states: BTreeMap<ActorId, shown_state::ShownState>,
+    shown_states: SortedMap<ActorId, shown_state::ShownState>,
     /// `None` unless the plan is from a hunt.
     printed_now: Option<printed_messages::InstantSendCounts>,
     /// Statistics on the requests between node processes.
@@ -321,7 +322,7 @@ impl World {
         bounds: Bounds,
     ) -> Result<Self, PlanError> {
         plan.check()?;
-        let mut names = BTreeMap::new();
+        let mut names = SortedMap::new();
         let mut actors = Vec::new();
         for &(name, role) in members {
             let id = ActorId(u32::try_from(actors.len()).expect("fewer than 2^32 actors"));
@@ -346,7 +347,7 @@ impl World {
             service_time_ns: plan.number_knob(SERVICE_TIME_KNOB).unwrap_or(0).saturating_mul(1_000),
             printed_now: (plan.knobs.get(HUNT_KNOB) == Some(&true.into())).then(Default::default),
             claims: assertions::ReportedValues::new(),
-            shown_states: BTreeMap::new(),
+            shown_states: SortedMap::new(),
             edits_matched: vec![false; plan.edits.len()],
             clock: Clock::new(plan.clock),
             now: 0,
@@ -379,7 +380,7 @@ impl World {
             marks: BTreeMap::new(),
             describe: None,
             stops_on_message_storm: false,
-            first_claims: BTreeMap::new(),
+            first_claims: SortedMap::new(),
             requests: request_tracker::RequestTracker::default(),
             end: None,
         })

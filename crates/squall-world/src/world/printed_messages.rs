@@ -3,8 +3,7 @@
 //! A node may forward a message unchanged, keeping the original sender's `src`. Any other message
 //! with another actor's `src` is an error, and so is a reply that a node sends to itself.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::trace::Role;
 use squall_node::{ActorId, EventNo, Form, Lineage, Outgoing, draw_key};
 
@@ -21,7 +20,7 @@ const SUGGESTIONS_MAX: usize = 5;
 /// In a hunt, a message's latency and faults depend on its link and its time, instead of the number
 /// of all earlier messages. Removing one request then leaves the others' messages alone, so a plan
 /// shrinks much further. Other plans keep the original keys, on which their hashes depend.
-pub(super) type InstantSendCounts = (u64, BTreeMap<(ActorId, ActorId), u64>);
+pub(super) type InstantSendCounts = (u64, SortedMap<(ActorId, ActorId), u64>);
 
 /// The reason that a message's `src` or `dest` is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,7 +185,9 @@ impl World {
             .map(|actor| &*actor.name)
             .collect();
         let wanted = name.to_lowercase();
-        known.sort_by_key(|known| (!wanted.contains(known), known.len().abs_diff(wanted.len())));
+        sort::by_key(&mut known, |known| {
+            (!wanted.contains(known), known.len().abs_diff(wanted.len()))
+        });
         known.truncate(SUGGESTIONS_MAX);
         known.join(", ")
     }

@@ -1,8 +1,7 @@
 //! Checks that state which nodes declare as replicated is identical on all of them once the cluster
 //! has healed.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::trace::Role;
 use squall_node::ActorId;
 
@@ -10,7 +9,7 @@ use super::{End, State, World};
 use crate::host::{Finding, Phase};
 
 /// The nodes that reported each digest.
-type Digests = BTreeMap<u64, Vec<ActorId>>;
+type Digests = SortedMap<u64, Vec<ActorId>>;
 
 impl World {
     /// Compares the digests of all nodes that are up. The check is skipped if the run was cut short
@@ -30,8 +29,8 @@ impl World {
 
     /// Collects the digests of all nodes. Nodes that are busy or not yet ready after a restart have
     /// not recovered, and are skipped.
-    fn collect_digests(&mut self) -> BTreeMap<&'static str, Digests> {
-        let mut replicas: BTreeMap<_, Digests> = BTreeMap::new();
+    fn collect_digests(&mut self) -> SortedMap<&'static str, Digests> {
+        let mut replicas: SortedMap<_, Digests> = SortedMap::new();
         for at in 0..self.actors.len() {
             let actor = &self.actors[at];
             let takes_part = actor.state == State::Up && actor.is_ready && !actor.is_busy;
@@ -57,7 +56,7 @@ impl World {
     /// less likely to be wrong.
     fn report_disagreement(&mut self, name: &str, digests: &Digests) {
         let mut groups: Vec<_> = digests.iter().collect();
-        groups.sort_by_key(|(_, nodes)| (usize::MAX - nodes.len(), nodes[0]));
+        sort::by_key(&mut groups, |(_, nodes)| (usize::MAX - nodes.len(), nodes[0]));
         let names = |nodes: &[ActorId]| {
             let names: Vec<_> = nodes.iter().map(|&id| self.actor_name(id)).collect();
             names.join(", ")

@@ -4,9 +4,8 @@
 //!
 //! Other errors are considered part of the nodes' own protocol.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::Deserialize;
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::shorten;
 use squall_history::trace::Role;
 use squall_node::{ActorId, code};
@@ -31,9 +30,9 @@ const LISTED_NODES_MAX: usize = 3;
 #[derive(Clone, Debug, Default)]
 pub(super) struct RequestTracker {
     /// Unanswered requests, keyed by sender, recipient and message id.
-    open: BTreeMap<(ActorId, ActorId, u64), Request>,
+    open: SortedMap<(ActorId, ActorId, u64), Request>,
     /// Reply statistics, keyed by request type.
-    types: BTreeMap<String, ReplyStats>,
+    types: SortedMap<String, ReplyStats>,
 }
 
 #[derive(Clone, Debug)]
@@ -47,10 +46,10 @@ struct Request {
 #[derive(Clone, Debug, Default)]
 struct ReplyStats {
     /// The nodes that have served a request of this type.
-    served_by: BTreeSet<ActorId>,
-    refused_by: BTreeSet<ActorId>,
+    served_by: SortedSet<ActorId>,
+    refused_by: SortedSet<ActorId>,
     /// The nodes whose requests were refused.
-    refused_to: BTreeSet<ActorId>,
+    refused_to: SortedSet<ActorId>,
     refused_count: u64,
     /// The first refusal, with its request.
     first_refusal: Option<(ErrorReply, Vec<u8>)>,
@@ -59,7 +58,7 @@ struct ReplyStats {
     /// The first request that was retried.
     first_retried: Vec<u8>,
     /// The nodes that failed to reply to the retried requests.
-    unresponsive: BTreeSet<ActorId>,
+    unresponsive: SortedSet<ActorId>,
 }
 
 /// The body of an error.
@@ -212,7 +211,7 @@ impl World {
     }
 
     /// Formats a list of nodes, as in `n0, n1 and n2` or `n0, n1, n2 and 22 others`.
-    fn format_nodes(&self, nodes: &BTreeSet<ActorId>) -> String {
+    fn format_nodes(&self, nodes: &SortedSet<ActorId>) -> String {
         let mut names: Vec<String> =
             nodes.iter().take(LISTED_NODES_MAX).map(|id| self.actor_name(*id).to_owned()).collect();
         match nodes.len() - names.len() {

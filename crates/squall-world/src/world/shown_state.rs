@@ -3,11 +3,10 @@
 //! Like assertions, these messages are never posted, so they do not change a run's hash. A list is
 //! traced as `NAME.length` and one field `NAME[INDEX]` per item, so that only changed items appear.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::to_raw_value;
+use squall_collections::SortedMap;
 use squall_history::trace::{Kind, Line};
 
 use super::World;
@@ -22,15 +21,15 @@ const NAME_BYTES_MAX: usize = 64;
 const VALUE_BYTES_MAX: usize = 1_000;
 
 /// For each name of a node, the fields that stand for it in the trace.
-pub(super) type ShownState = BTreeMap<String, BTreeMap<String, Value>>;
+pub(super) type ShownState = SortedMap<String, SortedMap<String, Value>>;
 
 /// The message; see `docs/timer.md`.
 #[derive(Deserialize)]
 struct Show {
-    values: BTreeMap<String, Value>,
+    values: SortedMap<String, Value>,
     /// The index of the first item that is sent, for lists that do not begin at 0.
     #[serde(default)]
-    offsets: BTreeMap<String, u32>,
+    offsets: SortedMap<String, u32>,
 }
 
 impl World {
@@ -60,8 +59,8 @@ impl World {
 }
 
 /// Updates a node's state, and returns the fields that have changed.
-fn apply(state: &mut ShownState, Show { values, offsets }: Show) -> BTreeMap<String, Value> {
-    let mut changes = BTreeMap::new();
+fn apply(state: &mut ShownState, Show { values, offsets }: Show) -> SortedMap<String, Value> {
+    let mut changes = SortedMap::new();
     for (name, value) in values {
         let offset = offsets.get(&name).map_or(0, |it| *it as usize);
         let name = truncate(&name, NAME_BYTES_MAX).unwrap_or(name);
@@ -79,9 +78,9 @@ fn apply(state: &mut ShownState, Show { values, offsets }: Show) -> BTreeMap<Str
     changes
 }
 
-fn flatten(name: &str, value: Value, offset: usize) -> BTreeMap<String, Value> {
+fn flatten(name: &str, value: Value, offset: usize) -> SortedMap<String, Value> {
     let limit = |it: Value| truncate(&it.to_string(), VALUE_BYTES_MAX).map_or(it, Value::String);
-    let mut fields = BTreeMap::new();
+    let mut fields = SortedMap::new();
     if let Value::Array(items) = value {
         fields.insert(format!("{name}.length"), (offset + items.len()).into());
         let skipped = items.len().saturating_sub(ITEMS_MAX);

@@ -3,6 +3,7 @@
 //! The plan gives the time of each edit, so a message's fate is known when it is sent. Until that
 //! time, the run behaves as if there were no edit.
 
+use squall_collections::sort;
 use squall_history::trace::{Kind, Line};
 use squall_node::{ActorId, Outgoing};
 
@@ -67,7 +68,7 @@ impl World {
         let edits = self.plan.edits.iter().enumerate();
         let mut edits: Vec<_> =
             edits.filter_map(|(at, edit)| Some((at_ns(edit)?, at, edit))).collect();
-        edits.sort_by_key(|(at_ns, at, _)| (*at_ns, *at));
+        sort::by_key(&mut edits, |(at_ns, at, _)| (*at_ns, *at));
         let mut course = EditOutcome {
             edits: Vec::new(),
             send_line,

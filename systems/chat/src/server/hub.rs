@@ -3,10 +3,11 @@
 //! One task per room polls the member for updates, encodes each message once, and wakes the
 //! subscribers. Each subscriber then sends the messages after its cursor.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use squall_collections::SortedSet;
 use squall_node::{Refusal, code};
 use squall_tcp::MemberHandle;
 use tokio::sync::Notify;
@@ -48,11 +49,11 @@ pub(super) struct ChatHub {
     servers: Mutex<Vec<String>>,
     /// Every client-facing address seen so far, including those of members that are down: pages
     /// must be able to reach them once they restart.
-    known_servers: Mutex<BTreeSet<String>>,
+    known_servers: Mutex<SortedSet<String>>,
     feeds: Mutex<HashMap<Arc<str>, Arc<RoomFeed>>>,
     /// Joins and leaves that occurred while the group was unreachable. They are reported after this
     /// member's next heartbeat.
-    unreported_presence: Mutex<BTreeSet<(Arc<str>, Arc<str>)>>,
+    unreported_presence: Mutex<SortedSet<(Arc<str>, Arc<str>)>>,
 }
 
 /// The stream of updates for one room.
@@ -321,7 +322,7 @@ impl ChatHub {
         self.report_presence_changes(feeds.into_iter().flat_map(people).collect());
     }
 
-    fn report_presence_changes(self: &Arc<Self>, moves: BTreeSet<(Arc<str>, Arc<str>)>) {
+    fn report_presence_changes(self: &Arc<Self>, moves: SortedSet<(Arc<str>, Arc<str>)>) {
         for (room, user) in moves {
             let hub = Arc::clone(self);
             tokio::spawn(async move { hub.report_presence(&room, &user).await });

@@ -1,12 +1,12 @@
 //! Backups of the files. They hold each file's bytes, so they can be restored on any number of
 //! members. A backup is one snapshot of the index, without unfinished multipart uploads.
 
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use squall_collections::{SortedMap, sort};
 use squall_node::mix;
 use squall_replica::control::Index as LogIndex;
 use squall_replica::{ApplyContext, State};
@@ -91,7 +91,7 @@ fn assemble_extent(
 ) -> Option<Vec<u8>> {
     let data = usize::from(layout.data);
     let found = layout.shards(extent).enumerate().filter_map(|(at, it)| Some((at, read(it.1)?)));
-    let mut shards: BTreeMap<usize, Bytes> = found.take(data).collect();
+    let mut shards: SortedMap<usize, Bytes> = found.take(data).collect();
     if !(0..data).all(|at| shards.contains_key(&at)) {
         erasure::reconstruct_shards(layout, &mut shards)?;
     }
@@ -296,7 +296,7 @@ impl Restore {
         let scheme = self.config.scheme(self.config.members.into(), size);
         let (key, mut homes) = (mix(self.write.number) ^ u64::from(number), Vec::new());
         homes.extend(0..self.config.members);
-        homes.sort_by_key(|member| mix(mix(key) ^ u64::from(*member)));
+        sort::by_key(&mut homes, |member| mix(mix(key) ^ u64::from(*member)));
         homes.truncate(scheme.shard_count());
         let size = u32::try_from(size).map_err(io::Error::other)?;
         let layout = Layout { version: self.write, size, data: scheme.data, homes };

@@ -1,8 +1,7 @@
 //! Reed-Solomon coding, and the checksum at the end of every shard.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use squall_collections::SortedMap;
 
 use crate::{Layout, Scheme, ShardName};
 
@@ -52,7 +51,7 @@ pub(crate) fn encode_shards(extent: &Bytes, scheme: Scheme) -> Vec<Bytes> {
 /// there are too few.
 pub(crate) fn reconstruct_shards(
     layout: &Layout,
-    shards: &mut BTreeMap<usize, Bytes>,
+    shards: &mut SortedMap<usize, Bytes>,
 ) -> Option<()> {
     let Scheme { data, parity } = layout.scheme();
     let data = usize::from(data);

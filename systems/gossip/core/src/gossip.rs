@@ -1,8 +1,9 @@
 //! The claims that a member still has to spread (SWIM §4.1).
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+
+use squall_collections::{SortedMap, SortedSet};
 
 use crate::Claim;
 use crate::packet::CLAIM_BYTES_MAX;
@@ -10,9 +11,9 @@ use crate::packet::CLAIM_BYTES_MAX;
 /// At most one claim about each member, with the number of times that it has been sent.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GossipQueue {
-    claims: BTreeMap<Arc<str>, (Claim, u32)>,
+    claims: SortedMap<Arc<str>, (Claim, u32)>,
     /// The same counts and names, so that the claims that were sent least come first.
-    order: BTreeSet<(u32, Arc<str>)>,
+    order: SortedSet<(u32, Arc<str>)>,
 }
 
 impl GossipQueue {

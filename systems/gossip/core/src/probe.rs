@@ -1,9 +1,9 @@
 //! Failure detection: direct and indirect probes (SWIM §3.1), and local health (Lifeguard).
 
-use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::{Duration, Instant, Random};
 
 use crate::{Body, Claim, Config, Identity, State, Swim};
@@ -20,7 +20,7 @@ pub(crate) struct Prober {
     next_probe: Instant,
     /// The probe of this interval, until it succeeds.
     current: Option<Probe>,
-    relays: BTreeMap<u32, RelayedProbe>,
+    relays: SortedMap<u32, RelayedProbe>,
 }
 
 #[derive(Clone, Debug)]
@@ -51,7 +51,7 @@ impl Prober {
             last_number,
             next_probe: first,
             current: None,
-            relays: BTreeMap::new(),
+            relays: SortedMap::new(),
         }
     }
 

@@ -1,9 +1,9 @@
 //! One member: its inputs and outputs, and the rules for accepting a claim.
 
-use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use squall_collections::SortedMap;
 use squall_node::{Duration, Instant, Random};
 
 use crate::gossip::GossipQueue;
@@ -41,7 +41,7 @@ pub struct Swim {
     pub(crate) table: MemberTable,
     pub(crate) prober: Prober,
     pub(crate) syncer: StateSync,
-    suspicions: BTreeMap<Arc<str>, Suspicion>,
+    suspicions: SortedMap<Arc<str>, Suspicion>,
     gossip: GossipQueue,
     next_gossip: Instant,
     output: Vec<Output>,

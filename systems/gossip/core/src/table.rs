@@ -1,10 +1,10 @@
 //! A member's view of the group.
 
-use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
+use squall_collections::SortedMap;
 use squall_node::{Instant, Random, hash_text, mix};
 
 use crate::Claim;
@@ -13,7 +13,7 @@ use crate::Claim;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MemberTable {
     /// The claims, and when each was accepted.
-    rows: BTreeMap<Arc<str>, (Claim, Instant)>,
+    rows: SortedMap<Arc<str>, (Claim, Instant)>,
     /// The names of the other live members, in the order of probing.
     ring: Vec<Arc<str>>,
     /// The position in `ring` of the next member to probe.

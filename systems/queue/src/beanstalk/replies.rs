@@ -1,9 +1,9 @@
 //! Beanstalk responses, including the YAML documents for statistics and lists.
 
-use std::collections::BTreeSet;
 use std::fmt::{Display, Write};
 
 use nix::sys::resource::{UsageWho, getrusage};
+use squall_collections::SortedSet;
 use squall_node::{Refusal, code};
 
 use super::Beanstalk;
@@ -125,7 +125,7 @@ fn collect_tube_names(names: &mut Vec<String>, tubes: &[Tube]) -> Option<Service
 }
 
 /// Returns the tubes that have jobs or are in use on this member.
-fn existing_tubes(names: Vec<String>, port: &Beanstalk) -> BTreeSet<String> {
+fn existing_tubes(names: Vec<String>, port: &Beanstalk) -> SortedSet<String> {
     names.into_iter().chain(port.shared.lock().tubes.keys().cloned()).collect()
 }
 

@@ -1,8 +1,9 @@
 //! State shared by a member's beanstalk clients: the tubes in use and the request counters. As in
 //! beanstalkd, a tube exists while a client uses or watches it.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use squall_collections::SortedMap;
 
 use super::request::Request;
 use crate::Status;
@@ -42,8 +43,8 @@ pub(super) struct SharedServer(Arc<Mutex<Server>>);
 
 #[derive(Debug, Default)]
 pub(super) struct Server {
-    pub(super) tubes: BTreeMap<String, TubeClients>,
-    pub(super) counts: BTreeMap<&'static str, u64>,
+    pub(super) tubes: SortedMap<String, TubeClients>,
+    pub(super) counts: SortedMap<&'static str, u64>,
     pub(super) connections: u64,
     pub(super) total_connections: u64,
     pub(super) producers: u64,

@@ -1,7 +1,5 @@
 //! Routes for workers: taking tasks and reporting their outcomes.
 
-use std::collections::BTreeMap;
-
 use axum::extract::{Path, State};
 use axum::http::header::{ACCEPT, ALLOW};
 use axum::http::{HeaderMap, StatusCode};
@@ -9,6 +7,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::code;
 use squall_web::{Error, Json, Warnings};
 
@@ -61,7 +60,7 @@ pub(super) async fn dequeue_by_query(
     {
         return Err(Error::new(StatusCode::FORBIDDEN, "Use POST /dequeue to take a task"));
     }
-    let (mut fields, mut types) = (BTreeMap::new(), Vec::new());
+    let (mut fields, mut types) = (SortedMap::new(), Vec::new());
     for (name, value) in query {
         match &*name {
             "type" | "types" => types.extend(value.split(',').map(Value::from)),

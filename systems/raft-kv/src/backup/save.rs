@@ -1,7 +1,8 @@
 //! Taking a backup.
 
-use std::collections::BTreeSet;
 use std::io::{self, Write};
+
+use squall_collections::SortedSet;
 
 use super::databases::{DATABASE_MAX, select_database};
 use super::file::{self, KeySet};
@@ -55,7 +56,7 @@ struct Backup<'o> {
     /// The database that the commands written so far leave selected.
     selected: u8,
     /// The first slot of each group that has been fully saved.
-    done: BTreeSet<u16>,
+    done: SortedSet<u16>,
     /// Keys per pipeline. It is halved after a failure, which large values may have caused.
     batch: usize,
     retries: RetryTimer,
@@ -68,7 +69,7 @@ impl Target {
     /// Fails if the store stays unavailable or the file cannot be written.
     pub fn save(&mut self, mut out: &mut dyn Write) -> io::Result<u64> {
         self.connect_to_seed()?;
-        let (saved, done, retries) = (KeySet::default(), BTreeSet::new(), RetryTimer::new());
+        let (saved, done, retries) = (KeySet::default(), SortedSet::new(), RetryTimer::new());
         let mut backup = Backup {
             out: &mut out,
             saved,

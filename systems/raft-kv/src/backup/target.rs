@@ -1,6 +1,5 @@
 //! The store that is backed up or restored: its members, TLS, and retries.
 
-use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::Path;
@@ -11,6 +10,7 @@ use std::{fmt, thread};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
+use squall_collections::SortedSet;
 use squall_replica::groups::SLOTS;
 
 use super::databases::{DATABASE_MAX, select_database};
@@ -211,7 +211,7 @@ impl Target {
                 .sum::<Result<_, AttemptError>>()
                 .map_err(|it| it.with_address(leader));
         }
-        let leaders: BTreeSet<_> = shards.into_iter().map(|it| it.leader).collect();
+        let leaders: SortedSet<_> = shards.into_iter().map(|it| it.leader).collect();
         let size = |leader| match self.connect(leader)?.call(&[b"DBSIZE"])? {
             RedisReply::Number(count) => Ok(count),
             answer => Err(AttemptError::from_reply(&answer)),

@@ -1,6 +1,6 @@
 //! The unanswered requests of one connection.
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use crate::message::Command;
 
@@ -28,7 +28,7 @@ pub(super) struct Pipeline {
     last_write: u64,
     /// Whether the request that was just decoded, and the last one that was sent, are `PUBLISH`.
     pub(super) publishes: [bool; 2],
-    followups: BTreeMap<u64, Followup>,
+    followups: SortedMap<u64, Followup>,
 }
 
 impl Pipeline {

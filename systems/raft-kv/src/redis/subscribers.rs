@@ -1,9 +1,9 @@
 //! The number of subscribers of each channel and pattern, on this member and on the connected ones.
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_wire::resp::{Reply, write_reply};
 
@@ -13,7 +13,7 @@ use crate::store::matches;
 const SHARED_BYTES_MAX: usize = 4 << 20;
 
 /// The subscribers of each channel, and of each pattern.
-type SubscriberCounts = [BTreeMap<Vec<u8>, i64>; 2];
+type SubscriberCounts = [SortedMap<Vec<u8>, i64>; 2];
 
 /// Clones share the counts until they change.
 #[derive(Clone, Default)]
@@ -21,7 +21,7 @@ pub(crate) struct Subscribers {
     local: Arc<SubscriberCounts>,
     /// The number of changes to `local`.
     version: u64,
-    remote: BTreeMap<usize, Arc<SubscriberCounts>>,
+    remote: SortedMap<usize, Arc<SubscriberCounts>>,
     /// The number of distinct patterns, if it has been counted since they last changed.
     pattern_count: OnceCell<usize>,
 }
@@ -42,15 +42,15 @@ impl Subscribers {
         SUBSCRIBERS.set(self);
     }
 
-    fn all_counts(&self, is_pattern: bool) -> impl Iterator<Item = &BTreeMap<Vec<u8>, i64>> {
+    fn all_counts(&self, is_pattern: bool) -> impl Iterator<Item = &SortedMap<Vec<u8>, i64>> {
         self.remote
             .values()
             .chain([&self.local])
             .map(move |counts| &counts[usize::from(is_pattern)])
     }
 
-    fn subscribed_names(&self, is_pattern: bool) -> BTreeSet<&Vec<u8>> {
-        self.all_counts(is_pattern).flat_map(BTreeMap::keys).collect()
+    fn subscribed_names(&self, is_pattern: bool) -> SortedSet<&Vec<u8>> {
+        self.all_counts(is_pattern).flat_map(SortedMap::keys).collect()
     }
 
     fn subscriber_count(&self, channel: &[u8]) -> i64 {

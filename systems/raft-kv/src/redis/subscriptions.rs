@@ -1,7 +1,6 @@
 //! Per-connection state for `SUBSCRIBE` and `PSUBSCRIBE`.
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_wire::resp::{Reply, write_reply};
 
 use super::subscribers::adjust_subscriber_count;
@@ -16,8 +15,8 @@ const PATTERNS_MAX: usize = 1_000;
 /// The channels and patterns that a connection subscribes to.
 #[derive(Debug, Default)]
 pub(super) struct Subscriptions {
-    channels: BTreeSet<Vec<u8>>,
-    patterns: BTreeSet<Vec<u8>>,
+    channels: SortedSet<Vec<u8>>,
+    patterns: SortedSet<Vec<u8>>,
 }
 
 impl Clone for Subscriptions {

@@ -1,10 +1,10 @@
 //! The scripts that this member's clients have sent, by hash. As in Redis, the cache is volatile:
 //! after `NOSCRIPT`, client libraries send the script again.
 
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use sha1::{Digest, Sha1};
+use squall_collections::SortedMap;
 
 /// Maximum size of the cache. At this limit, it is cleared.
 const CACHE_BYTES_MAX: usize = 64 << 20;
@@ -12,12 +12,12 @@ const CACHE_BYTES_MAX: usize = 64 << 20;
 const ENTRY_BYTES: usize = 128;
 
 struct Cache {
-    scripts: BTreeMap<String, Vec<u8>>,
+    scripts: SortedMap<String, Vec<u8>>,
     bytes: usize,
 }
 
 fn lock_cache() -> MutexGuard<'static, Cache> {
-    static CACHE: Mutex<Cache> = Mutex::new(Cache { scripts: BTreeMap::new(), bytes: 0 });
+    static CACHE: Mutex<Cache> = Mutex::new(Cache { scripts: SortedMap::new(), bytes: 0 });
     CACHE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -31,7 +31,7 @@ pub fn load(script: &[u8]) -> String {
     let (hash, mut cache) = (sha1_hex(script), lock_cache());
     if !cache.scripts.contains_key(&hash) {
         if cache.bytes >= CACHE_BYTES_MAX {
-            *cache = Cache { scripts: BTreeMap::new(), bytes: 0 };
+            *cache = Cache { scripts: SortedMap::new(), bytes: 0 };
         }
         cache.bytes += script.len() + ENTRY_BYTES;
         cache.scripts.insert(hash.clone(), script.to_vec());
@@ -46,5 +46,5 @@ pub fn lookup(hash: &[u8]) -> Option<Vec<u8>> {
 }
 
 pub(crate) fn flush() {
-    *lock_cache() = Cache { scripts: BTreeMap::new(), bytes: 0 };
+    *lock_cache() = Cache { scripts: SortedMap::new(), bytes: 0 };
 }

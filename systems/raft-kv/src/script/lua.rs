@@ -1,7 +1,6 @@
 //! The sandboxed Lua 5.1 interpreter.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use mlua::chunk::ChunkMode;
@@ -9,6 +8,7 @@ use mlua::{
     Error, Function, HookTriggers, Lua, LuaOptions, LuaString, Result, StdLib, Table, Value,
     Variadic, VmState,
 };
+use squall_collections::SortedMap;
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::cache::sha1_hex;
@@ -56,7 +56,7 @@ pub(super) struct Interpreter {
     lua: Lua,
     /// The function that `sandbox.lua` returns.
     start: Function,
-    compiled: BTreeMap<Vec<u8>, Function>,
+    compiled: SortedMap<Vec<u8>, Function>,
     run: Rc<RunState>,
 }
 
@@ -160,7 +160,7 @@ impl Interpreter {
             }
         })?;
         lua.set_memory_limit(MEMORY_BYTES_MAX)?;
-        Ok(Self { lua, start, compiled: BTreeMap::new(), run })
+        Ok(Self { lua, start, compiled: SortedMap::new(), run })
     }
 
     pub(super) fn run(&mut self, job: Job<'_>, commands: CommandExecutor<'_>) -> Outcome {

@@ -2,9 +2,9 @@
 //!
 //! An expired key is treated as absent, whether or not it has been removed yet.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use squall_collections::SortedSet;
 use squall_node::{Refusal, hash_bytes, mix};
 use squall_replica::groups::Version;
 use squall_replica::{ApplyContext, Table};
@@ -36,7 +36,7 @@ pub(crate) struct Database {
     pub(super) touched: Vec<Box<[u8]>>,
     pub(super) woken: Vec<u64>,
     /// Only in a view that is being compared: the ids of the lists that it has visited.
-    pub(super) compared_lists: BTreeSet<[u8; 8]>,
+    pub(super) compared_lists: SortedSet<[u8; 8]>,
 }
 
 /// Returns the topic in the database `number` that corresponds to one in database 0.

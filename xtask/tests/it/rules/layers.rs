@@ -25,6 +25,7 @@ macro_rules! member {
 /// is a design decision: a crate must have a one-sentence purpose, belong to one layer, and have
 /// either two users or a reason to be published.
 const LAYERS: &[(&str, u8)] = &[
+    ("squall-collections", 0),
     ("squall-node", 0),
     ("squall-history", 0),
     ("squall-kernel", 0),
@@ -75,12 +76,18 @@ pub(super) const DIRECTORIES: &[(&str, &str)] = &[
 ];
 
 /// The only dependencies allowed between crates on the same layer.
-const SAME_LAYER_DEPENDENCIES: &[(&str, &str)] =
-    &[("squall-replica", "squall-raft"), ("squall-store", "squall-raft-kv")];
+const SAME_LAYER_DEPENDENCIES: &[(&str, &str)] = &[
+    ("squall-node", "squall-collections"),
+    ("squall-history", "squall-collections"),
+    ("squall-replica", "squall-raft"),
+    ("squall-store", "squall-raft-kv"),
+];
 
 /// Crates whose workspace dependencies are more restricted than their layer requires.
-const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] =
-    &[("squall-check", &["squall-history"]), ("squall-view", &["squall-history"])];
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
+    ("squall-check", &["squall-collections", "squall-history"]),
+    ("squall-view", &["squall-collections", "squall-history"]),
+];
 
 /// Returns the layer of a member, or `None` if it has not been assigned one.
 fn member_layer(member: &Member) -> Option<u8> {
@@ -140,7 +147,7 @@ fn check_dependency_direction(tree: &Tree) -> Vec<Finding> {
                     from.name
                 ),
                 (_, Some(_)) if only.is_some_and(|(_, known)| !known.contains(&to.as_str())) => {
-                    format!("{} may use only squall-history in the workspace, not {to}", from.name)
+                    format!("{} knows only histories, and must not depend on {to}", from.name)
                 }
                 _ => continue,
             };

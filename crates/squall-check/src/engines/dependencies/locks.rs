@@ -1,7 +1,6 @@
 //! Dependencies in lock histories: an acquisition and its release are removed together.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{Kind, Operation, Process, Value};
 
 use super::{DataFlow, DependencyOptions, split_key};
@@ -83,12 +82,12 @@ pub(crate) fn unowned_lock_data_flow(
 
 fn link_by_owner(steps: &[&LockOp<'_>], all: &mut [DataFlow]) {
     // For each key, the position at which its last acquisition completed.
-    let mut last: BTreeMap<&Value, usize> = BTreeMap::new();
+    let mut last: SortedMap<&Value, usize> = SortedMap::new();
     for step in steps.iter().filter(|step| step.action == LockAction::Acquire) {
         let last = last.entry(step.key).or_default();
         *last = step.end.unwrap_or_default().max(*last);
     }
-    let mut held: BTreeMap<(&Value, &Process), Vec<usize>> = BTreeMap::new();
+    let mut held: SortedMap<(&Value, &Process), Vec<usize>> = SortedMap::new();
     for step in steps {
         let held = held.entry((step.key, step.process)).or_default();
         let traffic = &mut all[step.op];
@@ -112,9 +111,9 @@ fn link_by_owner(steps: &[&LockOp<'_>], all: &mut [DataFlow]) {
 
 /// Returns the locks that a client released without definitely holding them, or acquired while
 /// already holding them.
-fn locks_released_by_others<'h>(steps: &[LockOp<'h>]) -> BTreeSet<&'h Value> {
-    let mut holders: BTreeSet<(&Value, &Process)> = BTreeSet::new();
-    let mut foreign_released = BTreeSet::new();
+fn locks_released_by_others<'h>(steps: &[LockOp<'h>]) -> SortedSet<&'h Value> {
+    let mut holders: SortedSet<(&Value, &Process)> = SortedSet::new();
+    let mut foreign_released = SortedSet::new();
     for step in steps {
         let holder = (step.key, step.process);
         let is_strange = match step.action {
@@ -135,7 +134,7 @@ fn link_by_completion(steps: &[&LockOp<'_>], all: &mut [DataFlow]) {
     let changes = || steps.iter().filter(|step| step.action != LockAction::Refused);
     let mut ends: Vec<(usize, usize)> =
         changes().filter_map(|step| Some((step.end?, step.op))).collect();
-    ends.sort_unstable();
+    sort::ascending(&mut ends);
     for step in steps {
         match step.action {
             LockAction::Refused => all[step.op].add_observed_value(step.key, &Value::Nil),

@@ -20,7 +20,9 @@
 //! the shortest return path may visit a transaction twice, in which case no cycle of this class is
 //! reported.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
+
+use squall_collections::{SortedSet, sort};
 
 use super::components::strongly_connected_components;
 use super::graph::{Graph, GraphArc, PROCESS, REALTIME, RW, TAINT_SHIFT, UNTAINTED_MASK, WR, WW};
@@ -30,7 +32,6 @@ use crate::base::anomaly::{
     G_SINGLE_ITEM, G_SINGLE_ITEM_PROCESS, G_SINGLE_ITEM_REALTIME, G0, G0_PROCESS, G0_REALTIME, G1C,
     G1C_PROCESS, G1C_REALTIME, G2_ITEM, G2_ITEM_PROCESS, G2_ITEM_REALTIME,
 };
-use crate::base::sort;
 use crate::engines::consistency;
 
 /// The search parameters for one class of cycle.
@@ -147,7 +148,7 @@ pub(crate) fn find_cycles(graph: &Graph, txns_count: usize, steps_max: u64) -> C
     let mut cycles = CycleSearchResult::default();
     let mut local = vec![NO_ID; graph.vertex_count()];
     for members in nontrivial_components(&component, txns_count) {
-        let mut found = BTreeSet::new();
+        let mut found = SortedSet::new();
         for is_tainted in [false, true] {
             let Some(part) =
                 Component::extract(graph, &members, &mut local, txns_count, is_tainted)
@@ -280,7 +281,7 @@ impl Component {
         &self,
         steps_max: u64,
         is_tainted: bool,
-        found: &mut BTreeSet<&'static str>,
+        found: &mut SortedSet<&'static str>,
         cycles: &mut CycleSearchResult,
     ) {
         let mut paths = PathFinder::new(self, steps_max);

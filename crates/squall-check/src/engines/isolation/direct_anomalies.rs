@@ -1,6 +1,7 @@
 //! Anomalies that are detectable without a graph, from one read or from two reads of the same
 //! version. List-specific anomalies and internal consistency are checked in each family's module.
 
+use squall_collections::sort;
 use squall_history::Value;
 
 use super::evidence::ReportVocabulary;
@@ -9,7 +10,6 @@ use crate::base::anomaly::{
     Anomalies, Anomaly, Class, FUTURE_READ, G1A, G1B, INTERNAL, LOST_UPDATE, OpRef,
     REQUEST_MISMATCH, THIN_AIR_READ,
 };
-use crate::base::sort;
 
 /// Maximum number of operations listed for one lost update.
 const LOST_UPDATE_OPS_MAX: usize = 64;

@@ -1,7 +1,8 @@
 //! Turns the detected anomalies into a verdict and a result.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::Value;
 
 use super::Options;
@@ -10,7 +11,6 @@ use super::evidence::DependencyEvidence;
 use super::graph::{self, Graph, TimeOrder};
 use super::report::{CycleReporter, GraphCoverage};
 use crate::base::anomaly::{Anomalies, Anomaly};
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::consistency::{self, Model};
 
@@ -140,10 +140,10 @@ impl Requirements<'_> {
 struct DetectedAnomalies {
     anomalies: Vec<Anomaly>,
     /// Names of the classes that were found with certainty.
-    certain_classes: BTreeSet<&'static str>,
+    certain_classes: SortedSet<&'static str>,
     /// The classes in `certain_classes`, mapped to the names that determine which models they rule
     /// out.
-    refuting_classes: BTreeSet<&'static str>,
+    refuting_classes: SortedSet<&'static str>,
     is_exhausted: bool,
     has_edges: bool,
 }
@@ -162,7 +162,7 @@ impl DetectedAnomalies {
         let mut cycles = cycles::find_cycles(graph, txns.count(), steps_max);
         self.is_exhausted = cycles.is_exhausted;
         let time = |a: u32, b: u32| graph::time_edge_kind(&txns.ops, &txns.fates, clock, [a, b]);
-        let mut long = BTreeSet::new();
+        let mut long = SortedSet::new();
         let mut shortcuts = Vec::new();
         for cycle in cycles.list.iter().filter(|cycle| cycle.steps.len() > Cycle::SHORT_LEN_MAX) {
             if let Some(shortcut) = cycle.shorten_by_time_order(time) {
@@ -197,7 +197,7 @@ impl DetectedAnomalies {
         };
         let mut pairs = vec![("models", Value::from(names(&options.models)))];
         if !self.anomalies.is_empty() {
-            let mut by_type: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
+            let mut by_type: SortedMap<&str, Vec<Value>> = SortedMap::new();
             for anomaly in &self.anomalies {
                 by_type.entry(anomaly.class.name).or_default().push(anomaly.details.clone());
             }
@@ -228,7 +228,7 @@ pub(super) fn serializable_outcome(options: &Options) -> Outcome {
 /// Returns the outcome for transactions that have no valid serial order.
 pub(super) fn unserializable_outcome(options: &Options, anomalies: Vec<Anomaly>) -> Outcome {
     // Only strict serializability prohibits this anomaly.
-    let refuting_classes = BTreeSet::from(["PL-SS-cycle-exists"]);
+    let refuting_classes = SortedSet::from(["PL-SS-cycle-exists"]);
     let found = DetectedAnomalies { anomalies, refuting_classes, ..DetectedAnomalies::default() };
     let mut outcome = Outcome::new(Verdict::Broken, found.result_fields(options));
     outcome.anomalies = found.anomalies;
@@ -303,7 +303,7 @@ fn no_real_time_reason(model: Model) -> Reason {
 }
 
 /// Explains why a model that is not ruled out still cannot be shown to hold.
-fn no_witness_reason(model: Model, found: &BTreeSet<&'static str>) -> Reason {
+fn no_witness_reason(model: Model, found: &SortedSet<&'static str>) -> Reason {
     let name = model.friendly();
     let Some((what, found)) =
         consistency::possible_unchecked_phenomenon(model, found.iter().copied())

@@ -1,7 +1,6 @@
 //! Explains why an object is not linearizable, or why it could not be decided.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::{Operation, PackedOperations, Value, shorten};
 
 use super::Options;
@@ -14,7 +13,6 @@ use super::search::{DeadEnd, DeadEndConfig, LinearizedOp, SearchProgress};
 use crate::base::anomaly::{
     Anomaly, DOUBLE_CAS, NOT_LINEARIZABLE, OPS_MAX, OpRef, REQUEST_MISMATCH, format_client,
 };
-use crate::base::sort;
 use crate::base::verdict::{Reason, ReasonCode, Verdict};
 
 /// Number of final steps of each path shown in the result map.
@@ -227,7 +225,7 @@ pub(super) fn dead_end_anomaly<'h, M: Model>(
         Some(states) => (format!("the {} was", part.state_noun()), states),
         None => {
             let mut states: Vec<u32> = found.configs.iter().map(|config| config.state).collect();
-            states.sort_unstable();
+            sort::ascending(&mut states);
             states.dedup();
             let is = if found.has_more { "can be" } else { "is" };
             (format!("after all other operations the {} {is}", part.state_noun()), states)
@@ -343,7 +341,7 @@ pub(super) fn dead_end_result<'h, M: Model>(
     let last_op = first_path.last().map(|&(taken, _)| resolve_op(prepared, taken));
     let configs = found.configs.iter().map(|config| config_to_value(part, model, prepared, config));
     // Most paths share the same steps.
-    let mut steps: BTreeMap<(LinearizedOp, u32), Value> = BTreeMap::new();
+    let mut steps: SortedMap<(LinearizedOp, u32), Value> = SortedMap::new();
     let mut step = |&(taken, state): &(LinearizedOp, u32)| {
         let describe = || {
             let op = last_event_value(part, Some(resolve_op(prepared, taken)));

@@ -69,10 +69,10 @@ use std::num::NonZero;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use squall_collections::sort;
 use squall_history::{History, Kind, Operation, Problem, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, REQUEST_MISMATCH};
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use explain::PartitionOps;
 pub(crate) use initial_state::WithInitialState;

@@ -1,8 +1,7 @@
 //! Checks any object with a specification: parses its operations, splits them into independent
 //! parts and checks each part.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::{
     History, Kind, Operation, PROBLEMS_MAX, PackedOperations, Problem, ProblemCode, Value, shorten,
 };
@@ -16,7 +15,6 @@ use super::strings::StringOps;
 use super::{Options, PartitionResult, ResultLayout, merge_results};
 use crate::base::anomaly::{Anomaly, OpRef, format_client};
 use crate::base::intern::Interner;
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
 /// Checks a history against a specification. [`Options::nil_read`] and [`Options::failed_cas`]
@@ -203,7 +201,7 @@ fn split_into_components<S: Spec>(spec: &S, ops: Vec<ParsedOp<S::Op>>) -> Vec<Co
 /// Groups elements that are touched together. Returns each component's smallest element, in order,
 /// and each operation's component index.
 fn group_connected(touched: &[Vec<Value>]) -> (Vec<Value>, Vec<Option<usize>>) {
-    let mut ids: BTreeMap<&Value, usize> =
+    let mut ids: SortedMap<&Value, usize> =
         touched.iter().flatten().map(|element| (element, 0)).collect();
     for (number, id) in (0..).zip(ids.values_mut()) {
         *id = number;
@@ -278,7 +276,7 @@ impl<'s, 'h, S: Spec> Partition<'s, 'h, S> {
         let Self { subject, object } = &mut self;
         let texts = if options.uses_special_cases {
             let on_text = |id| object.spec.on_text(object.op(id));
-            StringOps::from_ops(&subject.key, subject.operations, &subject.ops, on_text)
+            StringOps::from_ops(&subject.key, subject.operations, &subject.ops, &on_text)
         } else {
             None
         };

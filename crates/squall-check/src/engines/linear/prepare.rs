@@ -13,7 +13,7 @@
 //! - *Classes.* Open operations with the same effect are interchangeable, and the earliest is
 //!   always the best choice. A configuration records only how many of each class were used.
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use super::op::Op;
 use super::register::{Action, INITIAL_ID};
@@ -76,7 +76,7 @@ impl<A: Copy + Ord> PreparedOps<A> {
         values_count: usize,
     ) -> Self {
         closed.sort_by_key(Op::start);
-        let mut classes: BTreeMap<A, Vec<(usize, usize)>> = BTreeMap::new();
+        let mut classes: SortedMap<A, Vec<(usize, usize)>> = SortedMap::new();
         for (number, op) in open.iter().enumerate() {
             classes.entry(op.action).or_default().push((op.start(), number));
         }
@@ -98,7 +98,7 @@ fn drop_unobservable_ops(closed: &[Op], open: &mut Vec<Op>, values_count: usize)
     let mut is_observable = vec![false; values_count];
     let mut unexplored = Vec::with_capacity(closed.len());
     unexplored.extend(closed.iter().filter_map(|op| op.action.expected_state()));
-    let mut expected_by_source: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    let mut expected_by_source: SortedMap<u32, Vec<u32>> = SortedMap::new();
     for op in open.iter() {
         if let Action::Cas(from, to) = op.action {
             expected_by_source.entry(to).or_default().push(from);

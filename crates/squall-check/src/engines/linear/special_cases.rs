@@ -5,8 +5,9 @@
 //! matches no pattern is linearizable (for queues, see Henzinger, Sezgin and Vafeiadis, CONCUR
 //! 2013).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use squall_collections::SortedMap;
 use squall_history::Value;
 
 use super::spec::{FastPathResult, Pattern, TimedOp};
@@ -45,7 +46,7 @@ pub(super) fn check_increasing(ops: &[TimedOp<'_, i64>]) -> FastPathResult {
 
 /// Checks a grow-only set that is always read in full.
 pub(super) fn check_grow_only_set(ops: &[TimedOp<'_, SetOp>]) -> FastPathResult {
-    let mut adds: BTreeMap<&Value, usize> = BTreeMap::new();
+    let mut adds: SortedMap<&Value, usize> = SortedMap::new();
     let mut reads: Vec<(usize, &BTreeSet<Value>)> = Vec::new();
     for (at, timed) in ops.iter().enumerate() {
         match timed.op {
@@ -141,7 +142,7 @@ struct QueuedValue<'a> {
 /// but its absence does not prove linearizability.
 pub(super) fn check_queue(ops: &[TimedOp<'_, FifoOp>]) -> FastPathResult {
     let mut queued_values: Vec<QueuedValue<'_>> = Vec::new();
-    let mut by_value: BTreeMap<&Value, usize> = BTreeMap::new();
+    let mut by_value: SortedMap<&Value, usize> = SortedMap::new();
     let mut empties = Vec::new();
     let mut unknown_starts = Vec::new();
     for (at, timed) in ops.iter().enumerate() {

@@ -19,8 +19,8 @@
 //! optimizations. If the writer of a word is ambiguous, the generic search is used.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
+use squall_collections::SortedSet;
 use squall_history::{PackedOperations, Value, shorten};
 
 use super::explain::{PartitionOps, STATE_TEXT_MAX};
@@ -93,7 +93,7 @@ impl<'t, 'h> StringOps<'t, 'h> {
         key: &Value,
         operations: &'h PackedOperations<'h>,
         ops: &[Op<u32>],
-        on_text: impl Fn(u32) -> Option<StringOp<'t>>,
+        on_text: &dyn Fn(u32) -> Option<StringOp<'t>>,
     ) -> Option<Self> {
         let string_ops: Vec<StringOp<'t>> =
             ops.iter().map(|op| on_text(op.action)).collect::<Option<_>>()?;
@@ -460,7 +460,7 @@ impl<'h> StringOps<'_, 'h> {
     /// Returns the first write that a read should have observed but did not: it ended before the
     /// read began, and no `put` could have overwritten it since.
     fn first_missed_write(&self, read: &Op, text: u32) -> Option<(&Op, StringOp<'_>)> {
-        let mut words = BTreeSet::new();
+        let mut words = SortedSet::new();
         let (mut at, mut first) = (text, "");
         while at != INITIAL_ID {
             first = self.observed[at as usize].last_word();

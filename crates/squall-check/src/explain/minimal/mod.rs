@@ -9,8 +9,7 @@
 
 mod writer_index;
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{History, Kind, Operation, Value};
 
 use crate::base::anomaly::{
@@ -185,7 +184,7 @@ impl<'h> LargeHistory<'h> {
         history: &History,
         rules: DependencyOptions,
     ) -> Option<Subhistory<'h>> {
-        let named: BTreeSet<u64> = anomaly.ops.iter().map(|op| op.invoke).collect();
+        let named: SortedSet<u64> = anomaly.ops.iter().map(|op| op.invoke).collect();
         let operations = self.operations.iter().enumerate();
         let named = operations.filter(|(_, op)| named.contains(&op.invocation.index));
         let named = named.map(|(place, _)| place);
@@ -253,7 +252,7 @@ impl<'h> Subhistory<'h> {
 fn completion_positions(history: &History, operations: &[Operation<'_>]) -> Vec<Option<usize>> {
     let events = history.events.iter().enumerate();
     let infos = events.filter(|(_, event)| event.kind == Kind::Info);
-    let infos: BTreeMap<u64, usize> = infos.map(|(place, event)| (event.index, place)).collect();
+    let infos: SortedMap<u64, usize> = infos.map(|(place, event)| (event.index, place)).collect();
     let end = |operation: &Operation<'_>| {
         let info = operation.completion.and_then(|info| infos.get(&info.index).copied());
         operation.end.or(info)
@@ -319,7 +318,7 @@ impl<'h> Shrinker<'_, 'h> {
     fn initial_subset(&mut self, anomaly: &Anomaly) -> Option<Vec<usize>> {
         let Subhistory { operations, dependencies, .. } = self.full;
         let all = self.full.all_indices();
-        let named: BTreeSet<u64> = anomaly.ops.iter().map(|op| op.invoke).collect();
+        let named: SortedSet<u64> = anomaly.ops.iter().map(|op| op.invoke).collect();
         let is_named = |op: &usize| named.contains(&operations[*op].invocation.index);
         let named: Vec<usize> = all.iter().copied().filter(is_named).collect();
         let last = named.iter().filter_map(|&op| operations[op].end).max();

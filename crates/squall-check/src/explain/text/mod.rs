@@ -10,6 +10,7 @@ mod story;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use squall_collections::sort;
 use squall_history::{Kind, Value};
 
 pub use self::advice::{Advice, FaultEffect};
@@ -17,7 +18,6 @@ pub use self::story::{
     AppliedFault, RunContext, format_story, format_story_with_advice, format_story_without_advice,
 };
 use crate::base::anomaly::{Anomaly, Edge, OpRef};
-use crate::base::sort;
 use crate::base::verdict::Outcome;
 use crate::engines::consistency::{self, Model};
 

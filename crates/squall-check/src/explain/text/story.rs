@@ -11,6 +11,7 @@
 //!
 //! "Nearby" refers only to time. A history cannot show whether a fault caused the anomaly.
 
+use squall_collections::sort;
 use squall_history::{Event, History, Kind, Value, wrap_text};
 use textwrap::core::display_width as columns;
 
@@ -20,7 +21,6 @@ use super::{
 };
 use crate::base::anomaly::{Anomaly, OpRef};
 use crate::base::faults::FaultSpan;
-use crate::base::sort;
 use crate::base::verdict::Outcome;
 use crate::models::answers::NET_TIMEOUT;
 
@@ -210,7 +210,7 @@ fn render_rows(
 ) -> Vec<String> {
     let mut ends: Vec<TimePoint> =
         rows.iter().flat_map(|row| [Some(row.begin), row.end]).flatten().collect();
-    ends.sort_unstable();
+    sort::ascending(&mut ends);
     ends.dedup();
     let width = rows.iter().map(|row| columns(&row.text)).max().unwrap_or(0);
     let lines = |(at, row): (usize, &TimelineRow)| {

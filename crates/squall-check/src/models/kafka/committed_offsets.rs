@@ -14,11 +14,9 @@
 //! take time to reach other nodes. For the same reason, a commit through one node may replace a
 //! higher one on another node at any later time.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{Event, Kind, Name, Operation, Value};
 
-use crate::base::sort;
 use crate::engines::dependencies::DataFlow;
 
 /// A listing that is lower than an earlier commit.
@@ -93,7 +91,7 @@ pub(super) fn find_phantom_commits<'h>(operations: &'h [Operation<'h>]) -> Vec<P
     };
     let mut moments: Vec<_> = operations.iter().filter_map(moment).collect();
     sort::by_key(&mut moments[..], |(place, ..)| *place);
-    let (mut commits, mut found) = (BTreeMap::<&Value, u64>::new(), Vec::new());
+    let (mut commits, mut found) = (SortedMap::<&Value, u64>::new(), Vec::new());
     for (_, act, offsets, listing) in moments {
         for (key, value) in offsets {
             let Some(offset) = value.as_int().and_then(|it| u64::try_from(it).ok()) else {
@@ -116,7 +114,7 @@ pub(super) fn link_listings_to_commits(operations: &[Operation<'_>], all: &mut [
         let group = consumer_group(op).filter(|_| !is_grouped_by_node(op)).cloned();
         Value::list([Value::from("commit"), group.unwrap_or_default()])
     };
-    let mut excused: BTreeMap<u64, Vec<&Value>> = BTreeMap::new();
+    let mut excused: SortedMap<u64, Vec<&Value>> = SortedMap::new();
     for lower in
         find_stale_offset_listings(operations).into_iter().filter(|lower| lower.may_be_rewound)
     {
@@ -152,9 +150,9 @@ fn find_stale_offset_listings<'h>(operations: &'h [Operation<'h>]) -> Vec<Offset
     let ends = about().filter_map(|op| Some((op.end?, op, true)));
     let mut moments: Vec<_> = starts.chain(ends).collect();
     sort::by_key(&mut moments[..], |(place, ..)| *place);
-    let mut tracks: BTreeMap<(Option<&Value>, &Value), CommitTracker<'h>> = BTreeMap::new();
+    let mut tracks: SortedMap<(Option<&Value>, &Value), CommitTracker<'h>> = SortedMap::new();
     // The nodes through which each key and offset has been committed.
-    let mut committers: BTreeMap<(&Value, u64), BTreeSet<Option<&Value>>> = BTreeMap::new();
+    let mut committers: SortedMap<(&Value, u64), SortedSet<Option<&Value>>> = SortedMap::new();
     let mut found = Vec::new();
     for (_, op, is_end) in moments {
         let Some((act, values)) = parse_offset_action(op) else { continue };
@@ -171,9 +169,9 @@ fn find_stale_offset_listings<'h>(operations: &'h [Operation<'h>]) -> Vec<Offset
             }
             continue;
         }
-        let listed: BTreeMap<&Value, &Value> = values.into_iter().collect();
+        let listed: SortedMap<&Value, &Value> = values.into_iter().collect();
         let requested = op.invocation.value.as_list().unwrap_or_default();
-        let keys: BTreeSet<&Value> = requested.iter().chain(listed.keys().copied()).collect();
+        let keys: SortedSet<&Value> = requested.iter().chain(listed.keys().copied()).collect();
         for key in keys {
             let Some(track) = tracks.get_mut(&(consumer_group(op), key)) else { continue };
             if is_end {

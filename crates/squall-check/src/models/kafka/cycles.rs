@@ -1,8 +1,7 @@
 //! Finds cycles: operations that observed each other's messages circularly, or in violation of
 //! real-time order.
 
-use std::collections::BTreeSet;
-
+use squall_collections::{SortedSet, sort};
 use squall_history::Value;
 
 use super::Options;
@@ -10,7 +9,6 @@ use super::columns::OpColumns;
 use super::orders::OffsetOrders;
 use super::report::Reporter;
 use crate::base::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
-use crate::base::sort;
 use crate::engines::isolation::cycles::{self, Cycle, CycleSearchResult};
 use crate::engines::isolation::graph::{Graph, GraphArc, TimeEdges, TimeOrder, WR, WW};
 use crate::engines::isolation::{NO_ID, TxnOutcome, to_u32};
@@ -92,7 +90,7 @@ impl Reporter<'_, '_> {
             ("cycle", first.map(event).collect()),
             ("steps", steps),
         ]);
-        let edge_kinds: BTreeSet<EdgeKind> = cycle.steps.iter().map(|step| step.1).collect();
+        let edge_kinds: SortedSet<EdgeKind> = cycle.steps.iter().map(|step| step.1).collect();
         let title = match (cycle.steps.len(), edges.iter().find(|edge| edge.kind == EdgeKind::Wr)) {
             (2, Some(wr)) if edge_kinds.contains(&EdgeKind::Realtime) => {
                 let (writer, reader) = (wr.from + 1, wr.to + 1);

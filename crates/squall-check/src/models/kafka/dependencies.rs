@@ -11,8 +11,7 @@
 //! - A listing that is lower than a commit depends on every commit for its key, because one of them
 //!   excuses it.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Operation, Process, Value};
 
 use super::columns::{OpColumns, OpKind};
@@ -90,8 +89,8 @@ fn access_sequences(
     orders: &OffsetOrders,
     along: AccessKind,
 ) -> Vec<AccessSequence> {
-    let mut rows: BTreeMap<(&Process, u32), AccessSequence> = BTreeMap::new();
-    let mut keys: BTreeMap<&Process, BTreeSet<u32>> = BTreeMap::new();
+    let mut rows: SortedMap<(&Process, u32), AccessSequence> = SortedMap::new();
+    let mut keys: SortedMap<&Process, SortedSet<u32>> = SortedMap::new();
     for (op, act) in (0..).zip(&columns.acts) {
         let operation = &columns.ops[op as usize];
         let process = &operation.invocation.process;

@@ -1,5 +1,6 @@
 //! Checks that involve a single message, offset or key.
 
+use squall_collections::sort;
 use squall_history::Value;
 
 use super::columns::{MessageAccess, OpColumns};
@@ -147,7 +148,7 @@ impl Reporter<'_, '_> {
             .filter(is_own)
             .map(|(op, step)| (op, step.message))
             .collect();
-        cases.sort_unstable();
+        sort::ascending(&mut cases);
         cases.dedup();
         found.add_cases(&PRECOMMITTED_READ, &cases, |&(op, message)| {
             let title = format!(

@@ -4,13 +4,11 @@
 //! Consecutive messages should be one index apart. A larger distance is a skip, and a smaller one
 //! is a backward move. A message without an index is assumed to be in order.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::{Name, Operation, Process, Value};
 
 use super::columns::{MessageAccess, OpColumns, OpKind};
 use super::orders::OffsetOrders;
-use crate::base::sort;
 use crate::engines::isolation::{NO_ID, TxnOutcome, to_u32};
 
 /// A skip or a backward move.
@@ -71,7 +69,7 @@ impl AccessKind {
 
 /// A process's position on each key: the last operation that advanced it, and that operation's last
 /// message.
-type Positions = BTreeMap<u32, (u32, u32)>;
+type Positions = SortedMap<u32, (u32, u32)>;
 
 /// Finds the jumps of all processes.
 pub(super) fn find_jumps(
@@ -87,7 +85,7 @@ pub(super) fn find_jumps(
         ends: vec![(NO_ID, NO_ID); columns.key_count()],
         touched: Vec::new(),
     };
-    let mut positions: BTreeMap<&Process, Positions> = BTreeMap::new();
+    let mut positions: SortedMap<&Process, Positions> = SortedMap::new();
     for (op, act) in (0..).zip(&columns.acts) {
         let operation = &columns.ops[op as usize];
         let fate = columns.fates[op as usize];

@@ -4,13 +4,11 @@
 //! has seen was known to exist and the poll's invocation. Lag keeps growing until the process sees
 //! a new message on the key, so only the last poll before each new message is measured.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_history::{Process, Value};
 
 use super::columns::{OpColumns, OpKind};
 use super::jumps::parse_assignment;
-use crate::base::sort;
 use crate::engines::isolation::TxnOutcome;
 
 /// The worst lag in a history.
@@ -61,7 +59,7 @@ impl HighWatermarks {
 }
 
 /// The highest offset that a process has seen on each key.
-type SeenOffsets = BTreeMap<u32, Option<u64>>;
+type SeenOffsets = SortedMap<u32, Option<u64>>;
 
 #[derive(Default)]
 struct ConsumerState {
@@ -85,7 +83,7 @@ pub(super) fn worst_lag(columns: &OpColumns<'_>) -> Option<Lag> {
 /// Reports the lag of the last poll before each new message.
 pub(super) fn for_each_lag(columns: &OpColumns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
     let mut lags = LagEmitter { watermarks: HighWatermarks::from_columns(columns), emit };
-    let mut readers: BTreeMap<&Process, ConsumerState> = BTreeMap::new();
+    let mut readers: SortedMap<&Process, ConsumerState> = SortedMap::new();
     for (op, act) in (0..).zip(&columns.acts) {
         let operation = &columns.ops[op as usize];
         let fate = columns.fates[op as usize];

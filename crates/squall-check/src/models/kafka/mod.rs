@@ -63,15 +63,13 @@ mod report;
 
 mod dependencies;
 
-use std::collections::BTreeSet;
-
+use squall_collections::{SortedSet, sort};
 use squall_history::{History, Value};
 
 use crate::base::anomaly::{
     COMMITTED_PHANTOM, COMMITTED_REGRESSION, Class, G0, G0_PROCESS, G0_REALTIME, G1C, G1C_PROCESS,
     G1C_REALTIME, INT_SEND_SKIP, LOST_WRITE, NONMONOTONIC_POLL, POLL_SKIP, UNSEEN,
 };
-use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::isolation::TxnOutcome;
 use columns::{DuplicateSend, OpColumns, OpKind};
@@ -131,7 +129,7 @@ fn check_columns(columns: &OpColumns<'_>, options: &Options, is_complete: bool) 
         return unknown_outcome(too_many_edges_reason(options));
     };
     let reporter = Reporter { columns, orders: &orders };
-    let classes: BTreeSet<&str> = cycles.list.iter().map(|cycle| cycle.class.name).collect();
+    let classes: SortedSet<&str> = cycles.list.iter().map(|cycle| cycle.class.name).collect();
     for name in classes {
         let list: Vec<_> = cycles.list.iter().filter(|cycle| cycle.class.name == name).collect();
         found.add_cases(list[0].class, &list, |cycle| reporter.cycle_anomaly(cycle));
@@ -202,7 +200,7 @@ fn result_fields<'f>(
 ) -> Vec<(&'f str, Value)> {
     let names = |is_wanted: &dyn Fn(&Class) -> bool| -> Value {
         let wanted = found.rows.iter().filter(|(class, ..)| is_wanted(class));
-        let names: BTreeSet<&str> = wanted.map(|(class, ..)| class.name).collect();
+        let names: SortedSet<&str> = wanted.map(|(class, ..)| class.name).collect();
         names.into_iter().map(Value::keyword).collect()
     };
     let mut pairs = vec![
@@ -239,7 +237,7 @@ fn distinct_errors(columns: &OpColumns<'_>) -> Value {
         .iter()
         .zip(ends)
         .filter(|(_, end)| *end == (&OpKind::SendOrPoll, &TxnOutcome::Unknown));
-    let errors: BTreeSet<&Value> = open.filter_map(|(op, _)| op.error()).collect();
+    let errors: SortedSet<&Value> = open.filter_map(|(op, _)| op.error()).collect();
     errors.into_iter().take(CAUSES_MAX).map(squall_history::keywordize_error).collect()
 }
 

@@ -1,7 +1,6 @@
 //! Collects and describes the anomalies found in a log.
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_history::Value;
 
 use super::columns::OpColumns;
@@ -61,7 +60,7 @@ impl Reporter<'_, '_> {
         ops: impl IntoIterator<Item = u32>,
         details: &[(&str, Value)],
     ) -> Anomaly {
-        let ops: BTreeSet<u32> = ops.into_iter().collect();
+        let ops: SortedSet<u32> = ops.into_iter().collect();
         let details = Value::record(details.iter().cloned());
         let ops = ops.into_iter().map(|op| self.op_ref(op)).collect();
         Anomaly::new(class, title, ops).with_details(details)

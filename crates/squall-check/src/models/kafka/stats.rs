@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use squall_collections::SortedMap;
 use squall_history::{History, Value};
 
 use super::columns::OpColumns;
@@ -68,7 +69,7 @@ pub fn delivery_stats(history: &History) -> DeliveryStats {
         let (time_ns, lag_ns) = (behind.time_ns, behind.lag_ns);
         course.lags.push(LagSample { process, key, time_ns, lag_ns });
     });
-    let mut polls: BTreeMap<(Value, u32), u64> = BTreeMap::new();
+    let mut polls: SortedMap<(Value, u32), u64> = SortedMap::new();
     for (op, step) in columns.all_accesses() {
         if !step.is_send && columns.fates[op as usize] == TxnOutcome::Ok {
             let process = columns.ops[op as usize].invocation.process.to_value();
@@ -91,7 +92,7 @@ pub fn delivery_stats(history: &History) -> DeliveryStats {
 #[must_use]
 pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Value, Log)> {
     let columns = &OpColumns::from_operations(&history.operations().list);
-    let mut logs: BTreeMap<u32, Log> =
+    let mut logs: SortedMap<u32, Log> =
         keys.into_iter().filter_map(|key| Some((columns.key_id(&key)?, Log::default()))).collect();
     if logs.is_empty() {
         return Vec::new();
@@ -103,7 +104,7 @@ pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Va
         log.offsets = offsets.collect();
     }
     // For each key, the last operation added to its log.
-    let mut latest = BTreeMap::new();
+    let mut latest = SortedMap::new();
     for (op, step) in columns.all_accesses() {
         let message = &columns.messages[step.message as usize];
         let Some(log) = logs.get_mut(&message.key) else { continue };
@@ -123,14 +124,14 @@ pub fn logs(history: &History, keys: impl IntoIterator<Item = Value>) -> Vec<(Va
 /// Returns, for each key, a time series of the number of messages acknowledged but not yet polled.
 fn unpolled_over_time(columns: &OpColumns<'_>) -> Vec<(Value, Vec<(u64, u64)>)> {
     let ended = |op: u32| columns.ops[op as usize].completion.map(|completion| completion.time);
-    let mut polled: BTreeMap<u32, u64> = BTreeMap::new();
+    let mut polled: SortedMap<u32, u64> = SortedMap::new();
     for (op, step) in columns.all_accesses().filter(|(_, step)| !step.is_send) {
         if let Some(time) = ended(op) {
             let first = polled.entry(step.message).or_insert(time);
             *first = time.min(*first);
         }
     }
-    let mut changes: Vec<BTreeMap<u64, i64>> = vec![BTreeMap::new(); columns.key_count()];
+    let mut changes: Vec<SortedMap<u64, i64>> = vec![SortedMap::new(); columns.key_count()];
     for (message, of_key) in (0..).zip(&columns.messages) {
         let is_sent = columns.sender_outcome(message) == Some(TxnOutcome::Ok);
         let Some(sent) = ended(of_key.writer).filter(|_| is_sent) else { continue };

@@ -1,14 +1,13 @@
 //! Groups the operations of a history by job.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{Kind, Operation, Problem, Value};
 
 const NS_PER_MS: u64 = 1_000_000;
 
 /// All jobs, and the operations that are not tied to a single job.
 pub(super) struct Jobs<'h> {
-    pub(super) by_value: BTreeMap<&'h Value, Job<'h>>,
+    pub(super) by_value: SortedMap<&'h Value, Job<'h>>,
     /// Dequeues that got no response, in order of invocation. Each may have taken a job.
     pub(super) unanswered: Vec<&'h Operation<'h>>,
     /// Final-phase dequeues that found no job (`empty_dequeues`), and final-phase dead-letter
@@ -76,7 +75,7 @@ impl<'h> Jobs<'h> {
     pub(super) fn from_operations(operations: &'h [Operation<'h>]) -> Self {
         let is_final = |op: &&Operation<'_>| op.is_final();
         let mut jobs = Self {
-            by_value: BTreeMap::new(),
+            by_value: SortedMap::new(),
             unanswered: Vec::new(),
             empty_dequeues: Vec::new(),
             dead_letter_listings: Vec::new(),

@@ -1,5 +1,6 @@
 //! Checks the leases on each job: their tokens, overlaps and timing.
 
+use squall_collections::sort;
 use squall_history::{Kind, Operation, Value};
 
 use super::build_anomaly;
@@ -8,7 +9,6 @@ use crate::base::anomaly::{
     Anomalies, LATE_WORKER, TOKEN_NOT_INCREASING, TOKEN_REUSED, TOO_EARLY, TWO_WORKERS,
     format_client,
 };
-use crate::base::sort;
 
 /// Checks that later leases have higher tokens. Returns whether the tokens are unique.
 pub(super) fn check_tokens(value: &Value, job: &Job<'_>, found: &mut Anomalies) -> bool {

@@ -1,7 +1,6 @@
 //! Checks the origin and final state of each job.
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_history::{Kind, Operation, Value};
 
 use super::jobs::{Delivery, Job, JobUpdate, Jobs, end_ns};
@@ -98,9 +97,9 @@ pub(super) fn check_attempts(value: &Value, job: &Job<'_>, jobs: &Jobs<'_>, foun
 
 /// Finds dead letters that were never enqueued, are listed twice, or had been completed.
 pub(super) fn check_dead_letters(jobs: &Jobs<'_>, found: &mut Anomalies) {
-    let mut reported = BTreeSet::new();
+    let mut reported = SortedSet::new();
     for &list in &jobs.dead_letter_listings {
-        let mut listed = BTreeSet::new();
+        let mut listed = SortedSet::new();
         for value in list.value().as_list().unwrap_or_default() {
             let job = jobs.by_value.get(value).filter(|job| !job.enqueues.is_empty());
             let is_one = job.is_some_and(|job| {

@@ -3,6 +3,7 @@
 //! Only rejections before the first fault are checked: a restart may revoke leases, and a
 //! duplicated request is correctly rejected the second time.
 
+use squall_collections::sort;
 use squall_history::{Kind, Operation, Value};
 
 use super::build_anomaly;
@@ -92,6 +93,6 @@ fn check_lease_refusal<'h>(
 
 fn sorted_positions(places: impl Iterator<Item = usize>) -> Vec<usize> {
     let mut places: Vec<_> = places.collect();
-    places.sort_unstable();
+    sort::ascending(&mut places);
     places
 }

@@ -3,14 +3,12 @@
 //! A job is definitely waiting from its acknowledgement until the invocation of the first dequeue
 //! that returns it. One pass over the history tracks these jobs.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::{Kind, Operation, Value};
 
 use super::build_anomaly;
 use super::jobs::{Enqueue, Job, Jobs};
 use crate::base::anomaly::{Anomalies, ORDER, OVERFULL, WRONG_PRIORITY, format_client};
-use crate::base::sort;
 
 /// An event in the pass over the history.
 #[derive(Clone, Copy)]
@@ -28,9 +26,9 @@ enum SweepEvent<'j, 'h> {
 /// The waiting jobs, ordered by priority and by the position of their acknowledgement.
 #[derive(Default)]
 struct WaitingJobs<'j, 'h> {
-    ready: BTreeMap<(i64, usize), (&'h Value, &'j Enqueue<'h>)>,
+    ready: SortedMap<(i64, usize), (&'h Value, &'j Enqueue<'h>)>,
     /// The acknowledgement positions of all waiting jobs, including delayed ones.
-    all: BTreeSet<usize>,
+    all: SortedSet<usize>,
 }
 
 pub(super) fn check_order_and_capacity(jobs: &Jobs<'_>, found: &mut Anomalies) {

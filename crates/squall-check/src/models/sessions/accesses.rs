@@ -1,7 +1,6 @@
 //! Groups a history's reads and writes into sessions, and infers the order between them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
 use super::graph::{Graph, GraphArc, OrderReason};
@@ -31,7 +30,7 @@ pub(super) struct Sessions<'h> {
     pub(super) members: Vec<Vec<usize>>,
     pub(super) key_count: usize,
     /// Each session's writes, by key.
-    writes: Vec<BTreeMap<usize, Vec<usize>>>,
+    writes: Vec<SortedMap<usize, Vec<usize>>>,
 }
 
 /// Returns the key and the value of a write or a successful read.
@@ -49,7 +48,7 @@ fn key_and_value<'h>(
     }
 }
 
-fn intern<K: Ord>(numbers: &mut BTreeMap<K, usize>, name: K) -> usize {
+fn intern<K: Ord>(numbers: &mut SortedMap<K, usize>, name: K) -> usize {
     let next = numbers.len();
     *numbers.entry(name).or_insert(next)
 }
@@ -70,9 +69,9 @@ impl<'h> Sessions<'h> {
                 _ => {}
             }
         }
-        let read: BTreeSet<_> = all.iter().filter(|it| !it.1).map(|it| it.2).collect();
-        let (mut keys, mut processes) = (BTreeMap::new(), BTreeMap::new());
-        let (mut written, mut failed) = (BTreeMap::new(), BTreeMap::new());
+        let read: SortedSet<_> = all.iter().filter(|it| !it.1).map(|it| it.2).collect();
+        let (mut keys, mut processes) = (SortedMap::new(), SortedMap::new());
+        let (mut written, mut failed) = (SortedMap::new(), SortedMap::new());
         let mut sessions =
             Self { accesses: Vec::new(), members: Vec::new(), key_count: 0, writes: Vec::new() };
         for (op, is_write, pair) in all {
@@ -102,7 +101,7 @@ impl<'h> Sessions<'h> {
     fn push(&mut self, access: Access<'h>) {
         if access.session == self.members.len() {
             self.members.push(Vec::new());
-            self.writes.push(BTreeMap::new());
+            self.writes.push(SortedMap::new());
         }
         let (at, members) = (self.accesses.len(), &mut self.members[access.session]);
         members.push(at);

@@ -27,8 +27,7 @@ mod graph;
 mod proof;
 mod sequential;
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::{History, Value};
 
 use self::accesses::Sessions;
@@ -177,7 +176,7 @@ fn per_key_constraints(sessions: &Sessions<'_>, guarantee: Guarantee) -> (Graph,
     let (mut graph, mut constraints) = (Graph::new(sessions.accesses.len()), Vec::new());
     for members in &sessions.members {
         // For each key: the accesses since the last write, and the access that reads must see.
-        let mut keys = BTreeMap::<usize, (Vec<usize>, Option<usize>)>::new();
+        let mut keys = SortedMap::<usize, (Vec<usize>, Option<usize>)>::new();
         for &at in members {
             let access = &sessions.accesses[at];
             let (recent, visible) = keys.entry(access.key).or_default();

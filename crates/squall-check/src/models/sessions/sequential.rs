@@ -4,7 +4,7 @@
 //! front. A write may run once every read of its key's current value has run. Reads and unread
 //! writes run as early as possible, which loses no solution, so only the other writes are choices.
 
-use std::collections::BTreeSet;
+use squall_collections::SortedSet;
 
 use super::accesses::Sessions;
 use super::graph::{Graph, GraphArc};
@@ -110,7 +110,7 @@ impl<'s, 'h> OrderSearch<'s, 'h> {
                 }
             }
             if self.order.len() == before {
-                let choices: BTreeSet<_> =
+                let choices: SortedSet<_> =
                     (0..self.done.len()).filter_map(|it| self.next_ready_access(it)).collect();
                 return choices.into_iter().rev().collect();
             }
@@ -120,7 +120,7 @@ impl<'s, 'h> OrderSearch<'s, 'h> {
     fn run(mut self, steps_max: u64) -> Result<(), Failure> {
         let size = self.sessions.accesses.len();
         // Only states with several choices can be expensive to explore again.
-        let mut visited: BTreeSet<Box<[usize]>> = BTreeSet::new();
+        let mut visited: SortedSet<Box<[usize]>> = SortedSet::new();
         let mut stack: Vec<(usize, Vec<usize>)> = Vec::new();
         let mut furthest = (0, Vec::new());
         loop {

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use squall_collections::{SortedSet, sort};
 use squall_history::{Operation, Value};
 
 use super::elements::{Element, Elements, UnexpectedReason};
@@ -10,7 +11,6 @@ use crate::base::anomaly::{
     ABORTED_READ, Anomalies, Anomaly, DUPLICATED, FUTURE_READ, LOST, NOT_CONVERGED, OpRef, PHANTOM,
     format_client,
 };
-use crate::base::sort;
 
 /// Maximum number of elements listed in `:worst-stale`.
 const WORST_STALE_MAX: usize = 8;
@@ -169,7 +169,7 @@ impl<'a, 'h> Report<'a, 'h> {
     /// Returns the elements whose adds all failed and that, correctly, no read contains.
     fn unread_failed_adds(&self) -> Vec<Value> {
         let intruders = &self.elements.intruders;
-        let read: std::collections::BTreeSet<&Value> = intruders.iter().map(|i| i.value).collect();
+        let read: SortedSet<&Value> = intruders.iter().map(|i| i.value).collect();
         let failures = self.elements.only_failed.iter().map(|add| &add.invocation.value);
         failures.filter(|value| !read.contains(value)).cloned().collect()
     }
@@ -203,7 +203,7 @@ impl<'a, 'h> Report<'a, 'h> {
     fn quantiles(&self, latency_ms: impl Fn(&Self, usize) -> Option<u64>) -> Option<Value> {
         let ids = 0..self.statuses.len();
         let mut sorted: Vec<u64> = ids.filter_map(|id| latency_ms(self, id)).collect();
-        sorted.sort_unstable();
+        sort::ascending(&mut sorted);
         let last = sorted.len().checked_sub(1)?;
         let quantiles = [("0", 0), ("0.5", 50), ("0.95", 95), ("0.99", 99), ("1", 100)];
         Some(Value::map(quantiles.into_iter().map(|(name, percent)| {

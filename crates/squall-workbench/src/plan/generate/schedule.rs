@@ -9,6 +9,7 @@
 //!   likely to be among them, since a node that has just returned is seldom the leader.
 
 use serde_json::{Map, Value};
+use squall_collections::sort;
 use squall_node::{Random, draw_key, hash_text};
 use squall_world::faults::{Fault, FaultAction};
 use squall_world::{EventPlan, Trigger, node_id};
@@ -129,7 +130,7 @@ fn schedule_bursts(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
             strikes.push(ScheduledFault { fault, at_us: at_us + from_us, for_us });
         }
     }
-    strikes.sort_by_key(|strike| strike.at_us);
+    sort::by_key(&mut strikes, |strike| strike.at_us);
     strikes
 }
 

@@ -1,6 +1,7 @@
 //! The partitions that show the two copies of each Byzantine node to different peers.
 
 use serde_json::json;
+use squall_collections::sort;
 use squall_node::{ActorId, Random, draw_key};
 use squall_world::{EventPlan, Plan, Twins};
 
@@ -39,5 +40,5 @@ pub(super) fn add_partitions(plan: &mut Plan) {
         });
         (at_us, round) = (at_us + for_us, round + 1);
     }
-    plan.events.sort_by_key(|event| event.at_us);
+    sort::by_key(&mut plan.events, |event| event.at_us);
 }

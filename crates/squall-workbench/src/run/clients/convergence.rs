@@ -4,9 +4,8 @@
 //! reads violate the guarantee, the clients therefore repeat all of them in a new *round*, until
 //! the results have stopped changing. Only the last round counts as final.
 
-use std::collections::BTreeSet;
-
 use squall_check::Verdict;
+use squall_collections::{SortedSet, sort};
 use squall_history::{Event, History, Kind, Value};
 use squall_node::{Duration, Instant, Lineage, Moment};
 use squall_workload::{CheckerInput, Machine};
@@ -114,11 +113,11 @@ pub(crate) fn was_cut_short(plan: &Plan, history: &History) -> bool {
 fn is_changing(plan: &Plan, history: &History) -> bool {
     let patience = Duration::from_millis(plan.phases.recovery_ms.clamp(3_000, 10_000));
     let is_result = |it: &&Event| it.kind == Kind::Ok && (it.is_final || round(it).is_some());
-    let (mut seen, mut changed_ns, mut last_ns) = (BTreeSet::new(), 0, None);
+    let (mut seen, mut changed_ns, mut last_ns) = (SortedSet::new(), 0, None);
     for event in history.events.iter().filter(is_result) {
         // The order of a set's elements may differ in every response.
         let mut items = event.value.as_list().map_or(vec![&event.value], Vec::from_iter);
-        items.sort();
+        sort::ascending(&mut items);
         if seen.insert((&event.node, &event.f, items)) {
             changed_ns = event.time;
         }

@@ -15,10 +15,11 @@ mod phases;
 mod pipeline;
 mod retries;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{ActorId, Bytes, Duration, Instant, Lineage, Moment, Token};
 use squall_world::{
     Finding, Host, HostInput, LifecycleChange, Notice, Output, Outputs, Plan, Progress, Twins,
@@ -95,22 +96,22 @@ pub(crate) struct Clients {
     next_actor: u32,
     next_name: u64,
     last_token: u64,
-    timers: BTreeMap<u64, ClientTimer>,
-    calls: BTreeMap<ActorId, Call>,
-    call_histories: BTreeMap<ActorId, CallHistory>,
+    timers: SortedMap<u64, ClientTimer>,
+    calls: SortedMap<ActorId, Call>,
+    call_histories: SortedMap<ActorId, CallHistory>,
 
     workers: Vec<Worker>,
     /// Number of workers that run the workload. The rest send manual requests.
     regular_workers: usize,
-    start_counts: BTreeMap<ActorId, u64>,
+    start_counts: SortedMap<ActorId, u64>,
     /// Clients whose `init` timed out. Their node may still flush a buffered response.
-    timed_out_inits: BTreeSet<ActorId>,
+    timed_out_inits: SortedSet<ActorId>,
     /// Nodes that exited on their own.
-    exited_nodes: BTreeSet<ActorId>,
+    exited_nodes: SortedSet<ActorId>,
     /// Nodes that were killed and have not yet responded to a new `init`.
-    down_nodes: BTreeSet<ActorId>,
+    down_nodes: SortedSet<ActorId>,
     /// Nodes that have been paused since they were sent `init`, and whether they are still paused.
-    paused_nodes: BTreeMap<ActorId, bool>,
+    paused_nodes: SortedMap<ActorId, bool>,
     /// The maximum gap between two slots in ns, or 0 if the load has stopped.
     gap_max_ns: u64,
     /// The next slot and the token of its timer.
@@ -180,9 +181,9 @@ struct CallHistory {
     /// The id of the latest request. Ids start at 1.
     last_request_id: u64,
     /// Requests that were retried, and may therefore get several responses.
-    retried_ids: BTreeSet<u64>,
+    retried_ids: SortedSet<u64>,
     /// Ids of the requests that were answered.
-    answered_ids: BTreeSet<u64>,
+    answered_ids: SortedSet<u64>,
     /// The latest response and the id of its request, for reporting duplicate responses.
     last_response: Option<(u64, Bytes)>,
     replies: matching::Replies,
@@ -269,16 +270,16 @@ impl Clients {
             next_actor: first_client.0,
             next_name: 0,
             last_token: 0,
-            timers: BTreeMap::new(),
-            calls: BTreeMap::new(),
-            call_histories: BTreeMap::new(),
+            timers: SortedMap::new(),
+            calls: SortedMap::new(),
+            call_histories: SortedMap::new(),
             workers: (0..concurrency).map(Worker::new).collect(),
             regular_workers: usize::try_from(concurrency).unwrap_or(usize::MAX),
-            start_counts: BTreeMap::new(),
-            timed_out_inits: BTreeSet::new(),
-            exited_nodes: BTreeSet::new(),
-            down_nodes: BTreeSet::new(),
-            paused_nodes: BTreeMap::new(),
+            start_counts: SortedMap::new(),
+            timed_out_inits: SortedSet::new(),
+            exited_nodes: SortedSet::new(),
+            down_nodes: SortedSet::new(),
+            paused_nodes: SortedMap::new(),
             gap_max_ns: plan.ops.gap_max_ns,
             next_slot: None,
             slot_due: Instant(0),

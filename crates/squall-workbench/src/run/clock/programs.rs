@@ -1,10 +1,10 @@
 //! Finds out how the programs of a test can run in virtual time.
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use squall_collections::SortedSet;
 use squall_world::{Plan, ProbeResult, ProcessSpec};
 
 use crate::plan::RunError;
@@ -22,14 +22,14 @@ const BINARY_BYTES_MAX: u64 = 64 << 20;
 /// The distinct programs of a cluster, and how they are started.
 #[derive(Clone, Debug)]
 pub struct Programs {
-    paths: BTreeSet<PathBuf>,
+    paths: SortedSet<PathBuf>,
     args: Vec<OsString>,
     directory: Option<PathBuf>,
 }
 
 impl Programs {
     pub(super) fn from_settings(settings: &Settings) -> Self {
-        let mut paths: BTreeSet<_> = settings.mixed.iter().map(|(_, file)| file.clone()).collect();
+        let mut paths: SortedSet<_> = settings.mixed.iter().map(|(_, file)| file.clone()).collect();
         if let NodeChoice::Program(program) = &settings.node {
             paths.insert(program.clone());
         }

@@ -1,7 +1,6 @@
 //! The `lin-kv` service: a linearizable map.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::Value;
 use squall_node::{Ctx, Input, Never, Node, View};
 
@@ -12,7 +11,7 @@ use crate::plan::nodes::kv::Message;
 /// An unreplicated map, which is trivially linearizable.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LinKv {
-    map: BTreeMap<Value, ParsedValue>,
+    map: SortedMap<Value, ParsedValue>,
 }
 
 impl Node for LinKv {

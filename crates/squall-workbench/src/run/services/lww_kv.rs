@@ -4,8 +4,7 @@
 //! value for a key wins. Reads may therefore be stale and concurrent writes may be lost, but the
 //! replicas converge once writes stop.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::Value;
 use squall_node::{Ctx, Duration, Input, Never, Node, View};
 
@@ -24,7 +23,7 @@ type Version = ((u64, usize), ParsedValue);
 /// The state of all replicas.
 #[derive(Clone, Debug)]
 pub(super) struct LwwKv {
-    replicas: Vec<BTreeMap<Value, Version>>,
+    replicas: Vec<SortedMap<Value, Version>>,
     is_gossiping: bool,
 }
 
@@ -34,7 +33,7 @@ pub(super) struct GossipTimer;
 
 impl LwwKv {
     pub(super) fn new(replicas: usize) -> Self {
-        Self { replicas: vec![BTreeMap::new(); replicas], is_gossiping: false }
+        Self { replicas: vec![SortedMap::new(); replicas], is_gossiping: false }
     }
 
     fn schedule_gossip(&mut self, ctx: &mut Ctx<'_, Self>) {
@@ -99,7 +98,7 @@ impl Node for LwwKv {
     }
 
     fn view(&self, out: &mut View) {
-        let differs = |replica: &&BTreeMap<_, _>| **replica != self.replicas[0];
+        let differs = |replica: &&SortedMap<_, _>| **replica != self.replicas[0];
         out.set("behind", self.replicas.iter().filter(differs).count());
     }
 }

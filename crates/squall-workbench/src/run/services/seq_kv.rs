@@ -4,8 +4,7 @@
 //! shrinks for a given client. An update always runs on the latest state, so a client can get a
 //! fresh read by first writing a unique value.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_history::Value;
 use squall_node::{ActorId, Ctx, Input, Never, Node, View};
 
@@ -23,10 +22,10 @@ const LAG_MAX: u64 = 32;
 ///   that are no longer visible are removed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeqKv {
-    versions: BTreeMap<Value, Vec<(u64, ParsedValue)>>,
+    versions: SortedMap<Value, Vec<(u64, ParsedValue)>>,
     latest_version: u64,
     /// The latest state that each client has seen.
-    client_versions: BTreeMap<ActorId, u64>,
+    client_versions: SortedMap<ActorId, u64>,
 }
 
 impl SeqKv {

@@ -7,9 +7,9 @@
 //! announces it. `docs/timer.md` describes the protocol.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{
     ActorId, Ctx, Duration, Form, Input, Instant, Never, Node, Sender, Wire, WireError, code,
 };
@@ -26,8 +26,8 @@ const RANDOM_BYTES_MAX: usize = 1_024;
 pub(super) struct TimerService {
     /// Whether time is virtual.
     is_virtual: bool,
-    sleeping: BTreeSet<Sender>,
-    seeds: BTreeMap<ActorId, u64>,
+    sleeping: SortedSet<Sender>,
+    seeds: SortedMap<ActorId, u64>,
 }
 
 /// A request or response.

@@ -1,12 +1,12 @@
 //! The system-call layer as the shim of every program that has none of its own.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
+use squall_collections::SortedMap;
 use squall_world::{ProbeResult, ProcessSpec};
 
 use super::ProgramError;
@@ -18,7 +18,7 @@ type Key = (PathBuf, Option<SystemTime>, Vec<OsString>);
 /// Returns whether a program reports no turns when it is started like this. Only a trial shows
 /// whether a binary uses a node library, or which language a wrapper script starts.
 pub(super) fn is_needed(spec: &ProcessSpec, key: &ProcessSpec) -> Result<bool, ProgramError> {
-    static KNOWN: Mutex<BTreeMap<Key, bool>> = Mutex::new(BTreeMap::new());
+    static KNOWN: Mutex<SortedMap<Key, bool>> = Mutex::new(SortedMap::new());
     if squall_layer::executable().is_err() {
         return Ok(false);
     }

@@ -1,5 +1,6 @@
 //! The faults and the cluster size that one run of a hunt may have.
 
+use squall_collections::sort;
 use squall_workloads::maelstrom::{self, Challenge};
 use squall_workloads::profiles::{Profile, find_profile};
 use squall_world::faults::{self, FAULTS, Fault, HuntedOn};
@@ -67,7 +68,7 @@ pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
         };
         kinds = FAULTS.iter().filter(is_default).collect();
         kinds.retain(|kind| !profile.optional_faults.contains(&kind.name));
-        kinds.sort_by_key(|kind| kind.hunted_on());
+        sort::by_key(&mut kinds, |kind| kind.hunted_on());
     }
     if let Some(only) = profile.only_faults {
         let listed = || only.iter().filter_map(|name| faults::find(name));

@@ -4,9 +4,9 @@
 //! exchanges that they were aimed at. A script aims them again: it waits for a turn of the same
 //! class, whenever that comes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_world::Plan;
 
 use super::director::{Message, MessageState, RunController, Turn, TurnClass, WaitLimit};
@@ -105,7 +105,7 @@ pub(super) struct ScriptRecorder {
     /// The number of messages that had been sent at each step.
     sent_counts: Vec<usize>,
     /// The number of turns of each class in the whole run.
-    frequency: BTreeMap<TurnClass, u64>,
+    frequency: SortedMap<TurnClass, u64>,
     /// The time of the previous step.
     last_step_ns: u64,
     turns: Vec<ObservedTurn>,

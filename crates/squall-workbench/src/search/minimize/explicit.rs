@@ -1,9 +1,8 @@
 //! Rewrites parts of a plan so that they can be removed one by one: the load as single requests,
 //! and random message faults as single messages.
 
-use std::collections::BTreeMap;
-
 use serde_json::json;
+use squall_collections::SortedMap;
 use squall_node::ActorId;
 use squall_world::faults::{Family, Fault};
 use squall_world::{
@@ -95,7 +94,7 @@ pub(super) fn is_window(event: &EventPlan) -> bool {
 }
 
 /// Returns the messages between nodes, by id.
-fn message_selectors(world: &World, all: &[Observation]) -> BTreeMap<u64, MessageSelector> {
+fn message_selectors(world: &World, all: &[Observation]) -> SortedMap<u64, MessageSelector> {
     let node = |actor: &ActorId| world.plan().nodes.get(actor.index()).cloned();
     let selector = |observation: &Observation| {
         let Observation::Sent { id, from, to, name, k } = observation else { return None };

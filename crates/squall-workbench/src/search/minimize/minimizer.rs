@@ -1,10 +1,10 @@
 //! Runs candidate plans during minimization, each at most once.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use squall_collections::SortedMap;
 use squall_world::{Bounds, End, Plan, World};
 
 use super::explicit::ExplicitParts;
@@ -30,7 +30,7 @@ pub(super) struct Minimizer<'a> {
     /// The result of the best plan's run.
     best_run: CheckedRun,
     /// Whether each candidate reproduced the violation, by plan digest.
-    results_by_digest: BTreeMap<u64, bool>,
+    results_by_digest: SortedMap<u64, bool>,
     /// Maximum number of events per candidate.
     events_max: u64,
     runs: u32,
@@ -67,7 +67,7 @@ impl<'a> Minimizer<'a> {
             runner,
             best: Arc::clone(plan),
             best_run,
-            results_by_digest: BTreeMap::from([(plan.digest(), true)]),
+            results_by_digest: SortedMap::from([(plan.digest(), true)]),
             events_max: events.saturating_mul(EVENTS_FACTOR_MAX),
             runs: 1,
             events,

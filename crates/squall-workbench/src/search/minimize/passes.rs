@@ -1,8 +1,7 @@
 //! The minimization passes and their order.
 
-use std::collections::BTreeSet;
-
 use serde_json::Value;
+use squall_collections::SortedSet;
 use squall_history::{Event, Kind};
 use squall_world::{LATE_DELIVERIES_KNOB, LateDelivery, OpsPlan, Plan, Shape};
 
@@ -163,7 +162,7 @@ fn try_counterexample_only(trials: &mut Minimizer<'_>) {
         checked.history.events.iter().filter(is_slot).map(|it| it.index).collect();
     let Some(anomaly) = trials.violation().anomalies(checked).next() else { return };
     let ops = anomaly.core.as_ref().map_or(&anomaly.ops, |core| &core.ops);
-    let proof: BTreeSet<usize> =
+    let proof: SortedSet<usize> =
         ops.iter().filter_map(|op| invoked.binary_search(&op.invoke).ok()).collect();
     let slots = used_slots(plan);
     let slots: Vec<u64> = proof.iter().filter_map(|nth| slots.get(*nth).copied()).collect();

@@ -2,9 +2,10 @@
 
 mod own_check;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use squall_check::{Anomaly, Class, Outcome, Reason, ReasonCode, Verdict};
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Kind, Operation, Value};
 use squall_world::faults::{Family, Fault};
 use squall_world::real::{
@@ -144,7 +145,7 @@ fn describe_failed_final_reads(
         Some((.., text)) => format!("; the last error was: {text}"),
         None => String::new(),
     };
-    let serving: BTreeSet<_> = served.iter().map(|op| node(op)).collect();
+    let serving: SortedSet<_> = served.iter().map(|op| node(op)).collect();
     let is_silent = |name: &&String| {
         // A file's own operations need not include a read for every node.
         plan.is_target(name)
@@ -159,7 +160,7 @@ fn describe_failed_final_reads(
         return Some(format!("no final request succeeded on {silent}{last}"));
     }
     // Another node may serve the requests of one that is allowed to refuse them.
-    let mut readers: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    let mut readers: SortedMap<_, SortedSet<_>> = SortedMap::new();
     for op in served {
         readers.entry((op.f(), &op.invocation.value)).or_default().insert(node(op));
     }

@@ -1,8 +1,7 @@
 //! The guarantee of a cluster file's own check.
 
-use std::collections::BTreeSet;
-
 use squall_check::{Anomaly, Class, OpRef, Outcome, Verdict};
+use squall_collections::SortedSet;
 use squall_history::{History, Operation};
 use squall_world::real::{ASSERTIONS, CHECK_CRASHED, CHECK_FAILED, CHECK_RUNS, CHECK_UNSETTLED};
 
@@ -58,7 +57,8 @@ pub(super) fn guarantee(knobs: &Knobs, run: &RunRecord) -> Option<(&'static str,
 /// string with a digit counts, since a number or a word could match by chance.
 fn named_operations(history: &History, message: &str) -> Vec<OpRef> {
     let words = message.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
-    let words: BTreeSet<_> = words.filter(|it| it.contains(|c: char| c.is_ascii_digit())).collect();
+    let words: SortedSet<_> =
+        words.filter(|it| it.contains(|c: char| c.is_ascii_digit())).collect();
     let describe = |op: &Operation<'_>| {
         let arguments = op.invocation.value.as_pairs()?.into_iter();
         let name = arguments.filter_map(|(_, it)| it.as_text()).find(|it| words.contains(it))?;

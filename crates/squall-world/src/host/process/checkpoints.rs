@@ -5,16 +5,17 @@
 //! one step, and then puts one of the copies in place of the data. Each copy is a state that the
 //! program really went through, so a correct program can recover from it.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+
+use squall_collections::SortedMap;
 
 /// The size of a data directory from which it is no longer copied.
 const BYTES_MAX: usize = 1 << 20;
 
 /// The contents of all files by relative path, and `None` for each directory.
-type Files = BTreeMap<PathBuf, Option<Vec<u8>>>;
+type Files = SortedMap<PathBuf, Option<Vec<u8>>>;
 
 /// The checkpoints of one node.
 #[derive(Debug, Default)]

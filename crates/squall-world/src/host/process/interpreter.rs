@@ -3,12 +3,13 @@
 //! The shim is a script that takes several times as long to start as Python itself, and a sweep
 //! starts thousands of processes. So the shim is run only once, to find the interpreter behind it.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::time::Duration;
+
+use squall_collections::SortedMap;
 
 use super::child::lock;
 use super::language::first_line;
@@ -22,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// A shim and the working directory, which version managers use to select a version.
 type ShimQuery = (PathBuf, PathBuf);
 
-static SHIM_CACHE: Mutex<BTreeMap<ShimQuery, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
+static SHIM_CACHE: Mutex<SortedMap<ShimQuery, Option<PathBuf>>> = Mutex::new(SortedMap::new());
 
 /// Returns the interpreter that `script` would run in `directory`, if its shebang line resolves to
 /// a shim.

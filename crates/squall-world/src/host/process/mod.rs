@@ -55,13 +55,13 @@ mod linux;
 mod mark;
 
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rustix::process::Signal;
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Form, Instant, Moment};
 use squall_wire::{write_binary, write_line};
 
@@ -300,7 +300,7 @@ impl ProcessHost {
         };
         if let Some(input) = &mut self.input_log {
             let seed = ("SQUALL_SEED", format!("{:#x}", self.spec.seed));
-            let env: BTreeMap<_, _> = [seed].into_iter().chain(further.clone()).collect();
+            let env: SortedMap<_, _> = [seed].into_iter().chain(further.clone()).collect();
             input.write(format!("{}\n", serde_json::json!({ "start": env })).as_bytes());
         }
         let child = match self.spec.spawn((&self.run_id, self.spawn_mode), &further) {

@@ -4,7 +4,6 @@
 //! and parses the lines, and rings the World's doorbell; the event loop collects the results when
 //! it is ready.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -13,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
+use squall_collections::{SortedMap, SortedSet};
 
 use super::budget::MemoryBudgets;
 use super::child::{EventSource, Process, ReadBuffers, ReadStatus, lock};
@@ -31,7 +31,7 @@ const WAKE_TOKEN: Token = Token(usize::MAX);
 pub(super) struct PollerState {
     registry: Registry,
     waker: Waker,
-    processes: Mutex<BTreeMap<usize, Arc<Process>>>,
+    processes: Mutex<SortedMap<usize, Arc<Process>>>,
     /// All process groups of the run, past and present.
     groups: Mutex<Vec<Pid>>,
     /// Processes whose inbox was full and has since been drained.
@@ -140,12 +140,12 @@ struct PollLoop {
     buffer: Vec<u8>,
     outputs: Vec<Output>,
     /// Pipes that may have more data to read without raising a new event.
-    ready: BTreeSet<(usize, EventSource)>,
+    ready: SortedSet<(usize, EventSource)>,
 }
 
 impl PollLoop {
     fn new(shared: Arc<PollerState>) -> Self {
-        let (outputs, ready) = (Vec::new(), BTreeSet::new());
+        let (outputs, ready) = (Vec::new(), SortedSet::new());
         Self { shared, buffer: vec![0; READ_BYTES], outputs, ready }
     }
 

@@ -9,8 +9,7 @@
 //! from the shim  {"src":"","dest":"timer","body":{"type":"turn","read":17,"wake":MONOTONIC or -1}}
 //! ```
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::{Bytes, Form, Moment, Random, draw_key, hash_text};
 
 use super::ProcessSpec;
@@ -34,7 +33,7 @@ const STALL_MAX_MS: [&[u64]; 2] = [&[5], &[2, 5, 20, 50]];
 #[derive(Clone, Debug, Default)]
 pub(super) struct WakeUps {
     /// The due time of each pending sleep, by `msg_id`.
-    pending: BTreeMap<u64, u64>,
+    pending: SortedMap<u64, u64>,
     requested: u64,
 }
 

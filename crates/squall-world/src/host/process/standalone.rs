@@ -1,6 +1,6 @@
 //! One program outside any World, whose caller plays all of its peers and clients.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdin};
@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_node::{EventNo, Instant, Lineage, Moment, Random};
 
 use super::guard::{Guard, kill_marked_processes};
@@ -66,7 +67,7 @@ struct VirtualTime {
     has_shim: bool,
     lines_sent: u64,
     /// The due time of each sleep, by `msg_id`. A shim has at most one.
-    sleeps: BTreeMap<u64, Duration>,
+    sleeps: SortedMap<u64, Duration>,
     random: Random,
 }
 
@@ -107,7 +108,7 @@ impl StandaloneProcess {
                 now: begun,
                 has_shim: spec.has_shim(),
                 lines_sent: 0,
-                sleeps: BTreeMap::new(),
+                sleeps: SortedMap::new(),
                 random: Random::new(spec.seed ^ u64::from(incarnation)),
             })),
             false => TimeSource::Real(now(), begun),

@@ -1,11 +1,11 @@
 //! Checks a room: each acknowledged message appears exactly once under its sequence number, and all
 //! members agree.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included};
 
 use crate::HISTORY_MAX;
 use serde_json::Value;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::hash_text;
 
 /// The checker's record of the newest messages.
@@ -14,8 +14,8 @@ use squall_node::hash_text;
 /// - `sequence_by_key` maps each of those messages that has an id to its sequence number.
 #[derive(Debug, Default)]
 pub(super) struct RoomChecker {
-    messages: BTreeMap<u64, TrackedMessage>,
-    sequence_by_key: BTreeMap<String, u64>,
+    messages: SortedMap<u64, TrackedMessage>,
+    sequence_by_key: SortedMap<String, u64>,
     /// The sequence number of the last message read.
     last_read: u64,
 }
@@ -154,7 +154,7 @@ impl RoomChecker {
         } else {
             page.last.max(newest)
         };
-        let there: BTreeSet<_> = page.messages.iter().map(|it| it.sequence).collect();
+        let there: SortedSet<_> = page.messages.iter().map(|it| it.sequence).collect();
         let is_missing = |(number, line): &(&u64, &TrackedMessage)| {
             let is_retained = **number + HISTORY_MAX > page.last;
             line.is_acknowledged && !line.is_reported && is_retained && !there.contains(number)

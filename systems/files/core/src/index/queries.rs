@@ -1,7 +1,7 @@
 //! Answers queries. The cost of each depends on its result, not on the size of the index. Scans of
 //! the whole index run on a copy, outside the member's own thread.
 
-use std::collections::BTreeSet;
+use squall_collections::SortedSet;
 
 use super::commands::blob_extents;
 use super::settings::is_setting;
@@ -95,15 +95,15 @@ impl Index {
     }
 
     /// Returns the paths of the files and multipart uploads that contain any of these extents.
-    pub(crate) fn paths_containing(&self, extents: &BTreeSet<ExtentId>) -> Vec<String> {
+    pub(crate) fn paths_containing(&self, extents: &SortedSet<ExtentId>) -> Vec<String> {
         if extents.is_empty() {
             return Vec::new();
         }
-        let writes: BTreeSet<_> = extents.iter().map(|extent| extent.0).collect();
+        let writes: SortedSet<_> = extents.iter().map(|extent| extent.0).collect();
         let has_any = |object: &Object| object.blobs.iter().any(|it| writes.contains(&it.write));
         let files = self.objects().filter(|(_, file)| has_any(file)).map(|(path, _)| path.into());
         let parts = self.parts.iter().filter(|(_, part)| has_any(part));
-        let ids: BTreeSet<_> = parts.map(|((id, _), _)| *id).collect();
+        let ids: SortedSet<_> = parts.map(|((id, _), _)| *id).collect();
         let uploads = self.uploads.iter().filter(|((_, id), _)| ids.contains(id));
         files.chain(uploads.map(|((path, _), _)| format!("{path} (unfinished upload)"))).collect()
     }

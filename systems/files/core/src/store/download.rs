@@ -1,6 +1,6 @@
 //! Reads: fetches the shards that hold a range, and reconstructs those that are missing or corrupt.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesOrdered;
+use squall_collections::{SortedMap, sort};
 
 use super::{Error, Store};
 use crate::index::{Object, Query, Response};
@@ -26,7 +27,7 @@ const DAMAGED_MAX: usize = 10_000;
 pub struct Download {
     store: Arc<Store>,
     unread: VecDeque<(ExtentId, Range<usize>)>,
-    layouts: BTreeMap<ExtentId, Layout>,
+    layouts: SortedMap<ExtentId, Layout>,
     /// The parts that are being read or are ready, without the bytes that have been returned.
     requested: VecDeque<(ExtentId, Range<usize>, Layout)>,
     /// The number of extents that may be read at once. It grows again after a pause.
@@ -117,7 +118,7 @@ impl Store {
             );
             start += blob.size;
         }
-        let mut layouts: BTreeMap<_, _> = layouts.into_iter().collect();
+        let mut layouts: SortedMap<_, _> = layouts.into_iter().collect();
         // Fetch any other layouts before the first byte, while the file is still the same.
         if unread.iter().any(|(extent, _)| !layouts.contains_key(extent)) {
             layouts.clear();
@@ -174,10 +175,10 @@ impl Store {
             (erasure::payload_bytes(layout.size as usize, layout.data), usize::from(layout.data));
         let wanted = range.start / length..range.end.div_ceil(length);
         let mut untried: Vec<_> = layout.shards(extent).enumerate().collect();
-        untried.sort_by_key(|(at, (member, _))| {
+        sort::by_key(&mut untried, |(at, (member, _))| {
             (self.is_down(*member), data > 1 && !wanted.contains(at), *member != self.config.me)
         });
-        let (mut shards, mut count, mut missing) = (BTreeMap::new(), wanted.len(), 0);
+        let (mut shards, mut count, mut missing) = (SortedMap::new(), wanted.len(), 0);
         while !wanted.clone().all(|at| shards.contains_key(&at)) {
             if shards.len() >= data {
                 erasure::reconstruct_shards(layout, &mut shards).ok_or(Error::Damaged)?;

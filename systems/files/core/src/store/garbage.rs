@@ -1,8 +1,7 @@
 //! Removes the shards that the index will never name again.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use squall_collections::SortedMap;
 use squall_node::{Duration, Instant};
 
 use super::maintenance::{RateLimiter, SHARD_COST_BYTES};
@@ -15,11 +14,11 @@ impl Store {
     /// of the others was first found.
     pub(super) async fn collect_garbage(
         &self,
-        seen: &mut BTreeMap<ShardName, Instant>,
+        seen: &mut SortedMap<ShardName, Instant>,
         is_thorough: bool,
         pace: &RateLimiter<'_>,
     ) -> Result<(), Error> {
-        let (me, mut group, mut kept) = (self.config.me, 0, BTreeMap::new());
+        let (me, mut group, mut kept) = (self.config.me, 0, SortedMap::new());
         let grace =
             if is_thorough || self.host.is_nearly_full() { Duration(0) } else { self.config.grace };
         while let Some(names) = self.host.list(group).await {

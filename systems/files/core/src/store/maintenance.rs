@@ -4,12 +4,12 @@
 //! member, is encoded anew by its first remaining member. A read that finds damage on any member
 //! has it repaired at once.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 use futures_util::future::{join, join_all, join3};
+use squall_collections::SortedMap;
 use squall_node::{Duration, Instant};
 
 use super::reports::{Inventory, LISTED_MAX};
@@ -131,7 +131,7 @@ impl Store {
     }
 
     async fn scan_loop(self: &Arc<Self>) {
-        let (mut garbage, mut scrubbed, mut due) = (BTreeMap::new(), None, Instant(0));
+        let (mut garbage, mut scrubbed, mut due) = (SortedMap::new(), None, Instant(0));
         loop {
             self.host.sleep(self.config.ping_interval).await;
             let (now, rebuild) = (self.host.now(), self.host.pending_rebuild());

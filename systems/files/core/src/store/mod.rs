@@ -10,13 +10,13 @@ mod reports;
 mod settings;
 mod upload;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use futures_util::future::{Either, select};
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Duration, Instant};
 
 pub use self::download::Download;
@@ -109,11 +109,11 @@ struct StoreState {
     /// This member's writes, once it has an epoch.
     writer: Option<Writer>,
     /// The members that did not respond to the last request.
-    down: BTreeSet<u8>,
+    down: SortedSet<u8>,
     /// The members whose disks take no more shards.
-    full: BTreeSet<u8>,
+    full: SortedSet<u8>,
     /// The latest report of each member that is up, including this one.
-    reports: BTreeMap<u8, MemberReport>,
+    reports: SortedMap<u8, MemberReport>,
     /// Counts the reports of members that may have lost shards since their previous report.
     restarts: u64,
     inventory: Option<Inventory>,
@@ -122,11 +122,11 @@ struct StoreState {
     /// The number of backups in progress on this member.
     pins: usize,
     /// This member's open writes, each with the number of retired members when it began.
-    open_writes: BTreeMap<WriteId, usize>,
+    open_writes: SortedMap<WriteId, usize>,
     /// The time of each member's latest response.
-    last_response: BTreeMap<u8, Instant>,
+    last_response: SortedMap<u8, Instant>,
     /// The extents in which reads have found damage.
-    damaged: BTreeSet<ExtentId>,
+    damaged: SortedSet<ExtentId>,
     /// Whether the next pass is due at once, and whether it is a scrub that keeps no garbage.
     is_pass_due: bool,
     is_scrub_requested: bool,

@@ -1,9 +1,9 @@
 //! The redundancy of the whole cluster, from the index and all members' reports.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 
 use futures_util::future::{Either, join, select};
+use squall_collections::{SortedMap, SortedSet};
 
 use super::reports::MemberReport;
 use super::{Error, Store};
@@ -82,12 +82,12 @@ impl Store {
         let state = |member: &u8| {
             (*member, ShardStatus::from_report(reports.get(member), down.contains(member)))
         };
-        let members: BTreeMap<_, _> = active.iter().chain(&retired).map(state).collect();
+        let members: SortedMap<_, _> = active.iter().chain(&retired).map(state).collect();
         let (margin, degraded) = self.assess_redundancy(&index, &members, &active);
 
         let inventories = || reports.values().filter_map(|report| report.inventory.as_ref());
         let listed = inventories().flat_map(|it| it.lost_extents.iter().copied());
-        let listed: BTreeSet<ExtentId> = listed.filter(|it| index.has_extent(*it)).collect();
+        let listed: SortedSet<ExtentId> = listed.filter(|it| index.has_extent(*it)).collect();
         let unlisted = inventories().map(|it| it.lost - it.lost_extents.len() as u64).max();
         let lost = listed.len() as u64 + unlisted.unwrap_or(0);
         let is_unknown =
@@ -105,7 +105,7 @@ impl Store {
     fn assess_redundancy(
         &self,
         index: &Index,
-        members: &BTreeMap<u8, ShardStatus>,
+        members: &SortedMap<u8, ShardStatus>,
         active: &[u8],
     ) -> (usize, u64) {
         let state = |member: &u8| members.get(member).copied().unwrap_or(ShardStatus::Absent);

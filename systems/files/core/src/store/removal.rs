@@ -1,9 +1,8 @@
 //! Decides whether a member can leave, and when its directory is no longer needed.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
 use futures_util::future::join_all;
+use squall_collections::{SortedMap, SortedSet};
 
 use super::{Error, Store};
 use crate::index::{Command, Index};
@@ -30,7 +29,7 @@ impl Store {
             true => self.host.free_bytes(),
             false => self.lock_state().reports.get(&other)?.free_bytes,
         };
-        let mut capacities: BTreeMap<u8, u64> =
+        let mut capacities: SortedMap<u8, u64> =
             others.map(|other| (other, free_bytes(other).unwrap_or(u64::MAX / 2))).collect();
         let (mut needed, mut one_shard_each, mut moves_data) = (0, 0, false);
         for (_, layout) in index.extents() {
@@ -105,7 +104,7 @@ impl Store {
             .values()
             .filter_map(|it| it.inventory.clone())
             .collect::<Vec<_>>();
-        let mut unreadable = BTreeSet::new();
+        let mut unreadable = SortedSet::new();
         for (extent, layout) in extents {
             let has =
                 |(member, shard)| self.call_shard(member, ShardRequest::Has(shard), Bytes::new());

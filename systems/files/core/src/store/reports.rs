@@ -1,10 +1,9 @@
 //! The reports that members return for pings, and the pin that suspends garbage collection.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedSet;
 
 use super::{Store, StoreState};
 use crate::{ExtentId, Membership, ShardRequest, decode, encode};
@@ -19,7 +18,7 @@ pub(super) struct Inventory {
     pub(super) missing: u64,
     /// The extents that have too few intact shards to be rebuilt, and the first of them.
     pub(super) lost: u64,
-    pub(super) lost_extents: BTreeSet<ExtentId>,
+    pub(super) lost_extents: SortedSet<ExtentId>,
 }
 
 /// A member's condition. It is sent as MessagePack, like the types of the index.

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesOrdered;
+use squall_collections::sort;
 use squall_node::mix;
 
 use super::{Error, Store};
@@ -180,7 +181,9 @@ impl Store {
         let size = u32::try_from(bytes.len()).expect("an extent's size is a u32");
         let mut members = self.membership().active;
         let key = mix(mix(mix(version.epoch) ^ version.number) ^ u64::from(extent.1));
-        members.sort_by_key(|member| (!self.is_writable(*member), mix(key ^ u64::from(*member))));
+        sort::by_key(&mut members, |member| {
+            (!self.is_writable(*member), mix(key ^ u64::from(*member)))
+        });
         let up = members.iter().filter(|member| self.is_writable(**member)).count();
         // A member that seems to be down or full is tried only if there is no other way.
         members.truncate(up.max(2));

@@ -1,6 +1,6 @@
 //! Validates the commands of a stream in a backup, so that no server refuses one during a restore.
 
-use std::collections::BTreeSet;
+use squall_collections::SortedSet;
 
 use super::{CREATE_EMPTY, Id};
 use crate::store::parse_i64;
@@ -24,7 +24,7 @@ pub(in crate::backup) struct Validator {
     part: StreamSection,
     /// The IDs of the entries, in ascending order.
     ids: Vec<Id>,
-    groups: BTreeSet<Vec<u8>>,
+    groups: SortedSet<Vec<u8>>,
 }
 
 impl Validator {

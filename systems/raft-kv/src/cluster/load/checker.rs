@@ -4,11 +4,12 @@
 //! read becomes the initial state of the next segment. A write with an unknown outcome may take
 //! effect in any later segment, until a read observes it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use serde_json::{Value as Json, json};
 use squall_check::linear::{self, Options};
 use squall_check::{Outcome, Verdict};
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Event, History, Kind, Value};
 
 use squall_cluster::load::verdict_from_results;
@@ -29,7 +30,7 @@ const NIL_PLACEHOLDER: &str = "nothing";
 #[derive(Debug, Default)]
 pub(super) struct OnlineChecker {
     /// The registers by key. `None` marks a key that is no longer checked; see [`EVENTS_MAX`].
-    registers: BTreeMap<String, Option<Register>>,
+    registers: SortedMap<String, Option<Register>>,
     lost_writes: u64,
     reads: u64,
     /// The outcome of the first segment that failed the check.
@@ -46,9 +47,9 @@ struct Register {
     /// The number of pending requests.
     pending_count: usize,
     /// Earlier writes that may still take effect, by value.
-    indeterminate_writes: BTreeMap<i64, Event>,
+    indeterminate_writes: SortedMap<i64, Event>,
     /// Acknowledged writes in `events` that a later read failed to observe.
-    lost_writes: BTreeSet<Value>,
+    lost_writes: SortedSet<Value>,
     has_unchecked_events: bool,
 }
 
@@ -199,7 +200,7 @@ impl Register {
     fn check_segment(&self) -> Option<Outcome> {
         let (key, _) = self.events.first()?.value.as_pair()?;
         let reads = self.events.iter().filter(|it| it.kind == Kind::Ok && it.f == "read");
-        let found: BTreeSet<_> = reads.map(event_value).collect();
+        let found: SortedSet<_> = reads.map(event_value).collect();
         // Of the earlier writes, only those that were read and the most recent one matter.
         let last = self.previous_writes.len().saturating_sub(1);
         let former = self.previous_writes.iter().enumerate();
@@ -247,7 +248,7 @@ impl Register {
             None => self.previous_writes.clear(),
         }
         self.previous_writes.drain(..self.previous_writes.len().saturating_sub(EARLIER_WRITES_MAX));
-        (self.has_unchecked_events, self.lost_writes) = (false, BTreeSet::new());
+        (self.has_unchecked_events, self.lost_writes) = (false, SortedSet::new());
     }
 }
 

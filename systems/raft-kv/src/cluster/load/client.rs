@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::client::Client;
+use squall_collections::sort;
 use squall_history::{Event, Kind, Process, Value};
 
 use super::LoadState;
@@ -119,7 +120,7 @@ impl LoadClient {
             .map(|until| until.is_some_and(|it| it > now))
             .collect();
         let mut order: Vec<_> = (first..first + count).map(|at| at % count).collect();
-        order.sort_by_key(|at| is_avoided[*at]);
+        sort::by_key(&mut order, |at| is_avoided[*at]);
         order.into_iter().find_map(|at| {
             let open = self.connections[at].take().filter(Client::is_open);
             let open = open.or_else(|| Client::connect(self.shared.members[at], TIMEOUT).ok());

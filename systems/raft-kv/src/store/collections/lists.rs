@@ -1,9 +1,9 @@
 //! Lists. Each element is keyed by its position, which may be negative.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use squall_collections::SortedSet;
 use squall_node::Refusal;
 
 use super::{CollectionMeta, index_range};
@@ -230,7 +230,7 @@ impl Database {
         };
         let count_max = usize::try_from(count.unsigned_abs()).ok().filter(|count| *count > 0);
         let found = self.matching_indexes(head, value, count < 0, usize::MAX);
-        let gone: BTreeSet<usize> = found.take(count_max.unwrap_or(usize::MAX)).collect();
+        let gone: SortedSet<usize> = found.take(count_max.unwrap_or(usize::MAX)).collect();
         if let Some((&first, &last)) = gone.first().zip(gone.last()) {
             let between = (first..last).zip(self.collections.rows(head).skip(first));
             let retained =

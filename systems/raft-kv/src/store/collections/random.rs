@@ -1,7 +1,6 @@
 //! Pseudorandom choice of elements. It must never change, because logged commands are replayed.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::{Refusal, mix};
 
 use super::elements::{Row, Rows};
@@ -82,7 +81,7 @@ fn sample_positions(seed: u64, count: i64, all: u64) -> Vec<u64> {
         return (0..count.unsigned_abs()).map(|turn| draw(turn, all)).collect();
     }
     // A partial Fisher-Yates shuffle that stores only the positions that it has moved.
-    let mut moved = BTreeMap::new();
+    let mut moved = SortedMap::new();
     let pick = |at: u64| {
         let other = at + draw(at, all - at);
         let displaced = moved.get(&at).copied().unwrap_or(at);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use squall_collections::sort;
 use squall_node::{Refusal, mix};
 
 use super::CollectionMeta;
@@ -161,7 +162,7 @@ impl Database {
         let (mut seen, mut is_first) = (BTreeSet::new(), true);
         heads.retain(|head| std::mem::take(&mut is_first) || seen.insert(head.map(|it| it.id)));
         if name == "sinter" {
-            heads.sort_by_key(|head| head.map_or(0, |head| head.count));
+            sort::by_key(&mut heads, |head| head.map_or(0, |head| head.count));
         }
         let (first, others) = heads.split_first().ok_or_else(not_a_request_error)?;
         let mut members: BTreeSet<Vec<u8>> = self.members(*first).collect();

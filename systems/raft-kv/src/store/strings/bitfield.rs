@@ -1,7 +1,6 @@
 //! `BITFIELD`: integers of any width at any bit offset in a string.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::Refusal;
 
 use super::bitmaps::{bit_at, parse_offset};
@@ -145,7 +144,7 @@ impl Database {
         let written = fields.iter().filter(|field| !matches!(field.action, FieldAction::Get));
         let length = written.map(|field| (field.offset + field.width).div_ceil(8)).max();
         // The fields are applied to a copy of only the bytes that they cover.
-        let (mut bytes, mut replies) = (BTreeMap::new(), Vec::new());
+        let (mut bytes, mut replies) = (SortedMap::new(), Vec::new());
         let original = |at: usize| old.get(at).copied().unwrap_or(0);
         for field in fields {
             let covered = field.offset / 8..(field.offset + field.width).div_ceil(8);

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
+use squall_collections::sort;
 use squall_history::Value;
 
 use super::parse_integer;
@@ -188,7 +189,7 @@ impl Txn {
                 TxnAction::Put(key, _) => Some(key),
                 TxnAction::Get(_) | TxnAction::Delete(_) => None,
             }));
-            keys.sort();
+            sort::ascending(&mut keys);
             if keys.windows(2).any(|pair| pair[0] == pair[1]) {
                 return Err("a txn must not put the same key twice".into());
             }

@@ -3,13 +3,13 @@
 mod overlay;
 mod toolchain;
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use squall_collections::{SortedMap, sort};
 use squall_terminal::out::{escape_for_display, print_stderr};
 
 use self::overlay::Files;
@@ -23,11 +23,11 @@ const CGO_TEMPLATE: &str = "{{if and .CgoFiles (not .Standard)}}{{.ImportPath}}{
 
 /// A launch mode, and whether the program gets the file hooks.
 type Variant = (LaunchMode, bool);
-type BuildCache = BTreeMap<(PathBuf, Variant), Result<PathBuf, ProgramError>>;
+type BuildCache = SortedMap<(PathBuf, Variant), Result<PathBuf, ProgramError>>;
 
 /// The builds of this process. All runs of a sweep or a hunt use the same binary, even if the
 /// source changes meanwhile.
-static BUILDS: Mutex<BuildCache> = Mutex::new(BTreeMap::new());
+static BUILDS: Mutex<BuildCache> = Mutex::new(SortedMap::new());
 
 /// Returns whether a path is a Go source file, or a directory with one.
 pub(super) fn is_source(path: &Path) -> bool {
@@ -140,6 +140,6 @@ fn list_go_files(directory: &Path) -> Vec<PathBuf> {
     let is_ignored = |name: &str| name.ends_with("_test.go") || name.starts_with(['.', '_']);
     let entries = entries.filter(|it| !is_ignored(&it.file_name().to_string_lossy()));
     let mut files: Vec<_> = entries.map(|it| it.path()).filter(|it| is_go_file(it)).collect();
-    files.sort();
+    sort::ascending(&mut files);
     files
 }

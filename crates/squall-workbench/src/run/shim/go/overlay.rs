@@ -4,14 +4,15 @@
 //! With one processor and no `sysmon` thread, a goroutine runs until it blocks. The edits keep all
 //! line numbers, so stack traces still match Go's source.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+
+use squall_collections::SortedMap;
 
 use super::super::file_hooks::{GO_FILE, GO_FUNCTIONS};
 
 /// The contents of files, by their path in `GOROOT/src`.
-pub(super) type Files = BTreeMap<&'static str, String>;
+pub(super) type Files = SortedMap<&'static str, String>;
 
 /// The files that are added or replaced, by their path in `GOROOT/src`.
 const FILES: [(&str, &str); 4] = [
@@ -75,7 +76,7 @@ const REPLACEMENTS: &[(&str, &str, &str)] = &[
 /// Returns the contents of the overlay's files, by their path in `source`, which is `GOROOT/src`.
 /// Fails with the name of a file that this version of Go has changed too much.
 pub(super) fn patched_files(source: &Path) -> Result<Files, &'static str> {
-    let mut files: BTreeMap<_, _> = FILES.map(|(name, text)| (name, text.to_owned())).into();
+    let mut files: SortedMap<_, _> = FILES.map(|(name, text)| (name, text.to_owned())).into();
     let mut edit = |name: &'static str,
                     change: &dyn Fn(&str) -> Option<String>|
      -> Result<(), &'static str> {

@@ -6,10 +6,11 @@
 
 mod actions;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_node::ActorId;
 use squall_workload::Workload;
 use squall_world::{HistoryRecord, Observation, Plan, Report, Symbol, World};
@@ -88,7 +89,7 @@ pub(super) struct RunController<'s> {
     world: World,
     workload: &'static Workload,
     should_stop: ShouldStop<'s>,
-    names: BTreeMap<Symbol, Arc<str>>,
+    names: SortedMap<Symbol, Arc<str>>,
     observations: Vec<Observation>,
     /// Each node's latest input, and whether it came from a client.
     inputs: Vec<(Option<Arc<str>>, bool)>,
@@ -128,7 +129,7 @@ impl<'s> RunController<'s> {
             world,
             workload,
             should_stop,
-            names: BTreeMap::new(),
+            names: SortedMap::new(),
             observations: Vec::new(),
             pending_turns: VecDeque::new(),
             clock_ns: 0,

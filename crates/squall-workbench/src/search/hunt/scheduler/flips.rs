@@ -6,6 +6,7 @@
 //! flaw in what it stores, reports or believes becomes visible. Messages that partitions have
 //! dropped are kept, and arrive when their recipient is waiting for that type of response.
 
+use squall_collections::sort;
 use squall_node::Random;
 
 use super::super::director::{RunController, Turn, WaitLimit};
@@ -310,7 +311,7 @@ impl Scheduler<'_, '_> {
         let mut others: Vec<usize> =
             (0..self.director.cluster_size()).filter(|it| *it != node).collect();
         self.random.shuffle(&mut others);
-        others.sort_by_key(|other| self.majority.contains(other));
+        sort::by_key(&mut others, |other| self.majority.contains(other));
         others.truncate(self.half_cluster_size() + 1);
         let (newcomer, pivot) = (others[0], others[others.len() - 1]);
         self.set_majority(others);

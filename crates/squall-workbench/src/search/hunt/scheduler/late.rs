@@ -1,7 +1,6 @@
 //! Chooses the messages that arrive late, or again.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::Random;
 
 use super::super::director::{Message, MessageState, RunController};
@@ -74,7 +73,7 @@ impl LatePolicy {
         node: Option<usize>,
         random: &mut Random,
     ) -> Option<usize> {
-        let mut groups: BTreeMap<Option<&str>, Vec<usize>> = BTreeMap::new();
+        let mut groups: SortedMap<Option<&str>, Vec<usize>> = SortedMap::new();
         for (index, message) in director.messages.iter().enumerate() {
             if node.is_none_or(|node| node == message.to) && self.allows(message, random) {
                 groups.entry(Some(&message.name)).or_default().push(index);

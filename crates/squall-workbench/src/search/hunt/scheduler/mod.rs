@@ -8,8 +8,7 @@ mod late;
 mod load;
 mod local;
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_node::Random;
 use squall_world::faults::Fault;
 
@@ -47,12 +46,12 @@ struct Reflexes<R> {
     shares: Vec<(R, u64)>,
     /// The percentage of all inputs above which a class triggers its reactions less often.
     rarity_threshold: u64,
-    classes: BTreeMap<TurnClass, (u64, Vec<R>)>,
+    classes: SortedMap<TurnClass, (u64, Vec<R>)>,
 }
 
 impl<R: Copy> Reflexes<R> {
     const fn new(rarity_threshold: u64, shares: Vec<(R, u64)>) -> Self {
-        Self { shares, rarity_threshold, classes: BTreeMap::new() }
+        Self { shares, rarity_threshold, classes: SortedMap::new() }
     }
 
     /// Counts a turn. Returns the reactions of its class, and its rarity as a percentage.

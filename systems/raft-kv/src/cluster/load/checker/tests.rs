@@ -1,11 +1,12 @@
 //! Histories of one key, written as `n: w7` (client n writes 7), `n: ok`, `n: r`, `n: =7`.
 
+use squall_collections::SortedMap;
 use squall_history::Process;
 
 use super::*;
 
 fn parse_events(script: &str) -> Vec<Event> {
-    let mut invoked = BTreeMap::new();
+    let mut invoked = SortedMap::new();
     let event = |(index, step): (u64, &str)| {
         let (process, what) = step.trim().split_once(": ").expect("client: what");
         let process: i64 = process.parse().expect("a number");

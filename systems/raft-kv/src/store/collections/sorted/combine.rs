@@ -1,8 +1,7 @@
 //! Unions, intersections and differences of sorted sets. A plain set counts as one whose scores are
 //! all 1.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_node::Refusal;
 
 use super::ranges::members_reply;
@@ -166,14 +165,14 @@ impl Database {
         let mut operands: Vec<_> = heads.into_iter().zip(weights).collect();
         if !name.starts_with("zdiff") {
             // Sums depend on their order, and Redis starts with the smallest set.
-            operands.sort_by_key(|(head, _)| head.map_or(0, |head| head.count));
+            sort::by_key(&mut operands, |(head, _)| head.map_or(0, |head| head.count));
         }
         let weighted = |(head, weight): (Option<CollectionMeta>, f64)| {
             self.scores(head)
                 .into_iter()
                 .map(move |(member, score)| (member, nan_to_zero(score * weight)))
         };
-        let mut result: BTreeMap<_, _> = weighted(operands[0]).collect();
+        let mut result: SortedMap<_, _> = weighted(operands[0]).collect();
         for &(head, weight) in &operands[1..] {
             if name.starts_with("zunion") {
                 for (member, score) in weighted((head, weight)) {
@@ -197,7 +196,7 @@ impl Database {
         }
         let scored = |(member, score)| Some((member, Score::from_f64(score)?));
         let mut members: Vec<ScoredMember> = result.into_iter().filter_map(scored).collect();
-        members.sort_by_key(|(_, score)| *score);
+        sort::by_key(&mut members, |(_, score)| *score);
         Ok((members, with_scores))
     }
 
@@ -215,7 +214,7 @@ impl Database {
         }
         let (mut heads, rest) = self.parse_operands(name, args)?;
         let limit = parse_limit(rest)?;
-        heads.sort_by_key(|head| head.map_or(0, |head| head.count));
+        sort::by_key(&mut heads, |head| head.map_or(0, |head| head.count));
         let is_common = |member: &&[u8]| {
             heads[1..].iter().all(|head| self.member_score(*head, member).is_some())
         };

@@ -1,17 +1,23 @@
 //! A stable sort that is compiled once.
 //!
 //! Each call of a slice's `sort_by` is a separate copy of about 10 KiB of optimized code. Where
-//! sorting does not dominate a check, these functions are used instead.
+//! sorting does not dominate the running time, these functions are used instead.
 
-use std::cmp::Ordering;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+
+/// Sorts in ascending order, keeping the order of equal items.
+pub fn ascending<T: Ord>(items: &mut [T]) {
+    by(items, T::cmp);
+}
 
 /// Sorts by a key, keeping the order of equal items.
-pub(crate) fn by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
+pub fn by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
     by(items, |a, b| key(a).cmp(&key(b)));
 }
 
 /// Sorts with a comparison, keeping the order of equal items.
-pub(crate) fn by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
+pub fn by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     let order = sorted_indices(items.len(), &|a, b| compare(&items[a], &items[b]));
     permute(order, &mut |a, b| items.swap(a, b));
 }
@@ -29,7 +35,7 @@ fn permute(mut order: Vec<usize>, swap: &mut dyn FnMut(usize, usize)) {
     for first in 0..order.len() {
         let mut at = first;
         while order[at] != first {
-            let from = std::mem::replace(&mut order[at], at);
+            let from = core::mem::replace(&mut order[at], at);
             swap(at, from);
             at = from;
         }
