@@ -103,13 +103,18 @@ impl Source {
         self.word_offsets(word).filter(|&place| !self.is_test_at(place))
     }
 
-    /// Returns the test-only, out-of-line modules that this file declares.
-    pub(crate) fn test_modules(&self) -> Vec<TestModule> {
+    /// Returns the directory that holds this file's submodules.
+    pub(crate) fn module_dir(&self) -> String {
         let (dir, name) = self.path.rsplit_once('/').unwrap_or(("", &self.path));
-        let inside = match name {
+        match name {
             "lib.rs" | "main.rs" | "mod.rs" => String::from(dir),
             _ => format!("{dir}/{}", name.trim_end_matches(".rs")),
-        };
+        }
+    }
+
+    /// Returns the test-only, out-of-line modules that this file declares.
+    pub(crate) fn test_modules(&self) -> Vec<TestModule> {
+        let inside = self.module_dir();
         let items = self.tests.iter().map(|range| self.code[range.clone()].trim_end());
         let modules = items.filter_map(|item| item.strip_suffix(';')?.rsplit_once("mod "));
         modules

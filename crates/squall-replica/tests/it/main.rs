@@ -12,3 +12,11 @@ mod disconnects;
 mod faults;
 mod placement;
 mod table;
+
+#[allow(dead_code, reason = "its unit tests use only part of it")]
+#[path = "../../src/recent.rs"]
+mod recent;
+
+// `recent` imports these from the crate's root.
+extern crate alloc;
+use squall_replica::SESSIONS_MAX;

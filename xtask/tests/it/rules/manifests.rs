@@ -36,6 +36,13 @@ impl Member {
     pub(super) fn manifest_path(&self) -> String {
         format!("{}/Cargo.toml", self.dir)
     }
+
+    /// Returns whether a library or binary of this member has `test = false`.
+    pub(super) fn disables_unit_tests(&self) -> bool {
+        let binaries = self.table.get("bin").and_then(Value::as_array).into_iter().flatten();
+        let mut targets = binaries.chain(self.table.get("lib"));
+        targets.any(|target| target.get("test") == Some(&Value::Boolean(false)))
+    }
 }
 
 /// Returns all crates except those that belong to another workspace.

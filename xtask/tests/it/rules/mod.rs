@@ -6,6 +6,7 @@ mod manifests;
 mod sample;
 mod sources;
 mod testing;
+mod unreached_tests;
 
 use crate::tree::{Finding, Tree};
 
@@ -46,6 +47,7 @@ pub(crate) const RULES: &[Rule] = &[
     // Test conventions.
     testing::INLINE_TESTS,
     testing::TEST_BINARIES,
+    unreached_tests::RULE,
     testing::IGNORE_REASONS,
     testing::TIME_IN_TESTS,
     testing::FIXED_PORTS,
