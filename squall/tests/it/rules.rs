@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::thread;
 
+use squall_harness::quick_or_thorough;
 use squall_workbench::nodes::{Rule, rules};
 
 use crate::shell::Shell;
@@ -68,13 +69,13 @@ fn assert_rules_needed(all: &[(&str, &str, &'static Rule)], seeds: &str) {
 
 #[test]
 fn each_store_level_meets_its_guarantee_but_not_the_next_stronger_one() {
-    check_store_levels("2..4", "--no-shrink");
+    check_store_levels("2..3", "--no-shrink");
 }
 
 #[test]
-#[ignore = "slow: 18 seeds for each level"]
+#[ignore = "slow: 19 seeds for each level"]
 fn each_store_level_meets_its_guarantee_with_more_seeds() {
-    check_store_levels("4..22", "");
+    check_store_levels("3..22", "");
 }
 
 /// Groups are moved constantly, except at level `r2w2`, whose guarantee is weaker during a move.
@@ -113,7 +114,8 @@ fn each_weak_store_meets_its_guarantee_and_no_other_that_it_does_not_imply() {
         let load = "--node-count 3 --rate 50 --time-limit 5 --no-shrink";
         let test = format!("test -w store --impl {node} {load}");
         let faults = "--nemesis partition,kill,pause,drop,dup,reorder";
-        shell.run(&format!("{test} {faults} --latency 20 --seeds 0..20")).assert_code(0);
+        let seeds = quick_or_thorough(5, 20);
+        shell.run(&format!("{test} {faults} --latency 20 --seeds 0..{seeds}")).assert_code(0);
         for level in stronger {
             let lag = "--latency 50 --latency-dist exponential --nemesis partition --seeds 0..5";
             shell.run(&format!("{test} {lag} --consistency {level}")).assert_code(1);

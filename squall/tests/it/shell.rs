@@ -41,6 +41,8 @@ impl Shell {
         command.env("TMPDIR", self.0.path());
         command.env("XDG_CACHE_HOME", concat!(env!("CARGO_TARGET_TMPDIR"), "/cache"));
         command.env("PATH", &*PATH);
+        // Otherwise, every Python node would compile its library again.
+        command.env_remove("PYTHONDONTWRITEBYTECODE");
         for (name, _) in std::env::vars_os() {
             if name.to_string_lossy().starts_with("SQUALL_") {
                 command.env_remove(name);

@@ -71,6 +71,7 @@ fn hunt_finds_a_lost_write_and_one_node_replays_under_pdb() {
 }
 
 #[test]
+#[ignore = "slow: two hunts on a quorum store"]
 fn a_finding_names_the_faults_that_it_needs_and_the_correct_node_passes() {
     let shell = install_quorum_node();
     let hunt = "hunt store --bin ./node.py --nemesis partition,delay";

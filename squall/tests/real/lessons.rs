@@ -142,6 +142,7 @@ fn an_exercise_from_scratch_has_only_a_specification_and_runs_the_given_command(
 }
 
 #[test]
+#[ignore = "slow: a hunt, and every star of lesson 7"]
 fn a_debugging_exercise_is_found_by_its_hunt_and_earns_no_stars() {
     let shell = Shell::new();
     let started = shell.run("learn start 7 --debug --seed 4 --lang python --dir .");

@@ -3,6 +3,8 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use squall_harness::quick_or_thorough;
+
 use crate::process::RunningCommand;
 use crate::shell::{CommandOutput, Shell, repo_path};
 
@@ -22,9 +24,10 @@ const ECHO: &str = "test echo --node-count 3 --time-limit 2 --rate 2 --seed 1 --
 fn assert_deterministic(program: &str) {
     let shell = Shell::new();
     let line = "test broadcast --node-count 3 --time-limit 4 --nemesis partition --clock virtual";
-    run_program_in_mode(&shell, &format!("{line} --seeds 0..4 --double"), program, "correct")
+    let seeds = quick_or_thorough(2, 4);
+    run_program_in_mode(&shell, &format!("{line} --seeds 0..{seeds} --double"), program, "correct")
         .assert_code(0)
-        .assert_stdout_contains("0 of 4 seeds differed");
+        .assert_stdout_contains(&format!("0 of {seeds} seeds differed"));
     run_program_in_mode(&shell, &format!("{line} --seed 1"), program, "correct").assert_code(0);
     run(&shell, "replay latest").assert_code(0).assert_stdout_contains("✓ identical run");
     run(&shell, "replay latest --node n1").assert_code(0).assert_stdout_contains("n1 → n0");
@@ -32,23 +35,30 @@ fn assert_deterministic(program: &str) {
 
 fn assert_hunts_find_bugs(program: &str) {
     let shell = Shell::new();
-    for (workload, bug) in [("unique-ids", "race"), ("broadcast", "no-retry")] {
+    let bugs = [("unique-ids", "race"), ("broadcast", "no-retry")];
+    for (workload, bug) in &bugs[..quick_or_thorough(1, 2)] {
         let hunt = format!("hunt {workload} --runs 40 --seed 1 --no-shrink");
         run_program_in_mode(&shell, &hunt, program, bug)
             .assert_code(1)
             .assert_stdout_contains("virtual time");
         run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
     }
-    run_program_in_mode(&shell, "hunt unique-ids --runs 6 --seed 1", program, "correct")
-        .assert_code(0);
+    let hunt = format!("hunt unique-ids --runs {} --seed 1", quick_or_thorough(2, 6));
+    run_program_in_mode(&shell, &hunt, program, "correct").assert_code(0);
 }
 
 fn assert_virtual_time_advances(program: &str) {
     let shell = Shell::new();
     run_program_in_mode(&shell, ECHO, program, "polling").assert_code(0);
-    let ping_pong = "test echo --node-count 2 --time-limit 1 --rate 2 --seed 1 --clock virtual";
-    run_program_in_mode(&shell, &format!("{ping_pong} --recovery 0"), program, "ping-pong")
-        .assert_code(0);
+    let length = quick_or_thorough(0.1, 1.0);
+    let ping_pong = "test echo --node-count 2 --rate 20 --seed 1 --clock virtual --recovery 0";
+    run_program_in_mode(
+        &shell,
+        &format!("{ping_pong} --time-limit {length}"),
+        program,
+        "ping-pong",
+    )
+    .assert_code(0);
     let ids = "test unique-ids --node-count 1 --time-limit 0.2 --rate 5000 --concurrency 20";
     run_program_in_mode(&shell, &format!("{ids} --seed 1 --clock virtual"), program, "timestamps")
         .assert_code(0);

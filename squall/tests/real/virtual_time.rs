@@ -5,6 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use serde_json::json;
+use squall_harness::quick_or_thorough;
 
 use crate::languages::{GO, JAVASCRIPT, Language, PYTHON, test_each_language};
 use crate::process::{for_each_parallel, latest_results, python_bin_flag, run};
@@ -22,7 +23,9 @@ fn build_starter(language: &Language, workload: &str) -> Shell {
 
 fn runs_are_deterministic_in_every_language(language: &Language) {
     let shell = build_starter(language, "broadcast");
-    let flags = "--node-count 3 --rate 20 --time-limit 20 --nemesis partition,kill,pause";
+    let length =
+        quick_or_thorough("--time-limit 5 --nemesis-interval 1 --no-shrink", "--time-limit 20");
+    let flags = format!("--node-count 3 --rate 20 {length} --nemesis partition,kill,pause");
     let line = format!("test -w broadcast --bin mine/{} {flags} --seed 5", language.program);
     // The starter nodes never communicate, so the run fails.
     run(&shell, &line).assert_code(1).assert_stdout_contains("virtual time");

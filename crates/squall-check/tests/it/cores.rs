@@ -4,6 +4,7 @@
 use squall_check::checkers::{self, CheckSettings, Checker};
 use squall_check::linear::FailedCas;
 use squall_check::{Anomaly, Verdict};
+use squall_harness::quick_or_thorough;
 use squall_history::formats::edn;
 use squall_history::{History, Kind, Value};
 
@@ -14,7 +15,9 @@ use crate::metamorphic::{all_fixtures, default_settings, random_steps, serial_hi
 use crate::simulated_objects::{SplitMix64, owner_mutex};
 
 /// Number of histories per family.
-const HISTORIES: u64 = 1_000;
+fn history_count() -> u64 {
+    quick_or_thorough(300, 1_000)
+}
 
 /// A checker name and a function that generates a history from a seed.
 type Case = (&'static str, fn(u64) -> History);
@@ -90,7 +93,7 @@ fn removing_dependent_groups_keeps_a_history_valid() {
     for (name, history_of) in cases() {
         let checker = checkers::find(name).expect(name);
         let mut left_count = 0;
-        for seed in 0..HISTORIES {
+        for seed in 0..history_count() {
             let history = history_of(seed);
             if !find_violations(checker, &history).is_empty() {
                 continue;
@@ -116,7 +119,7 @@ fn core_is_minimal_and_shows_the_same_anomaly() {
     for (name, history_of) in cases() {
         let checker = checkers::find(name).expect(name);
         let mut cores_count = 0;
-        for seed in 0..HISTORIES {
+        for seed in 0..history_count() {
             let history = history_of(seed);
             let mut outcome = (checker.check)(&history, &default_settings());
             checker.find_cores(&history, &default_settings(), &mut outcome);

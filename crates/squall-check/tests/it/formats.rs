@@ -6,10 +6,14 @@
 use squall_check::Verdict;
 use squall_check::checkers::{self, Ambiguity, CheckSettings, InferredSettings};
 use squall_check::linear::NilRead;
+use squall_harness::quick_or_thorough;
 use squall_history::formats::{self, edn};
 use squall_history::{Event, History, Kind, Process, Value, jsonl, text};
 
-const HISTORIES: u64 = 2_000;
+fn history_count() -> u64 {
+    quick_or_thorough(400, 2_000)
+}
+
 const OPS_MAX: u64 = 8;
 const CLIENTS: usize = 3;
 
@@ -285,7 +289,7 @@ fn check_text(text: &str) -> (&'static str, Verdict) {
 
 fn assert_all_formats_match_oracle(object: Object, checker: &str) {
     let mut counts = [0, 0];
-    for seed in 0..HISTORIES {
+    for seed in 0..history_count() {
         let ops = generate_operations(object, seed);
         let is_right = is_linearizable(object, &ops);
         counts[usize::from(is_right)] += 1;

@@ -14,6 +14,7 @@ use squall_check::linear::NilRead;
 use squall_check::sessions::Guarantee;
 use squall_check::store::StoreGuarantee;
 use squall_check::{Outcome, Verdict};
+use squall_harness::quick_or_thorough;
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Process, Value, jsonl};
 
@@ -25,7 +26,9 @@ use crate::transactions;
 use crate::{chats, clocks, elections, placements, presences, queues, stores, weak_consistency};
 
 /// Number of histories per family.
-const HISTORIES: u64 = 500;
+fn history_count() -> u64 {
+    quick_or_thorough(125, 500)
+}
 
 /// A function and its argument.
 type FunctionCall = (&'static str, Value);
@@ -613,7 +616,7 @@ fn assert_verdict_preserved(family: &CheckerFixture) {
     let reading = default_settings();
     let check = |history: &History| (checker.check)(history, &reading);
     let mut broken_count = 0;
-    for seed in 0..HISTORIES {
+    for seed in 0..history_count() {
         let history = (family.generate_history)(seed);
         let expected = summarize_outcome(&check(&history));
         broken_count += u64::from(expected.0 == Verdict::Broken);
@@ -652,7 +655,7 @@ fn assert_verdict_preserved(family: &CheckerFixture) {
             assert!(!is_broken, "{} {what}, seed {seed}: {outcome:?}\n{}", family.name, text());
         }
     }
-    let share = broken_count * 100 / HISTORIES;
+    let share = broken_count * 100 / history_count();
     assert!((4..70).contains(&share), "{}: {share} % are broken", family.name);
 }
 

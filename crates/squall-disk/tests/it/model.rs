@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use proptest::prelude::*;
 use squall_disk::{MemoryDevice, Store, SyncMark};
+use squall_harness::quick_or_thorough;
 use squall_node::{Bounds, Disk};
 
 #[derive(Clone, Debug)]
@@ -187,7 +188,7 @@ impl Model {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1500, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(quick_or_thorough(400, 1500)))]
 
     #[test]
     fn synced_data_survives_and_nothing_else_appears(

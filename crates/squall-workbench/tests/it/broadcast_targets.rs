@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use squall_harness::quick_or_thorough;
 use squall_workbench::{Assertion, RunVerdict, Settings, sweep};
 
 use crate::fixture::{settings, with_nodes};
@@ -26,7 +27,7 @@ fn broadcast_meets_the_targets_of_both_challenges() {
             *worst = worst.max(figure.parse().unwrap());
         }
     };
-    sweep(&settings, 0..20, 2, &AtomicBool::new(false), each).unwrap();
+    sweep(&settings, 0..quick_or_thorough(3, 20), 2, &AtomicBool::new(false), each).unwrap();
     let [per_op, median, max] = worst;
-    println!("25 nodes, 20 seeds, the worst: {per_op} msgs-per-op, median {median}, max {max} ms");
+    println!("25 nodes, the worst: {per_op} msgs-per-op, median {median}, max {max} ms");
 }

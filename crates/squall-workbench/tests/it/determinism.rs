@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use serde_json::Value;
+use squall_harness::quick_or_thorough;
 use squall_node::{ActorId, Moment, Rules};
 use squall_workbench::nodes::{NODES, NodeSetup};
 use squall_workbench::{WorldBuilder, build, compare, double_run, trace_header};
@@ -141,7 +142,8 @@ fn message_lines(node: &str, seed: u64) -> Vec<Value> {
 #[test]
 fn handler_and_async_styles_send_the_same_messages() {
     let mut count = 0;
-    for seed in 0..50 {
+    let seeds = quick_or_thorough(8, 50);
+    for seed in 0..seeds {
         let (handler, futures) = (message_lines("abd", seed), message_lines("abd-async", seed));
         let differ = handler.iter().zip(&futures).find(|(a, b)| a != b);
         assert_eq!(differ, None, "seed {seed}");
@@ -149,7 +151,7 @@ fn handler_and_async_styles_send_the_same_messages() {
         count += handler.len();
     }
     println!("{count} lines of messages in both styles");
-    assert!(count > 50_000, "only {count}");
+    assert!(count as u64 > 1_000 * seeds, "only {count}");
 }
 
 /// Async nodes, which can be replayed but not forked.

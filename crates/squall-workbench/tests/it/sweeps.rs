@@ -2,12 +2,15 @@
 
 use std::sync::atomic::AtomicBool;
 
+use squall_harness::quick_or_thorough;
 use squall_workbench::{RunVerdict, Settings, Summary, sweep};
 use squall_world::Shape;
 
 use crate::fixture::{generate_plan, run_and_check, settings, with_faults};
 
-const SEEDS: u64 = 60;
+fn seed_count() -> u64 {
+    quick_or_thorough(12, 60)
+}
 
 fn assert_sweeps_hold(node: &str) {
     let mixes: &[&[&str]] = &[
@@ -27,11 +30,11 @@ fn assert_sweeps_hold(node: &str) {
                 wrong.push((row.seed, row.word, row.why));
             }
         };
-        sweep(&settings, 0..SEEDS, 2, &AtomicBool::new(false), each).unwrap();
+        sweep(&settings, 0..seed_count(), 2, &AtomicBool::new(false), each).unwrap();
         let (words, faults) = (&summary.words, &summary.faults);
-        println!("{node} under {mix:?}: {words:?} of {SEEDS}, faults {faults:?}");
+        println!("{node} under {mix:?}: {words:?}, faults {faults:?}");
         assert!(wrong.is_empty(), "{node} under {mix:?}: {wrong:?}");
-        assert_eq!(summary.total(), SEEDS);
+        assert_eq!(summary.total(), seed_count());
         assert_eq!(summary.verdict(), RunVerdict::Held, "{node} under {mix:?}: {words:?}");
         assert!(mix.iter().all(|kind| faults.contains_key(*kind)), "all kinds of faults came");
     }

@@ -33,7 +33,7 @@ flags = "--time-limit 0.5 --recovery 0 --seed 1"
 "#;
 const SERVE: &str =
     "ThreadingHTTPServer((os.environ['HOST'], int(os.environ['PORT'])), Handler).serve_forever()";
-const HUNT: &str = r#"hunt = ["--runs 4 --time-limit 3 --recovery 1 --nemesis power"]"#;
+const HUNT: &str = r#"hunt = ["--runs 4 --time-limit 3 --rate 5 --recovery 1 --nemesis power"]"#;
 
 /// Returns a shell in a project with two sessions, whose server stores its elements in this way.
 /// Only the second star of the first session has a hunt.
@@ -88,6 +88,7 @@ fn the_search_of_a_session_finds_a_missing_sync_and_replays() {
 
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[ignore = "slow: grades two sessions"]
 fn a_student_who_has_moved_on_completes_the_earlier_session() {
     let shell = project_shell("unsynced");
     learn(&shell, "start s2").assert_code(0);

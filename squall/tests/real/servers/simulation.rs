@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use squall_harness::quick_or_thorough;
+
 use super::{example_shell, run_cluster_test, shell_with_set_servers, write_cluster_file};
 use crate::process::{RunningCommand, latest_results};
 use crate::shell::{CommandOutput, Shell};
@@ -19,7 +21,7 @@ fn hunt(shell: &Shell, flags: &str) -> CommandOutput {
 #[test]
 fn an_unchanged_file_gets_its_verdict_and_replays_exactly() {
     let shell = example_shell();
-    let ended = run_cluster_test(&shell, "weak.toml --clock virtual");
+    let ended = run_cluster_test(&shell, "weak.toml --clock virtual --rate 15");
     ended.assert_code(1).assert_stdout_contains("weak.toml in virtual time");
     assert!(shell.read("store/latest/trace.jsonl").contains("[network] connected to n1:8000"));
     shell.run("replay latest").assert_code(1).assert_stdout_contains("identical run");
@@ -31,7 +33,8 @@ fn an_unchanged_file_gets_its_verdict_and_replays_exactly() {
 fn a_power_loss_keeps_exactly_what_was_synced() {
     let lossy = ["unsynced", "rename", "dsync-header"].map(|storage| (storage, 1));
     let safe = ["append", "rename-and-sync", "dsync", "syncfs"].map(|storage| (storage, 0));
-    for (storage, code) in lossy.into_iter().chain(safe) {
+    let count = quick_or_thorough(2, usize::MAX);
+    for (storage, code) in lossy.into_iter().take(count).chain(safe.into_iter().take(count)) {
         let shell = shell_with_set_servers(1, &format!("{storage} plain"), POWER_LOSS);
         simulate(&shell).assert_code(code);
     }
@@ -90,7 +93,7 @@ fn a_skew_moves_only_the_wall_clock() {
 #[test]
 fn a_hunt_chooses_virtual_time_and_its_finding_is_shrunk_and_replays() {
     let shell = shell_with_set_servers(1, "unsynced plain", "");
-    let ended = hunt(&shell, "--runs 4 --time-limit 3 --nemesis pause,power");
+    let ended = hunt(&shell, "--runs 4 --time-limit 3 --rate 5 --nemesis pause,power");
     ended.assert_code(1).assert_stdout_contains("test.toml in virtual time");
     ended.assert_stdout_contains("needs      power 1");
     assert_eq!(latest_results(&shell)["verdict"], "broken");
