@@ -1,13 +1,13 @@
 # shellcheck shell=bash
 # The steps for users of the Rust crates. Sourced by .ci/run.
 
-api_baseline=2e63afb
+api_baseline=${releases[-1]}
 semver_checks_version=0.51.0
 
 # Compares the public API of every crate with that of the latest release.
 step_api() {
   has_commit "$api_baseline" || return 0
-  install_semver_checks
+  step_api_tool
   local old new=$scratch/api-current file status=0
   # The format of rustdoc's JSON depends on the toolchain.
   old=$target/api/$api_baseline-$(rustc --version | cut -d ' ' -f 2)
@@ -26,18 +26,28 @@ step_api() {
       status=1
     fi
   done
-  # Functions have been added since the release, so the reverse comparison must report a removal.
-  if compare_api "$new/squall_workbench.json" "$old/squall_workbench.json" ||
+  check_collections_are_private || status=1
+  # A comparison of two different crates must report a removal.
+  if compare_api "$new/squall_wire.json" "$new/squall_disk.json" ||
     ! grep -q 'failure function_missing' "$scratch/api.log"; then
     echo 'cargo-semver-checks does not notice a removed function' && status=1
   fi
   return "$status"
 }
 
-install_semver_checks() {
+step_api_tool() {
   CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_LTO=off \
     CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 cargo install --quiet --locked cargo-semver-checks \
     --version "$semver_checks_version" --root "$tools/semver-checks" --target-dir "$scratch/semver"
+}
+
+# cargo-semver-checks would not notice a public `BTreeMap` that has become a `SortedMap`.
+check_collections_are_private() {
+  RUSTC_BOOTSTRAP=1 cargo check -Z public-dependency --quiet --locked --workspace --lib \
+    --message-format short --target-dir "$target/api/build" 2>"$scratch/exports.log" &&
+    # Other crates do appear in public APIs, which shows that the lint is active.
+    grep -q "private dependency 'squall_node'" "$scratch/exports.log" &&
+    ! grep "private dependency 'squall_collections'" "$scratch/exports.log"
 }
 
 # write_api DIRECTORY: describes the crates of the current directory. Left to itself,

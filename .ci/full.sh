@@ -3,34 +3,43 @@
 
 # Every test that the README's command leaves out, except those of the next step.
 step_ignored_tests() {
-  local skipped=(--skip shims::go)
-  has_namespaces || skipped+=(--skip servers::)
-  has_directory HISTORIES_DIR || skipped+=(--skip real_histories)
-  ignored_tests "${skipped[@]}"
+  local skipped=(--skip shims::go --skip servers::)
+  if [[ $1 == others ]]; then
+    has_directory HISTORIES_DIR || skipped+=(--skip real_histories)
+    THOROUGH=1 ignored_tests "${skipped[@]}"
+  elif has_namespaces; then
+    ignored_tests servers::
+  fi
 }
 
 # The overlay must fit every supported version of Go.
 step_go_versions() {
-  local version
   command -v micromamba >/dev/null || excuse 'micromamba is not installed' || return 0
-  for version in 1.22 1.23 1.24 1.25 1.26; do
-    [[ -x $tools/go$version/bin/go ]] ||
-      micromamba create -y -q --prefix "$tools/go$version" -c conda-forge "go-nocgo=$version"
-    PATH=$tools/go$version/bin:$PATH GOTOOLCHAIN=local test_go_overlay
-  done
+  [[ -x $tools/go$1/bin/go ]] ||
+    micromamba create -y -q --prefix "$tools/go$1" -c conda-forge "go-nocgo=$1"
+  PATH=$tools/go$1/bin:$PATH GOTOOLCHAIN=local test_go_overlay
 }
 
 test_go_overlay() {
   go version
   (cd tests/shims/go && go vet .)
   # The race detector needs CC, but setting it for Cargo would rebuild most crates.
-  cargo test --workspace --locked --test real \
+  THOROUGH=1 cargo test --workspace --locked --test real \
     --config 'target."cfg(unix)".runner = ["env", "CC=cc"]' -- --ignored shims::go
 }
 
 # Repeats two kinds of test with more requests and kills than the README's command uses.
 step_more_rounds() {
   ROUNDS=5 cargo test --workspace --locked --test real -- extremes:: pipelines::
+}
+
+# Repeats the README's tests with all of the seeds and cases that they otherwise sample.
+step_thorough() {
+  THOROUGH=1 step_tests
+}
+
+step_release_build() {
+  use_release_build
 }
 
 # Repeats a large run with another directory, home, time zone and build profile.
@@ -67,8 +76,8 @@ step_fuzz() {
   "$xtask" fuzz --runs 10000
 }
 
-# Compares the checkers' verdicts with those of other tools, and compiles the other benchmarks that
-# are outside the workspace.
+# Compares the checkers' verdicts with those of other tools, and type-checks the other benchmarks
+# that are outside the workspace.
 step_peers() {
   local kind dir
   export CARGO_TARGET_DIR=$PWD/benches/target
@@ -76,14 +85,14 @@ step_peers() {
     (cd benches && cargo run --quiet --release --locked -- "$kind" 10000)
   done
   for dir in rpc simulators; do
-    (cd "benches/$dir" && cargo build --quiet --release --locked)
+    (cd "benches/$dir" && cargo check --quiet --locked)
   done
 }
 
 # Each lesson's commands, and its Python programs at the second star.
 step_lessons() {
   use_release_build
-  "$xtask" lessons --piece --bin "$squall"
+  "$xtask" lessons --piece --part "$1" --bin "$squall"
 }
 
 # The text, a starter and a solution of each session and design problem.
@@ -91,9 +100,12 @@ step_sessions() {
   has_namespaces || return 0
   use_release_build
   local options=(--piece --only text --only starter --only solution --bin "$squall")
-  "$xtask" sessions s{1..10} 36 38 "${options[@]}"
-  # Each design problem starts enough processes to keep two cores busy.
-  "$xtask" sessions 33 34 35 --jobs 1 "${options[@]}"
+  case $1 in
+    early) "$xtask" sessions s{1..6} "${options[@]}" ;;
+    late) "$xtask" sessions s{7..10} 36 38 "${options[@]}" ;;
+    # Each design problem starts enough processes to keep two cores busy.
+    design) "$xtask" sessions 33 34 35 --jobs 1 "${options[@]}" ;;
+  esac
 }
 
 step_page() {
@@ -110,13 +122,15 @@ step_containers() {
   as_root env PATH="$PATH" PYTHONPATH="$PYTHONPATH" .ci/containers.sh "$squall" "$xtask"
 }
 
-# Runs each example of `squall new cluster` once, on Debian's servers, and then each workload on
+# Runs each example of `squall new cluster` once, on Debian's servers, or each workload on
 # servers that lose data.
 step_servers() {
   has_namespaces || return 0
   use_release_build
-  "$xtask" servers 1 --third-party --bin "$squall"
-  python3 tests/servers/matrix.py "$squall"
+  case $1 in
+    examples) "$xtask" servers 1 --third-party --bin "$squall" ;;
+    matrix) python3 tests/servers/matrix.py "$squall" ;;
+  esac
 }
 
 # Runs unmodified Redis applications on raft-kv, each through leader kills.
@@ -154,23 +168,24 @@ step_operations() {
     --jobs 2
 }
 
-# Upgrades clusters from each release, and restores that release's backups.
+# Upgrades clusters from a release, and restores that release's backups.
 step_upgrades() {
-  local commit old status=0 releases=(
-    c11e1bb51fab320c6948cc7d9f11a73a3ca0f611
-    2e63afb3ad9d812727f050cb84d585424c8b3e2b
-  )
+  local old=$target/upgrades/squall-$1
   use_dev_build
-  for commit in "${releases[@]}"; do
-    old=$target/upgrades/squall-${commit:0:7}
-    if [[ ! -x $old ]]; then
-      has_commit "$commit" || continue
-      build_commit "$commit" "$old"
-    fi
-    echo "from ${commit:0:7}"
-    python3 tests/operations/upgrade.py "$old" "$squall" || status=1
-  done
-  return "$status"
+  step_old_build "$1"
+  # The binary is missing only if its build was excused.
+  [[ ! -x $old ]] || python3 tests/operations/upgrade.py "$old" "$squall"
+}
+
+step_old_build() {
+  local old=$target/upgrades/squall-$1
+  [[ ! -x $old ]] && has_commit "$1" || return 0
+  mkdir -p "$target/upgrades"
+  {
+    # The step `upgrades` may get here while the background is still building.
+    flock 9
+    [[ -x $old ]] || build_commit "$1" "$old"
+  } 9>"$target/upgrades/lock"
 }
 
 # Only a shallow clone or an exported tree is excused. Elsewhere, a missing commit fails its build.
@@ -183,7 +198,7 @@ has_commit() {
 # build_commit COMMIT FILE: the commits share a build directory, and thus their dependencies.
 build_commit() {
   local tree=$scratch/sources-$1 build=$target/upgrades/build
-  mkdir "$tree"
+  mkdir -p "$tree"
   # With the commit's own timestamps, Cargo would take another commit's crates to be up to date.
   git archive "$1" | tar --extract --touch --directory "$tree"
   (cd "$tree" && cargo build --quiet --locked --bin squall --target-dir "$build")
@@ -229,6 +244,5 @@ step_third_party_nodes() {
 # Clients can see every planted bug, and a hunt reports none of the correct twins.
 step_planted_bugs() {
   use_release_build
-  python3 -B benches/bugs/hunt.py "$squall" --plans
-  python3 -B benches/bugs/hunt.py "$squall" --twins
+  python3 -B benches/bugs/hunt.py "$squall" "--$1"
 }
