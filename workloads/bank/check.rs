@@ -6,7 +6,7 @@ use squall_collections::SortedSet;
 use squall_history::{History, Kind, Operation, Value};
 use squall_workload::CheckerInput;
 
-use super::ledger::{ACCOUNTS, Balances, Ledger, OPENING_BALANCE};
+use super::ledger::{ACCOUNTS, Balances, Ledger, OPENING_BALANCE, is_explained_by_lag};
 use crate::txn_list_append::durability::{self, LOST_COMMIT};
 
 static WRONG_BALANCE: Class = Class::new(
@@ -54,11 +54,26 @@ fn find_wrong_balance(history: &History) -> Option<Anomaly> {
         let nodes: SortedSet<_> = operations.iter().map(|op| &op.invocation.node).collect();
         let read = match nodes.len() {
             1 => reads.iter().find(|(read, balances)| !ledger.has_snapshot(read, balances)),
-            count => (0..ACCOUNTS.into())
-                .find_map(|account| find_lasting_error(&mut ledger, &reads, (account, count))),
+            count => {
+                let ledger_of = |node: &&_| {
+                    let own = operations.iter().filter(|op| op.invocation.node == **node);
+                    Ledger::new(history.events.len(), &own.copied().collect::<Vec<_>>())
+                };
+                let by_node: Vec<_> = nodes.iter().map(ledger_of).collect::<Option<_>>()?;
+                // Among many unknown outcomes, the nodes' different lags can resemble one error.
+                (0..ACCOUNTS.into())
+                    .filter_map(|account| find_lasting_error(&mut ledger, &reads, (account, count)))
+                    .flat_map(sample_reads)
+                    .find(|(read, balances)| !is_explained_by_lag(&by_node, read, balances))
+            }
         };
         describe(&ledger, read?, &WRONG_BALANCE, "")
     })
+}
+
+/// Returns the first, second, fourth, eighth and so on, because the search for lags is costly.
+fn sample_reads<T>(reads: Vec<T>) -> impl Iterator<Item = T> {
+    (1_usize..).zip(reads).filter(|(number, _)| number.is_power_of_two()).map(|(_, read)| read)
 }
 
 fn balances(read: &Operation<'_>) -> Option<Balances> {
@@ -68,11 +83,12 @@ fn balances(read: &Operation<'_>) -> Option<Balances> {
 
 /// Finds an error in an account that is not replication lag. Several nodes may each apply their own
 /// transfers first, so the same error must show on all of them, and no later read may refute it.
+/// Returns the reads that show it.
 fn find_lasting_error<'r, 'h>(
     ledger: &mut Ledger,
     reads: &'r [Read<'h>],
     (account, node_count): (usize, usize),
-) -> Option<&'r Read<'h>> {
+) -> Option<Vec<&'r Read<'h>>> {
     const PERIOD_NS_MIN: u64 = 1_000_000_000;
     // The errors that agree with every read since the last contradiction, and the wrong reads.
     let (mut errors, mut wrong) = ((i64::MIN, i64::MAX), Vec::<&Read<'_>>::new());
@@ -88,7 +104,7 @@ fn find_lasting_error<'r, 'h>(
     wrong.retain(|(read, balances)| !ledger.has_snapshot(read, balances));
     let nodes: SortedSet<_> = wrong.iter().map(|(read, _)| &read.invocation.node).collect();
     let period_ns = wrong.last()?.0.invocation.time - wrong[0].0.invocation.time;
-    (nodes.len() == node_count && period_ns >= PERIOD_NS_MIN).then_some(wrong[0])
+    (nodes.len() == node_count && period_ns >= PERIOD_NS_MIN).then_some(wrong)
 }
 
 #[cfg(test)]

@@ -5,6 +5,8 @@ use squall_history::{Kind, Operation};
 /// The number of accounts, and the balance with which each starts.
 pub(super) const ACCOUNTS: u8 = 8;
 pub(super) const OPENING_BALANCE: i64 = 100;
+/// The limit on the search for lags. Beyond it, a read counts as unexplained.
+const LAG_CANDIDATES_MAX: usize = 2_000_000;
 
 /// An amount for each account.
 pub(super) type Balances = [i64; ACCOUNTS as usize];
@@ -69,10 +71,7 @@ impl Ledger {
     /// Returns whether an equally long read at this or any earlier time could have had this result.
     pub(super) fn has_snapshot(&mut self, read: &Operation<'_>, balances: &Balances) -> bool {
         let length = read.end.unwrap_or(read.start) - read.start;
-        let matches = |start: &usize| {
-            let bounds = self.bounds(*start, start + length);
-            bounds.iter().zip(balances).all(|((least, most), it)| (least..=most).contains(&it))
-        };
+        let matches = |start: &usize| contains(&self.bounds(*start, start + length), balances);
         if matches(&read.start) {
             return true;
         }
@@ -82,4 +81,46 @@ impl Ledger {
         self.stale_position = found.unwrap_or(hint);
         found.is_some()
     }
+}
+
+/// Returns whether a read shows a prefix of each ledger's transfers, as it would on a replica that
+/// lags behind each node by a different amount. Short lags are tried first.
+pub(super) fn is_explained_by_lag(
+    ledgers: &[Ledger],
+    read: &Operation<'_>,
+    balances: &Balances,
+) -> bool {
+    let length = read.end.unwrap_or(read.start) - read.start;
+    // Each candidate has a range of positions for each ledger, which is halved while it may fit.
+    let mut candidates = vec![vec![(0, read.start); ledgers.len()]];
+    for _ in 0..LAG_CANDIDATES_MAX {
+        let Some(mut ranges) = candidates.pop() else { break };
+        let mut sums = [(OPENING_BALANCE, OPENING_BALANCE); ACCOUNTS as usize];
+        for (ledger, (first, last)) in ledgers.iter().zip(&ranges) {
+            for (sum, (least, most)) in sums.iter_mut().zip(ledger.bounds(*first, last + length)) {
+                sum.0 += least - OPENING_BALANCE;
+                sum.1 += most - OPENING_BALANCE;
+            }
+        }
+        if !contains(&sums, balances) {
+            continue;
+        }
+        let splittable =
+            ranges.iter().copied().enumerate().filter(|(_, (first, last))| first < last);
+        let Some((widest, (first, last))) =
+            splittable.max_by_key(|(_, (first, last))| last - first)
+        else {
+            return true;
+        };
+        let middle = first.midpoint(last);
+        ranges[widest] = (first, middle);
+        candidates.push(ranges.clone());
+        ranges[widest] = (middle + 1, last);
+        candidates.push(ranges);
+    }
+    false
+}
+
+fn contains(bounds: &Bounds, balances: &Balances) -> bool {
+    bounds.iter().zip(balances).all(|((least, most), it)| (least..=most).contains(&it))
 }
