@@ -117,8 +117,8 @@ pub fn wait_for_value<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// Returns `thorough` if the variable `THOROUGH` is set, as in the full tier of CI, or else `quick`.
-/// A test uses it to choose its number of seeds or cases.
+/// Returns `thorough` if the variable `THOROUGH` is set, as in the full tier of CI, or else
+/// `quick`. A test uses it to choose its number of seeds or cases.
 pub fn quick_or_thorough<T>(quick: T, thorough: T) -> T {
     if std::env::var_os("THOROUGH").is_some() { thorough } else { quick }
 }

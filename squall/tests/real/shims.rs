@@ -59,9 +59,15 @@ fn assert_virtual_time_advances(program: &str) {
         "ping-pong",
     )
     .assert_code(0);
-    let ids = "test unique-ids --node-count 1 --time-limit 0.2 --rate 5000 --concurrency 20";
-    run_program_in_mode(&shell, &format!("{ids} --seed 1 --clock virtual"), program, "timestamps")
-        .assert_code(0);
+    let ids = "test unique-ids --node-count 1 --rate 5000 --concurrency 20";
+    let length = quick_or_thorough(0.04, 0.2);
+    run_program_in_mode(
+        &shell,
+        &format!("{ids} --time-limit {length} --seed 1 --clock virtual"),
+        program,
+        "timestamps",
+    )
+    .assert_code(0);
 }
 
 fn assert_skew_affects_wall_clock(program: &str) {

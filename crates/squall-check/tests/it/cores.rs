@@ -109,7 +109,7 @@ fn removing_dependent_groups_keeps_a_history_valid() {
             let text = || format!("{}\n\n{}", edn::write(&history), edn::write(&left));
             assert!(found.is_empty(), "{name}, seed {seed}: {found:?}\n{}", text());
         }
-        assert!(left_count > 1_000, "{name}: {left_count} events left");
+        assert!(left_count as u64 > history_count(), "{name}: {left_count} events left");
     }
 }
 

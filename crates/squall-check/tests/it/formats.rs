@@ -303,7 +303,7 @@ fn assert_all_formats_match_oracle(object: Object, checker: &str) {
             );
         }
     }
-    assert!(counts.iter().all(|count| *count > 300), "{counts:?}");
+    assert!(counts.iter().all(|count| 100 * count > 15 * history_count()), "{counts:?}");
 }
 
 #[test]

@@ -46,11 +46,17 @@ proptest! {
             match kind {
                 12 => assert_same(&mut ours.split_off(&key), &mut std.split_off(&key)),
                 13 => {
-                    let keep = |it: &u16, _: &mut Value| it.abs_diff(key) > count && it % 8 >= stride / 2;
+                    let keep = |it: &u16, _: &mut Value| {
+                        it.abs_diff(key) > count && it % 8 >= stride / 2
+                    };
                     ours.retain(keep);
                     std.retain(keep);
                 }
-                _ => (0..count).for_each(|at| apply(&mut ours, &mut std, kind, (key + at * stride) % 400)),
+                _ => {
+                    for at in 0..count {
+                        apply(&mut ours, &mut std, kind, (key + at * stride) % 400);
+                    }
+                }
             }
             assert_same(&mut ours, &mut std);
             for start in [Included(key), Excluded(key), Unbounded] {
