@@ -6,9 +6,9 @@
 //!   events, and takes the element-wise maximum with the vector in every letter.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use squall_collections::SortedMap;
 use squall_node::{Ctx, Form, Input, Never, Node, View, Wire, WireError, code, to_json_string};
 
 use squall_workload::decode;
@@ -38,7 +38,7 @@ pub(crate) const RULES: &[Rule] = &[MERGE, TICK_ON_RECEIVE];
 pub(crate) const VECTOR_RULES: &[Rule] = &[MERGE, TICK_ON_RECEIVE, OWN_COUNTER];
 
 /// A vector clock, keyed by node name. A Lamport clock is a single entry with an empty name.
-type Clock = SortedMap<String, u64>;
+type Clock = BTreeMap<String, u64>;
 
 /// A node that sends letters and records its events in an in-memory diary.
 #[derive(Clone, Debug)]

@@ -6,9 +6,9 @@
 //! impl=kafka-naive,kafka` compares it with [`crate::kafka::node`].
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use squall_collections::SortedMap;
 use squall_node::task::{AsyncNode, Cx};
 use squall_node::{CallError, Duration, Form, Policy, Refusal, Sender, Wire, WireError, code};
 
@@ -108,7 +108,7 @@ async fn handle_request(
             kafka::Message::SendOk { offset: new.as_array().map_or(0, Vec::len) as u64 - 1 }
         }
         kafka::Message::Poll { offsets } => {
-            let mut msgs = SortedMap::new();
+            let mut msgs = BTreeMap::new();
             for (key, from) in offsets {
                 let log = read(cx, &log_key(&key)).await?;
                 let all = (0..).zip(log.as_array().into_iter().flatten().cloned());
@@ -127,7 +127,7 @@ async fn handle_request(
             kafka::Message::CommitOffsetsOk
         }
         kafka::Message::ListCommittedOffsets { keys } => {
-            let mut offsets = SortedMap::new();
+            let mut offsets = BTreeMap::new();
             for key in keys {
                 if let Some(offset) = read(cx, &committed_offset_key(&key)).await?.as_u64() {
                     offsets.insert(key, offset);

@@ -10,10 +10,10 @@
 //! While an owner is down, its keys can be neither written nor polled.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use squall_collections::SortedMap;
 use squall_node::{
     ActorId, CallError, Ctx, Duration, Form, Input, Never, Node, Outcome, Policy, Position, Sender,
     View, Wire, WireError, code, hash_text,
@@ -71,20 +71,20 @@ pub(crate) const RULES: &[Rule] =
     &[SINGLE_OWNER, DURABLE, DEDUPLICATE, POLL_FROM_OFFSET, POLL_IN_ORDER, STORE_COMMITS];
 
 /// Offsets by key.
-type Offsets = SortedMap<String, u64>;
+type Offsets = BTreeMap<String, u64>;
 /// Messages and their offsets, by key.
-type Messages = SortedMap<String, Vec<(u64, Value)>>;
+type Messages = BTreeMap<String, Vec<(u64, Value)>>;
 
 /// The partitioned log node.
 #[derive(Clone, Debug, Default)]
 pub struct Kafka {
     rules: Rules,
-    logs: SortedMap<String, Vec<Value>>,
+    logs: BTreeMap<String, Vec<Value>>,
     /// The offset assigned to each request, by sender name and message id.
-    assigned_offsets: SortedMap<(String, u64), u64>,
+    assigned_offsets: BTreeMap<(String, u64), u64>,
     committed: Offsets,
     /// Requests that are waiting for several owners.
-    partial_responses: SortedMap<u64, PartialResponse>,
+    partial_responses: BTreeMap<u64, PartialResponse>,
     partial_response_count: u64,
 }
 
@@ -375,7 +375,7 @@ fn split_by_owner(
     offsets: impl IntoIterator<Item = (String, u64)>,
     part: impl Fn(Offsets) -> Message,
 ) -> Vec<(ActorId, Message)> {
-    let mut owners: SortedMap<ActorId, Offsets> = [(ctx.me(), Offsets::new())].into();
+    let mut owners: BTreeMap<ActorId, Offsets> = [(ctx.me(), Offsets::new())].into();
     for (key, offset) in offsets {
         owners.entry(Kafka::owner(ctx, &key)).or_default().insert(key, offset);
     }

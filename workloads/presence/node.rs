@@ -6,9 +6,9 @@
 //! disk. A user whose counter stops growing goes offline.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use squall_collections::SortedMap;
 use squall_node::{
     Ctx, Duration, Form, Input, Instant, Never, Node, Sender, View, Wire, WireError,
 };
@@ -45,7 +45,7 @@ pub(crate) const RULES: &[Rule] = &[GOSSIP, REQUIRE_INCREASE, EXPIRE_USERS];
 pub struct Presence {
     rules: Rules,
     /// Each user's heartbeat counter, and the time at which it last grew.
-    heartbeats: SortedMap<String, (u64, Instant)>,
+    heartbeats: BTreeMap<String, (u64, Instant)>,
 }
 
 /// Messages exchanged with clients and other nodes.
@@ -60,7 +60,7 @@ pub enum Message {
     /// The users that are online.
     OnlineOk(Vec<String>),
     /// Another node's heartbeat counters, by user.
-    Counts(SortedMap<String, u64>),
+    Counts(BTreeMap<String, u64>),
 }
 
 /// The gossip timer.
@@ -98,7 +98,7 @@ impl Presence {
         }
     }
 
-    fn heartbeat_counts(&self) -> SortedMap<String, u64> {
+    fn heartbeat_counts(&self) -> BTreeMap<String, u64> {
         self.heartbeats.iter().map(|(user, (count, _))| (user.clone(), *count)).collect()
     }
 
@@ -136,7 +136,7 @@ impl Node for Presence {
                 // No user has been seen in this incarnation yet.
                 let long_ago = Instant(0);
                 let bytes = ctx.disk().get(COUNTS_CELL).ok().flatten().unwrap_or_default();
-                let counts: SortedMap<_, _> = serde_json::from_slice(&bytes).unwrap_or_default();
+                let counts: BTreeMap<_, _> = serde_json::from_slice(&bytes).unwrap_or_default();
                 let known = counts.into_iter().map(|(user, count)| (user, (count, long_ago)));
                 self.heartbeats = known.collect();
             }
@@ -167,7 +167,7 @@ struct MessageFields {
     #[serde(default)]
     user: String,
     #[serde(default)]
-    counts: SortedMap<String, u64>,
+    counts: BTreeMap<String, u64>,
 }
 
 impl Wire for Message {
