@@ -74,6 +74,11 @@ pub trait Protocol {
     /// subscribed to it.
     fn announce(&self, _client: &Self::Client, _news: &Self::Message, _out: &mut Vec<u8>) {}
 
+    /// Returns `false` if no client is subscribed to an announcement, which saves asking each one.
+    fn may_have_subscribers(&self, _news: &Self::Message) -> bool {
+        true
+    }
+
     /// Returns the version of the data that this door shares with the other members' doors. It is 0
     /// until there is any.
     fn shared_version(&self) -> u64 {

@@ -125,6 +125,11 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
         self.inner.takes(client)
     }
 
+    fn may_have_subscribers(&self, news: &Message<Command>) -> bool {
+        let Message::Client(news) = news else { return false };
+        self.inner.may_have_subscribers(&squall_replica::Message::Client(news.clone()))
+    }
+
     fn announce(&self, client: &Dialect, news: &Message<Command>, out: &mut Vec<u8>) {
         if let Message::Client(news) = news
             && client.is_subscribed()

@@ -136,7 +136,8 @@ impl<D: Protocol> AnyProtocol for Sessions<'_, D> {
     }
 
     fn announcement_encoder(&self, news: &Outgoing) -> Option<AnnouncementEncoder<'_>> {
-        let news = decode_response(news).ok()?;
+        let news =
+            decode_response(news).ok().filter(|it| self.protocol.may_have_subscribers(it))?;
         Some(Box::new(move |client, out| {
             self.protocol.announce(&self.clients[client.index()], &news, out);
         }))

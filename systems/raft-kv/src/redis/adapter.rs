@@ -91,6 +91,10 @@ impl Protocol for AuthenticatedRedis {
         Redis.announce(client, news, out);
     }
 
+    fn may_have_subscribers(&self, news: &Message<Command>) -> bool {
+        Redis.may_have_subscribers(news)
+    }
+
     fn shared_version(&self) -> u64 {
         Redis.shared_version()
     }
@@ -245,6 +249,11 @@ impl Protocol for Redis {
         if let Message::Client(Command::Values(messages)) = news {
             client.subscriptions.write_matching_messages(messages, client.is_resp3, out);
         }
+    }
+
+    fn may_have_subscribers(&self, news: &Message<Command>) -> bool {
+        let Message::Client(Command::Values(messages)) = news else { return false };
+        messages.iter().step_by(2).flatten().any(|channel| subscribers::may_be_subscribed(channel))
     }
 
     fn shared_version(&self) -> u64 {

@@ -114,6 +114,14 @@ pub(crate) fn receiver_count(channel: &[u8]) -> i64 {
     })
 }
 
+/// Returns whether a client of this member has subscribed to a channel, or to any pattern.
+pub(super) fn may_be_subscribed(channel: &[u8]) -> bool {
+    SUBSCRIBERS.with_borrow(|subscribers| {
+        let [channels, patterns] = &*subscribers.local;
+        !patterns.is_empty() || channels.contains_key(channel)
+    })
+}
+
 /// Returns the reply to `PUBSUB`.
 pub(super) fn pubsub_reply(verb: &str, args: &[&[u8]]) -> Vec<u8> {
     let mut out = Vec::new();
