@@ -304,6 +304,10 @@ impl DriverBase {
         error: WireError,
         fx: &mut Effects,
     ) {
+        // Two actors that answer each other's errors would never stop.
+        if arrival.name == "error" && matches!(error, WireError::UnknownName) {
+            return;
+        }
         if arrival.msg_id.is_some() {
             let code = match error {
                 WireError::UnknownName => code::NOT_SUPPORTED,
