@@ -1,6 +1,7 @@
 //! The `squall replay` command, which reproduces a run from its plan.
 
 mod difference;
+mod inputs;
 mod node;
 mod relocate;
 mod shims;
@@ -18,15 +19,20 @@ use squall_workbench::{
 };
 use squall_world::{ClockKind, Plan};
 
+use self::inputs::ChangedInputs;
+pub(crate) use self::relocate::repository_root;
 use crate::cli::ReplayArgs;
 use crate::minimal_plan::MinimalPlan;
 use crate::runs;
+use crate::servers::simulation::{Recording, log_system_calls};
 use crate::test::{
     LogOptions, ReportData, check_nodes_fit_in_memory, execute_plan, find_program, now, report,
     run_dir_name, run_in_virtual_time,
 };
 use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
-use squall_terminal::out::{Painter, escape_for_display, print_report, print_stderr, print_stdout};
+use squall_terminal::out::{
+    Painter, escape_for_display, print_report, print_stderr, print_stdout, write_paragraph,
+};
 use squall_terminal::stop;
 
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
@@ -34,20 +40,27 @@ use squall_terminal::stop;
 pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (plan_file, dir) = find_plan_file(&args.store, &args.run)?;
     let mut plan = Arc::new(prepare_plan(args.bin.as_deref(), &plan_file, dir.is_some())?);
+    relocate::select_cluster_file(Arc::make_mut(&mut plan), args, &plan_file)?;
     if let Some(name) = &args.node {
         return node::run(&plan, dir.as_deref(), name);
     }
-    let before = dir.as_deref().and_then(PreviousRun::load);
+    let before = PreviousRun::from_recording(&plan).or_else(|| PreviousRun::load(dir.as_deref()?));
+    inputs::warn_about_variables(&plan)?;
     // `latest` moves on when the replay is saved.
     let original_dir = dir.as_deref().and_then(|dir| dir.canonicalize().ok());
     args.shrink.then(|| check_shrinkable(&plan)).transpose()?;
     stop::install_handler();
+    if let Some(node) = &args.log_syscalls {
+        log_system_calls(Plan::clone(&plan), node, Path::new(&args.store))?;
+    }
     let (run, compared, why_real) = replay_on_any_clock(args, &mut plan, before, dir.as_deref())?;
     let (checked, wall_time, saved) = run;
     let diverged = matches!(compared, ReplayComparison::Diverged { .. });
+    let is_inconclusive = checked.word == RunVerdict::Held && compared.lacks_inputs();
     let exit = match () {
         () if stop::is_requested() => INTERRUPTED,
         () if diverged => DATA,
+        () if is_inconclusive => RunVerdict::Unknown.exit_code(),
         () => checked.word.exit_code(),
     };
     let is_changed = matches!(compared, ReplayComparison::ProgramChanged { .. });
@@ -78,8 +91,8 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
             last.extend(["\n", &smallest.to_text()]);
         }
         let text = report::format_report(&data, &last);
-        // Omit the closing line, which could suggest success, if the replay diverged.
-        let omitted = if diverged { checked.word.closing_line() } else { "" };
+        // Omit the closing line, which could suggest success, if the replay proves nothing.
+        let omitted = if diverged || is_inconclusive { checked.word.closing_line() } else { "" };
         print_report(text.trim_end_matches(omitted).trim_end())?;
     }
     if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {
@@ -108,7 +121,7 @@ fn replay_on_any_clock(
         run = if run.2.is_some() { run } else { run_and_save(plan, &args.store)? };
     }
     let mut why_real = run.0.real_time_reason();
-    if why_real.is_some() && shims::add_shims(Arc::make_mut(plan))? {
+    while why_real.is_some() && shims::add_shims(Arc::make_mut(plan))? {
         run.2.iter().for_each(SavedRunDir::abandon);
         run = run_and_save(plan, &args.store)?;
         let changed =
@@ -189,6 +202,9 @@ fn format_json(
         ReplayComparison::Diverged { .. } | ReplayComparison::BuiltInChanged { .. } => false.into(),
         _ => serde_json::Value::Null,
     };
+    if let ReplayComparison::ServersChanged { inputs, .. } = compared {
+        verdict["changed"] = inputs.names.clone().into();
+    }
     verdict["compared"] = compared.describe(checked).into();
     if plan.clock == ClockKind::Wall {
         verdict["hash"] = serde_json::Value::Null;
@@ -221,15 +237,21 @@ fn replay_and_compare(
 ) -> Result<(ReplayedRun, ReplayComparison), Failure> {
     let is_known = before.is_some_and(|before| !before.has_plan_changed(plan));
     // In virtual time the replay is identical to the saved run, so it need not be saved again.
-    let is_saved = is_known && plan.clock == ClockKind::Virtual;
+    let is_saved = is_known && plan.clock == ClockKind::Virtual && dir.is_some();
     let run = if is_saved { replay_without_saving(plan)? } else { run_and_save(plan, store)? };
     let mut compared = compare_runs(plan, &run.0, before, dir);
-    // squall cannot tell which files a server reads, but a change to one gives a repeatable run.
     if let (ReplayComparison::Diverged { .. }, Some(before)) = (&compared, before)
         && plan.has_servers()
-        && replay_without_saving(plan)?.0.hash == run.0.hash
     {
-        compared = ReplayComparison::ServersChanged { before: before.verdict.clone() };
+        // A changed input gives a run that repeats, unlike a server that is not deterministic.
+        let inputs = ChangedInputs::find(plan)?;
+        let again =
+            if is_saved { run_and_save(plan, store)? } else { replay_without_saving(plan)? };
+        if again.0.hash == run.0.hash {
+            compared = ReplayComparison::ServersChanged { before: before.verdict.clone(), inputs };
+        }
+        let is_new = is_saved && format!("{:016x}", again.0.hash) != before.hash;
+        return Ok((if is_new { again } else { run }, compared));
     }
     if let (ReplayComparison::Diverged { .. }, Some(dir), Some(before)) = (&compared, dir, before)
         && have_built_in_nodes_changed(plan, &run.0, dir)?
@@ -242,10 +264,7 @@ fn replay_and_compare(
         ));
     }
     // A modified program produces a different run, which is saved separately.
-    let is_new = matches!(
-        compared,
-        ReplayComparison::ProgramChanged { .. } | ReplayComparison::ServersChanged { .. }
-    );
+    let is_new = matches!(compared, ReplayComparison::ProgramChanged { .. });
     Ok((if is_new { run_and_save(plan, store)? } else { run }, compared))
 }
 
@@ -295,7 +314,7 @@ enum ReplayComparison {
     /// The node program has changed since the earlier run.
     ProgramChanged { before: String },
     /// Simulated servers now make a different run, but the same one each time.
-    ServersChanged { before: String },
+    ServersChanged { before: String, inputs: ChangedInputs },
     /// A built-in node has changed since an older version saved the run; `now` is the new verdict.
     BuiltInChanged { now: &'static str },
     /// The earlier run was interrupted.
@@ -309,6 +328,10 @@ enum ReplayComparison {
 }
 
 impl ReplayComparison {
+    const fn lacks_inputs(&self) -> bool {
+        matches!(self, Self::ServersChanged { inputs, .. } if !inputs.missing.is_empty())
+    }
+
     fn describe(&self, checked: &CheckedRun) -> String {
         let (hash, verdict) = (checked.hash, checked.word.as_str());
         match self {
@@ -321,10 +344,9 @@ impl ReplayComparison {
                     "the program has changed: was {before}, now {verdict}, with the same faults"
                 )
             }
-            Self::ServersChanged { before } => format!(
-                "the servers, their environment or squall have changed: was {before}, now \
-                 {verdict}, with the same faults"
-            ),
+            Self::ServersChanged { before, inputs } => {
+                format!("{}: was {before}, now {verdict}, with the same faults", inputs.cause())
+            }
             Self::BuiltInChanged { now } if *now == verdict => format!(
                 "the built-in node has changed since this run was saved: different events, still \
                  {verdict}"
@@ -417,9 +439,20 @@ fn comparison_text(plan: &Plan, checked: &CheckedRun, compared: &ReplayCompariso
             paint.success("✓")
         }
         ReplayComparison::ProgramChanged { .. } if verdict == "held" => paint.success("✓"),
+        ReplayComparison::ServersChanged { inputs, .. }
+            if inputs.may_be_fix && verdict == "held" =>
+        {
+            paint.success("✓")
+        }
         _ => paint.warning("?"),
     };
     let mut text = format!("  {mark} {}\n", compared.describe(checked));
+    if let ReplayComparison::ServersChanged { before, inputs } = compared
+        && let Some(caveat) = inputs.caveat(verdict == "held" && before != verdict)
+    {
+        write_paragraph(4, &caveat, &mut text);
+        return text;
+    }
     let was_broken =
         plan.expect.as_ref().is_some_and(|it| it.verdict == RunVerdict::Broken.as_str());
     if was_broken && checked.word == RunVerdict::Held && has_program(plan) {
@@ -470,7 +503,16 @@ struct PreviousRun {
 impl PreviousRun {
     /// Returns whether the plan has changed since the earlier run.
     fn has_plan_changed(&self, plan: &Plan) -> bool {
-        self.plan.as_ref().is_some_and(|digest| *digest != format!("{:016x}", plan.digest()))
+        let differs = |digest: &String| *digest != format!("{:016x}", plan.digest());
+        match Recording::of(plan) {
+            Some(recording) => recording.is_outdated(plan),
+            None => self.plan.as_ref().is_some_and(differs),
+        }
+    }
+
+    fn from_recording(plan: &Plan) -> Option<Self> {
+        let Recording { hash, verdict, .. } = Recording::of(plan)?;
+        Some(Self { hash, verdict, end: String::new(), plan: None })
     }
 
     fn load(dir: &Path) -> Option<Self> {

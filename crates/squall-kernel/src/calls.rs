@@ -54,7 +54,12 @@ pub(crate) struct Caller<'a> {
     pub(crate) is_free: bool,
 }
 
-impl Caller<'_> {
+impl<'a> Caller<'a> {
+    /// Returns a caller for clean-up work, which may use memory and real files, but has no thread.
+    pub(crate) fn without_thread(kernel: &'a mut Kernel, host: &'a mut dyn Host, pid: u32) -> Self {
+        Self { kernel, host, tid: 0, pid, is_free: true }
+    }
+
     pub(crate) fn thread(&mut self) -> &mut Thread {
         self.kernel.threads.get_mut(&self.tid).expect("the calling thread exists")
     }
@@ -71,6 +76,14 @@ macro_rules! calls {
         #[non_exhaustive]
         pub enum Call {
             $(#[doc = concat!("`", stringify!($method), "`.")] $call,)*
+        }
+
+        impl Call {
+            pub(crate) const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$call => stringify!($method),)*
+                }
+            }
         }
 
         impl Caller<'_> {
@@ -130,4 +143,43 @@ calls! {
     Prlimit => prlimit, SchedGetaffinity => sched_getaffinity, Getcpu => getcpu, Prctl => prctl,
     // Not calls of Linux: the start of a command, and a thread that spins without any call.
     Start => start, Spin => spin,
+    // The order of the variants is public, so further calls go at the end.
+    Preadv2 => preadv2, Pwritev2 => pwritev2, Execveat => execveat, Getsid => getsid,
+    TimerGettime => timer_gettime, Sigqueueinfo => sigqueueinfo,
+    InotifyInit1 => inotify_init1, InotifyAddWatch => inotify_add_watch,
+    InotifyRmWatch => inotify_rm_watch,
+    IoSetup => io_setup, IoDestroy => io_destroy, IoSubmit => io_submit,
+    IoGetevents => io_getevents,
+    Semget => semget, Semtimedop => semtimedop, Semctl => semctl,
+    Mprotect => mprotect, Munmap => munmap, Mremap => mremap, SetRobustList => set_robust_list,
+    SchedSetaffinity => sched_setaffinity, SchedGetscheduler => sched_getscheduler,
+    SchedSetscheduler => sched_setscheduler, SchedGetparam => sched_getparam,
+    SchedSetparam => sched_setparam, SchedGetPriorityMin => sched_get_priority_min,
+    SchedGetPriorityMax => sched_get_priority_max, SchedRrGetInterval => sched_rr_get_interval,
+    Getpriority => getpriority, Setpriority => setpriority, Getresuid => getresuid,
+    Getresgid => getresgid, Setresuid => setresuid, Setresgid => setresgid, Fadvise => fadvise,
+}
+
+impl Call {
+    /// Returns whether the call never takes time, because no program would wait by repeating it.
+    pub(crate) const fn is_instant(self) -> bool {
+        matches!(
+            self,
+            Self::Mprotect
+                | Self::Munmap
+                | Self::Mremap
+                | Self::SetRobustList
+                | Self::SchedSetaffinity
+                | Self::SchedGetscheduler
+                | Self::SchedSetscheduler
+                | Self::SchedSetparam
+                | Self::SchedGetPriorityMin
+                | Self::SchedGetPriorityMax
+                | Self::Getpriority
+                | Self::Setpriority
+                | Self::Getresuid
+                | Self::Getresgid
+                | Self::Fadvise
+        )
+    }
 }

@@ -120,6 +120,25 @@ wire! {
         stall_one_in: u64,
         /// The longest such delay, in ms.
         stall_max_ms: u64,
+        /// Whether to send a [`Frame::CallLog`] for each call.
+        logs_calls: bool,
+        /// Whether clocks and sockets behave as they did for plans of generator 3, whose nodes must
+        /// keep their hashes.
+        is_generator_3: bool,
+        /// Directories that programs see under another path. The first match applies.
+        mounts: Vec<Mount>,
+        /// Whether to send a [`Frame::FileRead`] for the installed files that programs open.
+        reports_files: bool,
+    }
+}
+
+wire! {
+    /// A directory of installed files that programs see under another path.
+    struct Mount {
+        /// The real path, without symbolic links.
+        source: Vec<u8>,
+        /// The path that programs see.
+        target: Vec<u8>,
     }
 }
 
@@ -156,8 +175,14 @@ wire! {
         Finish,
         /// The peer has refused or aborted the connection.
         Reset,
-        /// The peer has lost power, which only a keep-alive probe can reveal.
+        /// The peer has lost power or timed out, which only a later segment can reveal.
         Vanish,
+        /// A keep-alive probe.
+        Probe,
+        /// From squall: this end's segments, or only its probe, are not being acknowledged.
+        Stalled { is_probe: bool },
+        /// From squall: the stalled segment has been acknowledged.
+        Acknowledged,
     }
 }
 
@@ -186,10 +211,16 @@ wire! {
         Map { file: u64 },
         /// A sync of the file has completed.
         Sync { file: u64 },
-        /// A sync of some mapped file has completed.
+        /// No longer sent; see [`DiskEvent::SyncPages`].
         SyncMapped,
         /// A sync of the whole file system has completed.
         SyncAll,
+        /// A sync of these bytes of a mapped file has completed.
+        SyncPages { file: u64, offset: u64, length: u64 },
+        /// Programs see this inode number for an entry.
+        Number { path: Vec<u8>, inode: u64 },
+        /// The modification time of the file with that number has changed.
+        Touch { inode: u64, modified: u64 },
     }
 }
 
@@ -229,6 +260,12 @@ wire! {
         Missing { feature: String },
         /// The machine has halted, because a program did something that cannot be simulated.
         Unsupported { what: String },
+        /// After a power loss, the real inode `real` has this number and modification time.
+        RestoreInode { real: u64, inode: u64, modified: u64 },
+        /// A line of the log of system calls.
+        CallLog { line: String },
+        /// A program has opened an installed file for reading, or has executed it.
+        FileRead { path: Vec<u8>, is_program: bool },
     }
 }
 

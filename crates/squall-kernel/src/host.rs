@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::Call;
+use crate::disk::InodeKey;
 
 /// The real process of the thread that is making a call.
 pub trait Host {
@@ -40,6 +41,11 @@ pub trait Host {
     /// Kills a process and waits until it is gone. Called only in the [`INIT`](crate::INIT)
     /// process.
     fn reap(&mut self, process: u32);
+
+    /// Returns the user and the group that programs see as their own.
+    fn credentials(&self) -> [u32; 2] {
+        [0; 2]
+    }
 }
 
 /// An argument of a real system call.
@@ -74,6 +80,14 @@ pub struct Stat {
     pub size: u64,
     /// The time of the last change, in ns since 1970.
     pub modified: u64,
+    /// The time of the last access, if a program has set it. Reading a file does not.
+    pub accessed: Option<u64>,
+}
+
+impl Stat {
+    pub(crate) const fn key(&self) -> InodeKey {
+        [self.device, self.inode]
+    }
 }
 
 /// An executable file, and what its first stack holds.

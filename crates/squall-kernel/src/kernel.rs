@@ -9,6 +9,7 @@ use crate::descriptors::Files;
 use crate::disk::Disk;
 use crate::frames::{Config, Frame, TURN_NS, Turn};
 use crate::net::Network;
+use crate::processes::semaphores::SemaphoreSet;
 use crate::processes::shared_memory::Segments;
 use crate::processes::{Process, Thread};
 use crate::scheduler::Chore;
@@ -36,6 +37,8 @@ pub struct Kernel {
     pub(crate) processes: BTreeMap<u32, Process>,
     pub(crate) last_id: u32,
     pub(crate) segments: Segments,
+    pub(crate) semaphores: Vec<SemaphoreSet>,
+    pub(crate) semaphore_sets_created: u32,
     /// The thread that has the CPU.
     pub(crate) current: Option<u32>,
     /// The work that must be done before any thread continues.
@@ -50,6 +53,11 @@ pub struct Kernel {
     pub(crate) network: Network,
     pub(crate) disk: Disk,
     pub(crate) outbox: Vec<Frame>,
+    /// The frames that only some runs ask for. In `outbox`, they would keep their neighbors from
+    /// being merged, and so change the run.
+    pub(crate) observations: Vec<Frame>,
+    /// The strings that the current call has read, with their addresses, if calls are logged.
+    pub(crate) logged_strings: Vec<(u64, Vec<u8>)>,
     /// The missing features that have been reported.
     missing: Vec<&'static str>,
 }
@@ -86,6 +94,7 @@ impl core::fmt::Debug for Kernel {
 impl Kernel {
     /// Advances the clock, and applies the frames that have arrived.
     pub fn begin_turn(&mut self, turn: Turn) {
+        self.follow_wall_clock(turn.wall_offset);
         self.clock.begin_turn(turn.time, turn.time + TURN_NS, turn.wall_offset);
         for frame in turn.frames {
             match frame {
@@ -100,6 +109,9 @@ impl Kernel {
                 Frame::Resume => self.is_paused = false,
                 Frame::StopAfter { operations, kinds } => self.disk.stop_after(operations, kinds),
                 Frame::StallSyncs => self.disk.stalls_syncs = true,
+                Frame::RestoreInode { real, inode, modified } => {
+                    self.disk.restore_inode(real, inode, modified);
+                }
                 _ => {}
             }
         }
@@ -107,6 +119,7 @@ impl Kernel {
 
     /// Returns the frames of this turn, and the time at which the machine needs the next.
     pub fn end_turn(&mut self) -> Turn {
+        self.outbox.append(&mut self.observations);
         Turn {
             time: self.next_deadline(),
             wall_offset: 0,
@@ -125,6 +138,11 @@ impl Kernel {
     /// Returns a thread's saved context, which only the [`Host`](crate::Host) interprets.
     pub fn context_mut(&mut self, thread: u32) -> Option<&mut Vec<u8>> {
         self.threads.get_mut(&thread).map(|thread| &mut thread.context)
+    }
+
+    /// Returns whether this is a node on standard input and output, which has no network.
+    pub(crate) const fn is_standalone(&self) -> bool {
+        self.config.ip == 0 && !self.config.is_generator_3
     }
 
     /// Notes that a program was refused a feature, which may explain why it fails.
@@ -148,6 +166,9 @@ impl Kernel {
             self.terminate(pid, SIGKILL);
             self.processes.remove(&pid);
         }
+        // Sockets that are in transit over each other would otherwise stay open.
+        self.discard_all_rights();
+        assert!(self.threads.is_empty(), "every thread belongs to a process");
         if loses_power {
             for frame in &mut self.outbox[sent..] {
                 if let Frame::Segment { segment, .. } = frame {
@@ -157,6 +178,7 @@ impl Kernel {
         }
         self.is_paused = false;
         self.segments.clear();
+        self.semaphores.clear();
         self.disk.reset(loses_power);
     }
 }

@@ -31,6 +31,7 @@
 extern crate alloc;
 
 mod abi;
+mod call_log;
 mod calls;
 mod descriptors;
 mod disk;
@@ -49,7 +50,7 @@ mod tests;
 mod time;
 
 pub use self::calls::{Args, Call};
-pub use self::frames::{Command, Config, DiskEvent, Frame, NEVER, Segment, TURN_NS, Turn};
+pub use self::frames::{Command, Config, DiskEvent, Frame, Mount, NEVER, Segment, TURN_NS, Turn};
 pub use self::host::{Arg, Host, Program, Stat};
 pub use self::kernel::{DATA_DIR, INIT, Kernel};
 pub use self::processes::signals::Delivery;

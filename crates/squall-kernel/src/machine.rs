@@ -1,6 +1,5 @@
 //! The calls that describe the machine. Every machine has the same hardware and limits.
 
-use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -10,6 +9,7 @@ use crate::calls::{Caller, Outcome, fail, require, unsupported};
 use crate::descriptors::DESCRIPTORS_MAX;
 use crate::memory::{padded, words};
 use crate::time::CLOCK_MONOTONIC;
+use crate::time::cpu::{CLOCK_PROCESS_CPUTIME, CLOCK_THREAD_CPUTIME};
 
 /// With one CPU, runtimes would start no parallel threads, and show fewer interleavings.
 pub(crate) const CPUS: u32 = 2;
@@ -20,16 +20,40 @@ const STACK_BYTES: u64 = 8 << 20;
 /// The most that one `getrandom` returns.
 const RANDOM_BYTES_MAX: u64 = 32 << 20;
 
-const RLIMIT_STACK: u32 = 3;
-const RLIMIT_CORE: u32 = 4;
-const RLIMIT_NOFILE: u32 = 7;
-const RLIMITS: u32 = 16;
+const RLIMIT_STACK: usize = 3;
+const RLIMIT_CORE: usize = 4;
+const RLIMIT_NOFILE: usize = 7;
+const RLIMITS: usize = 16;
+const RUSAGE_CHILDREN: i32 = -1;
+const RUSAGE_SELF: i32 = 0;
+const RUSAGE_THREAD: i32 = 1;
+const PR_SET_PDEATHSIG: u32 = 1;
 const PR_GET_NAME: u32 = 16;
 const PR_SET_SECCOMP: u32 = 22;
 const PR_SET_SYSCALL_USER_DISPATCH: u32 = 59;
-/// The options of `prctl` that have no effect on a run: the signal for a parent's death, dumps,
-/// names, timer slack, adoption of orphans, privileges and huge pages.
-const HARMLESS_OPTIONS: [u32; 9] = [1, 3, 4, 15, 29, 36, 38, 41, 42];
+/// The options of `prctl` that have no effect on a run: dumps, names, timer slack, adoption of
+/// orphans, privileges and huge pages.
+const HARMLESS_OPTIONS: [u32; 8] = [3, 4, 15, 29, 36, 38, 41, 42];
+
+/// The soft and the hard limit on each resource.
+#[derive(Clone)]
+pub(crate) struct Limits([[u64; 2]; RLIMITS]);
+
+impl Default for Limits {
+    fn default() -> Self {
+        let mut limits = [[u64::MAX; 2]; RLIMITS];
+        limits[RLIMIT_STACK][0] = STACK_BYTES;
+        limits[RLIMIT_CORE][0] = 0;
+        limits[RLIMIT_NOFILE] = [DESCRIPTORS_MAX.into(); 2];
+        Self(limits)
+    }
+}
+
+impl Limits {
+    pub(crate) const fn descriptors(&self) -> u32 {
+        self.0[RLIMIT_NOFILE][0] as u32
+    }
+}
 
 impl Caller<'_> {
     pub(crate) fn getrandom(&mut self, [out, count, ..]: Args) -> Outcome {
@@ -51,27 +75,28 @@ impl Caller<'_> {
         self.store(out, &words(&fields))
     }
 
-    pub(crate) fn getrusage(&mut self, [_, out, ..]: Args) -> Outcome {
-        let busy = self.kernel.clock.busy;
+    pub(crate) fn getrusage(&mut self, [who, out, ..]: Args) -> Outcome {
+        let busy = match who as i32 {
+            RUSAGE_SELF => self.kernel.time_on(CLOCK_PROCESS_CPUTIME)?,
+            RUSAGE_THREAD => self.kernel.time_on(CLOCK_THREAD_CPUTIME)?,
+            RUSAGE_CHILDREN => 0,
+            _ => return fail(EINVAL),
+        };
         self.store(out, &padded(&words(&[busy / SECOND, busy % SECOND / MICROSECOND]), 144))
     }
 
-    /// Lowering a limit succeeds, but has no effect.
-    pub(crate) fn prlimit(&mut self, [_, resource, new, old, ..]: Args) -> Outcome {
-        let limits = match resource as u32 {
-            RLIMIT_STACK => [STACK_BYTES, u64::MAX],
-            RLIMIT_CORE => [0, u64::MAX],
-            RLIMIT_NOFILE => [DESCRIPTORS_MAX.into(); 2],
-            ..RLIMITS => [u64::MAX; 2],
-            _ => return fail(EINVAL),
-        };
-        require(new == 0 || self.load_words::<2>(new)?[1] <= limits[1], EPERM)?;
-        self.store_optional(old, &words(&limits))
-    }
-
-    pub(crate) fn sched_getaffinity(&mut self, [_, size, out, ..]: Args) -> Outcome {
-        require(size as u32 >= 8, EINVAL)?;
-        self.store(out, &words(&[(1 << CPUS) - 1])).map(|_| 8)
+    /// Only the limit on descriptors is enforced.
+    pub(crate) fn prlimit(&mut self, [pid, resource, new, old, ..]: Args) -> Outcome {
+        let new = (new != 0).then(|| self.load_words(new)).transpose()?;
+        let limits = &mut self.process_by_id(pid)?.1.limits.0;
+        let limit = limits.get_mut(resource as u32 as usize).ok_or(EINVAL)?;
+        let previous = *limit;
+        if let Some([soft, hard]) = new {
+            require(soft <= hard, EINVAL)?;
+            require(hard <= previous[1], EPERM)?;
+            *limit = [soft, hard];
+        }
+        self.store_optional(old, &words(&previous))
     }
 
     pub(crate) fn getcpu(&mut self, [cpu, node, ..]: Args) -> Outcome {
@@ -82,9 +107,13 @@ impl Caller<'_> {
     pub(crate) fn prctl(&mut self, [option, argument, ..]: Args) -> Outcome {
         match option as u32 {
             PR_GET_NAME => self.store(argument, &padded(b"thread", 16)),
-            option @ (PR_SET_SECCOMP | PR_SET_SYSCALL_USER_DISPATCH) => {
-                unsupported(format!("filters its own system calls (prctl option {option})"))
+            PR_SET_PDEATHSIG => {
+                require(argument <= 64, EINVAL)?;
+                self.process().parent_death_signal = argument as u32;
+                Ok(0)
             }
+            PR_SET_SECCOMP => unsupported("filters its own system calls with seccomp"),
+            PR_SET_SYSCALL_USER_DISPATCH => unsupported("traps its own system calls"),
             option => require(HARMLESS_OPTIONS.contains(&option), EINVAL).map(|()| 0),
         }
     }

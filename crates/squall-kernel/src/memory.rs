@@ -7,7 +7,7 @@ use crate::abi::{EFAULT, EINVAL, ENAMETOOLONG, SECOND};
 use crate::calls::{Caller, Outcome, fail, require};
 use crate::{Arg, Call};
 
-const PAGE_BYTES: u64 = 4_096;
+pub(crate) const PAGE_BYTES: u64 = 4_096;
 /// Maximum length of a string, which is Linux's for an argument.
 const STRING_BYTES_MAX: usize = 128 << 10;
 /// Linux's limits on the buffers of one call, and on the bytes that it transfers.
@@ -80,7 +80,8 @@ impl Caller<'_> {
         Ok(bytes.map(u64::from_le_bytes))
     }
 
-    pub(crate) fn load_string(&mut self, mut address: u64) -> Outcome<Vec<u8>> {
+    pub(crate) fn load_string(&mut self, start: u64) -> Outcome<Vec<u8>> {
+        let mut address = start;
         let (mut text, mut buffer) = (Vec::new(), [0; 256]);
         while text.len() < STRING_BYTES_MAX {
             // The next page may not exist.
@@ -89,6 +90,9 @@ impl Caller<'_> {
             let end = chunk.iter().position(|byte| *byte == 0);
             text.extend_from_slice(&chunk[..end.unwrap_or(chunk.len())]);
             if end.is_some() {
+                if self.kernel.config.logs_calls {
+                    self.kernel.logged_strings.push((start, text.clone()));
+                }
                 return Ok(text);
             }
             address += chunk.len() as u64;

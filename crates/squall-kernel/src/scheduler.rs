@@ -5,9 +5,11 @@ use alloc::vec::Vec;
 use crate::abi::{EINTR, MICROSECOND, MILLISECOND};
 use crate::calls::{Caller, Outcome, Stop};
 use crate::descriptors::FileId;
+use crate::disk::locks::LockOwner;
 use crate::frames::NEVER;
 use crate::kernel::{INIT, Kernel};
 use crate::processes::Thread;
+use crate::processes::futex::{FutexKey, RobustLists};
 use crate::processes::signals::Delivery;
 use crate::{Args, Call, Host};
 
@@ -45,9 +47,9 @@ pub struct Resume {
 }
 
 /// Work that only one particular real process can do.
-#[derive(Clone, Copy)]
 pub(crate) enum Chore {
     Fork { parent: u32, child: u32 },
+    ReleaseFutexes(u32, RobustLists),
     Reap(u32),
 }
 
@@ -61,9 +63,8 @@ pub(crate) enum Wait {
     /// Like `Deadline`, but no signal interrupts it.
     Busy,
     Futex {
-        address: u64,
+        key: FutexKey,
         bits: u32,
-        is_shared: bool,
     },
     /// Any of these files has any of its events.
     Files(Vec<(FileId, u32)>),
@@ -73,6 +74,16 @@ pub(crate) enum Wait {
     Vfork(u32),
     /// One of these signals is pending.
     Signals(u64),
+    /// This owner has changed its record locks.
+    Lock(LockOwner),
+    /// A System V semaphore has changed.
+    Semaphores,
+    /// The other end of a named pipe has been opened.
+    FifoPeer,
+    /// An asynchronous request has completed.
+    Completions,
+    /// A listening Unix socket has room for another connection.
+    Backlog,
 }
 
 /// A call that has not returned yet.
@@ -82,6 +93,10 @@ pub(crate) struct Attempt {
     pub(crate) is_retry: bool,
     /// Whether a signal handler with `SA_RESTART` repeats the call.
     pub(crate) is_restartable: bool,
+    /// Whether every signal handler does.
+    pub(crate) is_always_restarted: bool,
+    /// Whether its deadline is a time on the wall clock, and moves when that clock is set.
+    pub(crate) follows_wall_clock: bool,
     /// The call's own record of what it has done, such as the bytes that it has written.
     pub(crate) progress: u64,
     /// The result of a call that is complete, but whose thread has not continued yet.
@@ -99,14 +114,21 @@ impl Kernel {
     /// Runs the model until the real process `process` has something to do.
     pub fn run(&mut self, host: &mut dyn Host, process: u32) -> Next {
         loop {
-            if let Some(&chore) = self.chores.front() {
-                let owner = if let Chore::Fork { parent, .. } = chore { parent } else { INIT };
+            Caller::without_thread(self, host, process).close_real_files();
+            if let Some(chore) = self.chores.pop_front() {
+                let owner = match chore {
+                    Chore::Fork { parent: owner, .. } | Chore::ReleaseFutexes(owner, _) => owner,
+                    Chore::Reap(_) => INIT,
+                };
                 if owner != process {
+                    self.chores.push_front(chore);
                     return Next::Switch(owner);
                 }
-                self.chores.pop_front();
                 match chore {
                     Chore::Fork { child, .. } => return Next::Fork(child),
+                    Chore::ReleaseFutexes(_, lists) => {
+                        Caller::without_thread(self, host, process).release_robust_futexes(&lists);
+                    }
                     Chore::Reap(dead) => host.reap(dead),
                 }
                 continue;
@@ -137,9 +159,17 @@ impl Kernel {
             if deadline >= self.clock.turn_end {
                 break;
             }
+            assert!(deadline > self.clock.now, "everything that was due has run");
             self.clock.now = deadline;
         }
         None
+    }
+
+    /// Makes all threads with this wait attempt their calls again.
+    pub(crate) fn wake_all(&mut self, wait: &Wait) {
+        for thread in self.threads.values_mut().filter(|thread| thread.wait == *wait) {
+            thread.wait = Wait::Nothing;
+        }
     }
 
     fn is_stopped(&self, thread: &Thread) -> bool {
@@ -162,7 +192,8 @@ impl Kernel {
                 is_any_ready
             }
             Wait::Signals(set) => self.pending_signals(thread) & set != 0,
-            Wait::Deadline | Wait::Futex { .. } | Wait::Child => false,
+            // The other waits end when another call wakes the thread.
+            _ => false,
         };
         is_due && !self.is_stopped(thread)
     }
@@ -170,7 +201,9 @@ impl Kernel {
     fn earliest_deadline(&self) -> u64 {
         let waiting = self.threads.values().filter(|it| it.deadline != NEVER);
         let threads = waiting.filter(|it| !self.is_stopped(it)).map(|thread| thread.deadline);
-        threads.chain(self.timers.values().map(|timer| timer.deadline)).min().unwrap_or(NEVER)
+        // CPU time does not pass while all threads wait.
+        let timers = self.timers.values().filter(|timer| timer.action.cpu_clock().is_none());
+        threads.chain(timers.map(|timer| timer.deadline)).min().unwrap_or(NEVER)
     }
 
     pub(crate) fn next_deadline(&self) -> u64 {
@@ -220,9 +253,11 @@ impl Caller<'_> {
         let mut is_interrupted = false;
         if let Some((call, args)) = self.thread().attempt.call {
             let outcome = self.dispatch(call, args);
-            self.kernel.free_calls = if self.is_free { self.kernel.free_calls + 1 } else { 0 };
-            let is_charged = self.kernel.free_calls.is_multiple_of(FREE_CALLS_MAX);
-            self.kernel.clock.spend(if is_charged { CALL_NS } else { 0 });
+            self.close_real_files();
+            if self.kernel.config.logs_calls {
+                self.log_call(call, args, &outcome);
+            }
+            let is_charged = !call.is_instant() && self.charge_for_call();
             let thread = self.kernel.threads.get_mut(&self.tid)?;
             let is_interruptible = !matches!(thread.wait, Wait::Busy | Wait::Vfork(_));
             thread.attempt.result = match outcome {
@@ -234,7 +269,12 @@ impl Caller<'_> {
                     Some(-i64::from(EINTR))
                 }
                 Err(Stop::Block) => {
+                    assert!(
+                        thread.wait != Wait::Nothing,
+                        "a blocked call records what it waits for"
+                    );
                     thread.attempt.is_retry = true;
+                    self.kernel.clock.readings = 0;
                     return None;
                 }
                 Err(Stop::Unsupported(what)) => {
@@ -246,7 +286,9 @@ impl Caller<'_> {
             if !is_interrupted {
                 thread.signals.restore_mask();
                 // A new process must get its copy of the memory before its parent continues.
-                let must_yield = self.kernel.is_paused || !self.kernel.chores.is_empty();
+                let must_yield = self.kernel.is_paused
+                    || self.process().is_stopped
+                    || !self.kernel.chores.is_empty();
                 if must_yield || is_charged && self.is_preempted() {
                     return None;
                 }
@@ -256,13 +298,22 @@ impl Caller<'_> {
         let signal = self.take_signal().ok()?;
         let attempt = core::mem::take(&mut self.thread().attempt);
         let may_restart = signal.is_none_or(|it| it.restarts_calls && attempt.is_restartable);
-        let restarts = is_interrupted && may_restart;
+        let restarts = is_interrupted && (may_restart || attempt.is_always_restarted);
         Some(Resume {
             thread: self.tid,
             result: attempt.result.filter(|_| !restarts),
             restarts,
             signal,
         })
+    }
+
+    /// Lets the time of a call pass, unless it is free. Returns whether any has passed.
+    fn charge_for_call(&mut self) -> bool {
+        self.kernel.free_calls = if self.is_free { self.kernel.free_calls + 1 } else { 0 };
+        let is_charged = self.kernel.free_calls.is_multiple_of(FREE_CALLS_MAX);
+        self.kernel.clock.spend(if is_charged { CALL_NS } else { 0 });
+        self.kernel.charge_cpu_time();
+        is_charged
     }
 
     /// Decides whether a thread whose call is complete lets others run first.

@@ -12,7 +12,8 @@ pub(super) const PAGE_BYTES: u64 = 4_096;
 pub(super) const LOADER: Range<u64> = 0x7000_0000..0x7100_0000;
 /// The program's `brk` heap.
 const BREAK: Range<u64> = 0x4f00_0000_0000..0x5000_0000_0000;
-/// Mappings without a given address. No address is used twice, which 16 TiB allow.
+/// Mappings without a given address. They are placed in ascending order, and freed addresses are
+/// reused once these 16 TiB are exhausted.
 const MAPPINGS: Range<u64> = 0x5000_0000_0000..0x6000_0000_0000;
 /// The first thread's stack.
 pub(super) const STACK: Range<u64> = 0x6000_0000_0000..0x6000_0080_0000;
@@ -31,8 +32,10 @@ const MREMAP_MAYMOVE: u64 = 1;
 const MREMAP_FIXED: u64 = 2;
 const ENOMEM: i64 = -12;
 const EEXIST: i64 = -17;
-/// The limit on the attempts to get past mappings that a program has placed itself.
-const ATTEMPTS_MAX: u32 = 64;
+/// The search for free addresses skips an occupied area in steps of this size.
+const STEP_BYTES: u64 = 1 << 30;
+/// This many attempts cover all of [`MAPPINGS`]. The call then fails with `ENOMEM`.
+const ATTEMPTS_MAX: u64 = (MAPPINGS.end - MAPPINGS.start) / STEP_BYTES + 2;
 
 static NEXT_MAPPING: Local = Local::new(MAPPINGS.start);
 static BREAK_END: Local = Local::new(BREAK.start);
@@ -54,6 +57,15 @@ pub(super) fn map_exactly(range: Range<u64>, protection: u64, flags: u64) -> Res
     }
 }
 
+/// Returns whether a range overlaps the loader or its heap.
+pub(super) fn is_reserved(start: u64, length: u64) -> bool {
+    [LOADER, HEAP].iter().any(|own| start < own.end && own.start < start.saturating_add(length))
+}
+
+pub(super) fn refuse_reserved() -> ! {
+    super::die("maps memory over the addresses of the system-call layer, as sanitizers do")
+}
+
 /// Does what `mmap` does.
 pub(super) fn map([hint, length, protection, flags, fd, offset]: Args) -> i64 {
     let at =
@@ -62,14 +74,15 @@ pub(super) fn map([hint, length, protection, flags, fd, offset]: Args) -> i64 {
         let overlaps = |range: Range<u64>| start < range.end && range.start < start + length;
         !overlaps(LOADER) && !overlaps(BREAK) && !overlaps(STACK.start..u64::MAX)
     };
-    if length > MAPPINGS.end - MAPPINGS.start || flags & MAP_32BIT != 0 || hint > HEAP.end << 1 {
+    if flags & MAP_FIXED != 0 && is_reserved(hint, length) {
+        refuse_reserved();
+    } else if length > MAPPINGS.end - MAPPINGS.start
+        || flags & MAP_32BIT != 0
+        || hint > HEAP.end << 1
+    {
         return ENOMEM;
     } else if flags & (MAP_FIXED | MAP_FIXED_NOREPLACE) != 0 {
-        return if hint < LOADER.end && LOADER.start < hint + length {
-            ENOMEM
-        } else {
-            at(hint, 0)
-        };
+        return if is_reserved(hint, length) { EEXIST } else { at(hint, 0) };
     }
     let hint = hint - hint % PAGE_BYTES;
     if hint != 0
@@ -81,8 +94,12 @@ pub(super) fn map([hint, length, protection, flags, fd, offset]: Args) -> i64 {
     for _ in 0..ATTEMPTS_MAX {
         let start = NEXT_MAPPING.get();
         let end = start + length.next_multiple_of(PAGE_BYTES);
-        match if end > MAPPINGS.end { ENOMEM } else { at(start, MAP_FIXED_NOREPLACE) } {
-            EEXIST => NEXT_MAPPING.set((end + 1).next_multiple_of(1 << 30)),
+        if end > MAPPINGS.end {
+            NEXT_MAPPING.set(MAPPINGS.start);
+            continue;
+        }
+        match at(start, MAP_FIXED_NOREPLACE) {
+            EEXIST => NEXT_MAPPING.set((start + 1).next_multiple_of(STEP_BYTES)),
             result => {
                 NEXT_MAPPING.set(if result < 0 { start } else { end });
                 return result;
@@ -94,7 +111,9 @@ pub(super) fn map([hint, length, protection, flags, fd, offset]: Args) -> i64 {
 
 /// Does what `mremap` does.
 pub(super) fn remap([old, old_length, length, flags, target, _]: Args) -> i64 {
-    if flags != MREMAP_MAYMOVE {
+    if is_reserved(old, old_length) || flags & MREMAP_FIXED != 0 && is_reserved(target, length) {
+        refuse_reserved();
+    } else if flags != MREMAP_MAYMOVE {
         return call(MREMAP, [old, old_length, length, flags, target]);
     }
     match call(MREMAP, [old, old_length, length, 0]) {

@@ -22,7 +22,8 @@ impl Host for RealProcess<'_> {
     }
 
     fn write(&mut self, address: u64, bytes: &[u8]) -> bool {
-        arch::write_memory(address, bytes)
+        !address_space::is_reserved(address, bytes.len() as u64)
+            && arch::write_memory(address, bytes)
     }
 
     fn call(&mut self, call: Call, args: &mut [Arg<'_>]) -> i64 {
@@ -37,6 +38,10 @@ impl Host for RealProcess<'_> {
         }
         match call {
             Call::Mmap => address_space::map(values),
+            Call::Mremap => address_space::remap(values),
+            Call::Munmap | Call::Mprotect if address_space::is_reserved(values[0], values[1]) => {
+                address_space::refuse_reserved()
+            }
             _ => arch::number_of(call).map_or(ENOSYS, |number| arch::raw(number, values)),
         }
     }
@@ -65,6 +70,10 @@ impl Host for RealProcess<'_> {
         let (entry, stack) = program::load(program, self.machine)?;
         traps::forget_running_thread();
         Ok(self.frame.first_context(entry, stack))
+    }
+
+    fn credentials(&self) -> [u32; 2] {
+        arch::credentials()
     }
 
     fn reap(&mut self, process: u32) {

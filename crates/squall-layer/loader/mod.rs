@@ -16,6 +16,7 @@
 //!   nothing in the shared heap is ever accessed concurrently.
 //! - The loader's code and the heap have the same addresses in every process, because all descend
 //!   from init by `fork`, and `execve` is emulated by replacing the mappings around them.
+//! - All processes share one table of real descriptors, so any of them can use any open file.
 //! - The loader chooses every address that a program sees, so ASLR has no effect on it.
 //! - Every process is a child of init and dies with it. init exits when squall is gone.
 

@@ -11,6 +11,8 @@ use super::{FAILED, die, traps};
 
 const FUTEX_WAIT: u64 = 0;
 const FUTEX_WAKE: u64 = 1;
+const RLIMIT_NOFILE: u64 = 7;
+const CLONE_FILES: u64 = 0x400;
 const CLONE_PARENT: u64 = 0x8000;
 const PR_SET_PDEATHSIG: u64 = 1;
 const WNOHANG: u64 = 1;
@@ -25,6 +27,12 @@ static SQUALL: Local = Local::new(0);
 /// Registers the calling process as init.
 pub(super) fn register_init(machine: &mut Machine) {
     call(PRCTL, [arch::PR_SET_NAME, c"squall-machine".as_ptr() as u64]);
+    // One table holds the real descriptors of all processes, so it gets the hard limit.
+    let mut limits = [0_u64; 2];
+    if call(arch::PRLIMIT, [0, RLIMIT_NOFILE, 0, (&raw mut limits) as u64]) == 0 {
+        let raised = [limits[1]; 2];
+        call(arch::PRLIMIT, [0, RLIMIT_NOFILE, raised.as_ptr() as u64, 0]);
+    }
     SQUALL.set(call(GETPPID, []) as u64);
     machine.processes.insert(INIT, (call(GETPID, []) as u64, Box::leak(Box::default())));
 }
@@ -65,7 +73,7 @@ pub(super) fn fork(child: u32) {
     let futex = spare.unwrap_or_else(|| Box::leak(Box::default()));
     let init = with_shared(|shared| shared.machine.processes[&INIT].0);
     let adopts = if PROCESS.get() == u64::from(INIT) { 0 } else { CLONE_PARENT };
-    match call(CLONE, [adopts | SIGCHLD, 0, 0, 0, 0]) {
+    match call(CLONE, [adopts | CLONE_FILES | SIGCHLD, 0, 0, 0, 0]) {
         ..0 => die("started a process, for which this computer has no resources"),
         0 => {
             call(PRCTL, [PR_SET_PDEATHSIG, SIGKILL]);
@@ -80,7 +88,7 @@ pub(super) fn fork(child: u32) {
     }
 }
 
-/// Kills a child of init, and waits until it has released its files.
+/// Kills a child of init, and waits until it can no longer change a mapped file.
 pub(super) fn reap(machine: &mut Machine, process: u32) {
     if let Some((real, futex)) = machine.processes.remove(&process) {
         call(KILL, [real, SIGKILL]);

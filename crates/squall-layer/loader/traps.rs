@@ -119,12 +119,11 @@ fn handle_call(frame: &mut SignalFrame) {
                 None => serve(frame, |shared| shared.kernel.overflow_stack()),
             };
         }
-        Route::Unknown => {
-            let what = format!("made the unsupported system call {}", arch::describe_call(number));
+        Route::Unsupported(name) => {
+            let what = format!("made the unsupported system call {name}");
             return serve(frame, |shared| shared.kernel.halt(what));
         }
         Route::Real(args) => arch::raw(number, args),
-        Route::Remap => address_space::remap(args),
         Route::Break => address_space::move_break(args[0]),
         Route::Constant(result) => result,
     };

@@ -61,7 +61,7 @@ pub use self::http_messages::HttpMessage;
 pub use self::links::{Links, Traffic};
 pub use self::machines::Machines;
 pub use self::protocol::{LaunchSpec, Status};
-pub use self::simulation::{FileOperation, Simulation, SimulationConfig};
+pub use self::simulation::{Environment, FileOperation, Simulation, SimulationConfig};
 
 /// Maximum number of nodes. Their addresses must fit in one small network.
 pub const NODES_MAX: u16 = 100;

@@ -1,5 +1,7 @@
 //! The steps between the final reads and the end of a run.
 
+use std::time::Duration;
+
 use squall_workload::ProbeRequests;
 use squall_world::real;
 
@@ -38,7 +40,12 @@ impl Cluster {
     async fn write_and_read_back(&self, probes: &ProbeRequests, seen: &mut Observations) {
         let connector = &self.connector;
         let before = connector.read_before_writes(probes).await;
-        let accepted = connector.retry_final_writes(&probes.writes).await;
+        let mut delay = Duration::ZERO;
+        let accepted = connector.retry_final_writes(&probes.writes, &mut delay).await;
+        if accepted.is_ok() && !delay.is_zero() && connector.machines.simulation().is_some() {
+            let delay_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
+            seen.marks.push((real::WRITE_DELAY_MS.to_owned(), delay_ms));
+        }
         let accepted = accepted.map_err(|finding| seen.findings.push(finding)).unwrap_or_default();
         seen.marks.push((real::FINAL_WRITES.to_owned(), accepted.len() as u64));
         let written =

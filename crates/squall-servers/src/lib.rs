@@ -12,7 +12,7 @@
 //!
 //! The World runs the workload and the fault schedule, as it does for any program. It sees the
 //! clients' requests and responses, but no traffic between the servers. In virtual time, the same
-//! code runs on simulated machines, and the runtime's clock follows the World's (`lockstep.rs`).
+//! code runs on simulated machines, and on the World's own thread and clock (`lockstep.rs`).
 //!
 //! # Invariants
 //!
@@ -39,19 +39,20 @@ mod queues;
 mod read_back;
 mod runtime;
 mod sessions;
+mod simulated;
 mod startup;
 mod status;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_clients::Capabilities;
 use squall_machines::Links;
-use squall_node::ActorId;
+use squall_node::{ActorId, mix};
 use squall_terminal::exit::Failure;
 use squall_workload::Workload;
 use squall_workload::operations::{OPERATIONS, OperationSpec};
@@ -64,9 +65,11 @@ pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
 use self::lockstep::Pacer;
 pub use self::logs::MARKER_PREFIX;
-use self::runtime::{Observations, RuntimeCommand, RuntimeConfig};
+use self::runtime::{Launch, Observations, RuntimeCommand, RuntimeConfig, StartupInfo};
+use self::simulated::RemoteClock;
+pub use self::simulated::SimulatedServers;
 pub use squall_machines::{
-    Backend, Clock, HttpMessage, Simulation, Unavailable, docker_version, holder_main,
+    Backend, Clock, Environment, HttpMessage, Simulation, Unavailable, docker_version, holder_main,
     published_address,
 };
 
@@ -114,8 +117,8 @@ pub struct Servers {
     has_disks: bool,
     has_check: bool,
     addresses: Vec<(String, SocketAddr)>,
-    /// The World's control of virtual time, until the servers are attached to it.
-    pacer: Mutex<Option<Pacer>>,
+    /// The World's control of virtual time, if the runtime has a thread of its own.
+    clock: Option<RemoteClock>,
 }
 
 impl Servers {
@@ -129,29 +132,17 @@ impl Servers {
         workload: &'static Workload,
         logs: PathBuf,
     ) -> Result<Self, Failure> {
-        Self::launch(plan, workload, logs, None)
+        let (servers, launch) = Self::prepare(plan, workload, logs, None)?;
+        servers.spawn_runtime(plan, workload, move |started| runtime::run(launch, &started))
     }
 
-    /// Like [`Servers::start`], for a plan in virtual time. The servers' files are kept below the
-    /// second directory.
-    ///
-    /// # Errors
-    /// Also fails if the servers cannot be simulated.
-    pub fn simulate(
-        plan: &mut Plan,
-        workload: &'static Workload,
-        (logs, scratch_dir): (PathBuf, PathBuf),
-    ) -> Result<Self, Failure> {
-        Simulation::check().map_err(Failure::environment)?;
-        squall_clients::with_fixed_keys(|| Self::launch(plan, workload, logs, Some(scratch_dir)))
-    }
-
-    fn launch(
+    /// Reads the cluster file, and returns the World's side and the runtime's.
+    fn prepare(
         plan: &mut Plan,
         workload: &'static Workload,
         logs: PathBuf,
-        simulation_dir: Option<PathBuf>,
-    ) -> Result<Self, Failure> {
+        simulation: Option<(PathBuf, Environment)>,
+    ) -> Result<(Self, Launch), Failure> {
         let knob = ClusterKnob::from_plan(plan)
             .ok_or_else(|| Failure::data("the plan's knob cluster is invalid"))?;
         let overrides = Overrides { workload: Some(workload.name), client: knob.client.as_deref() };
@@ -160,47 +151,50 @@ impl Servers {
         plan.knobs.remove(real::FOLLOWERS_KNOB);
         let latency = Duration::from_micros(plan.network.latency_us);
         let links = Links::new(plan.nodes.len(), latency, plan.seed);
-        let has_output = simulation_dir.is_some().then(|| Arc::new(Notify::new()));
+        let has_output = simulation.is_some().then(|| Arc::new(Notify::new()));
         let mailboxes: Arc<[Mailbox]> =
             plan.nodes.iter().map(|_| Mailbox::new(has_output.clone())).collect();
-        let (pacer, follower) = has_output.map(lockstep::pair).unzip();
-        let ((orders, inbox), (started, outcome)) =
-            (unbounded_channel(), std::sync::mpsc::channel());
-        let (has_disks, shared) = (knob.power, (links.clone(), Arc::clone(&mailboxes)));
-        let (leader, has_check) = (LeaderTracker::default(), file.has_check());
-        let setting = RuntimeConfig {
-            file,
-            knob,
-            plan: plan.clone(),
-            workload,
-            logs,
-            links: shared.0,
-            leader: leader.clone(),
-            simulation_dir,
-        };
-        let runtime =
-            thread::spawn(move || runtime::run(setting, shared.1, (inbox, follower), &started));
-        let (runtime, addresses) = (Some(runtime), Vec::new());
-        let mut servers = Self {
-            commands: orders,
-            runtime,
+        let (commands, orders) = unbounded_channel();
+        let leader = LeaderTracker::default();
+        let servers = Self {
+            commands,
+            runtime: None,
             plan: Arc::new(plan.clone()),
-            leader,
-            links,
-            mailboxes,
-            has_disks,
-            has_check,
-            addresses,
-            pacer: Mutex::new(pacer),
+            leader: leader.clone(),
+            links: links.clone(),
+            mailboxes: Arc::clone(&mailboxes),
+            has_disks: knob.power,
+            has_check: file.has_check(),
+            addresses: Vec::new(),
+            clock: None,
         };
-        let started =
-            outcome.recv().map_err(|_| Failure::environment("the servers did not start"))??;
-        record_capabilities(plan, workload, &started.abilities);
-        if !started.followers.is_empty() {
-            plan.knobs.insert(real::FOLLOWERS_KNOB.to_owned(), started.followers.into());
+        let plan = plan.clone();
+        let config = RuntimeConfig { file, knob, plan, workload, logs, links, leader, simulation };
+        Ok((servers, Launch { config, mailboxes, has_output, orders }))
+    }
+
+    /// Calls `run` on a new thread, and waits until it reports that the servers have started.
+    fn spawn_runtime(
+        mut self,
+        plan: &mut Plan,
+        workload: &Workload,
+        run: impl FnOnce(mpsc::Sender<Result<StartupInfo, Failure>>) -> Option<Observations>
+        + Send
+        + 'static,
+    ) -> Result<Self, Failure> {
+        let (started, outcome) = mpsc::channel();
+        self.runtime = Some(thread::spawn(move || run(started)));
+        let info = outcome.recv().map_err(|_| Failure::environment("the servers did not start"))?;
+        self.record_startup(plan, workload, info?);
+        Ok(self)
+    }
+
+    fn record_startup(&mut self, plan: &mut Plan, workload: &Workload, info: StartupInfo) {
+        record_capabilities(plan, workload, &info.abilities);
+        if !info.followers.is_empty() {
+            plan.knobs.insert(real::FOLLOWERS_KNOB.to_owned(), info.followers.into());
         }
-        servers.addresses = started.addresses;
-        Ok(servers)
+        self.addresses = info.addresses;
     }
 
     /// Returns each node's name and address if `--keep-ports` was given, and otherwise nothing.
@@ -217,6 +211,10 @@ impl Servers {
 
     /// Makes the servers the nodes of a World.
     pub fn attach_to_world(&self, world: &mut World) {
+        self.attach_with_pacer(world, self.clock.as_ref().and_then(RemoteClock::take_pacer));
+    }
+
+    fn attach_with_pacer(&self, world: &mut World, pacer: Option<Pacer>) {
         for node in 0..self.mailboxes.len() {
             let actor = ActorId(u32::try_from(node).expect("the number of nodes is limited"));
             self.mailboxes[node].set_waker(world.doorbell(), world.next_host_index());
@@ -227,7 +225,7 @@ impl Servers {
             commands: self.commands.clone(),
             leader: self.leader.clone(),
             plan: Arc::clone(&self.plan),
-            pacer: self.pacer.lock().ok().and_then(|mut pacer| pacer.take()),
+            pacer,
         }));
     }
 
@@ -257,6 +255,16 @@ impl Servers {
         report: &mut Report,
         format: impl FnOnce(&Report) -> String,
     ) -> Result<(), Failure> {
+        let history = self.prepare_final_checks(report, format);
+        add_observations(report, self.stop(history).unwrap_or_default())
+    }
+
+    /// Adds the packet counts to a report. Returns the check's history if the run is complete.
+    fn prepare_final_checks(
+        &self,
+        report: &mut Report,
+        format: impl FnOnce(&Report) -> String,
+    ) -> Option<String> {
         let traffic = self.links.traffic();
         let sent = traffic.iter().map(|node| node.sent).sum();
         let affected = traffic.iter().map(|node| node.affected).sum();
@@ -264,17 +272,12 @@ impl Servers {
             .marks
             .extend([(real::PACKETS.to_owned(), sent), (real::AFFECTED.to_owned(), affected)]);
         let is_complete = report.end == End::Done && report.exits.is_empty();
-        let history =
-            is_complete.then(|| if self.has_check { format(report) } else { String::new() });
-        let Observations { findings, marks, failure } = self.stop(history).unwrap_or_default();
-        report.findings.extend(findings.into_iter().map(|finding| (report.lines, finding)));
-        report.marks.extend(marks);
-        failure.map_or(Ok(()), |why| Err(Failure::environment(why)))
+        is_complete.then(|| if self.has_check { format(report) } else { String::new() })
     }
 
     fn stop(&mut self, history: Option<String>) -> Option<Observations> {
         self.commands.send(RuntimeCommand::Stop(history)).ok();
-        self.pacer = Mutex::default();
+        self.clock = None;
         self.runtime.take()?.join().ok()?
     }
 }
@@ -283,6 +286,14 @@ impl Drop for Servers {
     fn drop(&mut self) {
         self.stop(None);
     }
+}
+
+fn add_observations(report: &mut Report, observations: Observations) -> Result<(), Failure> {
+    let Observations { findings, marks, failure, digest } = observations;
+    report.findings.extend(findings.into_iter().map(|finding| (report.lines, finding)));
+    report.marks.extend(marks);
+    report.hash = digest.map_or(report.hash, |digest| mix(report.hash ^ digest));
+    failure.map_or(Ok(()), |why| Err(Failure::environment(why)))
 }
 
 /// Checks that a file still has everything that a plan refers to.

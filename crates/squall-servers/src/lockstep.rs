@@ -1,16 +1,20 @@
 //! Keeps the runtime's virtual clock in step with the World's.
 //!
-//! Only one of the two threads runs at a time. Before each of its events, the World lets the
+//! The runtime runs only while the World calls it. Before each of its events, the World lets the
 //! runtime advance to that event's time, or to the first moment at which there is output.
 
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use squall_machines::Simulation;
+use squall_terminal::exit::Failure;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
+use tokio::task::{JoinHandle, LocalSet};
 use tokio::time::{Instant, timeout_at};
+
+use crate::runtime::{Launch, Observations, StartupInfo};
 
 const NS_PER_MS: u64 = 1_000_000;
 
@@ -23,34 +27,23 @@ pub(crate) struct Progress {
 }
 
 /// The World's side.
-#[derive(Debug)]
 pub(crate) struct Pacer {
-    limits: Sender<u64>,
-    progress: Receiver<Progress>,
+    /// Calls [`PausedRuntime::advance`].
+    step: Box<dyn FnMut(u64) -> Option<Progress>>,
     now_ms: u64,
     pub(crate) digest: u64,
     pub(crate) has_failed: bool,
 }
 
-/// The runtime's side.
-pub(crate) struct Follower {
-    limits: Receiver<u64>,
-    progress: Sender<Progress>,
-    /// It is notified whenever a mailbox gets output.
-    has_output: Arc<Notify>,
-}
-
-pub(crate) fn pair(has_output: Arc<Notify>) -> (Pacer, Follower) {
-    let ((limits, limit_receiver), (progress_sender, progress)) = (channel(), channel());
-    let pacer = Pacer { limits, progress, now_ms: 0, digest: 0, has_failed: false };
-    (pacer, Follower { limits: limit_receiver, progress: progress_sender, has_output })
-}
-
 impl Pacer {
+    pub(crate) fn new(step: impl FnMut(u64) -> Option<Progress> + 'static) -> Self {
+        Self { step: Box::new(step), now_ms: 0, digest: 0, has_failed: false }
+    }
+
     /// Advances to `until_ns`. Returns the time instead at which there is output, if that is first.
     pub(crate) fn advance(&mut self, until_ns: u64) -> Option<u64> {
         let limit = Some(until_ns / NS_PER_MS).filter(|limit| *limit > self.now_ms)?;
-        let progress = self.limits.send(limit).ok().and_then(|()| self.progress.recv().ok());
+        let progress = (self.step)(limit);
         self.has_failed = progress.as_ref().is_none_or(|it| it.has_failed);
         let Progress { now_ms, has_output, digest, .. } = progress?;
         (self.now_ms, self.digest) = (now_ms, digest);
@@ -58,25 +51,48 @@ impl Pacer {
     }
 }
 
-impl Follower {
-    /// Blocks the runtime's thread until the World lets it continue, and returns the first limit.
-    pub(crate) fn await_world(&self) -> Option<u64> {
-        self.limits.recv().ok()
+/// The clients and the simulated machines of a run, whose time stands still between calls.
+#[derive(Debug)]
+pub(crate) struct PausedRuntime {
+    pub(crate) simulation: Rc<Simulation>,
+    /// The runtime's time when the World's is 0.
+    origin: Instant,
+    /// It is notified whenever a mailbox gets output.
+    has_output: Arc<Notify>,
+    cluster: JoinHandle<Observations>,
+    tasks: LocalSet,
+    runtime: Runtime,
+}
+
+impl PausedRuntime {
+    /// Runs until the servers are ready for the load.
+    pub(crate) fn start(launch: Launch) -> Result<(Self, StartupInfo), Failure> {
+        let runtime = Builder::new_current_thread().enable_time().start_paused(true).build()?;
+        let tasks = LocalSet::new();
+        let has_output = launch.has_output.clone().expect("the plan is in virtual time");
+        let (started, info) = tasks.block_on(&runtime, launch.start())?;
+        let simulation = started.simulation().expect("the machines are simulated");
+        let origin = runtime.block_on(async { Instant::now() });
+        let cluster = tasks.spawn_local(started.serve());
+        Ok((Self { simulation, origin, has_output, cluster, tasks, runtime }, info))
     }
 
-    /// Follows the World, whose time is 0 now. Once the World has ended, time advances freely.
-    pub(crate) async fn follow(self, mut limit: Option<u64>, simulation: Rc<Simulation>) {
-        let origin = Instant::now();
-        while let Some(limit_ms) = limit {
-            let deadline = origin + Duration::from_millis(limit_ms);
+    /// Runs until there is output, but not beyond the World's time `limit_ms`.
+    pub(crate) fn advance(&self, limit_ms: u64) -> Progress {
+        self.tasks.block_on(&self.runtime, async {
+            let deadline = self.origin + Duration::from_millis(limit_ms);
             let has_output = timeout_at(deadline, self.has_output.notified()).await.is_ok();
-            let progress = Progress {
-                now_ms: u64::try_from(origin.elapsed().as_millis()).unwrap_or(limit_ms),
+            Progress {
+                now_ms: u64::try_from(self.origin.elapsed().as_millis()).unwrap_or(limit_ms),
                 has_output,
-                digest: simulation.digest(),
-                has_failed: simulation.failure().is_some(),
-            };
-            limit = self.progress.send(progress).ok().and_then(|()| self.await_world());
-        }
+                digest: self.simulation.digest(),
+                has_failed: self.simulation.failure().is_some() || self.cluster.is_finished(),
+            }
+        })
+    }
+
+    /// Runs the final checks. The cluster must have been told to stop.
+    pub(crate) fn finish(&mut self) -> Option<Observations> {
+        self.tasks.block_on(&self.runtime, &mut self.cluster).ok()
     }
 }

@@ -119,15 +119,18 @@ impl Connector {
         responses.into_iter().find(probes.has_data)
     }
 
-    /// Has some node serve each write. Returns whether each took effect.
+    /// Has some node serve each write. Returns whether each took effect, and sets `delay` to how
+    /// long the first one was refused.
     ///
     /// # Errors
     /// Fails with a finding if one is still refused after the start-up timeout.
     pub(crate) async fn retry_final_writes(
         &self,
         writes: &[Request],
+        delay: &mut Duration,
     ) -> Result<Vec<bool>, Finding> {
         let (mut accepted, mut turn) = (Vec::new(), 0);
+        let begun = Instant::now();
         let is_custom = !self.config.file.operations.is_empty();
         for write in writes {
             let targets = self.nodes_for(write.f);
@@ -153,6 +156,9 @@ impl Connector {
                     return Err(new_finding(REFUSES_WRITES, name, what, String::new(), help));
                 }
                 sleep(5 * PORT_POLL_INTERVAL).await;
+                if accepted.is_empty() {
+                    *delay = begun.elapsed();
+                }
             }
         }
         Ok(accepted)

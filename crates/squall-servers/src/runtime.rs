@@ -1,20 +1,22 @@
-//! The thread that owns the machines and the clients' connections.
+//! The runtime that owns the machines and the clients' connections.
 
 use std::cell::Cell;
+use std::env;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use serde_json::Value;
 use squall_clients::Capabilities;
-use squall_machines::{Change, Exit, Links, Status};
+use squall_machines::{Change, Environment, Exit, Links, Simulation, Status};
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workload::{ProbeRequests, Workload};
 use squall_world::{EventPlan, Finding, Line, Output, Phase, Plan, real};
+use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
@@ -22,10 +24,10 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use crate::faults::Nemesis;
 use crate::faults::leader::LeaderTracker;
 use crate::host::Mailbox;
-use crate::lockstep::Follower;
 use crate::logs::tail;
 use crate::read_back::Written;
 use crate::sessions::{Connector, Sessions};
+use crate::simulated::{LOGS_DIR, SQUALL_DIR};
 use crate::{ClusterFile, ClusterKnob, new_finding, startup, status};
 
 /// The pause between two searches for traffic that bypasses the proxies.
@@ -46,8 +48,8 @@ pub(crate) struct RuntimeConfig {
     pub(crate) logs: PathBuf,
     pub(crate) links: Links,
     pub(crate) leader: LeaderTracker,
-    /// The parent of the machines' files, if they run in virtual time.
-    pub(crate) simulation_dir: Option<PathBuf>,
+    /// The parent of the machines' files and their environment, if they run in virtual time.
+    pub(crate) simulation: Option<(PathBuf, Environment)>,
 }
 
 impl RuntimeConfig {
@@ -59,6 +61,27 @@ impl RuntimeConfig {
         self.logs.join(format!("{node}-adapter.log"))
     }
 
+    /// Returns the `PATH` of commands, with which they can run `squall` even if it is not
+    /// installed.
+    pub(crate) fn search_path(&self) -> String {
+        let parts = match &self.simulation {
+            Some((_, environment)) => {
+                let path = environment.variables.iter().find(|(name, _)| name == "PATH");
+                [path.map(|(_, value)| value.into()), Some(PathBuf::from(SQUALL_DIR))]
+            }
+            None => {
+                let own = env::current_exe().ok().and_then(|path| Some(path.parent()?.to_owned()));
+                [env::var_os("PATH").map(PathBuf::from), own]
+            }
+        };
+        Vec::from_iter(parts.iter().flatten().map(|it| it.to_string_lossy())).join(":")
+    }
+
+    /// Returns the path under which commands find a file among the logs.
+    pub(crate) fn log_path_for_commands(&self, name: &str) -> PathBuf {
+        if self.simulation.is_some() { Path::new(LOGS_DIR) } else { &self.logs }.join(name)
+    }
+
     /// Returns a timeout from the plan, less a margin, so that the runtime's expires before the
     /// World's and can give the reason.
     pub(crate) fn timeout(&self, knob: &str) -> Duration {
@@ -66,7 +89,7 @@ impl RuntimeConfig {
     }
 }
 
-/// A message from the World's thread.
+/// A message from the World.
 #[derive(Debug)]
 pub(crate) enum RuntimeCommand {
     Request {
@@ -92,6 +115,8 @@ pub(crate) struct Observations {
     pub(crate) marks: Vec<(String, u64)>,
     /// The reason why a simulation has stopped.
     pub(crate) failure: Option<String>,
+    /// A simulation's digest after the final checks.
+    pub(crate) digest: Option<u64>,
 }
 
 /// The result of a successful start.
@@ -114,35 +139,58 @@ pub(crate) struct Cluster {
     pub(crate) witnesses: Vec<Written>,
 }
 
-/// Starts the cluster, reports the outcome to `started`, and executes orders until it is stopped.
-pub(crate) fn run(
-    setting: RuntimeConfig,
-    mailboxes: Arc<[Mailbox]>,
-    (orders, follower): (UnboundedReceiver<RuntimeCommand>, Option<Follower>),
-    started: &mpsc::Sender<Result<StartupInfo, Failure>>,
-) -> Option<Observations> {
-    let mut builder = tokio::runtime::Builder::new_current_thread();
-    match follower {
-        Some(_) => builder.enable_time().start_paused(true),
-        None => builder.enable_all(),
-    };
-    let runtime = builder.build().ok()?;
-    let setting = Rc::new(setting);
-    let observations = LocalSet::new().block_on(&runtime, async {
+/// The runtime's side of servers that have yet to start.
+pub(crate) struct Launch {
+    pub(crate) config: RuntimeConfig,
+    pub(crate) mailboxes: Arc<[Mailbox]>,
+    /// In virtual time, the mailboxes notify it.
+    pub(crate) has_output: Option<Arc<Notify>>,
+    pub(crate) orders: UnboundedReceiver<RuntimeCommand>,
+}
+
+/// A cluster that is ready for the load.
+pub(crate) struct Started {
+    cluster: Cluster,
+    orders: UnboundedReceiver<RuntimeCommand>,
+    exits: UnboundedReceiver<Exit>,
+}
+
+impl Launch {
+    pub(crate) async fn start(self) -> Result<(Started, StartupInfo), Failure> {
+        let config = Rc::new(self.config);
         let (sender, mut exits) = unbounded_channel();
-        match startup::start(&setting, &mailboxes, (sender, &mut exits)).await {
-            Ok((cluster, abilities)) => {
-                let addresses = startup::publish_ports(&setting, &cluster.connector.machines);
-                let followers = cluster.followers.clone();
-                started.send(Ok(StartupInfo { abilities, addresses, followers })).ok();
-                let simulation = cluster.connector.machines.simulation().cloned();
-                if let Some((follower, simulation)) = follower.zip(simulation) {
-                    let first_limit = follower.await_world();
-                    spawn_local(follower.follow(first_limit, simulation));
-                }
-                Some(cluster.serve(orders, exits).await)
+        let (cluster, abilities) =
+            startup::start(&config, &self.mailboxes, (sender, &mut exits)).await?;
+        let addresses = startup::publish_ports(&config, &cluster.connector.machines);
+        let info = StartupInfo { abilities, addresses, followers: cluster.followers.clone() };
+        Ok((Started { cluster, orders: self.orders, exits }, info))
+    }
+}
+
+impl Started {
+    pub(crate) fn simulation(&self) -> Option<Rc<Simulation>> {
+        self.cluster.connector.machines.simulation().cloned()
+    }
+
+    /// Executes orders until it is stopped.
+    pub(crate) async fn serve(self) -> Observations {
+        self.cluster.serve(self.orders, self.exits).await
+    }
+}
+
+/// Runs a cluster in real time, and reports to `outcome` whether it has started.
+pub(crate) fn run(
+    launch: Launch,
+    outcome: &mpsc::Sender<Result<StartupInfo, Failure>>,
+) -> Option<Observations> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+    let observations = LocalSet::new().block_on(&runtime, async {
+        match launch.start().await {
+            Ok((started, info)) => {
+                outcome.send(Ok(info)).ok();
+                Some(started.serve().await)
             }
-            Err(failure) => started.send(Err(failure)).ok().and(None),
+            Err(failure) => outcome.send(Err(failure)).ok().and(None),
         }
     });
     runtime.shutdown_background();
@@ -216,6 +264,7 @@ impl Cluster {
             u64::try_from(stall.get().as_millis()).ok().filter(|_| stall.get() >= STALL_THRESHOLD);
         observations.marks.extend(stall_ms.map(|ms| (real::STALL_MS.to_owned(), ms)));
         observations.failure = self.connector.machines.simulation().and_then(|it| it.failure());
+        observations.digest = self.connector.machines.simulation().map(|it| it.digest());
         observations
     }
 

@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::env;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -160,10 +159,7 @@ impl Connector {
     ) -> Result<LaunchSpec, Error> {
         let file = &self.config.file;
         let fill = |script| placeholders::expand(script, file, &self.machines, (machine, subject));
-        // Commands can run `squall` even if it is not installed.
-        let own =
-            env::current_exe().ok().and_then(|path| Some(path.parent()?.display().to_string()));
-        let path = [env::var("PATH").ok(), own].into_iter().flatten().collect::<Vec<_>>().join(":");
+        let path = self.config.search_path();
         let mut env =
             vec![("PATH".to_owned(), path), ("PYTHONUNBUFFERED".to_owned(), "1".to_owned())];
         for (name, value) in file.nodes.get(machine).into_iter().flat_map(|node| &node.env) {

@@ -96,9 +96,10 @@ pub(crate) async fn start(
         links: setting.links.clone(),
         logs: setting.logs.clone(),
     };
-    let (machines, name) = match setting.simulation_dir.clone() {
-        Some(dir) => {
-            let config = SimulationConfig::new(setting.plan.seed, dir, stop::is_requested);
+    let (machines, name) = match setting.simulation.clone() {
+        Some((dir, environment)) => {
+            let config = SimulationConfig::new(setting.plan.seed, dir, stop::is_requested)
+                .with_environment(environment);
             (Machines::simulate(blueprint, config, sender), "simulated")
         }
         None => (Machines::create(blueprint, sender).await, setting.knob.network.name()),
@@ -187,6 +188,10 @@ impl Startup<'_> {
         let mut workload = (config.workload.machine)(&plan);
         let probes = workload.probes();
         let followers = self.await_ready_and_empty(&mut *workload, probes.as_ref()).await?;
+        if let Some(ms) = config.plan.number_knob(squall_world::real::WARM_UP_KNOB) {
+            let warm_up = sleep(std::time::Duration::from_millis(ms));
+            self.wait_with_timeout(u64::MAX, warm_up, || unreachable!("there is no limit")).await?;
+        }
         self.await_leader().await?;
         self.try_check().await?;
         // A check may compare the data with the history, which lacks the witnesses.

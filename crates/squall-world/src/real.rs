@@ -35,6 +35,10 @@ pub const ASSERTIONS: &str = "always assertions";
 pub const FINAL_WRITES: &str = "final writes";
 /// The mark that holds the longest delay of squall's own timers, in ms, if it was a long one.
 pub const STALL_MS: &str = "longest stall in ms";
+/// The mark for how long simulated servers refused the first of the final writes.
+pub const WRITE_DELAY_MS: &str = "delay of writes in ms";
+/// The knob for how long servers get between their first response and the load.
+pub const WARM_UP_KNOB: &str = "warm_up_ms";
 /// The prefix of the mark, followed by an event's id, for a fault that turned out to test nothing.
 pub const IDLE_FAULT_PREFIX: &str = "idle fault ";
 /// The knob that lists the nodes that refused requests while another node served them.
@@ -55,7 +59,8 @@ pub const RESET_FAULT: &str = "reset";
 /// Returns whether squall sets the mark with this name. Any other is a `sometimes` assertion.
 #[must_use]
 pub fn is_reserved_mark(name: &str) -> bool {
-    [PACKETS, AFFECTED, CHECK_RUNS, READ_BACKS, ASSERTIONS, FINAL_WRITES, STALL_MS].contains(&name)
+    [PACKETS, AFFECTED, CHECK_RUNS, READ_BACKS, ASSERTIONS, FINAL_WRITES, STALL_MS, WRITE_DELAY_MS]
+        .contains(&name)
         || name.starts_with(IDLE_FAULT_PREFIX)
 }
 

@@ -268,9 +268,12 @@ fn a_program_with_its_own_clock_gets_real_time_runs() {
         ended.assert_stdout_contains("real time").stderr.contains("using real time"),
         "{ended:?}"
     );
-    let shell = install_echo_node("import subprocess\nsubprocess.Popen(['sleep', '99'])");
+    let shell = install_echo_node(
+        "import ctypes, subprocess\nsubprocess.Popen(['sleep', '99'])\n\
+         ctypes.CDLL(None).msgget(7, 0)",
+    );
     let ended = run(&shell, "hunt echo --bin ./node.py --runs 3");
-    assert!(ended.assert_code(64).stderr.contains("subprocess"), "{ended:?}");
+    assert!(ended.assert_code(64).stderr.contains("cannot be simulated"), "{ended:?}");
 }
 
 #[test]

@@ -44,10 +44,12 @@ fn a_hunt_finds_a_race_and_a_file_that_is_rewritten_in_place() {
 #[test]
 fn an_unsupported_call_is_named() {
     let shell = shell_with_node();
-    fs::write(shell.path("run.sh"), "#!/bin/sh\nmkfifo pipe\n\"$(dirname \"$0\")/ids\"\n").unwrap();
+    let script = "#!/bin/sh\npython3 -I -c 'import ctypes; ctypes.CDLL(None).msgget(7, 0)'\n\
+                  \"$(dirname \"$0\")/ids\"\n";
+    fs::write(shell.path("run.sh"), script).unwrap();
     let refused = run(&shell, "test -w unique-ids --bin ./run.sh --clock virtual");
     assert!(
-        refused.assert_code(64).stderr.contains("it created a named pipe"),
+        refused.assert_code(64).stderr.contains("unsupported system call msgget"),
         "{}",
         refused.stderr
     );

@@ -19,6 +19,7 @@ fn run_program_in_mode(shell: &Shell, line: &str, program: &str, mode: &str) -> 
     run(shell, &format!("{line} --bin {} -- {mode}", path.display()))
 }
 
+const HAS_LAYER: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
 const ECHO: &str = "test echo --node-count 3 --time-limit 2 --rate 2 --seed 1 --clock virtual";
 
 fn assert_deterministic(program: &str) {
@@ -86,8 +87,17 @@ fn assert_skew_affects_wall_clock(program: &str) {
     assert!(!skewed.iter().all(is_in_run), "{skewed:?}");
 }
 
-fn assert_escapes_reported(program: &str) {
+fn assert_escapes_use_the_next_clock(program: &str) {
     let shell = Shell::new();
+    if HAS_LAYER {
+        let hunt = "hunt echo --runs 1 --node-count 1 --time-limit 1 --recovery 0";
+        for (line, mode) in [(ECHO, "socket"), (hunt, "subprocess")] {
+            let ended = run_program_in_mode(&shell, line, program, mode);
+            ended.assert_code(0).assert_stdout_contains("virtual time");
+        }
+        run(&shell, "replay latest").assert_code(0).assert_stdout_contains("identical run");
+        return;
+    }
     for (mode, cause) in [("socket", "socket"), ("subprocess", "subprocess"), ("busy-loop", "busy")]
     {
         let ended = run_program_in_mode(&shell, ECHO, program, mode);
@@ -114,7 +124,7 @@ macro_rules! tests {
             tests!(@ $program $(, $ignore)?; assert_hunts_find_bugs);
             tests!(@ $program $(, $ignore)?; assert_virtual_time_advances);
             tests!(@ $program $(, $ignore)?; assert_skew_affects_wall_clock);
-            tests!(@ $program $(, $ignore)?; assert_escapes_reported);
+            tests!(@ $program $(, $ignore)?; assert_escapes_use_the_next_clock);
         }
     };
     (@ $program:literal $(, $ignore:meta)?; $name:ident) => {
@@ -185,9 +195,60 @@ fn a_plan_from_a_built_in_node_replays_on_a_plain_program() {
 
 #[test]
 fn a_program_that_differs_between_runs_is_not_called_deterministic() {
-    let shell = install_plain_echo("b['uptime'] = __import__('os').stat('.').st_mtime_ns");
+    let shell = install_plain_echo(
+        "with open(__file__ + '.count', 'a') as file: b['count'] = file.write('x') + file.tell()",
+    );
     let ended = run(&shell, &format!("{SHORT_TEST} --bin ./node.py --clock virtual"));
     assert_refused(&ended, "two runs of one seed differed");
+}
+
+#[test]
+fn a_program_that_needs_a_real_socket_is_refused_instead_of_failing() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let connect = format!("__import__('socket').create_connection(('127.0.0.1', {port}))");
+    let shell = install_plain_echo(&format!("if 'echo' in b: {connect}"));
+    assert_refused(
+        &run(&shell, &format!("{SHORT_TEST} --bin ./node.py --clock virtual")),
+        "socket",
+    );
+}
+
+#[test]
+fn a_hunt_gives_a_program_its_peers_and_names_the_files_that_it_ignores() {
+    let shell = install_plain_echo("open('out.log', 'a').write(b.get('node_ids', 'xy')[1])");
+    let ended = run(&shell, "hunt echo --bin ./node.py --node-count 2 --runs 1");
+    ended.assert_code(0).assert_stdout_contains("virtual time").assert_stdout_contains("(out.log)");
+}
+
+#[test]
+fn a_service_ignores_an_error() {
+    let shell = install_plain_echo(
+        "if 'echo' in b: print(json.dumps(dict(src='n0', dest='lin-kv', \
+         body=dict(type='error', code=10, msg_id=1))))",
+    );
+    run(&shell, &format!("{SHORT_TEST} --bin ./node.py --clock virtual")).assert_code(0);
+    assert!(!shell.read("store/latest/trace.jsonl").contains("understood here"));
+}
+
+#[test]
+fn a_hunt_reports_a_node_that_answers_nothing() {
+    let shell = install_plain_echo(
+        "if 'txn' in b and m['dest'] == 'n1': continue\n    \
+         for op in b.get('txn', []): op[2] = vars()[op[1]] = op[2] or vars().get(op[1])",
+    );
+    let hunt = "hunt txn-rw-register --consistency-models read-committed --bin ./node.py --runs 1";
+    let ended = run(&shell, &format!("{hunt} --no-shrink"));
+    ended.assert_code(76).assert_stdout_contains("txn got no reply");
+}
+
+#[test]
+fn a_hunt_warns_about_replicas_that_never_talk() {
+    let shell = install_plain_echo(
+        "for op in b.get('txn', []): op[2] = vars()[op[1]] = op[2] or vars().get(op[1])",
+    );
+    let hunt = "hunt txn-rw-register --consistency-models read-committed --bin ./node.py --runs 1";
+    run(&shell, hunt).assert_code(0).assert_stdout_contains("never sent each other a message");
 }
 
 #[test]
@@ -250,7 +311,11 @@ fn go_source_is_rebuilt_after_a_change_and_its_problems_are_named() {
     edit(r#"msg.Body["echo"]}"#, "7}").unwrap();
     run(&shell, "replay latest").assert_code(1).assert_stdout_contains("the program has changed");
     edit("import (", "import \"C\"\nimport (").unwrap();
-    assert_refused(&test(), "uses cgo");
+    if HAS_LAYER {
+        test().assert_code(0).assert_stdout_contains("virtual time");
+    } else {
+        assert_refused(&test(), "uses cgo");
+    }
     edit("misbehave()\n", "misspelled()\n").unwrap();
     let ended = test();
     assert!(ended.assert_code(69).stderr.contains("undefined: misspelled"), "{ended:?}");

@@ -30,6 +30,13 @@ pub struct ReplayArgs {
     /// the plan].
     #[arg(long, value_name = "FILE")]
     pub(crate) bin: Option<String>,
+    /// Test the servers of this cluster file [default: the plan's file, in the checkout that
+    /// contains the plan].
+    #[arg(long, value_name = "FILE", conflicts_with = "bin")]
+    pub(crate) cluster: Option<String>,
+    /// Write the system calls of this simulated server to NODE-syscalls.log in the store.
+    #[arg(long, value_name = "NODE", conflicts_with = "node")]
+    pub(crate) log_syscalls: Option<String>,
     /// Directory in which runs are saved.
     #[arg(long, default_value = "store", value_name = "DIR")]
     pub(crate) store: String,

@@ -122,6 +122,9 @@ pub struct TestArgs {
     /// that start at their port, if those are free. The run then has no verdict.
     #[arg(long, help_heading = "Real servers", requires = "cluster")]
     pub(crate) keep_ports: bool,
+    /// With --clock virtual, write this node's system calls to NODE-syscalls.log in the store.
+    #[arg(long, value_name = "NODE", help_heading = "Real servers", requires = "cluster")]
+    pub(crate) log_syscalls: Option<String>,
     /// Whether the flags are those of `squall play`.
     #[arg(skip)]
     pub(crate) is_interactive: bool,

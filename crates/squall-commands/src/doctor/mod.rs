@@ -195,10 +195,16 @@ fn check_backends() -> Vec<CheckResult> {
     let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_supports_power_loss());
     let remedy = "use x86-64 Linux; Go source, Python and Node.js nodes do not need it";
     let layer = squall_servers::Simulation::check().map_err(|why| Unavailable { why, remedy });
+    let (power, power_text) = match power {
+        Err(_) if layer.is_ok() => {
+            (Ok(()), "--cluster can discard unsynced writes in virtual time")
+        }
+        power => (power, "--cluster can discard unsynced writes"),
+    };
     let checks = [
         ("simulation", layer, "--clock virtual can run any program or server"),
         (Backend::Namespaces.name(), namespaces, "--cluster can run any server"),
-        ("power", power, "--cluster can discard unsynced writes"),
+        ("power", power, power_text),
         (Backend::Compose.name(), Backend::Compose.check(), "--cluster can run Compose files"),
         (Backend::Proxies.name(), Backend::Proxies.check(), "--cluster can use loopback proxies"),
     ];

@@ -84,7 +84,9 @@ fn search_servers(args: &HuntArgs, request: &mut HuntRequest) -> Result<HuntOutc
     if cluster.is_simulated {
         match simulated::search(request, &cluster)? {
             Ok(outcome) => return Ok(outcome),
-            Err(why) if args.test.clock == "virtual" => return Err(simulation::impossible(&why)),
+            Err(why) if args.test.clock == "virtual" => {
+                return Err(simulation::explain_obstacle(&why));
+            }
             Err(why) => reason = Some(why),
         }
         let mut args = args.clone();

@@ -38,6 +38,9 @@ pub(super) struct HuntScope {
     pub(super) has_servers: bool,
     /// Whether restarts were left out because the program stores nothing.
     pub(super) lacks_restarts: bool,
+    /// The files that did not count as stored data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) ignored_files: Vec<String>,
     /// The faults of real servers that are not tried, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) left_out: Vec<(String, String)>,
@@ -52,6 +55,7 @@ impl HuntScope {
         Self {
             has_program: request.test.settings.has_program(),
             lacks_restarts: !hunt.stores_data() && !request.has_explicit_faults(),
+            ignored_files: hunt.ignored_files().to_vec(),
             ..Self::for_servers(request, &hunt.calibration_plan(), &faults)
         }
     }
@@ -66,6 +70,7 @@ impl HuntScope {
             has_program: false,
             has_servers: plan.has_servers(),
             lacks_restarts: false,
+            ignored_files: Vec::new(),
             left_out: request.test.cluster.iter().flat_map(|it| it.left_out.clone()).collect(),
             asked: request.budget.is_none().then(|| request.runs.end - request.runs.start),
             shard: request.shard,
@@ -184,6 +189,7 @@ impl HuntOutcome {
             "real_time": self.stress, "untried": Vec::from_iter(untried.iter().map(|it| it.0)),
             "untried_because": BTreeMap::from_iter(explained.copied()),
             "read_data": tally.has_read_data,
+            "peer_messages": tally.has_peer_messages,
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
             "runs": Vec::from_iter(self.finding.iter().map(|finding| &finding.dir)),
         });
@@ -273,12 +279,12 @@ impl HuntOutcome {
             write_row(if index == 0 { "not tried" } else { "" }, &escape_for_display(&text), out);
         }
         if self.scope.lacks_restarts {
-            write_row(
-                "",
-                "no restarts, because the node stores nothing in SQUALL_DATA; to \
-                 force them, list kill in --nemesis",
-                out,
-            );
+            let why = match &self.scope.ignored_files[..] {
+                [] => "the node stores nothing in SQUALL_DATA".to_owned(),
+                names => format!("the node's files look like debug logs ({})", names.join(", ")),
+            };
+            let text = format!("no restarts, because {why}; to force them, list kill in --nemesis");
+            write_row("", &escape_for_display(&text), out);
         }
     }
 
@@ -323,6 +329,10 @@ impl HuntOutcome {
         }
         if tally.has_read_data == Some(false) && self.finding.is_none() {
             let text = "no read ever returned a written value; does the node store its writes?";
+            write_row("warning", text, out);
+        }
+        if tally.has_peer_messages == Some(false) && self.finding.is_none() {
+            let text = "the nodes never sent each other a message, so no write was replicated";
             write_row("warning", text, out);
         }
         for line in tally.warnings.to_lines("run") {

@@ -19,7 +19,7 @@ use super::report::{self, HuntOutcome, HuntScope};
 use super::request::HuntRequest;
 use super::servers::{fails_alike, plan_for_run};
 use crate::servers::Cluster;
-use crate::servers::simulation::{Scratch, find_obstacle, run_and_check};
+use crate::servers::simulation::{ENVIRONMENT_KNOB, Scratch, find_obstacle, run_and_check};
 
 /// The number of runs with an unknown verdict that are saved. The rest are only counted.
 const UNDECIDED_MAX: usize = 3;
@@ -42,7 +42,7 @@ pub(super) fn search(
     cluster: &Cluster,
 ) -> Result<Result<HuntOutcome, String>, Failure> {
     let (first, _scratch) = (plan_for_run(request, cluster, 0), Scratch::shared()?);
-    if let Some(why) = find_obstacle(first.clone()) {
+    if let Some(why) = find_obstacle(cluster, first.clone()) {
         return Ok(Err(why));
     }
     let mut outcome = HuntOutcome::new(HuntScope::for_servers(request, &first, &cluster.faults));
@@ -94,7 +94,9 @@ pub(super) fn search(
 /// Returns the most recent finding of an earlier hunt that still fails, if any.
 fn recheck_saved_findings(request: &HuntRequest) -> Option<(Run, FindingOrigin)> {
     let saved = request.budget.map(|_| finding::list_saved_findings(request)).unwrap_or_default();
-    saved.into_iter().take_while(|_| !stop::is_requested()).find_map(|(dir, plan)| {
+    saved.into_iter().take_while(|_| !stop::is_requested()).find_map(|(dir, mut plan)| {
+        // A hunt tests the servers as they are configured now.
+        plan.knobs.remove(ENVIRONMENT_KNOB);
         let run = run_and_check(plan).ok().filter(|(_, checked)| has_failed(checked))?;
         Some((run, FindingOrigin::Saved(dir)))
     })

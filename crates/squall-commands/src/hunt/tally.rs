@@ -23,6 +23,9 @@ pub(super) struct HuntTally {
     /// Whether any read returned a written value, or `None` if no read succeeded.
     #[serde(default)]
     pub(super) has_read_data: Option<bool>,
+    /// Whether any replica sent a message, or `None` if no run had several.
+    #[serde(default)]
+    pub(super) has_peer_messages: Option<bool>,
     pub(super) warnings: Warnings,
     /// The number of runs that failed only with the default recovery time.
     pub(super) slow_recoveries: u64,
@@ -45,6 +48,7 @@ impl HuntTally {
             goals: goals.collect(),
             functions: run.functions.clone(),
             has_read_data: run.has_read_data,
+            has_peer_messages: run.has_peer_messages,
             warnings,
             slow_recoveries: (run.doubt == Some(DismissalReason::SlowRecovery)).into(),
             not_reproduced: (run.doubt == Some(DismissalReason::NotReproduced)).into(),
@@ -64,6 +68,7 @@ impl HuntTally {
         self.sizes.extend(later.sizes);
         self.operations += later.operations;
         self.has_read_data = self.has_read_data.max(later.has_read_data);
+        self.has_peer_messages = self.has_peer_messages.max(later.has_peer_messages);
         self.warnings.merge(later.warnings);
         self.slow_recoveries += later.slow_recoveries;
         self.not_reproduced += later.not_reproduced;

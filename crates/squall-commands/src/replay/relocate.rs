@@ -1,11 +1,16 @@
-//! Points a saved plan at the programs in the checkout that contains the plan.
+//! Points a saved plan at the programs or the cluster file in the checkout that contains the plan.
 //!
 //! A plan refers to its programs by absolute paths into the checkout where it was recorded.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_world::Plan;
+use squall_world::real::CLUSTER;
+
+use crate::cli::ReplayArgs;
 
 /// Knobs that may contain paths.
 const PATH_KNOBS: [&str; 4] = ["bin", "bins", "args", "node_cwd"];
@@ -18,8 +23,9 @@ pub(super) fn relocate_plan_paths(plan: &mut Plan, file: &Path, is_of_run: bool)
         return Vec::new();
     };
     let mut moved = Vec::new();
-    let knobs = plan.knobs.iter_mut().filter(|(name, _)| PATH_KNOBS.contains(&name.as_str()));
-    let values = knobs.flat_map(|(_, value)| match value {
+    let values = plan.knobs.iter_mut().flat_map(|(name, value)| match value {
+        value if name == CLUSTER => Vec::from_iter(value.get_mut("file")),
+        _ if !PATH_KNOBS.contains(&name.as_str()) => Vec::new(),
         Value::Array(list) => list.iter_mut().collect(),
         Value::Object(map) => map.values_mut().collect(),
         value => vec![value],
@@ -37,6 +43,44 @@ pub(super) fn relocate_plan_paths(plan: &mut Plan, file: &Path, is_of_run: bool)
     moved
 }
 
+/// Points a plan of servers at the cluster file that the user means, if that has been renamed or
+/// the plan lies in no checkout. A plan in a checkout never tests another one.
+pub(super) fn select_cluster_file(
+    plan: &mut Plan,
+    args: &ReplayArgs,
+    file: &Path,
+) -> Result<(), Failure> {
+    let Some(knob) = plan.knobs.get_mut(CLUSTER).and_then(|knob| knob.get_mut("file")) else {
+        let misused = Failure::usage("--cluster applies only to a plan of real servers");
+        return args.cluster.as_ref().map_or(Ok(()), |_| Err(misused));
+    };
+    let old = PathBuf::from(knob.as_str().unwrap_or_default());
+    let file = file.canonicalize()?;
+    let cwd = std::env::current_dir()?;
+    // A run may have been saved in the store of any checkout, but a plan is committed on purpose.
+    let is_of_run = file.with_file_name("results.json").exists();
+    let new = if let Some(chosen) = &args.cluster {
+        std::path::absolute(chosen)?
+    } else if !old.exists() || !is_of_run && is_in_other_checkout(&old.to_string_lossy(), &file) {
+        let beside = old.file_name().map(|name| file.with_file_name(name)).filter(|it| it.exists());
+        let near = || find_relocated_path(&old, &cwd, false).filter(|it| *it != old);
+        beside.or_else(near).ok_or_else(|| {
+            Failure::no_input(format!(
+                "the plan's cluster file, {}, is not in this project; try: --cluster FILE",
+                escape_for_display(&old.to_string_lossy())
+            ))
+        })?
+    } else if repository_root(&file).is_none() && is_in_other_checkout(&old.to_string_lossy(), &cwd)
+    {
+        find_relocated_path(&old, &cwd, false).unwrap_or(old)
+    } else {
+        return Ok(());
+    };
+    print_stderr(&format!("squall: using {}", escape_for_display(&new.to_string_lossy())));
+    *knob = new.to_string_lossy().into();
+    Ok(())
+}
+
 /// Finds the file that corresponds to `old` in the checkout that contains `home`.
 fn find_relocated_path(old: &Path, home: &Path, is_of_run: bool) -> Option<PathBuf> {
     let root = repository_root(home);
@@ -44,7 +88,7 @@ fn find_relocated_path(old: &Path, home: &Path, is_of_run: bool) -> Option<PathB
         return Some(root.join(old.strip_prefix(old_root).ok()?)).filter(|new| new.exists());
     }
     if is_of_run && old.exists() {
-        return None;
+        return find_in_copied_project(old, home);
     }
     // Unless both paths are in repositories, use the nearest ancestor directory in which a suffix
     // of the old path exists.
@@ -55,6 +99,15 @@ fn find_relocated_path(old: &Path, home: &Path, is_of_run: bool) -> Option<PathB
     dirs.flat_map(|dir| ends.iter().map(|end| dir.join(end))).find(|new| new.exists())
 }
 
+/// Finds the counterpart of `old` if the run in `home` is a copy of one next to `old`.
+fn find_in_copied_project(old: &Path, home: &Path) -> Option<PathBuf> {
+    home.ancestors().skip(1).find_map(|new_root| {
+        let run = home.strip_prefix(new_root).ok()?;
+        let old_root = old.ancestors().find(|dir| dir.join(run).join("plan.json").exists())?;
+        Some(new_root.join(old.strip_prefix(old_root).ok()?)).filter(|new| new.exists())
+    })
+}
+
 /// Returns whether a program and the plan in `file` are in different Git checkouts.
 pub(super) fn is_in_other_checkout(program: &str, file: &Path) -> bool {
     let root = |path: &Path| Some(repository_root(&path.canonicalize().ok()?)?.to_owned());
@@ -62,6 +115,6 @@ pub(super) fn is_in_other_checkout(program: &str, file: &Path) -> bool {
 }
 
 /// Returns the root of the Git checkout that contains `path`.
-fn repository_root(path: &Path) -> Option<&Path> {
+pub(crate) fn repository_root(path: &Path) -> Option<&Path> {
     path.ancestors().find(|dir| dir.join(".git").exists())
 }

@@ -23,6 +23,10 @@ pub(super) fn configure_shims(plan: &mut Plan, is_replaced: bool) -> Result<(), 
     if !needs_shims && !plan.knobs.contains_key(shim::SHIM_KNOB) {
         return Ok(());
     }
+    if plan.knobs.contains_key(shim::LAYER_KNOB) && programs.can_use_layer()? {
+        return Ok(());
+    }
+    plan.knobs.remove(shim::LAYER_KNOB);
     match programs.shim_incompatibility()? {
         None => drop(plan.knobs.insert(shim::SHIM_KNOB.to_owned(), true.into())),
         Some(why) => {
@@ -36,14 +40,16 @@ pub(super) fn configure_shims(plan: &mut Plan, is_replaced: bool) -> Result<(), 
     Ok(())
 }
 
-/// Gives shims to programs that have turned out to use their own clocks. Returns `false` if they
-/// have them already, or cannot have any.
+/// Gives shims to programs that have turned out to use their own clocks, or the system-call layer
+/// if they have shims already. Returns `false` if only real time is left.
 pub(super) fn add_shims(plan: &mut Plan) -> Result<bool, Failure> {
     let programs = Programs::from_plan(plan);
-    let is_possible = !plan.knobs.contains_key(shim::SHIM_KNOB)
-        && programs.may_load_shims()
-        && programs.shim_incompatibility()?.is_none();
-    plan.knobs.extend(is_possible.then(|| (shim::SHIM_KNOB.to_owned(), true.into())));
+    let (knob, is_possible) = if plan.knobs.contains_key(shim::SHIM_KNOB) {
+        (shim::LAYER_KNOB, !plan.knobs.contains_key(shim::LAYER_KNOB) && programs.can_use_layer()?)
+    } else {
+        (shim::SHIM_KNOB, programs.may_load_shims() && programs.shim_incompatibility()?.is_none())
+    };
+    plan.knobs.extend(is_possible.then(|| (knob.to_owned(), true.into())));
     Ok(is_possible)
 }
 

@@ -10,7 +10,7 @@ pub(crate) mod simulation;
 mod variations;
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use serde_json::json;
 use squall_config::Entry;
@@ -21,7 +21,7 @@ use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
 use squall_workload::operations::OPERATIONS;
 use squall_world::faults::Family;
-use squall_world::real::CLUSTER;
+use squall_world::real::{CLUSTER, WARM_UP_KNOB};
 use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
 
 use self::faults::{CustomFaults, LEADER_SUFFIX, SIMULATED_FAULTS, TORN_WRITE, family};
@@ -38,6 +38,8 @@ const DEFAULTS: [(&str, &str); 6] = [
     ("init_timeout", "30"),
     ("rpc_timeout", "2"),
 ];
+
+const COMPOSE_OBSTACLE: &str = "the containers of a Compose file cannot be simulated";
 
 /// The default number of clients is at least this, so that even a single server sees races.
 const CLIENTS_MIN: u64 = 5;
@@ -63,6 +65,8 @@ pub(crate) struct Cluster {
     pub(crate) is_simulated: bool,
     /// The reason why they cannot, if one is known without a trial run.
     pub(crate) real_time_reason: Option<String>,
+    /// How long they serve only reads after their start, if a trial run has shown that they do.
+    warm_up_ms: Arc<OnceLock<u64>>,
 }
 
 /// A flag's value, which the file may supply if the user has not.
@@ -113,6 +117,7 @@ impl Cluster {
         parse: SettingsParser,
     ) -> Result<(Self, Settings), Failure> {
         let path = std::path::absolute(path)?;
+        check_flags(&path, args)?;
         let workload = workload_from_args(args)?;
         let file =
             ClusterFile::read(&path, Overrides { workload, client: args.client.as_deref() })?;
@@ -171,6 +176,7 @@ impl Cluster {
             is_application: file.has_check() || !operations.is_empty(),
             is_simulated,
             real_time_reason,
+            warm_up_ms: Arc::default(),
             is_rate_free: !has_rate,
             varies_rate: !has_rate && !operations.is_empty(),
         };
@@ -238,9 +244,22 @@ impl Cluster {
         plan.knobs.remove("bin");
         plan.clock = if self.is_simulated { ClockKind::Virtual } else { plan.clock };
         plan.knobs.insert(CLUSTER.to_owned(), json!(self.knob));
+        plan.knobs.extend(self.warm_up_ms.get().map(|ms| (WARM_UP_KNOB.to_owned(), json!(ms))));
         self.custom_faults.fill_in_events(&mut plan, &self.faults);
         if self.schedule.events.is_empty() { plan } else { self.schedule.clone().apply_to(plan) }
     }
+}
+
+/// Rejects the flags that cannot work, before a Compose file would ask for Docker.
+fn check_flags(path: &Path, args: &TestArgs) -> Result<(), Failure> {
+    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+    if args.clock == "virtual" && (extension == "yaml" || extension == "yml") {
+        return Err(simulation::impossible(COMPOSE_OBSTACLE));
+    }
+    if args.log_syscalls.is_some() && (args.is_hunt || args.is_interactive) {
+        return Err(Failure::usage("--log-syscalls requires squall test or squall replay"));
+    }
+    Ok(())
 }
 
 /// Returns the workload that the command line names, if any.
@@ -281,9 +300,7 @@ fn select_backend(
 ) -> Result<(Backend, bool, Option<String>), Failure> {
     let requested = args.network.as_deref().map(parse_backend).transpose()?.flatten();
     let obstacle = match requested {
-        _ if file.is_compose() => {
-            Some("the containers of a Compose file run in real time".to_owned())
-        }
+        _ if file.is_compose() => Some(COMPOSE_OBSTACLE.to_owned()),
         Some(backend) => Some(format!("--network {} runs in real time", backend.name())),
         None if args.is_interactive => Some("squall play runs servers in real time".to_owned()),
         None => Simulation::check().err(),

@@ -86,7 +86,10 @@ impl DecidingRun {
             Err(failure) if failure.code() == ENVIRONMENT => Err(failure.into_text()),
             Err(failure) => return Err(failure),
             Ok(run) if run.judged.word == RunVerdict::Held => Ok(run),
-            Ok(run) => find_obstacle(request.generate_plan(seed)).map_or(Ok(run), Err),
+            Ok(run) => {
+                let trial = |cluster| find_obstacle(cluster, request.generate_plan(seed));
+                request.cluster.as_ref().and_then(trial).map_or(Ok(run), Err)
+            }
         })
     }
 
@@ -100,6 +103,8 @@ impl DecidingRun {
             let mut plan = Plan { clock, ..plan.clone() };
             plan.knobs
                 .extend(request.timing.has_shims.then(|| (shim::SHIM_KNOB.into(), true.into())));
+            plan.knobs
+                .extend(request.timing.uses_layer.then(|| (shim::LAYER_KNOB.into(), true.into())));
             plan
         })
     }

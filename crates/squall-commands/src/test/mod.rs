@@ -84,12 +84,17 @@ fn run_request(args: &TestArgs, mut request: TestRequest) -> Result<u8, Failure>
     }
     request.warn_about_nearby_node();
     stop::install_handler();
+    if let Some(node) = &args.log_syscalls {
+        let seed = *request.seed.get_or_insert_with(random_seed);
+        simulation::log_system_calls(request.generate_plan(seed), node, &request.store)?;
+    }
     if request.cluster.is_none() {
         request.timing = request.select_clock(&args.clock, RunPurpose::Test)?;
     } else if request.is_simulated_cluster()
-        && let Some(why) = simulation::find_obstacle(request.generate_plan(0))
+        && let Some(cluster) = &request.cluster
+        && let Some(why) = simulation::find_obstacle(cluster, request.generate_plan(0))
     {
-        return Err(simulation::impossible(&why));
+        return Err(simulation::explain_obstacle(&why));
     }
     if stop::is_requested() {
         return Ok(INTERRUPTED);
@@ -214,8 +219,10 @@ pub(crate) fn execute_plan(
     let begun = now();
     run_dir.write_plan(plan)?;
     let trace = Some(MessageLogger::wrap(run_dir.create_trace()?, loud));
+    let mut files_read = None;
     let report = if plan.has_servers() && plan.clock == ClockKind::Virtual {
-        let report = simulation::run(plan, trace, Some(&run_dir.node_log_dir()?))?;
+        let (report, files) = simulation::run(plan, trace, Some(&run_dir.node_log_dir()?))?;
+        files_read = Some(files).filter(|_| !stop::is_requested());
         run_dir.write_plan(plan)?;
         report
     } else if plan.has_servers() {
@@ -238,6 +245,10 @@ pub(crate) fn execute_plan(
         )));
     }
     let checked = check_run(plan, report);
+    if let Some(files) = files_read {
+        simulation::Recording::add_to(Arc::make_mut(plan), &checked, files);
+        run_dir.write_plan(plan)?;
+    }
     run_dir.finish(&checked)?;
     if let Some(typed) = CommandLine::current() {
         let line = typed.with_flag("--seed", &format!("0x{:x}", plan.seed)).to_line();

@@ -1,7 +1,7 @@
 //! Open files, and the descriptors that refer to them.
 //!
 //! All descriptor numbers are the model's. A real file has a second, real number, which is valid in
-//! every process that has a descriptor for the file.
+//! every process of the machine, because they share one table of real descriptors.
 
 mod control;
 mod transfer;
@@ -9,16 +9,18 @@ mod transfer;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use crate::Args;
 use crate::abi::{EBADF, EINVAL, EMFILE, O_CLOEXEC, O_NONBLOCK, O_RDWR};
-use crate::calls::{Caller, Outcome, fail, require};
+use crate::calls::{Caller, Outcome, require};
 use crate::disk::RealFile;
+use crate::disk::fifo::FifoEnd;
+use crate::disk::inotify::Inotify;
 use crate::kernel::Kernel;
 use crate::net::datagram::Datagrams;
 use crate::net::listener::Listener;
 use crate::net::socket::Socket;
 use crate::net::stream::Stream;
 use crate::readiness::epoll::Epoll;
-use crate::{Args, Call};
 
 /// The limit on a process's descriptors. Further ones fail with `EMFILE`.
 pub(crate) const DESCRIPTORS_MAX: u32 = 16_384;
@@ -34,6 +36,8 @@ pub(crate) enum Object {
     Stream(Stream),
     Listener(Listener),
     Datagrams(Datagrams),
+    Fifo(FifoEnd),
+    Inotify(Inotify),
     Epoll(Epoll),
     /// An `eventfd`.
     Counter {
@@ -55,6 +59,9 @@ pub(crate) struct File {
     pub(crate) socket: Option<Socket>,
     /// The access mode and the status flags.
     pub(crate) flags: u64,
+    /// The process that gets `SIGIO`, or the negated group.
+    pub(crate) owner: i32,
+    /// The number of descriptors, mappings and messages that refer to it.
     pub(crate) references: u32,
     /// The epoll files that watch it, each with the descriptor under which it was added.
     pub(crate) watchers: Vec<(FileId, u32)>,
@@ -89,7 +96,8 @@ impl Kernel {
 
     pub(crate) fn create_file(&mut self, object: Object, flags: u64) -> FileId {
         let (id, flags) = (self.new_id(), flags & !O_CLOEXEC);
-        let file = File { object, socket: None, flags, references: 0, watchers: Vec::new() };
+        let file =
+            File { object, socket: None, flags, owner: 0, references: 0, watchers: Vec::new() };
         self.files.open.insert(id, file);
         self.files.changes += 1;
         id
@@ -101,6 +109,7 @@ impl Kernel {
 
     /// Drops one reference to a file.
     pub(crate) fn release(&mut self, id: FileId) {
+        assert!(self.file(id).references > 0, "each reference is released once");
         self.file(id).references -= 1;
         if self.file(id).references == 0 {
             self.destroy(id);
@@ -113,7 +122,9 @@ impl Kernel {
         self.timers.remove(&id);
         self.stop_watching(id, &file);
         match file.object {
-            Object::Real(real) => self.close_real(id, &real),
+            Object::Real(real) => self.close_real(id, real, file.flags),
+            Object::Fifo(end) => self.close_fifo(id, &end),
+            Object::Inotify(_) => self.close_inotify(id),
             Object::Stream(stream) => self.close_stream(&stream, file.socket.as_ref()),
             Object::Listener(listener) => self.close_listener(listener),
             _ => {}
@@ -142,13 +153,20 @@ impl Caller<'_> {
         self.install_from(0, file, flags)
     }
 
-    fn install_from(&mut self, lowest: u32, file: FileId, flags: u64) -> Outcome {
+    /// Returns the first unused descriptor from `lowest` on.
+    pub(crate) fn free_descriptor(&mut self, lowest: u32) -> Outcome<u32> {
         let used = self.process().descriptors.range(lowest..).zip(lowest..);
         let fd = lowest + used.take_while(|((used, _), fd)| *used == fd).count() as u32;
+        require(fd < self.process().limits.descriptors(), EMFILE).map(|()| fd)
+    }
+
+    fn install_from(&mut self, lowest: u32, file: FileId, flags: u64) -> Outcome {
+        let fd = self.free_descriptor(lowest).inspect_err(|_| {
+            if self.kernel.file(file).references == 0 {
+                self.kernel.destroy(file);
+            }
+        })?;
         self.install_at(fd, file, flags);
-        if fd >= DESCRIPTORS_MAX {
-            return self.remove_descriptor(fd).and(fail(EMFILE));
-        }
         Ok(fd.into())
     }
 
@@ -166,14 +184,12 @@ impl Caller<'_> {
         Ok(0)
     }
 
-    /// Drops a descriptor's reference, and the real descriptor with the last one in this process.
+    /// Drops a descriptor's reference, and the process's locks on its file.
     fn release(&mut self, id: FileId) {
         if let Object::Real(real) = &self.kernel.file(id).object {
             let fd = real.fd;
             self.is_free = !real.is_private();
-            if self.process().descriptors.values().all(|other| other.file != id) {
-                self.forward(Call::Close, [fd]).ok();
-            }
+            self.unlock_on_close(fd);
         }
         self.kernel.release(id);
     }
@@ -206,7 +222,7 @@ impl Caller<'_> {
 
     pub(crate) fn dup3(&mut self, [old, new, flags, ..]: Args) -> Outcome {
         require(old as u32 != new as u32, EINVAL)?;
-        require((new as u32) < DESCRIPTORS_MAX, EBADF)?;
+        require((new as u32) < self.process().limits.descriptors(), EBADF)?;
         let file = self.lookup(old)?;
         self.install_at(new as u32, file, flags);
         Ok((new as u32).into())

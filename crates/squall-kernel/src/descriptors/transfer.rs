@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 
 use super::{FileId, Object};
 use crate::abi::{
-    EAGAIN, EBADF, EINVAL, ENOTCONN, EPIPE, ESPIPE, MSG_DONTWAIT, O_ACCMODE, O_WRONLY, POLLERR,
-    POLLHUP, READABLE, SEEK_CUR, SO_RCVTIMEO, SO_SNDTIMEO, WRITABLE,
+    EAGAIN, EBADF, EINVAL, ENOTCONN, EOPNOTSUPP, EPIPE, ESPIPE, MSG_DONTWAIT, O_ACCMODE, O_WRONLY,
+    POLLERR, POLLHUP, READABLE, RWF_ALL, SEEK_CUR, SO_RCVTIMEO, SO_SNDTIMEO, WRITABLE,
 };
 use crate::calls::{Caller, Outcome, fail, require};
 use crate::memory::{Buffers, number, words};
@@ -53,6 +53,23 @@ impl Caller<'_> {
         self.write_from(fd, &buffers, Some(offset))
     }
 
+    /// All data is cached, so no flag changes a read. An offset of -1 is the current position.
+    pub(crate) fn preadv2(&mut self, [fd, vector, count, offset, _, flags]: Args) -> Outcome {
+        require(flags & !RWF_ALL == 0 && (flags == 0 || self.real_fd(fd).is_ok()), EOPNOTSUPP)?;
+        let buffers = self.load_buffers(vector, count)?;
+        self.read_into(fd, &buffers, (offset != u64::MAX).then_some(offset))
+    }
+
+    pub(crate) fn pwritev2(&mut self, [fd, vector, count, offset, _, flags]: Args) -> Outcome {
+        let buffers = self.load_buffers(vector, count)?;
+        let offset = (offset != u64::MAX).then_some(offset);
+        match self.file_of(fd)?.object {
+            Object::Real(_) => self.write_real(fd, &buffers, offset, flags),
+            _ if flags == 0 => self.write_from(fd, &buffers, offset),
+            _ => fail(EOPNOTSUPP),
+        }
+    }
+
     fn read_into(&mut self, fd: u64, buffers: &Buffers, offset: Option<u64>) -> Outcome {
         let (id, length) = (self.lookup(fd)?, buffers.len());
         let file = self.kernel.file(id);
@@ -68,7 +85,13 @@ impl Caller<'_> {
             Object::Stream(_) | Object::Listener(_) | Object::Datagrams(_) if length == 0 => {
                 return Ok(0);
             }
-            Object::Stream(_) => return self.read_stream(id, buffers, 0),
+            Object::Stream(_) => {
+                let received = self.read_stream(id, buffers, 0)?;
+                self.kernel.release_all(&received.files);
+                return Ok(received.count);
+            }
+            &mut Object::Fifo(end) => return self.read_fifo(id, &end, buffers),
+            Object::Inotify(_) => return self.read_events(id, buffers),
             Object::Datagrams(_) => return self.read_datagram(id, buffers, 0).map(|it| it.count),
             Object::Listener(_) => return fail(ENOTCONN),
             Object::Signals(set) => {
@@ -96,7 +119,7 @@ impl Caller<'_> {
         let (id, length) = (self.lookup(fd)?, buffers.len());
         let file = self.kernel.file(id);
         match file.object {
-            Object::Real(_) => self.write_real(fd, buffers, offset),
+            Object::Real(_) => self.write_real(fd, buffers, offset, 0),
             Object::Random => Ok(length),
             Object::Log(command) => {
                 let bytes = self.gather(buffers, 0, length)?;
@@ -105,7 +128,9 @@ impl Caller<'_> {
             }
             _ if offset.is_some() => fail(ESPIPE),
             _ if file.flags & O_ACCMODE == 0 => fail(EBADF),
-            Object::Stream(_) => self.write_stream(id, buffers, 0),
+            Object::Stream(_) => self.write_stream(id, buffers, 0, &[]),
+            Object::Fifo(end) => self.write_fifo(id, &end, buffers),
+            Object::Inotify(_) => fail(EBADF),
             Object::Datagrams(_) => self.write_datagram(id, buffers, None),
             Object::Listener(_) => self.fail_write(EPIPE, 0),
             Object::Counter { value, is_semaphore } => {

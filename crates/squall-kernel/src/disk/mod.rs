@@ -4,7 +4,11 @@
 //! and get inode numbers, times and a listing order from the model. All other files are *installed*
 //! ones, which are assumed not to change.
 
+pub(crate) mod asynchronous;
 mod checkpoints;
+pub(crate) mod fifo;
+pub(crate) mod inotify;
+pub(crate) mod locks;
 mod names;
 mod open_files;
 mod paths;
@@ -15,11 +19,22 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::vec::Vec;
 
+use self::fifo::Fifo;
+use self::inotify::{IN_CLOSE_NOWRITE, IN_CLOSE_WRITE, Watch};
+use self::locks::{Lock, LockOwner};
 use self::paths::Area;
+use crate::abi::{O_ACCMODE, O_DIRECT, O_SYNC};
 use crate::calls::Caller;
-use crate::descriptors::FileId;
+use crate::descriptors::{FileId, Object};
 use crate::kernel::Kernel;
-use crate::{DiskEvent, Frame};
+use crate::{Call, DiskEvent, Frame};
+
+/// The flags of a file that the model implements. On the real file, they would only cost time.
+pub(crate) const MODELED_FLAGS: u64 = O_SYNC | O_DIRECT;
+
+/// A file's real device and inode numbers. They differ between runs, so they are only compared for
+/// equality.
+pub(crate) type InodeKey = [u64; 2];
 
 #[derive(Default)]
 pub(crate) struct Disk {
@@ -31,12 +46,22 @@ pub(crate) struct Disk {
     /// The number of operations until the machine stops, and the kinds that count.
     countdown: (u64, u32),
     pub(crate) stalls_syncs: bool,
+    /// The files whose real descriptors have yet to be closed, each with its flags.
+    closing: Vec<(RealFile, u64)>,
+    locks: Vec<Lock>,
+    fifos: Vec<Fifo>,
+    /// Whether a program has tried to create a named pipe among the installed files.
+    has_installed_fifos: bool,
+    watches: Vec<Watch>,
+    /// The number that has connected the two inotify events of the last rename.
+    last_cookie: u32,
 }
 
 #[derive(Clone, Copy)]
 struct Inode {
     number: u64,
     modified: u64,
+    accessed: Option<u64>,
 }
 
 pub(crate) struct RealFile {
@@ -73,13 +98,18 @@ impl Disk {
     /// Ends all faults. After a power loss, squall replaces the real files.
     pub(crate) fn reset(&mut self, loses_power: bool) {
         (self.countdown, self.stalls_syncs) = ((0, 0), false);
+        assert!(self.locks.is_empty(), "locks end with their owners");
         self.inodes.retain(|_, _| !loses_power);
+    }
+
+    pub(crate) fn restore_inode(&mut self, real: u64, number: u64, modified: u64) {
+        self.inodes.insert(real, Inode { number, modified, accessed: None });
     }
 
     fn inode(&mut self, real: u64) -> &mut Inode {
         self.inodes.entry(real).or_insert_with(|| {
             self.last_inode += 1;
-            Inode { number: self.last_inode + 1, modified: self.last_change }
+            Inode { number: self.last_inode + 1, modified: self.last_change, accessed: None }
         })
     }
 }
@@ -91,17 +121,46 @@ impl Kernel {
         }
     }
 
-    pub(crate) fn close_real(&mut self, file: FileId, real: &RealFile) {
+    pub(crate) fn report_data(&mut self, event: DiskEvent) {
+        self.report_disk(Area::Data, || event);
+    }
+
+    /// Returns the path of an open file, if it is in the data directory.
+    pub(crate) fn data_path(&mut self, id: FileId) -> Option<Vec<u8>> {
+        match &self.file(id).object {
+            Object::Real(RealFile { area: Area::Data, path, .. }) => Some(path.clone()),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn close_real(&mut self, file: FileId, real: RealFile, flags: u64) {
         self.report_disk(real.area, || DiskEvent::Close { file });
+        self.release_locks(LockOwner::File(file), None);
+        self.disk.closing.push((real, flags));
     }
 
     fn touch(&mut self, real_inode: u64) {
         self.disk.last_change = self.clock.wall();
-        self.disk.inode(real_inode).modified = self.clock.wall();
+        self.set_modified(real_inode, self.clock.wall());
+    }
+
+    fn set_modified(&mut self, real_inode: u64, modified: u64) {
+        let inode = self.disk.inode(real_inode);
+        inode.modified = modified;
+        let inode = inode.number;
+        self.report_data(DiskEvent::Touch { inode, modified });
     }
 }
 
 impl Caller<'_> {
+    pub(crate) fn close_real_files(&mut self) {
+        while let Some((file, flags)) = self.kernel.disk.closing.pop() {
+            let event = if flags & O_ACCMODE == 0 { IN_CLOSE_NOWRITE } else { IN_CLOSE_WRITE };
+            self.publish_for_file(&file, event);
+            self.forward(Call::Close, [file.fd]).ok();
+        }
+    }
+
     /// Counts a completed change to a file, and stops the machine if squall waits for this one.
     fn count_operation(&mut self, kind: Operation, verb: &str, path: &[u8]) {
         let (left, kinds) = &mut self.kernel.disk.countdown;

@@ -2,13 +2,14 @@
 
 use alloc::vec::Vec;
 
+use super::inotify::{IN_ACCESS, IN_MODIFY};
 use super::paths::Area;
 use super::{Operation, RealFile};
 use crate::abi::{
-    EACCES, EAGAIN, EINVAL, ENODEV, EOPNOTSUPP, ESPIPE, MILLISECOND, O_ACCMODE, O_APPEND,
-    O_CLOEXEC, O_DSYNC, O_RDWR, SEEK_CUR,
+    EAGAIN, EBADF, EINVAL, EOPNOTSUPP, ESPIPE, MILLISECOND, O_APPEND, O_CLOEXEC, O_DIRECT, O_DSYNC,
+    O_PATH, O_RDWR, RWF_ALL, RWF_APPEND, RWF_DSYNC, RWF_SYNC, SEEK_CUR,
 };
-use crate::calls::{Caller, Outcome, Stop, fail};
+use crate::calls::{Caller, Outcome, Stop, fail, require};
 use crate::descriptors::Object;
 use crate::memory::Buffers;
 use crate::scheduler::Wait;
@@ -16,12 +17,10 @@ use crate::{Arg, Args, Call, DiskEvent, Frame, NEVER};
 
 /// The time that a sync takes. It is long enough for other machines to act meanwhile.
 const SYNC_NS: u64 = MILLISECOND;
+/// The alignment that `O_DIRECT` requires of offsets, lengths and buffers.
+const SECTOR_BYTES: u64 = 512;
 const LOCK_NB: u64 = 4;
-const MAP_SHARED: u64 = 1;
-const MAP_ANONYMOUS: u64 = 0x20;
-const PROT_WRITE: u64 = 2;
 const MFD_CLOEXEC: u64 = 1;
-const MS_SYNC: u64 = 4;
 const FALLOC_FL_CLEARS: u64 = 0x12;
 
 impl Caller<'_> {
@@ -37,32 +36,64 @@ impl Caller<'_> {
     }
 
     pub(crate) fn read_real(&mut self, fd: u64, buffers: &Buffers, offset: Option<u64>) -> Outcome {
-        let (fd, mut done) = (self.real_fd(fd)?, 0);
+        let real = self.real_fd(fd)?;
+        if let Err(error) = self.check_alignment(fd, buffers, offset) {
+            // A short read leaves an unaligned position, at which Linux reports the end of the
+            // file.
+            let offset =
+                offset.map_or_else(|| self.forward(Call::Lseek, [real, 0, SEEK_CUR]), Ok)?;
+            return if offset >= self.stat_real_fd(real)?.size { Ok(0) } else { Err(error) };
+        }
+        let mut done = 0;
         for &[address, length] in &buffers.0 {
             let count = match offset {
-                Some(offset) => self.forward(Call::Pread, [fd, address, length, offset + done]),
-                None => self.forward(Call::Read, [fd, address, length]),
+                Some(offset) => self.forward(Call::Pread, [real, address, length, offset + done]),
+                None => self.forward(Call::Read, [real, address, length]),
             }?;
             done += count;
             if count < length {
                 break;
             }
         }
+        if done > 0 {
+            self.publish_for_descriptor(fd, IN_ACCESS);
+        }
         Ok(done)
     }
 
-    /// A write with `O_DSYNC` first takes the time of a sync.
+    fn check_alignment(&mut self, fd: u64, buffers: &Buffers, offset: Option<u64>) -> Outcome<()> {
+        if self.file_of(fd)?.flags & O_DIRECT == 0 || buffers.len() == 0 {
+            return Ok(());
+        }
+        let real = self.real_fd(fd)?;
+        let offset = offset.map_or_else(|| self.forward(Call::Lseek, [real, 0, SEEK_CUR]), Ok)?;
+        let bits = buffers.0.as_flattened().iter().fold(offset, |bits, number| bits | number);
+        require(bits.is_multiple_of(SECTOR_BYTES), EINVAL)
+    }
+
+    /// A synchronous write first takes the time of a sync. `options` are those of `pwritev2`.
     pub(crate) fn write_real(
         &mut self,
         fd: u64,
         buffers: &Buffers,
-        offset: Option<u64>,
+        mut offset: Option<u64>,
+        options: u64,
     ) -> Outcome {
+        require(options & !RWF_ALL == 0, EOPNOTSUPP)?;
+        self.check_alignment(fd, buffers, offset)?;
         let (file, flags) = (self.lookup(fd)?, self.file_of(fd)?.flags);
         let &mut RealFile { fd: real, area, .. } = self.real_file(fd)?;
-        let is_synced = flags & O_DSYNC != 0 && area == Area::Data;
+        let is_synced =
+            (flags & O_DSYNC != 0 || options & (RWF_DSYNC | RWF_SYNC) != 0) && area == Area::Data;
         if is_synced {
             self.wait_for_media()?;
+        }
+        if options & RWF_APPEND != 0 {
+            let size = self.stat_real_fd(real)?.size;
+            match &mut offset {
+                Some(offset) => *offset = size,
+                None => drop(self.forward(Call::Lseek, [real, size, 0])?),
+            }
         }
         let mut bytes = self.gather(buffers, 0, u64::MAX)?;
         self.save_checkpoint(area, true);
@@ -85,6 +116,7 @@ impl Caller<'_> {
     }
 
     fn record_change(&mut self, fd: u64, verb: &str) -> Outcome {
+        self.publish_for_descriptor(fd, IN_MODIFY);
         let real = self.real_file(fd)?;
         if real.is_private() {
             let (inode, path) = (real.inode, real.path.clone());
@@ -123,7 +155,7 @@ impl Caller<'_> {
     }
 
     /// Lets the time pass that a sync takes. Before a power loss, the sync never completes.
-    fn wait_for_media(&mut self) -> Outcome<()> {
+    pub(crate) fn wait_for_media(&mut self) -> Outcome<()> {
         self.is_free = false;
         if self.kernel.disk.stalls_syncs {
             self.kernel.outbox.push(Frame::Stopped { operation: "starting a sync".into() });
@@ -134,7 +166,7 @@ impl Caller<'_> {
         self.stay_busy((now + SYNC_NS / 2).next_multiple_of(SYNC_NS) - now)
     }
 
-    fn complete_sync(&mut self, event: DiskEvent, path: &[u8]) -> Outcome {
+    pub(crate) fn complete_sync(&mut self, event: DiskEvent, path: &[u8]) -> Outcome {
         self.wait_for_media()?;
         self.kernel.report_disk(Area::Data, || event);
         self.count_operation(Operation::Sync, "syncing", path);
@@ -143,6 +175,7 @@ impl Caller<'_> {
 
     pub(crate) fn fsync(&mut self, [fd, ..]: Args) -> Outcome {
         let file = self.lookup(fd)?;
+        require(self.kernel.file(file).flags & O_PATH == 0, EBADF)?;
         match &self.kernel.file(file).object {
             Object::Real(RealFile { area: Area::Data, path, .. }) => {
                 let path = path.clone();
@@ -157,35 +190,17 @@ impl Caller<'_> {
         self.complete_sync(DiskEvent::SyncAll, crate::DATA_DIR.as_bytes())
     }
 
-    pub(crate) fn msync(&mut self, [_, _, flags, ..]: Args) -> Outcome {
-        match flags & MS_SYNC {
-            0 => Ok(0),
-            _ => self.complete_sync(DiskEvent::SyncMapped, crate::DATA_DIR.as_bytes()),
-        }
-    }
-
-    pub(crate) fn mmap(&mut self, mut args @ [_, _, protection, flags, fd, _]: Args) -> Outcome {
-        if flags & MAP_ANONYMOUS == 0 {
-            let (file, mode) = (self.lookup(fd)?, self.file_of(fd)?.flags & O_ACCMODE);
-            let &mut RealFile { fd: real, area, .. } = self.real_file(fd).map_err(|_| ENODEV)?;
-            // `mprotect` can make a mapping writable later, but only one without any access is
-            // likely to be changed so.
-            if flags & MAP_SHARED != 0
-                && mode == O_RDWR
-                && (protection & PROT_WRITE != 0 || protection == 0)
-            {
-                self.kernel.report_disk(area, || DiskEvent::Map { file });
-            }
-            args[4] = real;
-        }
-        self.is_free = true;
-        self.forward(Call::Mmap, args)
+    /// There is no cache that could follow the advice.
+    pub(crate) fn fadvise(&mut self, [fd, ..]: Args) -> Outcome {
+        self.lookup(fd).map(|_| 0)
     }
 
     pub(crate) fn lseek(&mut self, [fd, offset, whence, ..]: Args) -> Outcome {
         match self.file_of(fd)?.object {
             Object::Real(_) => {}
-            Object::Stream(_) | Object::Listener(_) | Object::Datagrams(_) => return fail(ESPIPE),
+            Object::Stream(_) | Object::Fifo(_) | Object::Listener(_) | Object::Datagrams(_) => {
+                return fail(ESPIPE);
+            }
             _ => return Ok(0),
         }
         let real = self.real_file(fd)?;
@@ -197,15 +212,15 @@ impl Caller<'_> {
     pub(crate) fn flock(&mut self, [fd, operation, ..]: Args) -> Outcome {
         let Ok(real) = self.real_fd(fd) else { return self.lookup(fd).map(|_| 0) };
         match operation & LOCK_NB {
-            0 => self.wait_for_lock(Call::Flock, [real, operation | LOCK_NB, 0]),
+            0 => self.wait_for_lock(real, operation),
             _ => self.forward(Call::Flock, [real, operation]),
         }
     }
 
-    /// Repeats a real call that tries to take a lock, once in every ms.
-    pub(crate) fn wait_for_lock(&mut self, call: Call, args: [u64; 3]) -> Outcome {
-        match self.forward(call, args) {
-            Err(Stop::Error(EAGAIN | EACCES)) => {
+    /// Tries to take a real lock once in every ms.
+    fn wait_for_lock(&mut self, real: u64, operation: u64) -> Outcome {
+        match self.forward(Call::Flock, [real, operation | LOCK_NB]) {
+            Err(Stop::Error(EAGAIN)) => {
                 let attempt = &mut self.thread().attempt;
                 (attempt.is_retry, attempt.is_restartable) = (false, true);
                 self.wait(Wait::Deadline, Some(1)).map(|()| 0)

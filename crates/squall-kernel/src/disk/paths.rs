@@ -7,7 +7,7 @@ use crate::abi::{AT_FDCWD, AT_SYMLINK_NOFOLLOW, ENOENT, ENOTDIR, ERANGE};
 use crate::calls::{Caller, Outcome, fail, require};
 use crate::descriptors::Object;
 use crate::memory::c_string;
-use crate::{Arg, Args, Call, DATA_DIR};
+use crate::{Arg, Args, Call, DATA_DIR, Frame, Mount};
 
 /// The directories whose new entries are private.
 const TEMP_DIRS: [&[u8]; 3] = [b"/tmp", b"/var/tmp", b"/dev/shm"];
@@ -88,10 +88,15 @@ impl Caller<'_> {
         let (area, real) = match self.translate(&absolute) {
             // The real kernel then checks the directory before each `..`.
             _ if stays_in_data(&written) => self.translate(&written).ok_or(ENOENT)?,
+            // A relative path that leaves a mount leads to the real neighbors of its source.
+            _ if self.is_mounted(&base) && path.starts_with(b"..") => {
+                (Area::Installed, path.to_vec())
+            }
             // A final slash demands a directory.
             Some((area, real)) => (area, [real, vec![b'/'; path.ends_with(b"/").into()]].concat()),
             // The real parent of a private directory is not the one that the program sees.
-            None if self.translate(&base).is_some() && !path.starts_with(b"/")
+            None if self.translate(&base).is_some_and(|(area, _)| area != Area::Installed)
+                && !path.starts_with(b"/")
                 || below(path, DATA_DIR.as_bytes()).is_some()
                 || absolute != join(&base, path) =>
             {
@@ -103,10 +108,13 @@ impl Caller<'_> {
         Ok(Path { dir, real: c_string(&real), absolute, area })
     }
 
-    /// Returns the area and the real location of a path, if it is private.
+    /// Returns the area and the real location of a path, if it is private or mounted.
     pub(super) fn translate(&mut self, path: &[u8]) -> Option<(Area, Vec<u8>)> {
         if let Some(rest) = below(path, DATA_DIR.as_bytes()) {
             return Some((Area::Data, [&self.kernel.config.data_dir, rest].concat()));
+        }
+        if let Some(real) = self.translate_mounted(path) {
+            return Some((Area::Installed, real));
         }
         let rest = TEMP_DIRS.iter().find_map(|dir| below(path, dir)).filter(|it| it.len() > 1)?;
         let inner = rest[1..].iter().position(|it| *it == b'/').map_or(0, |at| rest.len() - at - 1);
@@ -126,11 +134,40 @@ impl Caller<'_> {
         Some((Area::Temp, [&root, rest].concat()))
     }
 
+    fn is_mounted(&self, path: &[u8]) -> bool {
+        self.kernel.config.mounts.iter().any(|mount| below(path, &mount.target).is_some())
+    }
+
+    fn translate_mounted(&mut self, path: &[u8]) -> Option<Vec<u8>> {
+        let mounts = &self.kernel.config.mounts;
+        let inside = |it: &Mount| Some([&it.source, below(path, &it.target)?].concat());
+        if let Some(real) = mounts.iter().find_map(inside) {
+            return Some(real);
+        }
+        // `realpath` visits the directories above a mount, which need not exist on this computer.
+        let is_above =
+            !path.is_empty() && mounts.iter().any(|it| below(&it.target, path).is_some());
+        (is_above && self.stat_real(AT_FDCWD, &c_string(path), 0).is_err()).then(|| b"/".to_vec())
+    }
+
+    /// Tells squall that the run depends on an installed file.
+    pub(crate) fn report_file_read(&mut self, path: &Path, is_program: bool) {
+        if self.kernel.config.reports_files && path.area == Area::Installed {
+            self.kernel
+                .observations
+                .push(Frame::FileRead { path: path.absolute.clone(), is_program });
+        }
+    }
+
     /// Returns how the program sees a real path.
     pub(super) fn translate_back(&self, real: Vec<u8>) -> Vec<u8> {
         let config = &self.kernel.config;
-        let mounts = [(&config.data_dir, DATA_DIR.as_bytes()), (&config.temp_dir, TEMP_DIRS[0])];
-        let seen = mounts.iter().find_map(|(dir, seen)| Some([seen, below(&real, dir)?].concat()));
+        let private = [(&config.data_dir, DATA_DIR.as_bytes()), (&config.temp_dir, TEMP_DIRS[0])];
+        let mounts = config.mounts.iter().map(|it| (&it.source, &it.target[..]));
+        let seen = private
+            .into_iter()
+            .chain(mounts)
+            .find_map(|(dir, seen)| Some([seen, below(&real, dir)?].concat()));
         seen.unwrap_or(real)
     }
 

@@ -4,10 +4,11 @@ use alloc::collections::VecDeque;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use super::inotify::IN_ATTRIB;
 use super::paths::{Area, Path};
 use crate::abi::{
-    AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW, EINVAL, ENOTDIR, S_IFCHR, S_IFDIR, S_IFIFO,
-    S_IFMT, S_IFSOCK, SECOND,
+    AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW, EINVAL, ENOTDIR, EPERM, S_IFCHR, S_IFDIR,
+    S_IFIFO, S_IFMT, S_IFSOCK, SECOND,
 };
 use crate::calls::{Caller, Outcome, require};
 use crate::descriptors::Object;
@@ -23,6 +24,7 @@ const BLOCK_BYTES: u64 = 4_096;
 /// What `statfs` reports for every file system: ext4 with 256 GiB, of which 192 GiB are free.
 const FILE_SYSTEM: [u64; 10] =
     [0xef53, BLOCK_BYTES, 64 << 20, 48 << 20, 48 << 20, 1 << 24, 1 << 23, 0, 255, BLOCK_BYTES];
+const UNCHANGED: u32 = u32::MAX;
 const UTIME_NOW: u64 = (1 << 30) - 1;
 const UTIME_OMIT: u64 = (1 << 30) - 2;
 /// The offset of the name in `struct linux_dirent64`.
@@ -36,7 +38,7 @@ impl Caller<'_> {
         Ok(self.host.decode_stat(&bytes))
     }
 
-    pub(super) fn stat_real_fd(&mut self, fd: u64) -> Outcome<Stat> {
+    pub(crate) fn stat_real_fd(&mut self, fd: u64) -> Outcome<Stat> {
         self.stat_real(fd, b"\0", AT_EMPTY_PATH)
     }
 
@@ -52,6 +54,7 @@ impl Caller<'_> {
             device: PRIVATE_DEVICE,
             inode: inode.number,
             modified: inode.modified,
+            accessed: inode.accessed,
             size,
             links,
             ..stat
@@ -74,6 +77,7 @@ impl Caller<'_> {
                 let (area, real) = (real.area, self.real_fd(fd)?);
                 return self.stat_real_fd(real).map(|stat| self.scrub(stat, area));
             }
+            Object::Fifo(end) => return Ok(end.stat),
             _ if file.socket.is_some() => (S_IFSOCK, 0),
             Object::Stream(_) => (S_IFIFO, 0),
             Object::Random => (S_IFCHR, URANDOM),
@@ -139,38 +143,61 @@ impl Caller<'_> {
     pub(crate) fn fchmodat(&mut self, [dir, path, mode, ..]: Args) -> Outcome {
         let path = self.load_path(dir, path)?;
         self.call_on_path(Call::Fchmodat, &path, [mode])
+            .inspect(|_| self.publish_new_attributes(&path))
+    }
+
+    /// A program is unprivileged even if squall is not, so it cannot give a file away.
+    fn check_new_owner(&mut self, ids: [u64; 2]) -> Outcome<()> {
+        let mut pairs = ids.into_iter().zip(self.host.credentials());
+        require(pairs.all(|(new, own)| [own, UNCHANGED].contains(&(new as u32))), EPERM)
     }
 
     pub(crate) fn fchownat(&mut self, [dir, path, user, group, flags, _]: Args) -> Outcome {
         let path = self.load_path(dir, path)?;
-        self.call_on_path(Call::Fchownat, &path, [user, group, flags])
+        self.stat_path(&path, flags)?;
+        self.check_new_owner([user, group])?;
+        self.call_on_path(Call::Fchownat, &path, [UNCHANGED.into(), UNCHANGED.into(), flags])
+            .inspect(|_| self.publish_new_attributes(&path))
     }
 
     pub(crate) fn fchmod(&mut self, [fd, mode, ..]: Args) -> Outcome {
         let Ok(real) = self.real_fd(fd) else { return self.lookup(fd).map(|_| 0) };
         self.forward(Call::Fchmod, [real, mode])
+            .inspect(|_| self.publish_for_descriptor(fd, IN_ATTRIB))
     }
 
     pub(crate) fn fchown(&mut self, [fd, user, group, ..]: Args) -> Outcome {
         let Ok(real) = self.real_fd(fd) else { return self.lookup(fd).map(|_| 0) };
-        self.forward(Call::Fchown, [real, user, group])
+        self.check_new_owner([user, group])?;
+        self.forward(Call::Fchown, [real, UNCHANGED.into(), UNCHANGED.into()])
+            .inspect(|_| self.publish_for_descriptor(fd, IN_ATTRIB))
     }
 
-    /// Only private files get the new time.
+    /// Only private files get the new times.
     pub(crate) fn utimensat(&mut self, [dir, path, times, flags, ..]: Args) -> Outcome {
-        let [_, _, seconds, fraction] =
-            if times == 0 { [UTIME_NOW; 4] } else { self.load_words(times)? };
-        let (area, inode) = if path == 0 {
+        let times = if times == 0 { [UTIME_NOW; 4] } else { self.load_words(times)? };
+        let now = self.kernel.clock.wall();
+        let decode = |seconds: u64, fraction| match fraction {
+            UTIME_OMIT => Ok(None),
+            UTIME_NOW => Ok(Some(now)),
+            ..SECOND => Ok(Some(seconds.wrapping_mul(SECOND).wrapping_add(fraction))),
+            _ => Err(EINVAL),
+        };
+        let accessed = decode(times[0], times[1])?;
+        let modified = decode(times[2], times[3])?;
+        let (area, real_inode) = if path == 0 {
+            self.publish_for_descriptor(dir, IN_ATTRIB);
             self.real_file(dir).map(|real| (real.area, real.inode))?
         } else {
             let path = self.load_path(dir, path)?;
+            self.publish_new_attributes(&path);
             (path.area, self.stat_real(path.dir, &path.real, flags)?.inode)
         };
-        match fraction {
-            _ if area == Area::Installed => {}
-            UTIME_OMIT => {}
-            UTIME_NOW => self.kernel.touch(inode),
-            _ => self.kernel.disk.inode(inode).modified = seconds.wrapping_mul(SECOND) + fraction,
+        if area != Area::Installed {
+            let inode = self.kernel.disk.inode(real_inode);
+            inode.accessed = accessed.or(inode.accessed).or(Some(inode.modified));
+            let modified = modified.unwrap_or(inode.modified);
+            self.kernel.set_modified(real_inode, modified);
         }
         Ok(0)
     }
@@ -201,13 +228,18 @@ impl Caller<'_> {
         let (real_fd, is_private) = (real.fd, real.is_private());
         let mut listing = match real.listing.take() {
             Some(listing) => listing,
-            None if is_private => VecDeque::from(self.list_directory(real_fd)?),
+            // The real order differs between two checkouts of a project.
+            None if is_private || !self.kernel.config.is_generator_3 => {
+                VecDeque::from(self.list_directory(real_fd)?)
+            }
             None => return self.forward(Call::Getdents, [real_fd, out, room]),
         };
         let mut bytes = Vec::new();
         while listing.front().is_some_and(|it| bytes.len() + it.len() <= room as u32 as usize) {
             let entry = listing.pop_front().unwrap_or_default();
-            bytes.extend(words(&[self.kernel.disk.inode(number(&entry)).number, 1]));
+            let real = number(&entry);
+            let inode = if is_private { self.kernel.disk.inode(real).number } else { real };
+            bytes.extend(words(&[inode, 1]));
             bytes.extend(&entry[16..]);
         }
         let is_too_small = bytes.is_empty() && !listing.is_empty();

@@ -124,6 +124,9 @@ impl Caller<'_> {
             return self.open_object(Object::Random, flags).map(Some);
         } else if name == b"/dev/tty" {
             return fail(ENXIO);
+        } else if name == b"/dev/ptmx" {
+            self.kernel.report_missing("pseudoterminals");
+            return fail(ENOENT);
         }
         let Some(contents) = self.system_file_contents(name) else {
             return require(self.stat_system_file(path)?.is_none(), EACCES).map(|()| None);

@@ -1,22 +1,24 @@
 //! The life of a stream: connecting, the segments that arrive, and closing.
 
+use alloc::vec::Vec;
 use core::net::{Ipv4Addr, SocketAddrV4};
 
+use super::listener::ConnectionRequest;
 use super::socket::{Address, Socket};
 use super::stream::{Kind, State, Stream};
 use crate::abi::{
-    ANY_EVENT, EALREADY, ECONNABORTED, ECONNREFUSED, ECONNRESET, EINPROGRESS, EINVAL, EISCONN,
-    ENETUNREACH, ENOTCONN, EPIPE, ETIMEDOUT, IPPROTO_TCP, READABLE, SECOND, SO_KEEPALIVE,
-    SO_LINGER, SOL_SOCKET, TCP_KEEPIDLE, WRITABLE,
+    ANY_EVENT, EAGAIN, EALREADY, ECONNABORTED, ECONNREFUSED, ECONNRESET, EINPROGRESS, EINVAL,
+    EISCONN, ENETUNREACH, ENOTCONN, EPIPE, READABLE, SO_LINGER, SOL_SOCKET, WRITABLE,
 };
-use crate::calls::{Caller, Outcome, Stop, fail, require};
+use crate::calls::{Caller, Outcome, Stop, fail, require, unsupported};
 use crate::descriptors::{FileId, Object};
 use crate::kernel::Kernel;
-use crate::time::timers::{Action, Timer};
+use crate::scheduler::Wait;
 use crate::{Args, Segment};
 
-/// Linux's default for the idle time before the first keep-alive probe, in seconds.
-const KEEP_ALIVE_SECONDS: u64 = 7_200;
+/// Linux's default size of a receive buffer. Unread bytes beyond it count as still with the sender,
+/// so a reset discards them.
+const RECEIVE_BUFFER_BYTES: usize = 128 << 10;
 /// The value of `SO_LINGER` that makes `close` abort the connection.
 const ABORTS_ON_CLOSE: u64 = 1;
 const SHUT_RD: u32 = 0;
@@ -32,9 +34,15 @@ impl Kernel {
         let Some(&id) = self.network.ends.get(&route.0) else {
             match segment {
                 Segment::Connect { src, dest } => {
-                    self.offer_connection(route, Address::Inet(src), &Address::Inet(dest));
+                    let [src, dest] = [src, dest].map(Address::Inet);
+                    self.offer_connection(ConnectionRequest { route, src, dest, process: 0 });
                 }
-                Segment::Data { .. } | Segment::Accept => self.transmit(route, Segment::Reset),
+                Segment::Data { .. } | Segment::Accept | Segment::Probe => {
+                    self.transmit(route, Segment::Reset);
+                }
+                Segment::Finish | Segment::Reset | Segment::Vanish => {
+                    self.network.deferred.retain(|request| request.route != route);
+                }
                 _ => {}
             }
             return;
@@ -64,44 +72,46 @@ impl Kernel {
                 (stream.is_read_shut, stream.has_finished) = (true, true);
                 ANY_EVENT
             }
-            Segment::Vanish => return self.start_keep_alive(id),
+            // A sender keeps probing a closed window, which a restarted peer answers with a reset.
+            Segment::Vanish if !stream.has_room() => {
+                return self.transmit(route, Segment::Data { bytes: Vec::new() });
+            }
+            Segment::Vanish | Segment::Probe => return,
+            Segment::Stalled { is_probe } => return self.begin_stall(id, is_probe),
+            Segment::Acknowledged => return self.end_stall(id),
             _ if stream.state == State::Connecting => return self.abort(id, ECONNREFUSED),
             // Once both ends have finished, the connection is already gone.
             _ if stream.has_finished && stream.is_write_shut => return self.abort(id, 0),
             _ if stream.has_finished => return self.abort(id, EPIPE),
-            _ => return self.abort(id, ECONNRESET),
+            _ => {
+                stream.received.truncate(RECEIVE_BUFFER_BYTES);
+                return self.abort(id, ECONNRESET);
+            }
         };
+        self.restart_keep_alive(id);
         self.notify(id, events);
     }
 
     /// Closes a stream in both directions. Its next call fails with `error`, unless that is 0.
-    fn abort(&mut self, id: FileId, error: i32) {
+    pub(super) fn abort(&mut self, id: FileId, error: i32) {
         let Ok(stream) = self.stream(id) else { return };
         (stream.is_read_shut, stream.is_write_shut) = (true, true);
         stream.state = if stream.kind == Kind::Tcp { State::Closed } else { stream.state };
         let end = stream.end;
         self.network.ends.remove(&end);
+        self.timers.remove(&id);
         self.file(id).socket.iter_mut().for_each(|socket| socket.error = error);
         self.notify(id, ANY_EVENT);
     }
 
-    fn start_keep_alive(&mut self, id: FileId) {
-        let now = self.clock.now;
-        let Some(socket) = &self.file(id).socket else { return };
-        if socket.option(SOL_SOCKET, SO_KEEPALIVE).is_some_and(|is_on| is_on != 0) {
-            let seconds = socket.option(IPPROTO_TCP, TCP_KEEPIDLE).unwrap_or(KEEP_ALIVE_SECONDS);
-            let deadline = now + u64::from(seconds as u32) * SECOND;
-            self.timers.insert(id, Timer { deadline, interval: 0, action: Action::KeepAlive });
-        }
-    }
-
-    pub(crate) fn time_out_connection(&mut self, id: FileId) {
-        if self.stream(id).is_ok_and(|stream| stream.state == State::Connected) {
-            self.abort(id, ETIMEDOUT);
-        }
-    }
-
     pub(crate) fn close_stream(&mut self, stream: &Stream, socket: Option<&Socket>) {
+        self.notify_peer_of_close(stream, socket);
+        for rights in &stream.rights {
+            self.release_all(&rights.files);
+        }
+    }
+
+    fn notify_peer_of_close(&mut self, stream: &Stream, socket: Option<&Socket>) {
         if self.network.ends.remove(&stream.end).is_none() {
             return;
         }
@@ -123,6 +133,7 @@ impl Caller<'_> {
     pub(crate) fn connect(&mut self, [fd, address, length, ..]: Args) -> Outcome {
         let id = self.lookup_socket(fd)?;
         let address = self.load_address(id, address, length)?;
+        let address = self.resolve_peer(address)?;
         let stream = match &mut self.kernel.file(id).object {
             Object::Stream(stream) => stream,
             Object::Datagrams(_) => return self.connect_datagrams(id, address),
@@ -160,11 +171,28 @@ impl Caller<'_> {
         let idle = Stream::new(Kind::Tcp, State::Idle, u64::MAX, true);
         let mut stream = core::mem::replace(self.kernel.stream(id)?, idle);
         stream.must_abort = true;
+        self.kernel.timers.remove(&id);
         self.kernel.close_stream(&stream, None);
         Ok(0)
     }
 
+    /// Halts a standalone node that needs a real socket. It would otherwise fail for a reason that
+    /// is not its fault. Programs cope without a name server.
+    pub(super) fn require_own_peer(&self, dest: SocketAddrV4) -> Outcome<()> {
+        const DNS_PORT: u16 = 53;
+        if self.kernel.is_standalone() && dest.port() != DNS_PORT {
+            return unsupported(alloc::format!("uses a socket to reach {dest}, outside the node"));
+        }
+        Ok(())
+    }
+
     fn begin_connection(&mut self, id: FileId, dest: SocketAddrV4) -> Outcome<()> {
+        if self.kernel.is_standalone()
+            && (!self.kernel.is_reachable(*dest.ip())
+                || self.kernel.find_listener(&Address::Inet(dest)).is_none())
+        {
+            self.require_own_peer(dest)?;
+        }
         let (src, dest) = self.route(id, dest)?;
         let (end, is_local) = (self.kernel.new_end(), self.kernel.is_local(*dest.ip()));
         let socket = self.kernel.socket(id);
@@ -190,10 +218,10 @@ impl Caller<'_> {
             dest.set_ip(Ipv4Addr::LOCALHOST);
         }
         if src.ip().is_unspecified() {
-            src.set_ip(if dest.ip().is_loopback() {
-                Ipv4Addr::LOCALHOST
-            } else {
-                self.kernel.ip()
+            src.set_ip(match *dest.ip() {
+                super::IPV6_LOOPBACK => super::IPV6_LOOPBACK,
+                ip if ip.is_loopback() => Ipv4Addr::LOCALHOST,
+                _ => self.kernel.ip(),
             });
         }
         require(!src.ip().is_loopback() || self.kernel.is_local(*dest.ip()), EINVAL)?;
@@ -203,12 +231,23 @@ impl Caller<'_> {
     fn connect_unix(&mut self, id: FileId, address: &Address) -> Outcome {
         let name = self.find_unix_name(address)?;
         let (end, src) = (self.kernel.new_end(), self.kernel.socket(id).local.clone());
-        require(self.kernel.find_listener(&name).is_some(), ECONNREFUSED)?;
+        let listener = self.kernel.find_listener(&name).ok_or(ECONNREFUSED)?;
+        if self.kernel.is_backlog_full(listener) {
+            require(self.kernel.file(id).is_blocking(), EAGAIN)?;
+            return self.wait_restartably(Wait::Backlog);
+        }
+        self.kernel.socket(id).peer_creator = self.kernel.socket(listener).creator;
         let stream = self.kernel.stream(id)?;
         *stream = Stream::new(stream.kind, State::Connected, end, true);
         self.kernel.socket(id).peer = name.clone();
         self.kernel.network.ends.insert(end, id);
-        self.kernel.offer_connection((end ^ 1, true), src, &name);
+        let route = (end ^ 1, true);
+        self.kernel.offer_connection(ConnectionRequest {
+            route,
+            src,
+            dest: name,
+            process: self.pid,
+        });
         Ok(0)
     }
 

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::net::SocketAddrV4;
 
 use super::messages::Received;
-use super::socket::Address;
+use super::socket::{Address, Socket};
 use crate::Frame;
 use crate::abi::{
     AF_NETLINK, ANY_EVENT, ECONNREFUSED, EDESTADDRREQ, EMSGSIZE, ENOTCONN, MSG_PEEK, MSG_TRUNC,
@@ -54,7 +54,7 @@ impl Kernel {
     ) -> bool {
         let (src, dest) = (Address::Inet(src), Address::Inet(dest));
         let takers = self.files.open.iter().filter_map(|(id, file)| {
-            let socket = file.socket.as_ref().filter(|it| it.local.accepts(&dest))?;
+            let socket = file.socket.as_ref().filter(|it| it.accepts(&dest))?;
             let is_open = matches!(file.object, Object::Datagrams(_))
                 && (socket.peer == src || socket.peer == Address::Unspecified);
             is_open.then_some((socket.peer == src, *id))
@@ -77,6 +77,10 @@ impl Caller<'_> {
         if let Address::Inet(dest) = address {
             let (src, dest) = self.route(id, dest)?;
             (self.kernel.socket(id).local, address) = (Address::Inet(src), Address::Inet(dest));
+        } else if let Socket { local: Address::Inet(local), bound_ip, .. } = self.kernel.socket(id)
+        {
+            // `getaddrinfo` reconnects one socket to learn the source address for each result.
+            local.set_ip(*bound_ip);
         }
         self.kernel.socket(id).peer = address;
         Ok(0)
@@ -103,17 +107,24 @@ impl Caller<'_> {
             return self.answer_netlink(id, &bytes).map(|()| buffers.len());
         }
         let peer = socket.peer.clone();
-        let Address::Inet(dest) = dest.unwrap_or(peer.clone()) else { return fail(EDESTADDRREQ) };
+        let dest = self.resolve_peer(dest.unwrap_or(peer.clone()))?;
+        let Address::Inet(dest) = dest else { return fail(EDESTADDRREQ) };
         if dest.ip().is_multicast() || dest.ip().octets()[3] == u8::MAX {
             return unsupported("sent a broadcast or multicast datagram");
+        }
+        if !self.kernel.is_reachable(*dest.ip()) {
+            self.require_own_peer(dest)?;
         }
         let (src, dest) = self.route(id, dest)?;
         self.kernel.socket(id).take_error()?;
         if !self.kernel.is_local(*dest.ip()) {
             self.kernel.outbox.push(Frame::Datagram { src, dest, bytes });
-        } else if !self.kernel.receive_datagram(src, dest, bytes) && peer == Address::Inet(dest) {
-            self.kernel.socket(id).error = ECONNREFUSED;
-            self.kernel.notify(id, ANY_EVENT);
+        } else if !self.kernel.receive_datagram(src, dest, bytes) {
+            self.require_own_peer(dest)?;
+            if peer == Address::Inet(dest) {
+                self.kernel.socket(id).error = ECONNREFUSED;
+                self.kernel.notify(id, ANY_EVENT);
+            }
         }
         Ok(buffers.len())
     }
@@ -134,6 +145,6 @@ impl Caller<'_> {
         };
         let (length, copied) = (bytes.len() as u64, self.scatter(buffers, 0, &bytes)?);
         let count = if flags & MSG_TRUNC == 0 { copied } else { length };
-        Ok(Received { count, src, is_truncated: copied < length })
+        Ok(Received { count, src, is_truncated: copied < length, files: Vec::new() })
     }
 }

@@ -1,5 +1,8 @@
 //! TCP and UDP over IPv4, Unix sockets and pipes.
 //!
+//! As in a container, the only IPv6 address is `::1`. IPv6 sockets reach other machines through
+//! mapped addresses.
+//!
 //! All streams use the same segments. Those for an end on this machine take effect at once, and
 //! the others go to squall, which delivers them reliably and in order.
 
@@ -8,22 +11,30 @@ pub(crate) mod datagram;
 mod interfaces;
 pub(crate) mod listener;
 mod messages;
+mod option_table;
 mod options;
+mod rights;
 pub(crate) mod socket;
 pub(crate) mod stream;
+mod timeouts;
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::net::Ipv4Addr;
 
 use crate::descriptors::FileId;
 use crate::kernel::Kernel;
 
 const NETMASK: u32 = 0xffff_ff00;
+/// How the model stores `::1`. It is the loopback network's own address, which no host has.
+const IPV6_LOOPBACK: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 0);
 
 #[derive(Default)]
 pub(crate) struct Network {
     /// The file of each stream end that can still receive segments.
     ends: BTreeMap<u64, FileId>,
+    /// The connection attempts that wait for room in a backlog, oldest first.
+    deferred: Vec<listener::ConnectionRequest>,
     /// The number of ephemeral ports that have been tried.
     ports_tried: u32,
 }

@@ -1,18 +1,18 @@
 //! Creates sockets, and gives them addresses.
 
 use alloc::collections::BTreeMap;
-use alloc::format;
 use alloc::vec::Vec;
-use core::net::{Ipv4Addr, SocketAddrV4};
+use core::net::{Ipv4Addr, Ipv6Addr, SocketAddrV4};
 
+use super::IPV6_LOOPBACK;
 use super::datagram::Datagrams;
 use super::stream::{Kind, State, Stream};
 use crate::Args;
 use crate::abi::{
     AF_INET, AF_INET6, AF_NETLINK, AF_UNIX, AT_FDCWD, EADDRINUSE, EADDRNOTAVAIL, EAFNOSUPPORT,
-    EEXIST, EINVAL, ENOTCONN, ENOTSOCK, EOPNOTSUPP, EPROTONOSUPPORT, IPPROTO_TCP, IPPROTO_UDP,
-    O_NONBLOCK, O_RDWR, S_IFSOCK, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_SEQPACKET,
-    SOCK_STREAM, SOL_SOCKET,
+    EEXIST, EINVAL, ENETUNREACH, ENOTCONN, ENOTSOCK, EOPNOTSUPP, EPROTONOSUPPORT, IPPROTO_IPV6,
+    IPPROTO_TCP, IPPROTO_UDP, IPV6_V6ONLY, O_NONBLOCK, O_RDWR, S_IFSOCK, SO_REUSEADDR,
+    SO_REUSEPORT, SOCK_DGRAM, SOCK_SEQPACKET, SOCK_STREAM, SOL_SOCKET,
 };
 use crate::calls::{Caller, Outcome, Stop, fail, require, unsupported};
 use crate::descriptors::{FileId, Object};
@@ -23,12 +23,16 @@ use crate::memory::{c_string, integers, number, padded};
 const FIRST_PORT: u32 = 32_768;
 const PORTS: u32 = 28_232;
 const ADDRESS_BYTES_MAX: u32 = 128;
+const IPV6_ADDRESSES: &str = "IPv6 addresses other than ::1";
 const TYPE_MASK: u32 = 0xf;
 
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Address {
     Unspecified,
+    /// An IPv4 address, which an IPv6 socket sees as a mapped one, or [`IPV6_LOOPBACK`].
     Inet(SocketAddrV4),
+    /// Any other IPv6 address, and a port. No socket has one.
+    Inet6(Ipv6Addr, u16),
     /// A path, a name that starts with a zero byte, or nothing.
     Unix(Vec<u8>),
     Netlink(u32),
@@ -40,6 +44,11 @@ pub(crate) struct Socket {
     pub(super) kind: u32,
     pub(super) local: Address,
     pub(super) peer: Address,
+    /// The address that was passed to `bind`. Connecting may replace an unspecified one.
+    pub(super) bound_ip: Ipv4Addr,
+    /// The process that has created it, and the one that has created its peer on this machine.
+    pub(super) creator: u32,
+    pub(super) peer_creator: u32,
     /// The error that the next call reports, or 0.
     pub(crate) error: i32,
     /// The options that have been set, by level and name.
@@ -47,22 +56,15 @@ pub(crate) struct Socket {
 }
 
 impl Address {
-    /// Returns whether a socket that is bound to this address receives traffic for `dest`.
-    pub(super) fn accepts(&self, dest: &Self) -> bool {
-        match (self, dest) {
-            (Self::Inet(own), Self::Inet(dest)) if own.ip().is_unspecified() => {
-                own.port() == dest.port()
-            }
-            _ => self == dest,
-        }
-    }
-
     pub(super) fn encode(&self) -> Vec<u8> {
         let with = |family: u32, rest: &[u8]| [&(family as u16).to_le_bytes(), rest].concat();
         match self {
             Self::Unspecified => Vec::new(),
             Self::Inet(it) => {
                 with(AF_INET, &[&it.port().to_be_bytes()[..], &it.ip().octets(), &[0; 8]].concat())
+            }
+            Self::Inet6(ip, port) => {
+                with(AF_INET6, &[&port.to_be_bytes()[..], &[0; 4], &ip.octets(), &[0; 4]].concat())
             }
             Self::Unix(name) if name.first().is_none_or(|it| *it == 0) => with(AF_UNIX, name),
             Self::Unix(path) => with(AF_UNIX, &c_string(path)),
@@ -72,8 +74,40 @@ impl Address {
 }
 
 impl Socket {
-    fn new(family: u32, kind: u32, local: Address) -> Self {
-        Self { family, kind, local, peer: Address::Unspecified, error: 0, options: BTreeMap::new() }
+    fn new(family: u32, kind: u32, local: Address, creator: u32) -> Self {
+        Self {
+            family,
+            kind,
+            local,
+            peer: Address::Unspecified,
+            bound_ip: Ipv4Addr::UNSPECIFIED,
+            creator,
+            peer_creator: creator,
+            error: 0,
+            options: BTreeMap::new(),
+        }
+    }
+
+    pub(super) const fn is_inet(&self) -> bool {
+        matches!(self.family, AF_INET | AF_INET6)
+    }
+
+    pub(super) fn is_ipv6_only(&self) -> bool {
+        self.integer_option(IPPROTO_IPV6, IPV6_V6ONLY) != 0
+    }
+
+    fn serves_family_of(&self, ip: Ipv4Addr) -> bool {
+        if ip == IPV6_LOOPBACK { self.family == AF_INET6 } else { !self.is_ipv6_only() }
+    }
+
+    /// Returns whether it receives the traffic for `dest`.
+    pub(super) fn accepts(&self, dest: &Address) -> bool {
+        match (&self.local, dest) {
+            (Address::Inet(own), Address::Inet(dest)) if own.ip().is_unspecified() => {
+                own.port() == dest.port() && self.serves_family_of(*dest.ip())
+            }
+            (local, _) => local == dest,
+        }
     }
 
     pub(super) fn take_error(&mut self) -> Outcome<()> {
@@ -96,10 +130,17 @@ impl Kernel {
             };
             let both = |name| [own, other].iter().all(|it| it.option(SOL_SOCKET, name) > Some(0));
             let is_listening = matches!(file.object, Object::Listener(_));
-            let ips = [bound.ip(), address.ip()];
-            (bound.port(), other.kind) == (address.port(), own.kind)
+            let overlaps = match (*address.ip(), *bound.ip()) {
+                (Ipv4Addr::UNSPECIFIED, Ipv4Addr::UNSPECIFIED) => {
+                    own.family == other.family || !own.is_ipv6_only() && !other.is_ipv6_only()
+                }
+                (Ipv4Addr::UNSPECIFIED, ip) => own.serves_family_of(ip),
+                (ip, Ipv4Addr::UNSPECIFIED) => other.serves_family_of(ip),
+                (ip, other_ip) => ip == other_ip,
+            };
+            overlaps
+                && (bound.port(), other.kind) == (address.port(), own.kind)
                 && *other_id != id
-                && (ips[0] == ips[1] || ips.iter().any(|ip| ip.is_unspecified()))
                 && !both(SO_REUSEPORT)
                 && (is_listening || !both(SO_REUSEADDR))
         })
@@ -135,23 +176,26 @@ impl Caller<'_> {
         let datagrams = || Object::Datagrams(Datagrams::default());
         let any = Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
         let (object, local) = match (family, kind, protocol as u32) {
-            (AF_INET, SOCK_STREAM, 0 | IPPROTO_TCP) => (stream(Kind::Tcp), any),
-            (AF_INET, SOCK_DGRAM, 0 | IPPROTO_UDP) => (datagrams(), any),
+            (AF_INET6, ..) if self.kernel.config.is_generator_3 => return fail(EAFNOSUPPORT),
+            (AF_INET | AF_INET6, SOCK_STREAM, 0 | IPPROTO_TCP) => (stream(Kind::Tcp), any),
+            (AF_INET | AF_INET6, SOCK_DGRAM, 0 | IPPROTO_UDP) => (datagrams(), any),
             (AF_UNIX, SOCK_STREAM, _) => (stream(Kind::Unix), Address::Unix(Vec::new())),
             (AF_UNIX, SOCK_DGRAM | SOCK_SEQPACKET, _) => {
                 (stream(Kind::Packets), Address::Unix(Vec::new()))
             }
             (AF_NETLINK, _, 0) => (datagrams(), Address::Netlink(self.pid)),
-            (AF_INET6, ..) => {
-                self.kernel.report_missing("IPv6");
-                return fail(EAFNOSUPPORT);
-            }
             // Go and the C library probe for MPTCP and for auditing, and do without.
-            (AF_INET, SOCK_STREAM, _) | (AF_NETLINK, ..) => return fail(EPROTONOSUPPORT),
-            _ => return unsupported(format!("opened a socket of family {family} and type {kind}")),
+            (AF_INET | AF_INET6, SOCK_STREAM, _) | (AF_NETLINK, ..) => {
+                return fail(EPROTONOSUPPORT);
+            }
+            _ => {
+                self.kernel.report_missing("sockets other than TCP, UDP and Unix ones");
+                let is_known = matches!(family, AF_INET | AF_INET6 | AF_UNIX);
+                return fail(if is_known { EPROTONOSUPPORT } else { EAFNOSUPPORT });
+            }
         };
         let fd = self.open_object(object, flags)?;
-        self.file_of(fd)?.socket = Some(Socket::new(family, kind, local));
+        self.file_of(fd)?.socket = Some(Socket::new(family, kind, local, self.pid));
         Ok(fd)
     }
 
@@ -160,7 +204,8 @@ impl Caller<'_> {
         let (first, kind) = (self.kernel.new_end(), flags as u32 & TYPE_MASK);
         let files = [first, first + 1].map(|end| {
             let unnamed = Address::Unix(Vec::new());
-            let socket = Socket { peer: unnamed.clone(), ..Socket::new(AF_UNIX, kind, unnamed) };
+            let socket =
+                Socket { peer: unnamed.clone(), ..Socket::new(AF_UNIX, kind, unnamed, self.pid) };
             let kind = if kind == SOCK_STREAM { Kind::Unix } else { Kind::Packets };
             let stream = Stream::new(kind, State::Connected, end, true);
             self.kernel.create_stream(stream, Some(socket), O_RDWR | flags & O_NONBLOCK)
@@ -171,9 +216,24 @@ impl Caller<'_> {
     pub(super) fn load_address(&mut self, id: FileId, at: u64, length: u64) -> Outcome<Address> {
         require((2..=ADDRESS_BYTES_MAX).contains(&(length as u32)), EINVAL)?;
         let bytes = self.load_bytes(at, length as u32 as usize)?;
+        let Socket { family: own, kind, .. } = *self.kernel.socket(id);
         match (number(&bytes[..2]) as u32, &bytes[2..]) {
             (0, _) => Ok(Address::Unspecified),
-            (family, _) if family != self.kernel.socket(id).family => fail(EAFNOSUPPORT),
+            // A dual-stack UDP socket also takes plain IPv4 addresses.
+            (family, _)
+                if family != own && (own, kind, family) != (AF_INET6, SOCK_DGRAM, AF_INET) =>
+            {
+                fail(EAFNOSUPPORT)
+            }
+            (AF_INET6, &[high, low, _, _, _, _, ref rest @ ..]) => {
+                let ip = Ipv6Addr::from(*rest.first_chunk::<16>().ok_or(EINVAL)?);
+                let port = u16::from_be_bytes([high, low]);
+                let mapped = ip.to_ipv4_mapped().filter(|_| !self.kernel.socket(id).is_ipv6_only());
+                let mapped = mapped.or(ip.is_loopback().then_some(IPV6_LOOPBACK));
+                Ok(mapped.map_or(Address::Inet6(ip, port), |ip| {
+                    Address::Inet(SocketAddrV4::new(ip, port))
+                }))
+            }
             (AF_INET, &[high, low, a, b, c, d, ..]) if bytes.len() >= 16 => {
                 let (ip, port) = (Ipv4Addr::new(a, b, c, d), u16::from_be_bytes([high, low]));
                 Ok(Address::Inet(SocketAddrV4::new(ip, port)))
@@ -187,25 +247,68 @@ impl Caller<'_> {
         }
     }
 
-    /// Stores as much of `bytes` as the buffer holds, and then their real length.
-    pub(super) fn store_address(&mut self, address: &Address, at: u64, length: u64) -> Outcome {
+    /// Returns the peer that an address stands for. Fails if it needs an IPv6 route.
+    pub(super) fn resolve_peer(&mut self, address: Address) -> Outcome<Address> {
+        match address {
+            Address::Inet6(Ipv6Addr::UNSPECIFIED, port) => {
+                Ok(Address::Inet(SocketAddrV4::new(IPV6_LOOPBACK, port)))
+            }
+            Address::Inet6(..) => {
+                self.kernel.report_missing(IPV6_ADDRESSES);
+                fail(ENETUNREACH)
+            }
+            _ => Ok(address),
+        }
+    }
+
+    /// Stores as much of an address as the buffer holds, in the format of the socket `fd`, and then
+    /// its real length.
+    pub(super) fn store_address(
+        &mut self,
+        fd: u64,
+        address: &Address,
+        at: u64,
+        length: u64,
+    ) -> Outcome {
         if at == 0 {
             return Ok(0);
         }
-        let (bytes, room) = (address.encode(), self.load_u32(length)? as usize);
+        let id = self.lookup_socket(fd)?;
+        let bytes = match address {
+            Address::Inet(it) if self.kernel.socket(id).family == AF_INET6 => {
+                let ip = match *it.ip() {
+                    Ipv4Addr::UNSPECIFIED => Ipv6Addr::UNSPECIFIED,
+                    IPV6_LOOPBACK => Ipv6Addr::LOCALHOST,
+                    ip => ip.to_ipv6_mapped(),
+                };
+                Address::Inet6(ip, it.port()).encode()
+            }
+            _ => address.encode(),
+        };
+        let room = self.load_u32(length)? as usize;
         self.store(at, &padded(&bytes, room.min(bytes.len())))?;
         self.store(length, &integers(&[bytes.len() as u32]))
     }
 
     pub(crate) fn bind(&mut self, [fd, address, length, ..]: Args) -> Outcome {
         let id = self.lookup_socket(fd)?;
-        let address = self.load_address(id, address, length)?;
+        let address = match self.load_address(id, address, length)? {
+            Address::Inet6(Ipv6Addr::UNSPECIFIED, port) => {
+                Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, port))
+            }
+            Address::Inet6(..) => {
+                self.kernel.report_missing(IPV6_ADDRESSES);
+                return fail(EADDRNOTAVAIL);
+            }
+            address => address,
+        };
         let Socket { local, kind, .. } = self.kernel.socket(id).clone();
         self.kernel.socket(id).local = match (address, local) {
             (Address::Inet(new), Address::Inet(old)) if old.port() == 0 => {
                 require(self.kernel.is_local(*new.ip()), EADDRNOTAVAIL)?;
                 require(new.port() == 0 || !self.kernel.is_in_use(id, new), EADDRINUSE)?;
                 self.kernel.socket(id).local = Address::Inet(new);
+                self.kernel.socket(id).bound_ip = *new.ip();
                 Address::Inet(self.kernel.bind_if_unbound(id)?)
             }
             // A client of journald binds without a name, and gets no reply.
@@ -221,7 +324,11 @@ impl Caller<'_> {
 
     /// A path also gets a real entry, which programs can inspect and remove.
     fn bind_unix(&mut self, name: Vec<u8>) -> Outcome<Address> {
-        if name.first().is_none_or(|byte| *byte == 0) {
+        if name.is_empty() && !self.kernel.config.is_generator_3 {
+            self.kernel.network.ports_tried += 1;
+            let name = alloc::format!("\0{:05x}", self.kernel.network.ports_tried);
+            return Ok(Address::Unix(name.into()));
+        } else if name.first().is_none_or(|byte| *byte == 0) {
             let address = Address::Unix(name);
             return require(self.kernel.find_listener(&address).is_none(), EADDRINUSE)
                 .map(|()| address);
@@ -247,7 +354,7 @@ impl Caller<'_> {
     pub(crate) fn getsockname(&mut self, [fd, out, length, ..]: Args) -> Outcome {
         let id = self.lookup_socket(fd)?;
         let local = self.kernel.socket(id).local.clone();
-        self.store_address(&local, out, length)
+        self.store_address(fd, &local, out, length)
     }
 
     pub(crate) fn getpeername(&mut self, [fd, out, length, ..]: Args) -> Outcome {
@@ -259,6 +366,6 @@ impl Caller<'_> {
             Err(_) => peer != Address::Unspecified,
         };
         require(is_connected, ENOTCONN)?;
-        self.store_address(&peer, out, length)
+        self.store_address(fd, &peer, out, length)
     }
 }

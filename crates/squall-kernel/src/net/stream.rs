@@ -3,12 +3,14 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+use super::messages::Received;
+use super::rights::Rights;
 use super::socket::Socket;
 use crate::abi::{
-    EINVAL, ENOTCONN, EPIPE, MSG_PEEK, MSG_WAITALL, O_NONBLOCK, O_WRONLY, POLLERR, POLLHUP,
-    POLLRDHUP, READABLE, WRITABLE,
+    EBADF, EBUSY, EINVAL, ENOTCONN, EPERM, EPIPE, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, O_NONBLOCK,
+    O_WRONLY, POLLERR, POLLHUP, POLLRDHUP, READABLE, WRITABLE,
 };
-use crate::calls::{Caller, Outcome, Stop, fail};
+use crate::calls::{Caller, Outcome, Stop, fail, require};
 use crate::descriptors::{FileId, Object};
 use crate::kernel::Kernel;
 use crate::memory::{Buffers, integers};
@@ -21,7 +23,9 @@ pub(crate) const PIPE_BYTES: u64 = 64 << 10;
 const UNIX_BYTES: u64 = 256 << 10;
 const TCP_BYTES: u64 = 4 << 20;
 /// A write to a pipe is atomic up to this size.
-const PIPE_BUF: u64 = 4_096;
+pub(crate) const PIPE_BUF: u64 = 4_096;
+/// Linux's limit on the size of an unprivileged user's pipe.
+const PIPE_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -54,6 +58,11 @@ pub(crate) struct Stream {
     pub(crate) received: VecDeque<u8>,
     /// For [`Kind::Packets`], the length of each message in `received`.
     pub(super) lengths: VecDeque<usize>,
+    pub(super) rights: VecDeque<Rights>,
+    /// The number of bytes, or for [`Kind::Packets`] of messages, that have been read.
+    pub(super) read_position: u64,
+    /// The limit on the unread bytes.
+    capacity: u64,
     /// The number of bytes that may be sent before the peer reads any.
     pub(super) credit: u64,
     /// The number of bytes that have been read since the peer was last told.
@@ -78,7 +87,28 @@ impl Stream {
             Kind::Tcp => TCP_BYTES,
         };
         let is_unreported = state == State::Connecting;
-        Self { kind, state, end, is_local, credit, is_unreported, ..Self::default() }
+        Self {
+            kind,
+            state,
+            end,
+            is_local,
+            credit,
+            capacity: credit,
+            is_unreported,
+            ..Self::default()
+        }
+    }
+
+    /// Returns how far a transfer of `length` bytes advances the position.
+    pub(super) fn positions_for(&self, length: usize) -> u64 {
+        if self.kind == Kind::Packets { 1 } else { length as u64 }
+    }
+
+    /// Returns the position of the next data to arrive.
+    pub(super) fn write_position(&self) -> u64 {
+        let unread =
+            if self.kind == Kind::Packets { self.lengths.len() } else { self.received.len() };
+        self.read_position + unread as u64
     }
 
     pub(super) fn has_data(&self) -> bool {
@@ -161,6 +191,7 @@ impl Kernel {
         let stream = self.stream(id)?;
         let count = stream.lengths.pop_front().unwrap_or(count);
         stream.received.drain(..count);
+        stream.read_position += stream.positions_for(count);
         stream.consumed += count as u64;
         let is_due =
             stream.is_local || stream.kind == Kind::Tcp && stream.consumed >= TCP_BYTES / 2;
@@ -183,35 +214,82 @@ impl Caller<'_> {
         self.install_pair(files, flags, out)
     }
 
+    /// Returns the capacity of a pipe, after changing it if a size is given.
+    pub(crate) fn resize_pipe(&mut self, id: FileId, size: Option<u32>) -> Outcome {
+        let (end, old) = match &self.kernel.file(id).object {
+            Object::Stream(it)
+                if matches!(it.kind, Kind::PipeReader | Kind::PipeWriter) && it.is_local =>
+            {
+                (it.end, it.capacity)
+            }
+            Object::Stream(Stream { kind: Kind::PipeReader | Kind::PipeWriter, .. })
+            | Object::Fifo(_) => {
+                return require(u64::from(size.unwrap_or(0)) <= PIPE_BYTES, EPERM)
+                    .map(|()| PIPE_BYTES);
+            }
+            _ => return fail(EBADF),
+        };
+        let Some(new) = size.map(|size| u64::from(size).next_power_of_two().max(PIPE_BUF)) else {
+            return Ok(old);
+        };
+        require(new <= PIPE_BYTES_MAX, EPERM)?;
+        // The writer's end comes first, because its credit shows whether the unread bytes fit.
+        for end in [end | 1, end & !1] {
+            let Some(&file) = self.kernel.network.ends.get(&end) else { continue };
+            let stream = self.kernel.stream(file)?;
+            stream.credit = (stream.credit + new).checked_sub(old).ok_or(EBUSY)?;
+            stream.capacity = new;
+            self.kernel.notify(file, WRITABLE);
+        }
+        Ok(new)
+    }
+
     pub(super) fn install_pair(&mut self, [a, b]: [FileId; 2], flags: u64, out: u64) -> Outcome {
+        if let Err(error) = self.free_descriptor(0).and_then(|fd| self.free_descriptor(fd + 1)) {
+            self.kernel.destroy(a);
+            self.kernel.destroy(b);
+            return Err(error);
+        }
         let fds = [self.install(a, flags)?, self.install(b, flags)?];
         self.store(out, &integers(&fds.map(|fd| fd as u32)))
     }
 
     /// Returns what a transfer has achieved so far, if it cannot go on and that is anything.
-    fn settle(&mut self, outcome: Outcome) -> Outcome {
+    pub(crate) fn settle(&mut self, outcome: Outcome) -> Outcome {
         let thread = self.thread();
         let waits = outcome == Err(Stop::Block) && !thread.signals.has_deliverable();
         if thread.attempt.progress > 0 && !waits { Ok(thread.attempt.progress) } else { outcome }
     }
 
-    pub(crate) fn read_stream(&mut self, id: FileId, buffers: &Buffers, flags: u64) -> Outcome {
+    pub(crate) fn read_stream(
+        &mut self,
+        id: FileId,
+        buffers: &Buffers,
+        flags: u64,
+    ) -> Outcome<Received> {
         let (done, wanted) = (self.thread().attempt.progress, buffers.len());
         let stream = self.kernel.stream(id)?;
         let (kind, state, is_shut) = (stream.kind, stream.state, stream.is_read_shut);
         if stream.has_data() {
             let available = stream.lengths.front().copied().unwrap_or(stream.received.len());
-            let count = available.min((wanted - done) as usize);
-            let bytes = stream.received.make_contiguous()[..count].to_vec();
-            self.scatter(buffers, done, &bytes)?;
+            let mut count = available.min((wanted - done) as usize);
+            let files = self.kernel.take_rights(id, &mut count, flags)?;
+            let bytes = self.kernel.stream(id)?.received.make_contiguous()[..count].to_vec();
+            self.scatter(buffers, done, &bytes).inspect_err(|_| self.kernel.release_all(&files))?;
             if flags & MSG_PEEK == 0 {
                 self.kernel.consume(id, count)?;
             }
             self.thread().attempt.progress += count as u64;
             let wants_all =
                 flags & (MSG_WAITALL | MSG_PEEK) == MSG_WAITALL && kind != Kind::Packets;
-            if !wants_all || is_shut || done + count as u64 == wanted {
-                return Ok(done + count as u64);
+            if !wants_all || is_shut || done + count as u64 == wanted || !files.is_empty() {
+                let is_truncated = kind == Kind::Packets && count < available;
+                let count = if is_truncated && flags & MSG_TRUNC != 0 { available } else { count };
+                return Ok(Received {
+                    files,
+                    is_truncated,
+                    ..Received::from_count(done + count as u64)
+                });
             }
         }
         // A reset that follows the end of the data is an error only for writes.
@@ -224,7 +302,7 @@ impl Caller<'_> {
             }
             Ok(()) => self.wait_for_file(id, READABLE, flags),
         };
-        self.settle(outcome)
+        self.settle(outcome).map(Received::from_count)
     }
 
     /// Waits until `needed` bytes can be written, and returns how many can.
@@ -244,7 +322,13 @@ impl Caller<'_> {
         }
     }
 
-    pub(crate) fn write_stream(&mut self, id: FileId, buffers: &Buffers, flags: u64) -> Outcome {
+    pub(crate) fn write_stream(
+        &mut self,
+        id: FileId,
+        buffers: &Buffers,
+        flags: u64,
+        files: &[FileId],
+    ) -> Outcome {
         let (length, kind) = (buffers.len(), self.kernel.stream(id)?.kind);
         if length == 0 && kind == Kind::PipeWriter {
             return Ok(0);
@@ -259,6 +343,9 @@ impl Caller<'_> {
             };
             let bytes = self.gather(buffers, done, room)?;
             self.thread().attempt.progress += bytes.len() as u64;
+            if done == 0 && !files.is_empty() {
+                self.kernel.attach_rights(id, files, bytes.len())?;
+            }
             self.kernel.send_bytes(id, bytes);
             if self.thread().attempt.progress == length {
                 return Ok(length);

@@ -4,7 +4,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::{Process, Thread};
-use crate::abi::{AT_FDCWD, E2BIG, EACCES, ELOOP, ENOEXEC, O_RDWR, O_WRONLY, S_IFMT, S_IFREG};
+use crate::abi::{
+    AT_EMPTY_PATH, AT_FDCWD, E2BIG, EACCES, ELOOP, ENOEXEC, O_RDWR, O_WRONLY, S_IFMT, S_IFREG,
+};
 use crate::calls::{Caller, Outcome, Stop, fail, require, unsupported};
 use crate::descriptors::Object;
 use crate::kernel::{INIT, Kernel};
@@ -25,8 +27,13 @@ impl Kernel {
     pub(crate) fn spawn(&mut self, command: Command) {
         let attempt = Attempt { call: Some((Call::Start, [0; 6])), ..Attempt::default() };
         let pid = self.add_thread(None, Thread { attempt, ..Thread::default() });
-        let mut process =
-            Process { parent: INIT, group: pid, thread_count: 1, ..Process::default() };
+        let mut process = Process {
+            parent: INIT,
+            group: pid,
+            session: pid,
+            thread_count: 1,
+            ..Process::default()
+        };
         // The streams must exist before the next frame, which may be their first data.
         let log = self.create_file(Object::Log(command.id), O_WRONLY);
         let stdin = command.stdin.map(|end| self.attach_pipe(end, true));
@@ -71,6 +78,19 @@ impl Caller<'_> {
         self.execute(path, args, env)
     }
 
+    pub(crate) fn execveat(&mut self, [dir, path, args, env, flags, _]: Args) -> Outcome {
+        let path = match self.load_string(path)? {
+            path if path.is_empty() && flags & AT_EMPTY_PATH != 0 => {
+                let real = self.real_fd(dir)?;
+                self.path_of_real_fd(real)?
+            }
+            path => self.resolve(dir, &path)?.absolute,
+        };
+        let args = self.load_strings(args)?;
+        let env = self.load_strings(env)?;
+        self.execute(path, args, env)
+    }
+
     fn load_strings(&mut self, list: u64) -> Outcome<Vec<Vec<u8>>> {
         let (mut strings, mut size) = (Vec::new(), 0);
         while list != 0
@@ -106,6 +126,7 @@ impl Caller<'_> {
         let path = self.resolve(AT_FDCWD, path)?;
         self.call_on_path(Call::Faccessat, &path, [X_OK, 0])?;
         require(self.stat_path(&path, 0)?.mode & S_IFMT == S_IFREG, EACCES)?;
+        self.report_file_read(&path, true);
         let (fd, mut head) = (self.call_on_path(Call::Openat, &path, [0, 0])?, vec![0; HEAD_BYTES]);
         let args = [Arg::Value(fd), Arg::Out(&mut head), Arg::Value(HEAD_BYTES as u64)];
         let count = self.real(Call::Read, &mut { args })?;
@@ -114,6 +135,11 @@ impl Caller<'_> {
     }
 
     fn replace_program(&mut self, program: Program) -> Outcome {
+        self.release_robust_futexes(&self.kernel.robust_lists(self.pid));
+        self.forget_mappings(&(0..u64::MAX));
+        self.process().io_contexts.clear();
+        self.kernel.delete_posix_timers(self.pid);
+        let scheduling = self.thread().scheduling;
         let (executable, loaded) = (self.path_of_real_fd(program.fd)?, self.host.load(&program));
         self.forward(Call::Close, [program.fd])?;
         let context = loaded.or_else(unsupported)?;
@@ -129,7 +155,8 @@ impl Caller<'_> {
         self.kernel.wake(parent, |wait| *wait == Wait::Vfork(pid));
         self.kernel.threads.retain(|_, thread| thread.process != pid);
         let deadline = crate::NEVER;
-        let thread = Thread { process: pid, context, signals, deadline, ..Thread::default() };
+        let thread =
+            Thread { process: pid, context, signals, deadline, scheduling, ..Thread::default() };
         self.kernel.threads.insert(pid, thread);
         (self.tid, self.kernel.current, self.is_free) = (pid, Some(pid), false);
         Err(Stop::NoReturn)

@@ -1,7 +1,10 @@
 //! Threads and processes: their creation, their ids and their end.
 
+mod attributes;
 mod exec;
-mod futex;
+pub(crate) mod futex;
+pub(crate) mod mappings;
+pub(crate) mod semaphores;
 pub(crate) mod shared_memory;
 mod signal_calls;
 pub(crate) mod signals;
@@ -10,11 +13,17 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
-use self::signals::{Action, Signal, ThreadSignals};
-use crate::abi::{EAGAIN, ECHILD, EINVAL, ESRCH, SIGCHLD};
+use self::attributes::Scheduling;
+use self::futex::FutexKey;
+use self::mappings::SharedMapping;
+use self::signals::{Action, CONTINUED, Signal, ThreadSignals};
+use crate::abi::{EAGAIN, ECHILD, EINVAL, EPERM, ESRCH, SIGCHLD};
 use crate::calls::{Caller, Outcome, Stop, require, unsupported};
 use crate::descriptors::Descriptor;
+use crate::disk::asynchronous::IoContext;
+use crate::disk::locks::LockOwner;
 use crate::kernel::{INIT, Kernel};
+use crate::machine::Limits;
 use crate::memory::integers;
 use crate::scheduler::{Attempt, Chore, Wait};
 use crate::time::timers;
@@ -35,6 +44,9 @@ const CLONE_CHILD_CLEARTID: u64 = 0x20_0000;
 const CLONE_CHILD_SETTID: u64 = 0x100_0000;
 const CLONE_NAMESPACES: u64 = 0x7e02_0000;
 const WNOHANG: u64 = 1;
+const WSTOPPED: u64 = 2;
+const WEXITED: u64 = 4;
+const WCONTINUED: u64 = 8;
 const WNOWAIT: u64 = 0x100_0000;
 const RUSAGE_BYTES: usize = 144;
 
@@ -50,12 +62,17 @@ pub(crate) struct Thread {
     pub(crate) signals: ThreadSignals,
     /// The futex that is cleared and woken when the thread exits.
     exit_futex: u64,
+    /// The address of its list of robust futexes, or 0.
+    robust_list: u64,
+    scheduling: Scheduling,
+    pub(crate) cpu_ns: u64,
 }
 
 #[derive(Clone, Default)]
 pub(crate) struct Process {
     pub(crate) parent: u32,
-    group: u32,
+    pub(crate) group: u32,
+    session: u32,
     /// The command that it was started for. It is kept until the process has started.
     command: Option<Command>,
     pub(crate) thread_count: u32,
@@ -69,6 +86,13 @@ pub(crate) struct Process {
     pub(crate) is_stopped: bool,
     /// Its status, once it has ended.
     status: Option<u32>,
+    /// The status that reports its last stop or continuation, until its parent has waited for that.
+    unreported_change: Option<u32>,
+    pub(crate) parent_death_signal: u32,
+    pub(crate) limits: Limits,
+    mappings: Vec<SharedMapping>,
+    pub(crate) io_contexts: Vec<IoContext>,
+    pub(crate) cpu_ns: u64,
 }
 
 impl Kernel {
@@ -80,6 +104,7 @@ impl Kernel {
         process.status = Some(status);
         let (parent, descriptors) = (process.parent, core::mem::take(&mut process.descriptors));
         let command = process.command.as_ref().map(|command| command.id);
+        self.release_shared_resources(pid);
         self.threads.retain(|_, thread| thread.process != pid);
         self.current = self.current.filter(|id| self.threads.contains_key(id));
         self.timers.retain(
@@ -94,7 +119,23 @@ impl Kernel {
             self.processes.remove(&pid);
         }
         self.processes.retain(|_, child| child.parent != pid || child.status.is_none());
-        self.processes.values_mut().filter(|it| it.parent == pid).for_each(|it| it.parent = INIT);
+        while let Some((&id, child)) = self.processes.iter_mut().find(|(_, it)| it.parent == pid) {
+            child.parent = INIT;
+            let signal = Signal { number: child.parent_death_signal, ..Signal::default() };
+            self.send_signal(id, None, signal);
+        }
+    }
+
+    /// Releases the locks, semaphores and mappings of a process that is ending.
+    fn release_shared_resources(&mut self, pid: u32) {
+        self.release_locks(LockOwner::Process(pid), None);
+        self.undo_semaphores(pid);
+        let lists = self.robust_lists(pid);
+        self.release_mapped_files(&lists.mappings);
+        // Without shared memory, no other process can wait for its futexes.
+        if !lists.mappings.is_empty() {
+            self.chores.push_back(Chore::ReleaseFutexes(pid, lists));
+        }
     }
 
     /// Makes the threads of a process attempt their calls again, if they wait for this.
@@ -134,6 +175,7 @@ impl Caller<'_> {
                 .host
                 .copy_context(Some(stack).filter(|it| *it != 0), given(CLONE_SETTLS, tls)),
             signals: self.thread().signals.inherit(!is_thread),
+            scheduling: self.thread().scheduling,
             exit_futex: given(CLONE_CHILD_CLEARTID, child_out).unwrap_or(0),
             attempt: Attempt {
                 call: Some((
@@ -156,9 +198,14 @@ impl Caller<'_> {
             pending,
             command: None,
             thread_count: 1,
+            unreported_change: None,
+            parent_death_signal: 0,
+            io_contexts: Vec::new(),
+            cpu_ns: 0,
             ..Clone::clone(self.process())
         };
         child.descriptors.values().for_each(|it| self.kernel.file(it.file).references += 1);
+        self.kernel.retain_mapped_files(&child.mappings);
         self.kernel.processes.insert(id, child);
         self.kernel.chores.push_back(Chore::Fork { parent, child: id });
         if flags & CLONE_VFORK == 0 {
@@ -173,9 +220,13 @@ impl Caller<'_> {
             return self.exit_group(args);
         }
         self.process().thread_count -= 1;
+        let mut lists = self.kernel.robust_lists(self.pid);
+        lists.heads.retain(|(tid, _)| *tid == self.tid);
+        self.release_robust_futexes(&lists);
         let futex = self.thread().exit_futex;
         if futex != 0 && self.store(futex, &[0; 4]).is_ok() {
-            self.wake_futex(futex, u32::MAX, u64::MAX, false);
+            let key = FutexKey::new(self.pid, &lists.mappings, futex);
+            self.kernel.wake_futex(key, u32::MAX, u64::MAX);
         }
         self.kernel.threads.remove(&self.tid);
         Err(Stop::NoReturn)
@@ -187,7 +238,9 @@ impl Caller<'_> {
     }
 
     pub(crate) fn wait4(&mut self, [selector, out, options, usage, ..]: Args) -> Outcome {
-        let Some((pid, status)) = self.take_child(selector as i32, options)? else { return Ok(0) };
+        let Some((pid, status)) = self.take_child(selector as i32, options | WEXITED)? else {
+            return Ok(0);
+        };
         self.store_optional(out, &integers(&[status]))?;
         self.store_optional(usage, &[0; RUSAGE_BYTES]).map(|_| pid.into())
     }
@@ -200,19 +253,31 @@ impl Caller<'_> {
         self.store_optional(usage, &[0; RUSAGE_BYTES])
     }
 
-    /// Returns the id and the status of a child that has ended.
+    /// Returns the id and the status of a child that has ended, stopped or continued.
     fn take_child(&mut self, selector: i32, options: u64) -> Outcome<Option<(u32, u32)>> {
         let mut children = self.select_processes(selector);
         children.retain(|pid| self.kernel.processes[pid].parent == self.pid);
         require(!children.is_empty(), ECHILD)?;
-        match children.iter().find_map(|pid| Some((*pid, self.kernel.processes[pid].status?))) {
-            Some(ended) => {
-                self.kernel.processes.retain(|pid, _| *pid != ended.0 || options & WNOWAIT != 0);
-                Ok(Some(ended))
+        for pid in children {
+            let child = self.process_by_id(pid.into())?.1;
+            let (status, option) = match (child.status, child.unreported_change) {
+                (Some(status), _) => (status, WEXITED),
+                (None, Some(CONTINUED)) => (CONTINUED, WCONTINUED),
+                (None, Some(status)) => (status, WSTOPPED),
+                (None, None) => continue,
+            };
+            if options & option == 0 {
+                continue;
             }
-            None if options & WNOHANG != 0 => Ok(None),
-            None => self.wait_restartably(Wait::Child),
+            if options & WNOWAIT == 0 {
+                child.unreported_change = None;
+                if option == WEXITED {
+                    self.kernel.processes.remove(&pid);
+                }
+            }
+            return Ok(Some((pid, status)));
         }
+        if options & WNOHANG == 0 { self.wait_restartably(Wait::Child) } else { Ok(None) }
     }
 
     /// Returns the processes that the first argument of `kill` or `wait4` stands for.
@@ -244,23 +309,31 @@ impl Caller<'_> {
         Ok(self.process().parent.into())
     }
 
-    fn process_by_id(&mut self, pid: u64) -> Outcome<(u32, &mut Process)> {
+    pub(crate) fn process_by_id(&mut self, pid: u64) -> Outcome<(u32, &mut Process)> {
         let pid = if pid as u32 == 0 { self.pid } else { pid as u32 };
         Ok((pid, self.kernel.processes.get_mut(&pid).ok_or(ESRCH)?))
     }
 
-    /// It also serves as `getsid`, because no machine has a terminal.
+    pub(crate) fn getsid(&mut self, [pid, ..]: Args) -> Outcome {
+        Ok(self.process_by_id(pid)?.1.session.into())
+    }
+
     pub(crate) fn getpgid(&mut self, [pid, ..]: Args) -> Outcome {
         Ok(self.process_by_id(pid)?.1.group.into())
     }
 
     pub(crate) fn setpgid(&mut self, [pid, group, ..]: Args) -> Outcome {
+        require(group as i32 >= 0, EINVAL)?;
         let (pid, process) = self.process_by_id(pid)?;
         process.group = if group as u32 == 0 { pid } else { group as u32 };
         Ok(0)
     }
 
     pub(crate) fn setsid(&mut self, _: Args) -> Outcome {
+        // A command may have been started by a shell, and would then not lead its group.
+        let (pid, process) = self.process_by_id(0)?;
+        require(process.group != pid || process.command.is_some(), EPERM)?;
+        process.session = pid;
         self.setpgid([0; 6]).map(|_| self.pid.into())
     }
 }

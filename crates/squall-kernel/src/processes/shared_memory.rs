@@ -3,15 +3,10 @@
 
 use alloc::collections::BTreeMap;
 
-use crate::abi::{EEXIST, EINVAL, ENOENT};
+use super::mappings::{MAP_ANONYMOUS, MAP_SHARED, PROT_READ, PROT_WRITE};
+use crate::Args;
+use crate::abi::{EEXIST, EINVAL, ENOENT, IPC_CREAT, IPC_EXCL, IPC_RMID};
 use crate::calls::{Caller, Outcome, fail, require, unsupported};
-use crate::{Args, Call};
-
-const IPC_CREAT: u64 = 0o1000;
-const IPC_EXCL: u64 = 0o2000;
-const IPC_RMID: u64 = 0;
-const READ_WRITE: u64 = 3;
-const SHARED_AND_ANONYMOUS: u64 = 0x21;
 
 /// The segments by id. Killing the machine's processes removes them.
 pub(crate) type Segments = BTreeMap<u32, SharedSegment>;
@@ -40,8 +35,9 @@ impl Caller<'_> {
         if segment.address.is_some() {
             return unsupported("attached System V shared memory a second time");
         }
-        let args = [wanted, segment.size, READ_WRITE, SHARED_AND_ANONYMOUS, u64::MAX, 0];
-        let address = self.forward(Call::Mmap, args)?;
+        let args =
+            [wanted, segment.size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, u64::MAX, 0];
+        let address = self.mmap(args)?;
         self.kernel.segments.entry(id as u32).and_modify(|it| it.address = Some(address));
         Ok(address)
     }

@@ -93,7 +93,8 @@ impl Caller<'_> {
 
     fn signal_from_self(&self, number: u64, code: i32) -> Outcome<Signal> {
         require(number as u32 <= 64, EINVAL)?;
-        Ok(Signal { number: number as u32, code, fields: [self.pid.into(), 0] })
+        let sender = u64::from(self.host.credentials()[0]) << 32 | u64::from(self.pid);
+        Ok(Signal { number: number as u32, code, fields: [sender, 0] })
     }
 
     pub(crate) fn kill(&mut self, [selector, number, ..]: Args) -> Outcome {
@@ -102,6 +103,14 @@ impl Caller<'_> {
         // A process may check that its parent is alive.
         require(!targets.is_empty() || selector as u32 == crate::INIT, ESRCH)?;
         targets.into_iter().for_each(|pid| self.kernel.send_signal(pid, None, signal));
+        Ok(0)
+    }
+
+    pub(crate) fn sigqueueinfo(&mut self, [pid, number, info, ..]: Args) -> Outcome {
+        let [_, code, sender, value] = self.load_words(info)?;
+        let signal = self.signal_from_self(number, code as i32)?;
+        require(self.kernel.processes.contains_key(&(pid as u32)), ESRCH)?;
+        self.kernel.send_signal(pid as u32, None, Signal { fields: [sender, value], ..signal });
         Ok(0)
     }
 

@@ -4,16 +4,18 @@ use alloc::vec::Vec;
 
 use super::Thread;
 use crate::abi::{
-    READABLE, SIGCHLD, SIGCONT, SIGKILL, SIGRTMIN, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG,
-    SIGWINCH,
+    READABLE, SIGCHLD, SIGCONT, SIGIO, SIGKILL, SIGRTMIN, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU,
+    SIGURG, SIGWINCH,
 };
 use crate::calls::{Caller, Outcome, Stop};
 use crate::descriptors::Object;
 use crate::kernel::Kernel;
 use crate::memory::{integers, padded, words};
+use crate::scheduler::Wait;
 
 const SIG_DFL: u64 = 0;
 const SIG_IGN: u64 = 1;
+const SA_NOCLDSTOP: u64 = 1;
 const SA_NOCLDWAIT: u64 = 2;
 const SA_ONSTACK: u64 = 0x800_0000;
 const SA_RESTART: u64 = 0x1000_0000;
@@ -21,6 +23,12 @@ const SA_NODEFER: u64 = 0x4000_0000;
 const SA_RESETHAND: u64 = 0x8000_0000;
 const CLD_EXITED: i32 = 1;
 const CLD_KILLED: i32 = 2;
+const CLD_STOPPED: i32 = 5;
+const CLD_CONTINUED: i32 = 6;
+pub(crate) const SI_KERNEL: i32 = 0x80;
+/// The statuses of a process that has stopped or continued, as from `waitpid`.
+const STOPPED: u32 = SIGSTOP << 8 | 0x7f;
+pub(super) const CONTINUED: u32 = 0xffff;
 /// The limit on the real-time signals in one queue. Further ones are dropped.
 const QUEUED_MAX: usize = 1_024;
 /// The signals that do nothing by default. No process has a terminal, so the last three are too.
@@ -85,8 +93,12 @@ impl Delivery {
 
 impl Signal {
     pub(super) fn for_exit(pid: u32, status: u32) -> Self {
-        let (code, status) =
-            if status & 0x7f == 0 { (CLD_EXITED, status >> 8) } else { (CLD_KILLED, status) };
+        let (code, status) = match status {
+            STOPPED => (CLD_STOPPED, SIGSTOP),
+            CONTINUED => (CLD_CONTINUED, SIGCONT),
+            _ if status & 0x7f == 0 => (CLD_EXITED, status >> 8),
+            _ => (CLD_KILLED, status),
+        };
         Self { number: SIGCHLD, code, fields: [pid.into(), status.into()] }
     }
 
@@ -135,13 +147,13 @@ impl Kernel {
     /// Sends a signal to a thread, or to the first thread of a process that does not block it.
     pub(crate) fn send_signal(&mut self, pid: u32, tid: Option<u32>, signal: Signal) {
         let number = signal.number;
-        let Some(process) = self.processes.get_mut(&pid).filter(|_| number > 0) else { return };
         match number {
             SIGKILL => return self.terminate(pid, number),
-            SIGSTOP => return process.is_stopped = true,
-            SIGCONT => process.is_stopped = false,
+            SIGSTOP => return self.set_stopped(pid, true),
+            SIGCONT => self.set_stopped(pid, false),
             _ => {}
         }
+        let Some(process) = self.processes.get_mut(&pid).filter(|_| number > 0) else { return };
         let accepts = |thread: &Thread| thread.signals.mask & bit(number) == 0;
         let mut own = self.threads.iter_mut().filter(|(_, thread)| thread.process == pid);
         let target = own.find(|(id, it)| tid.map_or(accepts(it), |tid| tid == **id));
@@ -157,6 +169,31 @@ impl Kernel {
         let is_signalfd = |id: &u64| matches!(self.files.open[id].object, Object::Signals(_));
         for id in files.filter(is_signalfd).collect::<Vec<_>>() {
             self.notify(id, READABLE);
+        }
+    }
+
+    fn set_stopped(&mut self, pid: u32, is_stopped: bool) {
+        let Some(process) = self.processes.get_mut(&pid) else { return };
+        if core::mem::replace(&mut process.is_stopped, is_stopped) == is_stopped {
+            return;
+        }
+        let status = if is_stopped { STOPPED } else { CONTINUED };
+        process.unreported_change = Some(status);
+        let parent = process.parent;
+        self.wake(parent, |wait| *wait == Wait::Child);
+        let action = self.processes.get(&parent).and_then(|it| it.actions.get(&SIGCHLD));
+        if action.is_none_or(|action| action.flags & SA_NOCLDSTOP == 0) {
+            self.send_signal(parent, None, Signal::for_exit(pid, status));
+        }
+    }
+
+    /// Sends `SIGIO` to a file's owner, which is a process, or a group if it is negative.
+    pub(crate) fn signal_owner(&mut self, owner: i32) {
+        let owns = |(pid, process): (&u32, &super::Process)| {
+            (owner.unsigned_abs() == if owner < 0 { process.group } else { *pid }).then_some(*pid)
+        };
+        for pid in self.processes.iter().filter_map(owns).collect::<Vec<_>>() {
+            self.send_signal(pid, None, Signal { number: SIGIO, code: SI_KERNEL, fields: [0; 2] });
         }
     }
 

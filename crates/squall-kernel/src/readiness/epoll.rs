@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::from_milliseconds;
 use crate::Args;
-use crate::abi::{EEXIST, EINVAL, ELOOP, ENOENT, EPERM, POLLERR, POLLHUP, READABLE};
+use crate::abi::{EEXIST, EINVAL, ELOOP, ENOENT, EPERM, O_ASYNC, POLLERR, POLLHUP, READABLE};
 use crate::calls::{Caller, Outcome, fail, require};
 use crate::descriptors::{File, FileId, Object};
 use crate::kernel::Kernel;
@@ -50,6 +50,11 @@ impl Kernel {
         for index in 0..self.file(id).watchers.len() {
             let (epoll, fd) = self.file(id).watchers[index];
             self.queue_watch(epoll, (id, fd), events);
+        }
+        let file = self.file(id);
+        if file.flags & O_ASYNC != 0 && events != 0 && !matches!(file.object, Object::Signals(_)) {
+            let owner = file.owner;
+            self.signal_owner(owner);
         }
     }
 

@@ -39,6 +39,8 @@ impl Kernel {
                 Object::Stream(stream) => stream.readiness(),
                 Object::Listener(listener) => when(!listener.queue.is_empty(), READABLE),
                 Object::Datagrams(datagrams) => datagrams.readiness(),
+                Object::Fifo(end) => self.fifo_readiness(id, end),
+                Object::Inotify(inotify) => when(!inotify.events.is_empty(), READABLE),
                 Object::Epoll(epoll) => when(self.has_events(epoll, pid), READABLE),
                 Object::Counter { value, .. } => {
                     when(*value > 0, POLLIN) | when(*value < u64::MAX - 1, POLLOUT)

@@ -1,5 +1,6 @@
 //! Clocks and sleeps.
 
+pub(crate) mod cpu;
 pub(crate) mod timers;
 
 use crate::abi::{EINVAL, MICROSECOND, MILLISECOND, SECOND};
@@ -7,7 +8,7 @@ use crate::calls::{Caller, Outcome, Stop, unsupported};
 use crate::kernel::Kernel;
 use crate::memory::words;
 use crate::scheduler::Wait;
-use crate::{Args, Frame};
+use crate::{Args, Frame, NEVER};
 
 pub(crate) const CLOCK_REALTIME: u64 = 0;
 pub(crate) const CLOCK_MONOTONIC: u64 = 1;
@@ -16,6 +17,11 @@ const TIMER_ABSTIME: u64 = 1;
 const UPTIME_NS: u64 = 1_000 * SECOND;
 /// The time that reading a clock takes, so that no two readings are equal.
 const READING_NS: u64 = 100;
+/// Every so often a reading takes longer, as after an interrupt. A runtime that calibrates a loop
+/// against the clock would otherwise lengthen that loop forever. The period is odd, so that the
+/// delay also falls between the two readings of a measurement.
+const SLOW_READING_PERIOD: u64 = 7;
+const SLOW_READING_NS: u64 = 1_500;
 /// Recognizing a spin takes many real milliseconds. So a machine gets this many, and one more in
 /// each interval, before it is given up on.
 const SPINS_MAX: u64 = 200;
@@ -32,8 +38,12 @@ pub(crate) struct Clock {
     wall_offset: u64,
     /// Whether the wall clock has not been read since its offset changed.
     is_offset_new: bool,
-    /// The time that threads have spent running, which serves as every CPU-time clock.
-    pub(crate) busy: u64,
+    /// The time that threads have spent running, and the part that they have been charged for.
+    busy: u64,
+    charged: u64,
+    /// The readings since a thread last blocked. The first few are never slow, because .NET takes
+    /// them for the cost of a reading, and would then calibrate for too long.
+    pub(crate) readings: u64,
 }
 
 impl Clock {
@@ -51,31 +61,52 @@ impl Clock {
         self.now + self.wall_offset
     }
 
-    /// Returns the reading of the clock with this id.
+    /// Returns the reading of the clock with this id, unless it measures CPU time.
     pub(crate) const fn get(&self, id: u64) -> Option<u64> {
         match id as i32 {
             0 | 5 | 8 | 11 => Some(self.wall()),
             1 | 4 | 6 | 7 | 9 => Some(self.now + UPTIME_NS),
-            ..0 | 2 | 3 => Some(self.busy),
             _ => None,
         }
-    }
-
-    /// Returns how long it takes until a clock shows `time`.
-    pub(crate) fn until(&self, id: u64, time: u64) -> Outcome {
-        Ok(time.saturating_sub(self.get(id).ok_or(EINVAL)?))
     }
 }
 
 impl Kernel {
     /// Reads the clock with this id, in ns. It needs no trap, and switches no thread.
     pub fn read_clock(&mut self, id: u64) -> Option<u64> {
-        self.clock.spend(READING_NS);
-        let time = self.clock.get(id)?;
+        self.clock.readings += 1;
+        let is_slow =
+            self.clock.readings.is_multiple_of(SLOW_READING_PERIOD) && !self.config.is_generator_3;
+        self.clock.spend(if is_slow { SLOW_READING_NS } else { READING_NS });
+        let time = self.time_on(id).ok()?;
         if time == self.clock.wall() && core::mem::take(&mut self.clock.is_offset_new) {
             self.outbox.push(Frame::ClockRead);
         }
         Some(time)
+    }
+
+    /// Like [`Kernel::read_clock`], but takes no time.
+    pub(crate) fn time_on(&mut self, id: u64) -> Outcome {
+        let Some(clock) = self.cpu_clock(id) else { return Ok(self.clock.get(id).ok_or(EINVAL)?) };
+        self.charge_cpu_time();
+        Ok(self.cpu_time(clock).ok_or(EINVAL)?)
+    }
+
+    /// Moves the deadlines that are times on the wall clock, before that clock gets a new offset.
+    pub(crate) fn follow_wall_clock(&mut self, offset: u64) {
+        let shift = self.clock.wall_offset.wrapping_sub(offset).cast_signed();
+        if shift == 0 || self.config.is_generator_3 {
+            return;
+        }
+        let threads = self
+            .threads
+            .values_mut()
+            .filter(|it| it.attempt.follows_wall_clock && it.attempt.call.is_some());
+        let timers = self.timers.values_mut().filter(|it| it.follows_wall_clock);
+        let deadlines = threads.map(|it| &mut it.deadline).chain(timers.map(|it| &mut it.deadline));
+        for deadline in deadlines.filter(|deadline| **deadline != NEVER) {
+            *deadline = deadline.saturating_add_signed(shift);
+        }
     }
 
     /// Returns whether the running thread must make a call soon, so that the turn can end.
@@ -92,7 +123,7 @@ impl Caller<'_> {
     }
 
     pub(crate) fn clock_getres(&mut self, [id, out, ..]: Args) -> Outcome {
-        self.kernel.clock.get(id).ok_or(EINVAL)?;
+        self.kernel.time_on(id)?;
         self.store_duration(out, 1, 1)
     }
 
@@ -108,8 +139,15 @@ impl Caller<'_> {
     }
 
     pub(crate) fn times(&mut self, [out, ..]: Args) -> Outcome {
-        self.store_optional(out, &words(&[self.kernel.clock.busy / TICK_NS, 0, 0, 0]))?;
+        let busy = self.kernel.time_on(cpu::CLOCK_PROCESS_CPUTIME)?;
+        self.store_optional(out, &words(&[busy / TICK_NS, 0, 0, 0]))?;
         Ok((self.kernel.clock.now + UPTIME_NS) / TICK_NS)
+    }
+
+    /// Returns the timeout for a call that waits until a clock shows `time`.
+    pub(crate) fn timeout_until(&mut self, id: u64, time: u64) -> Outcome {
+        self.thread().attempt.follows_wall_clock = id == CLOCK_REALTIME;
+        Ok(time.saturating_sub(self.kernel.time_on(id)?))
     }
 
     pub(crate) fn nanosleep(&mut self, [time, left, ..]: Args) -> Outcome {
@@ -119,7 +157,7 @@ impl Caller<'_> {
     pub(crate) fn clock_nanosleep(&mut self, [id, flags, time, left, ..]: Args) -> Outcome {
         let time = self.load_duration(time, 1)?.ok_or(crate::abi::EFAULT)?;
         let is_absolute = flags & TIMER_ABSTIME != 0;
-        let duration = if is_absolute { self.kernel.clock.until(id, time)? } else { time };
+        let duration = if is_absolute { self.timeout_until(id, time)? } else { time };
         let waited = self.wait(Wait::Deadline, Some(duration));
         if waited.is_err() && !is_absolute && self.thread().signals.has_deliverable() {
             let remaining = self.thread().deadline - self.kernel.clock.now;

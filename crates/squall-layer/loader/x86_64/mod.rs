@@ -3,6 +3,7 @@
 mod calls;
 mod frame;
 mod instructions;
+mod table;
 
 use alloc::vec::Vec;
 use core::arch::{asm, global_asm};
@@ -109,6 +110,10 @@ const fn as_seen(id: u32) -> u32 {
     if id == 0 { NOBODY } else { id }
 }
 
+pub(super) fn credentials() -> [u32; 2] {
+    [GETEUID, GETEGID].map(|number| as_seen(call(number, []) as u32))
+}
+
 fn to_bytes(words: &[u64]) -> Vec<u8> {
     words.iter().flat_map(|word| word.to_le_bytes()).collect()
 }
@@ -130,6 +135,7 @@ pub(super) fn encode_stat(stat: &Stat) -> Vec<u8> {
     let [user, group] = stat.owner.map(as_seen).map(u64::from);
     let identity = [stat.device, stat.inode, stat.links, user << 32 | u64::from(stat.mode), group];
     let sizes = [stat.represented_device, stat.size, 4_096, stat.size.div_ceil(512)];
-    let times = [[stat.modified / SECOND, stat.modified % SECOND]; 3];
+    let times = [stat.accessed.unwrap_or(stat.modified), stat.modified, stat.modified];
+    let times = times.map(|ns| [ns / SECOND, ns % SECOND]);
     to_bytes(&[&identity[..], &sizes, times.as_flattened(), &[0; 3]].concat())
 }

@@ -3,6 +3,8 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod manual;
+
 use std::fs;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
@@ -120,6 +122,31 @@ fn signals_and_processes_behave_as_on_the_real_kernel() {
 }
 
 #[test]
+fn passed_descriptors_behave_as_on_the_real_kernel() {
+    compare_with_real_kernel("Rights");
+}
+
+#[test]
+fn named_pipes_behave_as_on_the_real_kernel() {
+    compare_with_real_kernel("NamedPipes");
+}
+
+#[test]
+fn inotify_behaves_as_on_the_real_kernel() {
+    compare_with_real_kernel("Watches");
+}
+
+#[test]
+fn record_locks_behave_as_on_the_real_kernel() {
+    compare_with_real_kernel("Locks");
+}
+
+#[test]
+fn semaphores_behave_as_on_the_real_kernel() {
+    compare_with_real_kernel("Semaphores");
+}
+
+#[test]
 fn a_day_passes_at_once_in_a_pipeline_of_processes() {
     let ending = shell(1, "sleep 86400; date -u +%F | tr - /; exit 3");
     assert_eq!((&*ending.output, ending.status), ("2026/01/02\n", Ok(3 << 8)));
@@ -150,9 +177,19 @@ fn a_program_can_reach_no_real_socket() {
 }
 
 #[test]
+fn a_dual_stack_listener_accepts_both_families() {
+    let code = "from socket import *\n\
+                getaddrinfo(None, 80, flags=AI_PASSIVE)\n\
+                server = create_server(('', 80), family=AF_INET6, dualstack_ipv6=True)\n\
+                clients = [create_connection((ip, 80)) for ip in ['::1', '127.0.0.1']]\n\
+                print(*[server.accept()[1][0] for _ in clients])";
+    assert_eq!(python(1, code).output, "::1 ::ffff:127.0.0.1\n");
+}
+
+#[test]
 fn an_unsupported_call_halts_the_machine_and_is_named() {
-    let ending = python(1, "import ctypes; ctypes.CDLL(None).inotify_init(); print('went on')");
-    assert_eq!(ending.status, Err("made the unsupported system call inotify_init".to_owned()));
+    let ending = python(1, "import ctypes; ctypes.CDLL(None).msgget(0, 0); print('went on')");
+    assert_eq!(ending.status, Err("made the unsupported system call msgget".to_owned()));
     assert_eq!(ending.output, "");
 }
 

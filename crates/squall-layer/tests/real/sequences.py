@@ -268,6 +268,121 @@ class Files(Calls):
         fcntl.flock(self.fd(), self.random.choice([fcntl.LOCK_EX, fcntl.LOCK_UN]) | fcntl.LOCK_NB)
 
 
+def checked(result):
+    if result < 0:
+        raise OSError(ctypes.get_errno(), "")
+    return result
+
+
+class Rights(Calls):
+    def do_socketpair(self):
+        self.add(*socket.socketpair())
+
+    def do_pipe(self):
+        self.add(*os.pipe())
+
+    def do_send(self):
+        fds = [self.pick(int) for _ in range(self.random.randrange(1, 4))]
+        return socket.send_fds(self.pick(socket.socket), [self.data()], fds)
+
+    def do_receive(self):
+        size, count = self.random.choice([1, 8, 1000]), self.random.choice([1, 4])
+        data, fds, flags, _ = socket.recv_fds(self.pick(socket.socket), size, count)
+        self.add(*fds)
+        return data, len(fds), flags
+
+    do_receive_again = do_receive
+
+
+class NamedPipes(Calls):
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.path = f"pipe-{seed}"
+        os.mkfifo(self.path)
+
+    def do_open(self):
+        mode = self.random.choice([os.O_RDONLY, os.O_WRONLY, os.O_RDWR])
+        self.add(os.open(self.path, mode | os.O_NONBLOCK))
+        return mode
+
+    do_close_again = Calls.do_close
+
+
+class Watches(Files):
+    # Modifications, closes after writing, moves, creations and deletions.
+    MASK = 0x3CA
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.inotify = checked(LIBC.inotify_init1(os.O_NONBLOCK))
+        checked(LIBC.inotify_add_watch(self.inotify, b".", self.MASK))
+
+    def close_all(self):
+        os.close(self.inotify)
+        super().close_all()
+
+    def do_link(self):
+        """The model reports a change under the path that was opened."""
+
+    def do_events(self):
+        data, events = os.read(self.inotify, 1 << 16), []
+        while data:
+            watch, mask, cookie, length = struct.unpack_from("iIII", data)
+            events.append((watch, hex(mask), cookie != 0, data[16 : 16 + length].rstrip(b"\0")))
+            data = data[16 + length :]
+        return events
+
+
+class Locks(Calls):
+    def do_open(self):
+        self.add(os.open("locked", os.O_RDWR | os.O_CREAT))
+
+    def lock(self, kinds):
+        start, length = self.random.randrange(20), self.random.randrange(8)
+        return struct.pack("hhqqi4x", self.random.choice(kinds), os.SEEK_SET, start, length, 0)
+
+    def do_lock(self):
+        command = self.random.choice([fcntl.F_SETLK, 37])  # F_OFD_SETLK
+        fcntl.fcntl(self.fd(), command, self.lock([fcntl.F_RDLCK, fcntl.F_WRLCK, fcntl.F_UNLCK]))
+
+    do_write = do_writev = do_lock
+
+    def do_test(self):
+        found = fcntl.fcntl(self.fd(), fcntl.F_GETLK, self.lock([fcntl.F_RDLCK, fcntl.F_WRLCK]))
+        return found[0] == fcntl.F_UNLCK
+
+
+class Semaphores(Calls):
+    IPC_NOWAIT, SEM_UNDO, IPC_RMID, GETVAL, SETVAL = 0o4000, 0x1000, 0, 12, 16
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.set = checked(LIBC.semget(0, 2, 0o600))
+
+    def close_all(self):
+        checked(LIBC.semctl(self.set, 0, self.IPC_RMID))
+        super().close_all()
+
+    def operation(self, flags):
+        return struct.pack("Hhh", self.random.randrange(3), self.random.randrange(-2, 3), flags)
+
+    def do_change(self):
+        operations = [self.operation(self.IPC_NOWAIT) for _ in range(self.random.randrange(1, 3))]
+        return checked(LIBC.semop(self.set, b"".join(operations), len(operations)))
+
+    def do_change_in_child(self):
+        operation = self.operation(self.IPC_NOWAIT | self.random.choice([0, self.SEM_UNDO]))
+        if (pid := os.fork()) == 0:
+            os._exit(LIBC.semop(self.set, operation, 1) & 1)
+        return os.waitpid(pid, 0)[1]
+
+    def do_get(self):
+        return checked(LIBC.semctl(self.set, self.random.randrange(3), self.GETVAL))
+
+    def do_set(self):
+        return checked(LIBC.semctl(self.set, 0, self.SETVAL, self.random.randrange(-1, 3)))
+
+
 class Processes(Calls):
     SIGNALS = (signal.SIGUSR1, signal.SIGUSR2, signal.SIGALRM)
 

@@ -75,7 +75,12 @@ impl FileContents {
     /// Sets the whole contents, and changes only the pages that differ.
     pub(crate) fn replace(&mut self, bytes: &[u8]) {
         self.resize(bytes.len() as u64);
-        for (page, new) in (0..).zip(bytes.chunks(ZEROS.len())) {
+        self.write_changed_pages(0, bytes);
+    }
+
+    /// Writes those pages of `bytes` that differ. `offset` is the start of a page.
+    pub(crate) fn write_changed_pages(&mut self, offset: u64, bytes: &[u8]) {
+        for (page, new) in (offset / PAGE_BYTES..).zip(bytes.chunks(ZEROS.len())) {
             if !self.pages.get(&page).map_or(&ZEROS[..], |old| old).starts_with(new) {
                 self.write(page * PAGE_BYTES, new);
             }

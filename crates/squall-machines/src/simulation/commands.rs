@@ -1,7 +1,5 @@
 //! Starts commands on simulated machines, and reports their ends.
 
-use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs::File;
 use std::io::Write;
 use std::os::unix::ffi::OsStringExt;
@@ -15,12 +13,6 @@ use crate::{Exit, LaunchSpec, Status};
 
 /// The limit on what one command logs. The rest is dropped.
 const LOG_BYTES_MAX: usize = 256 << 20;
-/// The variables that differ between two shells or two days, and the starts of such names. Even
-/// their lengths can move a program's objects, and so change the order of its hash tables.
-const VOLATILE_VARIABLES: [&str; 9] =
-    ["_", "PWD", "OLDPWD", "SHLVL", "TMPDIR", "COLUMNS", "LINES", "WINDOWID", "STY"];
-const VOLATILE_PREFIXES: [&str; 7] =
-    ["SSH_", "TERM", "TMUX", "XDG_SESSION", "DBUS_", "VSCODE_", "GITHUB_"];
 
 /// The reason why a command was started.
 pub(super) enum Purpose {
@@ -45,30 +37,14 @@ impl Running {
     }
 }
 
-fn environment(launch: &LaunchSpec) -> Vec<Vec<u8>> {
-    let is_kept = |(name, _): &(OsString, OsString)| {
-        let name = name.to_string_lossy();
-        !VOLATILE_VARIABLES.contains(&&*name)
-            && !VOLATILE_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
-            && !name.to_lowercase().ends_with("_proxy")
-    };
-    let mut variables: BTreeMap<_, _> = std::env::vars_os().filter(is_kept).collect();
-    // A run that compiles a module would differ from the next one, which finds it compiled.
-    variables.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
-    variables.extend(launch.env.iter().map(|(name, value)| (name.into(), value.into())));
-    let entry =
-        |(name, value): (OsString, OsString)| [name.into_vec(), value.into_vec()].join(&b'=');
-    variables.into_iter().map(entry).collect()
-}
-
 impl State {
     pub(super) fn spawn(&mut self, machine: usize, launch: &LaunchSpec, purpose: Purpose) {
         let (machine, mut command) = (&mut self.machines[machine], Command::default());
         machine.last_command += 1;
         command.id = machine.last_command;
         command.args = ["/bin/sh", "-c", &launch.command].map(Vec::from).into();
-        (command.env, command.cwd) =
-            (environment(launch), launch.cwd.clone().into_os_string().into_vec());
+        command.env = self.environment.entries_with(&launch.env);
+        command.cwd = self.environment.seen_path(&launch.cwd).into_os_string().into_vec();
         if let Purpose::Attached { stdin, stdout } = purpose {
             (command.stdin, command.stdout) = (Some(stdin), Some(stdout));
         }

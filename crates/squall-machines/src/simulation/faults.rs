@@ -95,6 +95,8 @@ impl Simulation {
         let mut state = self.state();
         let Some(mirror) = &mut state.machines[node].mirror else { return false };
         let was_used = mirror.cut_power(tear.filter(|_| has_torn));
+        let inodes = mirror.restore_inodes();
+        state.machines[node].inbox.extend(inodes);
         if let Err(error) = &was_used {
             state.fail(node, &format!("has data that could not be rolled back: {error}"));
         }
@@ -126,7 +128,10 @@ impl Simulation {
     /// Sets how far a node's wall clock is ahead.
     pub fn set_clock_offset(&self, node: usize, offset_us: i64) {
         let offset = EPOCH_NS.saturating_add_signed(offset_us.saturating_mul(1_000));
-        self.state().machines[node].wall_offset = offset;
+        if std::mem::replace(&mut self.state().machines[node].wall_offset, offset) != offset {
+            // A wait until a wall-clock time may now end sooner.
+            self.change(|state| state.machines[node].deadline = state.now);
+        }
     }
 
     /// Returns whether a node has read a changed wall clock since the previous call.

@@ -5,13 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
 use std::io;
+use std::ops::Range;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use fuser::{FileType, INodeNo};
+use nix::errno::Errno;
 use nix::libc;
-use squall_kernel::DiskEvent;
+use nix::sys::stat::Mode;
+use nix::unistd::{Whence, lseek, mkfifo};
+use squall_kernel::{DiskEvent, Frame};
 
 use crate::disk::tree::Tree;
 
@@ -19,6 +23,8 @@ use crate::disk::tree::Tree;
 const LINKS_MAX: u32 = 8;
 /// The tree tells threads apart only because FUSE reports a synchronous write as two requests.
 const THREAD: u32 = 0;
+const PAGE_BYTES: u64 = 4_096;
+const COPY_BYTES: usize = 64 << 10;
 
 pub(super) struct Mirror {
     dir: PathBuf,
@@ -28,6 +34,10 @@ pub(super) struct Mirror {
     /// The files that can change through a mapping, and those of them that this turn has synced.
     mapped: BTreeSet<INodeNo>,
     synced: BTreeSet<INodeNo>,
+    /// The byte ranges of mapped files that this turn has synced.
+    synced_ranges: Vec<(INodeNo, Range<u64>)>,
+    /// The inode and the modification time for each inode number that programs see.
+    numbers: BTreeMap<u64, (INodeNo, u64)>,
     last_written: Option<INodeNo>,
     /// Whether anything has been written since the load began.
     has_writes: bool,
@@ -37,8 +47,18 @@ pub(super) struct Mirror {
 
 impl Mirror {
     pub(super) fn new(dir: PathBuf) -> Self {
-        let (open, mapped, synced, last_written, has_writes, is_lost) = Default::default();
-        Self { dir, tree: Tree::new(), open, mapped, synced, last_written, has_writes, is_lost }
+        Self {
+            dir,
+            tree: Tree::new(),
+            open: BTreeMap::new(),
+            mapped: BTreeSet::new(),
+            synced: BTreeSet::new(),
+            synced_ranges: Vec::new(),
+            numbers: BTreeMap::new(),
+            last_written: None,
+            has_writes: false,
+            is_lost: false,
+        }
     }
 
     pub(super) fn apply(&mut self, event: &DiskEvent) {
@@ -73,6 +93,7 @@ impl Mirror {
                 let kind = match mode & libc::S_IFMT {
                     libc::S_IFDIR => FileType::Directory,
                     libc::S_IFLNK => FileType::Symlink,
+                    libc::S_IFIFO => FileType::NamedPipe,
                     _ => FileType::RegularFile,
                 };
                 let entry = self.entry(path)?;
@@ -108,7 +129,20 @@ impl Mirror {
                 self.tree.unlink(parent, name).ok()?;
                 self.forget(ino);
             }
-            DiskEvent::SyncMapped => self.synced.extend(&self.mapped),
+            DiskEvent::Number { path, inode } => {
+                let ino = match self.entry(path) {
+                    Some((parent, name)) => self.tree.lookup(parent, name).ok()?,
+                    None => INodeNo::ROOT,
+                };
+                self.numbers.insert(*inode, (ino, 0));
+            }
+            // The numbers of temporary files are unknown here.
+            DiskEvent::Touch { inode, modified } => {
+                self.numbers.entry(*inode).and_modify(|(_, time)| *time = *modified);
+            }
+            DiskEvent::SyncPages { file, offset, length } => {
+                self.synced_ranges.push((*self.open.get(file)?, *offset..offset + length));
+            }
             DiskEvent::SyncAll => {
                 self.synced.extend(&self.mapped);
                 self.tree.sync_all();
@@ -165,8 +199,55 @@ impl Mirror {
     /// Saves the mapped files that were synced, as they are now. A kernel may write mapped pages
     /// early. Returns `None` if the mirror no longer matches the real files.
     pub(super) fn end_turn(&mut self) -> Option<()> {
-        std::mem::take(&mut self.synced).into_iter().for_each(|ino| self.reload(ino));
+        for ino in std::mem::take(&mut self.synced) {
+            self.is_lost |= self.reload_range(ino, 0..u64::MAX).is_none();
+        }
+        for (ino, range) in std::mem::take(&mut self.synced_ranges) {
+            self.is_lost |= self.reload_range(ino, range).is_none();
+        }
         (!self.is_lost).then_some(())
+    }
+
+    /// Makes a part of the real contents of a file durable, unless the file has been deleted.
+    fn reload_range(&mut self, ino: INodeNo, range: Range<u64>) -> Option<()> {
+        let Some(path) = self.path_of(ino) else { return Some(()) };
+        let end = range.end.min(self.tree.inode_mut(ino).ok()?.contents.length());
+        self.copy_pages(ino, &File::open(path).ok()?, range.start..end)?;
+        self.tree.sync_write(ino, THREAD, (range.start.min(end), end));
+        // Like `fdatasync`, `msync` saves the file's length.
+        let contents = &mut self.tree.inode_mut(ino).ok()?.contents;
+        contents.sync_range(contents.length(), contents.length());
+        self.tree.sync(ino, THREAD).ok()
+    }
+
+    /// Copies the pages that have changed through a mapping. A database's map is mostly a hole,
+    /// which is skipped.
+    fn copy_pages(&mut self, ino: INodeNo, file: &File, mut range: Range<u64>) -> Option<()> {
+        let seek =
+            |from: u64, whence| lseek(file, from.cast_signed(), whence).map(i64::cast_unsigned);
+        let mut buffer = vec![0; COPY_BYTES];
+        loop {
+            let data = match seek(range.start, Whence::SeekData) {
+                Ok(data) if data < range.end => data,
+                Ok(_) | Err(Errno::ENXIO) => return Some(()),
+                Err(_) => return None,
+            };
+            range.start = seek(data, Whence::SeekHole).ok()?.min(range.end);
+            for at in (data - data % PAGE_BYTES..range.start).step_by(COPY_BYTES) {
+                let bytes = &mut buffer[..usize::try_from(range.start - at).ok()?.min(COPY_BYTES)];
+                file.read_exact_at(bytes, at).ok()?;
+                self.tree.modify_contents(ino, &|it| it.write_changed_pages(at, bytes)).ok()?;
+            }
+        }
+    }
+
+    /// Returns the frames that give the files which survived a power loss their numbers and times.
+    pub(super) fn restore_inodes(&self) -> Vec<Frame> {
+        let restore = |(&inode, &(ino, modified)): (&u64, &(INodeNo, u64))| {
+            let real = fs::symlink_metadata(self.path_of(ino)?).ok()?.ino();
+            Some(Frame::RestoreInode { real, inode, modified })
+        };
+        self.numbers.iter().filter_map(restore).collect()
     }
 
     fn path_of(&self, ino: INodeNo) -> Option<PathBuf> {
@@ -243,6 +324,7 @@ impl Mirror {
                     continue;
                 }
                 (_, Some(first)) => fs::hard_link(first, &path)?,
+                (FileType::NamedPipe, None) => mkfifo(&path, Mode::empty())?,
                 (_, None) => {
                     let file = File::create(&path)?;
                     inode

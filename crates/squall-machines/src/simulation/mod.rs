@@ -6,6 +6,7 @@
 
 mod clients;
 mod commands;
+mod environment;
 mod faults;
 #[cfg_attr(not(target_os = "linux"), path = "no_mirror.rs")]
 mod mirror;
@@ -13,6 +14,9 @@ mod network;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{BufWriter, Write};
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::rc::{Rc, Weak};
@@ -28,6 +32,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout_at};
 
 use self::commands::Running;
+pub use self::environment::Environment;
 pub use self::faults::FileOperation;
 use self::mirror::Mirror;
 use self::network::Network;
@@ -50,13 +55,20 @@ pub struct SimulationConfig {
     seed: u64,
     scratch_dir: PathBuf,
     is_cancelled: fn() -> bool,
+    environment: Option<Environment>,
 }
 
 impl SimulationConfig {
     /// The machines' files are kept below `scratch_dir`. `is_cancelled` is asked during long turns.
     #[must_use]
     pub const fn new(seed: u64, scratch_dir: PathBuf, is_cancelled: fn() -> bool) -> Self {
-        Self { seed, scratch_dir, is_cancelled }
+        Self { seed, scratch_dir, is_cancelled, environment: None }
+    }
+
+    /// Replaces the default, which is [`Environment::inherit`].
+    #[must_use]
+    pub fn with_environment(self, environment: Environment) -> Self {
+        Self { environment: Some(environment), ..self }
     }
 }
 
@@ -82,6 +94,10 @@ struct State {
     digest: u64,
     failure: Option<String>,
     missing_features: BTreeSet<String>,
+    environment: Environment,
+    /// The installed files that have been read, each with whether it was executed.
+    files_read: BTreeMap<Vec<u8>, bool>,
+    call_log: Option<BufWriter<File>>,
 }
 
 struct Machine {
@@ -126,13 +142,14 @@ impl Simulation {
 
     pub(crate) fn create(
         (identities, hosts): (Vec<Identity>, &str),
-        SimulationConfig { seed, scratch_dir, is_cancelled }: SimulationConfig,
+        SimulationConfig { seed, scratch_dir, is_cancelled, environment }: SimulationConfig,
         links: Links,
         exits: UnboundedSender<Exit>,
     ) -> io::Result<Rc<Self>> {
         let files = TempDir::with_prefix_in("squall-", scratch_dir)?;
         let root = files.path().canonicalize()?;
         let schedule = Random::new(draw_key(seed, DOMAIN, u64::MAX, 0)).pick(&SCHEDULES).copied();
+        let environment = environment.unwrap_or_else(Environment::inherit);
         let mut machines = Vec::new();
         for (index, Identity { name, ip, can_lose_power }) in (0..).zip(&identities) {
             let (dir, mut config) = (root.join(index.to_string()), Config::default());
@@ -143,6 +160,7 @@ impl Simulation {
             config.temp_dir = root.join("tmp").into_os_string().into_vec();
             (config.preempt_one_in, config.stall_one_in) = schedule.unwrap_or_default();
             (config.stall_max_ms, config.reports_disk) = (STALL_MS_MAX, *can_lose_power);
+            environment.configure(&mut config);
             machines.push(Machine {
                 name: name.clone(),
                 process: squall_layer::Machine::start()?,
@@ -158,17 +176,20 @@ impl Simulation {
             });
         }
         let network = Network::new(identities.iter().map(|it| it.ip).collect(), links);
-        let (now, last_end, digest, failure, missing_features) = Default::default();
+        let call_log = environment.call_log.as_ref().map(|(_, path)| File::create(path));
         let state = State {
             machines,
             network,
             exits,
             is_cancelled,
-            now,
-            last_end,
-            digest,
-            failure,
-            missing_features,
+            now: 0,
+            last_end: 0,
+            digest: 0,
+            failure: None,
+            missing_features: BTreeSet::new(),
+            environment,
+            files_read: BTreeMap::new(),
+            call_log: call_log.transpose()?.map(BufWriter::new),
         };
         let (state, has_input) = (RefCell::new(state), Rc::new(Notify::new()));
         let simulation = Rc::new(Self {
@@ -209,7 +230,7 @@ impl Simulation {
         change(&mut self.state())
     }
 
-    /// Returns a hash of everything that the nodes have sent, logged and waited for.
+    /// Returns a hash of everything that the machines have sent, logged and waited for.
     #[must_use]
     pub fn digest(&self) -> u64 {
         self.state.borrow().digest
@@ -225,6 +246,16 @@ impl Simulation {
     #[must_use]
     pub fn missing_features(&self) -> Vec<String> {
         self.state.borrow().missing_features.iter().cloned().collect()
+    }
+
+    /// Returns the real paths of the installed files that programs have read, each with whether it
+    /// was executed. Needs [`Environment::reports_files`].
+    #[must_use]
+    pub fn files_read(&self) -> Vec<(PathBuf, bool)> {
+        let state = self.state.borrow();
+        let real =
+            |path: &[u8]| state.environment.real_path(OsString::from_vec(path.into()).into());
+        state.files_read.iter().map(|(path, is_program)| (real(path), *is_program)).collect()
     }
 
     /// Returns each change to a connection between nodes since the previous call, with its node.
@@ -305,15 +336,18 @@ impl State {
             Frame::ClockRead => machine.has_read_clock = true,
             Frame::Missing { feature } => drop(self.missing_features.insert(feature)),
             Frame::Unsupported { what } => self.fail(index, &what),
+            Frame::FileRead { path, is_program } => {
+                *self.files_read.entry(path).or_default() |= is_program;
+            }
+            Frame::CallLog { line } => {
+                self.call_log.as_mut().and_then(|log| log.write_all(line.as_bytes()).ok());
+            }
             _ => {}
         }
     }
 
-    /// The guest's output is left out, because a check may print the path of its history.
     fn add_to_digest(&mut self, index: usize, bytes: &[u8]) {
-        if index + 1 < self.machines.len() {
-            self.digest = draw_key(self.digest, DOMAIN, index as u64, hash_bytes(bytes));
-        }
+        self.digest = draw_key(self.digest, DOMAIN, index as u64, hash_bytes(bytes));
     }
 
     fn fail(&mut self, index: usize, what: &str) {

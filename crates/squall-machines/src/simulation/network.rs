@@ -61,12 +61,25 @@ struct Route {
     /// The retransmission timeout, or 0 if no retransmission is pending.
     timeout_ms: u64,
     last_arrival: u64,
+    /// Whether the sender has been told that its segments are not acknowledged.
+    is_stalled: bool,
     is_accepted: bool,
     has_finished: bool,
 }
 
 fn milliseconds(delay: Duration) -> u64 {
     u64::try_from(delay.as_millis()).unwrap_or(0)
+}
+
+/// Returns what the sender is told if a segment stalls. Only some segments can time out.
+const fn stall_notice(segment: &Segment) -> Option<Segment> {
+    match segment {
+        Segment::Probe => Some(Segment::Stalled { is_probe: true }),
+        Segment::Connect { .. } | Segment::Data { .. } | Segment::Finish => {
+            Some(Segment::Stalled { is_probe: false })
+        }
+        _ => None,
+    }
 }
 
 impl Network {
@@ -132,7 +145,7 @@ impl Network {
                     self.transmit(time, end);
                 }
             }
-            (None, Segment::Connect { .. } | Segment::Data { .. }) => {
+            (None, Segment::Connect { .. } | Segment::Data { .. } | Segment::Probe) => {
                 let reset = Frame::Segment { end: end ^ 1, segment: Segment::Reset };
                 self.schedule(time, Item::Frame(src, reset));
             }
@@ -148,6 +161,8 @@ impl Network {
         let lacks_ack =
             is_exposed && (self.links.check_blocked(dest, src) || self.dark.contains(&dest));
         let mut must_wait = lacks_ack && (route.timeout_ms > 0 || self.dark.contains(&dest));
+        let first_held = route.held.iter().find_map(stall_notice);
+        let held_before = route.held.len();
         while !must_wait && let Some(segment) = route.held.pop_front() {
             let fate = is_exposed.then(|| self.links.decide_packet_outcome(src, dest, false));
             let fate = fate.unwrap_or_default();
@@ -158,6 +173,16 @@ impl Network {
                 route.last_arrival = route.last_arrival.max(time + milliseconds(fate.delay));
                 self.schedule(route.last_arrival, Item::Segment(end, segment));
             }
+        }
+        let has_progress = !lacks_ack && (route.held.len() < held_before || route.held.is_empty());
+        if has_progress && std::mem::take(&mut route.is_stalled) {
+            let frame = Frame::Segment { end: end ^ 1, segment: Segment::Acknowledged };
+            self.schedule(time, Item::Frame(src, frame));
+        }
+        let notice = if lacks_ack { first_held } else { route.held.iter().find_map(stall_notice) };
+        if let Some(segment) = notice.filter(|_| !route.is_stalled) {
+            route.is_stalled = true;
+            self.schedule(time, Item::Frame(src, Frame::Segment { end: end ^ 1, segment }));
         }
         let doubled = (2 * route.timeout_ms).clamp(TIMEOUT_MS_MIN, TIMEOUT_MS_MAX);
         route.timeout_ms = if must_wait { doubled } else { 0 };

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use squall_kernel::DiskEvent;
+use squall_kernel::{DiskEvent, Frame};
 
 pub(super) struct Mirror;
 
@@ -16,6 +16,10 @@ impl Mirror {
 
     pub(super) const fn end_turn(&mut self) -> Option<()> {
         None
+    }
+
+    pub(super) const fn restore_inodes(&self) -> Vec<Frame> {
+        Vec::new()
     }
 
     pub(super) const fn reload_all(&mut self) {}

@@ -21,6 +21,7 @@ use crate::sessions::{Connector, PORT_POLL_INTERVAL};
 
 /// The variable that holds the path of the history.
 const HISTORY_VARIABLE: &str = "SQUALL_HISTORY";
+const HISTORY_FILE: &str = "history.jsonl";
 /// The exit code for "not settled yet".
 const UNSETTLED: Status = Status::Code(2);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -102,8 +103,8 @@ impl Connector {
         history: &str,
         [idle_limit, total_limit]: [Duration; 2],
     ) -> (u64, Option<(Failure, String)>) {
-        let path = self.config.logs.join("history.jsonl");
-        if let Err(error) = fs::write(&path, history) {
+        let path = self.config.log_path_for_commands(HISTORY_FILE);
+        if let Err(error) = fs::write(self.config.logs.join(HISTORY_FILE), history) {
             let text = format!("cannot be given its history ({error})");
             return (0, Some((Failure::Crash(text), String::new())));
         }

@@ -37,6 +37,7 @@ pub(crate) struct Knobs {
     /// Whether the user has guaranteed that the programs do not use their own clocks.
     pub(crate) vouched: bool,
     pub(crate) shim: bool,
+    pub(crate) layer: bool,
     pub(crate) race_detector: bool,
     /// Whether programs get the file hooks although no event needs them yet.
     pub(crate) file_hooks: bool,
@@ -69,6 +70,9 @@ pub(crate) struct Knobs {
     /// Whether a hunt generated the plan.
     pub(crate) hunt: bool,
 
+    warm_up_ms: Option<u32>,
+    environment: IgnoredAny,
+    recording: IgnoredAny,
     loads: IgnoredAny,
     finish_us: IgnoredAny,
     late: IgnoredAny,

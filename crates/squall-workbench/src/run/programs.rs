@@ -182,7 +182,10 @@ fn process_spec_with_env(
         env: env.iter().cloned().chain(own).chain(hunt).chain(hash_seed).collect(),
     };
     let has_hooks = shim::file_hooks::are_needed(plan);
-    Ok(Some(shim::prepare_launch_with(spec, LaunchMode::from_plan(plan), has_hooks)?))
+    let mut spec =
+        shim::prepare_launch_with(spec, LaunchMode::from_plan(plan), has_hooks, &plan.nodes)?;
+    shim::layer::select_generator(&mut spec, plan);
+    Ok(Some(spec))
 }
 
 /// Returns the environment variable that announces the `timer` service. Other harnesses reject

@@ -3,9 +3,10 @@
 use std::cell::RefCell;
 use std::ffi::OsStr;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
+use squall_collections::SortedSet;
 use squall_node::Launcher;
 use squall_world::{Bounds, Plan, ProcessPool, World};
 
@@ -14,7 +15,6 @@ use crate::plan::knobs::has_program;
 use crate::run::builder::WorldBuilder;
 use crate::run::programs::add_pooled_nodes;
 use crate::run::sandbox::{self, TempDir};
-use crate::run::shim::LaunchMode;
 
 /// The files that the node libraries keep for themselves, without their extensions.
 const LIBRARY_FILES: [&str; 7] =
@@ -63,11 +63,10 @@ impl Runner {
         self.build(plan, bounds).map(drive)
     }
 
-    /// Returns whether a program of the last pooled run created a file in its data directory.
-    pub(crate) fn has_stored_data(&self, mode: LaunchMode) -> bool {
-        let counts = |file: &Path| mode != LaunchMode::Shim || !is_debug_log(file);
+    /// Returns the files that the programs of the last pooled run left in their data directories.
+    pub(crate) fn stored_files(&self) -> Vec<String> {
         let pool = self.pool.borrow();
-        pool.iter().flat_map(|(_, it)| stored_files(&it.path().join("data"))).any(|it| counts(&it))
+        pool.iter().flat_map(|(_, it)| stored_files(&it.path().join("data"))).collect()
     }
 }
 
@@ -77,24 +76,26 @@ pub fn has_stored_data(data: &Path) -> bool {
     !stored_files(data).is_empty()
 }
 
-/// Like [`has_stored_data`], for programs that may have been written for Maelstrom.
-pub(super) fn has_more_than_logs(data: &Path) -> bool {
-    stored_files(data).iter().any(|file| !is_debug_log(file))
-}
-
-fn stored_files(data: &Path) -> Vec<PathBuf> {
+/// Returns the distinct names of those files.
+pub(super) fn stored_files(data: &Path) -> Vec<String> {
     let nodes = fs::read_dir(data).into_iter().flatten().flatten();
     let files = nodes.flat_map(|node| fs::read_dir(node.path())).flatten().flatten();
     let is_of_library = |path: &Path| {
         path.file_stem().and_then(OsStr::to_str).is_some_and(|it| LIBRARY_FILES.contains(&it))
     };
-    files.map(|file| file.path()).filter(|path| !is_of_library(path)).collect()
+    let own = files.filter(|file| !is_of_library(&file.path()));
+    let names = own.map(|file| file.file_name().to_string_lossy().into_owned());
+    names.collect::<SortedSet<_>>().into_iter().collect()
 }
 
 /// Programs that were written for Maelstrom often log to their working directory, and are not meant
 /// to survive a restart.
-fn is_debug_log(file: &Path) -> bool {
-    let name = file.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+pub(crate) fn is_debug_log(name: &str) -> bool {
+    const DATA_WORDS: [&str; 11] = [
+        "wal", "raft", "journal", "commit", "data", "state", "store", "redo", "oplog", "txn",
+        "append",
+    ];
+    let name = name.to_lowercase();
     let has = |words: &[&str]| words.iter().any(|word| name.contains(word));
-    has(&["err", "debug", "logs", ".log", "log.txt", ".out"]) && !has(&["wal", "raft", "journal"])
+    has(&["err", "debug", "logs", ".log", "log.txt", ".out"]) && !has(&DATA_WORDS)
 }

@@ -11,7 +11,7 @@ use squall_world::{Guard, Plan, ProcessPool, Processes, Report, SpawnMode, World
 
 use super::builder::WorldBuilder;
 use super::programs::{ProcessContext, ProcessEnvironment, add_program_nodes, build_processes};
-use super::runner::has_more_than_logs;
+use super::runner::stored_files;
 use crate::plan::RunError;
 
 /// Creates a guard that kills a run's processes if this process dies.
@@ -95,8 +95,8 @@ pub(crate) fn attach_program_nodes(
     )
 }
 
-/// Runs a plan on the wall clock. Also returns whether a program stored anything.
-pub(crate) fn run_in_real_time(plan: &Arc<Plan>) -> Result<(Report, bool), RunError> {
+/// Runs a plan on the wall clock. Also returns the names of the files that programs stored.
+pub(crate) fn run_in_real_time(plan: &Arc<Plan>) -> Result<(Report, Vec<String>), RunError> {
     let (dir, guard) = create_guarded_dir(&std::env::temp_dir())?;
     let (data, logs, births) = (dir.0.join("data"), dir.0.clone(), SpawnMode::AmongOthers);
     let environment =
@@ -106,5 +106,5 @@ pub(crate) fn run_in_real_time(plan: &Arc<Plan>) -> Result<(Report, bool), RunEr
     stop::set_callback(move || doorbell.stop());
     let report = world.run();
     processes.shutdown();
-    Ok((report, has_more_than_logs(&dir.0.join("data"))))
+    Ok((report, stored_files(&dir.0.join("data"))))
 }

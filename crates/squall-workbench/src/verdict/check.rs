@@ -20,7 +20,7 @@ use crate::run::history::without_final_reads;
 use crate::verdict::fault_spans;
 use crate::verdict::liveness;
 use crate::verdict::maelstrom;
-use crate::verdict::progress::{check_progress, is_baseline};
+use crate::verdict::progress::{check_progress, has_silent_node, is_baseline};
 use crate::verdict::recovery;
 use crate::verdict::requests;
 use crate::verdict::results::{self, ResultInputs, RunVerdict};
@@ -123,7 +123,7 @@ impl CheckedRun {
         if self.findings.iter().any(|(finding, _)| is_unhandled(finding.code)) {
             return Some(Advice::CorrectHandlers);
         }
-        self.has_no_peer_messages().then_some(Advice::TellOthers)
+        (self.has_peer_messages() == Some(false)).then_some(Advice::TellOthers)
     }
 
     /// Appends the verdict to the results, with any messaging hint for the first violated
@@ -151,11 +151,13 @@ impl CheckedRun {
         why.filter(|_| self.end == End::Interrupted)
     }
 
-    /// Returns whether clients used several nodes, yet no node ever sent a message to another.
-    fn has_no_peer_messages(&self) -> bool {
+    /// Returns whether any node sent a message to another, or `None` if clients used only one node
+    /// or the messages were not observed.
+    pub(crate) fn has_peer_messages(&self) -> Option<bool> {
         let targets = self.history.events.iter().filter_map(|event| event.node.as_ref());
         let has_several = targets.collect::<SortedSet<_>>().len() > 1;
-        has_several && metric_value(&self.results, "server-messages").as_deref() == Some("0")
+        let count = metric_value(&self.results, "server-messages")?;
+        (has_several && !self.has_servers()).then(|| count != "0")
     }
 
     /// Returns the last line of the trace, which records the verdict.
@@ -299,7 +301,12 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         maelstrom::excuse_anomalies(plan, &run.history, &mut promised.guarantees);
         decisive.to_mut().retain(|(finding, _)| !maelstrom::is_stricter(finding));
     }
-    let verdict = overall_verdict(&promised.guarantees, &decisive, &run);
+    let verdict = match overall_verdict(&promised.guarantees, &decisive, &run) {
+        RunVerdict::Held | RunVerdict::NotExercised if has_silent_node(plan, &run.history) => {
+            RunVerdict::NodeError
+        }
+        verdict => verdict,
+    };
     let (guarantees, statistics) = (&promised.guarantees, &promised.statistics);
     let results = results::build_result_map(&ResultInputs {
         plan,

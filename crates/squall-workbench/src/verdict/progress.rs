@@ -2,8 +2,10 @@
 
 use squall_check::{Outcome, Verdict, progress};
 use squall_history::History;
+use squall_workload::CRASH;
 use squall_world::Plan;
 
+use super::requests::is_unanswered;
 use crate::plan::knobs::{Knobs, has_program};
 
 /// The length and the request rate of a hunt's baseline runs.
@@ -17,6 +19,26 @@ pub(crate) fn is_baseline(plan: &Plan) -> bool {
         && plan.phases.main_ms >= BASELINE_MS
         && plan.ops.gap_max_ns >= 2_000_000_000 / BASELINE_RATE
         && Knobs::of(plan).asks.is_none()
+}
+
+/// Returns whether a node left all its requests unanswered for most of a hunt's baseline run. Even
+/// a node that may not serve clients can refuse them.
+pub(crate) fn has_silent_node(plan: &Plan, history: &History) -> bool {
+    if !is_baseline(plan) || !plan.edits.is_empty() || plan.has_servers() {
+        return false;
+    }
+    let knobs = Knobs::of(plan);
+    if !knobs.hunt || knobs.maelstrom_checks {
+        return false;
+    }
+    let operations = history.operations().list;
+    plan.nodes.iter().any(|node| {
+        let own = operations.iter().filter(|it| it.invocation.node.as_deref() == Some(node));
+        let sent = own.filter(|it| it.f() != CRASH && it.completion.is_some());
+        let ignored: Vec<_> = sent.rev().take_while(|it| is_unanswered(it)).collect();
+        let middle_ns = plan.phases.main_ms * 1_000_000 / 2;
+        matches!(ignored[..], [_, .., first] if first.invocation.time < middle_ns)
+    })
 }
 
 /// Checks the final requests. A hunt knows nothing about a user's design, in which only a leader

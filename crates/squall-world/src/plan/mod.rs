@@ -29,10 +29,12 @@ pub(crate) use self::check::{TIME_MAX_US, check_actor_name};
 /// | 1 | |
 /// | 2 | a fault schedule for runs without an interval; built-in nodes that recover faster |
 /// | 3 | clients that can pipeline; the systems' production nodes as built-in nodes |
+/// | 4 | a closer model of Linux; plans of simulated servers record their environment |
 ///
 /// Plans from earlier versions still run, with the same draws and the same clients. With a user's
 /// program they keep their hashes; with a built-in node, the hash changes when the node does.
-pub const GENERATOR: u32 = 3;
+/// Earlier runs of simulated servers are compared only by their verdicts.
+pub const GENERATOR: u32 = 4;
 
 /// The knob that marks the plans of `squall hunt`.
 pub const HUNT_KNOB: &str = "hunt";

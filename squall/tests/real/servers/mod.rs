@@ -7,9 +7,13 @@ mod evidence;
 mod faults;
 mod files;
 mod hosted;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod linux;
 mod nemesis;
 mod own_checks;
 mod power;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod replays;
 mod rules;
 mod sessions;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

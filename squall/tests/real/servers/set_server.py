@@ -75,6 +75,8 @@ def respond(method, path, body):
         return 200, {"set": load()}
     if BEHAVIOR == "odd-only" and int(body) % 2 == 0:
         return 200, {"error": {"code": 7}}
+    if BEHAVIOR == "slow-start" and time.monotonic() < STARTED + 8:
+        return 200, {"error": {"code": 7}}
     if BEHAVIOR == "discard-late" and int(body) >= 10**9:
         return 200, {}
     store(int(body))
@@ -109,6 +111,7 @@ def watch_n1():
     print("disconnected")
 
 
+STARTED = time.monotonic()
 ORIGIN = time.time() - time.monotonic()
 load()
 print("started")

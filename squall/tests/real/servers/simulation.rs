@@ -51,6 +51,12 @@ fn a_script_in_the_data_directory_is_still_executable_after_a_power_loss() {
 }
 
 #[test]
+fn the_load_waits_for_a_server_that_serves_only_reads_at_first() {
+    let shell = shell_with_set_servers(1, "append slow-start", "rate = 5");
+    simulate(&shell).assert_code(0).assert_stdout_contains(" 0 failed");
+}
+
+#[test]
 fn a_torn_write_leaves_a_partial_record() {
     let faults = r#"faults = [{ do = "torn-write", at = "1s", for = "1s" }]"#;
     let shell = shell_with_set_servers(1, "append plain", faults);
@@ -103,12 +109,31 @@ fn a_hunt_chooses_virtual_time_and_its_finding_is_shrunk_and_replays() {
 #[test]
 fn an_unsupported_call_is_an_error_in_virtual_time_and_moves_a_hunt_to_real_time() {
     let shell = example_shell();
-    write_cluster_file(&shell, &[(super::RUN_LINE, "run = \"mkfifo {dir}/p; python3 server.py\"")]);
+    fs::write(shell.path("ipc.py"), "import ctypes; ctypes.CDLL(None).msgget(7, 0)").unwrap();
+    write_cluster_file(&shell, &[(super::RUN_LINE, "run = \"python3 ipc.py; python3 server.py\"")]);
     let error = simulate(&shell).assert_code(69).stderr.clone();
-    assert!(error.contains("--clock virtual is not possible: n1 created a named pipe"), "{error}");
+    assert!(
+        error.contains("--clock virtual is not possible: n1 made the unsupported system call"),
+        "{error}"
+    );
     let ended = hunt(&shell, "--budget 1 --time-limit 1 --recovery 0");
-    assert!(ended.stderr.contains("using real time: n1 created a named pipe"), "{}", ended.stderr);
+    assert!(
+        ended.stderr.contains("using real time: n1 made the unsupported system call"),
+        "{}",
+        ended.stderr
+    );
     assert!(!ended.stdout.contains("test.toml in virtual time"), "{}", ended.stdout);
+}
+
+#[test]
+fn a_server_that_fails_by_itself_shows_its_log_and_its_system_calls() {
+    let shell = example_shell();
+    write_cluster_file(&shell, &[(super::RUN_LINE, "run = \"cat absent.conf\"")]);
+    let ended = run_cluster_test(&shell, "test.toml --clock virtual --log-syscalls n1");
+    let error = &ended.assert_code(69).stderr;
+    assert!(error.contains("absent.conf") && !error.contains("not possible"), "{error}");
+    let calls = shell.read("store/n1-syscalls.log");
+    assert!(calls.lines().any(|it| it.contains("\"absent.conf\"") && it.ends_with("= ENOENT")));
 }
 
 #[test]

@@ -1,8 +1,9 @@
-//! Selects a run's clock. There are three ways to run programs, in order of preference:
+//! Selects a run's clock. There are four ways to run programs, in order of preference:
 //!
 //! 1. In virtual time, if every program signals when it has finished handling a message.
 //! 2. In virtual time, with shims that do so on their behalf.
-//! 3. In real time.
+//! 3. In virtual time, on the system-call layer, if a shim cannot simulate what a program does.
+//! 4. In real time.
 //!
 //! A run can reveal that a program needs the next way, and is then repeated.
 
@@ -31,6 +32,8 @@ pub struct ClockChoice {
     pub real_time_reason: Option<String>,
     /// Whether the programs get shims.
     pub has_shims: bool,
+    /// Whether the system-call layer is the shim even of languages that have their own.
+    pub uses_layer: bool,
     /// The messages observed between nodes, which faults can target.
     traffic: TrafficSummary,
     policy: ClockPolicy,
@@ -138,6 +141,7 @@ impl ClockChoice {
             real_time_reason: None,
             traffic: TrafficSummary::default(),
             has_shims: false,
+            uses_layer: false,
             policy,
         }
     }
@@ -187,11 +191,31 @@ impl ClockChoice {
 
     /// Selects virtual time with shims, or returns the reason why that is impossible.
     fn try_with_shims(&self, settings: &Settings) -> Result<Result<Self, String>, RunError> {
-        if let Some(why) = Programs::from_settings(settings).shim_incompatibility()? {
-            return Ok(Err(why));
+        let result = match Programs::from_settings(settings).shim_incompatibility()? {
+            Some(why) => Err(why),
+            None => self.confirm_shims(settings, false)?,
+        };
+        match result {
+            Err(why) => Ok(self.try_with_layer(settings)?.ok_or(why)),
+            timing => Ok(timing),
         }
+    }
+
+    fn try_with_layer(&self, settings: &Settings) -> Result<Option<Self>, RunError> {
+        if self.uses_layer || !Programs::from_settings(settings).can_use_layer()? {
+            return Ok(None);
+        }
+        self.confirm_shims(settings, true).map(Result::ok)
+    }
+
+    /// Makes two trial runs with shims, unless a hunt will make its own.
+    fn confirm_shims(
+        &self,
+        settings: &Settings,
+        uses_layer: bool,
+    ) -> Result<Result<Self, String>, RunError> {
         let policy = ClockPolicy { may_add_shims: false, ..self.policy };
-        let timing = Self { has_shims: true, ..Self::new(Clock::Virtual, policy) };
+        let timing = Self { has_shims: true, uses_layer, ..Self::new(Clock::Virtual, policy) };
         if policy.purpose == RunPurpose::Hunt {
             return Ok(Ok(timing));
         }
@@ -224,6 +248,10 @@ impl ClockChoice {
         if self.policy.may_add_shims
             && programs.may_load_shims()
             && let Ok(timing) = self.try_with_shims(settings)?
+        {
+            return Ok(Some(timing));
+        } else if self.has_shims
+            && let Some(timing) = self.try_with_layer(settings)?
         {
             return Ok(Some(timing));
         } else if self.clock == Clock::Vouched {
@@ -276,7 +304,8 @@ impl ClockChoice {
     /// Returns the settings from which the plans for this timing are generated.
     pub(crate) fn apply(&self, settings: &Settings) -> Settings {
         let mut settings = settings.clone();
-        settings.options.retain(|(name, _)| *name != shim::SHIM_KNOB);
+        settings.options.retain(|(name, _)| ![shim::SHIM_KNOB, shim::LAYER_KNOB].contains(name));
+        settings.options.extend(self.uses_layer.then(|| (shim::LAYER_KNOB, true.into())));
         settings.options.extend(self.has_shims.then(|| (shim::SHIM_KNOB, true.into())));
         settings
     }

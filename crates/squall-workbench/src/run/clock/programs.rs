@@ -25,6 +25,7 @@ pub struct Programs {
     paths: SortedSet<PathBuf>,
     args: Vec<OsString>,
     directory: Option<PathBuf>,
+    nodes: Vec<String>,
 }
 
 impl Programs {
@@ -34,7 +35,7 @@ impl Programs {
             paths.insert(program.clone());
         }
         let args = settings.args.iter().map(Into::into).collect();
-        Self { paths, args, directory: settings.node_cwd.clone() }
+        Self { paths, args, directory: settings.node_cwd.clone(), nodes: settings.nodes.clone() }
     }
 
     /// Returns the programs of a plan.
@@ -42,7 +43,12 @@ impl Programs {
     pub fn from_plan(plan: &Plan) -> Self {
         let Knobs { bin, bins, args, node_cwd: directory, .. } = Knobs::of(plan);
         let args = args.iter().map(Into::into).collect();
-        Self { paths: bins.into_values().chain(bin).collect(), args, directory }
+        Self {
+            paths: bins.into_values().chain(bin).collect(),
+            args,
+            directory,
+            nodes: plan.nodes.clone(),
+        }
     }
 
     /// Returns whether any program is Go source.
@@ -119,6 +125,19 @@ impl Programs {
         Ok(None)
     }
 
+    /// Returns whether the system-call layer can replace the shims of the programs' languages.
+    pub fn can_use_layer(&self) -> Result<bool, RunError> {
+        if !self.may_load_shims() || squall_layer::executable().is_err() {
+            return Ok(false);
+        }
+        for program in &self.paths {
+            if self.probe_clock(program, LaunchMode::Layer, false)? != Ok(ProbeResult::Turns) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     fn probe_clock(
         &self,
         program: &Path,
@@ -134,7 +153,8 @@ impl Programs {
             seed: 0,
             env: vec![timer_service_env_var()],
         };
-        Ok(shim::prepare_launch(spec, mode).map(|spec| spec.probe_turn_protocol(awaits_late_turn)))
+        let spec = shim::prepare_launch_with(spec, mode, false, &self.nodes);
+        Ok(spec.map(|spec| spec.probe_turn_protocol_among(&self.nodes, awaits_late_turn)))
     }
 }
 

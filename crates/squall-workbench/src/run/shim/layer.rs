@@ -7,9 +7,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 use squall_collections::SortedMap;
-use squall_world::{ProbeResult, ProcessSpec};
+use squall_world::{Plan, ProbeResult, ProcessSpec};
 
-use super::ProgramError;
+use super::{LaunchMode, ProgramError};
 use crate::run::sandbox::create_guarded_dir;
 
 /// A version of a program, with its arguments.
@@ -17,7 +17,11 @@ type Key = (PathBuf, Option<SystemTime>, Vec<OsString>);
 
 /// Returns whether a program reports no turns when it is started like this. Only a trial shows
 /// whether a binary uses a node library, or which language a wrapper script starts.
-pub(super) fn is_needed(spec: &ProcessSpec, key: &ProcessSpec) -> Result<bool, ProgramError> {
+pub(super) fn is_needed(
+    spec: &ProcessSpec,
+    key: &ProcessSpec,
+    nodes: &[String],
+) -> Result<bool, ProgramError> {
     static KNOWN: Mutex<SortedMap<Key, bool>> = Mutex::new(SortedMap::new());
     if squall_layer::executable().is_err() {
         return Ok(false);
@@ -31,7 +35,18 @@ pub(super) fn is_needed(spec: &ProcessSpec, key: &ProcessSpec) -> Result<bool, P
     let (dir, _guard) = create_guarded_dir(&std::env::temp_dir())
         .map_err(|error| ProgramError::Cache(error.to_string()))?;
     let trial = ProcessSpec { data: dir.path().join("n0"), ..spec.clone() };
-    Ok(*known.entry(key).or_insert(trial.probe_turn_protocol(false) == ProbeResult::NoTurns))
+    let found = trial.probe_turn_protocol_among(nodes, false);
+    Ok(*known.entry(key).or_insert(found == ProbeResult::NoTurns))
+}
+
+/// Makes the layer behave as it did when an old plan was written, so that the plan keeps its hash.
+pub(crate) fn select_generator(spec: &mut ProcessSpec, plan: &Plan) {
+    if plan.generator <= 3
+        && LaunchMode::from_plan(plan) == LaunchMode::Shim
+        && squall_layer::executable().is_ok_and(|loader| loader == spec.program)
+    {
+        spec.env.push(("SQUALL_GENERATOR".into(), "3".into()));
+    }
 }
 
 /// Makes the loader run a program.

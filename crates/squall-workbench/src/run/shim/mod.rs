@@ -11,7 +11,7 @@
 mod cache;
 pub(crate) mod file_hooks;
 mod go;
-mod layer;
+pub(crate) mod layer;
 mod scripts;
 
 use std::fs::File;
@@ -26,6 +26,8 @@ use crate::plan::knobs::Knobs;
 
 /// The knob that runs a plan's programs with a shim, if they can have one.
 pub const SHIM_KNOB: &str = "shim";
+/// The knob that replaces the shims of Go, Python and Node.js with the system-call layer.
+pub const LAYER_KNOB: &str = "layer";
 /// The knob that builds Go source with the race detector, for a run in real time.
 pub const RACE_KNOB: &str = "race_detector";
 
@@ -43,6 +45,8 @@ pub enum LaunchMode {
     Shim,
     /// With Go's race detector.
     RaceDetector,
+    /// In virtual time, on the system-call layer, even if the language has a shim.
+    Layer,
 }
 
 /// The reason why a program cannot be prepared.
@@ -62,9 +66,15 @@ pub enum ProgramError {
 }
 
 impl LaunchMode {
+    /// Returns whether something other than the program follows the turn protocol.
+    pub(crate) const fn is_shimmed(self) -> bool {
+        matches!(self, Self::Shim | Self::Layer)
+    }
+
     pub(crate) fn from_plan(plan: &Plan) -> Self {
         let knobs = Knobs::of(plan);
         match plan.clock {
+            ClockKind::Virtual if knobs.shim && knobs.layer => Self::Layer,
             ClockKind::Virtual if knobs.shim => Self::Shim,
             ClockKind::Wall if knobs.race_detector => Self::RaceDetector,
             ClockKind::Virtual | ClockKind::Wall => Self::Plain,
@@ -79,18 +89,26 @@ impl LaunchMode {
 /// # Errors
 /// If the program cannot be built, or its toolchain does not support `mode`.
 pub fn prepare_launch(spec: ProcessSpec, mode: LaunchMode) -> Result<ProcessSpec, ProgramError> {
-    prepare_launch_with(spec, mode, false)
+    prepare_launch_with(spec, mode, false, &[])
 }
 
-/// Like [`prepare_launch`], and adds the [`file_hooks`] if `has_hooks` is set.
+/// Like [`prepare_launch`], and adds the [`file_hooks`] if `has_hooks` is set. `nodes` are the
+/// names in the program's cluster.
 pub(crate) fn prepare_launch_with(
     spec: ProcessSpec,
     mode: LaunchMode,
     has_hooks: bool,
+    nodes: &[String],
 ) -> Result<ProcessSpec, ProgramError> {
+    if mode == LaunchMode::Layer {
+        let mut spec = add_language_support(spec, LaunchMode::Plain, false)?;
+        // A run that compiles a module would differ from the next one, which finds it compiled.
+        spec.env.push(("PYTHONDONTWRITEBYTECODE".into(), "1".into()));
+        return layer::wrap(spec).map(announce_shim);
+    }
     let prepared = add_language_support(spec.clone(), mode, has_hooks)?;
     let has_own_shim = go::is_source(&spec.program) || scripts::is_interpreted(&spec.program);
-    if mode == LaunchMode::Shim && !has_own_shim && layer::is_needed(&prepared, &spec)? {
+    if mode == LaunchMode::Shim && !has_own_shim && layer::is_needed(&prepared, &spec, nodes)? {
         return layer::wrap(spec).map(announce_shim);
     }
     Ok(prepared)
@@ -166,7 +184,7 @@ pub fn invalidate_builds(source: &Path) {
 
 /// Returns the plan that the World runs.
 pub(crate) fn with_minimum_latency(plan: &Arc<Plan>) -> Arc<Plan> {
-    if LaunchMode::from_plan(plan) != LaunchMode::Shim || plan.network.latency_us > 0 {
+    if !LaunchMode::from_plan(plan).is_shimmed() || plan.network.latency_us > 0 {
         return Arc::clone(plan);
     }
     let network = NetworkPlan { latency_us: LATENCY_US_MIN, ..plan.network };

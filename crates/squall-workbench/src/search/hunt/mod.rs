@@ -44,7 +44,7 @@ use crate::plan::generate::{Clock, TrafficSummary};
 use crate::plan::settings::Settings;
 use crate::run::clock::{ClockChoice, describe_real_clock_use, findings, observe_confirmed};
 use crate::run::programs::process_spec;
-use crate::run::runner::Runner;
+use crate::run::runner::{Runner, is_debug_log};
 use crate::run::shim::{self, LaunchMode};
 use crate::run::traffic::Observation;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
@@ -89,6 +89,8 @@ pub struct Hunt {
     /// The runners that no thread is using. Their launchers are expensive to start.
     idle_runners: Mutex<Vec<Runner>>,
     stores_data: bool,
+    /// The files in the nodes' data directories that were taken for debug logs.
+    ignored_files: Vec<String>,
     is_deterministic: bool,
     calibration_hash: u64,
     real_time_reason: Option<String>,
@@ -118,6 +120,9 @@ pub struct HuntRun {
     pub functions: BTreeMap<String, FunctionOutcomes>,
     /// Whether any read returned a written value, or `None` if no read succeeded.
     pub has_read_data: Option<bool>,
+    /// Whether the nodes sent any message to each other or to a service, or `None` if they had no
+    /// need to.
+    pub has_peer_messages: Option<bool>,
     /// The exceptions that handlers raised, other than failed assertions.
     pub exceptions: Vec<String>,
     /// The confirmed violation, if any.
@@ -174,6 +179,7 @@ impl Hunt {
     ) -> Result<Self, RunError> {
         let mut hunt = Self {
             stores_data: settings.is_built_in(),
+            ignored_files: Vec::new(),
             settings,
             own_node: AssertUnwindSafe(own_node),
             fixed,
@@ -216,7 +222,10 @@ impl Hunt {
         for uses_launchers in [true, false] {
             let runner = self.new_runner(uses_launchers);
             let hash = runner.run(&plan, Bounds::WORKBENCH, World::run)?.hash;
-            self.stores_data |= runner.has_stored_data(LaunchMode::from_plan(&plan));
+            self.note_stored_files(
+                runner.stored_files(),
+                LaunchMode::from_plan(&plan).is_shimmed(),
+            );
             if hash == report.hash {
                 self.uses_launchers = uses_launchers;
                 drop(RunnerLease { hunt: self, runner });
@@ -226,6 +235,18 @@ impl Hunt {
         // The launchers are not to blame, and every finding is confirmed without them.
         self.is_deterministic = false;
         Ok(())
+    }
+
+    /// Decides from the names of their files whether the programs store data.
+    fn note_stored_files(&mut self, names: Vec<String>, may_have_logs: bool) {
+        self.stores_data |= names.iter().any(|name| !may_have_logs || !is_debug_log(name));
+        self.ignored_files = if self.stores_data { Vec::new() } else { names };
+    }
+
+    /// Returns the files that the nodes write, if all of them were taken for debug logs.
+    #[must_use]
+    pub fn ignored_files(&self) -> &[String] {
+        &self.ignored_files
     }
 
     fn new_runner(&self, uses_launchers: bool) -> Runner {
@@ -334,8 +355,9 @@ impl Hunt {
             return Ok(None);
         }
         // The program may have gained or lost its need for a shim.
-        plan.knobs.remove(shim::SHIM_KNOB);
-        let knob = self.settings.options.iter().filter(|(name, _)| *name == shim::SHIM_KNOB);
+        let selects_shim = |name: &str| [shim::SHIM_KNOB, shim::LAYER_KNOB].contains(&name);
+        plan.knobs.retain(|name, _| !selects_shim(name));
+        let knob = self.settings.options.iter().filter(|(name, _)| selects_shim(name));
         plan.knobs.extend(knob.map(|(name, value)| ((*name).to_owned(), value.clone())));
         let plan = Arc::new(plan);
         let runner = self.lease_runner();

@@ -51,8 +51,9 @@ impl Hunt {
     /// Makes a short run in real time, which shows whether the programs store data. Returns whether
     /// they started.
     pub fn calibrate_in_real_time(&mut self) -> Result<bool, RunError> {
-        let (report, stores_data) = sandbox::run_in_real_time(&Arc::new(self.calibration_plan()))?;
-        if stores_data {
+        let (report, files) = sandbox::run_in_real_time(&Arc::new(self.calibration_plan()))?;
+        self.note_stored_files(files, true);
+        if self.stores_data {
             self.mark_stores_data();
         }
         Ok(report.history.iter().any(|record| matches!(record.what, RecordKind::Op(_))))

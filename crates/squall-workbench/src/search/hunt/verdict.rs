@@ -125,6 +125,7 @@ impl HuntRun {
         for kind in super::plans::message_fault_kinds(plan) {
             *faults.entry(kind.to_owned()).or_default() += 1;
         }
+        let has_read_data = has_read_data(plan, checked);
         Self {
             number,
             plan: Arc::clone(plan),
@@ -138,7 +139,9 @@ impl HuntRun {
             operations: operations.count() as u64,
             faults,
             functions: outcomes_by_function(plan, checked),
-            has_read_data: has_read_data(plan, checked),
+            has_read_data,
+            // Without reads, as for echo or unique IDs, there is nothing to replicate.
+            has_peer_messages: has_read_data.and_then(|_| checked.has_peer_messages()),
             goals: checked.goals.clone(),
             exceptions: distinct_exceptions(checked.findings.iter().map(|(finding, _)| finding)),
             finding: None,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, Signal, kill_process_group};
+use serde_json::json;
 use squall_node::{EventNo, Instant, Lineage, Moment};
 use squall_wire::parse_line;
 
@@ -17,9 +18,6 @@ use super::poller::now;
 use super::start::ProcessSpec;
 use super::turns::{TIMER_SERVICE, extend_timeout, is_end_of_turn};
 
-/// An `init` message, which every node responds to.
-const INIT: &[u8] = b"{\"src\":\"c0\",\"dest\":\"n0\",\"body\":{\"type\":\"init\",\"msg_id\":1,\
-                      \"node_id\":\"n0\",\"node_ids\":[\"n0\"]}}\n";
 /// Timeout for a program's first line of output. Some languages are slow to start.
 const FIRST_LINE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for a `turn` that follows the response to `init`.
@@ -54,6 +52,16 @@ impl ProcessSpec {
     /// [`ProbeResult::LateTurns`] is reliable only if `awaits_late_turn` is set.
     #[must_use]
     pub fn probe_turn_protocol(&self, awaits_late_turn: bool) -> ProbeResult {
+        self.probe_turn_protocol_among(&[], awaits_late_turn)
+    }
+
+    /// Like [`Self::probe_turn_protocol`], as the first of `nodes`. A program may need its peers.
+    #[must_use]
+    pub fn probe_turn_protocol_among(
+        &self,
+        nodes: &[String],
+        awaits_late_turn: bool,
+    ) -> ProbeResult {
         let start = Moment { now: Instant::ZERO, wall: 0, event: EventNo(0), lineage: Lineage(0) };
         let further = self.turn_protocol_env(0, start);
         let is_ready = self.clear_data_dir().is_ok();
@@ -61,7 +69,7 @@ impl ProcessSpec {
         let child = is_ready.then(|| self.spawn((&run, SpawnMode::AmongOthers), &further));
         let Some(Ok(mut child)) = child else { return ProbeResult::NoResponse };
         // Ignore the error: a program that does not read `init` will not reply either.
-        child.stdin.as_mut().map(|stdin| stdin.write_all(INIT));
+        child.stdin.as_mut().map(|stdin| stdin.write_all(init_line(nodes).as_bytes()));
         let mut output = Vec::new();
         read_until(&mut child, &mut output, FIRST_LINE_TIMEOUT, |it| classify_output(it).is_some());
         if awaits_late_turn && classify_output(&output) == Some(ProbeResult::NoTurns) {
@@ -78,6 +86,14 @@ impl ProcessSpec {
             other => other.unwrap_or(ProbeResult::NoResponse),
         }
     }
+}
+
+/// Returns an `init` message, which every node responds to.
+fn init_line(nodes: &[String]) -> String {
+    let all = if nodes.is_empty() { json!(["n0"]) } else { json!(nodes) };
+    let own = &all[0];
+    let body = format!(r#"{{"type":"init","msg_id":1,"node_id":{own},"node_ids":{all}}}"#);
+    format!("{{\"src\":\"c0\",\"dest\":{own},\"body\":{body}}}\n")
 }
 
 fn kill_process_tree(mut child: Child, run: &str) {

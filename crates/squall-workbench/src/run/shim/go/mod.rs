@@ -86,7 +86,9 @@ fn build(source: &Path, (mode, has_hooks): Variant) -> Result<PathBuf, ProgramEr
         LaunchMode::Plain if has_hooks => {
             go.overlay_build_command(directory, Files::new(), true)?
         }
-        LaunchMode::Plain | LaunchMode::RaceDetector => go.command("build", directory)?,
+        LaunchMode::Plain | LaunchMode::Layer | LaunchMode::RaceDetector => {
+            go.command("build", directory)?
+        }
     };
     if mode == LaunchMode::RaceDetector {
         command.arg("-race").env("CGO_ENABLED", "1");

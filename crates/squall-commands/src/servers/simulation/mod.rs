@@ -1,0 +1,170 @@
+//! Runs the servers of a cluster file in virtual time, and finds out whether that is possible.
+
+mod environment;
+mod project;
+mod recording;
+mod secrets;
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use squall_servers::SimulatedServers;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{escape_for_display, print_stderr};
+use squall_terminal::stop;
+use squall_terminal::suggestions::unknown_name_message;
+use squall_workbench::{CheckedRun, RunVerdict, WorkerPool, WorldBuilder, check_plan, check_run};
+use squall_world::{Bounds, ClockKind, Guard, Plan, ProcessPool, Report};
+use tempfile::TempDir;
+
+pub(crate) use self::environment::{ENVIRONMENT_KNOB, RecordedEnvironment};
+pub(crate) use self::project::Project;
+pub(crate) use self::recording::{RECORDING_KNOB, Recording};
+use super::Cluster;
+use crate::test::spawn_cleanup_guard;
+
+/// The length of the load in a trial run.
+const TRIAL_MS: u64 = 500;
+const DIVERGENCE_REASON: &str = "two runs of one seed differed, so a server depends on something \
+    that is not simulated, such as a file outside {dir} that it changes";
+
+/// The directory for the files of simulations, and the guard that removes it if squall is killed.
+pub(crate) struct Scratch {
+    dir: TempDir,
+    _guard: Guard,
+}
+
+impl Scratch {
+    /// Returns the directory that is in use, or else a new one.
+    pub(crate) fn shared() -> Result<Arc<Self>, Failure> {
+        static CURRENT: Mutex<Weak<Scratch>> = Mutex::new(Weak::new());
+        let mut current = CURRENT.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(scratch) = current.upgrade() {
+            return Ok(scratch);
+        }
+        let (dir, mut guard) = (TempDir::with_prefix("squall-")?, spawn_cleanup_guard()?);
+        guard.register_dir(dir.path());
+        let scratch = Arc::new(Self { dir, _guard: guard });
+        *current = Arc::downgrade(&scratch);
+        Ok(scratch)
+    }
+}
+
+/// Runs a plan, and records in it what the run has determined. Without `logs`, the servers' output
+/// is discarded. With them, the files that they read are returned, for [`Recording::add_to`].
+///
+/// # Errors
+/// Fails if the servers do not start, or do something that cannot be simulated.
+pub(crate) fn run(
+    plan: &mut Arc<Plan>,
+    trace: Option<Box<dyn Write>>,
+    logs: Option<&Path>,
+) -> Result<(Report, Vec<(PathBuf, bool)>), Failure> {
+    run_with_call_log(plan, trace, logs, None)
+}
+
+/// Runs a plan without saving it, and writes a node's system calls to a file in `store`. That works
+/// even if the servers do not start, so the run's own result is left to the caller's next run.
+pub(crate) fn log_system_calls(plan: Plan, node: &str, store: &Path) -> Result<(), Failure> {
+    if !plan.has_servers() || plan.clock != ClockKind::Virtual {
+        return Err(Failure::usage("--log-syscalls needs a cluster file and --clock virtual"));
+    }
+    let nodes: Vec<&str> = plan.nodes.iter().map(String::as_str).collect();
+    if !nodes.contains(&node) {
+        return Err(Failure::usage(unknown_name_message("node", node, &nodes)));
+    }
+    check_plan(&plan)?;
+    let path = store.join(format!("{node}-syscalls.log"));
+    std::fs::create_dir_all(store).and_then(|()| std::fs::write(&path, ""))?;
+    print_stderr(&format!("squall: writing the system calls of {node} to {}", path.display()));
+    run_with_call_log(&mut Arc::new(plan), None, None, Some((node.to_owned(), path))).ok();
+    Ok(())
+}
+
+fn run_with_call_log(
+    plan: &mut Arc<Plan>,
+    trace: Option<Box<dyn Write>>,
+    logs: Option<&Path>,
+    call_log: Option<(String, PathBuf)>,
+) -> Result<(Report, Vec<(PathBuf, bool)>), Failure> {
+    let (workload, scratch) = (check_plan(plan)?, Scratch::shared()?);
+    let unsaved = TempDir::new_in(&scratch.dir)?;
+    let mut recorded = RecordedEnvironment::of(plan)?;
+    let mut environment = recorded.apply(&Project::of(plan));
+    environment.reports_files = logs.is_some();
+    environment.call_log = call_log;
+    let knobs = &mut Arc::make_mut(plan).knobs;
+    knobs.insert(ENVIRONMENT_KNOB.to_owned(), serde_json::json!(recorded));
+    knobs.remove(RECORDING_KNOB);
+    let logs = logs.unwrap_or(unsaved.path()).canonicalize()?;
+    // The threads and processes of the run inherit the CPU, and never run at the same time.
+    ProcessPool::pin_thread();
+    let dirs = (logs.clone(), unsaved.path().to_owned());
+    let servers = SimulatedServers::start(Arc::make_mut(plan), workload, dirs, environment)?;
+    let mut world = WorldBuilder::new(plan, Bounds::WORKBENCH)?.world;
+    servers.attach_to_world(&mut world);
+    if let Some(trace) = trace {
+        world.record(trace, &squall_workbench::trace_header(plan));
+    }
+    let mut report = world.run();
+    servers.record_fault_targets(Arc::make_mut(plan));
+    let history = |report: &Report| squall_workbench::format_client_history(plan, report);
+    let mut files = servers.finish(&mut report, history)?;
+    files.retain(|(path, _)| !path.starts_with(&logs));
+    Ok((report, files))
+}
+
+/// Runs a plan without saving it, and checks the run.
+pub(crate) fn run_and_check(plan: Plan) -> Result<(Arc<Plan>, CheckedRun), Failure> {
+    let mut plan = Arc::new(plan);
+    let (report, _) = run(&mut plan, None, None)?;
+    let checked = check_run(&plan, report);
+    Ok((plan, checked))
+}
+
+/// Makes a short run without faults twice. Returns the reason if it shows that the servers cannot
+/// be simulated. A crash counts as such a reason, because the simulation may have caused it.
+///
+/// Also finds out when the servers begin to accept writes. A real run cannot probe for that without
+/// changing their data.
+pub(crate) fn find_obstacle(cluster: &Cluster, mut plan: Plan) -> Option<String> {
+    plan.events.clear();
+    plan.knobs.remove(squall_world::real::LEADER_FAULTS_KNOB);
+    (plan.phases.main_ms, plan.phases.recovery_ms) = (plan.phases.main_ms.min(TRIAL_MS), 0);
+    let mut runs = Vec::new();
+    let pool = WorkerPool::new(0..2, 2, stop::flag());
+    if let Err(failure) = pool.run(|_| run_and_check(plan.clone()), |(_, run)| runs.push(run)) {
+        return (!stop::is_requested()).then(|| failure.into_text());
+    }
+    let [first, second] = &runs[..] else { return None };
+    if first.word == RunVerdict::NodeError
+        && let Some((crash, _)) = first.findings.iter().find(|(it, _)| it.code == "SQ06")
+    {
+        let log: Vec<_> =
+            crash.raw.lines().map(|it| format!("\n  {}", escape_for_display(it))).collect();
+        let intro = if log.is_empty() { "" } else { "; its log ends with:" };
+        return Some(format!("a run without faults failed: {crash}{intro}{}", log.concat()));
+    }
+    if let Some(delay_ms) = first.goals.get(squall_world::real::WRITE_DELAY_MS) {
+        // Under other seeds, the servers may need somewhat longer.
+        cluster.warm_up_ms.get_or_init(|| (first.last.0 / 1_000_000 + delay_ms) * 5 / 4);
+    }
+    (first.hash != second.hash && !stop::is_requested()).then(|| DIVERGENCE_REASON.to_owned())
+}
+
+/// Returns the error for `--clock virtual`, given why a simulated run has failed.
+pub(crate) fn explain_obstacle(why: &str) -> Failure {
+    if why == DIVERGENCE_REASON || why.ends_with("cannot be simulated") {
+        return impossible(why);
+    }
+    // Most servers that fail to start would do so on any kernel.
+    Failure::environment(format!(
+        "{why}\nto rule out the simulation as the cause, try --clock wall"
+    ))
+}
+
+/// Returns the error for `--clock virtual`, given the reason why that is not possible.
+pub(crate) fn impossible(why: &str) -> Failure {
+    Failure::environment(format!("--clock virtual is not possible: {why}"))
+}

@@ -1,0 +1,143 @@
+//! A plan's `recording` knob: the result of its run, and the files that the run depended on. With
+//! it, a plan that is committed without its run can still be compared with a replay.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use squall_node::{hash_bytes, mix};
+use squall_workbench::CheckedRun;
+use squall_world::Plan;
+use squall_world::real::CLUSTER;
+
+use super::environment::ENVIRONMENT_KNOB;
+use super::project::Project;
+use super::secrets::mentions_secret;
+
+pub(crate) const RECORDING_KNOB: &str = "recording";
+/// The limit on the recorded files. Programs and the project's own files come first.
+const FILES_MAX: usize = 2_000;
+/// Only the start of a larger file is compared, and its length.
+const CHUNK_BYTES: u64 = 1 << 20;
+const CHUNKS_MAX: usize = 512;
+/// Directories of the system, and of installed packages, from which only programs are recorded.
+const SYSTEM_DIRS: [&str; 7] = ["/dev", "/etc", "/lib", "/lib64", "/proc", "/sys", "/usr"];
+const PACKAGE_DIRS: [&str; 3] = ["node_modules", "site-packages", "dist-packages"];
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Recording {
+    /// The [`portable_digest`] of the plan that was run.
+    plan: String,
+    pub(crate) hash: String,
+    pub(crate) verdict: String,
+    /// The fingerprints of the files. Paths in the project are relative to the cluster file.
+    files: BTreeMap<String, String>,
+}
+
+/// Returns a digest of what a plan does, which is the same in every checkout and shell.
+fn portable_digest(plan: &Plan) -> String {
+    let mut plan = Plan { expect: None, ..plan.clone() };
+    plan.knobs.retain(|name, _| ![RECORDING_KNOB, ENVIRONMENT_KNOB].contains(&name.as_str()));
+    plan.knobs.get_mut(CLUSTER).and_then(|knob| knob.as_object_mut()?.remove("file"));
+    format!("{:016x}", plan.digest())
+}
+
+fn fingerprint(path: &Path) -> Option<String> {
+    let length = path.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
+    let name = path.file_name()?.to_string_lossy();
+    // A hash would let an attacker test guesses of a password.
+    let is_config = name.starts_with('.') || name.ends_with("env") || !name.contains('.');
+    if is_config && (name.contains("env") || mentions_secret(&name)) && length < CHUNK_BYTES {
+        return Some(length.to_string());
+    }
+    let file = File::open(path).ok()?;
+    let mut chunk = Vec::new();
+    let mut hash = 0;
+    for _ in (0..length.div_ceil(CHUNK_BYTES)).take(CHUNKS_MAX) {
+        chunk.clear();
+        (&file).take(CHUNK_BYTES).read_to_end(&mut chunk).ok()?;
+        hash = mix(hash ^ hash_bytes(&chunk));
+    }
+    Some(format!("{length}-{:04x}", hash >> 48))
+}
+
+/// Returns the source of a compiled Python module, which a fresh checkout reads instead.
+fn python_source(path: &Path) -> Option<PathBuf> {
+    let cache = path.parent().filter(|dir| dir.ends_with("__pycache__"))?;
+    let module = path.file_name()?.to_str()?.split('.').next()?;
+    Some(cache.with_file_name(format!("{module}.py")))
+}
+
+fn is_library(path: &Path, project: &Project) -> bool {
+    let is_in = |names: &[&str]| path.iter().any(|part| names.iter().any(|name| part == *name));
+    let is_of_runtime = |dir: &Path| dir.ends_with("lib") && dir.with_file_name("bin").exists();
+    let is_of_system =
+        SYSTEM_DIRS.iter().any(|dir| path.starts_with(dir)) || path.ancestors().any(is_of_runtime);
+    is_in(&PACKAGE_DIRS) || is_of_system && !path.starts_with(&project.root)
+}
+
+impl Recording {
+    pub(crate) fn of(plan: &Plan) -> Option<Self> {
+        Self::deserialize(plan.knobs.get(RECORDING_KNOB)?).ok()
+    }
+
+    /// Records a run in its plan. Each file comes with whether it was executed.
+    pub(crate) fn add_to(plan: &mut Plan, checked: &CheckedRun, mut read: Vec<(PathBuf, bool)>) {
+        let project = Project::of(plan);
+        read.retain(|(path, is_program)| *is_program || !is_library(path, &project));
+        read.sort_by_key(|(path, is_program)| (!is_program, !path.starts_with(&project.root)));
+        let paths = read.into_iter().map(|(path, _)| python_source(&path).unwrap_or(path));
+        let entry = |path: PathBuf| Some((project.relative_name(&path)?, fingerprint(&path)?));
+        let paths = [project.file.clone()].into_iter().chain(paths);
+        let recording = Self {
+            plan: portable_digest(plan),
+            hash: format!("{:016x}", checked.hash),
+            verdict: checked.word.as_str().to_owned(),
+            files: paths.filter_map(entry).take(FILES_MAX).collect(),
+        };
+        plan.knobs.insert(RECORDING_KNOB.to_owned(), json!(recording));
+    }
+
+    pub(super) fn file_names(&self) -> impl Iterator<Item = &String> {
+        self.files.keys()
+    }
+
+    /// Returns whether the plan has been edited since it was run.
+    pub(crate) fn is_outdated(&self, plan: &Plan) -> bool {
+        self.plan != portable_digest(plan)
+    }
+
+    /// Returns the names of the files that have changed or are gone.
+    pub(crate) fn changed_files(&self, project: &Project) -> Vec<String> {
+        let differs = |(name, old): &(&String, &String)| {
+            fingerprint(&project.locate(name)).as_ref() != Some(old)
+        };
+        let current_name = |name: &String| match name.starts_with('/') {
+            true => project.relative_name(&project.locate(name)),
+            false => Some(name.clone()),
+        };
+        self.files.iter().filter(differs).filter_map(|(name, _)| current_name(name)).collect()
+    }
+
+    /// Returns those of the variables that the project's text files mention.
+    pub(crate) fn find_mentioned(&self, mut names: Vec<String>, project: &Project) -> Vec<String> {
+        let own = self.files.keys().filter(|name| !name.starts_with('/') && !names.is_empty());
+        let texts = own.flat_map(|name| std::fs::read_to_string(project.locate(name)));
+        let texts: Vec<String> = texts.collect();
+        let is_word = |c: char| c.is_alphanumeric() || c == '_';
+        names.retain(|name| {
+            // As in "NAME", $NAME, ${NAME} and env.NAME, but not in prose.
+            let is_used = |text: &String| {
+                text.match_indices(name).any(|(at, _)| {
+                    text[..at].ends_with(['"', '\'', '$', '{', '.'])
+                        && !text[at + name.len()..].starts_with(is_word)
+                })
+            };
+            texts.iter().any(is_used)
+        });
+        names
+    }
+}

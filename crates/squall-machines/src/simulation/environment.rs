@@ -1,0 +1,85 @@
+//! The variables and directories that simulated programs get from the computer that runs them.
+
+use std::ffi::OsString;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::{Path, PathBuf};
+
+use squall_kernel::{Config, Mount};
+
+/// The variables that differ between two shells or two days, and the starts of such names. Even
+/// their lengths can move a program's objects, and so change the order of its hash tables.
+const VOLATILE_VARIABLES: [&str; 9] =
+    ["_", "PWD", "OLDPWD", "SHLVL", "TMPDIR", "COLUMNS", "LINES", "WINDOWID", "STY"];
+const VOLATILE_PREFIXES: [&str; 7] =
+    ["SSH_", "TERM", "TMUX", "XDG_SESSION", "DBUS_", "VSCODE_", "GITHUB_"];
+
+/// What simulated programs get from the computer that runs them, and what is observed about them.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Environment {
+    /// The variables of every command, in order.
+    pub variables: Vec<(OsString, OsString)>,
+    /// Real directories, each with the path under which programs see it. The first match applies.
+    pub mounts: Vec<(PathBuf, PathBuf)>,
+    /// Whether to keep track of the installed files that programs read.
+    pub reports_files: bool,
+    /// The name of a node, and the file to which its system calls are logged.
+    pub call_log: Option<(String, PathBuf)>,
+}
+
+impl Environment {
+    /// Returns the variables of this process, without proxies and those that describe its terminal.
+    #[must_use]
+    pub fn inherit() -> Self {
+        let is_kept = |(name, _): &(OsString, OsString)| {
+            let name = name.to_string_lossy();
+            !VOLATILE_VARIABLES.contains(&&*name)
+                && !VOLATILE_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+                && !name.to_lowercase().ends_with("_proxy")
+        };
+        let mut variables: Vec<_> = std::env::vars_os().filter(is_kept).collect();
+        variables.sort();
+        Self { variables, ..Self::default() }
+    }
+
+    pub(super) fn configure(&self, config: &mut Config) {
+        config.reports_files = self.reports_files;
+        config.logs_calls = self.call_log.as_ref().is_some_and(|(node, _)| *node == config.name);
+        for (source, target) in &self.mounts {
+            let mut mount = Mount::default();
+            mount.source = source.clone().into_os_string().into_vec();
+            mount.target = target.clone().into_os_string().into_vec();
+            config.mounts.push(mount);
+        }
+    }
+
+    /// Returns the variables as `NAME=value`, including those of one command.
+    pub(super) fn entries_with(&self, own: &[(String, String)]) -> Vec<Vec<u8>> {
+        // A run that compiles a module would differ from the next one, which finds it compiled.
+        let fixed = [("PYTHONDONTWRITEBYTECODE".to_owned(), "1".to_owned())];
+        let mut variables = self.variables.clone();
+        for (name, value) in fixed.iter().chain(own) {
+            variables.retain(|(other, _)| other != name.as_str());
+            variables.push((name.into(), value.into()));
+        }
+        variables
+            .iter()
+            .map(|(name, value)| [name.as_bytes(), value.as_bytes()].join(&b'='))
+            .collect()
+    }
+
+    pub(super) fn seen_path(&self, real: &Path) -> PathBuf {
+        let real = real.canonicalize().unwrap_or_else(|_| real.to_owned());
+        let mut mounts = self.mounts.iter();
+        let seen =
+            mounts.find_map(|(source, target)| Some(target.join(real.strip_prefix(source).ok()?)));
+        seen.unwrap_or(real)
+    }
+
+    pub(super) fn real_path(&self, seen: PathBuf) -> PathBuf {
+        let mut mounts = self.mounts.iter();
+        let real =
+            mounts.find_map(|(source, target)| Some(source.join(seen.strip_prefix(target).ok()?)));
+        real.unwrap_or(seen)
+    }
+}

@@ -1,0 +1,146 @@
+//! Servers in virtual time.
+
+use std::cell::RefCell;
+use std::env;
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::sync::Mutex;
+use std::sync::mpsc::{Receiver, Sender, channel};
+
+use squall_machines::{Environment, Simulation};
+use squall_terminal::exit::Failure;
+use squall_workload::Workload;
+use squall_world::{Plan, Report, World};
+
+use crate::lockstep::{Pacer, PausedRuntime, Progress};
+use crate::runtime::{Launch, RuntimeCommand};
+use crate::{Servers, add_observations};
+
+/// Where simulated programs find the run's logs and squall itself, whose real paths vary.
+pub(crate) const LOGS_DIR: &str = "/squall-logs";
+pub(crate) const SQUALL_DIR: &str = "/squall-bin";
+
+/// Simulated servers. They, their clients and the World share one thread and one clock, so nothing
+/// in a run depends on the operating system's scheduler.
+#[derive(Debug)]
+pub struct SimulatedServers {
+    servers: Servers,
+    runtime: Rc<RefCell<PausedRuntime>>,
+}
+
+impl SimulatedServers {
+    /// Like [`Servers::start`]. The servers' files are kept below the second directory.
+    ///
+    /// # Errors
+    /// Also fails if the servers cannot be simulated.
+    pub fn start(
+        plan: &mut Plan,
+        workload: &'static Workload,
+        dirs: (PathBuf, PathBuf),
+        environment: Environment,
+    ) -> Result<Self, Failure> {
+        let (mut servers, launch) = prepare(plan, workload, dirs, environment)?;
+        let (runtime, info) = PausedRuntime::start(launch)?;
+        servers.record_startup(plan, workload, info);
+        Ok(Self { servers, runtime: Rc::new(RefCell::new(runtime)) })
+    }
+
+    /// Makes the servers the nodes of a World.
+    pub fn attach_to_world(&self, world: &mut World) {
+        let runtime = Rc::clone(&self.runtime);
+        let pacer = Pacer::new(move |limit_ms| Some(runtime.borrow().advance(limit_ms)));
+        self.servers.attach_with_pacer(world, Some(pacer));
+    }
+
+    /// See [`Servers::record_fault_targets`].
+    pub fn record_fault_targets(&self, plan: &mut Plan) {
+        self.servers.record_fault_targets(plan);
+    }
+
+    /// Like [`Servers::finish_with_history`]. Returns [`Simulation::files_read`].
+    ///
+    /// # Errors
+    /// Fails if a program did something that cannot be simulated. The report then means nothing.
+    pub fn finish(
+        self,
+        report: &mut Report,
+        format: impl FnOnce(&Report) -> String,
+    ) -> Result<Vec<(PathBuf, bool)>, Failure> {
+        let history = self.servers.prepare_final_checks(report, format);
+        self.servers.commands.send(RuntimeCommand::Stop(history)).ok();
+        let mut runtime = self.runtime.borrow_mut();
+        let crashed = || Failure::environment("the simulation's runtime has crashed");
+        add_observations(report, runtime.finish().ok_or_else(crashed)?)?;
+        Ok(runtime.simulation.files_read())
+    }
+}
+
+fn prepare(
+    plan: &mut Plan,
+    workload: &'static Workload,
+    (logs, scratch_dir): (PathBuf, PathBuf),
+    mut environment: Environment,
+) -> Result<(Servers, Launch), Failure> {
+    Simulation::check().map_err(Failure::environment)?;
+    // The logs may lie inside a mounted project, so they come first.
+    let real_logs = logs.canonicalize().unwrap_or_else(|_| logs.clone());
+    environment.mounts.insert(0, (real_logs, LOGS_DIR.into()));
+    if let Ok(squall) = env::current_exe() {
+        let target = PathBuf::from(SQUALL_DIR).join("squall");
+        environment.mounts.insert(0, (squall, target));
+    }
+    let simulation = Some((scratch_dir, environment));
+    squall_clients::with_fixed_keys(|| Servers::prepare(plan, workload, logs, simulation))
+}
+
+/// The link to a [`PausedRuntime`] on another thread.
+#[derive(Debug)]
+pub(crate) struct RemoteClock {
+    /// `None` ends the run.
+    limits: Sender<Option<u64>>,
+    progress: Mutex<Option<Receiver<Progress>>>,
+}
+
+impl RemoteClock {
+    pub(crate) fn take_pacer(&self) -> Option<Pacer> {
+        let limits = self.limits.clone();
+        let progress = self.progress.lock().ok()?.take()?;
+        Some(Pacer::new(move |limit_ms| {
+            limits.send(Some(limit_ms)).ok()?;
+            progress.recv().ok()
+        }))
+    }
+}
+
+impl Drop for RemoteClock {
+    fn drop(&mut self) {
+        self.limits.send(None).ok();
+    }
+}
+
+impl Servers {
+    /// Like [`SimulatedServers::start`], but the result can move between threads. The machines get
+    /// a thread of their own, which runs only while the World waits for it.
+    ///
+    /// # Errors
+    /// Fails if the servers do not start, or cannot be simulated.
+    pub fn simulate(
+        plan: &mut Plan,
+        workload: &'static Workload,
+        dirs: (PathBuf, PathBuf),
+    ) -> Result<Self, Failure> {
+        let (mut servers, launch) = prepare(plan, workload, dirs, Environment::inherit())?;
+        let (limits, next_limits) = channel();
+        let (reports, progress) = channel();
+        servers.clock = Some(RemoteClock { limits, progress: Mutex::new(Some(progress)) });
+        servers.spawn_runtime(plan, workload, move |started| {
+            let (mut runtime, info) =
+                PausedRuntime::start(launch).map_err(|it| started.send(Err(it)).ok()).ok()?;
+            started.send(Ok(info)).ok();
+            while let Ok(Some(limit_ms)) = next_limits.recv() {
+                reports.send(runtime.advance(limit_ms)).ok();
+            }
+            runtime.finish()
+        })
+    }
+}
