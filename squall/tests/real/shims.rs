@@ -311,11 +311,10 @@ fn go_source_is_rebuilt_after_a_change_and_its_problems_are_named() {
     edit(r#"msg.Body["echo"]}"#, "7}").unwrap();
     run(&shell, "replay latest").assert_code(1).assert_stdout_contains("the program has changed");
     edit("import (", "import \"C\"\nimport (").unwrap();
-    if HAS_LAYER {
-        test().assert_code(0).assert_stdout_contains("virtual time");
-    } else {
-        assert_refused(&test(), "uses cgo");
-    }
+    // With cgo enabled, the system-call layer would run it.
+    let line = format!("{ECHO} --bin my-node/main.go");
+    let output = shell.command(&line).env("CGO_ENABLED", "0").output().unwrap();
+    assert_refused(&CommandOutput::from_output(&line, output), "uses cgo");
     edit("misbehave()\n", "misspelled()\n").unwrap();
     let ended = test();
     assert!(ended.assert_code(69).stderr.contains("undefined: misspelled"), "{ended:?}");
