@@ -13,7 +13,7 @@ const VOLATILE_VARIABLES: [&str; 9] =
 const VOLATILE_PREFIXES: [&str; 7] =
     ["SSH_", "TERM", "TMUX", "XDG_SESSION", "DBUS_", "VSCODE_", "GITHUB_"];
 
-/// What simulated programs get from the computer that runs them, and what is observed about them.
+/// The environment variables, mounts and tracing options of simulated programs.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Environment {

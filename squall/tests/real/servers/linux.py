@@ -19,7 +19,7 @@ def power_loss():
     if Path("pages").exists():
         print("kept", list(Path("pages").read_bytes()[::PAGE]), Path("pipe").is_fifo())
     else:
-        # What is written before the load counts as synced.
+        # Wait for the load to start, because earlier writes count as synced.
         time.sleep(1)
         os.mkfifo("pipe")
         fd = os.open("pages", os.O_RDWR | os.O_CREAT)

@@ -1,4 +1,4 @@
-//! What simulated machines show of faults. `squall-layer` tests their calls without faults.
+//! Tests simulated system calls under faults. `squall-layer` tests them without faults.
 
 use std::fs;
 

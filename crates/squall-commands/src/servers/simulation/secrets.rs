@@ -7,7 +7,7 @@ const SECRET_PARTS: [&str; 20] = [
     "auth", "bearer", "cert", "cookie", "cred", "crypt", "dsn", "hook", "jwt", "key", "licen",
     "mnemonic", "pass", "pepper", "private", "pwd", "salt", "secret", "session", "token",
 ];
-/// The same, but only as whole words.
+/// Short terms that suggest a secret only when they match a whole word.
 const SECRET_WORDS: [&str; 8] = ["code", "login", "otp", "pat", "pin", "psk", "pw", "sig"];
 /// Words that make a name that of a setting.
 const SETTING_WORDS: [&str; 11] =
