@@ -25,6 +25,7 @@ use crate::cli::{Cli, CliCommand};
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(panic::report_panic));
     squall_workbench::set_guard_factory(test::spawn_cleanup_guard);
+    squall_workbench::set_disk_factory(test::create_program_disk);
     squall_workbench::interrupt_programs_on(squall_terminal::stop::flag());
     squall_raft_kv::script::isolate("__scripts");
     let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));

@@ -5,7 +5,9 @@ use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Map, Value};
 use squall_node::Random;
-use squall_workload::operations::{OPERATIONS, OperationSpec, RESULT_KEY};
+use squall_workload::operations::{
+    ArgumentSpec, OLD_KEYS_KNOB, OPERATIONS, OperationSpec, RESULT_KEY,
+};
 use squall_workload::{Body, Machine, ProbeRequests, Request, Turn, Workload, slot_random};
 use squall_world::Plan;
 
@@ -20,6 +22,8 @@ pub(super) const REFUSALS: [&str; 6] = [
 ];
 /// The number of each operation's latest successes from which later arguments are drawn.
 const RECENT_MAX: usize = 8;
+/// With [`OLD_KEYS_KNOB`], one in this many requests has the keys of an earlier one.
+const OLD_KEY_ONE_IN: u64 = 4;
 
 pub(super) static WORKLOAD: Workload = Workload {
     name: OPERATIONS,
@@ -46,6 +50,7 @@ struct OperationClients {
     seed: u64,
     /// The number of slots in the main phase.
     slots: u64,
+    revisits_keys: bool,
     /// The values of each operation's latest successes.
     recent: BTreeMap<&'static str, VecDeque<Value>>,
 }
@@ -66,6 +71,7 @@ impl OperationClients {
             targets: plan.nodes.iter().filter(|it| plan.is_target(it)).cloned().collect(),
             seed: plan.seed,
             slots: plan.ops.to,
+            revisits_keys: plan.knobs.get(OLD_KEYS_KNOB) == Some(&true.into()),
             recent: BTreeMap::new(),
         }
     }
@@ -94,7 +100,13 @@ impl OperationClients {
         // Arguments that come from one operation come from the same request.
         let age = usize::try_from(random.below(RECENT_MAX as u64)).ok()?;
         let earlier = |name: &str| self.recent.get(name).map(|all| &all[age % all.len()]);
+        let revisits = self.revisits_keys
+            && (1..=self.slots).contains(&number)
+            && random.below(OLD_KEY_ONE_IN) == 0;
+        let old_number = revisits.then(|| random.below(number));
         let args = spec.args.iter().map(|(name, argument)| {
+            let is_key = matches!(argument, ArgumentSpec::HotKey { .. });
+            let number = old_number.filter(|_| is_key).unwrap_or(number);
             Some((name.clone(), argument.draw((name, number), random, &earlier)?))
         });
         Some(Request::from_map(f, &args.collect::<Option<Map<_, _>>>()?.into()))

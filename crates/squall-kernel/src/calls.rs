@@ -161,6 +161,12 @@ calls! {
 }
 
 impl Call {
+    pub(crate) const fn transfers_data(self) -> bool {
+        matches!(self, Self::Read | Self::Readv | Self::Pread | Self::Recvfrom | Self::Recvmsg)
+            || matches!(self, Self::Write | Self::Writev | Self::Pwrite | Self::Fsync)
+            || matches!(self, Self::Sendto | Self::Sendmsg)
+    }
+
     /// Returns whether the call never takes time, because no program would wait by repeating it.
     pub(crate) const fn is_instant(self) -> bool {
         matches!(

@@ -183,6 +183,8 @@ wire! {
         Stalled { is_probe: bool },
         /// From squall: the stalled segment has been acknowledged.
         Acknowledged,
+        /// To squall: the following data arrives later than the preceding data.
+        Gap,
     }
 }
 
@@ -221,6 +223,92 @@ wire! {
         Number { path: Vec<u8>, inode: u64 },
         /// The modification time of the file with that number has changed.
         Touch { inode: u64, modified: u64 },
+        /// A sync of the file has failed. As on Linux, a later one does not retry its pages.
+        SyncFailed { file: u64 },
+    }
+}
+
+wire! {
+    /// The optional behaviors of a machine.
+    struct Variations {
+        /// The new seed of all its random choices.
+        seed: u64,
+        /// Replaces [`Config::preempt_one_in`].
+        preempt_one_in: u64,
+        /// One in this many calls and clock readings delays its thread. 0 means none.
+        delay_one_in: u64,
+        /// The longest such delay, in ms.
+        delay_max_ms: u64,
+        /// The longest additional time that a sync takes, in ms.
+        sync_delay_max_ms: u64,
+        /// Whether a TCP write that is larger than a segment can arrive in parts.
+        splits_large_writes: bool,
+        /// Whether any TCP write can.
+        splits_small_writes: bool,
+        /// Whether a large nonblocking TCP write accepts only a part of its bytes.
+        shortens_writes: bool,
+        /// Whether closed connections keep their ports in `TIME_WAIT`.
+        keeps_time_wait: bool,
+        /// Whether threads and ready descriptors are served in any order after a pause.
+        shuffles_after_pause: bool,
+        /// Whether the monotonic clock starts again after a power loss.
+        restarts_clock: bool,
+        /// Replaces the two hours of `tcp_keepalive_time`.
+        keep_alive_seconds: Option<u64>,
+    }
+}
+
+wire! {
+    /// The points at which a thread can stall.
+    enum StallPoint {
+        /// After any system call.
+        Call,
+        /// After a call that reads, writes or syncs.
+        Transfer,
+        /// After a reading of the wall clock.
+        WallClock,
+        /// After a reading of another clock.
+        MonotonicClock,
+        /// After a reading of the wall clock from this call site.
+        Site { site: u32 },
+        /// During a sync. This stalls every thread that syncs.
+        Sync,
+    }
+}
+
+wire! {
+    /// The ways in which a disk can fail.
+    enum DiskFailure {
+        /// Some writes and syncs fail with `EIO`.
+        Errors,
+        /// Creating or extending a file fails with `ENOSPC`.
+        Full,
+    }
+}
+
+wire! {
+    /// A copy of a private file or directory.
+    struct CopiedFile {
+        /// The real device of the original.
+        old_device: u64,
+        /// The real inode number of the original.
+        old_inode: u64,
+        /// The real device of the copy.
+        device: u64,
+        /// The real inode number of the copy.
+        inode: u64,
+        /// The real path of the copy.
+        path: Vec<u8>,
+    }
+}
+
+wire! {
+    /// The differences between the real files of a snapshot's run and those of a new run.
+    struct Relocation {
+        /// The old and the new path of each directory that has moved.
+        directories: Vec<Mount>,
+        /// The files that have been copied.
+        files: Vec<CopiedFile>,
     }
 }
 
@@ -246,7 +334,8 @@ wire! {
         StopAfter { operations: u64, kinds: u32 },
         /// Keeps syncs from completing until the next kill.
         StallSyncs,
-        /// The machine has stopped after a file operation, or a sync has stalled.
+        /// The machine has stopped after a file operation, a sync has stalled, or a call has
+        /// failed because of [`Frame::FailDisk`].
         Stopped { operation: String },
         /// Output of a command.
         Log { command: u32, bytes: Vec<u8> },
@@ -266,6 +355,30 @@ wire! {
         CallLog { line: String },
         /// A program has opened an installed file for reading, or has executed it.
         FileRead { path: Vec<u8>, is_program: bool },
+        /// Reseeds the machine, and sets its optional behaviors.
+        Vary { variations: Variations },
+        /// Stalls the thread that reaches such a point after `skip` others, or its process.
+        Stall { point: StallPoint, skip: u64, whole_process: bool },
+        /// A thread has stalled, as requested.
+        Stalled { what: String },
+        /// Lets all stalled threads continue.
+        EndStall,
+        /// The machine has passed a crash point, for the first time since [`Frame::Vary`].
+        /// `exposure` counts the distinct operations since all written files were last synced.
+        CrashPoint { point: String, exposure: u64 },
+        /// A program has read the wall clock from this call site, for the first time since
+        /// [`Frame::Vary`].
+        ClockSite { site: u32 },
+        /// Stops all processes when they reach that crash point for the `count`th time.
+        StopAt { point: String, count: u64 },
+        /// If the machine stops at a synchronous write before the next kill, it is not synced.
+        InterruptWrites,
+        /// Makes the disk fail until the next kill.
+        FailDisk { failure: DiskFailure },
+        /// For the loader, alone in its turn: writes a snapshot of the machine to this file.
+        Save { path: Vec<u8> },
+        /// For the loader, alone in the first turn of a machine that starts from a snapshot.
+        Restore { relocation: Relocation },
     }
 }
 
@@ -277,6 +390,11 @@ impl Turn {
         self.put(out);
         let length = (out.len() - start - 4) as u32;
         out[start..start + 4].copy_from_slice(&length.to_le_bytes());
+    }
+
+    /// Decodes consecutive turns.
+    pub fn decode_all(mut bytes: &[u8]) -> impl Iterator<Item = Self> {
+        core::iter::from_fn(move || u32::take(&mut bytes).and_then(|_| Self::take(&mut bytes)))
     }
 
     /// Decodes what [`Turn::encode`] wrote. Returns `None` if that is incomplete.

@@ -15,6 +15,7 @@ use crate::processes::{Process, Thread};
 use crate::scheduler::Chore;
 use crate::time::Clock;
 use crate::time::timers::Timer;
+use crate::variations::VariationState;
 
 /// The process that runs no program. It starts the commands, and is the real parent of all others.
 pub const INIT: u32 = 1;
@@ -52,6 +53,7 @@ pub struct Kernel {
     pub(crate) files: Files,
     pub(crate) network: Network,
     pub(crate) disk: Disk,
+    pub(crate) variations: VariationState,
     pub(crate) outbox: Vec<Frame>,
     /// The frames that only some runs ask for. In `outbox`, they would keep their neighbors from
     /// being merged, and so change the run.
@@ -67,7 +69,11 @@ pub struct Kernel {
 pub(crate) struct Random(u64);
 
 impl Random {
-    fn next(&mut self) -> u64 {
+    pub(crate) const fn new(seed: u64) -> Self {
+        Self(seed)
+    }
+
+    pub(crate) fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -106,8 +112,20 @@ impl Kernel {
                 Frame::Spawn { command } => self.spawn(command),
                 Frame::Kill { loses_power } => self.kill_all(loses_power),
                 Frame::Pause => self.is_paused = true,
-                Frame::Resume => self.is_paused = false,
-                Frame::StopAfter { operations, kinds } => self.disk.stop_after(operations, kinds),
+                Frame::Resume => self.resume(),
+                Frame::StopAfter { operations, kinds } => {
+                    self.disk.crash_points.countdown = (operations, kinds);
+                }
+                Frame::StopAt { point, count } => {
+                    self.disk.crash_points.awaited = Some((point, count));
+                }
+                Frame::InterruptWrites => self.disk.crash_points.interrupts_writes = true,
+                Frame::FailDisk { failure } => self.disk.failure = Some(failure),
+                Frame::Vary { variations } => self.vary(variations),
+                Frame::Stall { point, skip, whole_process } => {
+                    self.arm_stall(point, skip, whole_process);
+                }
+                Frame::EndStall => self.release_stalled_threads(),
                 Frame::StallSyncs => self.disk.stalls_syncs = true,
                 Frame::RestoreInode { real, inode, modified } => {
                     self.disk.restore_inode(real, inode, modified);
@@ -175,7 +193,10 @@ impl Kernel {
                     *segment = crate::Segment::Vanish;
                 }
             }
+            self.network.time_wait.clear();
+            self.restart_monotonic_clock();
         }
+        self.release_stalled_threads();
         self.is_paused = false;
         self.segments.clear();
         self.semaphores.clear();

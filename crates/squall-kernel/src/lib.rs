@@ -39,6 +39,7 @@ mod frames;
 mod host;
 mod kernel;
 mod machine;
+mod mask;
 mod memory;
 mod net;
 mod processes;
@@ -48,11 +49,16 @@ mod stdio;
 #[cfg(test)]
 mod tests;
 mod time;
+mod variations;
 
 pub use self::calls::{Args, Call};
-pub use self::frames::{Command, Config, DiskEvent, Frame, Mount, NEVER, Segment, TURN_NS, Turn};
+pub use self::frames::{
+    Command, Config, CopiedFile, DiskEvent, DiskFailure, Frame, Mount, NEVER, Relocation, Segment,
+    StallPoint, TURN_NS, Turn, Variations,
+};
 pub use self::host::{Arg, Host, Program, Stat};
 pub use self::kernel::{DATA_DIR, INIT, Kernel};
+pub use self::mask::mask_numbers;
 pub use self::processes::signals::Delivery;
 pub use self::scheduler::{Next, Resume};
-pub use self::stdio::{Stdio, StdioOutput};
+pub use self::stdio::{DISK_JOURNAL_SUFFIX, Stdio, StdioOutput};

@@ -195,12 +195,16 @@ impl Kernel {
             // The other waits end when another call wakes the thread.
             _ => false,
         };
-        is_due && !self.is_stopped(thread)
+        is_due && thread.stalled_until <= self.clock.now && !self.is_stopped(thread)
     }
 
     fn earliest_deadline(&self) -> u64 {
-        let waiting = self.threads.values().filter(|it| it.deadline != NEVER);
-        let threads = waiting.filter(|it| !self.is_stopped(it)).map(|thread| thread.deadline);
+        let due = |thread: &Thread| match thread.stalled_until > self.clock.now {
+            true => thread.stalled_until,
+            false => thread.deadline,
+        };
+        let waiting = self.threads.values().filter(|thread| due(thread) != NEVER);
+        let threads = waiting.filter(|it| !self.is_stopped(it)).map(due);
         // CPU time does not pass while all threads wait.
         let timers = self.timers.values().filter(|timer| timer.action.cpu_clock().is_none());
         threads.chain(timers.map(|timer| timer.deadline)).min().unwrap_or(NEVER)
@@ -289,7 +293,9 @@ impl Caller<'_> {
                 let must_yield = self.kernel.is_paused
                     || self.process().is_stopped
                     || !self.kernel.chores.is_empty();
-                if must_yield || is_charged && self.is_preempted() {
+                if must_yield
+                    || is_charged && (self.kernel.stalls_after_call(call) || self.is_preempted())
+                {
                     return None;
                 }
             }

@@ -7,6 +7,9 @@ use alloc::vec::Vec;
 
 use crate::{Command, Config, DATA_DIR, Frame, NEVER, Segment, Turn};
 
+/// With `SQUALL_POWER` set, disk events go to the data directory's path with this suffix.
+pub const DISK_JOURNAL_SUFFIX: &str = ".journal";
+
 const STDIN: u64 = 0;
 const STDOUT: u64 = 2;
 /// The variables that differ between two runs of one plan, and could change a program's addresses.
@@ -26,6 +29,7 @@ pub struct Stdio {
     clock: [u64; 2],
     /// Output that does not end a line yet.
     unfinished: Vec<u8>,
+    journal_path: Vec<u8>,
 }
 
 /// What a turn writes.
@@ -38,6 +42,8 @@ pub struct StdioOutput {
     pub stderr: Vec<u8>,
     /// The program's status as from `waitpid`, if it has ended.
     pub status: Option<u32>,
+    /// The bytes to append to the file at [`Stdio::journal_path`].
+    pub journal: Vec<u8>,
 }
 
 fn numbers<const N: usize>(text: &[u8], separator: char) -> Option<[u64; N]> {
@@ -66,7 +72,9 @@ impl Stdio {
         let [time, offset, seed, one_in, stall_max_ms, _] = numbers(&get("SQUALL_SHIM")?, ' ')?;
         let (data_dir, name) = (get("SQUALL_DATA")?, String::from_utf8(get("SQUALL_NODE")?).ok()?);
         let sibling = |suffix: &str| [&data_dir, suffix.as_bytes()].concat();
+        self.journal_path = sibling(DISK_JOURNAL_SUFFIX);
         let config = Config {
+            reports_disk: get("SQUALL_POWER").is_some(),
             seed,
             hosts: format!("127.0.0.1 localhost {name}\n"),
             name,
@@ -84,6 +92,12 @@ impl Stdio {
         let command = Command { id: 0, args, env, cwd, stdin: Some(STDIN), stdout: Some(STDOUT) };
         self.clock = [time, offset];
         Some(self.turn([Frame::Configure { config }, Frame::Spawn { command }].into()))
+    }
+
+    /// Returns the path of the file for disk events.
+    #[must_use]
+    pub fn journal_path(&self) -> &[u8] {
+        &self.journal_path
     }
 
     fn turn(&self, frames: Vec<Frame>) -> Turn {
@@ -121,6 +135,7 @@ impl Stdio {
                     output.stdout.extend_from_slice(&bytes[..complete]);
                     self.unfinished.extend_from_slice(&bytes[complete..]);
                 }
+                Frame::Disk { .. } => self.turn([frame].into()).encode(&mut output.journal),
                 Frame::Log { bytes, .. } => output.stderr.extend(bytes),
                 Frame::Exited { status, .. } => output.status = Some(status),
                 Frame::Unsupported { what } => {

@@ -49,6 +49,16 @@ pub(super) fn clear() {
     BREAK_END.set(BREAK.start);
 }
 
+/// Returns the address of the next mapping, and the end of the `brk` heap.
+pub(super) fn cursors() -> [u64; 2] {
+    [NEXT_MAPPING.get(), BREAK_END.get()]
+}
+
+pub(super) fn set_cursors([next_mapping, break_end]: [u64; 2]) {
+    NEXT_MAPPING.set(next_mapping);
+    BREAK_END.set(break_end);
+}
+
 pub(super) fn map_exactly(range: Range<u64>, protection: u64, flags: u64) -> Result<(), i64> {
     let (length, flags) = (range.end - range.start, flags | MAP_FIXED_NOREPLACE);
     match call(MMAP, [range.start, length, protection, flags, u64::MAX, 0]) {

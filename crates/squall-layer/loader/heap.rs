@@ -24,6 +24,12 @@ pub(super) fn map() -> bool {
     address_space::map_exactly(HEAP, READ_WRITE, flags).is_ok()
 }
 
+/// Returns the length of the part of the heap that has ever been used.
+pub(super) fn used_bytes() -> u64 {
+    // SAFETY: the heap is mapped, and only the calling process runs.
+    (PAGE_BYTES + unsafe { (*(HEAP.start as *const Header)).used }) as u64
+}
+
 fn block_bytes(layout: Layout) -> usize {
     layout.size().max(layout.align()).max(SMALLEST_BYTES).next_power_of_two()
 }

@@ -5,10 +5,34 @@ use alloc::vec::Vec;
 use squall_kernel::{Arg, Call, Host, Program, Stat};
 
 use super::arch::{self, SignalFrame};
-use super::state::Machine;
+use super::state::{Local, Machine};
 use super::{address_space, processes, program, traps};
 
 const ENOSYS: i64 = -38;
+
+/// The device that holds the files of `memfd_create`.
+static MEMORY_DEVICE: Local = Local::new(0);
+
+pub(super) fn find_memory_device() {
+    let fd = arch::call(arch::MEMFD_CREATE, [c"probe".as_ptr() as u64, 0]) as u64;
+    MEMORY_DEVICE.set(stat_of(fd).0.device);
+    arch::call(arch::CLOSE, [fd]);
+}
+
+/// The model identifies a private file by its inode number alone, which a file in memory could
+/// otherwise share with one on disk.
+fn distinguish_memory_file(mut stat: Stat) -> Stat {
+    stat.inode |= u64::from(stat.device == MEMORY_DEVICE.get()) << 63;
+    stat
+}
+
+/// Returns a real descriptor's attributes as the model sees them, and its real inode number.
+pub(super) fn stat_of(fd: u64) -> (Stat, u64) {
+    let mut bytes = [0; 256];
+    arch::call(arch::FSTAT, [fd, bytes.as_mut_ptr() as u64]);
+    let stat = arch::decode_stat(&bytes);
+    (distinguish_memory_file(stat), stat.inode)
+}
 
 pub(super) struct RealProcess<'a> {
     pub(super) machine: &'a mut Machine,
@@ -47,7 +71,7 @@ impl Host for RealProcess<'_> {
     }
 
     fn decode_stat(&self, bytes: &[u8]) -> Stat {
-        arch::decode_stat(bytes)
+        distinguish_memory_file(arch::decode_stat(bytes))
     }
 
     fn encode_stat(&self, stat: &Stat) -> Vec<u8> {

@@ -32,6 +32,7 @@ mod heap;
 mod host;
 mod processes;
 mod program;
+mod snapshot;
 mod spin;
 mod state;
 mod transport;
@@ -61,7 +62,7 @@ pub(crate) unsafe extern "C" fn start(stack: *const u64) -> ! {
     }
     // SAFETY: the argument count is followed by the arguments, the environment and the auxiliary
     // vector, each of which ends with a zero.
-    let (args, env, auxiliary) = unsafe {
+    let (mut args, env, auxiliary) = unsafe {
         let (args, env) = read_strings(stack.add(1));
         let (env, mut entry) = read_strings(env);
         let mut auxiliary = Vec::new();
@@ -71,8 +72,19 @@ pub(crate) unsafe extern "C" fn start(stack: *const u64) -> ! {
         }
         (args, env, auxiliary)
     };
-    state::initialize(auxiliary);
-    transport::begin(args, env);
+    host::find_memory_device();
+    if args.len() == 3 && args[1] == snapshot::RESTORE_FLAG {
+        let path = args.remove(2);
+        drop((args, env, auxiliary));
+        // SAFETY: all other allocations have just been freed.
+        if !unsafe { snapshot::load_heap(path) } {
+            arch::exit(FAILED);
+        }
+        transport::begin(Vec::new(), Vec::new());
+    } else {
+        state::initialize(auxiliary);
+        transport::begin(args, env);
+    }
     if let Err(why) = traps::install() {
         die(why);
     }

@@ -7,6 +7,7 @@ use core::sync::atomic::{AtomicPtr, AtomicU32, AtomicU64, Ordering};
 
 use squall_kernel::{INIT, Kernel};
 
+use super::snapshot::Snapshot;
 use super::transport::Transport;
 
 /// The state that all processes share.
@@ -15,6 +16,7 @@ pub(super) struct Shared {
     pub(super) kernel: Kernel,
     pub(super) transport: Transport,
     pub(super) machine: Machine,
+    pub(super) snapshot: Snapshot,
 }
 
 #[derive(Default)]
@@ -59,6 +61,14 @@ pub(super) fn initialize(auxiliary: Vec<[u64; 2]>) {
     let shared =
         Shared { machine: Machine { auxiliary, ..Machine::default() }, ..Shared::default() };
     SHARED.store(Box::into_raw(Box::new(shared)), Ordering::Relaxed);
+}
+
+/// Uses the state in a restored heap instead of calling [`initialize`].
+///
+/// # Safety
+/// `shared` must stay valid for good.
+pub(super) unsafe fn adopt(shared: *mut Shared) {
+    SHARED.store(shared, Ordering::Relaxed);
 }
 
 /// Lends the shared state to `work`, which must neither call this again nor pass the baton on.

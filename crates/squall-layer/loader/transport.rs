@@ -4,13 +4,15 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use squall_kernel::{Kernel, Stdio, Turn};
+use squall_kernel::{Frame, Kernel, Stdio, Turn};
 
-use super::arch::{self, GETCWD, READ, WRITE, call};
-use super::state::with_shared;
+use super::arch::{self, CLOSE, GETCWD, OPEN, READ, WRITE, call};
+use super::state::{Shared, with_shared};
 use super::{FAILED, processes};
 
 const EINTR: i64 = -4;
+/// `O_WRONLY` and `O_APPEND`.
+const APPEND_FLAGS: u64 = 0x401;
 const CHUNK_BYTES: usize = 64 << 10;
 
 #[derive(Default)]
@@ -27,7 +29,7 @@ pub(super) fn begin(mut args: Vec<Vec<u8>>, env: Vec<Vec<u8>>) {
     with_shared(|shared| {
         processes::register_init(&mut shared.machine);
         if args.len() < 2 {
-            return shared.kernel.begin_turn(shared.transport.read_turn());
+            return shared.receive_turn();
         }
         let mut cwd = vec![0; 4_096];
         let length = call(GETCWD, [cwd.as_mut_ptr() as u64, cwd.len() as u64]);
@@ -61,12 +63,25 @@ fn write_all(fd: u64, mut bytes: &[u8]) {
     }
 }
 
-impl Transport {
-    pub(super) fn exchange(&mut self, kernel: &mut Kernel) {
-        self.write_turn(kernel.end_turn());
-        kernel.begin_turn(self.read_turn());
+impl Shared {
+    pub(super) fn exchange(&mut self, reply: Turn) {
+        self.transport.write_turn(reply);
+        self.receive_turn();
     }
 
+    /// The model never sees a request for a snapshot, so taking one cannot change a run.
+    fn receive_turn(&mut self) {
+        let mut turn = self.transport.read_turn();
+        match turn.frames[..] {
+            [Frame::Save { .. } | Frame::Restore { .. }] => {
+                self.snapshot.request = turn.frames.pop();
+            }
+            _ => self.kernel.begin_turn(turn),
+        }
+    }
+}
+
+impl Transport {
     fn write_turn(&mut self, turn: Turn) {
         let Some(stdio) = &mut self.stdio else {
             self.output.clear();
@@ -74,6 +89,14 @@ impl Transport {
             return write_all(1, &self.output);
         };
         let output = stdio.write(turn);
+        if !output.journal.is_empty() {
+            let path = [stdio.journal_path(), &[0]].concat();
+            // A node that is replayed alone has no journal.
+            if let Ok(fd) = u64::try_from(call(OPEN, [path.as_ptr() as u64, APPEND_FLAGS])) {
+                write_all(fd, &output.journal);
+                call(CLOSE, [fd]);
+            }
+        }
         write_all(2, &output.stderr);
         write_all(1, &output.stdout);
         if let Some(status) = output.status {

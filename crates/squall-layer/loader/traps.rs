@@ -9,7 +9,7 @@ use super::arch::{self, PRCTL, Route, SETITIMER, SIGACTION, SIGALTSTACK, SignalF
 use super::host::RealProcess;
 use super::spin::{self, Progress};
 use super::state::{Local, PROCESS, Shared, with_shared};
-use super::{die, processes};
+use super::{die, processes, snapshot};
 
 const SIGILL: u32 = 4;
 const SIGTRAP: u32 = 5;
@@ -138,6 +138,10 @@ fn serve(frame: &mut SignalFrame, report: impl FnOnce(&mut Shared)) {
     spin::reset();
     with_shared(report);
     loop {
+        if with_shared(|shared| shared.snapshot.request.is_some()) {
+            snapshot::handle_request(frame);
+            continue;
+        }
         let next = with_shared(|Shared { kernel, machine, .. }| {
             kernel.run(&mut RealProcess { machine, frame }, PROCESS.get() as u32)
         });
@@ -146,18 +150,25 @@ fn serve(frame: &mut SignalFrame, report: impl FnOnce(&mut Shared)) {
             Next::Resume(_) => with_shared(|shared| shared.kernel.overflow_stack()),
             Next::Switch(process) => processes::switch_to(process),
             Next::Fork(child) => processes::fork(child),
-            _ => with_shared(|shared| shared.transport.exchange(&mut shared.kernel)),
+            _ => with_shared(|shared| {
+                let reply = shared.kernel.end_turn();
+                shared.exchange(reply);
+            }),
         }
     }
     IS_HANDLING.set(0);
 }
 
+pub(super) fn save_running_thread(shared: &mut Shared, frame: &mut SignalFrame) {
+    if let Some(context) = shared.kernel.context_mut(RUNNING.get() as u32) {
+        frame.save(context);
+    }
+}
+
 /// Puts a thread into the frame. Returns `false` if its signal handler has no room on its stack.
 fn switch(shared: &mut Shared, frame: &mut SignalFrame, resume: &Resume) -> bool {
     if RUNNING.get() != u64::from(resume.thread) {
-        if let Some(context) = shared.kernel.context_mut(RUNNING.get() as u32) {
-            frame.save(context);
-        }
+        save_running_thread(shared, frame);
         if let Some(context) = shared.kernel.context_mut(resume.thread) {
             frame.restore(context);
         }

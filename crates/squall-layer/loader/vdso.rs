@@ -27,27 +27,35 @@ struct Image(#[allow(dead_code, reason = "it is used by address")] [u8; IMAGE_BY
 static mut IMAGE: Image = Image([0; IMAGE_BYTES as usize]);
 
 /// Runs on the program's own stack, between two traps.
-fn read_clock(id: u64) -> Option<u64> {
+fn read_clock(id: u64, frame: u64) -> Option<u64> {
     if with_shared(|shared| shared.kernel.is_turn_over()) {
         arch::trap();
     }
-    with_shared(|shared| shared.kernel.read_clock(id))
+    let time = with_shared(|shared| shared.kernel.read_clock(id));
+    if with_shared(|shared| shared.kernel.stalls_after_reading(id, &|| arch::call_site(frame))) {
+        arch::trap();
+    }
+    time
 }
 
-extern "C" fn clock_gettime(id: i32, out: &mut [u64; 2]) -> i64 {
-    let time = read_clock(id as u64).map(|ns| *out = [ns / SECOND, ns % SECOND]);
+pub(super) extern "C" fn clock_gettime(id: i32, out: &mut [u64; 2], frame: u64) -> i64 {
+    let time = read_clock(id as u64, frame).map(|ns| *out = [ns / SECOND, ns % SECOND]);
     time.map_or(EINVAL, |()| 0)
 }
 
-extern "C" fn gettimeofday(out: Option<&mut [u64; 2]>, zone: Option<&mut [u32; 2]>) -> i64 {
-    let ns = read_clock(CLOCK_REALTIME).unwrap_or(0);
+pub(super) extern "C" fn gettimeofday(
+    out: Option<&mut [u64; 2]>,
+    zone: Option<&mut [u32; 2]>,
+    frame: u64,
+) -> i64 {
+    let ns = read_clock(CLOCK_REALTIME, frame).unwrap_or(0);
     out.into_iter().for_each(|out| *out = [ns / SECOND, ns % SECOND / 1_000]);
     zone.into_iter().for_each(|zone| *zone = [0; 2]);
     0
 }
 
 extern "C" fn time(out: Option<&mut u64>) -> u64 {
-    let seconds = read_clock(CLOCK_REALTIME).unwrap_or(0) / SECOND;
+    let seconds = read_clock(CLOCK_REALTIME, 0).unwrap_or(0) / SECOND;
     out.into_iter().for_each(|out| *out = seconds);
     seconds
 }
@@ -56,8 +64,8 @@ extern "C" fn time(out: Option<&mut u64>) -> u64 {
 pub(super) fn address() -> u64 {
     let base = (&raw mut IMAGE) as u64;
     let functions = [
-        ("__vdso_clock_gettime", clock_gettime as *const () as u64),
-        ("__vdso_gettimeofday", gettimeofday as *const () as u64),
+        ("__vdso_clock_gettime", arch::enter_clock_gettime as *const () as u64),
+        ("__vdso_gettimeofday", arch::enter_gettimeofday as *const () as u64),
         ("__vdso_time", time as *const () as u64),
     ];
     // The header of a 64-bit shared object, a readable and executable segment, and the dynamic one.

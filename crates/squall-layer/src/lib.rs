@@ -43,7 +43,7 @@ pub fn executable() -> Result<&'static Path, &'static str> {
         }
         let failed = |error| format!("cannot be started: {error}");
         let (file, path) = unpack().map_err(failed)?;
-        let reply = Machine::start_at(&path).and_then(|mut it| it.exchange(&Turn::default()));
+        let reply = Machine::start_at(&path, &[]).and_then(|mut it| it.exchange(&Turn::default()));
         match reply.map_err(failed)?.frames.pop() {
             Some(Frame::Unsupported { what }) => Err(what),
             _ => Ok((file, path)),

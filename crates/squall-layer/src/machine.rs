@@ -1,5 +1,6 @@
 //! squall's end of the connection to a simulated machine.
 
+use std::ffi::OsStr;
 use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -8,7 +9,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use squall_kernel::{Frame, Turn};
+use squall_kernel::{Frame, Relocation, Turn};
 
 /// How often a long turn is interrupted, to ask whether to go on waiting.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -18,7 +19,9 @@ const CHUNK_BYTES: usize = 64 << 10;
 #[derive(Debug)]
 pub struct Machine {
     init: Child,
-    socket: UnixStream,
+    /// With one socket for both directions, each read would needlessly wake the writer.
+    requests: UnixStream,
+    replies: UnixStream,
     output: Vec<u8>,
     /// It only grows, because clearing it would take longer than most turns.
     input: Vec<u8>,
@@ -32,17 +35,48 @@ impl Machine {
     /// # Errors
     /// Fails if [`executable`](crate::executable) does, or if no process can be started.
     pub fn start() -> io::Result<Self> {
-        Self::start_at(crate::executable().map_err(io::Error::other)?)
+        Self::start_at(crate::executable().map_err(io::Error::other)?, &[])
     }
 
-    pub(crate) fn start_at(loader: &Path) -> io::Result<Self> {
-        let (socket, theirs) = UnixStream::pair()?;
-        socket.set_read_timeout(Some(POLL_INTERVAL))?;
-        let (theirs, mut command) = (OwnedFd::from(theirs), Command::new(loader));
-        command.arg0("squall-machine").stderr(Stdio::null());
+    /// Writes the machine's processes and open files to a new file. It can continue afterward.
+    ///
+    /// # Errors
+    /// Fails if the machine cannot be saved. The message completes "the program".
+    pub fn save(&mut self, path: &Path) -> io::Result<()> {
+        self.request(Frame::Save { path: path.as_os_str().as_encoded_bytes().to_vec() })
+    }
+
+    /// Starts a copy of a saved machine. The caller must have copied its private directories.
+    ///
+    /// # Errors
+    /// Fails if a file that the machine has used is gone.
+    pub fn restore(path: &Path, relocation: Relocation) -> io::Result<Self> {
+        let loader = crate::executable().map_err(io::Error::other)?;
+        let mut machine = Self::start_at(loader, &["--restore-snapshot".as_ref(), path.as_ref()])?;
+        let result = machine.request(Frame::Restore { relocation });
+        machine.is_idle = result.is_ok();
+        result.map(|()| machine)
+    }
+
+    fn request(&mut self, frame: Frame) -> io::Result<()> {
+        let mut turn = Turn::default();
+        turn.frames.push(frame);
+        match self.exchange(&turn)?.frames.pop() {
+            Some(Frame::Unsupported { what }) => Err(io::Error::other(what)),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn start_at(loader: &Path, args: &[&OsStr]) -> io::Result<Self> {
+        let (requests, stdin) = UnixStream::pair()?;
+        let (replies, stdout) = UnixStream::pair()?;
+        replies.set_read_timeout(Some(POLL_INTERVAL))?;
+        let mut command = Command::new(loader);
+        command.stdin(OwnedFd::from(stdin)).stdout(OwnedFd::from(stdout));
+        command.arg0("squall-machine").args(args).stderr(Stdio::null());
         // In its own process group, it gets no Ctrl-C, and ends only when squall is done with it.
-        let init = command.stdin(theirs.try_clone()?).stdout(theirs).process_group(0).spawn()?;
-        Ok(Self { init, socket, output: Vec::new(), input: Vec::new(), is_idle: false })
+        let init = command.process_group(0).spawn()?;
+        Ok(Self { init, requests, replies, output: Vec::new(), input: Vec::new(), is_idle: false })
     }
 
     /// Gives the machine a turn, and returns its reply.
@@ -66,7 +100,7 @@ impl Machine {
         self.is_idle = false;
         self.output.clear();
         turn.encode(&mut self.output);
-        self.socket.write_all(&self.output)?;
+        self.requests.write_all(&self.output)?;
         let (mut filled, mut waited) = (0, Duration::ZERO);
         loop {
             if let Some(reply) = Turn::decode(&self.input[..filled]) {
@@ -74,7 +108,7 @@ impl Machine {
                 return Ok(reply);
             }
             self.input.resize(self.input.len().max(filled + CHUNK_BYTES), 0);
-            match self.socket.read(&mut self.input[filled..]) {
+            match self.replies.read(&mut self.input[filled..]) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(count) => filled += count,
                 Err(error) if is_transient(&error) => {

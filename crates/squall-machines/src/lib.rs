@@ -33,6 +33,7 @@ mod damage;
 mod deprecated;
 #[cfg(target_os = "linux")]
 mod disk;
+mod driver;
 mod holder;
 mod holder_connection;
 mod http_messages;
@@ -61,7 +62,10 @@ pub use self::http_messages::HttpMessage;
 pub use self::links::{Links, Traffic};
 pub use self::machines::Machines;
 pub use self::protocol::{LaunchSpec, Status};
-pub use self::simulation::{Environment, FileOperation, Simulation, SimulationConfig};
+pub use self::simulation::{
+    CrashPoint, Environment, FileOperation, NodeDisk, Simulation, SimulationConfig, Snapshots,
+};
+pub use squall_kernel::{DiskFailure, StallPoint};
 
 /// Maximum number of nodes. Their addresses must fit in one small network.
 pub const NODES_MAX: u16 = 100;
@@ -71,6 +75,24 @@ const TEAR_WAIT: Duration = Duration::from_secs(1);
 const SYNC_WAIT: Duration = Duration::from_millis(150);
 /// How long that sync is in progress. A server that does not wait for it can respond meanwhile.
 const LAST_SYNC_TIME: Duration = Duration::from_millis(25);
+
+/// The effect of a power loss on the unsynced changes of a simulated disk.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct PowerLoss {
+    /// The seed with which the last write is torn.
+    tear: Option<u64>,
+    writeback: Writeback,
+}
+
+/// The unsynced changes that survive, and the seed that selects them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Writeback {
+    Nothing,
+    /// As on ext4 with its default options.
+    Ordered(u64),
+    /// Names are saved independently of each other and of the data.
+    Unordered(u64),
+}
 
 /// The machines to create.
 #[derive(Debug)]

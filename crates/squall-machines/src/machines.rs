@@ -8,33 +8,31 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::task::{spawn_blocking, spawn_local};
+use tokio::task::spawn_local;
 
 use crate::backend::unused_dir_path;
 use crate::compose::{ComposeStep, Project};
+use crate::driver::{Driver, Holders};
 use crate::holder_connection::HolderConnection;
-use crate::protocol::{ControlMessage, HolderRole, NamespaceConfig, Port};
+use crate::protocol::{HolderRole, NamespaceConfig};
 use crate::proxies::{self, Proxies};
 use crate::simulation::{Identity, Simulation, SimulationConfig};
 use crate::switch::{self, Address, Switch};
 use crate::{
     Backend, Change, Damage, Exit, LaunchSpec, MachinesConfig, ProvisionedMachine, Status, Stream,
-    damage, sockets,
 };
 
 /// The machines of a run. Dropping them kills their processes and removes their data.
 #[derive(Debug)]
 pub struct Machines {
     nodes: Vec<ProvisionedMachine>,
-    /// The holders of the nodes, followed by that of the guest.
-    holders: Vec<Rc<HolderConnection>>,
+    driver: Box<dyn Driver>,
     /// The addresses of the nodes and of the guest. Host names refer to the first.
     addresses: Vec<Vec<Address>>,
     /// The host names, each with a node that it refers to.
     hosts: BTreeSet<(String, usize)>,
     proxies: Option<Rc<Proxies>>,
-    project: Option<Project>,
-    /// The machines in virtual time, which have no holders.
+    /// The driver again, if it has the additional faults of virtual time.
     simulation: Option<Rc<Simulation>>,
     is_client_machine_on_switch: bool,
     /// The guest's directory.
@@ -61,43 +59,56 @@ impl Machines {
                 (0..=blueprint.nodes.len()).map(|it| vec![switch::machine_address(it)]).collect()
             }
         };
-        let mut machines = Self {
-            nodes: provision_nodes(&blueprint, &addresses, proxies.as_deref())?,
-            holders: Vec::new(),
-            addresses,
-            hosts: BTreeSet::new(),
-            proxies,
-            project: None,
-            simulation: None,
-            is_client_machine_on_switch: match backend {
-                Backend::Compose => Backend::Namespaces.check().is_ok(),
-                other => *other == Backend::Namespaces,
-            },
-            scratch_dir: unused_dir_path(),
-            routes: RefCell::default(),
+        let mut machines = Self::without_driver(&blueprint, addresses, proxies)?;
+        machines.scratch_dir = unused_dir_path();
+        machines.is_client_machine_on_switch = match backend {
+            Backend::Compose => Backend::Namespaces.check().is_ok(),
+            other => *other == Backend::Namespaces,
         };
-        machines.hosts.extend(blueprint.nodes.iter().map(|node| node.name.clone()).zip(0..));
+        let mut holders = Holders::default();
+        holders.dirs = machines.nodes.iter().map(|node| node.dir.clone()).collect();
+        holders.proxies.clone_from(&machines.proxies);
         if let Some(file) = compose {
             for (node, service) in file.services.iter().enumerate() {
                 machines.hosts.extend(service.aliases.iter().map(|name| (name.clone(), node)));
             }
             let logs = machines.nodes.iter().map(|node| node.log.clone()).collect();
-            machines.project = Some(Project::create(file.clone(), logs, exits.clone()).await?);
+            holders.project = Some(Project::create(file.clone(), logs, exits.clone()).await?);
         }
         let switch = Switch::new(links.clone(), &machines.addresses);
         for index in 0..=machines.nodes.len() {
-            let command = match &machines.project {
+            let command = match &holders.project {
                 Some(project) if index < machines.nodes.len() => {
                     project.holder_command(index, &machines.addresses)
                 }
                 _ => machines.holder_role(index, blueprint.can_lose_power).command()?,
             };
-            machines.holders.push(HolderConnection::spawn(command, &switch, exits.clone())?);
+            holders.connections.push(HolderConnection::spawn(command, &switch, exits.clone())?);
         }
-        for holder in &machines.holders {
+        for holder in &holders.connections {
             holder.wait_ready().await.map_err(io::Error::other)?;
         }
+        machines.driver = Box::new(holders);
         Ok(Rc::new(machines))
+    }
+
+    /// Assigns the names and addresses, from which the caller creates the driver.
+    fn without_driver(
+        config: &MachinesConfig,
+        addresses: Vec<Vec<Address>>,
+        proxies: Option<Rc<Proxies>>,
+    ) -> io::Result<Self> {
+        Ok(Self {
+            nodes: provision_nodes(config, &addresses, proxies.as_deref())?,
+            driver: Box::new(Holders::default()),
+            addresses,
+            hosts: config.nodes.iter().map(|node| node.name.clone()).zip(0..).collect(),
+            proxies,
+            simulation: None,
+            is_client_machine_on_switch: true,
+            scratch_dir: PathBuf::new(),
+            routes: RefCell::default(),
+        })
     }
 
     /// Like [`Machines::create`], in virtual time. The back end is ignored, and the runtime's clock
@@ -112,18 +123,7 @@ impl Machines {
     ) -> io::Result<Rc<Self>> {
         let addresses: Vec<_> =
             (0..=blueprint.nodes.len()).map(|it| vec![switch::machine_address(it)]).collect();
-        let mut machines = Self {
-            nodes: provision_nodes(&blueprint, &addresses, None)?,
-            holders: Vec::new(),
-            addresses,
-            hosts: blueprint.nodes.iter().map(|node| node.name.clone()).zip(0..).collect(),
-            proxies: None,
-            project: None,
-            simulation: None,
-            is_client_machine_on_switch: true,
-            scratch_dir: PathBuf::new(),
-            routes: RefCell::default(),
-        };
+        let mut machines = Self::without_driver(&blueprint, addresses, None)?;
         machines.nodes.iter_mut().for_each(|node| node.dir = squall_kernel::DATA_DIR.into());
         let identity = |index: usize| Identity {
             name: machines.host_name(index),
@@ -131,7 +131,9 @@ impl Machines {
             can_lose_power: blueprint.can_lose_power && index < machines.nodes.len(),
         };
         let names = ((0..=machines.nodes.len()).map(identity).collect(), &*machines.hosts_file());
-        machines.simulation = Some(Simulation::create(names, config, blueprint.links, exits)?);
+        let simulation = Simulation::create(names, config, blueprint.links, exits)?;
+        machines.simulation = Some(Rc::clone(&simulation));
+        machines.driver = Box::new(simulation);
         Ok(Rc::new(machines))
     }
 
@@ -262,13 +264,7 @@ impl Machines {
     /// # Errors
     /// Fails if nothing listens there.
     pub async fn connect_to(&self, node: usize, ip: Ipv4Addr, port: u16) -> io::Result<Stream> {
-        if let Some(proxies) = &self.proxies {
-            return Ok(Box::new(proxies.connect(port).await?));
-        } else if let Some(simulation) = &self.simulation {
-            return Ok(Box::new(simulation.connect(node, ip, port).await?));
-        }
-        let request = |id| ControlMessage::Connect { id, address: (ip, port).into() };
-        Ok(Box::new(self.holders[node].open_stream(request).await?))
+        self.driver.connect(node, ip, port).await
     }
 
     /// Starts a process on the guest, and returns its stdin and stdout.
@@ -276,14 +272,7 @@ impl Machines {
     /// # Errors
     /// Fails if the guest is gone. If the command fails, the stream ends.
     pub async fn spawn_attached(&self, launch: LaunchSpec) -> io::Result<Stream> {
-        if let Some(simulation) = &self.simulation {
-            return Ok(Box::new(simulation.spawn_attached(self.client_machine(), &launch)));
-        }
-        Ok(Box::new(
-            self.holders[self.client_machine()]
-                .open_stream(|id| ControlMessage::Attach { id, launch })
-                .await?,
-        ))
+        self.driver.spawn_attached(self.client_machine(), launch).await
     }
 
     /// Runs a command on a machine to completion.
@@ -291,10 +280,7 @@ impl Machines {
     /// # Errors
     /// Returns how the command failed.
     pub async fn run(&self, machine: usize, launch: LaunchSpec) -> Result<(), Status> {
-        if let Some(simulation) = &self.simulation {
-            return simulation.run(machine, &launch).await;
-        }
-        self.holders[machine].call(|id| ControlMessage::Run { id, launch }).await.map(drop)
+        self.driver.run(machine, launch).await
     }
 
     /// Runs a step of Compose, if the machines are containers. Its output goes to `log`.
@@ -302,117 +288,46 @@ impl Machines {
     /// # Errors
     /// Fails if Compose does.
     pub async fn run_compose_step(&self, step: ComposeStep, log: &Path) -> io::Result<()> {
-        match &self.project {
-            Some(project) => project.run_step(step, log).await,
-            None => Ok(()),
-        }
+        self.driver.run_compose_step(step, log).await
     }
 
     /// Starts, kills, pauses or resumes a node's servers.
     pub async fn apply_change(&self, node: usize, change: Change) {
-        if let Some(project) = &self.project {
-            return project.queue_change(node, change);
-        }
-        let control = match (change, &self.simulation) {
-            (Change::Kill { loses_power: true }, _) => {
-                self.cut_power(node, None).await;
-                return;
-            }
-            (Change::Start { incarnation, launches }, Some(simulation)) => {
-                return simulation.start_servers(node, incarnation, &launches);
-            }
-            (Change::Kill { .. }, Some(simulation)) => return simulation.kill(node, false),
-            (change, Some(it)) => return it.set_paused(node, matches!(change, Change::Pause)),
-            (Change::Start { incarnation, launches }, None) => {
-                ControlMessage::Start { incarnation, launches }
-            }
-            (Change::Kill { .. }, None) => ControlMessage::Kill,
-            (Change::Pause, None) => ControlMessage::Pause,
-            (Change::Resume, None) => ControlMessage::Resume,
-        };
-        self.holders[node].send(control).await;
+        self.driver.apply_change(node, change).await;
     }
 
     /// Cuts a node's power. With a seed in `tear`, it waits up to a second for a write, and keeps a
     /// part of it. Returns `false` if there was no such write, or if the servers have not written
     /// to their disk since [`Machines::sync`].
     pub async fn cut_power(&self, node: usize, tear: Option<u64>) -> bool {
-        if let Some(simulation) = &self.simulation {
-            return simulation.cut_power(node, tear).await;
-        }
-        self.holders[node]
-            .call(|id| ControlMessage::CutPower { id, tear })
-            .await
-            .is_ok_and(|it| it == true)
+        self.driver.cut_power(node, tear).await
     }
 
     /// Corrupts a file in the data directory of a node that is down. Returns a description of the
     /// damage, or `None` if there is no data.
     pub async fn corrupt_file(&self, node: usize, damage: Damage, seed: u64) -> Option<String> {
-        if let Some(simulation) = &self.simulation {
-            return simulation
-                .change_files(node, |dir| damage::apply(dir, damage, seed, false))
-                .ok()?;
-        }
-        let dir = self.nodes[node].dir.clone();
-        let reply =
-            self.holders[node].call(|id| ControlMessage::Damage { id, dir, damage, seed }).await;
-        reply.ok()?.as_str().map(str::to_owned)
+        self.driver.corrupt_file(node, damage, seed).await
     }
 
     /// Waits until all earlier changes to a node have taken effect.
     pub async fn wait_for_changes(&self, node: usize) {
-        match &self.project {
-            Some(project) => project.wait_for_changes(node).await,
-            None if self.simulation.is_some() => {}
-            None => drop(self.holders[node].call(|id| ControlMessage::Barrier { id }).await),
-        }
+        self.driver.wait_for_changes(node).await;
     }
 
     /// Makes everything on all disks durable.
     pub async fn sync(&self) {
-        self.simulation.iter().for_each(|simulation| simulation.sync());
-        for holder in &self.holders {
-            holder.call(|id| ControlMessage::Sync { id }).await.ok();
-        }
+        self.driver.sync().await;
     }
 
     /// Looks for traffic that bypasses the proxies, and describes the first that was ever found.
     /// Connections leave traces for about 30 s, so call it more often than that.
     pub async fn find_bypass(&self) -> Option<(usize, String)> {
-        let (proxies, mut ports) = (self.proxies.as_ref()?, Vec::new());
-        for (node, holder) in self.holders[..self.client_machine()].iter().enumerate() {
-            let found = holder.call(|id| ControlMessage::Ports { id }).await.unwrap_or_default();
-            let found: Vec<Port> = serde_json::from_value(found).unwrap_or_default();
-            ports.extend(found.into_iter().map(|port| (port, node)));
-        }
-        proxies.detect_bypass(
-            ports,
-            &spawn_blocking(sockets::tcp_connections).await.unwrap_or_default(),
-        );
-        proxies.first_bypass().map(|(node, port)| match port {
-            Port::Tcp(port) => {
-                (node, format!("a process that connected to port {port} bypassed the proxies"))
-            }
-            Port::Udp(port) => {
-                (node, format!("UDP port {port} is open, but proxies carry only TCP"))
-            }
-        })
+        self.driver.find_bypass().await
     }
 
     /// Brings a node's log file up to date.
     pub fn save_log(&self, node: usize) {
-        if let Some(project) = &self.project {
-            project.save_log(node).ok();
-        }
-    }
-}
-
-impl Drop for Machines {
-    fn drop(&mut self) {
-        (0..self.nodes.len()).for_each(|node| self.save_log(node));
-        self.holders.iter().for_each(|holder| holder.shutdown());
-        self.holders.iter().for_each(|holder| holder.wait_for_exit());
+        self.driver.save_log(node);
     }
 }
 

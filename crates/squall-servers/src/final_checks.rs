@@ -2,11 +2,15 @@
 
 use std::time::Duration;
 
+use squall_node::Random;
 use squall_workload::ProbeRequests;
 use squall_world::real;
 
 use crate::new_finding;
 use crate::runtime::{Cluster, Observations};
+
+/// The short runs of a hunt read only a sample, which is still likely to cover every shard.
+const SAMPLED_WITNESSES_PER_NODE: usize = 6;
 
 impl Cluster {
     /// Examines the cluster. `history` is `None` if the run was cut short.
@@ -51,10 +55,16 @@ impl Cluster {
         let written =
             probes.read_backs.iter().zip(accepted).filter(|(_, is_accepted)| *is_accepted);
         let written: Vec<_> = written.map(|(it, _)| it.clone()).collect();
-        let count = (written.len() + self.witnesses.len()) as u64;
+        let mut witnesses = self.witnesses.clone();
+        let plan = &connector.config.plan;
+        if let Some(reseed) = plan.reseeds().last() {
+            Random::new(reseed.seed).shuffle(&mut witnesses);
+            witnesses.truncate(SAMPLED_WITNESSES_PER_NODE * plan.nodes.len());
+        }
+        let count = (written.len() + witnesses.len()) as u64;
         seen.marks.extend((count > 0).then(|| (real::READ_BACKS.to_owned(), count)));
         for (written, when) in
-            [(self.witnesses.clone(), "before the first fault"), (written, "after the last fault")]
+            [(witnesses, "before the first fault"), (written, "after the last fault")]
         {
             if let Some(finding) =
                 connector.read_back((probes, before.clone()), written, when).await

@@ -69,8 +69,8 @@ use self::runtime::{Launch, Observations, RuntimeCommand, RuntimeConfig, Startup
 use self::simulated::RemoteClock;
 pub use self::simulated::SimulatedServers;
 pub use squall_machines::{
-    Backend, Clock, Environment, HttpMessage, Simulation, Unavailable, docker_version, holder_main,
-    published_address,
+    Backend, Clock, Environment, HttpMessage, NodeDisk, Simulation, Snapshots, Unavailable,
+    docker_version, holder_main, published_address,
 };
 
 /// The start of each line of an error that names a feature which a server was refused.

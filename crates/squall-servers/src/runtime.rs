@@ -15,6 +15,7 @@ use squall_node::ActorId;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workload::{ProbeRequests, Workload};
+use squall_world::variations::Reseed;
 use squall_world::{EventPlan, Finding, Line, Output, Phase, Plan, real};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -53,6 +54,10 @@ pub(crate) struct RuntimeConfig {
 }
 
 impl RuntimeConfig {
+    pub(crate) fn boot_seed(&self) -> u64 {
+        self.plan.boot().map_or(self.plan.seed, |boot| boot.seed)
+    }
+
     pub(crate) fn command_log(&self) -> PathBuf {
         self.logs.join("commands.log")
     }
@@ -207,7 +212,9 @@ impl Cluster {
         let (mut ticks, mut traffic) = (interval(TICK_INTERVAL), interval(TRAFFIC_INTERVAL));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         let stall = Rc::new(Cell::new(Duration::ZERO));
-        spawn_local(track_timer_delay(Rc::clone(&stall)));
+        if machines.simulation().is_none() {
+            spawn_local(track_timer_delay(Rc::clone(&stall)));
+        }
         // With `--keep-ports`, connections from other programs are expected.
         let is_closed = !config.knob.keep_ports;
         spawn_local(async move {
@@ -227,7 +234,7 @@ impl Cluster {
                     }
                     RuntimeCommand::Disconnect(client) => self.sessions.disconnect(&client),
                     RuntimeCommand::Fault(event, begins) => {
-                        self.nemesis.apply_fault_event(*event, begins);
+                        self.nemesis.apply_fault_event(&event, begins);
                     }
                     RuntimeCommand::EnterPhase(phase) => self.enter_phase(phase).await,
                     RuntimeCommand::Stop(history) => break history,
@@ -280,6 +287,11 @@ impl Cluster {
         match phase {
             Phase::Main => {
                 self.nemesis.logs.mark_load_start();
+                if let Some(simulation) = self.connector.machines.simulation() {
+                    simulation.begin_load();
+                    let reseeds = self.connector.config.plan.reseeds();
+                    spawn_local(apply_reseeds(Rc::clone(simulation), reseeds));
+                }
                 spawn_local(
                     self.connector
                         .config
@@ -295,7 +307,12 @@ impl Cluster {
                     }
                 }
             }
-            Phase::Heal => self.nemesis.logs.append_marker_to_all("the load and the faults end"),
+            Phase::Heal => {
+                self.nemesis.logs.append_marker_to_all("the load and the faults end");
+                if let Some(simulation) = self.connector.machines.simulation() {
+                    simulation.end_delays();
+                }
+            }
             Phase::Final => {
                 for node in 0..self.connector.mailboxes.len() {
                     self.connector.wait_for_pending_changes(node).await;
@@ -338,6 +355,15 @@ impl Cluster {
         let (actor, status) = (actor_id(exit.node), exit.status.to_string());
         mailbox.push_output(Some(exit.incarnation), finding_output(exit.node, found));
         mailbox.push_output(Some(exit.incarnation), Output::Exit { actor, status });
+    }
+}
+
+/// Applies each reseed at its time. The load begins now.
+async fn apply_reseeds(simulation: Rc<Simulation>, reseeds: Vec<Reseed>) {
+    let begun = Instant::now();
+    for reseed in reseeds {
+        sleep(Duration::from_micros(reseed.at_us).saturating_sub(begun.elapsed())).await;
+        simulation.reseed(&reseed);
     }
 }
 

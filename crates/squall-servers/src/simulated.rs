@@ -10,6 +10,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use squall_machines::{Environment, Simulation};
 use squall_terminal::exit::Failure;
 use squall_workload::Workload;
+use squall_world::variations::Signal;
 use squall_world::{Plan, Report, World};
 
 use crate::lockstep::{Pacer, PausedRuntime, Progress};
@@ -55,6 +56,18 @@ impl SimulatedServers {
     /// See [`Servers::record_fault_targets`].
     pub fn record_fault_targets(&self, plan: &mut Plan) {
         self.servers.record_fault_targets(plan);
+    }
+
+    /// See [`Simulation::take_signals`].
+    #[must_use]
+    pub fn take_signals(&self) -> Vec<Signal> {
+        self.runtime.borrow().simulation.take_signals()
+    }
+
+    /// See [`Simulation::turns`].
+    #[must_use]
+    pub fn turns(&self) -> u64 {
+        self.runtime.borrow().simulation.turns()
     }
 
     /// Like [`Servers::finish_with_history`]. Returns [`Simulation::files_read`].

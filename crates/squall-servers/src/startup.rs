@@ -98,7 +98,7 @@ pub(crate) async fn start(
     };
     let (machines, name) = match setting.simulation.clone() {
         Some((dir, environment)) => {
-            let config = SimulationConfig::new(setting.plan.seed, dir, stop::is_requested)
+            let config = SimulationConfig::new(setting.boot_seed(), dir, stop::is_requested)
                 .with_environment(environment);
             (Machines::simulate(blueprint, config, sender), "simulated")
         }
@@ -184,6 +184,7 @@ impl Startup<'_> {
             ClientChoice::Adapter(command) => self.start_adapters(command).await?,
         };
         let mut plan = config.plan.clone();
+        plan.seed = config.boot_seed();
         record_capabilities(&mut plan, config.workload, &abilities);
         let mut workload = (config.workload.machine)(&plan);
         let probes = workload.probes();
@@ -195,12 +196,16 @@ impl Startup<'_> {
         self.await_leader().await?;
         self.try_check().await?;
         // A check may compare the data with the history, which lacks the witnesses.
-        let needs_witnesses = !config.plan.events.is_empty() && config.file.check.is_none();
+        let may_have_faults = !plan.events.is_empty() || plan.boot().is_some();
+        let needs_witnesses = may_have_faults && config.file.check.is_none();
         let witnesses = match probes.as_ref().filter(|_| needs_witnesses) {
             Some(probes) => self.connector.write_witnesses(probes).await,
             None => Vec::new(),
         };
         machines.sync().await;
+        if let Some(simulation) = machines.simulation() {
+            simulation.end_boot();
+        }
         let cluster = Cluster {
             sessions: Sessions::new(self.connector.clone(), workload),
             nemesis: Nemesis::new(self.connector.clone(), (launches, clocks), self.finished),
@@ -459,7 +464,8 @@ impl Startup<'_> {
     async fn await_leader(&mut self) -> Result<(), StartupError> {
         let connector = self.connector.clone();
         let RuntimeConfig { plan, file, leader, .. } = &*connector.config;
-        let is_needed = plan.events.iter().any(|event| plan.targets_leader(event));
+        let is_needed = plan.boot().is_some_and(|boot| boot.awaits_leader)
+            || plan.events.iter().any(|event| plan.targets_leader(event));
         let claimants = std::cell::Cell::new(0);
         // Such a command cannot tell the leader from the followers.
         let is_undiscerning = || {

@@ -49,13 +49,14 @@ pub use plan::manual::{
 };
 pub use plan::settings::{NodeChoice, Settings};
 pub use plan::validation::{LWW_REPLICAS_MAX, OPTION_LIMITS, check_plan};
-pub use plan::{RunError, nodes, workloads};
+pub use plan::{RunError, nodes, server_faults, workloads};
 pub use run::builder::{LAW_BREAKERS, WorldBuilder};
 pub use run::clock::{ClockChoice, ClockPreference, Programs, RunPurpose};
 pub use run::determinism::{Divergence, compare, double_run, run_with_trace};
 pub use run::difference::Difference;
 pub use run::errors::ERRORS;
 pub use run::history::format_client_history;
+pub use run::power::{ProgramDisk, set_disk_factory};
 pub use run::programs::{
     ProcessEnvironment, build_processes, build_with_input_logs, process_spec, timer_service_env_var,
 };
@@ -65,7 +66,6 @@ pub use run::{build, run, services, shim, trace_header};
 pub use saved::diagrams::DiagramErrors;
 pub use saved::sequence::{explain_run, summarize_trace, write_event_sequence, write_steps};
 pub use saved::store::{SavedRunDir, Store, StoreError, write_results};
-pub use search::hunt;
 pub use search::minimize::{
     MinimizeError, MinimizeOptions, MinimizedFault, MinimizedPlan, OperationCounts, Scope,
     minimize, needed_faults,
@@ -76,6 +76,7 @@ pub use search::sweep::{
     SeedResult, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice, sweep_shard,
     sweep_with_exceptions,
 };
+pub use search::{hunt, servers as server_hunt};
 pub use squall_node::mix;
 pub use squall_view::is_drawing;
 pub use squall_workload::Body;

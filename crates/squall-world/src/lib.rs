@@ -54,6 +54,7 @@ mod edit;
 mod late;
 mod plan;
 mod trigger;
+pub mod variations;
 mod world;
 
 mod envelope;

@@ -55,6 +55,16 @@ pub const COMMAND_FAULT: &str = "command";
 pub const LOSE_RESPONSE_FAULT: &str = "lose-response";
 /// The fault that resets the connections between a node and the others.
 pub const RESET_FAULT: &str = "reset";
+/// The fault that stalls one thread or process, while the rest of its node runs.
+pub const STALL_FAULT: &str = "stall";
+/// The values of a stall's `point`.
+pub const STALL_POINTS: [&str; 4] = ["call", "transfer", "wall-clock", "monotonic-clock"];
+/// The fault that keeps a node's syncs from completing.
+pub const STALL_SYNC_FAULT: &str = "stall-sync";
+/// The fault that makes some writes and syncs fail with `EIO`.
+pub const DISK_ERROR_FAULT: &str = "disk-error";
+/// The fault that makes a disk fail with `ENOSPC`.
+pub const DISK_FULL_FAULT: &str = "disk-full";
 
 /// Returns whether squall sets the mark with this name. Any other is a `sometimes` assertion.
 #[must_use]

@@ -29,6 +29,32 @@ pub(super) const TOPIC: Topic = Topic {
     ],
 };
 
+pub(super) const SERVERS: Topic = Topic {
+    name: "server-hunts",
+    title: "Hunts on servers",
+    method: "The examples `shop` and `etcd` are hunted in virtual time for 60 s, on one core and \
+             with the default faults. A run counts if its verdict is `held`, which needs a fault \
+             that took effect and successful requests. CPU time includes the servers and the \
+             trial runs. Each of the shop's four bugs is hunted from three seeds.",
+    rows: &[
+        row("runs per CPU-second on the shop", Target::informational("runs"), |it| {
+            SERVER_HUNTS.figure(it, "/shop")
+        }),
+        row("runs per CPU-second on etcd", Target::informational("runs"), |it| {
+            SERVER_HUNTS.figure(it, "/etcd")
+        }),
+        row("bugs of the shop found", Target::informational("%"), |effort| {
+            let found = SERVER_HUNTS.number(effort, "/found")?;
+            let hunts = SERVER_HUNTS.number(effort, "/hunts")?;
+            Ok(Figure { value: 100.0 * found / hunts, note: format!("{found} of {hunts} hunts") })
+        }),
+        row("median CPU time to find and shrink one", Target::informational("s"), |it| {
+            SERVER_HUNTS.figure(it, "/median_seconds")
+        }),
+    ],
+};
+
+static SERVER_HUNTS: Benchmark = Benchmark::new(|_| run_script("../bugs/servers.py", "60"));
 static PLANTED_BUGS: Benchmark = Benchmark::new(|_| run_script("../bugs/hunt.py", "--json"));
 static MISTAKES: Benchmark = Benchmark::new(|_| run_program("hunts", &["40", "30"]));
 

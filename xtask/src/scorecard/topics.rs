@@ -21,6 +21,7 @@ pub(super) struct Topic {
 
 const TOPICS: &[Topic] = &[
     hunts::TOPIC,
+    hunts::SERVERS,
     simulation::PROGRAMS,
     simulation::ENGINE,
     simulation::SIMULATORS,

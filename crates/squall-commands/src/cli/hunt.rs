@@ -2,7 +2,8 @@
 
 use clap::builder::Resettable;
 use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
+use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, Parser};
+use squall_terminal::exit::Failure;
 
 use super::TestArgs;
 
@@ -87,8 +88,32 @@ pub struct HuntArgs {
     /// Disable most checks that Maelstrom lacks, such as those of committed offsets and progress.
     #[arg(long, help_heading = "Checks", conflicts_with = "cluster")]
     pub(crate) maelstrom_checks: bool,
+    /// Change the behaviors of Linux that simulated servers get besides the faults: NAME adds one,
+    /// no-NAME removes one, and none removes all [default: all but split-small-reads].
+    ///
+    /// The names are jitter, split-reads, split-small-reads, short-writes, time-wait,
+    /// thread-delays, slow-syncs, resume-order, clock-restart, partial-writeback and
+    /// unordered-metadata.
+    #[arg(long, value_name = "LIST", help_heading = "Search", requires = "cluster")]
+    pub(crate) variations: Option<String>,
     #[command(flatten)]
     pub test: TestArgs,
+}
+
+#[derive(Parser)]
+#[command(mut_args = adapt_for_hunt, args_override_self = true)]
+struct HuntCommand {
+    #[command(flatten)]
+    args: HuntArgs,
+}
+
+impl HuntArgs {
+    /// Parses the words that follow `squall hunt`.
+    pub(crate) fn from_words(words: &[String]) -> Result<Self, Failure> {
+        HuntCommand::try_parse_from(["hunt".to_owned()].iter().chain(words))
+            .map(|command| command.args)
+            .map_err(|error| Failure::usage(format!("{}: {error}", words.join(" "))))
+    }
 }
 
 /// The ids of the arguments that are on the command line.

@@ -125,6 +125,9 @@ pub struct TestArgs {
     /// With --clock virtual, write this node's system calls to NODE-syscalls.log in the store.
     #[arg(long, value_name = "NODE", help_heading = "Real servers", requires = "cluster")]
     pub(crate) log_syscalls: Option<String>,
+    /// The value of `--variations`, which only a hunt has.
+    #[arg(skip)]
+    pub(crate) variations: Option<String>,
     /// Whether the flags are those of `squall play`.
     #[arg(skip)]
     pub(crate) is_interactive: bool,

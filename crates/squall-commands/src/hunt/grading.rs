@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use clap::Parser;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
@@ -10,18 +9,11 @@ use squall_workbench::RunVerdict;
 use super::finding::SavedFinding;
 use super::request::HuntRequest;
 use super::{search_until_real_time, simulated};
-use crate::cli::hunt::{HuntArgs, adapt_for_hunt};
+use crate::cli::hunt::HuntArgs;
 use crate::test::DecidingRun;
 
 /// The verdict does not depend on shrinking, so a learner need not wait long for it.
 const SHRINK_TIME: Duration = Duration::from_secs(6);
-
-#[derive(Parser)]
-#[command(mut_args = adapt_for_hunt, args_override_self = true)]
-struct HuntCommand {
-    #[command(flatten)]
-    args: HuntArgs,
-}
 
 /// Performs the hunt that `words` describe, which must include `--runs`. Returns its finding, or
 /// `None` if there is none or the program needs real time.
@@ -40,16 +32,22 @@ pub fn find_violation(words: &[String]) -> Result<Option<DecidingRun>, Failure> 
 pub fn try_find_violation(
     words: &[String],
 ) -> Result<Result<Option<DecidingRun>, String>, Failure> {
-    let command = HuntCommand::try_parse_from(["hunt".to_owned()].iter().chain(words))
-        .map_err(|error| Failure::usage(format!("{}: {error}", words.join(" "))))?;
-    let mut request = HuntRequest::from_args(&command.args)?;
+    let args = HuntArgs::from_words(words)?;
+    let mut request = HuntRequest::from_args(&args)?;
     (request.shrink_time, request.shows_progress) = (Some(SHRINK_TIME), false);
     stop::install_handler();
     let outcome = match request.test.cluster.clone() {
-        Some(cluster) if cluster.is_simulated => simulated::search(&request, &cluster)?,
+        Some(cluster) if cluster.is_simulated => {
+            // A lesson allows only a few runs, so each must try a whole schedule.
+            let mut hunt = request.server_hunt();
+            hunt.has_fixed_length = true;
+            hunt.has_fixed_recovery = true;
+            hunt.variations.clear();
+            simulated::search(&request, &hunt)?
+        }
         Some(cluster) => Err(cluster.real_time_reason.unwrap_or_default()),
         None => {
-            let mut hunt = request.build_hunt(&command.args.test.clock)?;
+            let mut hunt = request.build_hunt(&args.test.clock)?;
             search_until_real_time(&mut request, &mut hunt)?
                 .ok_or_else(|| hunt.clock_choice().real_time_reason.clone().unwrap_or_default())
         }

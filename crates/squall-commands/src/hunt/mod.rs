@@ -2,6 +2,7 @@
 
 mod finding;
 mod grading;
+mod library;
 mod real_time;
 mod report;
 mod request;
@@ -21,11 +22,12 @@ use squall_terminal::out::{
 use squall_terminal::stop;
 use squall_workbench::Store;
 use squall_workbench::hunt::{DismissalReason, Hunt, HuntFinding, HuntRun, Limits};
-use squall_world::Plan;
+use squall_world::{Plan, ProcessPool};
 
 pub(crate) use self::finding::FindingMetadata;
 use self::finding::FindingOrigin;
 pub use self::grading::{find_violation, try_find_violation};
+pub use self::library::{ClusterHunt, ClusterHuntReport};
 use self::report::{HuntOutcome, HuntScope};
 use self::request::HuntRequest;
 pub(crate) use self::shard::{SHARD_FILE, merge};
@@ -79,16 +81,17 @@ fn hunt(args: &HuntArgs) -> Result<u8, Failure> {
 
 /// Searches the servers of a cluster file in virtual time, and otherwise in real time.
 fn search_servers(args: &HuntArgs, request: &mut HuntRequest) -> Result<HuntOutcome, Failure> {
-    let mut cluster = request.test.cluster.clone().expect("the hunt has a cluster file");
+    let cluster = request.test.cluster.clone().expect("the hunt has a cluster file");
     let mut reason = cluster.real_time_reason.clone().filter(|_| args.test.network.is_none());
     if cluster.is_simulated {
-        match simulated::search(request, &cluster)? {
+        match simulated::search(request, &request.server_hunt())? {
             Ok(outcome) => return Ok(outcome),
             Err(why) if args.test.clock == "virtual" => {
                 return Err(simulation::explain_obstacle(&why));
             }
             Err(why) => reason = Some(why),
         }
+        ProcessPool::unpin_thread();
         let mut args = args.clone();
         "wall".clone_into(&mut args.test.clock);
         // The faults that were asked for may exist only in virtual time.
@@ -96,7 +99,6 @@ fn search_servers(args: &HuntArgs, request: &mut HuntRequest) -> Result<HuntOutc
         *request = HuntRequest::from_args(&args).map_err(|failure| {
             Failure::environment(format!("{why}; in real time: {}", failure.into_text()))
         })?;
-        cluster = request.test.cluster.clone().unwrap_or(cluster);
     }
     request.check_real_time_allowed(reason.as_deref().unwrap_or("--clock wall, or --network"))?;
     if let Some(why) = &reason {
@@ -106,7 +108,10 @@ fn search_servers(args: &HuntArgs, request: &mut HuntRequest) -> Result<HuntOutc
         let why = Vec::from_iter([first].into_iter().chain(missing)).join("; ");
         print_stderr(&format!("squall: using real time: {}", escape_for_display(&why)));
     }
-    servers::search(request, &cluster)
+    if args.variations.is_some() {
+        print_stderr("squall: --variations has no effect in real time");
+    }
+    servers::search(request, &request.server_hunt())
 }
 
 /// Searches in virtual time, with shims if necessary. Returns `None` if only real time is left.
@@ -271,6 +276,10 @@ impl<'r> ProgressLine<'r> {
         };
         let (operations, faults) =
             (format_thousands(tally.operations), format_thousands(tally.faults.values().sum()));
-        self.status.set(&format!("{extent}, {operations} operations, {faults} faults"));
+        let explored = match tally.coverage.log_lines + tally.coverage.crash_points {
+            0 => String::new(),
+            count => format!(", {} behaviors", format_thousands(count)),
+        };
+        self.status.set(&format!("{extent}, {operations} operations, {faults} faults{explored}"));
     }
 }

@@ -14,10 +14,12 @@ use squall_terminal::out::{
 };
 use squall_terminal::stop;
 use squall_workbench::hunt::Hunt;
-use squall_workbench::{RunVerdict, has_program};
+use squall_workbench::server_hunt::Coverage;
+use squall_workbench::{POWER, RunVerdict, has_program};
 use squall_world::faults::{FAULTS, Fault};
 use squall_world::real::is_reserved_mark;
-use squall_world::{ClockKind, Plan};
+use squall_world::variations::Variation;
+use squall_world::{ClockKind, EventPlan, Plan};
 
 use super::finding::{FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use super::request::HuntRequest;
@@ -112,7 +114,7 @@ impl HuntOutcome {
         }
     }
 
-    fn verdict(&self) -> RunVerdict {
+    pub(super) fn verdict(&self) -> RunVerdict {
         match self.finding.as_ref().map(|finding| finding.checked.word) {
             Some(word @ (RunVerdict::Broken | RunVerdict::NodeError)) => word,
             Some(_) => RunVerdict::Unknown,
@@ -163,7 +165,7 @@ impl HuntOutcome {
     fn to_json(&self, result: RunVerdict, exit: u8) -> String {
         let (scope, tally) = (&self.scope, &self.tally);
         let counterexample = |finding: &SavedFinding| {
-            let SavedFinding { dir, checked, metadata, .. } = finding;
+            let SavedFinding { dir, plan, checked, metadata } = finding;
             let line = json!({
                 "v": 1, "type": "counterexample", "seed": format!("0x{:x}", scope.seed),
                 "verdict": checked.word.as_str(), "why": checked.explain_verdict(), "run": dir,
@@ -171,6 +173,7 @@ impl HuntOutcome {
                 "operations": metadata.size.operations, "faults": metadata.size.faults,
                 "original": metadata.original, "sequence": metadata.sequence,
                 "repeats": metadata.repeats, "caveats": finding.caveats(),
+                "variations": plan.variations(),
             });
             format!("{line}\n")
         };
@@ -196,7 +199,7 @@ impl HuntOutcome {
         format!("{}{verdict}", self.finding.as_ref().map(counterexample).unwrap_or_default())
     }
 
-    fn to_text(&self, verdict: RunVerdict, took: Option<Duration>) -> String {
+    pub(super) fn to_text(&self, verdict: RunVerdict, took: Option<Duration>) -> String {
         let (paint, scope) = (Painter::stdout(), &self.scope);
         let mark = match verdict {
             RunVerdict::Held => paint.success("✓ no violation found"),
@@ -270,6 +273,10 @@ impl HuntOutcome {
         }
         write_row("verdicts", &format_counts(&tally.verdicts), out);
         write_row("faults", &format_counts(&tally.faults), out);
+        if !tally.variations.is_empty() {
+            write_row("variations", &Vec::from_iter(tally.variations.clone()).join(", "), out);
+        }
+        write_coverage(tally.coverage, out);
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         self.untried_faults()
             .iter()
@@ -301,6 +308,7 @@ impl HuntOutcome {
                 .chain(scope.left_out.iter().map(|(name, why)| (&**name, &**why)))
                 .collect();
         }
+        tried.extend(tried.contains(&POWER).then_some("kill"));
         let applies = |fault: &&Fault| match scope.has_program {
             true => !fault.needs_simulated_disk(),
             false => !fault.waits_for_write(),
@@ -393,6 +401,7 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
             (pluralize(faults.values().sum(), "fault"), pluralize(*operations, "operation"));
         write_row("", &format!("shrunk from {faults} and {operations}"), out);
     }
+    write_variations(plan, is_shrunk && !metadata.is_cut_short, out);
     if metadata.is_cut_short {
         write_row("", "shrinking was cut short, so some of these may be unnecessary", out);
     }
@@ -406,6 +415,41 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
     if let FindingOrigin::Saved(dir) = &metadata.origin {
         write_row("tried", "an earlier finding, which still fails:", out);
         write_command_row("", &escape_for_display(dir), out);
+    }
+}
+
+fn write_coverage(coverage: Coverage, out: &mut String) {
+    let Coverage { log_lines, crash_points, tried_crash_points: tried, .. } = coverage;
+    let lines = (log_lines > 0).then(|| pluralize(log_lines, "distinct log line"));
+    let points =
+        (tried > 0).then(|| format!("{tried} of {}", pluralize(crash_points, "crash point")));
+    let parts: Vec<_> = lines.into_iter().chain(points).collect();
+    if !parts.is_empty() {
+        write_row("explored", &parts.join("; "), out);
+    }
+}
+
+/// Appends the variations of a finding. `is_minimal` says whether shrinking tried to remove each.
+fn write_variations(plan: &Plan, is_minimal: bool, out: &mut String) {
+    let variations = plan.variations();
+    let rows: Vec<String> = match is_minimal {
+        true => variations.iter().map(|it| format!("{}: {}", it.name(), it.effect())).collect(),
+        false => vec![Vec::from_iter(variations.iter().map(|it| it.name())).join(", ")],
+    };
+    for (index, row) in rows.iter().filter(|row| !row.is_empty()).enumerate() {
+        write_row(if index == 0 { "variations" } else { "" }, row, out);
+    }
+    let loses_power = |event: &EventPlan| event.words.get("power") == Some(&true.into());
+    if variations.contains(&Variation::UnorderedMetadata)
+        && (is_minimal || plan.events.iter().any(loses_power))
+    {
+        let finding = if is_minimal { "occurred only with" } else { "may depend on" };
+        let text = format!(
+            "The failure {finding} unordered-metadata, which POSIX allows, but ext4 with its \
+             default options does not show. To exclude it, add:"
+        );
+        write_row("stricter", &text, out);
+        write_command_row("", "--variations no-unordered-metadata", out);
     }
 }
 

@@ -7,6 +7,7 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workbench::RunPurpose;
 use squall_workbench::hunt::{FixedSettings, Hunt, MAELSTROM_CHECKS_KNOB};
+use squall_workbench::server_hunt::ServerHunt;
 
 use crate::cli::TestArgs;
 use crate::cli::hunt::{HuntArgs, UNSUPPORTED_FLAGS};
@@ -63,6 +64,7 @@ impl HuntRequest {
             seeds,
             nil_read,
             is_hunt: true,
+            variations: args.variations.clone(),
             ..args.test.clone()
         })?;
         test.settings
@@ -99,6 +101,16 @@ impl HuntRequest {
         // The budget is for the search, not for compiling.
         self.started_at = Instant::now();
         Ok(hunt)
+    }
+
+    /// Returns the settings of a hunt on a cluster file.
+    pub(super) fn server_hunt(&self) -> ServerHunt {
+        let mut hunt = self.test.cluster.as_ref().expect("the hunt has a cluster").hunt.clone();
+        hunt.seed = self.seed;
+        // Episodes are measured in requests, so they would take too long below one per second.
+        let is_idle = self.test.settings.rate_millionths < 1_000_000;
+        hunt.has_fixed_length = self.fixed.time_limit || self.fixed.fault_interval || is_idle;
+        hunt
     }
 
     /// Rejects a hunt that must be deterministic, once it is known to need real time.

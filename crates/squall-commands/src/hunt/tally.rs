@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use squall_workbench::hunt::{DismissalReason, FunctionOutcomes, HuntRun};
+use squall_workbench::server_hunt::Coverage;
+use squall_world::variations::Variation;
 
 use crate::test::Warnings;
 
@@ -31,6 +33,11 @@ pub(super) struct HuntTally {
     pub(super) slow_recoveries: u64,
     /// The number of runs that failed, but passed when they were repeated.
     pub(super) not_reproduced: u64,
+    /// Only hunts on simulated servers have these, and they are never merged.
+    #[serde(skip)]
+    pub(super) coverage: Coverage,
+    #[serde(skip)]
+    pub(super) variations: BTreeSet<String>,
 }
 
 impl HuntTally {
@@ -52,7 +59,9 @@ impl HuntTally {
             warnings,
             slow_recoveries: (run.doubt == Some(DismissalReason::SlowRecovery)).into(),
             not_reproduced: (run.doubt == Some(DismissalReason::NotReproduced)).into(),
+            ..Self::default()
         });
+        self.variations.extend(run.plan.variations().into_iter().map(Variation::name));
     }
 
     /// Returns the functions that failed whenever they were called, each with its first error.

@@ -5,13 +5,23 @@ use std::collections::BTreeSet;
 use squall_servers::{Backend, ClusterFile};
 use squall_workbench::{POWER, Settings};
 use squall_world::faults::Family;
-use squall_world::real::LOSE_RESPONSE_FAULT;
+use squall_world::real::{LOSE_RESPONSE_FAULT, RESET_FAULT, STALL_FAULT, STALL_SYNC_FAULT};
 
 use super::faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, SIMULATED_FAULTS, TORN_WRITE, family};
 
 /// The faults of a hunt without `--nemesis`, if they apply to the cluster.
-const DEFAULT_FAULTS: [&str; 6] =
-    [LOSE_RESPONSE_FAULT, "partition", POWER, "kill", "pause", "partition-one-way"];
+const DEFAULT_FAULTS: [&str; 10] = [
+    LOSE_RESPONSE_FAULT,
+    "partition",
+    POWER,
+    "kill",
+    "pause",
+    "partition-one-way",
+    KILL_BETWEEN_WRITES,
+    RESET_FAULT,
+    STALL_FAULT,
+    STALL_SYNC_FAULT,
+];
 
 pub(super) struct HuntedCluster<'a> {
     pub(super) file: &'a ClusterFile,
@@ -23,10 +33,8 @@ pub(super) struct HuntedCluster<'a> {
 impl HuntedCluster<'_> {
     /// Returns the default faults that apply, and the opt-in ones of the file's schedule.
     pub(super) fn default_faults(&self, scheduled: BTreeSet<String>) -> Vec<String> {
-        let usual = DEFAULT_FAULTS
-            .into_iter()
-            .chain(SIMULATED_FAULTS)
-            .filter(|name| self.obstacle(name).is_none());
+        let usual = DEFAULT_FAULTS.into_iter().filter(|name| self.obstacle(name).is_none());
+        let usual = usual.filter(|name| self.file.fault_commands().all(|it| it.0 != *name));
         let mut names: Vec<_> = usual.map(str::to_owned).collect();
         names.extend(Vec::from_iter(scheduled.into_iter().filter(|it| !names.contains(it))));
         names
@@ -57,6 +65,9 @@ impl HuntedCluster<'_> {
         }
         let (retries, nodes) = (self.settings.retries, self.settings.nodes.len());
         let mut operations = self.file.operations().iter();
+        let needs_files = needs_power
+            || [KILL_BETWEEN_WRITES, STALL_SYNC_FAULT].contains(&name)
+            || family(name) == Family::DiskFailure;
         let text = match family(name) {
             _ if SIMULATED_FAULTS.contains(&name) && !self.is_simulated => "only in virtual time",
             Family::Partition
@@ -72,11 +83,7 @@ impl HuntedCluster<'_> {
             Family::LostResponse if retries == 0 && operations.all(|it| it.max_retries(0) == 0) => {
                 "the clients do not retry; see retries and retry in the cluster file"
             }
-            _ if (needs_power || name == KILL_BETWEEN_WRITES)
-                && !self.file.uses_data_directory() =>
-            {
-                "no server uses {dir}"
-            }
+            _ if needs_files && !self.file.uses_data_directory() => "no server uses {dir}",
             _ => return None,
         };
         Some(text.to_owned())

@@ -1,8 +1,6 @@
 //! The `--cluster` flag: combines a cluster file with the other flags, and plans its runs.
 
 mod errors;
-mod faults;
-mod flips;
 mod hunted_faults;
 pub(crate) mod report;
 mod schedule;
@@ -18,13 +16,16 @@ use squall_servers::{Backend, Clock, ClusterFile, ClusterKnob, Overrides, Server
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr};
 use squall_terminal::suggestions::unknown_name_message;
+use squall_workbench::server_faults::{
+    self as faults, CustomFaults, LEADER_SUFFIX, SIMULATED_FAULTS, TORN_WRITE, family,
+};
+use squall_workbench::server_hunt::ServerHunt;
 use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
 use squall_workload::operations::OPERATIONS;
 use squall_world::faults::Family;
-use squall_world::real::{CLUSTER, WARM_UP_KNOB};
+use squall_world::real::{CLUSTER, DISK_ERROR_FAULT, WARM_UP_KNOB};
 use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
 
-use self::faults::{CustomFaults, LEADER_SUFFIX, SIMULATED_FAULTS, TORN_WRITE, family};
 use self::hunted_faults::HuntedCluster;
 use self::schedule::Schedule;
 use crate::cli::{FROM_FILE, TestArgs};
@@ -50,17 +51,10 @@ pub(crate) struct Cluster {
     knob: ClusterKnob,
     /// The file's own fault schedule, unless a flag replaces it.
     schedule: Schedule,
-    /// The names of the faults in `--nemesis`.
-    pub(crate) faults: Vec<String>,
-    custom_faults: CustomFaults,
-    finds_leader: bool,
+    /// The faults of `--nemesis`, and the other settings that a hunt needs.
+    pub(crate) hunt: ServerHunt,
     /// The faults that a hunt does not try, each with the reason.
     pub(crate) left_out: Vec<(String, String)>,
-    /// Whether the file has its own operations or check.
-    is_application: bool,
-    /// Whether a hunt may raise the request rate, and whether it starts with a burst.
-    is_rate_free: bool,
-    varies_rate: bool,
     /// Whether the servers run in virtual time.
     pub(crate) is_simulated: bool,
     /// The reason why they cannot, if one is known without a trial run.
@@ -121,8 +115,8 @@ impl Cluster {
         let workload = workload_from_args(args)?;
         let file =
             ClusterFile::read(&path, Overrides { workload, client: args.client.as_deref() })?;
-        let custom_faults = CustomFaults::from_cluster_file(&file)?;
-        let (mut settings, mut faults) =
+        let custom_faults = read_custom_faults(&file)?;
+        let (mut settings, mut hunt) =
             parse_with_file_defaults((&file, &custom_faults), &path, args, parse)?;
         check_settings(&file, &settings)?;
         let invalid = |error| Failure::data(file.format_error(&error));
@@ -132,7 +126,7 @@ impl Cluster {
         if args.nemesis.is_some() || args.outage.is_some() || args.is_interactive || args.is_hunt {
             schedule = Schedule::default();
         }
-        if schedule.events.iter().any(|event| event.at_us >= Some(settings.time_limit_ms * 1_000)) {
+        if schedule.events().any(|event| event.at_us >= Some(settings.time_limit_ms * 1_000)) {
             print_stderr(
                 "squall: some of the file's faults start after the time limit, so they are skipped",
             );
@@ -152,11 +146,12 @@ impl Cluster {
         if args.is_hunt {
             let scope = HuntedCluster { file: &file, settings: &settings, network, is_simulated };
             if !is_chosen {
-                faults = scope.default_faults(own_kinds);
+                hunt.faults = scope.default_faults(own_kinds);
             }
-            left_out = scope.left_out(&custom_faults.all_names(), &faults, is_chosen);
+            left_out = scope.left_out(&custom_faults.all_names(), &hunt.faults, is_chosen);
         }
-        settings.faults = faults.iter().filter_map(|name| faults::find_generator(name)).collect();
+        settings.faults =
+            hunt.faults.iter().filter_map(|name| faults::find_generator(name)).collect();
         let knob = ClusterKnob {
             file: path,
             client: args.client.clone(),
@@ -165,21 +160,9 @@ impl Cluster {
             targets: file.targets(),
             keep_ports: args.keep_ports,
         };
-        let has_rate = args.rate != FROM_FILE || file.settings.get("rate").is_some();
-        let mut cluster = Self {
-            knob,
-            schedule,
-            faults,
-            custom_faults,
-            finds_leader: file.can_find_leader(),
-            left_out,
-            is_application: file.has_check() || !operations.is_empty(),
-            is_simulated,
-            real_time_reason,
-            warm_up_ms: Arc::default(),
-            is_rate_free: !has_rate,
-            varies_rate: !has_rate && !operations.is_empty(),
-        };
+        let warm_up_ms = Arc::default();
+        let mut cluster =
+            Self { knob, schedule, hunt, left_out, is_simulated, real_time_reason, warm_up_ms };
         cluster.check_faults(settings.nodes.len())?;
         cluster.knob.power = cluster.needs_power_loss()
             || args.is_interactive && network.check_supports_power_loss().is_ok();
@@ -188,26 +171,33 @@ impl Cluster {
 
     /// Returns whether the test has any faults.
     pub(crate) const fn has_faults(&self) -> bool {
-        !self.faults.is_empty() || !self.schedule.events.is_empty()
+        !self.hunt.faults.is_empty() || !self.schedule.0.is_empty()
     }
 
     /// Returns whether `--nemesis` or the schedule has a fault with such a name.
     fn has_fault_matching(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
-        self.faults
+        self.hunt
+            .faults
             .iter()
-            .chain(self.schedule.events.iter().map(|it| &it.what))
+            .filter(|name| !self.hunt.custom_faults.defines(name))
+            .chain(self.schedule.events().map(|it| &it.what))
             .any(|it| is_wanted(it))
     }
 
     fn needs_power_loss(&self) -> bool {
         let loses_power = |event: &EventPlan| event.words.get("power") == Some(&true.into());
         self.has_fault_matching(|name| {
-            [POWER, TORN_WRITE].contains(&name.trim_end_matches(LEADER_SUFFIX))
-        }) || self.schedule.events.iter().any(loses_power)
+            [POWER, TORN_WRITE, DISK_ERROR_FAULT].contains(&name.trim_end_matches(LEADER_SUFFIX))
+        }) || self.schedule.events().any(loses_power)
     }
 
     /// Checks that the cluster and this computer support the requested faults.
     fn check_faults(&self, nodes: usize) -> Result<(), Failure> {
+        let mut simulated = SIMULATED_FAULTS.into_iter().filter(|_| !self.is_simulated);
+        if let Some(name) = simulated.find(|name| self.has_fault_matching(|it| it == *name)) {
+            let text = format!("{name} needs servers in virtual time; add --clock virtual");
+            return Err(Failure::usage(text));
+        }
         let network = self.knob.network;
         let power = (self.needs_power_loss() && !self.is_simulated)
             .then(|| (POWER, network.check_supports_power_loss()));
@@ -220,17 +210,14 @@ impl Cluster {
             })?;
         }
         let is_aimed = self.has_fault_matching(|it| it.ends_with(LEADER_SUFFIX))
-            || !self.schedule.leader_event_ids.is_empty();
+            || self.schedule.0.iter().any(|(_, is_aimed)| *is_aimed);
         let problem = if self.has_fault_matching(faults::is_corruption_fault)
             && network == Backend::Compose
         {
             "bit-flip and truncate need a TOML file, whose servers keep their data in {dir}"
         } else if self.has_fault_matching(faults::is_corruption_fault) && nodes < 3 {
             "bit-flip and truncate corrupt only a minority, so they need at least three nodes"
-        } else if self.has_fault_matching(|it| SIMULATED_FAULTS.contains(&it)) && !self.is_simulated
-        {
-            "kill-between-writes and reset need servers in virtual time; add --clock virtual"
-        } else if is_aimed && !self.finds_leader {
+        } else if is_aimed && !self.hunt.finds_leader {
             "this client cannot find the leader; in the cluster file, set leader to a command that \
              succeeds if {name}, at {ip}:{port}, is the leader"
         } else {
@@ -245,9 +232,27 @@ impl Cluster {
         plan.clock = if self.is_simulated { ClockKind::Virtual } else { plan.clock };
         plan.knobs.insert(CLUSTER.to_owned(), json!(self.knob));
         plan.knobs.extend(self.warm_up_ms.get().map(|ms| (WARM_UP_KNOB.to_owned(), json!(ms))));
-        self.custom_faults.fill_in_events(&mut plan, &self.faults);
-        if self.schedule.events.is_empty() { plan } else { self.schedule.clone().apply_to(plan) }
+        self.hunt.custom_faults.fill_in_events(&mut plan, &self.hunt.faults);
+        if self.schedule.0.is_empty() {
+            plan
+        } else {
+            faults::with_events(plan, self.schedule.0.clone())
+        }
     }
+}
+
+fn read_custom_faults(file: &ClusterFile) -> Result<CustomFaults, Failure> {
+    let entries = file.settings.get("commands").and_then(|it| it.table().ok());
+    if let Some(entry) = entries.into_iter().flatten().find(|it| CustomFaults::is_reserved(&it.key))
+    {
+        let error = entry.error(format!("the name {} is reserved for a built-in fault", entry.key));
+        return Err(Failure::data(file.format_error(&error)));
+    }
+    let mut faults = CustomFaults::default();
+    for (name, restarts, removes) in file.fault_commands() {
+        faults.add(name, restarts, removes);
+    }
+    Ok(faults)
 }
 
 /// Rejects the flags that cannot work, before a Compose file would ask for Docker.
@@ -329,13 +334,13 @@ fn parse_backend(name: &str) -> Result<Option<Backend>, Failure> {
 }
 
 /// Parses the flags, with the file's keys as their defaults. The keys are applied one at a time, so
-/// that an error can name its line. Also returns the names of the requested faults.
+/// that an error can name its line. Also returns the faults and the settings of a hunt.
 fn parse_with_file_defaults(
     (file, commands): (&ClusterFile, &CustomFaults),
     path: &Path,
     args: &TestArgs,
     parse: SettingsParser,
-) -> Result<(Settings, Vec<String>), Failure> {
+) -> Result<(Settings, ServerHunt), Failure> {
     let mut args =
         TestArgs { workload: Some(file.workload.clone()), words: Vec::new(), ..args.clone() };
     let at = |entry: &Entry, failure: Failure| {
@@ -358,12 +363,21 @@ fn parse_with_file_defaults(
         if args.is_interactive && is_for_tests || args.is_hunt && entry.key == "time_limit" {
             continue;
         }
-        if let Some(slot) = FlagSlot::for_key(&mut args, &entry.key) {
+        if entry.key == "variations" {
+            // The flag changes the file's set, as that changes the default set.
+            let lists = [Some(value), args.variations.take()].into_iter().flatten();
+            let lists = lists.map(|list| if list.is_empty() { "none".to_owned() } else { list });
+            args.variations = Some(lists.collect::<Vec<_>>().join(","));
+        } else if let Some(slot) = FlagSlot::for_key(&mut args, &entry.key) {
             slot.set_if_unset(value);
         }
         result = attempt(&args).map_err(|failure| at(entry, failure))?;
     }
-    Ok(result)
+    let (settings, mut hunt) = result;
+    hunt.finds_leader = file.can_find_leader();
+    hunt.has_operations = !file.operations().is_empty();
+    hunt.has_check = file.has_check();
+    Ok((settings, hunt))
 }
 
 /// Fills in the remaining defaults, and parses the flags.
@@ -372,7 +386,12 @@ fn fill_defaults_and_parse(
     (nodes, commands): (Vec<String>, &CustomFaults),
     path: PathBuf,
     parse: SettingsParser,
-) -> Result<(Settings, Vec<String>), Failure> {
+) -> Result<(Settings, ServerHunt), Failure> {
+    let mut hunt = ServerHunt::default();
+    hunt.has_fixed_rate = args.rate != FROM_FILE;
+    hunt.has_fixed_recovery = args.recovery != FROM_FILE;
+    hunt.custom_faults = commands.clone();
+    hunt.variations = variations::parse(args.variations.as_deref())?;
     let interactive =
         [("time_limit", "1h"), ("rate", "2")].into_iter().filter(|_| args.is_interactive);
     let hunting = args.is_hunt.then_some(("time_limit", "12"));
@@ -381,13 +400,13 @@ fn fill_defaults_and_parse(
             slot.set_if_unset(value.to_owned());
         }
     }
-    let names = commands.parse(&args.nemesis.take().unwrap_or_default())?;
+    hunt.faults = commands.parse(&args.nemesis.take().unwrap_or_default())?;
     args.nil_read.get_or_insert_with(|| "initial".to_owned());
     let mut settings = parse(&args, nodes, NodeChoice::Program(path))?;
     if args.concurrency.is_none() {
         settings.concurrency *= CLIENTS_MIN.div_ceil(settings.concurrency);
     }
-    Ok((settings, names))
+    Ok((settings, hunt))
 }
 
 /// The desired limit on open files. Each pair of nodes has proxied connections, and macOS allows

@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::json;
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
+use squall_world::EventPlan;
 use squall_world::faults::{HuntedOn, OnServers};
-use squall_world::{EventPlan, Plan};
 
-use super::faults::{
-    CustomFaults, LEADER_SUFFIX, is_corruption_fault, on_servers, set_leader_faults,
-};
+use super::faults::{CustomFaults, LEADER_SUFFIX, is_corruption_fault, on_servers};
 use crate::test::parse_seconds_as_ms;
 
 /// The name that stands for the current leader, unless a node has it.
@@ -18,38 +16,23 @@ const LEADER: &str = "leader";
 /// Maximum time in a schedule, in ms: one day.
 const TIME_MS_MAX: u64 = 86_400_000;
 
-/// A list of events, ordered by start time.
+/// A list of events, each with whether it is aimed at the leader.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Schedule {
-    pub(super) events: Vec<EventPlan>,
-    /// The ids of the events that are aimed at the leader.
-    pub(super) leader_event_ids: Vec<u64>,
-}
+pub(super) struct Schedule(pub(super) Vec<(EventPlan, bool)>);
 
 impl Schedule {
+    pub(super) fn events(&self) -> impl Iterator<Item = &EventPlan> {
+        self.0.iter().map(|(event, _)| event)
+    }
+
     /// Returns the kinds of fault that a hunt tries only because this schedule has them.
     pub(super) fn extra_fault_kinds(&self) -> BTreeSet<String> {
-        let kinds = self.events.iter().filter_map(|event| {
+        let kinds = self.events().filter_map(|event| {
             let command = event.words.get("name").and_then(|name| name.as_str());
             let opt_in = event.fault().filter(|it| it.hunted_on() > HuntedOn::DurableNodes);
             command.or(opt_in.map(|fault| fault.name))
         });
         kinds.map(str::to_owned).collect()
-    }
-
-    /// Replaces the events of a plan.
-    pub(super) fn apply_to(self, mut plan: Plan) -> Plan {
-        set_leader_faults(&mut plan, &self.leader_event_ids);
-        Plan { events: self.events, ..plan }
-    }
-
-    /// Sorts and numbers events, each of which comes with whether it is aimed at the leader.
-    pub(super) fn from_events(mut events: Vec<(EventPlan, bool)>) -> Self {
-        events.sort_by_key(|(event, _)| event.at_us);
-        (1..).zip(&mut events).for_each(|(id, (event, _))| event.id = id);
-        let leader_event_ids =
-            events.iter().filter(|(_, is_aimed)| *is_aimed).map(|it| it.0.id).collect();
-        Self { events: events.into_iter().map(|(event, _)| event).collect(), leader_event_ids }
     }
 
     /// Reads the `faults` list.
@@ -80,7 +63,7 @@ impl Schedule {
             }
             events.push((event, is_aimed));
         }
-        Ok(Self::from_events(events))
+        Ok(Self(events))
     }
 }
 

@@ -163,6 +163,12 @@ pub fn spawn_cleanup_guard() -> io::Result<Guard> {
     Guard::spawn(command)
 }
 
+/// Creates the disk of a program that can lose power; see [`squall_workbench::set_disk_factory`].
+pub fn create_program_disk(dir: &Path) -> io::Result<squall_workbench::ProgramDisk> {
+    let mut disk = squall_servers::NodeDisk::create(dir)?;
+    Ok(Box::new(move |loses_power| if loses_power { disk.cut_power() } else { disk.catch_up() }))
+}
+
 /// A progress line that is shown on the terminal during a real-time run.
 struct ProgressTicker {
     stop_tx: Option<Sender<()>>,

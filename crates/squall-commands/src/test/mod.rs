@@ -32,7 +32,7 @@ pub(crate) use squall_terminal::now;
 pub(crate) use self::command_line::CommandLine;
 pub use self::deciding_run::DecidingRun;
 pub(crate) use self::execution::{DataDirs, build_process_world};
-pub use self::execution::{run_in_virtual_time, spawn_cleanup_guard};
+pub use self::execution::{create_program_disk, run_in_virtual_time, spawn_cleanup_guard};
 use self::execution::{run_with_programs, run_with_servers};
 pub(crate) use self::junit::{JunitReport, TestCase};
 pub(crate) use self::message_log::LogOptions;

@@ -11,8 +11,8 @@ use squall_check::{Outcome, Reason, Remedy, Verdict};
 use squall_history::{Kind, Value, strip_colors, wrap_text};
 use squall_servers::ClusterKnob;
 use squall_workbench::{
-    AssertionResult, CheckedRun, MinimizedPlan, RunVerdict, has_program, is_fault_inapplicable,
-    metric_value,
+    AssertionResult, CheckedRun, MinimizedPlan, POWER, RunVerdict, has_program,
+    is_fault_inapplicable, metric_value,
 };
 use squall_world::faults::Fault;
 use squall_world::real::{CHECK_RUNS, is_reserved_mark};
@@ -555,8 +555,11 @@ fn write_unmet_goals(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(
 /// Adds rows about requested faults that did not occur or had no effect.
 fn write_fault_warnings(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(&str, &str)) {
     let checked = data.checked;
-    let missing =
-        data.requested_faults.iter().filter(|fault| !checked.faults.contains_key(fault.name));
+    // `power` is requested as `kill`.
+    let has_struck = |name| {
+        checked.faults.contains_key(name) || name == "kill" && checked.faults.contains_key(POWER)
+    };
+    let missing = data.requested_faults.iter().filter(|fault| !has_struck(fault.name));
     let (impossible, missing): (Vec<_>, Vec<_>) =
         missing.map(|fault| fault.name).partition(|name| is_fault_inapplicable(data.plan, name));
     if !impossible.is_empty() {

@@ -11,7 +11,7 @@ use squall_workbench::nodes::{self, BuiltInNode};
 use squall_workbench::workloads::{WORKLOADS, Workload, descriptor};
 use squall_workbench::{
     Assertion, ClockChoice, ClockPreference, LAW_BREAKERS, LWW_REPLICAS_MAX, NodeChoice,
-    OPTION_LIMITS, OUTAGE_KINDS, RunPurpose, Settings, TOPOLOGIES, Topology,
+    OPTION_LIMITS, OUTAGE_KINDS, POWER, RunPurpose, Settings, TOPOLOGIES, Topology,
 };
 use squall_world::faults::{FAULTS, Fault};
 use squall_world::{BYZANTINE, Plan, SERVICE_TIME_KNOB, Shape, check_node_name};
@@ -299,6 +299,7 @@ fn parse_workload_options(
         // `Settings::with_byzantine` sets its own knob.
         options.extend((name != BYZANTINE).then_some((name, value)));
     }
+    options.extend(has_power_loss(args.nemesis.as_deref()).then(|| (POWER, true.into())));
     options.extend(parse_service_time(args)?.map(|micros| (SERVICE_TIME_KNOB, micros.into())));
     let has_random_turns = descriptor(workload.name).is_some_and(|it| it.has_random_turns);
     if has_random_turns && (!args.bin.is_empty() || args.cluster.is_some()) && !args.round_robin {
@@ -584,10 +585,25 @@ fn parse_law_breaker(name: Option<&str>) -> Result<Option<String>, Failure> {
 }
 
 fn parse_faults(list: Option<&str>) -> Result<Vec<&'static Fault>, Failure> {
-    squall_world::faults::parse_list(list.unwrap_or("")).map_err(|name| {
-        let known: Vec<_> = FAULTS.iter().map(|fault| fault.name).collect();
+    let names = list.unwrap_or("").split(',');
+    let names: Vec<_> = names.map(|it| if it.trim() == POWER { "kill" } else { it }).collect();
+    let faults = squall_world::faults::parse_list(&names.join(",")).map_err(|name| {
+        if squall_world::faults::find(name).is_some() {
+            return Failure::usage(format!("the fault {name} needs real servers; see --cluster"));
+        }
+        let known: Vec<_> = FAULTS.iter().map(|fault| fault.name).chain([POWER]).collect();
         Failure::usage(unknown_name_message("fault", name, &known))
-    })
+    })?;
+    match faults.iter().find(|fault| fault.waits_for_write() && has_power_loss(list)) {
+        Some(Fault { name, .. }) => {
+            Err(Failure::usage(format!("--nemesis: power and {name} need separate runs")))
+        }
+        None => Ok(faults),
+    }
+}
+
+fn has_power_loss(list: Option<&str>) -> bool {
+    list.unwrap_or("").split(',').any(|name| name.trim() == POWER)
 }
 
 /// Parses `N` or `Nn`. Some workloads need a multiple of the node count.

@@ -20,7 +20,7 @@ use crate::scheduler::Wait;
 /// A named pipe that is open. Its data is discarded when its last file is closed.
 #[derive(Default)]
 pub(super) struct Fifo {
-    inode: InodeKey,
+    pub(super) inode: InodeKey,
     bytes: VecDeque<u8>,
     readers: Vec<FileId>,
     writers: Vec<FileId>,
@@ -31,7 +31,7 @@ pub(super) struct Fifo {
 /// An open file of a named pipe.
 #[derive(Clone, Copy)]
 pub(crate) struct FifoEnd {
-    inode: InodeKey,
+    pub(super) inode: InodeKey,
     /// The attributes that the program sees.
     pub(super) stat: Stat,
 }

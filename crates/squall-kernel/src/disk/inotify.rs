@@ -55,7 +55,7 @@ pub(crate) struct Inotify {
 pub(super) struct Watch {
     file: FileId,
     number: u32,
-    inode: InodeKey,
+    pub(super) inode: InodeKey,
     mask: u32,
 }
 

@@ -39,7 +39,7 @@ pub(crate) enum LockCommand {
 /// The locks of one owner on one file never overlap.
 #[derive(Clone)]
 pub(super) struct Lock {
-    inode: InodeKey,
+    pub(super) inode: InodeKey,
     owner: LockOwner,
     kind: u16,
     bytes: Range<u64>,

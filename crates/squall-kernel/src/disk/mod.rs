@@ -6,19 +6,22 @@
 
 pub(crate) mod asynchronous;
 mod checkpoints;
+mod crash_points;
+mod errors;
 pub(crate) mod fifo;
 pub(crate) mod inotify;
 pub(crate) mod locks;
 mod names;
 mod open_files;
 mod paths;
+mod snapshots;
 mod status;
 mod system_files;
 
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::format;
 use alloc::vec::Vec;
 
+use self::crash_points::{CrashPoints, Operation};
 use self::fifo::Fifo;
 use self::inotify::{IN_CLOSE_NOWRITE, IN_CLOSE_WRITE, Watch};
 use self::locks::{Lock, LockOwner};
@@ -27,7 +30,7 @@ use crate::abi::{O_ACCMODE, O_DIRECT, O_SYNC};
 use crate::calls::Caller;
 use crate::descriptors::{FileId, Object};
 use crate::kernel::Kernel;
-use crate::{Call, DiskEvent, Frame};
+use crate::{Call, DiskEvent, DiskFailure, Frame};
 
 /// The flags of a file that the model implements. On the real file, they would only cost time.
 pub(crate) const MODELED_FLAGS: u64 = O_SYNC | O_DIRECT;
@@ -43,11 +46,15 @@ pub(crate) struct Disk {
     last_inode: u64,
     /// The wall time of the last change, which also serves for files that are not known yet.
     last_change: u64,
-    /// The number of operations until the machine stops, and the kinds that count.
-    countdown: (u64, u32),
+    pub(crate) crash_points: CrashPoints,
+    pub(crate) failure: Option<DiskFailure>,
+    /// The first installed file that a program has opened for writing, created or removed.
+    changed_installed_file: Option<Vec<u8>>,
     pub(crate) stalls_syncs: bool,
     /// The files whose real descriptors have yet to be closed, each with its flags.
     closing: Vec<(RealFile, u64)>,
+    /// The paths among the installed files at which Unix sockets have been bound.
+    socket_paths: Vec<Vec<u8>>,
     locks: Vec<Lock>,
     fifos: Vec<Fifo>,
     /// Whether a program has tried to create a named pipe among the installed files.
@@ -73,15 +80,10 @@ pub(crate) struct RealFile {
     inode: u64,
     /// The entries of a private directory that have not been read yet, once reading has begun.
     listing: Option<VecDeque<Vec<u8>>>,
-}
-
-/// The kinds of operation in [`Frame::StopAfter`].
-#[derive(Clone, Copy)]
-enum Operation {
-    Write = 1,
-    Sync = 2,
-    Rename = 4,
-    Name = 8,
+    /// The last `flock` operation, which a restored machine repeats, or 0.
+    flock: u64,
+    /// Whether its next sync must report that a sync through another open file has failed.
+    has_sync_error: bool,
 }
 
 impl RealFile {
@@ -91,13 +93,11 @@ impl RealFile {
 }
 
 impl Disk {
-    pub(crate) const fn stop_after(&mut self, operations: u64, kinds: u32) {
-        self.countdown = (operations, kinds);
-    }
-
     /// Ends all faults. After a power loss, squall replaces the real files.
     pub(crate) fn reset(&mut self, loses_power: bool) {
-        (self.countdown, self.stalls_syncs) = ((0, 0), false);
+        self.crash_points.disarm();
+        self.failure = None;
+        self.stalls_syncs = false;
         assert!(self.locks.is_empty(), "locks end with their owners");
         self.inodes.retain(|_, _| !loses_power);
     }
@@ -158,22 +158,6 @@ impl Caller<'_> {
             let event = if flags & O_ACCMODE == 0 { IN_CLOSE_NOWRITE } else { IN_CLOSE_WRITE };
             self.publish_for_file(&file, event);
             self.forward(Call::Close, [file.fd]).ok();
-        }
-    }
-
-    /// Counts a completed change to a file, and stops the machine if squall waits for this one.
-    fn count_operation(&mut self, kind: Operation, verb: &str, path: &[u8]) {
-        let (left, kinds) = &mut self.kernel.disk.countdown;
-        let Some(name) = paths::below(path, crate::DATA_DIR.as_bytes()) else { return };
-        if *left == 0 || *kinds & kind as u32 == 0 {
-            return;
-        }
-        *left -= 1;
-        if *left == 0 {
-            let name = alloc::string::String::from_utf8_lossy(name);
-            let name = name.strip_prefix('/').unwrap_or("the data directory");
-            self.kernel.outbox.push(Frame::Stopped { operation: format!("{verb} {name}") });
-            self.kernel.is_paused = true;
         }
     }
 }

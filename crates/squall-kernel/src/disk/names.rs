@@ -6,8 +6,8 @@ use super::inotify::IN_OPEN;
 use super::paths::{Area, Path, below};
 use super::{MODELED_FLAGS, Operation, RealFile};
 use crate::abi::{
-    AT_FDCWD, AT_SYMLINK_NOFOLLOW, EOPNOTSUPP, EXDEV, O_ACCMODE, O_CREAT, O_DIRECTORY, O_EXCL,
-    O_NONBLOCK, O_PATH, O_TMPFILE, O_TRUNC, O_WRONLY, S_IFIFO, S_IFMT,
+    AT_FDCWD, AT_SYMLINK_NOFOLLOW, ENOENT, EOPNOTSUPP, EXDEV, O_ACCMODE, O_CREAT, O_DIRECTORY,
+    O_EXCL, O_NONBLOCK, O_PATH, O_TMPFILE, O_TRUNC, O_WRONLY, S_IFIFO, S_IFMT, S_IFREG, S_IFSOCK,
 };
 use crate::calls::{Caller, Outcome, require};
 use crate::descriptors::Object;
@@ -47,10 +47,19 @@ impl Caller<'_> {
         }
         let is_new = flags & O_CREAT != 0 && existing.is_none();
         let truncates = !is_new && flags & O_TRUNC != 0 && flags & O_ACCMODE != 0;
+        if is_new {
+            self.require_space(path.area)?;
+        }
         self.save_checkpoint(path.area, is_new || truncates);
         let real = self.call_on_path(Call::Openat, path, [flags & !MODELED_FLAGS, mode])?;
         if is_new {
             self.record_creation(path, Vec::new())?;
+        }
+        if flags & O_ACCMODE != 0
+            && !is_private
+            && self.stat_real_fd(real)?.mode & S_IFMT == S_IFREG
+        {
+            self.record_installed_change(path);
         }
         if flags & (O_ACCMODE | O_DIRECTORY) == 0 {
             self.report_file_read(path, false);
@@ -65,15 +74,29 @@ impl Caller<'_> {
     }
 
     pub(super) fn install_real(&mut self, fd: u64, path: &Path, flags: u64, inode: u64) -> Outcome {
-        let real =
-            RealFile { fd, path: path.absolute.clone(), area: path.area, inode, listing: None };
+        let real = RealFile {
+            fd,
+            path: path.absolute.clone(),
+            area: path.area,
+            inode,
+            listing: None,
+            flock: 0,
+            has_sync_error: false,
+        };
         let file = self.kernel.create_file(Object::Real(real), flags);
         self.kernel.report_disk(path.area, || DiskEvent::Open { path: path.in_data(), file });
         self.install(file, flags)
     }
 
+    fn record_installed_change(&mut self, path: &Path) {
+        if path.area == Area::Installed {
+            self.kernel.disk.changed_installed_file.get_or_insert_with(|| path.absolute.clone());
+        }
+    }
+
     fn record_creation(&mut self, path: &Path, target: Vec<u8>) -> Outcome {
         self.publish_creation(path);
+        self.record_installed_change(path);
         if path.area == Area::Installed {
             return Ok(0);
         }
@@ -94,6 +117,7 @@ impl Caller<'_> {
         (kind, verb): (Operation, &str),
         event: impl FnOnce() -> DiskEvent,
     ) -> Outcome {
+        self.record_installed_change(path);
         let end = path.absolute.iter().rposition(|byte| *byte == b'/').unwrap_or(0);
         if let Some((Area::Data | Area::Temp, parent)) = self.translate(&path.absolute[..end]) {
             let inode = self.stat_real(AT_FDCWD, &c_string(&parent), 0)?.inode;
@@ -127,6 +151,11 @@ impl Caller<'_> {
     }
 
     pub(crate) fn make_node(&mut self, path: &Path, mode: u32) -> Outcome {
+        if mode & S_IFMT == S_IFSOCK && path.area == Area::Installed {
+            let path = self.privatize_socket(path)?;
+            require(path.area == Area::Temp, EOPNOTSUPP)?;
+            return self.make_node(&path, mode);
+        }
         self.kernel.disk.has_installed_fifos |=
             mode & S_IFMT == S_IFIFO && path.area == Area::Installed;
         self.change_name(Call::Mknodat, path, [mode.into(), 0])?;
@@ -144,6 +173,7 @@ impl Caller<'_> {
 
     pub(crate) fn unlinkat(&mut self, [dir, path, flags, ..]: Args) -> Outcome {
         let path = self.load_path(dir, path)?;
+        require(!self.is_foreign_socket(&path), ENOENT)?;
         let removed = self.stat_if_watching(&path);
         self.change_name(Call::Unlinkat, &path, [flags])?;
         if let Some(removed) = removed {

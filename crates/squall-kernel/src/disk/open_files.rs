@@ -13,7 +13,7 @@ use crate::calls::{Caller, Outcome, Stop, fail, require};
 use crate::descriptors::Object;
 use crate::memory::Buffers;
 use crate::scheduler::Wait;
-use crate::{Arg, Args, Call, DiskEvent, Frame, NEVER};
+use crate::{Arg, Args, Call, DiskEvent, Frame, NEVER, StallPoint};
 
 /// The time that a sync takes. It is long enough for other machines to act meanwhile.
 const SYNC_NS: u64 = MILLISECOND;
@@ -22,6 +22,9 @@ const SECTOR_BYTES: u64 = 512;
 const LOCK_NB: u64 = 4;
 const MFD_CLOEXEC: u64 = 1;
 const FALLOC_FL_CLEARS: u64 = 0x12;
+const FALLOC_FL_PUNCH_HOLE: u64 = 3;
+const FALLOC_FL_ZERO_RANGE: u64 = 0x10;
+const FALLOC_FL_ZERO_RANGE_KEEP_SIZE: u64 = 0x11;
 
 impl Caller<'_> {
     pub(super) fn real_file(&mut self, fd: u64) -> Outcome<&mut RealFile> {
@@ -95,6 +98,14 @@ impl Caller<'_> {
                 None => drop(self.forward(Call::Lseek, [real, size, 0])?),
             }
         }
+        self.draw_io_error(area)?;
+        if self.is_disk_full(area) {
+            let start =
+                offset.map_or_else(|| self.forward(Call::Lseek, [real, 0, SEEK_CUR]), Ok)?;
+            if flags & O_APPEND != 0 || start + buffers.len() > self.stat_real_fd(real)?.size {
+                self.require_space(area)?;
+            }
+        }
         let mut bytes = self.gather(buffers, 0, u64::MAX)?;
         self.save_checkpoint(area, true);
         let call = if offset.is_some() { Call::Pwrite } else { Call::Write };
@@ -103,6 +114,10 @@ impl Caller<'_> {
             call,
             &mut [Arg::Value(real), Arg::In(&bytes), Arg::Value(length), Arg::Value(at)],
         )?;
+        self.record_change(fd, "writing to")?;
+        let is_interrupted =
+            self.kernel.is_paused && self.kernel.disk.crash_points.interrupts_writes;
+        let is_synced = is_synced && !is_interrupted;
         if area == Area::Data && self.kernel.config.reports_disk && count > 0 {
             let offset = match offset {
                 None => self.forward(Call::Lseek, [real, 0, SEEK_CUR])? - count,
@@ -112,7 +127,7 @@ impl Caller<'_> {
             bytes.truncate(count as usize);
             self.kernel.report_disk(area, || DiskEvent::Write { file, offset, bytes, is_synced });
         }
-        self.record_change(fd, "writing to").map(|_| count)
+        Ok(count)
     }
 
     fn record_change(&mut self, fd: u64, verb: &str) -> Outcome {
@@ -120,7 +135,9 @@ impl Caller<'_> {
         let real = self.real_file(fd)?;
         if real.is_private() {
             let (inode, path) = (real.inode, real.path.clone());
+            let is_data = real.area == Area::Data;
             self.kernel.touch(inode);
+            self.kernel.disk.set_dirty(inode, is_data);
             self.count_operation(Operation::Write, verb, &path);
         }
         Ok(0)
@@ -143,10 +160,19 @@ impl Caller<'_> {
     pub(crate) fn fallocate(&mut self, [fd, mode, offset, length, ..]: Args) -> Outcome {
         let (file, &mut RealFile { fd: real, area, .. }) = (self.lookup(fd)?, self.real_file(fd)?);
         let size = self.stat_real_fd(real)?.size;
+        if mode & FALLOC_FL_CLEARS == 0 && offset.saturating_add(length) > size {
+            self.require_space(area)?;
+        }
         match mode {
             0 => return self.ftruncate([fd, size.max(offset.saturating_add(length)), 0, 0, 0, 0]),
             1 => return Ok(0),
             _ if mode & FALLOC_FL_CLEARS == 0 => return fail(EOPNOTSUPP),
+            // A memory file system can only punch holes.
+            FALLOC_FL_ZERO_RANGE | FALLOC_FL_ZERO_RANGE_KEEP_SIZE => {
+                self.forward(Call::Fallocate, [real, FALLOC_FL_PUNCH_HOLE, offset, length])?;
+                let end = if mode == FALLOC_FL_ZERO_RANGE { offset + length } else { 0 };
+                self.forward(Call::Ftruncate, [real, size.max(end)])?
+            }
             _ => self.forward(Call::Fallocate, [real, mode, offset, length])?,
         };
         self.kernel.report_disk(area, || DiskEvent::Clear { file, offset, length });
@@ -162,12 +188,20 @@ impl Caller<'_> {
             (self.thread().wait, self.thread().deadline) = (Wait::Busy, NEVER);
             return Err(Stop::Block);
         }
+        if self.thread().attempt.is_retry {
+            return Ok(());
+        }
+        self.kernel.trigger_stall(&StallPoint::Sync, "starting a sync");
         let now = self.kernel.clock.now;
-        self.stay_busy((now + SYNC_NS / 2).next_multiple_of(SYNC_NS) - now)
+        let delay = self.kernel.variations.draw_sync_delay();
+        self.stay_busy((now + SYNC_NS / 2).next_multiple_of(SYNC_NS) - now + delay)
     }
 
     pub(crate) fn complete_sync(&mut self, event: DiskEvent, path: &[u8]) -> Outcome {
         self.wait_for_media()?;
+        if let DiskEvent::Sync { file } = event {
+            self.sync_file(file)?;
+        }
         self.kernel.report_disk(Area::Data, || event);
         self.count_operation(Operation::Sync, "syncing", path);
         Ok(0)
@@ -211,10 +245,13 @@ impl Caller<'_> {
 
     pub(crate) fn flock(&mut self, [fd, operation, ..]: Args) -> Outcome {
         let Ok(real) = self.real_fd(fd) else { return self.lookup(fd).map(|_| 0) };
-        match operation & LOCK_NB {
+        let outcome = match operation & LOCK_NB {
             0 => self.wait_for_lock(real, operation),
             _ => self.forward(Call::Flock, [real, operation]),
-        }
+        };
+        // A conversion that fails has already released the old lock.
+        self.real_file(fd)?.flock = if outcome.is_ok() { operation | LOCK_NB } else { 0 };
+        outcome
     }
 
     /// Tries to take a real lock once in every ms.

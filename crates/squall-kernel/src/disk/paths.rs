@@ -3,7 +3,9 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use crate::abi::{AT_FDCWD, AT_SYMLINK_NOFOLLOW, ENOENT, ENOTDIR, ERANGE};
+use crate::abi::{
+    AT_FDCWD, AT_SYMLINK_NOFOLLOW, EEXIST, ENOENT, ENOTDIR, ERANGE, S_IFMT, S_IFSOCK,
+};
 use crate::calls::{Caller, Outcome, fail, require};
 use crate::descriptors::Object;
 use crate::memory::c_string;
@@ -14,6 +16,7 @@ const TEMP_DIRS: [&[u8]; 3] = [b"/tmp", b"/var/tmp", b"/dev/shm"];
 /// The JVM's directories in them, which it searches for the files of other processes.
 const ALWAYS_PRIVATE: &[u8] = b"/hsperfdata_";
 const PATH_BYTES_MAX: usize = 4_096;
+const W_OK: u64 = 2;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Area {
@@ -89,7 +92,10 @@ impl Caller<'_> {
             // The real kernel then checks the directory before each `..`.
             _ if stays_in_data(&written) => self.translate(&written).ok_or(ENOENT)?,
             // A relative path that leaves a mount leads to the real neighbors of its source.
-            _ if self.is_mounted(&base) && path.starts_with(b"..") => {
+            _ if self.is_mounted(&base)
+                && path.starts_with(b"..")
+                && !self.kernel.disk.socket_paths.contains(&absolute) =>
+            {
                 (Area::Installed, path.to_vec())
             }
             // A final slash demands a directory.
@@ -113,6 +119,10 @@ impl Caller<'_> {
         if let Some(rest) = below(path, DATA_DIR.as_bytes()) {
             return Some((Area::Data, [&self.kernel.config.data_dir, rest].concat()));
         }
+        if let Some(number) = self.kernel.disk.socket_paths.iter().position(|it| it == path) {
+            let name = alloc::format!("/.socket-{}-{number}", self.kernel.config.index);
+            return Some(self.temporary_path(name.as_bytes()));
+        }
         if let Some(real) = self.translate_mounted(path) {
             return Some((Area::Installed, real));
         }
@@ -128,10 +138,34 @@ impl Caller<'_> {
         if !rest.starts_with(ALWAYS_PRIVATE) && self.real(Call::Statat, &mut { args }).is_ok() {
             return None;
         }
+        Some(self.temporary_path(rest))
+    }
+
+    fn temporary_path(&mut self, rest: &[u8]) -> (Area, Vec<u8>) {
         let root = self.kernel.config.temp_dir.clone();
         let args = [Arg::Value(AT_FDCWD), Arg::In(&c_string(&root)), Arg::Value(0o700)];
         self.real(Call::Mkdirat, &mut { args }).ok();
-        Some((Area::Temp, [&root, rest].concat()))
+        (Area::Temp, [&root, rest].concat())
+    }
+
+    /// Returns whether a path is a socket of a program outside the simulation, which is hidden.
+    pub(super) fn is_foreign_socket(&mut self, path: &Path) -> bool {
+        path.area == Area::Installed
+            && self
+                .stat_real(path.dir, &path.real, AT_SYMLINK_NOFOLLOW)
+                .is_ok_and(|stat| stat.mode & S_IFMT == S_IFSOCK)
+    }
+
+    /// Makes the path of a new socket private. Many servers put a control socket in the home
+    /// directory or in `/run`, where it would outlast the run and collide with parallel ones.
+    pub(super) fn privatize_socket(&mut self, path: &Path) -> Outcome<Path> {
+        let exists = self.stat_real(path.dir, &path.real, AT_SYMLINK_NOFOLLOW).is_ok();
+        require(!exists || self.is_foreign_socket(path), EEXIST)?;
+        let end = path.absolute.iter().rposition(|byte| *byte == b'/').unwrap_or(0);
+        let parent = self.resolve(AT_FDCWD, &path.absolute[..=end])?;
+        self.call_on_path(Call::Faccessat, &parent, [W_OK])?;
+        self.kernel.disk.socket_paths.push(path.absolute.clone());
+        self.resolve(AT_FDCWD, &path.absolute)
     }
 
     fn is_mounted(&self, path: &[u8]) -> bool {

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use super::inotify::IN_ATTRIB;
 use super::paths::{Area, Path};
 use crate::abi::{
-    AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW, EINVAL, ENOTDIR, EPERM, S_IFCHR, S_IFDIR,
+    AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW, EINVAL, ENOENT, ENOTDIR, EPERM, S_IFCHR, S_IFDIR,
     S_IFIFO, S_IFMT, S_IFSOCK, SECOND,
 };
 use crate::calls::{Caller, Outcome, require};
@@ -66,6 +66,7 @@ impl Caller<'_> {
             return Ok(stat);
         }
         let stat = self.stat_real(path.dir, &path.real, flags & AT_SYMLINK_NOFOLLOW)?;
+        require(stat.mode & S_IFMT != S_IFSOCK || path.area != Area::Installed, ENOENT)?;
         Ok(self.scrub(stat, path.area))
     }
 

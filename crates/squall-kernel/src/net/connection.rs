@@ -126,6 +126,10 @@ impl Kernel {
             (Kind::Tcp, _) | (_, None) => self.transmit(route, Segment::Finish),
             (_, Some(&peer)) => self.abort(peer, if aborts { ECONNRESET } else { 0 }),
         }
+        let was_accepted = stream.kind == Kind::Tcp && stream.end & 1 == 1;
+        if let Some(socket) = socket.filter(|_| was_accepted && !aborts && !stream.has_finished) {
+            self.enter_time_wait(socket);
+        }
     }
 }
 

@@ -16,6 +16,7 @@ mod options;
 mod rights;
 pub(crate) mod socket;
 pub(crate) mod stream;
+mod time_wait;
 mod timeouts;
 
 use alloc::collections::BTreeMap;
@@ -37,6 +38,8 @@ pub(crate) struct Network {
     deferred: Vec<listener::ConnectionRequest>,
     /// The number of ephemeral ports that have been tried.
     ports_tried: u32,
+    /// The latest socket in `TIME_WAIT` for each local address.
+    pub(crate) time_wait: Vec<time_wait::ClosedSocket>,
 }
 
 impl Kernel {

@@ -96,7 +96,7 @@ impl Socket {
         self.integer_option(IPPROTO_IPV6, IPV6_V6ONLY) != 0
     }
 
-    fn serves_family_of(&self, ip: Ipv4Addr) -> bool {
+    pub(super) fn serves_family_of(&self, ip: Ipv4Addr) -> bool {
         if ip == IPV6_LOOPBACK { self.family == AF_INET6 } else { !self.is_ipv6_only() }
     }
 
@@ -124,6 +124,9 @@ impl Kernel {
     /// Returns whether another socket keeps this one from using an address.
     pub(super) fn is_in_use(&self, id: FileId, address: SocketAddrV4) -> bool {
         let Some(own) = &self.files.open[&id].socket else { return false };
+        if self.is_in_time_wait(own, address) {
+            return true;
+        }
         self.files.open.iter().any(|(other_id, file)| {
             let Some(other @ Socket { local: Address::Inet(bound), .. }) = &file.socket else {
                 return false;

@@ -177,11 +177,16 @@ impl Kernel {
         }
     }
 
-    pub(crate) fn send_bytes(&mut self, id: FileId, bytes: Vec<u8>) {
+    pub(crate) fn send_bytes(&mut self, id: FileId, mut bytes: Vec<u8>) {
         let Ok(stream) = self.stream(id) else { return };
         if !bytes.is_empty() || stream.kind == Kind::Packets {
             stream.credit = stream.credit.saturating_sub(bytes.len() as u64);
             let route = (stream.end, stream.is_local);
+            let is_remote = stream.kind == Kind::Tcp && !stream.is_local;
+            if is_remote && let Some(count) = self.variations.draw_split(bytes.len()) {
+                self.transmit(route, Segment::Data { bytes: bytes.drain(..count).collect() });
+                self.transmit(route, Segment::Gap);
+            }
             self.transmit(route, Segment::Data { bytes });
         }
     }
@@ -334,10 +339,13 @@ impl Caller<'_> {
             return Ok(0);
         }
         let needed = if length <= PIPE_BUF { length } else { 1 };
+        let may_be_short = kind == Kind::Tcp && !self.kernel.file(id).is_blocking();
+        let accepted = may_be_short.then(|| self.kernel.variations.draw_short_write(length));
+        let accepted = accepted.flatten().unwrap_or(length);
         loop {
             let done = self.thread().attempt.progress;
             let room = match self.wait_for_room(id, needed, flags) {
-                Ok(room) if kind != Kind::Packets => room,
+                Ok(room) if kind != Kind::Packets => room.min(accepted.saturating_sub(done)),
                 Ok(_) => length,
                 stopped => return self.settle(stopped),
             };
@@ -347,8 +355,13 @@ impl Caller<'_> {
                 self.kernel.attach_rights(id, files, bytes.len())?;
             }
             self.kernel.send_bytes(id, bytes);
-            if self.thread().attempt.progress == length {
-                return Ok(length);
+            let done = self.thread().attempt.progress;
+            if done >= accepted {
+                // After a short write, an edge-triggered program waits for this event.
+                if done < length {
+                    self.kernel.notify(id, WRITABLE);
+                }
+                return Ok(done);
             }
         }
     }

@@ -56,7 +56,10 @@ impl Kernel {
         // squall's own clients connect from the machine's address, and cannot vanish.
         let is_remote = matches!(socket.peer, Address::Inet(peer) if !self.is_local(*peer.ip()));
         if is_remote && socket.integer_option(SOL_SOCKET, SO_KEEPALIVE) != 0 {
-            let deadline = self.clock.now + socket.tcp_option(TCP_KEEPIDLE) * SECOND;
+            let is_default = socket.option(IPPROTO_TCP, TCP_KEEPIDLE).is_none();
+            let idle = self.variations.settings.keep_alive_seconds.filter(|_| is_default);
+            let deadline =
+                self.clock.now + idle.unwrap_or(socket.tcp_option(TCP_KEEPIDLE)) * SECOND;
             self.timers.insert(id, Timer::once(deadline, Action::KeepAlive));
         } else {
             self.timers.remove(&id);

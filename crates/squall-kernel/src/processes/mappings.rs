@@ -6,7 +6,7 @@ use core::ops::Range;
 
 use crate::abi::{EINVAL, ENODEV, O_ACCMODE, O_RDWR, S_IFMT, S_IFREG};
 use crate::calls::{Caller, Outcome, require};
-use crate::descriptors::FileId;
+use crate::descriptors::{FileId, Object};
 use crate::disk::InodeKey;
 use crate::kernel::Kernel;
 use crate::memory::PAGE_BYTES;
@@ -31,9 +31,11 @@ pub(crate) enum Backing {
 #[derive(Clone)]
 pub(crate) struct SharedMapping {
     pub(super) addresses: Range<u64>,
-    pub(super) backing: Backing,
+    pub(crate) backing: Backing,
     pub(super) offset: u64,
-    /// The file, if it is writable and in the data directory. The mapping holds a reference to it.
+    /// The file, if it is private. As on Linux, the mapping keeps it open, along with its `flock`.
+    file: Option<FileId>,
+    /// The same file, if it is writable and in the data directory.
     data_file: Option<FileId>,
 }
 
@@ -52,13 +54,13 @@ fn pages(start: u64, length: u64) -> Range<u64> {
 
 impl Kernel {
     pub(super) fn retain_mapped_files(&mut self, mappings: &[SharedMapping]) {
-        for file in mappings.iter().filter_map(|mapping| mapping.data_file) {
+        for file in mappings.iter().filter_map(|mapping| mapping.file) {
             self.file(file).references += 1;
         }
     }
 
     pub(super) fn release_mapped_files(&mut self, mappings: &[SharedMapping]) {
-        for file in mappings.iter().filter_map(|mapping| mapping.data_file) {
+        for file in mappings.iter().filter_map(|mapping| mapping.file) {
             self.release(file);
         }
     }
@@ -80,7 +82,7 @@ impl Caller<'_> {
             return Ok(start);
         }
         let backing = Backing::Anonymous(self.pid, start);
-        let mut mapping = SharedMapping { addresses, backing, offset, data_file: None };
+        let mut mapping = SharedMapping { addresses, backing, offset, file: None, data_file: None };
         // Each mapping of a device such as `/dev/zero` has its own memory.
         if has_file
             && let stat = self.stat_real_fd(real)?
@@ -89,6 +91,8 @@ impl Caller<'_> {
             let id = self.lookup(fd)?;
             let is_writable = self.kernel.file(id).flags & O_ACCMODE == O_RDWR;
             mapping.backing = Backing::File(stat.key());
+            let object = &self.kernel.file(id).object;
+            mapping.file = matches!(object, Object::Real(real) if real.is_private()).then_some(id);
             mapping.data_file = (is_writable && self.kernel.data_path(id).is_some()).then_some(id);
         }
         self.add_mappings([mapping].into());

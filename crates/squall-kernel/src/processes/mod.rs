@@ -57,6 +57,8 @@ pub(crate) struct Thread {
     pub(crate) attempt: Attempt,
     pub(crate) wait: Wait,
     pub(crate) deadline: u64,
+    /// It gets no CPU before this time, even if its wait is over.
+    pub(crate) stalled_until: u64,
     /// The value of `Files::changes` at which none of the awaited files was ready.
     pub(crate) seen_changes: Cell<u64>,
     pub(crate) signals: ThreadSignals,
@@ -90,7 +92,7 @@ pub(crate) struct Process {
     unreported_change: Option<u32>,
     pub(crate) parent_death_signal: u32,
     pub(crate) limits: Limits,
-    mappings: Vec<SharedMapping>,
+    pub(crate) mappings: Vec<SharedMapping>,
     pub(crate) io_contexts: Vec<IoContext>,
     pub(crate) cpu_ns: u64,
 }

@@ -8,8 +8,8 @@ use super::from_milliseconds;
 use crate::Args;
 use crate::abi::{EEXIST, EINVAL, ELOOP, ENOENT, EPERM, O_ASYNC, POLLERR, POLLHUP, READABLE};
 use crate::calls::{Caller, Outcome, fail, require};
-use crate::descriptors::{File, FileId, Object};
-use crate::kernel::Kernel;
+use crate::descriptors::{File, FileId, Files, Object};
+use crate::kernel::{Kernel, Random};
 use crate::memory::{number, padded};
 use crate::scheduler::Wait;
 
@@ -34,6 +34,18 @@ struct Watch {
     events: u32,
     data: u64,
     is_queued: bool,
+}
+
+impl Files {
+    pub(crate) fn shuffle_ready_lists(&mut self, random: &mut Random) {
+        for file in self.open.values_mut() {
+            if let Object::Epoll(Epoll { queue, .. }) = &mut file.object {
+                for last in 1..queue.len() {
+                    queue.swap(last, random.below(last as u64 + 1) as usize);
+                }
+            }
+        }
+    }
 }
 
 impl Kernel {

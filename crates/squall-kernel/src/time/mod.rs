@@ -36,6 +36,8 @@ pub(crate) struct Clock {
     pub(crate) now: u64,
     pub(crate) turn_end: u64,
     wall_offset: u64,
+    /// How far reboots have set the monotonic clock back.
+    rewound: u64,
     /// Whether the wall clock has not been read since its offset changed.
     is_offset_new: bool,
     /// The time that threads have spent running, and the part that they have been charged for.
@@ -61,11 +63,19 @@ impl Clock {
         self.now + self.wall_offset
     }
 
+    const fn uptime(&self) -> u64 {
+        self.now + UPTIME_NS - self.rewound
+    }
+
+    pub(crate) const fn set_uptime(&mut self, ns: u64) {
+        self.rewound = self.now + UPTIME_NS - ns;
+    }
+
     /// Returns the reading of the clock with this id, unless it measures CPU time.
     pub(crate) const fn get(&self, id: u64) -> Option<u64> {
         match id as i32 {
             0 | 5 | 8 | 11 => Some(self.wall()),
-            1 | 4 | 6 | 7 | 9 => Some(self.now + UPTIME_NS),
+            1 | 4 | 6 | 7 | 9 => Some(self.uptime()),
             _ => None,
         }
     }
@@ -141,7 +151,7 @@ impl Caller<'_> {
     pub(crate) fn times(&mut self, [out, ..]: Args) -> Outcome {
         let busy = self.kernel.time_on(cpu::CLOCK_PROCESS_CPUTIME)?;
         self.store_optional(out, &words(&[busy / TICK_NS, 0, 0, 0]))?;
-        Ok((self.kernel.clock.now + UPTIME_NS) / TICK_NS)
+        Ok(self.kernel.clock.uptime() / TICK_NS)
     }
 
     /// Returns the timeout for a call that waits until a clock shows `time`.
@@ -167,10 +177,14 @@ impl Caller<'_> {
     }
 
     pub(crate) fn sched_yield(&mut self, _: Args) -> Outcome {
-        self.stay_busy(YIELD_NS).map(|()| 0)
+        // A thread that polls for a stalled one would otherwise cost more than the rest of the run.
+        let is_futile = self.kernel.variations.has_stalled_thread;
+        self.stay_busy(if is_futile { MILLISECOND } else { YIELD_NS }).map(|()| 0)
     }
 
     pub(crate) fn spin(&mut self, _: Args) -> Outcome {
+        // The thread may be waiting for a stalled one, and each spin takes long to recognize.
+        self.kernel.release_stalled_threads();
         self.kernel.spins += u64::from(!self.thread().attempt.is_retry);
         if self.kernel.spins > SPINS_MAX + self.kernel.clock.now / SPIN_INTERVAL_MIN_NS {
             return unsupported("keeps spinning without a system call");

@@ -35,7 +35,7 @@ const EXAMPLES: &[(&str, Files)] = &[
     example!("redis-cluster": "cluster.toml"),
     example!("postgres": "cluster.toml", "cluster.power.toml", "cluster.bank.toml"),
     example!("sqlite": "cluster.toml", "server.py"),
-    example!("nats": "cluster.toml"),
+    example!("nats": "cluster.toml", "one-power-loss.toml", "old-leader.toml"),
     example!("beanstalkd": "cluster.toml"),
     example!("pysyncobj": "cluster.toml", "server.py"),
     example!("http": "cluster.toml", "cluster.yaml", "server.py"),

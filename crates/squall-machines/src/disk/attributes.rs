@@ -10,7 +10,7 @@ use nix::libc::{XATTR_CREATE, XATTR_REPLACE};
 /// The space for the attributes of one inode. ext4 has one block.
 const BYTES_MAX: usize = 4_096;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ExtendedAttributes {
     current: BTreeMap<OsString, Vec<u8>>,
     durable: BTreeMap<OsString, Vec<u8>>,

@@ -1,6 +1,7 @@
 //! The contents of a file, which can be rolled back to its last sync.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use squall_node::Random;
 
@@ -10,15 +11,18 @@ pub(crate) const PAGE_BYTES: u64 = ZEROS.len() as u64;
 /// The unit that a disk overwrites atomically.
 const SECTOR_BYTES: u64 = 512;
 
-type Page = Box<[u8]>;
+/// Snapshots share the pages that have not changed.
+type Page = Arc<[u8]>;
 
 /// A sparse file. Bytes beyond its length are always zero.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct FileContents {
     pages: BTreeMap<u64, Page>,
     length: u64,
     /// The durable version of each page that has changed since the last sync; `None` for a hole.
     undo: BTreeMap<u64, Option<Page>>,
+    /// The durable version of each page whose sync has failed, and that has not changed since.
+    unsaved: BTreeMap<u64, Option<Page>>,
     synced_length: u64,
     /// The smallest length since the last sync, if the file has been shortened.
     shrunk_to: Option<u64>,
@@ -59,9 +63,11 @@ impl FileContents {
         let end = offset + bytes.len() as u64;
         for (page, range) in split_into_pages(offset, end) {
             let (piece, rest) = bytes.split_at(range.len());
-            self.undo.entry(page).or_insert_with(|| self.pages.get(&page).cloned());
-            let empty = || ZEROS.into();
-            self.pages.entry(page).or_insert_with(empty)[range].copy_from_slice(piece);
+            let durable =
+                self.unsaved.remove(&page).unwrap_or_else(|| self.pages.get(&page).cloned());
+            self.undo.entry(page).or_insert(durable);
+            let current = self.pages.entry(page).or_insert_with(|| ZEROS.into());
+            Arc::make_mut(current)[range].copy_from_slice(piece);
             bytes = rest;
         }
         self.length = self.length.max(end);
@@ -98,7 +104,7 @@ impl FileContents {
                 (self.undo.get_mut(&page), self.pages.get(&page))
             {
                 let durable = durable.get_or_insert_with(|| ZEROS.into());
-                durable[range.clone()].copy_from_slice(&current[range]);
+                Arc::make_mut(durable)[range.clone()].copy_from_slice(&current[range]);
                 if durable == current {
                     self.undo.remove(&page);
                 }
@@ -112,7 +118,7 @@ impl FileContents {
             self.shrunk_to = Some(length);
         }
         for (page, bytes) in self.pages.split_off(&length.div_ceil(PAGE_BYTES)) {
-            self.undo.entry(page).or_insert(Some(bytes));
+            self.undo.entry(page).or_insert(self.unsaved.remove(&page).unwrap_or(Some(bytes)));
         }
         if length < self.length && self.pages.contains_key(&(length / PAGE_BYTES)) {
             self.write(length, &ZEROS[usize::try_from(length % PAGE_BYTES).unwrap_or(0)..]);
@@ -144,6 +150,44 @@ impl FileContents {
         (self.synced_length, self.shrunk_to) = (self.length, None);
     }
 
+    /// Marks the changed pages as clean without saving them, as Linux does after an I/O error.
+    pub(crate) fn fail_sync(&mut self) {
+        if self.shrunk_to.is_none() {
+            self.unsaved.append(&mut self.undo);
+        }
+    }
+
+    /// Saves 0, 1 or 2 halves of the changed pages, and discards the others. Only if `may_resize`
+    /// can that include a truncation, and a prefix of the appended pages.
+    pub(crate) fn keep_some_pages(
+        &mut self,
+        halves_kept: u64,
+        may_resize: bool,
+        random: &mut Random,
+    ) {
+        let base = self.shrunk_to.unwrap_or(self.synced_length);
+        let end = match halves_kept {
+            // The length does not grow over pages whose write has failed.
+            _ if !may_resize || !self.unsaved.is_empty() => base,
+            0 => base,
+            1 => base.max(random.range(base..self.length + 1) / PAGE_BYTES * PAGE_BYTES),
+            _ => self.length,
+        };
+        let mut survivors = Vec::new();
+        for start in self.undo.keys().map(|page| page * PAGE_BYTES).filter(|start| *start < end) {
+            if end > base && start + PAGE_BYTES > base || random.below(2) < halves_kept {
+                survivors.push((start, self.read(start, PAGE_BYTES.min(end - start))));
+            }
+        }
+        self.roll_back();
+        if may_resize {
+            self.resize(base);
+            self.resize(end);
+        }
+        survivors.iter().for_each(|(offset, bytes)| self.write(*offset, bytes));
+        self.sync();
+    }
+
     /// Keeps a part of the changes since the last sync: a truncation, some overwritten sectors, and
     /// a prefix of the appended bytes. Half of the time the new length is saved too, as on XFS or
     /// on ext4 with `data=writeback`, and the sectors that are missing then read as zeros.
@@ -171,6 +215,7 @@ impl FileContents {
 
     /// Discards all changes since the last sync.
     pub(crate) fn roll_back(&mut self) {
+        self.undo.append(&mut self.unsaved);
         for (page, bytes) in std::mem::take(&mut self.undo) {
             match bytes {
                 Some(bytes) => self.pages.insert(page, bytes),

@@ -5,6 +5,7 @@ mod attributes;
 pub(crate) mod contents;
 mod names;
 pub(crate) mod tree;
+mod writeback;
 
 /// The capacity of a machine's disk. Further writes fail with `ENOSPC`.
 pub(crate) const CAPACITY_BYTES: u64 = 4 << 30;

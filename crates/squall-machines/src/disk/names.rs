@@ -35,7 +35,7 @@ impl Tree {
         ino != INodeNo::ROOT && self.inodes.get(&ino).is_some_and(|it| it.durable_links.is_empty())
     }
 
-    fn persist_names(&mut self, mut pending: Vec<INodeNo>) {
+    pub(super) fn persist_names(&mut self, mut pending: Vec<INodeNo>) {
         let mut visited = BTreeSet::new();
         while let Some(ino) = pending.pop() {
             let Some(inode) = self.inodes.get_mut(&ino).filter(|_| visited.insert(ino)) else {

@@ -11,7 +11,7 @@ use super::CAPACITY_BYTES;
 use super::attributes::ExtendedAttributes;
 use super::contents::FileContents;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Inode {
     pub(crate) kind: FileType,
     pub(crate) mode: u32,
@@ -51,7 +51,7 @@ impl Inode {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Tree {
     pub(crate) inodes: BTreeMap<INodeNo, Inode>,
     last_ino: u64,

@@ -3,11 +3,13 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use squall_kernel::{Frame, Segment};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::spawn_local;
+use tokio::time::sleep;
 
 use super::Simulation;
 use super::commands::Purpose;
@@ -36,6 +38,13 @@ impl End {
         simulation.inspect(|it| it.change(|state| state.machines[self.machine].inbox.push(frame)));
     }
 
+    fn draw_split(&self, length: usize) -> Option<usize> {
+        let simulation = self.simulation.upgrade()?;
+        let mut state = simulation.state();
+        let is_node = self.machine + 1 < state.machines.len();
+        is_node.then(|| state.network.variations.draw_split(length))?
+    }
+
     /// Returns a stream whose bytes travel through this end.
     fn into_stream(self, mut segments: UnboundedReceiver<Segment>) -> DuplexStream {
         let (ours, theirs) = tokio::io::duplex(CHUNK_BYTES);
@@ -62,7 +71,12 @@ impl End {
         spawn_local(async move {
             let mut buffer = vec![0; READ_BYTES];
             while let Ok(count @ 1..) = reader.read(&mut buffer).await {
-                end.send(Segment::Data { bytes: buffer[..count].to_vec() });
+                let mut bytes = buffer[..count].to_vec();
+                if let Some(first) = end.draw_split(count) {
+                    end.send(Segment::Data { bytes: bytes.drain(..first).collect() });
+                    sleep(Duration::from_millis(1)).await;
+                }
+                end.send(Segment::Data { bytes });
             }
         });
         theirs

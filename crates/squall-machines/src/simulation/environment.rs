@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use squall_kernel::{Config, Mount};
 
+use super::Snapshots;
+
 /// The variables that differ between two shells or two days, and the starts of such names. Even
 /// their lengths can move a program's objects, and so change the order of its hash tables.
 const VOLATILE_VARIABLES: [&str; 9] =
@@ -13,7 +15,7 @@ const VOLATILE_VARIABLES: [&str; 9] =
 const VOLATILE_PREFIXES: [&str; 7] =
     ["SSH_", "TERM", "TMUX", "XDG_SESSION", "DBUS_", "VSCODE_", "GITHUB_"];
 
-/// The environment variables, mounts and tracing options of simulated programs.
+/// The environment variables, mounts, tracing options and snapshots of simulated programs.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Environment {
@@ -25,6 +27,10 @@ pub struct Environment {
     pub reports_files: bool,
     /// The name of a node, and the file to which its system calls are logged.
     pub call_log: Option<(String, PathBuf)>,
+    /// The snapshots that the run may start from, and to which it adds its own.
+    pub snapshots: Option<Snapshots>,
+    /// When to take snapshots, in µs since the start of the load. One is always taken before it.
+    pub snapshot_times_us: Vec<u64>,
 }
 
 impl Environment {

@@ -1,13 +1,13 @@
 //! The faults of simulated machines.
 
-use std::path::Path;
 use std::time::Duration;
 
-use squall_kernel::Frame;
-use tokio::time::sleep;
+use squall_kernel::{DiskFailure, Frame, StallPoint};
+use tokio::time::{Instant, sleep, sleep_until};
 
+use super::live::{Reply, Request};
 use super::{EPOCH_NS, Simulation, State};
-use crate::{LAST_SYNC_TIME, SYNC_WAIT, TEAR_WAIT};
+use crate::{Damage, LAST_SYNC_TIME, PowerLoss, SYNC_WAIT, TEAR_WAIT, Writeback};
 
 /// A kind of change to a node's data, after which it can be killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +23,25 @@ pub enum FileOperation {
     Name = 12,
     /// Any of these.
     Any = 15,
+}
+
+/// The file operation after which a node crashes.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum CrashPoint {
+    /// The last of this many operations of a kind.
+    After(u64, FileOperation),
+    /// The last of this many that match a [`Signal`](squall_world::variations::Signal).
+    Named(u64, String),
+}
+
+impl CrashPoint {
+    fn into_frame(self) -> Frame {
+        match self {
+            Self::After(operations, kind) => Frame::StopAfter { operations, kinds: kind as u32 },
+            Self::Named(count, point) => Frame::StopAt { point, count },
+        }
+    }
 }
 
 impl State {
@@ -73,9 +92,25 @@ impl Simulation {
         (count, kind): (u64, FileOperation),
         limit: Duration,
     ) -> Option<String> {
-        let request = Frame::StopAfter { operations: count, kinds: kind as u32 };
-        let operation = self.await_stop(node, request, limit).await;
-        self.kill(node, false);
+        self.crash_at(node, CrashPoint::After(count, kind), limit, false).await
+    }
+
+    /// Like [`Simulation::kill_after`], but at any crash point, and optionally by a power loss.
+    pub async fn crash_at(
+        &self,
+        node: usize,
+        point: CrashPoint,
+        limit: Duration,
+        loses_power: bool,
+    ) -> Option<String> {
+        if loses_power {
+            self.interrupt_writes(node);
+        }
+        let operation = self.await_stop(node, point.into_frame(), limit).await;
+        match loses_power {
+            true => drop(self.lose_power(node, None)),
+            false => self.kill(node, false),
+        }
         operation
     }
 
@@ -85,39 +120,80 @@ impl Simulation {
         if self.state().network.dark.contains(&node) {
             // Nothing runs that could write.
         } else if tear.is_some() {
-            let request = Frame::StopAfter { operations: 1, kinds: FileOperation::Write as u32 };
+            self.interrupt_writes(node);
+            let request = CrashPoint::After(1, FileOperation::Write).into_frame();
             has_torn = self.await_stop(node, request, TEAR_WAIT).await.is_some();
         } else {
             self.await_stop(node, Frame::StallSyncs, SYNC_WAIT).await;
             sleep(LAST_SYNC_TIME).await;
         }
+        let had_writes = self.lose_power(node, tear.filter(|_| has_torn));
+        if tear.is_some() { has_torn } else { had_writes }
+    }
+
+    fn interrupt_writes(&self, node: usize) {
+        let mut state = self.state();
+        if state.network.variations.writeback(0) != Writeback::Nothing {
+            state.machines[node].inbox.push(Frame::InterruptWrites);
+        }
+    }
+
+    /// Returns whether the node has written anything since the load began.
+    fn lose_power(&self, node: usize, tear: Option<u64>) -> bool {
         self.kill(node, true);
         let mut state = self.state();
-        let Some(mirror) = &mut state.machines[node].mirror else { return false };
-        let was_used = mirror.cut_power(tear.filter(|_| has_torn));
-        let inodes = mirror.restore_inodes();
-        state.machines[node].inbox.extend(inodes);
-        if let Err(error) = &was_used {
-            state.fail(node, &format!("has data that could not be rolled back: {error}"));
+        state.machines[node].power_losses += 1;
+        let seed = state.machines[node].power_losses << 16 | node as u64;
+        let loss = PowerLoss { tear, writeback: state.network.variations.writeback(seed) };
+        state.execute(node, Request::RollBack(loss)) == Some(Reply::RolledBack { had_writes: true })
+    }
+
+    /// Makes a node's disk fail for a while, and then kills the node. Returns the first failure.
+    pub async fn fail_disk(
+        &self,
+        node: usize,
+        failure: DiskFailure,
+        length: Duration,
+        loses_power: bool,
+    ) -> Option<String> {
+        let end = Instant::now() + length;
+        let first = self.await_stop(node, Frame::FailDisk { failure }, length).await;
+        sleep_until(end).await;
+        match loses_power {
+            true => drop(self.lose_power(node, None)),
+            false => self.kill(node, false),
         }
-        if tear.is_some() { has_torn } else { was_used.unwrap_or(false) }
+        first
+    }
+
+    /// Stalls the thread of a node that reaches such a point after `skip` others, or its process.
+    pub fn begin_stall(&self, node: usize, point: StallPoint, skip: u64, whole_process: bool) {
+        let frame = Frame::Stall { point, skip, whole_process };
+        self.change(|state| state.machines[node].inbox.push(frame));
+    }
+
+    /// Lets a node's threads continue. Returns a description of the stall, if there was one.
+    pub fn end_stall(&self, node: usize) -> Option<String> {
+        self.change(|state| {
+            state.machines[node].inbox.push(Frame::EndStall);
+            state.machines[node].stalled.take()
+        })
     }
 
     /// Makes everything on all disks durable.
     pub(crate) fn sync(&self) {
-        self.state()
-            .machines
-            .iter_mut()
-            .flat_map(|it| &mut it.mirror)
-            .for_each(super::Mirror::sync);
+        let mut state = self.state();
+        for index in 0..state.machines.len() {
+            state.execute(index, Request::Sync);
+        }
     }
 
-    /// Lets `damage` change the real files of a node that is down, and makes the result durable.
-    pub(crate) fn change_files<T>(&self, node: usize, damage: impl FnOnce(&Path) -> T) -> T {
-        let machine = &mut self.state().machines[node];
-        let result = damage(&machine.dir);
-        machine.mirror.iter_mut().for_each(super::Mirror::reload_all);
-        result
+    /// See [`Machines::corrupt_file`](crate::Machines::corrupt_file).
+    pub(crate) fn corrupt_file(&self, node: usize, damage: Damage, seed: u64) -> Option<String> {
+        match self.state().execute(node, Request::Corrupt(damage, seed))? {
+            Reply::Corrupted { description } => description,
+            _ => None,
+        }
     }
 
     /// Resets the connections between a node and all others. Returns whether there were any.

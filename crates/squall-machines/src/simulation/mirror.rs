@@ -15,9 +15,10 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::stat::Mode;
 use nix::unistd::{Whence, lseek, mkfifo};
-use squall_kernel::{DiskEvent, Frame};
+use squall_kernel::{DiskEvent, Frame, Relocation};
 
 use crate::disk::tree::Tree;
+use crate::{PowerLoss, Writeback};
 
 /// The limit on the symbolic links in a path. A longer chain cannot be followed.
 const LINKS_MAX: u32 = 8;
@@ -26,6 +27,7 @@ const THREAD: u32 = 0;
 const PAGE_BYTES: u64 = 4_096;
 const COPY_BYTES: usize = 64 << 10;
 
+#[derive(Clone)]
 pub(super) struct Mirror {
     dir: PathBuf,
     tree: Tree,
@@ -59,6 +61,18 @@ impl Mirror {
             has_writes: false,
             is_lost: false,
         }
+    }
+
+    /// Returns the mirror of a copy of the files.
+    pub(super) fn relocated(&self, dir: PathBuf, relocation: &Relocation) -> Self {
+        let mut copy = Self { dir, ..self.clone() };
+        for link in copy.tree.inodes.values_mut().filter(|it| it.kind == FileType::Symlink) {
+            if let Some(target) = relocation.new_path(&link.contents.read(0, u64::MAX)) {
+                link.contents.replace(&target);
+                link.contents.sync();
+            }
+        }
+        copy
     }
 
     pub(super) fn apply(&mut self, event: &DiskEvent) {
@@ -142,6 +156,9 @@ impl Mirror {
             }
             DiskEvent::SyncPages { file, offset, length } => {
                 self.synced_ranges.push((*self.open.get(file)?, *offset..offset + length));
+            }
+            DiskEvent::SyncFailed { file } => {
+                self.tree.inode_mut(*self.open.get(file)?).ok()?.contents.fail_sync();
             }
             DiskEvent::SyncAll => {
                 self.synced.extend(&self.mapped);
@@ -282,12 +299,19 @@ impl Mirror {
         self.has_writes = false;
     }
 
-    /// Replaces the real files with what is durable, and with a part of the last write if `tear`
-    /// has a seed. Returns whether the servers have written anything since the load began.
-    pub(super) fn cut_power(&mut self, tear: Option<u64>) -> io::Result<bool> {
-        self.has_writes |= !std::mem::take(&mut self.mapped).is_empty();
+    /// Replaces the real files with those that survive. Returns whether the servers have written
+    /// anything since the load began.
+    pub(super) fn cut_power(&mut self, loss: PowerLoss) -> io::Result<bool> {
+        self.has_writes |= !self.mapped.is_empty();
+        for ino in std::mem::take(&mut self.mapped) {
+            // Pages that have changed through a mapping may have been written back too.
+            if let Some(path) = self.path_of(ino).filter(|_| loss.writeback != Writeback::Nothing) {
+                self.copy_pages(ino, &File::open(path)?, 0..u64::MAX);
+            }
+        }
         self.copy_permissions();
-        self.tree.roll_back(self.last_written.take().zip(tear));
+        self.tree.write_back(loss.writeback, self.last_written, loss.tear.is_some());
+        self.tree.roll_back(self.last_written.take().zip(loss.tear));
         for entry in fs::read_dir(&self.dir)? {
             let path = entry?.path();
             fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path))?;

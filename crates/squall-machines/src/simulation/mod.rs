@@ -8,23 +8,28 @@ mod clients;
 mod commands;
 mod environment;
 mod faults;
+mod live;
 #[cfg_attr(not(target_os = "linux"), path = "no_mirror.rs")]
 mod mirror;
 mod network;
+mod node_disk;
+mod signals;
+mod snapshots;
+mod variations;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::io::{self, BufWriter, Write};
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
-use std::{fs, io};
 
 use squall_kernel::{Config, Frame, NEVER, TURN_NS, Turn};
 use squall_node::{Random, draw_key, hash_bytes};
+use squall_world::variations::{Signal, SignalKind};
 use tempfile::TempDir;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::UnboundedSender;
@@ -33,16 +38,18 @@ use tokio::time::{Instant, timeout_at};
 
 use self::commands::Running;
 pub use self::environment::Environment;
-pub use self::faults::FileOperation;
-use self::mirror::Mirror;
+pub use self::faults::{CrashPoint, FileOperation};
+use self::live::{Reply, Request};
 use self::network::Network;
+pub use self::node_disk::NodeDisk;
+use self::signals::Signals;
+use self::snapshots::Session;
+pub use self::snapshots::Snapshots;
 use crate::{Exit, Links};
 
 const DOMAIN: u64 = 0x6d61_6368_696e_6501;
 /// The wall clock at the start: 2026-01-01T00:00:00Z, as for all other simulated nodes.
 const EPOCH_NS: u64 = 1_767_225_600_000_000_000;
-/// The real time after which a turn is given up on. It is long, so that a busy computer is not.
-const TURN_TIME_MAX: Duration = Duration::from_secs(300);
 /// The thread schedules, of which each run draws one: how rarely a call switches threads, and how
 /// rarely a thread that wakes up is delayed.
 const SCHEDULES: [(u64, u64); 4] = [(4, 0), (16, 0), (64, 0), (16, 64)];
@@ -86,7 +93,11 @@ struct State {
     machines: Vec<Machine>,
     network: Network,
     exits: UnboundedSender<Exit>,
-    is_cancelled: fn() -> bool,
+    session: Session,
+    /// The times of the remaining snapshots in ms, once the load has begun.
+    snapshot_times: Option<Vec<u64>>,
+    signals: Signals,
+    turns: u64,
     /// The time of the current turns, in ms.
     now: u64,
     /// The last stream end that squall has used.
@@ -102,7 +113,6 @@ struct State {
 
 struct Machine {
     name: String,
-    process: squall_layer::Machine,
     /// The frames for its next turn.
     inbox: Vec<Frame>,
     /// When it needs a turn even without input, in ms.
@@ -111,11 +121,11 @@ struct Machine {
     has_read_clock: bool,
     commands: BTreeMap<u32, Running>,
     last_command: u32,
-    /// Its real data directory.
-    dir: PathBuf,
-    mirror: Option<Mirror>,
     /// The file operation at which it has stopped, as it was asked to.
     stopped_after: Option<String>,
+    /// The first thread that the current stall has caught.
+    stalled: Option<String>,
+    power_losses: u64,
 }
 
 /// The name and the address of a machine, and whether its disk must be able to lose power.
@@ -140,38 +150,56 @@ impl Simulation {
         squall_layer::executable().map(drop).map_err(|why| format!("the system-call layer {why}"))
     }
 
+    /// Returns the best parent for the files of simulations. Restoring them is several times faster
+    /// in memory, unless that is scarce, forbids programs, or the user has set `TMPDIR`.
+    #[must_use]
+    pub fn temp_dir() -> PathBuf {
+        #[cfg(target_os = "linux")]
+        {
+            use nix::sys::statvfs::{FsFlags, statvfs};
+            const FREE_BYTES_MIN: u64 = 6 << 30;
+            let dir = squall_world::ProcessPool::temp_dir();
+            if let Ok(status) = statvfs(&dir)
+                && status.blocks_available() * status.fragment_size() >= FREE_BYTES_MIN
+                && !status.flags().contains(FsFlags::ST_NOEXEC)
+            {
+                return dir;
+            }
+        }
+        std::env::temp_dir()
+    }
+
     pub(crate) fn create(
         (identities, hosts): (Vec<Identity>, &str),
         SimulationConfig { seed, scratch_dir, is_cancelled, environment }: SimulationConfig,
         links: Links,
         exits: UnboundedSender<Exit>,
     ) -> io::Result<Rc<Self>> {
+        Self::check().map_err(io::Error::other)?;
         let files = TempDir::with_prefix_in("squall-", scratch_dir)?;
         let root = files.path().canonicalize()?;
         let schedule = Random::new(draw_key(seed, DOMAIN, u64::MAX, 0)).pick(&SCHEDULES).copied();
         let environment = environment.unwrap_or_else(Environment::inherit);
         let mut machines = Vec::new();
+        let mut configs = Vec::new();
         for (index, Identity { name, ip, can_lose_power }) in (0..).zip(&identities) {
-            let (dir, mut config) = (root.join(index.to_string()), Config::default());
-            fs::create_dir(&dir)?;
+            let mut config = Config::default();
             (config.index, config.seed) = (index, draw_key(seed, DOMAIN, index.into(), 0));
             (config.name, config.ip, config.hosts) = (name.clone(), ip.to_bits(), hosts.to_owned());
-            config.data_dir = dir.clone().into_os_string().into_vec();
-            config.temp_dir = root.join("tmp").into_os_string().into_vec();
             (config.preempt_one_in, config.stall_one_in) = schedule.unwrap_or_default();
             (config.stall_max_ms, config.reports_disk) = (STALL_MS_MAX, *can_lose_power);
             environment.configure(&mut config);
+            configs.push(config);
             machines.push(Machine {
                 name: name.clone(),
-                process: squall_layer::Machine::start()?,
-                inbox: vec![Frame::Configure { config }],
-                deadline: NEVER,
+                inbox: Vec::new(),
+                deadline: 0,
                 wall_offset: EPOCH_NS,
                 has_read_clock: false,
                 commands: BTreeMap::new(),
                 last_command: 0,
-                mirror: can_lose_power.then(|| Mirror::new(dir.clone())),
-                dir,
+                stalled: None,
+                power_losses: 0,
                 stopped_after: None,
             });
         }
@@ -181,7 +209,10 @@ impl Simulation {
             machines,
             network,
             exits,
-            is_cancelled,
+            session: Session::new(root, configs, environment.snapshots.clone(), is_cancelled),
+            snapshot_times: None,
+            signals: Signals::default(),
+            turns: 0,
             now: 0,
             last_end: 0,
             digest: 0,
@@ -228,6 +259,33 @@ impl Simulation {
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         self.has_input.notify_one();
         change(&mut self.state())
+    }
+
+    /// Takes the snapshot from which runs with the same boot start.
+    pub fn end_boot(&self) {
+        self.state().session.save();
+    }
+
+    /// Sets the moment from which the times of snapshots and signals count.
+    pub fn begin_load(&self) {
+        let state = &mut *self.state();
+        // A snapshot precedes everything that happens at its time.
+        let to_ms = |us: &u64| (state.now + us / 1_000).saturating_sub(1);
+        state.snapshot_times =
+            Some(state.environment.snapshot_times_us.iter().map(to_ms).collect());
+        state.signals.load_started_ms = state.now;
+    }
+
+    /// Returns the signals since the previous call. Only a run with a reseed has any.
+    #[must_use]
+    pub fn take_signals(&self) -> Vec<Signal> {
+        std::mem::take(&mut self.state().signals.list)
+    }
+
+    /// Returns the number of turns since the last reseed, which is a repeatable measure of work.
+    #[must_use]
+    pub fn turns(&self) -> u64 {
+        self.state.borrow().turns
     }
 
     /// Returns a hash of everything that the machines have sent, logged and waited for.
@@ -293,21 +351,28 @@ impl State {
         let (machine, mut turn) = (&mut self.machines[index], Turn::default());
         (turn.time, turn.wall_offset) = (self.now * TURN_NS, machine.wall_offset);
         turn.frames = std::mem::take(&mut machine.inbox);
-        let is_patient = &mut |waited| waited < TURN_TIME_MAX && !(self.is_cancelled)();
-        let reply = match machine.process.exchange_while(&turn, is_patient) {
-            Ok(reply) => reply,
-            Err(error) if error.kind() == io::ErrorKind::TimedOut => {
-                return self.fail(index, "blocked in a call to the real kernel");
-            }
-            Err(_) => return self.fail(index, "crashed the layer or was killed from outside"),
-        };
+        let Some(Reply::Turn(reply)) = self.execute(index, Request::Turn(turn)) else { return };
+        let machine = &mut self.machines[index];
         machine.deadline = if reply.time == NEVER { NEVER } else { reply.time.div_ceil(TURN_NS) };
         self.add_to_digest(index, &reply.time.to_le_bytes());
         reply.frames.into_iter().for_each(|frame| self.handle_frame(index, frame));
-        let mirror = self.machines[index].mirror.as_mut();
-        if mirror.is_some_and(|mirror| mirror.end_turn().is_none()) {
-            self.fail(index, "changed its data in a way that a power loss cannot follow");
+    }
+
+    /// Returns `None` if the simulation has failed.
+    fn execute(&mut self, index: usize, request: Request) -> Option<Reply> {
+        if self.failure.is_some() {
+            return None;
         }
+        if let Some(times) = &mut self.snapshot_times {
+            if times.extract_if(.., |time| *time <= self.now).count() > 0 {
+                self.session.save();
+            }
+            if times.is_empty() {
+                self.session.stop_recording();
+            }
+        }
+        self.turns += 1;
+        self.session.execute(index, request).map_err(|what| self.fail(index, &what)).ok()
     }
 
     fn handle_frame(&mut self, index: usize, frame: Frame) {
@@ -328,10 +393,17 @@ impl State {
             }
             Frame::Log { command, bytes } => {
                 machine.commands.get_mut(&command).into_iter().for_each(|it| it.log(&bytes));
+                self.signals.add_log(self.now, index, &bytes);
                 self.add_to_digest(index, &bytes);
             }
             Frame::Exited { command, status } => self.report_exit(index, command, status),
-            Frame::Disk { event } => machine.mirror.iter_mut().for_each(|it| it.apply(&event)),
+            Frame::CrashPoint { point, exposure } => {
+                self.signals.add(self.now, index, point, SignalKind::CrashPoint, exposure);
+            }
+            Frame::ClockSite { site } => {
+                self.signals.add(self.now, index, format!("{site:08x}"), SignalKind::ClockSite, 0);
+            }
+            Frame::Stalled { what } => drop(machine.stalled.get_or_insert(what)),
             Frame::Stopped { operation } => machine.stopped_after = Some(operation),
             Frame::ClockRead => machine.has_read_clock = true,
             Frame::Missing { feature } => drop(self.missing_features.insert(feature)),

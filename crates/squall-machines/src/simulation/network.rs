@@ -11,12 +11,15 @@ use std::time::Duration;
 use squall_kernel::{Frame, NEVER, Segment};
 use tokio::sync::mpsc::UnboundedSender;
 
+use super::variations::ActiveVariations;
 use crate::Links;
 
 /// Linux's shortest retransmission timeout.
 const TIMEOUT_MS_MIN: u64 = 200;
 /// Linux backs off further, which would only add to the time that a cluster needs to recover.
 const TIMEOUT_MS_MAX: u64 = 1_600;
+/// The parts of split writes delay a connection by at most this long. Later ones arrive together.
+const GAPS_MS_MAX: u64 = 20;
 /// The limit on the events that wait to be shown. Further ones are not.
 const EVENTS_MAX: usize = 64;
 
@@ -31,6 +34,7 @@ pub(super) struct Network {
     /// The machines that have lost power.
     pub(super) dark: BTreeSet<usize>,
     pub(super) events: Vec<Event>,
+    pub(super) variations: ActiveVariations,
 }
 
 /// A change to a connection between two nodes, as the node that opened it sees it.
@@ -84,8 +88,8 @@ const fn stall_notice(segment: &Segment) -> Option<Segment> {
 
 impl Network {
     pub(super) fn new(addresses: Vec<Ipv4Addr>, links: Links) -> Self {
-        let (routes, agenda, scheduled, dark, events) = Default::default();
-        Self { addresses, links, routes, agenda, scheduled, dark, events }
+        let (routes, agenda, scheduled, dark, events, variations) = Default::default();
+        Self { addresses, links, routes, agenda, scheduled, dark, events, variations }
     }
 
     fn schedule(&mut self, time: u64, item: Item) {
@@ -133,7 +137,13 @@ impl Network {
             self.routes.extend([(end, route(src, dest)), (end ^ 1, route(dest, src))]);
         }
         match (self.routes.get_mut(&end), segment) {
-            // What a machine without power has not got through is never retransmitted.
+            (Some(route), Segment::Gap) => {
+                // Checks and adapters are not under test.
+                let is_to_node = route.client.is_none() && route.dest + 1 < self.addresses.len();
+                route.last_arrival +=
+                    u64::from(is_to_node && route.last_arrival < time + GAPS_MS_MAX);
+            }
+            // A machine without power retransmits nothing.
             (Some(route), Segment::Vanish) if route.client.is_none() => {
                 route.held.clear();
                 let time = time.max(route.last_arrival);
@@ -170,7 +180,9 @@ impl Network {
             if fate.is_lost {
                 route.held.push_front(segment);
             } else {
-                route.last_arrival = route.last_arrival.max(time + milliseconds(fate.delay));
+                let jitter = if is_exposed { self.variations.draw_delay(end) } else { 0 };
+                let arrival = time + milliseconds(fate.delay) + jitter;
+                route.last_arrival = route.last_arrival.max(arrival);
                 self.schedule(route.last_arrival, Item::Segment(end, segment));
             }
         }
@@ -204,7 +216,8 @@ impl Network {
         let delays = [Some(fate.delay), fate.duplicate_delay.map(|more| fate.delay + more)];
         for delay in delays.into_iter().flatten().filter(|_| !fate.is_lost) {
             let datagram = Frame::Datagram { src, dest, bytes: bytes.clone() };
-            self.schedule(time + milliseconds(delay), Item::Frame(to, datagram));
+            let jitter = self.variations.draw_delay((from * self.addresses.len() + to) as u64);
+            self.schedule(time + milliseconds(delay) + jitter, Item::Frame(to, datagram));
         }
     }
 

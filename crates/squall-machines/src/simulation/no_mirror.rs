@@ -3,12 +3,19 @@
 use std::io;
 use std::path::PathBuf;
 
-use squall_kernel::{DiskEvent, Frame};
+use squall_kernel::{DiskEvent, Frame, Relocation};
 
+use crate::PowerLoss;
+
+#[derive(Clone)]
 pub(super) struct Mirror;
 
 impl Mirror {
     pub(super) fn new(_: PathBuf) -> Self {
+        Self
+    }
+
+    pub(super) fn relocated(&self, _: PathBuf, _: &Relocation) -> Self {
         Self
     }
 
@@ -26,7 +33,7 @@ impl Mirror {
 
     pub(super) const fn sync(&mut self) {}
 
-    pub(super) fn cut_power(&mut self, _: Option<u64>) -> io::Result<bool> {
+    pub(super) fn cut_power(&mut self, _: PowerLoss) -> io::Result<bool> {
         Err(io::ErrorKind::Unsupported.into())
     }
 }

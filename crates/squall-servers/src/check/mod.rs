@@ -30,6 +30,11 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const INITIAL_SETTLE_TIME: Duration = Duration::from_secs(10);
 /// A check whose output keeps changing may take this many times `init_timeout` to settle.
 const SETTLE_FACTOR_MAX: u32 = 10;
+/// In a hunt on simulated servers, an unsettled check backs off for this long. That exceeds the
+/// hour after which Celery redelivers a task, which is the longest common default.
+const BACKOFF_TIME_MAX: Duration = Duration::from_secs(70 * 60);
+/// Servers that are busy even when idle get only this many turns of that time.
+const BACKOFF_TURNS_MAX: u64 = 200_000;
 /// The number of bytes that are read from the end of the output.
 const OUTPUT_BYTES_MAX: u64 = 256 << 10;
 /// The number of lines that a finding quotes, and the maximum number of characters in each.
@@ -110,6 +115,9 @@ impl Connector {
         }
         let (begun, mut attempts) = (Instant::now(), 0);
         let (mut previous, mut changed_at) = (String::new(), begun);
+        let backs_off = !history.is_empty() && self.config.plan.boot().is_some();
+        let turns = || self.machines.simulation().filter(|_| backs_off).map(|it| it.turns());
+        let last_turn = turns().map(|turns| turns + BACKOFF_TURNS_MAX);
         loop {
             attempts += 1;
             let phase = if history.is_empty() { "before the load" } else { "after recovery" };
@@ -118,11 +126,17 @@ impl Connector {
             if output != previous {
                 (previous, changed_at) = (output.clone(), Instant::now());
             }
-            let has_time = changed_at.elapsed() < idle_limit && begun.elapsed() < total_limit;
+            let has_time = changed_at.elapsed() < idle_limit && begun.elapsed() < total_limit
+                || begun.elapsed() < BACKOFF_TIME_MAX && turns() < last_turn;
             if !matches!(failure, Some(Failure::Unsettled)) || !has_time || stop::is_requested() {
                 return (attempts, failure.map(|failure| (failure, output)));
             }
+            let delay = if backs_off { begun.elapsed() + RETRY_DELAY } else { RETRY_DELAY };
+            let due = (Instant::now() + delay).min(begun + BACKOFF_TIME_MAX);
             sleep(RETRY_DELAY).await;
+            while Instant::now() < due && turns() < last_turn && !stop::is_requested() {
+                sleep(RETRY_DELAY).await;
+            }
         }
     }
 

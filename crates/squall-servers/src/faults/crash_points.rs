@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::Value;
-use squall_machines::FileOperation;
+use squall_machines::{CrashPoint, FileOperation};
 use squall_node::Random;
 use squall_world::faults::Fault;
 
@@ -25,7 +25,7 @@ const OPERATIONS_MAX: u64 = 6;
 
 impl Nemesis {
     /// Starts the kill if the latest fault asks for one. Returns whether it does.
-    pub(super) fn kill_at_crash_point(&mut self, node: usize) -> bool {
+    pub(super) fn kill_at_crash_point(&mut self, node: usize, loses_power: bool) -> bool {
         let event =
             self.latest_fault.as_ref().filter(|it| it.fault().is_some_and(Fault::needs_file_hooks));
         // A server that has crashed by itself is not running any more.
@@ -38,14 +38,19 @@ impl Nemesis {
         let kind = OPERATIONS.iter().find(|it| Some(it.0) == name).unwrap_or(&OPERATIONS[0]).1;
         let most = if kind == FileOperation::Rename { 1 } else { OPERATIONS_MAX };
         let drawn = 1 + Random::new(self.damage_seed(event.id, node)).below(most);
-        let count = event.words.get("after").and_then(Value::as_u64).unwrap_or(drawn);
+        let count = event.words.get("after").and_then(Value::as_u64);
+        let point = match event.words.get("point").and_then(Value::as_str) {
+            Some(name) => CrashPoint::Named(count.unwrap_or(1), name.to_owned()),
+            None => CrashPoint::After(count.unwrap_or(drawn), kind),
+        };
+        let verb = if loses_power { "lost power" } else { "killed" };
         let (id, limit) = (event.id, Duration::from_micros(event.for_us / 100 * WAIT_PERCENT));
         let (logs, effects) = (Rc::clone(&self.logs), self.effects.clone());
         self.running[node] = None;
         self.connector.queues.push(node, async move {
-            let operation = simulation.kill_after(node, (count, kind), limit).await;
+            let operation = simulation.crash_at(node, point, limit, loses_power).await;
             effects.record(id, operation.is_some());
-            let text = operation.map_or("killed".to_owned(), |it| format!("killed after {it}"));
+            let text = operation.map_or(verb.to_owned(), |it| format!("{verb} after {it}"));
             logs.append_marker(node, &text);
             logs.add_line_to_trace(node, &format!("[squall] {text}"));
         });

@@ -112,8 +112,12 @@ impl LeaderTracker {
         let (plan, begun) = (&connector.config.plan, Instant::now());
         let events = plan.events.iter().filter(|event| plan.targets_leader(event));
         let limit = TIMEOUT_MIN.max(self.state().baseline_search_time * TIMEOUT_FACTOR);
+        let reseeds = plan.reseeds();
         for due in events.filter_map(|it| Some(begun + Duration::from_micros(it.at_us?))) {
-            sleep_until(due.checked_sub(limit + 2 * SEARCH_INTERVAL).unwrap_or(begun)).await;
+            let start = due.checked_sub(limit + 2 * SEARCH_INTERVAL).unwrap_or(begun);
+            // Runs that branch at a reseed must not differ before it.
+            let branches = reseeds.iter().map(|it| begun + Duration::from_micros(it.at_us));
+            sleep_until(branches.filter(|time| *time <= due).fold(start, Instant::max)).await;
             while Instant::now() < due {
                 self.find_leader(&connector, limit).await;
                 sleep(SEARCH_INTERVAL).await;

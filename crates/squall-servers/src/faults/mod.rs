@@ -2,8 +2,10 @@
 
 mod clocks;
 mod crash_points;
+mod disk_failures;
 pub(crate) mod leader;
 mod lost_responses;
+mod stalls;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +17,8 @@ use squall_node::draw_key;
 use squall_world::EventPlan;
 use squall_world::faults::{self, Fault};
 use squall_world::real::{
-    BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, TRUNCATE_FAULT,
+    BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, STALL_FAULT, STALL_SYNC_FAULT,
+    TRUNCATE_FAULT,
 };
 use tokio::time::timeout;
 
@@ -74,7 +77,10 @@ impl Nemesis {
     }
 
     /// Does the part of a fault that the World does not.
-    pub(crate) fn apply_fault_event(&mut self, event: EventPlan, begins: bool) {
+    pub(crate) fn apply_fault_event(&mut self, event: &EventPlan, begins: bool) {
+        if begins {
+            self.latest_fault = Some(event.clone());
+        }
         let names = event.words.get("nodes").and_then(Value::as_array).into_iter().flatten();
         let all = &self.connector.config.plan.nodes;
         let nodes: Vec<_> = names.filter_map(|it| all.iter().position(|name| it == name)).collect();
@@ -82,7 +88,7 @@ impl Nemesis {
             match (event.what.as_str(), begins) {
                 (BIT_FLIP_FAULT, false) => self.damage_disk(node, event.id, Damage::BitFlip),
                 (TRUNCATE_FAULT, false) => self.damage_disk(node, event.id, Damage::Truncation),
-                (COMMAND_FAULT, _) => self.run_command(node, &event, begins),
+                (COMMAND_FAULT, _) => self.run_command(node, event, begins),
                 (LOSE_RESPONSE_FAULT, _) => {
                     self.connector.lost_responses.set_active((node, event.id), begins);
                 }
@@ -91,18 +97,17 @@ impl Nemesis {
                     self.effects
                         .record(event.id, simulation.is_some_and(|it| it.reset_connections(node)));
                 }
-                (CLOCK_SKEW, true) => self.clocks.begin_skew(node, &event, &self.effects),
+                (STALL_FAULT | STALL_SYNC_FAULT, true) => self.begin_stall(node, event),
+                (STALL_FAULT | STALL_SYNC_FAULT, false) => self.end_stall(node, event.id),
+                (CLOCK_SKEW, true) => self.clocks.begin_skew(node, event, &self.effects),
                 (CLOCK_SKEW, false) => self.clocks.end_skew(node, event.id, &self.effects),
                 _ => {}
             }
         }
         // Kills and pauses are marked when they take effect.
         if !["kill", "pause"].contains(&event.what.as_str()) {
-            let (phase, words) = (if begins { "begins" } else { "ends" }, describe_fault(&event));
+            let (phase, words) = (if begins { "begins" } else { "ends" }, describe_fault(event));
             self.logs.append_marker_to_all(&format!("{} {phase}: {words}", event.what));
-        }
-        if begins {
-            self.latest_fault = Some(event);
         }
     }
 
@@ -116,8 +121,9 @@ impl Nemesis {
                 self.clocks.record_restart(node);
                 "restarted"
             }
+            Change::Kill { loses_power } if self.kill_at_crash_point(node, *loses_power) => return,
+            Change::Kill { .. } if self.fail_disk(node) => return,
             Change::Kill { loses_power: true } => return self.cut_power(node),
-            Change::Kill { .. } if self.kill_at_crash_point(node) => return,
             Change::Kill { .. } => {
                 self.running[node] = None;
                 "killed"

@@ -117,6 +117,7 @@ impl ClusterFile {
         "max_txn_length",
         "nemesis",
         "nemesis_interval",
+        "variations",
     ];
 
     /// Reads a cluster file. Its extension determines its format.

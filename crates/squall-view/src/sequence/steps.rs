@@ -198,13 +198,18 @@ fn is_crash(fault: &Fault) -> bool {
 }
 
 fn describe_fault(fault @ Fault { what, targets, settings, begin, end, .. }: &Fault) -> String {
-    let how = match (what.as_str(), settings["after"].as_u64()) {
-        ("kill-between-writes", Some(count)) => format!(" after file operation {count} of a step"),
-        ("kill-between-writes", None) => " after one of its next file operations".to_owned(),
-        ("torn-write", _) => " in the middle of a write".to_owned(),
-        _ if settings["power"] == true => " by a power loss".to_owned(),
-        _ => String::new(),
-    };
+    let power = if settings["power"] == true { " by a power loss" } else { "" };
+    let how =
+        match (what.as_str(), settings["after"].as_u64().filter(|_| settings["point"].is_null())) {
+            ("kill-between-writes", Some(count)) => {
+                format!(" after file operation {count} of a step")
+            }
+            ("kill-between-writes", None) => {
+                format!("{power} after one of its next file operations")
+            }
+            ("torn-write", _) => " in the middle of a write".to_owned(),
+            _ => power.to_owned(),
+        };
     match (is_crash(fault), end.map(|end| seconds(end.t))) {
         (true, Some(end)) if end == seconds(begin.t) => format!("restart {targets}{how}"),
         (true, Some(end)) => format!("kill {targets}{how} until {end}"),

@@ -10,6 +10,7 @@ use serde::de::value::MapDeserializer;
 use serde_json::Value;
 use squall_workload::operations::OperationSpec;
 use squall_world::Plan;
+use squall_world::variations::{Boot, Reseed};
 
 pub(crate) const FAILOVER_KNOB: &str = "failover_ms";
 pub(crate) const FILE_HOOKS_KNOB: &str = "file_hooks";
@@ -38,6 +39,8 @@ pub(crate) struct Knobs {
     pub(crate) vouched: bool,
     pub(crate) shim: bool,
     pub(crate) layer: bool,
+    /// Whether programs lose their unsynced writes when they are killed. It needs `layer`.
+    pub(crate) power: bool,
     pub(crate) race_detector: bool,
     /// Whether programs get the file hooks although no event needs them yet.
     pub(crate) file_hooks: bool,
@@ -70,6 +73,9 @@ pub(crate) struct Knobs {
     /// Whether a hunt generated the plan.
     pub(crate) hunt: bool,
 
+    boot: Option<Boot>,
+    reseeds: Vec<Reseed>,
+    old_keys: bool,
     warm_up_ms: Option<u32>,
     environment: IgnoredAny,
     recording: IgnoredAny,

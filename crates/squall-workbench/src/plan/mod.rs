@@ -5,6 +5,8 @@ pub(crate) mod generate;
 pub(crate) mod knobs;
 pub(crate) mod manual;
 pub mod nodes;
+#[doc(hidden)]
+pub mod server_faults;
 pub(crate) mod settings;
 pub(crate) mod validation;
 pub mod workloads;

@@ -81,6 +81,11 @@ pub enum NodeChoice {
 }
 
 impl Settings {
+    /// Returns whether every kill is a power loss, even for programs.
+    pub(crate) fn loses_power(&self) -> bool {
+        self.options.iter().any(|(name, _)| *name == super::server_faults::POWER)
+    }
+
     /// Selects the default schedule: faults of varying length, separated by calm periods.
     pub const NO_FAULT_INTERVAL: u64 = 0;
 

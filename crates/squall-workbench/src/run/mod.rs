@@ -8,6 +8,7 @@ pub(crate) mod difference;
 pub(crate) mod errors;
 pub(crate) mod history;
 pub(crate) mod overload;
+pub(crate) mod power;
 pub(crate) mod programs;
 pub(crate) mod runner;
 pub(crate) mod sandbox;

@@ -13,6 +13,7 @@ use squall_world::{
 };
 
 use super::builder::WorldBuilder;
+use super::power::add_disk;
 use super::shim::{self, LaunchMode};
 use super::tee_log::TeeLog;
 use crate::plan::RunError;
@@ -117,6 +118,7 @@ pub(crate) fn add_program_nodes(
         let log = log.map_err(|error| RunError::Environment(error.to_string()))?;
         let place = build.next_host_identity(at);
         let actor = place.actor;
+        let data = spec.data.clone();
         let mut host = process_context.processes.create_host(spec, place, log);
         if let Some(inputs) = process_context.inputs {
             let file = File::create(inputs.join(format!("{name}.jsonl")));
@@ -129,7 +131,7 @@ pub(crate) fn add_program_nodes(
         if let Some(resource) = &process_context.kept {
             host = host.with_keep_alive(Arc::clone(resource));
         }
-        build.world.assign_host(actor, Box::new(host));
+        build.world.assign_host(actor, add_disk(Box::new(host), plan, actor, &data)?);
     }
     Ok(build.world)
 }
@@ -145,7 +147,9 @@ pub(crate) fn add_pooled_nodes(
         match process_spec_with_env(plan, name, data, &[])? {
             Some(spec) => {
                 let place = build.next_host_identity(at);
-                build.world.assign_host(place.actor, pool.create_host(spec, &place));
+                let data = spec.data.clone();
+                let host = add_disk(pool.create_host(spec, &place), plan, place.actor, &data)?;
+                build.world.assign_host(place.actor, host);
             }
             None => build.add_built_in_node(at)?,
         }
@@ -185,6 +189,10 @@ fn process_spec_with_env(
     let mut spec =
         shim::prepare_launch_with(spec, LaunchMode::from_plan(plan), has_hooks, &plan.nodes)?;
     shim::layer::select_generator(&mut spec, plan);
+    if knobs.power && LaunchMode::from_plan(plan) != LaunchMode::Layer {
+        return Err(RunError::Plan("the knob power needs the knobs shim and layer".to_owned()));
+    }
+    spec.env.extend(knobs.power.then(|| ("SQUALL_POWER".into(), "1".into())));
     Ok(Some(spec))
 }
 

@@ -4,4 +4,5 @@ pub mod hunt;
 pub(crate) mod minimize;
 pub(crate) mod needed_messages;
 pub(crate) mod pool;
+pub mod servers;
 pub(crate) mod sweep;

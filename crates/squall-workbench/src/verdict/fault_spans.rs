@@ -14,10 +14,9 @@ use squall_world::{
 };
 
 use crate::plan::knobs::Knobs;
+use crate::plan::server_faults::KILL_BETWEEN_WRITES;
+pub use crate::plan::server_faults::POWER;
 use crate::run::clients::Timeouts;
-
-/// For real servers, the name of a kill with power loss, which they have as a separate fault.
-pub const POWER: &str = "power";
 
 /// Returns the periods in which faults were in force.
 ///
@@ -128,10 +127,16 @@ fn startup_span(plan: &Plan, begin_ns: u64, end_ns: u64) -> FaultSpan {
 /// Returns the name by which the user asked for a fault.
 #[must_use]
 pub fn fault_name(plan: &Plan, event: &EventPlan) -> String {
-    let param = |name: &str| event.words.get(name).filter(|_| plan.has_servers());
+    let param = |name: &str| {
+        event.words.get(name).filter(|_| plan.has_servers() || plan.knobs.contains_key(POWER))
+    };
     let name = match param("name").and_then(serde_json::Value::as_str) {
         Some(command) => command,
-        None if event.what == "kill" && param("power") == Some(&true.into()) => POWER,
+        None if ["kill", KILL_BETWEEN_WRITES].contains(&&*event.what)
+            && param("power") == Some(&true.into()) =>
+        {
+            POWER
+        }
         None => &event.what,
     };
     if plan.targets_leader(event) { format!("{name}-leader") } else { name.to_owned() }

@@ -1,8 +1,8 @@
 //! `kill`: kills nodes instantly, with or without power loss, and restarts them when the event
 //! ends.
 //!
-//! Only built-in nodes can lose power. A process's files are held by the operating system, which
-//! keeps running, so a kill never loses its unsynced writes.
+//! Only a node whose host has a disk can lose power. Otherwise its files are held by the operating
+//! system, which keeps running, so a kill never loses its unsynced writes.
 //!
 //! A node that exited on its own stays down, unless the event has `"revives":true`. In that case it
 //! is restarted with the others when the event ends.

@@ -6,7 +6,8 @@ use serde_json::Value;
 use super::torn_write::TORN_WRITE;
 use super::{ActorLookup, Fault, FaultAction, Skew, resolve_actors};
 use crate::real::{
-    BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, TRUNCATE_FAULT,
+    BIT_FLIP_FAULT, COMMAND_FAULT, DISK_ERROR_FAULT, DISK_FULL_FAULT, LOSE_RESPONSE_FAULT,
+    RESET_FAULT, STALL_FAULT, STALL_POINTS, STALL_SYNC_FAULT, TRUNCATE_FAULT,
 };
 
 pub(super) const BIT_FLIP: Fault = Fault {
@@ -51,6 +52,52 @@ pub(super) const RESET: Fault = Fault {
     ops: ("start-reset", "stop-reset"),
     kind: |_| RESET_FAULT.to_owned(),
     ..LOSE_RESPONSE
+};
+
+pub(super) const STALL: Fault = Fault {
+    name: STALL_FAULT,
+    help: "stalls one thread or process of a simulated server, while the others run",
+    ops: ("start-stall", "stop-stall"),
+    ended: "stall-ended",
+    words: &["kind", "nodes", "point", "site", "after", "process"],
+    load: |words, of| match (&words["point"], &words["after"]) {
+        (point, _) if !point.is_null() && STALL_POINTS.iter().all(|known| point != known) => {
+            Err(format!("\"point\" must be one of {}, not {point}", STALL_POINTS.join(", ")))
+        }
+        (_, after) if !after.is_null() && !after.is_u64() => {
+            Err(format!("\"after\" must be a number of points, not {after}"))
+        }
+        _ if !words["site"].is_null()
+            && words["site"].as_str().is_none_or(|it| u32::from_str_radix(it, 16).is_err()) =>
+        {
+            Err(format!("\"site\" must be a string of eight hex digits, not {}", words["site"]))
+        }
+        _ => (LOSE_RESPONSE.load)(words, of),
+    },
+    kind: |_| STALL_FAULT.to_owned(),
+    ..LOSE_RESPONSE
+};
+
+pub(super) const STALL_SYNC: Fault = Fault {
+    name: STALL_SYNC_FAULT,
+    help: "keeps the syncs of a simulated server from completing",
+    words: &["kind", "nodes"],
+    kind: |_| STALL_SYNC_FAULT.to_owned(),
+    ..STALL
+};
+
+pub(super) const DISK_ERROR: Fault = Fault {
+    name: DISK_ERROR_FAULT,
+    help: "fails some writes and syncs of a simulated server with EIO, and then reboots it",
+    kind: |_| DISK_ERROR_FAULT.to_owned(),
+    ..CORRUPTION_DEFAULTS
+};
+
+pub(super) const DISK_FULL: Fault = Fault {
+    name: DISK_FULL_FAULT,
+    help: "fills the disk of a simulated server, and then restarts it with free space",
+    kind: |_| DISK_FULL_FAULT.to_owned(),
+    ..CORRUPTION_DEFAULTS
 };
 
 const CORRUPTION_DEFAULTS: Fault = Fault {

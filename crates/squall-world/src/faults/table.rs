@@ -33,6 +33,10 @@ pub enum Family {
     LostResponse,
     /// The connections between servers are reset.
     Reset,
+    /// Some threads of a server stop, while the others run.
+    Stall,
+    /// Calls on a server's files fail, and it is then restarted.
+    DiskFailure,
 }
 
 /// The nodes on which a hunt injects a fault by default. A hunt lists its faults in this order.
@@ -105,10 +109,14 @@ const TABLE: &[Row] = {
         (servers::TRUNCATE, Family::Corruption, Request, Nodes),
         (servers::LOSE_RESPONSE, Family::LostResponse, Request, Nodes),
         (servers::RESET, Family::Reset, Request, Nodes),
+        (servers::STALL, Family::Stall, Request, Nodes),
+        (servers::STALL_SYNC, Family::Stall, Request, Nodes),
+        (servers::DISK_ERROR, Family::DiskFailure, Request, Nodes),
+        (servers::DISK_FULL, Family::DiskFailure, Request, Nodes),
         (servers::COMMAND, Family::Command, Request, Nodes),
     ]
 };
-const SERVER_ONLY_COUNT: usize = 5;
+const SERVER_ONLY_COUNT: usize = 9;
 
 /// Every kind of fault that can be simulated.
 pub const FAULTS: &[Fault] = &{

@@ -20,7 +20,7 @@ pub(super) const TORN_WRITE: Fault = Fault {
 pub(super) const KILL_BETWEEN_WRITES: Fault = Fault {
     name: "kill-between-writes",
     help: "kills a program between two file operations, and restarts it",
-    words: &["kind", "nodes", "power", "revives", "waits", "after", "operation"],
+    words: &["kind", "nodes", "power", "revives", "waits", "after", "operation", "point"],
     draw: |random, nodes| {
         // Replacing a file atomically takes three operations, and a step may do that twice.
         let after = random.pick(&[1, 1, 2, 2, 3, 3, 4, 4, 5, 6]).copied();

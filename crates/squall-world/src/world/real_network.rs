@@ -3,7 +3,10 @@
 use super::{End, PlannedFault, RecordKind, World};
 use crate::faults::FaultAction;
 use crate::node_id;
-use crate::real::{Advance, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, RealNetwork};
+use crate::real::{
+    Advance, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, RealNetwork, STALL_FAULT,
+    STALL_SYNC_FAULT,
+};
 
 impl World {
     /// Declares the nodes to be real servers on this network.
@@ -54,7 +57,8 @@ impl World {
 
     /// Returns whether a fault is in force although its act does nothing.
     pub(super) fn is_applied_elsewhere(&self, fault: usize) -> bool {
-        [COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT].contains(&&*self.plan.events[fault].what)
+        [COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, STALL_FAULT, STALL_SYNC_FAULT]
+            .contains(&&*self.plan.events[fault].what)
     }
 
     /// Starts a fault on the real network. Returns `false` if the fault does not apply to one.

@@ -8,6 +8,8 @@ mod faults;
 mod files;
 mod hosted;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod hunts;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 mod nemesis;
 mod own_checks;

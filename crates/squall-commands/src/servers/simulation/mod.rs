@@ -1,24 +1,29 @@
 //! Runs the servers of a cluster file in virtual time, and finds out whether that is possible.
 
 mod environment;
+mod executor;
 mod project;
 mod recording;
 mod secrets;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use squall_servers::SimulatedServers;
+use squall_servers::{SimulatedServers, Simulation, Snapshots};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_terminal::stop;
 use squall_terminal::suggestions::unknown_name_message;
-use squall_workbench::{CheckedRun, RunVerdict, WorkerPool, WorldBuilder, check_plan, check_run};
+use squall_workbench::{Job, RunVerdict, WorkerPool, WorldBuilder, check_plan};
+use squall_world::variations::Signal;
 use squall_world::{Bounds, ClockKind, Guard, Plan, ProcessPool, Report};
 use tempfile::TempDir;
 
 pub(crate) use self::environment::{ENVIRONMENT_KNOB, RecordedEnvironment};
+pub(crate) use self::executor::Simulator;
+use self::executor::run_and_check;
 pub(crate) use self::project::Project;
 pub(crate) use self::recording::{RECORDING_KNOB, Recording};
 use super::Cluster;
@@ -35,15 +40,50 @@ pub(crate) struct Scratch {
     _guard: Guard,
 }
 
+#[derive(Default)]
+struct RunOptions<'a> {
+    trace: Option<Box<dyn Write>>,
+    logs: Option<&'a Path>,
+    call_log: Option<(String, PathBuf)>,
+    snapshots: Option<Snapshots>,
+    branch_times_us: &'a [u64],
+}
+
+struct EndedRun {
+    report: Report,
+    files: Vec<(PathBuf, bool)>,
+    signals: Vec<Signal>,
+    cost: u64,
+}
+
 impl Scratch {
     /// Returns the directory that is in use, or else a new one.
     pub(crate) fn shared() -> Result<Arc<Self>, Failure> {
+        Self::get_or_create(|_| spawn_cleanup_guard())
+    }
+
+    /// Like [`Scratch::shared`], for a program other than squall, whose guard is a shell.
+    pub(crate) fn shared_outside_squall() -> Result<Arc<Self>, Failure> {
+        Self::get_or_create(|dir| {
+            let mut shell = Command::new("/bin/sh");
+            // The servers may write for a moment after this process has died.
+            shell
+                .args(["-c", r#"cat; rm -rf -- "$0"; sleep 1; rm -rf -- "$0""#])
+                .arg(std::path::absolute(dir)?);
+            Guard::spawn(shell)
+        })
+    }
+
+    fn get_or_create(
+        spawn_guard: fn(&Path) -> std::io::Result<Guard>,
+    ) -> Result<Arc<Self>, Failure> {
         static CURRENT: Mutex<Weak<Scratch>> = Mutex::new(Weak::new());
         let mut current = CURRENT.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(scratch) = current.upgrade() {
             return Ok(scratch);
         }
-        let (dir, mut guard) = (TempDir::with_prefix("squall-")?, spawn_cleanup_guard()?);
+        let dir = TempDir::with_prefix_in("squall-", Simulation::temp_dir())?;
+        let mut guard = spawn_guard(dir.path())?;
         guard.register_dir(dir.path());
         let scratch = Arc::new(Self { dir, _guard: guard });
         *current = Arc::downgrade(&scratch);
@@ -61,7 +101,8 @@ pub(crate) fn run(
     trace: Option<Box<dyn Write>>,
     logs: Option<&Path>,
 ) -> Result<(Report, Vec<(PathBuf, bool)>), Failure> {
-    run_with_call_log(plan, trace, logs, None)
+    let ended = run_with(plan, RunOptions { trace, logs, ..RunOptions::default() })?;
+    Ok((ended.report, ended.files))
 }
 
 /// Runs a plan without saving it, and writes a node's system calls to a file in `store`. That works
@@ -78,22 +119,21 @@ pub(crate) fn log_system_calls(plan: Plan, node: &str, store: &Path) -> Result<(
     let path = store.join(format!("{node}-syscalls.log"));
     std::fs::create_dir_all(store).and_then(|()| std::fs::write(&path, ""))?;
     print_stderr(&format!("squall: writing the system calls of {node} to {}", path.display()));
-    run_with_call_log(&mut Arc::new(plan), None, None, Some((node.to_owned(), path))).ok();
+    let options = RunOptions { call_log: Some((node.to_owned(), path)), ..RunOptions::default() };
+    run_with(&mut Arc::new(plan), options).ok();
     Ok(())
 }
 
-fn run_with_call_log(
-    plan: &mut Arc<Plan>,
-    trace: Option<Box<dyn Write>>,
-    logs: Option<&Path>,
-    call_log: Option<(String, PathBuf)>,
-) -> Result<(Report, Vec<(PathBuf, bool)>), Failure> {
+fn run_with(plan: &mut Arc<Plan>, options: RunOptions<'_>) -> Result<EndedRun, Failure> {
+    let RunOptions { trace, logs, call_log, snapshots, branch_times_us } = options;
     let (workload, scratch) = (check_plan(plan)?, Scratch::shared()?);
     let unsaved = TempDir::new_in(&scratch.dir)?;
     let mut recorded = RecordedEnvironment::of(plan)?;
     let mut environment = recorded.apply(&Project::of(plan));
     environment.reports_files = logs.is_some();
     environment.call_log = call_log;
+    environment.snapshots = snapshots;
+    environment.snapshot_times_us = branch_times_us.to_vec();
     let knobs = &mut Arc::make_mut(plan).knobs;
     knobs.insert(ENVIRONMENT_KNOB.to_owned(), serde_json::json!(recorded));
     knobs.remove(RECORDING_KNOB);
@@ -110,17 +150,11 @@ fn run_with_call_log(
     let mut report = world.run();
     servers.record_fault_targets(Arc::make_mut(plan));
     let history = |report: &Report| squall_workbench::format_client_history(plan, report);
+    let signals = servers.take_signals();
+    let cost = servers.turns();
     let mut files = servers.finish(&mut report, history)?;
     files.retain(|(path, _)| !path.starts_with(&logs));
-    Ok((report, files))
-}
-
-/// Runs a plan without saving it, and checks the run.
-pub(crate) fn run_and_check(plan: Plan) -> Result<(Arc<Plan>, CheckedRun), Failure> {
-    let mut plan = Arc::new(plan);
-    let (report, _) = run(&mut plan, None, None)?;
-    let checked = check_run(&plan, report);
-    Ok((plan, checked))
+    Ok(EndedRun { report, files, signals, cost })
 }
 
 /// Makes a short run without faults twice. Returns the reason if it shows that the servers cannot
@@ -128,16 +162,32 @@ pub(crate) fn run_and_check(plan: Plan) -> Result<(Arc<Plan>, CheckedRun), Failu
 ///
 /// Also finds out when the servers begin to accept writes. A real run cannot probe for that without
 /// changing their data.
-pub(crate) fn find_obstacle(cluster: &Cluster, mut plan: Plan) -> Option<String> {
+pub(crate) fn find_obstacle(cluster: &Cluster, plan: Plan) -> Option<String> {
+    find_obstacle_with(cluster, plan, None)
+}
+
+fn find_obstacle_with(
+    cluster: &Cluster,
+    mut plan: Plan,
+    simulator: Option<&Simulator<'_>>,
+) -> Option<String> {
     plan.events.clear();
     plan.knobs.remove(squall_world::real::LEADER_FAULTS_KNOB);
     (plan.phases.main_ms, plan.phases.recovery_ms) = (plan.phases.main_ms.min(TRIAL_MS), 0);
-    let mut runs = Vec::new();
-    let pool = WorkerPool::new(0..2, 2, stop::flag());
-    if let Err(failure) = pool.run(|_| run_and_check(plan.clone()), |(_, run)| runs.push(run)) {
-        return (!stop::is_requested()).then(|| failure.into_text());
-    }
-    let [first, second] = &runs[..] else { return None };
+    let runs = match simulator {
+        Some(simulator) => simulator.make_trial_runs(&plan),
+        None => {
+            let mut runs = Vec::new();
+            let run = |_: &Job<'_>| run_and_check(plan.clone(), RunOptions::default());
+            WorkerPool::new(0..2, 2, stop::flag()).run(run, |it| runs.push(it)).map(|()| runs)
+        }
+    };
+    let runs = match runs {
+        _ if stop::is_requested() => return None,
+        Ok(runs) => runs,
+        Err(failure) => return Some(failure.into_text()),
+    };
+    let first = &runs.first()?.checked;
     if first.word == RunVerdict::NodeError
         && let Some((crash, _)) = first.findings.iter().find(|(it, _)| it.code == "SQ06")
     {
@@ -150,7 +200,7 @@ pub(crate) fn find_obstacle(cluster: &Cluster, mut plan: Plan) -> Option<String>
         // Under other seeds, the servers may need somewhat longer.
         cluster.warm_up_ms.get_or_init(|| (first.last.0 / 1_000_000 + delay_ms) * 5 / 4);
     }
-    (first.hash != second.hash && !stop::is_requested()).then(|| DIVERGENCE_REASON.to_owned())
+    runs.iter().any(|run| run.checked.hash != first.hash).then(|| DIVERGENCE_REASON.to_owned())
 }
 
 /// Returns the error for `--clock virtual`, given why a simulated run has failed.

@@ -301,7 +301,9 @@ fn generate_event(
 /// cannot be discarded.
 fn downgrade_power_loss(settings: &Settings, event: &mut EventPlan) {
     let loses_power = event.words.get("power") == Some(&json!(true));
-    if loses_power && !target_nodes(&event.words).any(|name| is_built_in(settings, name)) {
+    if settings.loses_power() {
+        event.words.entry("power").and_modify(|power| *power = json!(true));
+    } else if loses_power && !target_nodes(&event.words).any(|name| is_built_in(settings, name)) {
         event.words.insert("power".to_owned(), json!(false));
     }
 }

@@ -1,6 +1,7 @@
 //! The phases of a run, from `init` to the last operation.
 
 use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, to_json_string};
+use squall_world::faults::{Family, Fault};
 use squall_world::{Finding, Output, Outputs, Phase as Told};
 
 use super::final_retries::RetryDecision;
@@ -158,7 +159,9 @@ impl Clients {
     pub(super) fn worker_turn(&self, worker: usize, slot: u64) -> Turn {
         // Some kills of a server wait for a write, after the World counts it as down.
         let awaits_write = || {
-            let has_crash_points = || self.plan.faults().any(|fault| fault.needs_file_hooks());
+            let is_delayed =
+                |it: &Fault| it.needs_file_hooks() || it.family() == Family::DiskFailure;
+            let has_crash_points = || self.plan.faults().any(is_delayed);
             self.knobs.cluster.as_ref().is_some_and(|cluster| cluster.power || has_crash_points())
         };
         let is_down = self.down_nodes.contains(&self.target_node(worker)) && !awaits_write();

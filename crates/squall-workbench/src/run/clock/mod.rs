@@ -99,7 +99,9 @@ impl ClockChoice {
         settings: &Settings,
         purpose: RunPurpose,
     ) -> Result<Self, RunError> {
-        if preference == ClockPreference::Wall {
+        if settings.loses_power() && settings.has_program() {
+            return Self::for_power_loss(preference, settings, purpose);
+        } else if preference == ClockPreference::Wall {
             return Ok(Self::default());
         } else if !settings.has_program() {
             return Self::for_built_in(settings, purpose);
@@ -144,6 +146,21 @@ impl ClockChoice {
             uses_layer: false,
             policy,
         }
+    }
+
+    /// Selects the layer, because only it sees the syncs of a program.
+    fn for_power_loss(
+        preference: ClockPreference,
+        settings: &Settings,
+        purpose: RunPurpose,
+    ) -> Result<Self, RunError> {
+        let policy = ClockPolicy { purpose, may_add_shims: false, forbids_real_time: true };
+        let result = match squall_layer::executable() {
+            _ if preference == ClockPreference::Wall => Err("remove --clock wall".to_owned()),
+            Err(why) => Err(format!("the layer {why}")),
+            Ok(_) => Self::new(Clock::Virtual, policy).confirm_shims(settings, true)?,
+        };
+        result.map_err(|why| RunError::Node(format!("power needs the system-call layer: {why}")))
     }
 
     /// Selects virtual time for built-in nodes. Faults target their leaders, if any. Their other

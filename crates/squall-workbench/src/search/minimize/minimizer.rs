@@ -12,6 +12,7 @@ use super::violation::ViolationKind;
 use super::{MinimizeError, MinimizeOptions, MinimizedPlan, OperationCounts};
 use crate::plan::RunError;
 use crate::run::runner::Runner;
+use crate::search::servers::{Executor, ServerRun};
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
 
 /// Maximum events of a candidate, as a multiple of the original's. A candidate that needs more, for
@@ -20,12 +21,19 @@ const EVENTS_FACTOR_MAX: u64 = 4;
 /// Minimum number of runs of the original size that must fit in the budget.
 const RUNS_MIN: u64 = 8;
 
+/// Runs the candidates.
+#[derive(Clone, Copy)]
+enum Subject<'a> {
+    Nodes(&'a Runner),
+    Servers(&'a dyn Executor),
+}
+
 /// The state of a search: the smallest plan so far and the candidates already tried.
 pub(super) struct Minimizer<'a> {
     violation: ViolationKind,
     options: MinimizeOptions,
     stop: &'a AtomicBool,
-    runner: &'a Runner,
+    subject: Subject<'a>,
     best: Arc<Plan>,
     /// The result of the best plan's run.
     best_run: CheckedRun,
@@ -64,7 +72,7 @@ impl<'a> Minimizer<'a> {
             violation,
             options,
             stop,
-            runner,
+            subject: Subject::Nodes(runner),
             best: Arc::clone(plan),
             best_run,
             results_by_digest: SortedMap::from([(plan.digest(), true)]),
@@ -74,6 +82,54 @@ impl<'a> Minimizer<'a> {
             has_hit_limit: false,
             time_limit: time,
         })
+    }
+
+    /// Starts a search from a run on servers, which is too expensive to repeat.
+    pub(super) fn on_servers(
+        executor: &'a dyn Executor,
+        found: ServerRun,
+        violation: ViolationKind,
+        time_limit: Option<Duration>,
+        stop: &'a AtomicBool,
+    ) -> Self {
+        Self {
+            violation,
+            options: MinimizeOptions::BRIEF,
+            stop,
+            subject: Subject::Servers(executor),
+            results_by_digest: SortedMap::from([(found.plan.digest(), true)]),
+            best: found.plan,
+            best_run: found.checked,
+            events_max: 0,
+            runs: 1,
+            events: 0,
+            has_hit_limit: false,
+            time_limit: time_limit.map(|limit| (now(), limit)),
+        }
+    }
+
+    /// Returns the smallest run, and whether a limit was reached.
+    pub(super) fn into_server_run(self) -> (ServerRun, bool) {
+        (ServerRun::new(self.best, self.best_run), self.has_hit_limit)
+    }
+
+    /// Like [`run_and_check`]. A run on servers completes its plan, and its events do not count.
+    fn run(&self, plan: &mut Arc<Plan>, events_max: u64) -> Option<(CheckedRun, u64)> {
+        match self.subject {
+            Subject::Nodes(runner) => run_and_check(runner, plan, events_max).ok(),
+            Subject::Servers(executor) => {
+                // Other candidates share this run only as far as it follows the best plan.
+                let shared = self.best.events.iter().zip(&plan.events).take_while(|(a, b)| a == b);
+                let events = self.best.events.iter().take(shared.count() + 1);
+                let is_shared = |at_us: &u64| {
+                    *at_us < plan.phases.main_ms * 1_000 && plan.reseeds() == self.best.reseeds()
+                };
+                let times: Vec<_> = events.filter_map(|it| it.at_us).filter(is_shared).collect();
+                let run = executor.run(Plan::clone(plan), &times).ok()?;
+                *plan = run.plan;
+                (!self.stop.load(Ordering::Relaxed)).then_some((run.checked, 0))
+            }
+        }
     }
 
     /// Returns the smallest plan so far.
@@ -105,16 +161,17 @@ impl<'a> Minimizer<'a> {
             self.has_hit_limit = true;
             return false;
         }
-        let plan = Arc::new(plan);
+        let mut plan = Arc::new(plan);
         let events_max = self.events_max.min(self.options.events_max - self.events);
-        let ended = run_and_check(self.runner, &plan, events_max);
+        let ended = self.run(&mut plan, events_max);
         self.runs += 1;
         // A change can make the plan invalid.
-        let Ok((checked, events)) = ended else { return false };
+        let Some((checked, events)) = ended else { return false };
         self.events += events;
         let is_broken = events <= events_max && self.violation.occurs_in(&checked);
         self.results_by_digest.insert(digest, is_broken);
         if is_broken {
+            self.results_by_digest.insert(plan.digest(), true);
             (self.best, self.best_run) = (plan, checked);
         }
         is_broken
@@ -130,9 +187,8 @@ impl<'a> Minimizer<'a> {
     /// Runs the smallest plan again to see its random parts, unless the budget is used up.
     pub(super) fn observe_best(&mut self) -> Option<ExplicitParts> {
         let bounds = Bounds { events_max: self.events_max, ..Bounds::WORKBENCH };
-        (!self.should_stop())
-            .then(|| self.runner.run(&self.best, bounds, ExplicitParts::observe))?
-            .ok()
+        let Subject::Nodes(runner) = self.subject else { return None };
+        (!self.should_stop()).then(|| runner.run(&self.best, bounds, ExplicitParts::observe))?.ok()
     }
 
     /// Runs `pass`, and undoes its changes unless `is_better` accepts the result.
@@ -141,10 +197,10 @@ impl<'a> Minimizer<'a> {
         pass: impl FnOnce(&mut Self),
         is_better: impl Fn(&Plan) -> bool,
     ) {
-        let before = Arc::clone(&self.best);
+        let mut before = Arc::clone(&self.best);
         pass(self);
         if !is_better(&self.best)
-            && let Ok((run, _)) = run_and_check(self.runner, &before, self.events_max)
+            && let Some((run, _)) = self.run(&mut before, self.events_max)
         {
             (self.best, self.best_run) = (before, run);
         }

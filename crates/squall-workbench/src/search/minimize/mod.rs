@@ -10,6 +10,7 @@ mod advice;
 mod explicit;
 mod minimizer;
 mod passes;
+mod servers;
 mod violation;
 
 use std::fmt;
@@ -22,6 +23,7 @@ use squall_node::Launcher;
 use squall_world::{ClockKind, EventPlan, Plan};
 
 use self::minimizer::Minimizer;
+pub(crate) use self::servers::shrink_on_servers;
 pub(crate) use self::violation::ViolationKind;
 use crate::plan::RunError;
 use crate::plan::knobs::has_program;

@@ -119,7 +119,10 @@ fn run_to_fixpoint(trials: &mut Minimizer<'_>, pass: impl Fn(&mut Minimizer<'_>)
 
 /// Removes as many items as possible: all at once, then halves, quarters and so on, down to single
 /// items. `is_enough` returns whether the remaining items still cause the violation.
-fn minimize_list<T: Clone>(mut items: Vec<T>, mut is_enough: impl FnMut(&[T]) -> bool) -> Vec<T> {
+pub(super) fn minimize_list<T: Clone>(
+    mut items: Vec<T>,
+    mut is_enough: impl FnMut(&[T]) -> bool,
+) -> Vec<T> {
     if items.is_empty() || is_enough(&[]) {
         return Vec::new();
     }
@@ -142,7 +145,7 @@ fn minimize_list<T: Clone>(mut items: Vec<T>, mut is_enough: impl FnMut(&[T]) ->
     }
 }
 
-fn minimize_events(trials: &mut Minimizer<'_>) {
+pub(super) fn minimize_events(trials: &mut Minimizer<'_>) {
     let all = trials.best_plan().events.clone();
     minimize_list(all, |rest| trials.try_change(|plan| plan.events = rest.to_vec()));
 }
@@ -257,7 +260,7 @@ fn restrict_to_slots(ops: &mut OpsPlan, slots: &[u64]) {
 }
 
 /// Reduces the targets and severity of each fault, which makes the run easier to follow.
-fn minimize_fault_targets(trials: &mut Minimizer<'_>) {
+pub(super) fn minimize_fault_targets(trials: &mut Minimizer<'_>) {
     for at in 0..trials.best_plan().events.len() {
         let param = |trials: &Minimizer<'_>, name: &str| {
             trials.best_plan().events[at].words.get(name).cloned()

@@ -198,6 +198,8 @@ pub fn explain_idle_fault(plan: &Plan, event: &EventPlan) -> &'static str {
     match (diagnose_idle_fault(plan, event), event.fault().map(Fault::family)) {
         (Some((why, _)), _) => why,
         (None, Some(Family::LostResponse)) => "it discarded no response",
+        (None, Some(Family::Stall)) => "no thread reached such a point",
+        (None, Some(Family::DiskFailure)) => "no call on a file failed",
         (None, Some(Family::Reset)) => "it found no connection",
         _ if event.fault().is_some_and(Fault::needs_file_hooks) => "no such file operation came",
         (None, Some(Family::Crash | Family::Pause)) => "it affected no node",
@@ -216,6 +218,7 @@ fn diagnose_idle_fault(plan: &Plan, event: &EventPlan) -> Option<(&'static str, 
         _ if plan.targets_leader(event) => {
             ("it did not affect a leader", "check the leader setting, or run longer")
         }
+        _ if fault.needs_file_hooks() => return None,
         _ if fault_name(plan, event) == POWER => ("the servers wrote nothing to {dir}", store),
         _ if fault.tears_writes() => ("the servers did not write to {dir} at the time", store),
         Family::Corruption => ("there was no data in {dir}", store),

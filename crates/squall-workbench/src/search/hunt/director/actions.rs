@@ -11,6 +11,7 @@ use super::super::script::{Action, Link};
 use super::{FinishedRun, Message, MessageState, RunController};
 use crate::plan::generate::trigger_on_write;
 use crate::plan::manual::{ASKS, FINISH_KNOB, ManualRequest};
+use crate::plan::server_faults::POWER;
 use crate::plan::workloads::has_final_phase;
 
 /// The length of a fault that lasts until the director ends it, in µs.
@@ -70,7 +71,7 @@ impl RunController<'_> {
         if let Some((node, fault)) = stop {
             let mut words = json!({ "kind": "one", "nodes": [self.plan().nodes[node]] });
             if fault == "kill" {
-                words["power"] = false.into();
+                words["power"] = self.plan().knobs.contains_key(POWER).into();
             }
             self.stop = Some(self.add_fault(fault, words, EventPlan::at(at_us, OPEN_ENDED_US)));
         }
@@ -80,6 +81,7 @@ impl RunController<'_> {
     pub(in super::super) fn restart(&mut self, node: usize, loses_power: bool) {
         let Some(at_us) = self.record_action(Action::Restart { node, loses_power }) else { return };
         let name = &self.plan().nodes[node];
+        let loses_power = loses_power || self.plan().knobs.contains_key(POWER);
         let words = json!({ "kind": "one", "nodes": [name], "power": loses_power });
         self.add_fault("kill", words, EventPlan::at(at_us, 1));
         self.reserve_microsecond();

@@ -1,21 +1,32 @@
 //! The faults of real servers: their names, and the plan events that they stand for.
 
 use serde_json::{Map, Value, json};
+use squall_collections::sort;
 use squall_node::Random;
-use squall_servers::ClusterFile;
 use squall_terminal::exit::Failure;
 use squall_terminal::suggestions::unknown_name_message;
-use squall_workbench::POWER;
 use squall_world::faults::{self, Family, Fault, OnServers};
-use squall_world::real::{COMMAND_FAULT, LEADER_FAULTS_KNOB, RESET_FAULT};
+use squall_world::real::{
+    COMMAND_FAULT, DISK_ERROR_FAULT, DISK_FULL_FAULT, LEADER_FAULTS_KNOB, RESET_FAULT, STALL_FAULT,
+    STALL_SYNC_FAULT,
+};
 use squall_world::{EventPlan, Plan};
 
-pub(super) const TORN_WRITE: &str = "torn-write";
-pub(super) const KILL_BETWEEN_WRITES: &str = "kill-between-writes";
+/// For real servers, the name of a kill with power loss, which they have as a separate fault.
+pub const POWER: &str = "power";
+pub const TORN_WRITE: &str = "torn-write";
+pub const KILL_BETWEEN_WRITES: &str = "kill-between-writes";
 /// The faults that only servers in virtual time have.
-pub(super) const SIMULATED_FAULTS: [&str; 2] = [KILL_BETWEEN_WRITES, RESET_FAULT];
+pub const SIMULATED_FAULTS: [&str; 6] = [
+    KILL_BETWEEN_WRITES,
+    RESET_FAULT,
+    STALL_FAULT,
+    STALL_SYNC_FAULT,
+    DISK_ERROR_FAULT,
+    DISK_FULL_FAULT,
+];
 /// The suffix of a fault that is aimed at the current leader.
-pub(super) const LEADER_SUFFIX: &str = "-leader";
+pub const LEADER_SUFFIX: &str = "-leader";
 
 /// The faults for `--nemesis` that are aimed at the leader.
 const LEADER_FAULTS: [&str; 4] =
@@ -24,42 +35,41 @@ const LEADER_FAULTS: [&str; 4] =
 /// The faults that a file defines, each with whether it restarts its node, and whether it removes
 /// it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CustomFaults(Vec<(String, bool, bool)>);
+pub struct CustomFaults(Vec<(String, bool, bool)>);
 
 impl CustomFaults {
-    pub(super) fn from_cluster_file(file: &ClusterFile) -> Result<Self, Failure> {
-        let is_reserved = |name: &str| {
-            faults::find(name).is_some() || name == POWER || name.ends_with(LEADER_SUFFIX)
-        };
-        let entries = file.settings.get("commands").and_then(|it| it.table().ok());
-        if let Some(entry) = entries.into_iter().flatten().find(|it| is_reserved(&it.key)) {
-            let error =
-                entry.error(format!("the name {} is reserved for a built-in fault", entry.key));
-            return Err(Failure::data(file.format_error(&error)));
-        }
-        Ok(Self(
-            file.fault_commands()
-                .map(|(name, restarts, removes)| (name.to_owned(), restarts, removes))
-                .collect(),
-        ))
+    pub fn add(&mut self, name: &str, restarts: bool, removes: bool) {
+        self.0.push((name.to_owned(), restarts, removes));
+    }
+
+    /// Returns whether a name is that of a built-in fault.
+    pub fn is_reserved(name: &str) -> bool {
+        // Released versions allowed these names, so a file's definition takes precedence.
+        let is_recent = matches!(family(name), Family::Stall | Family::DiskFailure);
+        faults::find(name).is_some() && !is_recent || name == POWER || name.ends_with(LEADER_SUFFIX)
+    }
+
+    pub fn defines(&self, name: &str) -> bool {
+        self.0.iter().any(|(command, ..)| command == name)
     }
 
     /// Returns the names of all faults for these servers, including the built-in ones.
-    pub(super) fn all_names(&self) -> Vec<&str> {
+    pub fn all_names(&self) -> Vec<&str> {
         let is_named =
             |it: &&Fault| it.on_servers() != OnServers::Unsupported && it.name != COMMAND_FAULT;
         let built_in = faults::all().filter(is_named).map(|fault| fault.name);
+        let built_in = built_in.filter(|name| !self.defines(name));
         built_in.chain([POWER]).chain(self.0.iter().map(|(name, ..)| name.as_str())).collect()
     }
 
     /// Returns whether a node may never recover from a fault, which must then spare a majority.
-    pub(super) fn is_permanent(&self, name: &str) -> bool {
+    pub(crate) fn is_permanent(&self, name: &str) -> bool {
         is_corruption_fault(name)
             || self.0.iter().any(|(command, _, removes)| command == name && *removes)
     }
 
     /// Parses the value of `--nemesis`.
-    pub(super) fn parse(&self, list: &str) -> Result<Vec<String>, Failure> {
+    pub fn parse(&self, list: &str) -> Result<Vec<String>, Failure> {
         let known = [&self.all_names()[..], &LEADER_FAULTS].concat();
         let mut names: Vec<String> = Vec::new();
         for name in list.split(',').map(str::trim).filter(|name| !["", "none"].contains(name)) {
@@ -77,7 +87,7 @@ impl CustomFaults {
     }
 
     /// Returns an event, without its times, for a fault that needs no parameters but its targets.
-    pub(super) fn build_event(&self, name: &str, nodes: &[String], all: &[String]) -> EventPlan {
+    pub fn build_event(&self, name: &str, nodes: &[String], all: &[String]) -> EventPlan {
         let others: Vec<_> = all.iter().filter(|node| !nodes.contains(node)).collect();
         let command = self.0.iter().find(|(command, ..)| command == name);
         let (what, mut words) = match (name, command) {
@@ -111,7 +121,7 @@ impl CustomFaults {
     }
 
     /// Completes the events that [`find_generator`] has drawn for the faults in `names`.
-    pub(super) fn fill_in_events(&self, plan: &mut Plan, names: &[String]) {
+    pub fn fill_in_events(&self, plan: &mut Plan, names: &[String]) {
         let has = |name: &str| names.iter().any(|fault| fault == name);
         // If both are requested, power losses and plain kills alternate.
         for (nth, kill) in plan.events.iter_mut().filter(|it| it.what == "kill").enumerate() {
@@ -140,28 +150,37 @@ impl CustomFaults {
     }
 }
 
+/// Replaces the events of a plan. Each comes with whether it is aimed at the leader.
+pub fn with_events(mut plan: Plan, mut events: Vec<(EventPlan, bool)>) -> Plan {
+    sort::by_key(&mut events, |(event, _)| event.at_us);
+    (1..).zip(&mut events).for_each(|(id, (event, _))| event.id = id);
+    let aimed = events.iter().filter(|(_, is_aimed)| *is_aimed).map(|(event, _)| event.id);
+    set_leader_faults(&mut plan, &aimed.collect::<Vec<_>>());
+    Plan { events: events.into_iter().map(|(event, _)| event).collect(), ..plan }
+}
+
 /// Marks the events with these ids as aimed at the leader.
-pub(super) fn set_leader_faults(plan: &mut Plan, ids: &[u64]) {
+pub(crate) fn set_leader_faults(plan: &mut Plan, ids: &[u64]) {
     plan.knobs.remove(LEADER_FAULTS_KNOB);
     plan.knobs.extend((!ids.is_empty()).then(|| (LEADER_FAULTS_KNOB.to_owned(), Value::from(ids))));
 }
 
 /// Returns the family of the fault with this name, which is not aimed at the leader.
-pub(super) fn family(name: &str) -> Family {
+pub fn family(name: &str) -> Family {
     faults::find(if name == POWER { "kill" } else { name }).map_or(Family::Command, Fault::family)
 }
 
-pub(super) fn on_servers(name: &str) -> OnServers {
+pub fn on_servers(name: &str) -> OnServers {
     faults::find(name).map_or(OnServers::Nodes, Fault::on_servers)
 }
 
-pub(super) fn is_corruption_fault(name: &str) -> bool {
+pub fn is_corruption_fault(name: &str) -> bool {
     family(name) == Family::Corruption
 }
 
 /// Returns the nodes whose files a random schedule may corrupt. They stay a minority for the whole
 /// run, because they may never start again.
-pub(super) fn corruptible_nodes(plan: &Plan) -> Vec<String> {
+pub(crate) fn corruptible_nodes(plan: &Plan) -> Vec<String> {
     let mut nodes = plan.nodes.clone();
     Random::new(plan.seed).shuffle(&mut nodes);
     nodes.truncate(nodes.len().saturating_sub(1) / 2);
@@ -176,7 +195,7 @@ fn has_one_target(name: &str) -> bool {
 }
 
 /// Returns the fault that draws random events for a name. See [`CustomFaults::fill_in_events`].
-pub(super) fn find_generator(name: &str) -> Option<&'static Fault> {
+pub fn find_generator(name: &str) -> Option<&'static Fault> {
     let name = if name == POWER { "kill" } else { name };
     faults::find(name).or_else(|| {
         // The generator needs a static value. There are only a few of these in a process.

@@ -9,16 +9,15 @@ use squall_node::Random;
 use squall_world::faults::Family;
 use squall_world::{EventPlan, OpsPlan, Plan};
 
-use super::Cluster;
-use super::faults::{self, KILL_BETWEEN_WRITES, LEADER_SUFFIX};
-use super::schedule::Schedule;
+use super::ServerHunt;
+use crate::plan::server_faults::{self as faults, KILL_BETWEEN_WRITES, LEADER_SUFFIX, with_events};
 
 /// The file operations after which a node is killed. Recovery code for renames is tested least.
 const OPERATIONS: [&str; 4] = ["rename", "rename", "name", "any"];
 /// Flips raise the request rate by one of these factors, so that logs are compacted sooner.
 const RATE_FACTORS: [u64; 2] = [2, 4];
 
-impl Cluster {
+impl ServerHunt {
     /// Returns a plan with a flip, or the same plan if the hunt lacks the faults or the nodes.
     pub(super) fn flip_majority(&self, mut plan: Plan) -> Plan {
         let is_crash = |name: &&String| {
@@ -51,10 +50,10 @@ impl Cluster {
         kill.words.extend(waits.then(|| ("operation".to_owned(), json!(random.pick(&OPERATIONS)))));
         let events =
             [event("partition", behind, [5, 55]), kill, event("partition", ahead, [54, 90])];
-        let factor = random.pick(&RATE_FACTORS).copied().filter(|_| self.is_rate_free).unwrap_or(1);
-        let schedule = Schedule::from_events(events.map(|event| (event, false)).into());
+        let factor =
+            random.pick(&RATE_FACTORS).copied().filter(|_| !self.has_fixed_rate).unwrap_or(1);
         plan.ops.gap_max_ns /= factor;
         plan.ops.to = OpsPlan::SLOTS_MAX.min(plan.ops.to * factor);
-        schedule.apply_to(plan)
+        with_events(plan, events.map(|event| (event, false)).into())
     }
 }

@@ -1,0 +1,118 @@
+//! Runs the plans of a hunt from snapshots, as far as the servers allow that.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use squall_servers::Snapshots;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::print_stderr;
+use squall_terminal::stop;
+use squall_workbench::check_run;
+use squall_workbench::server_hunt::{Executor, ServerRun};
+use squall_world::Plan;
+
+use super::{RunOptions, Scratch, find_obstacle_with, run_with};
+use crate::test::TestRequest;
+
+/// If this variable is set, every run is repeated without snapshots, and the two are compared.
+const VERIFY_VARIABLE: &str = "SQUALL_VERIFY_SNAPSHOTS";
+/// Servers that take longer than this to boot make their second trial run only from a snapshot.
+const SLOW_BOOT: Duration = Duration::from_secs(3);
+
+pub(crate) struct Simulator<'r> {
+    request: &'r TestRequest,
+    pub(crate) snapshots: Snapshots,
+    _scratch: Arc<Scratch>,
+}
+
+impl<'r> Simulator<'r> {
+    pub(crate) fn new(request: &'r TestRequest) -> Result<Self, Failure> {
+        let scratch = Scratch::shared()?;
+        let snapshots = Snapshots::new(scratch.dir.path().to_owned());
+        Ok(Self { request, snapshots, _scratch: scratch })
+    }
+
+    /// Like [`find_obstacle`](super::find_obstacle), but also tests the snapshots.
+    pub(crate) fn find_obstacle(&self, plan: Plan) -> Option<String> {
+        find_obstacle_with(self.request.cluster.as_ref()?, plan, Some(self))
+    }
+
+    /// Takes and tests the first snapshot. Returns the runs that have booted the servers.
+    pub(super) fn make_trial_runs(&self, plan: &Plan) -> Result<Vec<ServerRun>, Failure> {
+        let begun = Instant::now();
+        let mut runs = vec![self.run(plan.clone(), &[])?];
+        let is_slow = begun.elapsed() > SLOW_BOOT;
+        // A program may create a directory or a cache the first time that it runs on a computer.
+        if self.snapshots.enable() {
+            runs.push(self.run(plan.clone(), &[])?);
+            if self.snapshots.obstacle().is_some() && runs[0].checked.hash == runs[1].checked.hash {
+                return Ok(runs);
+            }
+            runs.remove(0);
+        }
+        self.verify_branch(plan.clone(), runs[0].checked.hash);
+        if !is_slow || self.snapshots.branches() == 0 || self.snapshots.obstacle().is_some() {
+            runs.push(run_and_check(plan.clone(), RunOptions::default())?);
+        }
+        Ok(runs)
+    }
+
+    fn compare_with_boot(&self, plan: Plan, branch: &ServerRun) {
+        if std::env::var_os(VERIFY_VARIABLE).is_some() && self.snapshots.branches() > 0 {
+            let hash = branch.checked.hash;
+            let booted = run_and_check(plan, RunOptions::default());
+            let is_same = booted.is_ok_and(|run| run.checked.hash == hash);
+            let result = if is_same { "is the same" } else { "DIFFERS" };
+            print_stderr(&format!("squall: run {hash:016x} {result} without snapshots"));
+        }
+    }
+
+    /// Disables the snapshots unless a plan that has run before has the same hash from one.
+    fn verify_branch(&self, plan: Plan, hash: u64) {
+        if plan.boot().is_none() || self.snapshots.obstacle().is_some() {
+            return;
+        }
+        let is_same = self.run(plan, &[]).is_ok_and(|run| run.checked.hash == hash);
+        let reason = match (is_same, self.snapshots.branches()) {
+            _ if stop::is_requested() => return,
+            (false, _) => "a run from a snapshot differed from the same run without one",
+            (true, 0) => "the client sends different bytes in each run",
+            (true, _) => return,
+        };
+        self.snapshots.disable(reason.to_owned());
+    }
+}
+
+/// Runs a plan without saving it, and checks the run.
+pub(super) fn run_and_check(plan: Plan, options: RunOptions<'_>) -> Result<ServerRun, Failure> {
+    let mut plan = Arc::new(plan);
+    let ended = run_with(&mut plan, options)?;
+    let checked = check_run(&plan, ended.report);
+    let mut run = ServerRun::new(plan, checked);
+    run.signals = ended.signals;
+    run.cost = ended.cost;
+    Ok(run)
+}
+
+impl Executor for Simulator<'_> {
+    fn plan(&self, seed: u64) -> Plan {
+        self.request.generate_plan(seed)
+    }
+
+    fn run(&self, plan: Plan, branch_times_us: &[u64]) -> Result<ServerRun, Failure> {
+        if plan.boot().is_some() && self.snapshots.obstacle().is_none() {
+            let snapshots = Some(self.snapshots.clone());
+            let options = RunOptions { snapshots, branch_times_us, ..RunOptions::default() };
+            let result = run_and_check(plan.clone(), options);
+            // A snapshot that cannot be restored disables the others, and costs only this attempt.
+            if result.is_ok() || self.snapshots.obstacle().is_none() {
+                return result.inspect(|run| self.compare_with_boot(plan, run));
+            }
+        }
+        run_and_check(plan, RunOptions::default())
+    }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
+}

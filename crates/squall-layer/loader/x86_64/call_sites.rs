@@ -1,0 +1,42 @@
+//! Identifies the place from which a program reads a clock, by following its frame pointers.
+
+use core::arch::global_asm;
+
+use super::super::vdso;
+use super::{read_memory, to_words};
+
+/// The number of return addresses in a call site. The first few belong to the language's library.
+const DEPTH: u64 = 5;
+/// A larger frame is taken as a sign that the program has no frame pointers.
+const FRAME_BYTES_MAX: u64 = 64 << 10;
+
+// These pass the caller's frame pointer as a third argument.
+global_asm!(
+    ".globl enter_clock_gettime, enter_gettimeofday",
+    "enter_clock_gettime: mov rdx, rbp; jmp {clock_gettime}",
+    "enter_gettimeofday: mov rdx, rbp; jmp {gettimeofday}",
+    clock_gettime = sym vdso::clock_gettime,
+    gettimeofday = sym vdso::gettimeofday,
+);
+
+unsafe extern "C" {
+    pub(crate) fn enter_clock_gettime();
+    pub(crate) fn enter_gettimeofday();
+}
+
+/// Returns a hash of the innermost return addresses, if at least two frames look valid.
+pub(crate) fn call_site(mut frame: u64) -> Option<u32> {
+    let mut hash = 0_u64;
+    let mut depth = 0;
+    let mut bytes = [0; 16];
+    while depth < DEPTH && frame > FRAME_BYTES_MAX && read_memory(frame, &mut bytes) {
+        let [outer, return_address] = to_words(&bytes);
+        if outer <= frame || outer - frame > FRAME_BYTES_MAX {
+            break;
+        }
+        hash = (hash ^ hash >> 29 ^ return_address).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        frame = outer;
+        depth += 1;
+    }
+    (depth >= 2).then_some((hash >> 32) as u32)
+}

@@ -1,0 +1,121 @@
+//! The real processes and files behind the simulated machines of a run.
+//!
+//! They change only through [`LiveMachine::execute`], whose requests and replies contain no real
+//! path or inode number. So the same requests always lead to the same state, which is what
+//! `snapshots/` relies on.
+
+use std::os::unix::ffi::OsStringExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, io};
+
+use squall_kernel::{Config, Frame, Turn};
+
+use super::mirror::Mirror;
+use crate::{Damage, PowerLoss, damage};
+
+/// The real time after which a turn is given up on. It is long, so that a busy computer is not.
+const TURN_TIME_MAX: Duration = Duration::from_secs(300);
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Request {
+    Turn(Turn),
+    /// Makes everything on the disk durable.
+    Sync,
+    /// Discards unsynced changes. The machine's processes must have been killed.
+    RollBack(PowerLoss),
+    Corrupt(Damage, u64),
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Reply {
+    Turn(Turn),
+    Synced,
+    RolledBack { had_writes: bool },
+    Corrupted { description: Option<String> },
+}
+
+pub(super) struct LiveMachine {
+    pub(super) process: squall_layer::Machine,
+    /// Its real data directory.
+    pub(super) dir: PathBuf,
+    pub(super) mirror: Option<Mirror>,
+    /// Whether a power loss has replaced its files since its last turn.
+    pub(super) has_new_inodes: bool,
+}
+
+pub(super) fn data_dir(root: &Path, index: usize) -> PathBuf {
+    root.join(index.to_string())
+}
+
+impl LiveMachine {
+    /// Starts a machine whose private files are below `root`.
+    pub(super) fn start(root: &Path, mut config: Config) -> io::Result<Self> {
+        let dir = data_dir(root, config.index as usize);
+        fs::create_dir(&dir)?;
+        config.data_dir = dir.clone().into_os_string().into_vec();
+        config.temp_dir = root.join("tmp").into_os_string().into_vec();
+        let mirror = config.reports_disk.then(|| Mirror::new(dir.clone()));
+        let mut process = squall_layer::Machine::start()?;
+        let mut turn = Turn::default();
+        turn.frames.push(Frame::Configure { config });
+        process.exchange(&turn)?;
+        Ok(Self { process, dir, mirror, has_new_inodes: false })
+    }
+
+    /// # Errors
+    /// Describes why the machine cannot continue. The text follows its name.
+    pub(super) fn execute(
+        &mut self,
+        request: &Request,
+        is_cancelled: fn() -> bool,
+    ) -> Result<Reply, String> {
+        Ok(match (request, &mut self.mirror) {
+            (Request::Turn(turn), _) => Reply::Turn(self.exchange(turn, is_cancelled)?),
+            (Request::Sync, mirror) => {
+                if let Some(mirror) = mirror {
+                    mirror.sync();
+                }
+                Reply::Synced
+            }
+            (Request::RollBack(_), None) => Reply::RolledBack { had_writes: false },
+            (Request::RollBack(loss), Some(mirror)) => {
+                self.has_new_inodes = true;
+                let failed = |error| format!("has data that could not be rolled back: {error}");
+                Reply::RolledBack { had_writes: mirror.cut_power(*loss).map_err(failed)? }
+            }
+            (Request::Corrupt(damage, seed), mirror) => {
+                let description = damage::apply(&self.dir, *damage, *seed, false).ok().flatten();
+                if let Some(mirror) = mirror {
+                    mirror.reload_all();
+                }
+                Reply::Corrupted { description }
+            }
+        })
+    }
+
+    fn exchange(&mut self, turn: &Turn, is_cancelled: fn() -> bool) -> Result<Turn, &'static str> {
+        if let Some(mirror) = &self.mirror
+            && std::mem::take(&mut self.has_new_inodes)
+        {
+            let mut turn = turn.clone();
+            turn.frames.extend(mirror.restore_inodes());
+            return self.exchange(&turn, is_cancelled);
+        }
+        let keeps_waiting = &mut |waited| waited < TURN_TIME_MAX && !is_cancelled();
+        let reply = self.process.exchange_while(turn, keeps_waiting);
+        let mut reply = reply.map_err(|error| match error.kind() {
+            io::ErrorKind::TimedOut => "blocked in a call to the real kernel",
+            _ => "crashed the layer or was killed from outside",
+        })?;
+        if let Some(mirror) = &mut self.mirror {
+            reply.frames.retain(|frame| {
+                let Frame::Disk { event } = frame else { return true };
+                mirror.apply(event);
+                false
+            });
+            mirror.end_turn().ok_or("changed its data in a way that a power loss cannot follow")?;
+        }
+        Ok(reply)
+    }
+}

@@ -1,0 +1,293 @@
+//! Chooses the plans of a hunt in virtual time, given the results of its earlier rounds.
+//!
+//! It returns to the crash points and clock readings that earlier runs have reached. Log lines are
+//! only counted, because branching at new ones finds no more bugs than random episodes do.
+
+use std::sync::Arc;
+
+use serde_json::json;
+use squall_collections::SortedMap;
+use squall_node::{Random, draw_key, hash_text};
+use squall_workload::operations::OLD_KEYS_KNOB;
+use squall_world::Plan;
+use squall_world::real::{STALL_FAULT, WARM_UP_KNOB};
+use squall_world::variations::SignalKind::{ClockSite, CrashPoint, LogLine};
+use squall_world::variations::{BOOT_KNOB, Boot, RESEEDS_KNOB, Signal, SignalKind};
+
+use super::episode::{Episode, MS};
+use super::load::requests_before;
+use super::shapes::restarts;
+use super::{Executor, ServerHunt, ServerRun};
+use crate::plan::manual::ManualActions;
+use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER};
+use crate::verdict::results::RunVerdict;
+
+const DOMAIN: u64 = 0x6578_706c_6f72_6501;
+/// The servers boot with another seed after this many runs.
+const RUNS_PER_BOOT: u64 = 128;
+/// Workers without a port, and replicas, get this long to start. A short run would miss them.
+const SETTLE_MS: u64 = 6_000;
+/// Each block of this many runs has every kind of run.
+pub(super) const BLOCK_RUNS: u64 = 8;
+/// The number of operation slots in every plan. A plan is extended only while half of them are
+/// left.
+const SLOTS: u64 = 3_000;
+/// Longer chains would cost more to check and to shrink than they gain.
+const EPISODES_MAX: usize = 4;
+/// Long outages may cost this much, plus one part in [`OUTAGE_ONE_IN`] of all work.
+const OUTAGE_ALLOWANCE: u64 = 30_000;
+const OUTAGE_ONE_IN: u64 = 5;
+/// The limits on distinct signals, and on the log lines among them. Further ones are ignored.
+const SIGNALS_MAX: usize = 4_096;
+const LOG_LINES_MAX: u64 = 2_000;
+
+/// The distinct behaviors that a hunt has seen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Coverage {
+    /// The number of log lines that differ in more than their numbers.
+    pub log_lines: u64,
+    /// The number of pairs of consecutive file operations.
+    pub crash_points: u64,
+    /// The number of those at which a run has crashed a node.
+    pub tried_crash_points: u64,
+}
+
+pub(super) struct Candidate {
+    pub(super) plan: Plan,
+    pub(super) branch_times_us: Vec<u64>,
+    is_outage: bool,
+    is_new_crash_point: bool,
+}
+
+pub(super) struct Explorer<'h> {
+    hunt: &'h ServerHunt,
+    executor: &'h dyn Executor,
+    /// The signals by the hashes of their texts.
+    signals: SortedMap<u64, SeenSignal>,
+    /// The runs of the current boot that can be extended.
+    parents: Vec<Arc<Plan>>,
+    runs: u64,
+    total_cost: u64,
+    outage_cost: u64,
+    /// The lowest cost of a simulated second in any run.
+    idle_cost: Option<u64>,
+    pub(super) coverage: Coverage,
+}
+
+struct SeenSignal {
+    /// Its earliest occurrence since the last try, which is the cheapest to return to.
+    signal: Signal,
+    /// The plan of that run, if it can be extended there.
+    plan: Option<Arc<Plan>>,
+    is_used: bool,
+    /// The number of restarts before that occurrence, which are expensive to repeat.
+    restarts: u64,
+    runs: u64,
+    tries: u64,
+}
+
+impl Candidate {
+    fn new(plan: Plan, branch_time_us: Option<u64>) -> Self {
+        let branch_times_us = branch_time_us.into_iter().collect();
+        Self { plan, branch_times_us, is_outage: false, is_new_crash_point: false }
+    }
+}
+
+fn can_extend(plan: &Plan, at_us: u64) -> bool {
+    let loads = ManualActions::from_plan(plan).unwrap_or_default().loads;
+    at_us <= plan.phases.main_ms * MS
+        && plan.reseeds().len() < EPISODES_MAX
+        && requests_before(&loads, at_us) < SLOTS / 2
+}
+
+impl ServerHunt {
+    /// Returns a plan without faults or episodes, for a run with this number.
+    pub fn empty_plan(&self, executor: &dyn Executor, number: u64) -> Plan {
+        let mut plan = executor.plan(self.seed_of_run(number));
+        plan.events.clear();
+        if self.has_fixed_length && self.variations.is_empty() {
+            return plan;
+        }
+        let mut boot = Boot::default();
+        boot.seed = draw_key(self.seed, DOMAIN, number / RUNS_PER_BOOT, 0) >> 32;
+        boot.awaits_leader = self.finds_leader && plan.nodes.len() > 1 && !self.faults.is_empty();
+        plan.knobs.insert(BOOT_KNOB.to_owned(), json!(boot));
+        let warm_up_ms = plan.number_knob(WARM_UP_KNOB).unwrap_or(0) + SETTLE_MS;
+        plan.knobs.insert(WARM_UP_KNOB.to_owned(), warm_up_ms.into());
+        plan.ops.to = SLOTS;
+        if self.has_operations && plan.seed.is_multiple_of(3) {
+            plan.knobs.insert(OLD_KEYS_KNOB.to_owned(), true.into());
+        }
+        plan
+    }
+}
+
+impl<'h> Explorer<'h> {
+    pub(super) fn new(hunt: &'h ServerHunt, executor: &'h dyn Executor) -> Self {
+        Self {
+            hunt,
+            executor,
+            signals: SortedMap::new(),
+            parents: Vec::new(),
+            runs: 0,
+            total_cost: 0,
+            outage_cost: 0,
+            idle_cost: None,
+            coverage: Coverage::default(),
+        }
+    }
+
+    pub(super) fn candidate(&mut self, number: u64) -> Candidate {
+        let seed = draw_key(self.hunt.seed, DOMAIN, number, 1);
+        let empty = self.hunt.empty_plan(self.executor, number);
+        if self.hunt.has_fixed_length {
+            return self.fixed_length_candidate(number, &empty, seed);
+        } else if number.is_multiple_of(RUNS_PER_BOOT) {
+            self.parents.clear();
+            self.signals.values_mut().for_each(|seen| seen.plan = None);
+        }
+        let opening = usize::try_from(number).ok().and_then(|it| it.checked_sub(1));
+        let opening = opening.and_then(|index| self.hunt.faults.get(index));
+        let slot = number % BLOCK_RUNS;
+        let is_heavy = number % (3 * BLOCK_RUNS) == 2 * BLOCK_RUNS + 6;
+        let branch = match slot {
+            _ if opening.is_some() => None,
+            0 => self.branch_at(CrashPoint, u64::MAX, seed),
+            2 => self.branch_at(ClockSite, u64::MAX, seed),
+            4 => self.branch_at(CrashPoint, 2, seed).or_else(|| self.branch_at(ClockSite, 2, seed)),
+            5 => self.branch_at(ClockSite, 2, seed).or_else(|| self.branch_at(CrashPoint, 1, seed)),
+            6 if !is_heavy => self.branch_at(CrashPoint, 1, seed),
+            _ => None,
+        };
+        let extends = opening.is_none() && (3..6).contains(&slot);
+        if let Some(branch) = branch.or_else(|| extends.then(|| self.extend(number, seed))?) {
+            return branch;
+        }
+        let may_be_outage =
+            opening.is_none() && (slot == 7 || slot == 1 && number < 4 * BLOCK_RUNS);
+        if may_be_outage && let Some(outage) = self.outage(empty.clone(), seed) {
+            return outage;
+        }
+        let mut episode = Episode::new(self.hunt, empty, 0, seed);
+        match opening {
+            _ if number == 0 => episode.opening_burst(),
+            Some(name) => episode.opening_fault(name),
+            None if is_heavy => episode.absence_under_load(),
+            None => episode.any_shape(),
+        }
+        Candidate::new(episode.finish(), None)
+    }
+
+    /// Returns a run with long faults, if its expected cost fits into their budget.
+    fn outage(&mut self, empty: Plan, seed: u64) -> Option<Candidate> {
+        let is_first = self.outage_cost == 0;
+        let mut episode = Episode::new(self.hunt, empty, 0, seed);
+        episode.outages(is_first)?;
+        let plan = episode.finish();
+        let cost = 1 + self.idle_cost.unwrap_or(0) * plan.phases.main_ms / 1_000;
+        let fits = self.outage_cost + cost <= OUTAGE_ALLOWANCE + self.total_cost / OUTAGE_ONE_IN;
+        (is_first || fits).then(|| {
+            self.outage_cost += cost;
+            Candidate { is_outage: true, ..Candidate::new(plan, None) }
+        })
+    }
+
+    fn fixed_length_candidate(&self, number: u64, empty: &Plan, seed: u64) -> Candidate {
+        let mut plan = self.hunt.full_length_plan(self.executor, number);
+        if let Some(boot) = empty.boot() {
+            let reseed = self.hunt.draw_reseed(0, &mut Random::new(seed));
+            plan.knobs.insert(BOOT_KNOB.to_owned(), json!(boot));
+            plan.knobs.insert(WARM_UP_KNOB.to_owned(), json!(empty.number_knob(WARM_UP_KNOB)));
+            plan.knobs.insert(RESEEDS_KNOB.to_owned(), json!([reseed]));
+        }
+        Candidate::new(plan, None)
+    }
+
+    /// Continues an earlier run. Two blocks share a parent, so that its snapshot pays off.
+    fn extend(&self, number: u64, seed: u64) -> Option<Candidate> {
+        let family = draw_key(self.hunt.seed, DOMAIN, number / (2 * BLOCK_RUNS), 2);
+        let parent = Random::new(family).pick(&self.parents)?;
+        let start_us = parent.phases.main_ms * MS;
+        let mut episode = Episode::new(self.hunt, Plan::clone(parent), start_us, seed);
+        episode.any_shape();
+        Some(Candidate::new(episode.finish(), Some(start_us)))
+    }
+
+    /// Branches at the signal of a kind that has had the fewest tries, and fewer than `tries_max`.
+    fn branch_at(&mut self, kind: SignalKind, tries_max: u64, seed: u64) -> Option<Candidate> {
+        let has_fault = match kind {
+            CrashPoint => self.hunt.has_fault(POWER) || self.hunt.has_fault(KILL_BETWEEN_WRITES),
+            _ => self.hunt.has_fault(STALL_FAULT),
+        };
+        let is_eligible = |seen: &&mut SeenSignal| {
+            has_fault && seen.plan.is_some() && seen.signal.kind == kind && seen.tries < tries_max
+        };
+        // Random crashes already hit the common file operations. Stalls matter most in the code
+        // that serves requests, which every run reaches.
+        let rank = |seen: &&mut SeenSignal| match kind {
+            ClockSite => ((seen.tries + 1) * self.runs / seen.runs, 0),
+            _ => (
+                100 * (seen.tries + 1) * (seen.restarts + 1) / (seen.signal.exposure + 2),
+                seen.runs,
+            ),
+        };
+        let seen = self.signals.values_mut().filter(is_eligible).min_by_key(rank)?;
+        let start_us = seen.signal.at_us.saturating_sub(2 * MS);
+        let mut episode = Episode::new(self.hunt, Plan::clone(seen.plan.as_ref()?), start_us, seed);
+        match kind {
+            CrashPoint => episode.crash_at(&seen.signal, start_us, seen.tries),
+            _ => episode.stall_at(&seen.signal, start_us),
+        }
+        seen.is_used = true;
+        seen.tries += 1;
+        // The steps of a procedure follow each other closely, so they can share a snapshot.
+        let shared_us = (kind == CrashPoint).then(|| start_us - start_us % (20 * MS));
+        let is_new_crash_point = kind == CrashPoint && seen.tries == 1;
+        Some(Candidate { is_new_crash_point, ..Candidate::new(episode.finish(), shared_us) })
+    }
+
+    pub(super) fn learn(&mut self, candidate: &Candidate, run: &ServerRun) {
+        self.runs += 1;
+        self.total_cost += run.cost;
+        let plan = Arc::new(candidate.plan.clone());
+        let is_sound = matches!(run.checked.word, RunVerdict::Held | RunVerdict::NotExercised);
+        let is_extensible = |at_us| is_sound && !candidate.is_outage && can_extend(&plan, at_us);
+        self.parents.extend(is_extensible(plan.phases.main_ms * MS).then(|| Arc::clone(&plan)));
+        let start_us = plan.reseeds().last().map_or(0, |reseed| reseed.at_us);
+        let length_ms = plan.phases.main_ms - start_us / MS + run.plan.phases.recovery_ms;
+        let cost = run.cost * 1_000 / length_ms.max(1);
+        self.idle_cost = Some(self.idle_cost.map_or(cost, |lowest| lowest.min(cost)));
+        let is_own = |signal: &&Signal| signal.at_us >= start_us && signal.node < plan.nodes.len();
+        for signal in run.signals.iter().filter(is_own) {
+            let key = hash_text(&signal.text);
+            let is_noise = signal.kind == LogLine && self.coverage.log_lines >= LOG_LINES_MAX;
+            if !self.signals.contains_key(&key) && self.signals.len() < SIGNALS_MAX && !is_noise {
+                self.signals.insert(
+                    key,
+                    SeenSignal {
+                        signal: signal.clone(),
+                        plan: None,
+                        is_used: false,
+                        restarts: 0,
+                        runs: 0,
+                        tries: 0,
+                    },
+                );
+                self.coverage.crash_points += u64::from(signal.kind == CrashPoint);
+                self.coverage.log_lines += u64::from(signal.kind == LogLine);
+            }
+            let Some(seen) = self.signals.get_mut(&key) else { continue };
+            seen.runs += 1;
+            let is_better = seen.plan.is_none() || seen.is_used || signal.at_us < seen.signal.at_us;
+            if signal.kind != LogLine && is_better && is_extensible(signal.at_us) {
+                seen.is_used = false;
+                let earlier = plan.events.iter().filter(|event| event.at_us < Some(signal.at_us));
+                seen.restarts = earlier.filter(|event| restarts(&event.what)).count() as u64;
+                seen.signal = signal.clone();
+                seen.plan = Some(Arc::clone(&plan));
+            }
+        }
+        self.coverage.tried_crash_points += u64::from(candidate.is_new_crash_point);
+    }
+}

@@ -1,0 +1,170 @@
+//! Variations: the behaviors that Linux may show, but that simulated servers get only if their plan
+//! asks for them.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Plan;
+
+/// The knob that holds a plan's [`Boot`].
+pub const BOOT_KNOB: &str = "boot";
+/// The knob that lists a plan's [`Reseed`]s in chronological order.
+pub const RESEEDS_KNOB: &str = "reseeds";
+
+/// An optional behavior of simulated machines.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Variation {
+    /// Delays differ between connections and between messages.
+    Jitter,
+    /// A TCP write that is larger than a segment arrives in parts.
+    SplitReads,
+    /// A TCP write of any size arrives in parts.
+    SplitSmallReads,
+    /// A large nonblocking TCP write accepts only a part of its bytes.
+    ShortWrites,
+    /// The port of a closed connection stays in `TIME_WAIT`.
+    TimeWait,
+    /// A thread loses its CPU for some milliseconds.
+    ThreadDelays,
+    /// A sync takes some milliseconds longer.
+    SlowSyncs,
+    /// After a pause, threads and ready descriptors are served in any order.
+    ResumeOrder,
+    /// The monotonic clock starts again after a power loss.
+    ClockRestart,
+    /// A power loss keeps some unsynced changes, in the combinations that ext4 allows.
+    PartialWriteback,
+    /// A power loss keeps unsynced changes to names independently of each other and of the data.
+    UnorderedMetadata,
+}
+
+impl Variation {
+    /// All variations.
+    pub const ALL: &[Self] = &[
+        Self::Jitter,
+        Self::SplitReads,
+        Self::SplitSmallReads,
+        Self::ShortWrites,
+        Self::TimeWait,
+        Self::ThreadDelays,
+        Self::SlowSyncs,
+        Self::ResumeOrder,
+        Self::ClockRestart,
+        Self::PartialWriteback,
+        Self::UnorderedMetadata,
+    ];
+
+    /// Returns its name in plans, flags and reports.
+    #[must_use]
+    pub fn name(self) -> String {
+        serde_json::json!(self).as_str().unwrap_or_default().to_owned()
+    }
+
+    /// Describes it for a report.
+    #[must_use]
+    pub const fn effect(self) -> &'static str {
+        match self {
+            Self::Jitter => "some messages take a few ms longer than others",
+            Self::SplitReads | Self::SplitSmallReads => "one write arrives in several reads",
+            Self::ShortWrites => "a write accepts only a part of its bytes",
+            Self::TimeWait => "without SO_REUSEADDR, a port stays in use for a minute",
+            Self::ThreadDelays => "threads lose their CPU for a few ms",
+            Self::SlowSyncs => "syncs take a few ms longer",
+            Self::ResumeOrder => "after a pause, work continues in any order",
+            Self::ClockRestart => "the monotonic clock restarts after a power loss",
+            Self::PartialWriteback => "a power loss keeps some unsynced writes",
+            Self::UnorderedMetadata => "a name can reach the disk before earlier changes",
+        }
+    }
+
+    /// Returns whether hunts use it without being asked to.
+    #[must_use]
+    pub const fn is_default(self) -> bool {
+        !matches!(self, Self::SplitSmallReads)
+    }
+
+    /// Returns whether it changes the timing of nearly every run. The others rarely have an effect.
+    #[must_use]
+    pub const fn changes_timing(self) -> bool {
+        matches!(self, Self::Jitter | Self::ThreadDelays | Self::SlowSyncs | Self::SplitSmallReads)
+    }
+}
+
+/// Makes the start of simulated servers independent of the rest of their plan, so that many runs
+/// can share it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Boot {
+    /// Replaces the plan's seed until the load begins.
+    pub seed: u64,
+    /// Whether the load waits until the servers have a leader.
+    #[serde(default)]
+    pub awaits_leader: bool,
+}
+
+/// A moment at which simulated machines get a new seed and new variations.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Reseed {
+    /// The time in µs since the start of the main phase.
+    pub at_us: u64,
+    /// The seed.
+    pub seed: u64,
+    /// The variations that apply until the next reseed.
+    #[serde(default)]
+    pub variations: Vec<Variation>,
+}
+
+/// Something that a simulated server has done, and by which a hunt tells runs apart.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Signal {
+    /// The time in µs since the start of the main phase.
+    pub at_us: u64,
+    /// The node's index.
+    pub node: usize,
+    /// The meaning of `text`.
+    pub kind: SignalKind,
+    /// Identifies the signal across runs.
+    pub text: String,
+    /// For a crash point, the number of recent operations that a power loss could reorder.
+    pub exposure: u64,
+}
+
+/// The kinds of [`Signal`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SignalKind {
+    /// A log line, with its numbers masked.
+    #[default]
+    LogLine,
+    /// Two consecutive file operations, which can be the `point` of a `kill-between-writes`.
+    CrashPoint,
+    /// A place in the code that reads the wall clock, which can be the `site` of a `stall`.
+    ClockSite,
+}
+
+impl Plan {
+    /// Returns the knob [`BOOT_KNOB`], if it is valid.
+    #[must_use]
+    pub fn boot(&self) -> Option<Boot> {
+        Boot::deserialize(self.knobs.get(BOOT_KNOB)?).ok()
+    }
+
+    /// Returns the knob [`RESEEDS_KNOB`], if it is valid.
+    #[must_use]
+    pub fn reseeds(&self) -> Vec<Reseed> {
+        self.knobs.get(RESEEDS_KNOB).and_then(|it| Vec::deserialize(it).ok()).unwrap_or_default()
+    }
+
+    /// Returns the variations that apply at any time.
+    #[must_use]
+    pub fn variations(&self) -> Vec<Variation> {
+        let reseeds = self.reseeds();
+        let applies = |it: &Variation| reseeds.iter().any(|reseed| reseed.variations.contains(it));
+        Variation::ALL.iter().copied().filter(applies).collect()
+    }
+}

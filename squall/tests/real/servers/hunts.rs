@@ -1,0 +1,156 @@
+//! Hunts on simulated servers: their variations, their additional faults, and snapshots.
+
+use std::fs;
+
+use squall_commands::hunt::ClusterHunt;
+use squall_harness::quick_or_thorough;
+
+use super::count_data_directories;
+use crate::process::RunningCommand;
+use crate::shell::{CommandOutput, Shell};
+
+/// Returns a shell with a `test.toml` for `fragile_server.py`, and these further settings.
+fn shell_with(mistake: &str, settings: &str) -> Shell {
+    let shell = Shell::new();
+    fs::write(shell.path("server.py"), include_str!("fragile_server.py")).unwrap();
+    fs::write(shell.path("helper.py"), include_str!("snapshot_state.py")).unwrap();
+    let file = format!(
+        r#"workload = "g-set"
+{settings}
+nodes.n = {{ port = 8000, run = "exec python3 -S server.py {{dir}} {mistake}" }}
+http.add = {{ ask = "POST /{{element}}", 200 = {{}} }}
+http.read = {{ ask = "GET /", 200 = {{ value = "" }} }}
+"#
+    );
+    fs::write(shell.path("test.toml"), file).unwrap();
+    shell
+}
+
+fn hunt(shell: &Shell, flags: &str) -> CommandOutput {
+    let line = format!("hunt --cluster test.toml {flags}");
+    let output = RunningCommand::start(shell, &line).finish(300).output;
+    assert_eq!(count_data_directories(shell), 0);
+    output
+}
+
+#[test]
+fn each_mistake_is_found_with_the_behavior_that_exposes_it() {
+    let mistakes = [
+        ("binds-plainly", "kill", "variations time-wait: "),
+        ("renames-before-sync", "power", "--variations no-unordered-metadata"),
+        ("counts-before-sync", "power", "partial-writeback"),
+        ("trusts-uptime", "power", "variations clock-restart: "),
+        ("reads-once", "none --variations split-small-reads", "variations split-small-reads: "),
+        ("expects-no-stall", "stall", "needs      stall 1"),
+        ("expects-no-stall", "stall-sync", "needs      stall-sync 1"),
+        ("retries-failed-sync", "disk-error", "needs      disk-error 1"),
+        ("ignores-full-disk", "disk-full", "needs      disk-full 1"),
+    ];
+    for (mistake, faults, row) in mistakes.into_iter().take(quick_or_thorough(2, usize::MAX)) {
+        let shell = shell_with(mistake, "");
+        hunt(&shell, &format!("--runs 64 --nemesis {faults}")).assert_stdout_contains(row);
+        shell.run("replay latest").assert_stdout_contains("identical run");
+    }
+}
+
+#[test]
+fn a_correct_server_holds_with_the_same_runs_for_any_number_of_jobs() {
+    let shell = shell_with("none", "nemesis = \"power,kill,stall,disk-error,disk-full\"");
+    let flags =
+        format!("--runs {} --json --variations split-small-reads", quick_or_thorough(10, 80));
+    let [one, three] = [1, 3].map(|jobs| hunt(&shell, &format!("{flags} --jobs {jobs}")));
+    assert_eq!(one.assert_code(0).stdout, three.stdout);
+}
+
+#[test]
+fn a_variation_can_be_switched_off_and_a_misspelled_one_is_refused() {
+    let shell = shell_with("binds-plainly", "variations = [\"no-time-wait\"]");
+    hunt(&shell, "--runs 2 --nemesis kill --variations no-jitter").assert_code(0);
+    let refused = hunt(&shell, "--variations no-timewait");
+    assert!(refused.assert_code(64).stderr.contains("did you mean time-wait?"));
+}
+
+#[test]
+fn a_run_from_a_snapshot_equals_the_same_run_from_the_start() {
+    let helper = "nodes.helper.run = \"exec python3 -S helper.py {dir}\"";
+    let shell = shell_with("none", helper);
+    let runs = quick_or_thorough(2, 32);
+    let line = format!("hunt --cluster test.toml --runs {runs} --nemesis power,pause");
+    let output = shell.command(&line).env("SQUALL_VERIFY_SNAPSHOTS", "1").output().unwrap();
+    let ended = CommandOutput::from_output(&line, output);
+    let lines: Vec<_> = ended.assert_code(0).stderr.lines().collect();
+    assert!(lines.len() > runs && lines.iter().all(|it| it.contains("is the same")), "{lines:?}");
+    assert!(!shell.path("control.sock").exists());
+}
+
+#[test]
+fn servers_that_write_outside_their_directory_are_booted_for_each_run() {
+    let shell = shell_with("none", "setup = \"echo ready > status.txt\"");
+    let ended = hunt(&shell, "--runs 1 --nemesis none --rate 2");
+    let error = &ended.assert_code(0).stderr;
+    assert!(error.contains("booting the servers") && error.contains("status.txt"), "{error}");
+}
+
+#[test]
+fn a_check_that_passes_only_minutes_after_the_faults_is_no_finding() {
+    for (code, warns) in [(1, true), (2, false)] {
+        // The simulation starts at midnight.
+        let check = format!("[ ! -s $SQUALL_HISTORY -o $(date -u +%M) -ge 2 ] || exit {code}");
+        let shell = shell_with("none", &format!("check = \"{check}\""));
+        let ended = hunt(&shell, "--runs 1 --nemesis none --rate 2");
+        assert_eq!(ended.assert_code(0).stdout.contains("recovery took more than"), warns);
+    }
+}
+
+#[test]
+fn a_saved_finding_is_not_reported_for_other_faults() {
+    let shell = shell_with("binds-plainly", "rate = 2");
+    hunt(&shell, "--runs 4 --no-shrink --nemesis kill").assert_code(76);
+    hunt(&shell, "--budget 0.1 --nemesis pause").assert_code(0);
+}
+
+#[test]
+fn a_command_keeps_its_name_although_a_later_fault_has_it_too() {
+    let shell = shell_with("none", "rate = 2\ncommands.stall.begin = \"true\"");
+    hunt(&shell, "--runs 3 --nemesis stall")
+        .assert_code(0)
+        .assert_stdout_contains("faults     stall");
+}
+
+#[test]
+fn a_rust_test_can_hunt_a_cluster() {
+    let shell = shell_with("binds-plainly", "nemesis = \"kill\"\nrate = 2");
+    let hunt = ClusterHunt::new(shell.path("test.toml")).flag("--variations", "none,time-wait");
+    let report = hunt.flag("--store", shell.path("store").to_str().unwrap()).run().unwrap();
+    assert!(report.text.contains("Address already in use"), "{}", report.text);
+}
+
+#[test]
+fn a_node_on_standard_input_and_output_loses_its_unsynced_writes_on_request() {
+    const NODE: &str = r#"
+import json, os, sys
+log = open(os.environ["SQUALL_DATA"] + "/set", "a+", buffering=1)
+os.sync()
+log.seek(0)
+elements = [int(line) for line in log]
+for message in map(json.loads, sys.stdin):
+    body = message["body"]
+    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    if body["type"] == "add":
+        elements.append(body["element"])
+        log.write(f"{elements[-1]}\n")
+        if sys.argv[1] == "syncs":
+            os.fsync(log)
+    elif body["type"] == "read":
+        reply["value"] = elements
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)
+"#;
+    let shell = Shell::new();
+    fs::write(shell.path("node.py"), NODE).unwrap();
+    for (verb, mode, code) in
+        [("test", "syncs", 0), ("test", "never", 1), ("hunt --runs 8", "syncs", 0)]
+    {
+        let flags = "-w g-set --node-count 1 --seed 1 --nemesis power --bin python3";
+        shell.run(&format!("{verb} {flags} -- node.py {mode}")).assert_code(code);
+    }
+}
