@@ -24,7 +24,7 @@ from typing import Any, TypeVar
 import tomllib
 
 HERE = Path(__file__).resolve().parent
-SETS = ("main", "first", "later")
+SETS = ("main", "first", "later", "newest")
 # The language for `squall new`, and the value of `--bin`, by the name of the program.
 LAYOUTS = {
     "node.py": ("python", "./node.py"),

@@ -429,7 +429,7 @@ func findClock(folder string) string {
 	paths, _ := filepath.Glob(filepath.Join(folder, "*.go"))
 	for _, path := range paths {
 		source, err := os.ReadFile(path)
-		if err != nil || strings.HasSuffix(path, "_test.go") {
+		if err != nil || strings.HasSuffix(path, "_test.go") || !bytes.Contains(source, []byte(`"time"`)) {
 			continue
 		}
 		file := token.NewFileSet().AddFile(path, -1, len(source))
@@ -770,21 +770,33 @@ func (n *Node) askToBeWoken(due float64) {
 	n.post("timer", Body{"type": "sleep", "ms": int64(ms)}, "msg_id", id)
 }
 
-// decodeValue decodes valid JSON, without the cost of a decoder for a number or a plain string.
+// decodeValue decodes valid JSON, without the cost of a decoder for the commonest values.
 func decodeValue(text []byte) (value any) {
 	switch first := text[0]; {
 	case first == '-' || '0' <= first && first <= '9':
 		return json.Number(text)
 	case first == '"' && bytes.IndexByte(text, '\\') < 0:
 		return string(text[1 : len(text)-1])
+	case first == 't' || first == 'f':
+		return first == 't'
+	case first == 'n':
+		return nil
+	case string(text) == "[]":
+		return []any{}
 	}
 	_ = decode(text, &value)
 	return value
 }
 
 func decode(text []byte, into any) error {
-	switch into.(type) {
-	case *int, *int64, *float64, *bool, *string:
+	switch into := into.(type) {
+	case *int:
+		if number, err := strconv.Atoi(string(text)); err == nil {
+			*into = number
+			return nil
+		}
+		return json.Unmarshal(text, into)
+	case *int64, *float64, *bool, *string:
 		return json.Unmarshal(text, into)
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))

@@ -11,6 +11,7 @@ mod shard;
 mod simulated;
 mod stress;
 mod tally;
+mod thoroughness;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -165,6 +166,9 @@ fn search_in_virtual_time(
     if let Some(why) = search.real_clock_reason {
         return Ok(Err(why));
     }
+    if search.found.is_none() {
+        outcome.tally.thoroughness.unreached = hunt.unreached_code();
+    }
     if let Some((finding, origin)) = search.found {
         let mut status = StatusLine::new();
         status.set("found a violation; shrinking it");
@@ -276,7 +280,8 @@ impl<'r> ProgressLine<'r> {
         };
         let (operations, faults) =
             (format_thousands(tally.operations), format_thousands(tally.faults.values().sum()));
-        let explored = match tally.coverage.log_lines + tally.coverage.crash_points {
+        let of_servers = tally.coverage.log_lines + tally.coverage.crash_points;
+        let explored = match of_servers + tally.thoroughness.behaviors() {
             0 => String::new(),
             count => format!(", {} behaviors", format_thousands(count)),
         };

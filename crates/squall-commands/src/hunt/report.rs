@@ -191,6 +191,7 @@ impl HuntOutcome {
             "not_reproduced": tally.not_reproduced, "undecided": self.undecided,
             "real_time": self.stress, "untried": Vec::from_iter(untried.iter().map(|it| it.0)),
             "untried_because": BTreeMap::from_iter(explained.copied()),
+            "explored": self.finding.is_none().then(|| tally.thoroughness.to_json()),
             "read_data": tally.has_read_data,
             "peer_messages": tally.has_peer_messages,
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
@@ -267,6 +268,10 @@ impl HuntOutcome {
             let reactive = format_thousands(tally.reactive_runs);
             write_row("", &format!("in {reactive} runs, the faults reacted to messages"), out);
         }
+        if tally.thoroughness.branches > 0 && self.finding.is_none() {
+            let branches = format_thousands(tally.thoroughness.branches);
+            write_row("", &format!("{branches} of those branched from an earlier run"), out);
+        }
         self.stress.iter().for_each(|stress| write_row("", &format!("plus {stress}"), out));
         if self.finding.is_some() {
             return;
@@ -277,6 +282,15 @@ impl HuntOutcome {
             write_row("variations", &Vec::from_iter(tally.variations.clone()).join(", "), out);
         }
         write_coverage(tally.coverage, out);
+        // A shard counts only the behaviors that earlier shards lack.
+        if let Some(text) =
+            tally.thoroughness.describe_behaviors().filter(|_| self.scope.shard.is_none())
+        {
+            write_row("explored", &text, out);
+        }
+        if let Some(text) = tally.thoroughness.describe_unreached() {
+            write_row("never ran", &escape_for_display(&text), out);
+        }
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         self.untried_faults()
             .iter()

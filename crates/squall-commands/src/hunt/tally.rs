@@ -7,6 +7,7 @@ use squall_workbench::hunt::{DismissalReason, FunctionOutcomes, HuntRun};
 use squall_workbench::server_hunt::Coverage;
 use squall_world::variations::Variation;
 
+use super::thoroughness::Thoroughness;
 use crate::test::Warnings;
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -33,6 +34,8 @@ pub(super) struct HuntTally {
     pub(super) slow_recoveries: u64,
     /// The number of runs that failed, but passed when they were repeated.
     pub(super) not_reproduced: u64,
+    #[serde(default)]
+    pub(super) thoroughness: Thoroughness,
     /// Only hunts on simulated servers have these, and they are never merged.
     #[serde(skip)]
     pub(super) coverage: Coverage,
@@ -57,6 +60,7 @@ impl HuntTally {
             has_read_data: run.has_read_data,
             has_peer_messages: run.has_peer_messages,
             warnings,
+            thoroughness: Thoroughness::of_run(run),
             slow_recoveries: (run.doubt == Some(DismissalReason::SlowRecovery)).into(),
             not_reproduced: (run.doubt == Some(DismissalReason::NotReproduced)).into(),
             ..Self::default()
@@ -78,6 +82,7 @@ impl HuntTally {
         self.operations += later.operations;
         self.has_read_data = self.has_read_data.max(later.has_read_data);
         self.has_peer_messages = self.has_peer_messages.max(later.has_peer_messages);
+        self.thoroughness.merge(later.thoroughness);
         self.warnings.merge(later.warnings);
         self.slow_recoveries += later.slow_recoveries;
         self.not_reproduced += later.not_reproduced;

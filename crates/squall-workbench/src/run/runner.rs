@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::ffi::OsStr;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use squall_collections::SortedSet;
@@ -61,6 +61,10 @@ impl Runner {
             }
         }
         self.build(plan, bounds).map(drive)
+    }
+
+    pub(crate) fn pool_dir(&self) -> Option<PathBuf> {
+        self.pool.borrow().as_ref().map(|(_, dir)| dir.path().to_owned())
     }
 
     /// Returns the files that the programs of the last pooled run left in their data directories.

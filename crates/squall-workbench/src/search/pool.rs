@@ -26,6 +26,9 @@ pub struct Job<'p> {
     pool: &'p WorkerPool<'p>,
 }
 
+/// Releases the later jobs, which may be waiting for the result of one that panics.
+struct CancelOnPanic<'p>(&'p Job<'p>);
+
 impl Job<'_> {
     /// Returns the job's number as an index into a list of inputs.
     #[must_use]
@@ -41,6 +44,14 @@ impl Job<'_> {
     /// Returns whether the job should be given up.
     pub(crate) fn is_cancelled(&self) -> bool {
         self.number >= self.pool.end.load(Relaxed) || self.pool.stop.load(Relaxed)
+    }
+}
+
+impl Drop for CancelOnPanic<'_> {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            self.0.cancel_later_jobs();
+        }
     }
 }
 
@@ -78,6 +89,7 @@ impl<'s> WorkerPool<'s> {
                 let number =
                     pool.next.fetch_update(Relaxed, Relaxed, |it| it.checked_add(1)).ok()?;
                 let next = Some(Job { number, pool }).filter(|it| !it.is_cancelled())?;
+                let _guard = CancelOnPanic(&next);
                 let result = job(&state, &next).inspect_err(|_| next.cancel_later_jobs());
                 Some((number, result.transpose()?))
             })

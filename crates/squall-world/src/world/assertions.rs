@@ -144,7 +144,12 @@ impl World {
             self.record_finding(actor, finding, traced_cause(cause));
         } else {
             let times = u64::from(check != Check::Named);
-            *self.marks.entry(name.to_owned()).or_insert(0) += times;
+            let count = self.marks.entry(name.to_owned()).or_insert(0);
+            *count += times;
+            if times == 1 && *count == 1 {
+                let name_hash = squall_node::hash_text(name);
+                self.record_observation(|| crate::Observation::Goal { name_hash });
+            }
         }
     }
 

@@ -68,6 +68,14 @@ impl World {
         due.filter(|due| *due >= self.now && self.phase.is_some())
     }
 
+    /// Returns the body of a message between two nodes, if it was retained while observing.
+    #[must_use]
+    pub fn retained_body(&self, id: u64) -> Option<&[u8]> {
+        let retained = &self.late_deliveries.retained;
+        let index = retained.binary_search_by_key(&id, |it| it.departure.id).ok()?;
+        Some(&retained[index].message.body)
+    }
+
     fn matches_late_delivery(
         &self,
         late: &LateDelivery,

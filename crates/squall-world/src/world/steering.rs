@@ -30,6 +30,8 @@ pub enum Observation {
     Disturbed { id: u64, delay_ns: Option<u64> },
     /// A fault duplicates the message that is about to be sent. The copy arrives at `due_ns`.
     Duplicated { id: u64, due_ns: u64 },
+    /// A `sometimes` assertion holds for the first time.
+    Goal { name_hash: u64 },
 }
 
 impl World {

@@ -2,12 +2,14 @@
 //! faults.
 //!
 //! ```text
-//! seed + run number ─┬─ ordinary plan ────────────────────────┬─ verdict ─ finding ─ shrunk plan
-//!                    └─ reactive scheduler ─ director ─ plan ─┘
+//! seed + run number ─┬─ ordinary plan ──────────────────────────┬─ verdict ─ finding ─ shrunk plan
+//!                    ├─ reactive scheduler ─┬─ director ─ plan ─┘
+//!                    └─ branch ─────────────┘     │
+//!                          └──────── corpus ──────┘
 //! ```
 //!
-//! A run depends only on the hunt's seed and its own number, never on earlier runs, so the result
-//! is the same for any number of threads or shards. Nothing here knows a protocol: message names
+//! A run is determined by the hunt's seed and its own number, so the result is the same for any
+//! number of threads or shards. Nothing here knows a protocol: the names and numbers in messages
 //! are only compared with each other.
 //!
 //! `workloads/profiles.rs` holds the exceptions to the fault model. Runs take their processes from
@@ -15,6 +17,7 @@
 
 mod caveats;
 mod director;
+mod guide;
 mod plans;
 mod real_time;
 mod runs;
@@ -23,6 +26,7 @@ mod scope;
 mod script;
 mod search;
 mod shrink;
+mod unreached;
 mod verdict;
 
 use std::collections::BTreeMap;
@@ -36,6 +40,7 @@ use squall_node::{Launcher, Random, draw_key};
 use squall_world::faults::Fault;
 use squall_world::{Bounds, End, Finding, Plan, ProcessPool, Report, World};
 
+use self::guide::Guide;
 use self::runs::run_until;
 use self::scope::RunScope;
 use self::script::Script;
@@ -54,6 +59,7 @@ pub use self::caveats::{Caveat, find_caveats};
 pub use self::plans::{FixedSettings, fault_counts};
 pub use self::search::Limits;
 pub use self::shrink::ShrunkFinding;
+pub use self::unreached::CodeBlock;
 pub use self::verdict::{DismissalReason, FunctionOutcomes};
 pub use crate::run::runner::has_stored_data;
 pub use crate::verdict::maelstrom::MAELSTROM_CHECKS_KNOB;
@@ -88,6 +94,8 @@ pub struct Hunt {
     uses_launchers: bool,
     /// The runners that no thread is using. Their launchers are expensive to start.
     idle_runners: Mutex<Vec<Runner>>,
+    /// The guide of the last search, which the next one may continue.
+    idle_guide: Mutex<Option<Guide>>,
     stores_data: bool,
     /// The files in the nodes' data directories that were taken for debug logs.
     ignored_files: Vec<String>,
@@ -108,6 +116,10 @@ pub struct HuntRun {
     pub word: RunVerdict,
     /// Whether the reactive scheduler chose the requests and faults.
     pub is_reactive: bool,
+    /// Whether it repeats the beginning of an earlier run.
+    pub is_branch: bool,
+    /// The hashes of the behaviors that it added to the corpus.
+    pub new_behaviors: Vec<u64>,
     /// The number of nodes.
     pub nodes: usize,
     /// The number of client operations.
@@ -190,6 +202,7 @@ impl Hunt {
             traffic: TrafficSummary::default(),
             uses_launchers: true,
             idle_runners: Mutex::default(),
+            idle_guide: Mutex::default(),
             is_deterministic: true,
             calibration_hash: 0,
             real_time_reason: None,
@@ -247,6 +260,14 @@ impl Hunt {
     #[must_use]
     pub fn ignored_files(&self) -> &[String] {
         &self.ignored_files
+    }
+
+    /// Returns the blocks of the programs' code that no run has entered, or `None` if that is not
+    /// known. It is known for Python scripts.
+    #[must_use]
+    pub fn unreached_code(&self) -> Option<Vec<CodeBlock>> {
+        let runners = self.idle_runners.lock().ok()?;
+        unreached::read(&Vec::from_iter(runners.iter().filter_map(Runner::pool_dir)))
     }
 
     fn new_runner(&self, uses_launchers: bool) -> Runner {
@@ -318,6 +339,7 @@ impl Hunt {
     /// Records that the programs use their data directories, so that later runs may restart them.
     pub fn mark_stores_data(&mut self) {
         self.stores_data = true;
+        self.idle_guide = Mutex::default();
         self.faults = scope::allowed_faults(self);
     }
 

@@ -93,6 +93,21 @@ pub(super) fn message_fault_kinds(plan: &Plan) -> Vec<&'static str> {
     edits.chain(late.iter().map(|late| if late.copy { "dup" } else { "delay" })).collect()
 }
 
+fn may_react(hunt: &Hunt) -> bool {
+    let Hunt { settings, fixed, .. } = hunt;
+    node_profile(settings).only_faults.is_none()
+        && !hunt.faults.is_empty()
+        && settings.nodes.len() > 1
+        && !(fixed.rate || fixed.time_limit || fixed.latency || fixed.fault_interval)
+        && !["pipeline", "byzantine"].iter().any(|name| has_option(settings, name))
+}
+
+/// Returns whether runs can build on earlier ones. That takes messages between nodes, and runs that
+/// repeat.
+pub(super) fn may_branch(hunt: &Hunt) -> bool {
+    may_react(hunt) && hunt.is_deterministic && !hunt.traffic.words.is_empty()
+}
+
 /// Returns the scheduler of a run, unless it is an ordinary one. Reactive runs are shorter, so
 /// there are more of them.
 pub(super) fn choose_strategy(
@@ -100,12 +115,8 @@ pub(super) fn choose_strategy(
     number: u64,
     random: &mut Random,
 ) -> Option<Strategy> {
-    let Hunt { settings, fixed, traffic, .. } = scope.hunt;
-    let is_possible = node_profile(settings).only_faults.is_none()
-        && !scope.faults.is_empty()
-        && settings.nodes.len() > 1
-        && !(fixed.rate || fixed.time_limit || fixed.latency || fixed.fault_interval)
-        && !["pipeline", "byzantine"].iter().any(|name| has_option(settings, name));
+    let Hunt { settings, traffic, .. } = scope.hunt;
+    let is_possible = may_react(scope.hunt) && !scope.faults.is_empty();
     // The schedulers react to messages between nodes.
     let percent = match traffic.words.is_empty() {
         true => 30,

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use squall_world::{Plan, Report, World};
 
 use super::director::RunController;
+use super::guide::{BranchPoint, Feedback, Recording};
+use super::scheduler::branch;
 use super::scope::RunScope;
 use super::script::Script;
 use super::{
@@ -21,15 +23,25 @@ use crate::verdict::results::RunVerdict;
 /// and would then idle at a cost.
 const SHORT_RECOVERY_MS: u64 = 2_500;
 
+struct PerformedRun {
+    plan: Arc<Plan>,
+    report: Report,
+    /// `None` for an ordinary run.
+    script: Option<Script>,
+    feedback: Feedback,
+}
+
 impl Hunt {
     /// Performs and judges one run. Returns `None` if it was given up.
     pub(super) fn run(
         &self,
         runner: &Runner,
         number: u64,
+        point: Option<&BranchPoint>,
         should_stop: ShouldStop<'_>,
-    ) -> Result<Option<HuntRun>, RunError> {
-        let (plan, report, script) = self.perform(runner, number, should_stop)?;
+    ) -> Result<Option<(HuntRun, Feedback)>, RunError> {
+        let PerformedRun { plan, report, script, mut feedback } =
+            self.perform(runner, number, point, should_stop)?;
         if should_stop() {
             return Ok(None);
         }
@@ -56,34 +68,65 @@ impl Hunt {
                 Err(doubt) => (run.word, run.doubt) = (RunVerdict::Unknown, Some(doubt)),
             }
         }
-        Ok(Some(run))
+        run.is_branch = point.is_some();
+        feedback.recording.take_if(|_| run.doubt.is_some() || verdict::is_failure(run.word));
+        Ok(Some((run, feedback)))
     }
 
-    /// Returns a run's plan and report, and its script if it is reactive.
     fn perform(
         &self,
         runner: &Runner,
         number: u64,
+        point: Option<&BranchPoint>,
         should_stop: ShouldStop<'_>,
-    ) -> Result<(Arc<Plan>, Report, Option<Script>), RunError> {
-        let ((seed, mut random), scope) =
-            (self.seed_and_random(number), RunScope::for_run(self, number));
+    ) -> Result<PerformedRun, RunError> {
+        let (seed, mut random) = self.seed_and_random(number);
+        let scope = RunScope::for_run(self, number);
+        if let Some(point) = point {
+            return self.direct(runner, &point.parent.base_plan, should_stop, &|director| {
+                branch::run(director, &scope, point, random.clone());
+            });
+        }
         let strategy = plans::choose_strategy(&scope, number, &mut random);
         let Some(strategy) = strategy.filter(|_| !number.is_multiple_of(BASELINE_INTERVAL)) else {
             let plan = Arc::new(self.ordinary_plan(number));
-            return Ok((Arc::clone(&plan), self.run_plan(runner, &plan, should_stop)?, None));
+            let report = self.run_plan(runner, &plan, should_stop)?;
+            return Ok(PerformedRun { plan, report, script: None, feedback: Feedback::default() });
         };
         let base_plan = Arc::new(plans::reactive_plan(&scope, strategy, seed, &mut random));
-        let mut hurried = Plan::clone(&base_plan);
-        if self.settings.has_program() && !self.fixed.recovery && has_final_phase(&base_plan) {
+        let mut run = self.direct(runner, &base_plan, should_stop, &|director| {
+            strategy.run(director, &scope, random.clone());
+        })?;
+        // Every branch would inherit the check for progress, which costs more than the rest.
+        let checks_progress = has_final_phase(&base_plan) && !self.settings.workload.has_final;
+        run.feedback.recording.take_if(|_| checks_progress);
+        Ok(run)
+    }
+
+    /// Performs a run whose requests and faults are chosen by `schedule`.
+    fn direct(
+        &self,
+        runner: &Runner,
+        base_plan: &Arc<Plan>,
+        should_stop: ShouldStop<'_>,
+        schedule: &dyn Fn(&mut RunController<'_>),
+    ) -> Result<PerformedRun, RunError> {
+        let mut hurried = Plan::clone(base_plan);
+        if self.settings.has_program() && !self.fixed.recovery && has_final_phase(base_plan) {
             hurried.phases.recovery_ms = hurried.phases.recovery_ms.min(SHORT_RECOVERY_MS);
         }
         let ended = runner.run(&Arc::new(hurried), self.bounds(), |world| {
             let mut director = RunController::new(world, self.settings.workload, should_stop);
-            strategy.run(&mut director, &scope, random.clone());
+            schedule(&mut director);
             director.finish()
         })?;
-        Ok((ended.plan, ended.report, Some(Script { base_plan, steps: ended.steps })))
+        let recording = Recording { base_plan: Arc::clone(base_plan), actions: ended.actions };
+        Ok(PerformedRun {
+            plan: ended.plan,
+            report: ended.report,
+            script: Some(Script { base_plan: Arc::clone(base_plan), steps: ended.steps }),
+            feedback: Feedback { recording: Some(Arc::new(recording)), behaviors: ended.behaviors },
+        })
     }
 
     fn run_plan(

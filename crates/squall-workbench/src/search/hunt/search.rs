@@ -4,7 +4,8 @@ use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
-use super::{DismissalReason, Hunt, HuntRun, RunnerLease};
+use super::guide::Guide;
+use super::{DismissalReason, Hunt, HuntRun, RunnerLease, plans};
 use crate::plan::RunError;
 use crate::search::pool::{Job, WorkerPool};
 
@@ -38,20 +39,47 @@ impl Hunt {
         &self,
         limits: &Limits,
         stop: &AtomicBool,
-        each: impl FnMut(HuntRun),
+        mut each: impl FnMut(HuntRun),
     ) -> Result<(), RunError> {
+        let first = limits.runs.start;
+        let previous = self.idle_guide.lock().ok().and_then(|mut idle| idle.take());
+        let is_guided = !limits.runs.is_empty() && plans::may_branch(self);
+        let guide = is_guided.then(|| Guide::resume(previous, self.seed, first));
+        let start = guide.as_ref().map_or(first, Guide::next_run);
         let perform = |runner: &RunnerLease<'_>, job: &Job<'_>| {
-            let is_late =
-                || job.number > limits.runs.start && limits.deadline.is_some_and(has_expired);
+            let is_late = || job.number > start && limits.deadline.is_some_and(has_expired);
             let should_stop = || job.is_cancelled() || is_late();
-            let run = if is_late() { None } else { self.run(runner, job.number, &should_stop)? };
-            if run.as_ref().is_some_and(ends_search) {
+            let point = guide.as_ref().and_then(|it| it.branch_point(job.number, &should_stop));
+            if should_stop() {
+                return Ok(None);
+            }
+            let Some((run, feedback)) =
+                self.run(runner, job.number, point.as_ref(), &should_stop)?
+            else {
+                return Ok(None);
+            };
+            if job.number >= first && ends_search(&run) {
                 job.cancel_later_jobs();
             }
-            Ok(run)
+            if let Some(guide) = &guide {
+                guide.learn(job.number, feedback);
+            }
+            Ok(Some(run))
         };
-        let pool = WorkerPool::new(limits.runs.clone(), limits.jobs, stop);
-        pool.run_with(|| self.lease_runner(), perform, each)
+        let report = |mut run: HuntRun| {
+            if let Some(guide) = &guide {
+                run.new_behaviors = guide.take_discoveries(run.number);
+            }
+            if run.number >= first {
+                each(run);
+            }
+        };
+        let pool = WorkerPool::new(start..limits.runs.end, limits.jobs, stop);
+        let result = pool.run_with(|| self.lease_runner(), perform, report);
+        if let Ok(mut idle) = self.idle_guide.lock() {
+            *idle = guide;
+        }
+        result
     }
 }
 

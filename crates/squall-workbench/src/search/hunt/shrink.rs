@@ -172,7 +172,7 @@ impl<'a> Shrinker<'a> {
             let met = ScriptPlayer::new(&mut director, late).play(&script.steps);
             (director.finish(), met)
         });
-        let (FinishedRun { plan, report, steps }, met) = ended.ok()?;
+        let (FinishedRun { plan, report, steps, .. }, met) = ended.ok()?;
         self.budget = (self.budget.0 - 1, self.budget.1.saturating_sub(report.events));
         let (checked, base_plan) =
             (check_run_without_minimizing(&plan, report), Arc::clone(&script.base_plan));

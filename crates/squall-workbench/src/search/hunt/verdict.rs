@@ -135,6 +135,8 @@ impl HuntRun {
                 _ => checked.word,
             },
             is_reactive: false,
+            is_branch: false,
+            new_behaviors: Vec::new(),
             nodes: plan.nodes.len(),
             operations: operations.count() as u64,
             faults,

@@ -8,7 +8,7 @@ use squall_world::{Edit, EventPlan, LateDelivery, MessageSelector, Plan};
 use super::super::plans::{REACTIVE_MAIN_MS, fault_event};
 use super::super::run_until;
 use super::super::script::{Action, Link};
-use super::{FinishedRun, Message, MessageState, RunController};
+use super::{FinishedRun, Message, MessageState, RunController, TimedAction};
 use crate::plan::generate::trigger_on_write;
 use crate::plan::manual::{ASKS, FINISH_KNOB, ManualRequest};
 use crate::plan::server_faults::POWER;
@@ -105,7 +105,7 @@ impl RunController<'_> {
     /// Drops a message that is in flight.
     pub(in super::super) fn drop_message(&mut self, index: usize) {
         let reference = self.recorder.message_ref(&self.messages, index);
-        if self.record_action(Action::Drop(reference)).is_some() {
+        if self.record_action_on(Action::Drop(reference), Some(index)).is_some() {
             self.world.drop_message(self.messages[index].id, self.selector(index));
         }
     }
@@ -113,7 +113,10 @@ impl RunController<'_> {
     /// Delivers a lost message after all, or a copy of a delivered one.
     pub(in super::super) fn deliver_late(&mut self, index: usize) {
         let reference = self.recorder.message_ref(&self.messages, index);
-        let Some(at_us) = self.record_action(Action::DeliverLate(reference)) else { return };
+        let Some(at_us) = self.record_action_on(Action::DeliverLate(reference), Some(index)) else {
+            return;
+        };
+        self.messages[index].departed_ns = self.clock_ns;
         let state = std::mem::replace(&mut self.messages[index].state, MessageState::DeliveredLate);
         let late = LateDelivery::new(self.selector(index), at_us, state != MessageState::Lost);
         self.world.add_late_delivery(late);
@@ -139,7 +142,13 @@ impl RunController<'_> {
             true => run_until(self.world, self.should_stop),
             false => self.world.stop(),
         };
-        FinishedRun { plan: Arc::new(plan), report, steps: self.recorder.steps }
+        FinishedRun {
+            plan: Arc::new(plan),
+            report,
+            steps: self.recorder.steps,
+            actions: self.actions,
+            behaviors: self.behaviors.first_occurrences,
+        }
     }
 
     fn has_program(&self) -> bool {
@@ -175,9 +184,19 @@ impl RunController<'_> {
 
     /// Records an action, and returns its time. Returns `None` if the run is over.
     fn record_action(&mut self, action: Action) -> Option<u64> {
+        self.record_action_on(action, None)
+    }
+
+    fn record_action_on(&mut self, action: Action, message: Option<usize>) -> Option<u64> {
         if self.is_over() {
             return None;
         }
+        self.actions.push(TimedAction {
+            at_ns: self.clock_ns,
+            turns: self.turns,
+            action: action.clone(),
+            message: message.map(|index| (index, self.messages[index].state)),
+        });
         self.recorder.record_step(action, self.clock_ns, self.messages.len());
         Some(self.reserve_microsecond())
     }

@@ -5,6 +5,8 @@
 //! one follows the turn that prompted it.
 
 mod actions;
+mod behavior;
+mod replay;
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -15,6 +17,9 @@ use squall_node::ActorId;
 use squall_workload::Workload;
 use squall_world::{HistoryRecord, Observation, Plan, Report, Symbol, World};
 
+pub(super) use self::behavior::Occurrence;
+use self::behavior::{BehaviorTracker, Summary};
+pub(super) use self::replay::TimedAction;
 use super::ShouldStop;
 use super::plans::REACTIVE_MAIN_MS;
 use super::script::{ScriptRecorder, Step};
@@ -23,6 +28,8 @@ use super::script::{ScriptRecorder, Step};
 pub(super) const QUIET_NS: u64 = 1_500_000;
 /// Maximum time to wait for silence, in ns. Some nodes exchange messages without pause.
 const BUSY_NS_MAX: u64 = 50_000_000;
+/// Starting a program costs about as much as this many inputs.
+const START_COST: u64 = 20;
 
 /// The type of a turn: the names of its input and of its last output. A timer has no name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,6 +66,9 @@ pub(super) struct Message {
     /// Whether the sender was handling a client's request.
     pub(super) is_forwarded: bool,
     pub(super) state: MessageState,
+    /// The time at which it was sent, or released for a late delivery.
+    departed_ns: u64,
+    summary: Summary,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,6 +93,8 @@ pub(super) struct FinishedRun {
     pub(super) plan: Arc<Plan>,
     pub(super) report: Report,
     pub(super) steps: Vec<Step>,
+    pub(super) actions: Vec<TimedAction>,
+    pub(super) behaviors: SortedMap<u64, Occurrence>,
 }
 
 pub(super) struct RunController<'s> {
@@ -112,6 +124,13 @@ pub(super) struct RunController<'s> {
     pub(super) inputs_count: u64,
     /// The number of messages that each node has received from other nodes.
     received_counts: Vec<u64>,
+    /// The node that has last sent a message to most others, which is usually a leader.
+    pub(super) last_broadcaster: usize,
+    /// The numbers of turns that the scheduler has seen, and of starts of nodes.
+    turns: u64,
+    starts: u64,
+    pub(super) actions: Vec<TimedAction>,
+    behaviors: BehaviorTracker,
 }
 
 impl<'s> RunController<'s> {
@@ -126,6 +145,11 @@ impl<'s> RunController<'s> {
         let mut director = Self {
             inputs: vec![(None, false); world.plan().nodes.len()],
             received_counts: vec![0; world.plan().nodes.len()],
+            behaviors: BehaviorTracker::new(world.plan().nodes.len()),
+            last_broadcaster: 0,
+            turns: 0,
+            starts: 0,
+            actions: Vec::new(),
             world,
             workload,
             should_stop,
@@ -186,6 +210,10 @@ impl<'s> RunController<'s> {
         loop {
             if let Some(turn) = self.pending_turns.pop_front() {
                 self.recorder.record_turn(&turn, self.clock_ns);
+                self.turns += 1;
+                if turn.fan_out > self.cluster_size() / 2 {
+                    self.last_broadcaster = turn.node;
+                }
                 return Some(turn);
             }
             let idle_ns = self.active_ns + QUIET_NS;
@@ -221,11 +249,20 @@ impl<'s> RunController<'s> {
         let mut turn = None;
         for observation in observations.drain(..) {
             match observation {
-                Observation::Timer { actor } => self.record_input(actor, None, false),
+                Observation::Timer { actor } => {
+                    self.begin_step(actor, "", None);
+                    self.record_input(actor, None, false);
+                }
+                Observation::Goal { name_hash } => self.behaviors.record_goal(name_hash),
                 Observation::Received { id, from, to, name } => {
                     let name = self.message_name(name);
                     let is_request =
                         self.node_index(from).is_none() && self.is_workload_function(&name);
+                    self.begin_step(
+                        to,
+                        &name,
+                        self.messages.binary_search_by_key(&id, |it| it.id).ok(),
+                    );
                     self.record_input(to, Some(name), is_request);
                     self.record_arrival(id, MessageState::Delivered);
                 }
@@ -238,8 +275,44 @@ impl<'s> RunController<'s> {
                 _ => {}
             }
         }
+        self.behaviors.end_step();
+        if let Some(turn) = turn.as_ref().filter(|turn| turn.acknowledges) {
+            self.behaviors.record_acknowledgment(turn.node);
+        }
         self.pending_turns.extend(turn);
         self.observations = observations;
+    }
+
+    /// Returns whether a write has been requested that a message's sender did not know of.
+    pub(super) fn is_outdated(&self, index: usize) -> bool {
+        self.behaviors.is_outdated(&self.messages[index].summary)
+    }
+
+    /// Forgets the behaviors so far, which a branch has only inherited.
+    pub(super) fn track_behaviors_from_here(&mut self) {
+        self.behaviors.first_occurrences.clear();
+    }
+
+    /// Passes an input to the tracker. `message` is its index, if it came from a node.
+    fn begin_step(&mut self, actor: ActorId, name: &str, message: Option<usize>) {
+        let Some(node) = self.node_index(actor) else { return };
+        let occurrence = Occurrence {
+            at_ns: self.world.now_ns(),
+            node,
+            input_type: squall_node::hash_text(name),
+            input: message.map(|index| (index, self.messages[index].departed_ns)),
+            cost: self.inputs_count + START_COST * self.starts,
+        };
+        if let Some(index) = message {
+            return self.behaviors.begin_step(occurrence, &self.messages[index].summary);
+        }
+        if name == "init" {
+            self.starts += 1;
+            self.behaviors.record_restart(node);
+        } else if self.workload.functions.iter().any(|it| it.name == name && !it.is_idempotent) {
+            self.behaviors.record_write_request(node);
+        }
+        self.behaviors.begin_step(occurrence, &Summary::new(name, &[]));
     }
 
     fn record_input(&mut self, actor: ActorId, name: Option<Arc<str>>, is_request: bool) {
@@ -281,6 +354,8 @@ impl<'s> RunController<'s> {
             Turn { node, class, fan_out: 0, messages, is_client_request, acknowledges: false };
         let turn = turn.get_or_insert(first);
         turn.class.output = Arc::clone(&name);
+        let mut summary = Summary::new(&name, self.world.retained_body(id).unwrap_or_default());
+        self.behaviors.record_output(node, &mut summary);
         match self.node_index(to) {
             Some(to) => {
                 turn.fan_out += usize::from(to != node);
@@ -295,6 +370,8 @@ impl<'s> RunController<'s> {
                     cause,
                     is_forwarded: is_client_request,
                     state,
+                    departed_ns: self.world.now_ns(),
+                    summary,
                 });
             }
             None => {

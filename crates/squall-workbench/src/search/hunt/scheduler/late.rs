@@ -22,7 +22,7 @@ impl LatePolicy {
         Self { may_delay: scope.allows("delay"), copy_percent }
     }
 
-    fn allows(self, message: &Message, random: &mut Random) -> bool {
+    pub(super) fn allows(self, message: &Message, random: &mut Random) -> bool {
         message.from != message.to
             && match message.state {
                 MessageState::Lost => self.may_delay,
@@ -64,12 +64,23 @@ impl LatePolicy {
         }
     }
 
-    /// Delivers an old message, to `node` if that is given, and returns its recipient. All names
-    /// are equally likely, so heartbeats do not drown out rare messages, except that forwarded
-    /// requests count twice.
+    /// Delivers an old message, to `node` if that is given, and returns its recipient.
     pub(super) fn deliver_rare(
         self,
         director: &mut RunController<'_>,
+        node: Option<usize>,
+        random: &mut Random,
+    ) -> Option<usize> {
+        let index = self.choose_rare(director, node, random)?;
+        director.deliver_late(index);
+        Some(director.messages[index].to)
+    }
+
+    /// Draws an old message. All names are equally likely, so heartbeats do not drown out rare
+    /// messages, except that forwarded requests count twice.
+    pub(super) fn choose_rare(
+        self,
+        director: &RunController<'_>,
         node: Option<usize>,
         random: &mut Random,
     ) -> Option<usize> {
@@ -87,8 +98,6 @@ impl LatePolicy {
         // The oldest messages are the first to be forgotten.
         let few = group.len().min(3);
         let part = pick(random, &[&group[..few], &group[group.len() - few..], group]);
-        let index = *random.pick(part)?;
-        director.deliver_late(index);
-        Some(director.messages[index].to)
+        random.pick(part).copied()
     }
 }

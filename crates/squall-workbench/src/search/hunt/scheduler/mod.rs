@@ -1,8 +1,10 @@
 //! The reactive schedulers, which choose a run's requests and faults while they watch its messages.
 //!
 //! [`flips`] attacks quorums, by switching between majorities that barely overlap. [`local`] leaves
-//! the cluster mostly intact, and disturbs single nodes, links, messages and writes.
+//! the cluster mostly intact, and disturbs single nodes, links, messages and writes. Their runs
+//! seed the corpus, and [`branch`] continues a run from there.
 
+pub(super) mod branch;
 mod flips;
 mod late;
 mod load;

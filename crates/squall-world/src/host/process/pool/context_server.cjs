@@ -19,6 +19,7 @@ const START = "#squall start ";
 const STARTED = "#squall started 0\n";
 const STOP = "#squall stop\n";
 const ENDED = "#squall ended\n";
+const HELD_OUTPUT_MAX = 4096;
 /** @type {{begin(realm: any): void, readLine(): string, send(text: string): void,
  *   onStop(handler: () => void): void} | undefined} */
 const shim = Reflect.get(globalThis, Symbol.for("squall.shim"));
@@ -57,6 +58,19 @@ function resolve(specifier, parent) {
   return /** @type {string} */ (resolved.get(key));
 }
 
+let heldOutput = "";
+
+/** Each write to the pipe costs two context switches. @param {string} text */
+function writeAtEndOfTurn(text) {
+  heldOutput += text;
+  const endsTurn = heldOutput.includes('"turn"');
+  if (heldOutput.endsWith("\n") && (endsTurn || heldOutput.length > HELD_OUTPUT_MAX)) {
+    process.stdout.write(heldOutput);
+    heldOutput = "";
+  }
+  return true;
+}
+
 /** One run of the script. */
 class Copy {
   /** @param {string} request a line that begins with START */
@@ -65,7 +79,7 @@ class Copy {
     if (cwd) process.chdir(cwd);
     Object.assign(process.env, env);
     this.stdin = Object.assign(new EventEmitter(), { setEncoding() {} });
-    const stdout = { write: (/** @type {string} */ text) => process.stdout.write(text), on() {} };
+    const stdout = { write: writeAtEndOfTurn, on() {} };
     const own = {
       env: { ...process.env },
       argv: [process.argv[0], ...process.argv.slice(2)],
@@ -166,6 +180,7 @@ function serve() {
   process.stdin.on("data", async (/** @type {string} */ chunk) => {
     if (chunk === STOP) {
       copy = null;
+      heldOutput = "";
       process.stdout.write(ENDED);
     } else if (copy) {
       copy.stdin.emit("data", chunk);

@@ -2,11 +2,12 @@
 
 The server imports squall's library and the standard modules that the script needs. It compiles the
 script's own modules but never runs them, so each copy starts with their initial state. launcher.rs
-describes the protocol.
+describes the protocol. If squall_reuse.py finds it safe, the copies run without a fork.
 """
 
 from __future__ import annotations
 
+import ast
 import dis
 import gc
 import importlib
@@ -17,8 +18,12 @@ import sys
 import types
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 
+import squall_coverage
+import squall_reuse
+
 START = b"#squall start "
 COMPILED: dict[str, types.CodeType] = {}  # the script's own top-level modules, by name
+TREES: list[ast.Module] = []  # the script and those modules, apart from the library
 
 
 class CompiledLoader(SourceFileLoader):
@@ -51,7 +56,12 @@ def is_standard(name: str) -> bool:
 def prepare(path: str) -> types.CodeType:
     """Compiles a file, and prepares the modules that it imports at its top level."""
     with open(path, "rb") as file:
-        code = compile(file.read(), path, "exec", dont_inherit=True)
+        source: bytes | ast.Module = file.read()
+    if os.path.basename(path) != "squall.py":
+        source = ast.parse(source, path)
+        squall_coverage.instrument(source, os.path.basename(path))
+        TREES.append(source)
+    code = compile(source, path, "exec", dont_inherit=True)
     names = [it.argval for it in dis.get_instructions(code) if it.opname == "IMPORT_NAME"]
     for name in names:
         own = os.path.join(sys.path[0], name + ".py")
@@ -66,21 +76,27 @@ def prepare(path: str) -> types.CodeType:
     return code
 
 
-def serve() -> dict:
-    """Forks for each request. Returns the request, in the child only."""
+def read_request() -> str | None:
+    """Waits for a request, applies its environment, and returns its working directory."""
+    line = b""
+    while not line.endswith(b"\n"):
+        chunk = posix.read(0, 1 << 16)
+        if not chunk:
+            os._exit(0)
+        line += chunk
+    request = json.loads(line[len(START) :])
+    # Changing the environment here saves each child from copying the pages that it touches.
+    os.environ.update(request["env"])
+    return request["cwd"]
+
+
+def fork_for_each_request() -> str | None:
+    """Returns the working directory, in the child only."""
     while True:
-        line = b""
-        while not line.endswith(b"\n"):
-            chunk = posix.read(0, 1 << 16)
-            if not chunk:
-                os._exit(0)
-            line += chunk
-        request = json.loads(line[len(START) :])
-        # Changing the environment here saves each child from copying the pages that it touches.
-        os.environ.update(request["env"])
+        cwd = read_request()
         child = os.fork()
         if child == 0:
-            return request
+            return cwd
         os.waitpid(child, 0)
         posix.write(1, b"#squall ended\n")
 
@@ -89,28 +105,39 @@ def main() -> None:
     del sys.argv[0]
     sys.path[0] = os.path.dirname(os.path.realpath(sys.argv[0]))
     code = prepare(sys.argv[0])
+    squall_coverage.start()
     sys.meta_path.insert(0, CompiledLoader)  # type: ignore[arg-type]
-    script = types.ModuleType("__main__")
-    script.__file__ = sys.argv[0]
+    sys.modules["squall_fork_server"] = sys.modules["__main__"]  # keeps these globals alive
     # Older copies of the library read their environment only on import.
     is_preloaded = "squall" in COMPILED and "_begin_incarnation" in COMPILED["squall"].co_names
     shim = sys.modules.get("squall_shim")
     library = importlib.import_module("squall") if is_preloaded and not shim else None
-    gc.freeze()  # so that a child's collections do not copy the server's pages
+    is_reusable = squall_reuse.ends_with_run(TREES[0]) and all(
+        squall_reuse.is_self_contained(tree, COMPILED) for tree in TREES
+    )
+    TREES.clear()
+
+    def run_copy(cwd: str | None, pid: int) -> None:
+        if cwd:
+            os.chdir(cwd)
+        if shim:
+            shim.escapes.allows_fork = False
+            shim.begin()
+        elif library:
+            library._begin_incarnation()
+        posix.write(1, b"#squall started %d\n" % pid)
+        script = sys.modules["__main__"] = types.ModuleType("__main__")
+        script.__file__ = sys.argv[0]
+        exec(code, vars(script))  # noqa: S102
+
+    gc.freeze()  # so that collections neither scan nor copy the server's pages
+    if library and is_reusable:
+        own_modules = {"__main__", *COMPILED} - {"squall"}
+        squall_reuse.serve(library, own_modules, lambda: run_copy(read_request(), 0))
+        return
     if shim:
         shim.escapes.allows_fork = True
-    request = serve()
-    if request["cwd"]:
-        os.chdir(request["cwd"])
-    if shim:
-        shim.escapes.allows_fork = False
-        shim.begin()
-    elif library:
-        library._begin_incarnation()
-    posix.write(1, b"#squall started %d\n" % posix.getpid())
-    server, sys.modules["__main__"] = sys.modules["__main__"], script
-    exec(code, vars(script))  # noqa: S102
-    del server  # kept alive until now, because it holds this function's globals
+    run_copy(fork_for_each_request(), posix.getpid())
 
 
 main()

@@ -1,7 +1,8 @@
 //! Launchers: interpreters that stay running, and start a fresh copy of a script on request.
 //!
-//! Python forks, and Node.js creates a new JavaScript context. Both load the script's own modules
-//! anew each time, so no state carries over. The copy uses the launcher's pipes:
+//! Python forks unless the script is self-contained, and Node.js creates a new JavaScript context.
+//! Both load the script's own modules anew each time, so no state carries over. The copy uses the
+//! launcher's pipes:
 //!
 //! ```text
 //! squall    #squall start {"cwd":…,"env":{…}}
@@ -24,8 +25,8 @@ pub(super) struct Launcher {
     /// The interpreter's name, without a version number.
     interpreter: &'static str,
     flags: &'static [&'static str],
-    file: &'static str,
-    source: &'static str,
+    /// The names and contents of its source files, beginning with the main one.
+    files: &'static [(&'static str, &'static str)],
     /// The number of copies after which the launcher is replaced, to bound what it leaks.
     pub(super) starts_max: u32,
 }
@@ -34,15 +35,17 @@ static LAUNCHERS: [Launcher; 2] = [
     Launcher {
         interpreter: "python",
         flags: &[],
-        file: "fork_server.py",
-        source: include_str!("fork_server.py"),
-        starts_max: u32::MAX,
+        files: &[
+            ("fork_server.py", include_str!("fork_server.py")),
+            ("squall_coverage.py", include_str!("squall_coverage.py")),
+            ("squall_reuse.py", include_str!("squall_reuse.py")),
+        ],
+        starts_max: 5_000,
     },
     Launcher {
         interpreter: "node",
         flags: &["--experimental-vm-modules", "--no-warnings"],
-        file: "context_server.cjs",
-        source: include_str!("context_server.cjs"),
+        files: &[("context_server.cjs", include_str!("context_server.cjs"))],
         starts_max: 1_000,
     },
 ];
@@ -53,9 +56,11 @@ impl Launcher {
     pub(super) fn for_spec(spec: &ProcessSpec, dir: &Path) -> Option<(&'static Self, ProcessSpec)> {
         let (interpreter, arguments) = split_command(spec)?;
         let (launcher, program) = interpreter;
-        let file = dir.join(launcher.file);
+        let file = dir.join(launcher.files[0].0);
         if !file.exists() {
-            fs::write(&file, launcher.source).ok()?;
+            for (name, source) in launcher.files {
+                fs::write(dir.join(name), source).ok()?;
+            }
         }
         let flags = launcher.flags.iter().map(OsString::from);
         let args = flags.chain([file.into()]).chain(arguments).collect();

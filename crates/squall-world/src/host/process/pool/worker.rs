@@ -21,6 +21,10 @@ pub(super) const CONTROL_PREFIX: &[u8] = b"#squall ";
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_TIMEOUT: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
+/// How late a program's real timers may fire. Go's runtime would otherwise wake a monitoring thread
+/// in every turn.
+const TIMER_SLACK_NS: u64 = 3_000_000;
+
 pub(super) struct Worker {
     child: Child,
     stdin: Sender,
@@ -76,7 +80,10 @@ impl Worker {
     ) -> Option<Self> {
         let launcher = pool.uses_launchers.then(|| Launcher::for_spec(spec, &pool.dir)).flatten();
         let command = launcher.as_ref().map_or(spec, |(_, command)| command);
-        let mut child = command.spawn((&pool.run_id, SpawnMode::AmongOthers), variables).ok()?;
+        set_timer_slack(TIMER_SLACK_NS);
+        let spawned = command.spawn((&pool.run_id, SpawnMode::AmongOthers), variables);
+        set_timer_slack(0);
+        let mut child = spawned.ok()?;
         let worker = Self {
             stdin: child.stdin.take()?.into(),
             stdout: child.stdout.take()?.into(),
@@ -193,6 +200,15 @@ impl Worker {
         Pid::from_child(&self.child)
     }
 }
+
+/// Sets the timer slack of this thread, which its children inherit. 0 restores the default.
+#[cfg(target_os = "linux")]
+fn set_timer_slack(ns: u64) {
+    rustix::thread::set_current_timer_slack(std::num::NonZeroU64::new(ns)).ok();
+}
+
+#[cfg(not(target_os = "linux"))]
+const fn set_timer_slack(_: u64) {}
 
 impl Drop for Worker {
     fn drop(&mut self) {

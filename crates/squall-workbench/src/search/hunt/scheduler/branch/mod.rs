@@ -1,0 +1,357 @@
+//! Continues an earlier run differently.
+//!
+//! A branch repeats its parent up to a step of interest, and [mutates](mutations) that step. Then a
+//! majority makes progress, the isolated nodes reconnect, and reads look for damage. Cheap
+//! rounds are repeated, and any round may be interrupted by a further mutation.
+
+mod mutations;
+
+use squall_collections::SortedSet;
+use squall_node::Random;
+
+use super::super::director::{RunController, Turn, TurnClass, WaitLimit};
+use super::super::guide::BranchPoint;
+use super::super::plans::pick;
+use super::super::scope::RunScope;
+use super::super::script::Action;
+use super::late::LatePolicy;
+use super::load::{FIRST_KEY, Load};
+
+const MS: u64 = 1_000_000;
+/// The waits after each unsuccessful request. New traffic, such as an election, ends one early.
+const RETRY_WAITS_MS: &[u64] = &[200, 400, 800, 800, 800, 800];
+/// The number of inputs after which a branch ends.
+const INPUTS_MAX: u64 = 3_000;
+/// A branch begins no further round after this many inputs.
+const LENGTHS: &[u64] = &[40, 120];
+/// The share of branches that begin before their step, while its input is in flight.
+const INPUT_PERCENT: u64 = 40;
+const INTERRUPTIONS_MAX: u64 = 3;
+const ROUNDS_MAX: u32 = 6;
+/// The numbers of writes in a round. Many writes make the nodes compact their logs.
+const WRITE_COUNTS: &[u64] = &[0, 0, 1, 1, 1, 1, 1, 1, 2, 3, 6, 12];
+/// The number of keys that are read back.
+const READ_KEYS_MAX: usize = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Request {
+    Read(u64),
+    Write,
+}
+
+struct Branch<'d, 's> {
+    director: &'d mut RunController<'s>,
+    scope: &'d RunScope<'d>,
+    load: Load,
+    random: Random,
+    late: LatePolicy,
+    /// The nodes that get the requests, and the one among them that is most likely to serve one.
+    group: Vec<usize>,
+    focus: usize,
+    /// The key of the latest request.
+    key: u64,
+    /// The messages that are to arrive late or again.
+    held: Vec<usize>,
+    /// The classes of turn in the current round.
+    classes: SortedSet<(usize, TurnClass)>,
+    mutations_left: u64,
+    /// The probability in percent that the first turn of a class is mutated.
+    interruptions: u64,
+    /// The probabilities in percent that a write has a new key, and that a node which repeats a
+    /// message receives lost responses to the earlier one.
+    new_keys: u64,
+    old_responses: u64,
+    /// The probabilities that a broadcast loses a message, and that time passes after a node
+    /// rejoins.
+    lossiness: u64,
+    sleeps: u64,
+    /// Whether held responses arrive only when their recipient repeats its request.
+    awaits_retry: bool,
+    acknowledged: u64,
+    inputs_limit: u64,
+}
+
+pub(in super::super) fn run(
+    director: &mut RunController<'_>,
+    scope: &RunScope<'_>,
+    point: &BranchPoint,
+    mut random: Random,
+) {
+    let step = point.occurrence;
+    let input = step.input.filter(|_| random.below(100) < INPUT_PERCENT);
+    director.replay(&point.parent.actions, input.map_or(step.at_ns, |(_, sent_ns)| sent_ns));
+    director.track_behaviors_from_here();
+    let mut branch = Branch::new(director, scope, random);
+    match input.filter(|(index, _)| *index < branch.director.messages.len()) {
+        Some((index, _)) => branch.mutate_input(index),
+        None => branch.mutate_step(step.node),
+    }
+    let last_input = branch.director.inputs_count + pick(&mut branch.random, LENGTHS);
+    for round in 1..=ROUNDS_MAX {
+        branch.make_progress();
+        branch.rejoin();
+        if branch.director.inputs_count > last_input || round == ROUNDS_MAX {
+            break;
+        }
+        branch.mutate_new_request();
+    }
+    branch.read_back();
+}
+
+impl<'d, 's> Branch<'d, 's> {
+    fn new(
+        director: &'d mut RunController<'s>,
+        scope: &'d RunScope<'d>,
+        mut random: Random,
+    ) -> Self {
+        let everyone = || Vec::from_iter(0..director.cluster_size());
+        let mut load = Load::new(director, scope.hunt.settings.workload, false);
+        let mut group = everyone();
+        let mut key = FIRST_KEY;
+        let mut stopped = None;
+        for timed in &director.actions {
+            match &timed.action {
+                Action::Request { f, args, .. } => {
+                    load.requests += 1;
+                    if ["read", "write", "cas"].contains(f) {
+                        load.is_keyed = true;
+                        key = args[0];
+                    }
+                }
+                Action::Partition(side) => group.clone_from(side),
+                Action::CutLink(_) => group = everyone(),
+                Action::Stop(stop) => stopped = stop.map(|(node, _)| node),
+                _ => {}
+            }
+        }
+        if group.len() > 1 {
+            group.retain(|node| Some(*node) != stopped);
+        }
+        load.observe(director);
+        load.prefers_first_client = random.below(2) == 0;
+        Self {
+            late: LatePolicy::new(scope, pick(&mut random, &[0, 100, 100])),
+            mutations_left: INTERRUPTIONS_MAX,
+            interruptions: pick(&mut random, &[0, 5, 10]),
+            new_keys: pick(&mut random, &[0, 0, 70]),
+            old_responses: pick(&mut random, &[0, 0, 0, 70]),
+            focus: director.last_broadcaster,
+            inputs_limit: director.inputs_count + INPUTS_MAX,
+            held: Vec::new(),
+            classes: SortedSet::new(),
+            lossiness: pick(&mut random, &[0, 0, 0, 80]),
+            sleeps: pick(&mut random, &[0, 0, 80]),
+            awaits_retry: random.below(4) == 0,
+            acknowledged: 0,
+            director,
+            scope,
+            load,
+            random,
+            group,
+            key,
+        }
+    }
+
+    /// Lets the current majority accept writes, which outdates whatever is held or cut off.
+    fn make_progress(&mut self) {
+        self.classes.clear();
+        if self.chance(70) {
+            self.run_until_idle();
+        }
+        // Leases and sessions expire meanwhile.
+        if self.chance(20) {
+            self.sleep(&[700, 1_200, 2_500]);
+        }
+        // The losses then choose another majority for each broadcast.
+        if self.chance(self.lossiness) {
+            self.heal();
+        }
+        // A write may hide the loss of an earlier one.
+        if self.chance(60) && !self.serve(Request::Read(self.latest_key())) {
+            return;
+        }
+        let writes = pick(&mut self.random, WRITE_COUNTS);
+        if (0..writes).all(|_| self.serve(Request::Write)) {
+            self.probe_minority();
+        }
+    }
+
+    /// Reads the latest write through the nodes that may have missed it.
+    fn probe_minority(&mut self) {
+        for node in self.outsiders() {
+            // Old messages may convince the node that it is still in charge.
+            if !self.awaits_retry && self.chance(50) {
+                self.deliver_old_messages(node);
+            }
+            self.send(node, Request::Read(self.latest_key()));
+            while !self.awaits_retry && self.chance(60) {
+                self.deliver_old_messages(node);
+            }
+        }
+        self.director.stop_node(None);
+        self.run_until_idle();
+    }
+
+    /// Brings back the nodes and messages that were left behind, and reads the latest write.
+    fn rejoin(&mut self) {
+        self.change_majority();
+        if !self.awaits_retry && self.chance(70) {
+            self.release_held_messages();
+        }
+        self.sleep_sometimes();
+        self.serve(Request::Read(self.latest_key()));
+        if !self.held.is_empty() {
+            self.release_held_messages();
+            self.serve(Request::Read(self.latest_key()));
+        }
+    }
+
+    /// Sends a request, and mutates one of the steps that it causes.
+    fn mutate_new_request(&mut self) {
+        let choices = [Request::Write, Request::Write, Request::Read(self.latest_key())];
+        let request = pick(&mut self.random, &choices);
+        let mut node = pick(&mut self.random, &self.group);
+        self.send(node, request);
+        let until = self.director.idle_wait_limit();
+        for _ in 0..=self.random.below(self.group.len() as u64 + 2) {
+            node = self.next_turn(until).map_or(node, |turn| turn.node);
+        }
+        match self.chance(50) {
+            true => self.mutate_output(node),
+            false => self.mutate_step(node),
+        }
+    }
+
+    /// Reads some of the keys, and then the latest one through every node.
+    fn read_back(&mut self) {
+        self.mutations_left = 0;
+        self.lossiness = 0;
+        if self.scope.hunt.settings.workload.has_final {
+            return;
+        }
+        let mut keys = self.load.written_keys();
+        keys.pop();
+        self.random.shuffle(&mut keys);
+        if self.load.is_served
+            && keys.iter().take(READ_KEYS_MAX).all(|key| self.serve(Request::Read(*key)))
+        {
+            let focus = self.focus;
+            for node in self.group.clone().into_iter().filter(|node| *node != focus) {
+                self.send(node, Request::Read(self.latest_key()));
+                self.run_until_idle();
+            }
+        }
+    }
+
+    /// Repeats a request until the majority serves it. Returns whether it did.
+    fn serve(&mut self, request: Request) -> bool {
+        let acknowledged = self.acknowledged;
+        let needs_write = request == Request::Write && self.load.is_keyed;
+        let is_done =
+            |it: &Self| it.load.is_served && (!needs_write || it.acknowledged > acknowledged);
+        self.load.is_served = false;
+        for (attempt, wait_ms) in RETRY_WAITS_MS.iter().enumerate() {
+            if !self.group.contains(&self.focus) || self.chance(if attempt > 2 { 50 } else { 30 }) {
+                self.focus = pick(&mut self.random, &self.group);
+            }
+            self.send(self.focus, request);
+            self.run_until_idle();
+            let until = WaitLimit::Time(self.director.now_ns() + wait_ms * MS);
+            let classes = self.classes.len();
+            while !is_done(self)
+                && self.classes.len() <= classes + 2
+                && self.next_turn(until).is_some()
+            {}
+            self.run_until_idle();
+            if is_done(self) || self.director.inputs_count > self.inputs_limit {
+                break;
+            }
+        }
+        is_done(self)
+    }
+
+    fn send(&mut self, node: usize, request: Request) {
+        if let Request::Read(key) = request {
+            self.load.requests += 1;
+            return match self.load.is_keyed || !self.scope.hunt.settings.workload.has_final {
+                true => self.load.read_back(self.director, node, key),
+                false => self.load.send_read(self.director, node, &mut self.random),
+            };
+        }
+        let unique = self.load.requests + 1;
+        if self.chance(self.new_keys) {
+            self.key = FIRST_KEY + unique;
+        }
+        let value = if self.load.has_cas && self.chance(8) { 0 } else { unique };
+        match self.load.written.iter().rfind(|(key, _)| *key == self.key).copied() {
+            Some((key, old)) if self.load.has_cas && self.chance(20) => {
+                self.load.send(self.director, node, "cas", vec![key, old, value]);
+            }
+            _ => self.load.send(self.director, node, "write", vec![self.key, value]),
+        }
+    }
+
+    /// Retries and catching up happen differently if no request arrives meanwhile.
+    fn sleep_sometimes(&mut self) {
+        if self.chance(self.sleeps) || self.awaits_retry && !self.held.is_empty() {
+            self.sleep(&[300, 900]);
+        }
+    }
+
+    fn sleep(&mut self, choices_ms: &[u64]) {
+        let ms = pick(&mut self.random, choices_ms);
+        let until = WaitLimit::Time(self.director.now_ns() + ms * MS);
+        while self.next_turn(until).is_some() {}
+    }
+
+    fn run_until_idle(&mut self) {
+        let until = self.director.idle_wait_limit();
+        while self.next_turn(until).is_some() {}
+    }
+
+    /// Waits for the next turn, and may mutate it if it is the first of its class in this round.
+    fn next_turn(&mut self, until: WaitLimit) -> Option<Turn> {
+        if self.director.inputs_count > self.inputs_limit {
+            return None;
+        }
+        let turn = self.director.next_turn(until);
+        self.load.observe(self.director);
+        let turn = turn?;
+        self.acknowledged += u64::from(turn.acknowledges);
+        if !self.group.contains(&turn.node) {
+            return Some(turn);
+        }
+        if self.director.last_broadcaster == turn.node {
+            self.focus = turn.node;
+        }
+        if self.awaits_retry && self.acknowledged > 0 {
+            self.release_responses(&turn);
+        }
+        if turn.fan_out > 1 && turn.class.input.is_some() && self.chance(self.lossiness) {
+            self.hold_one_of(&turn);
+        }
+        if self.classes.insert((turn.node, turn.class.clone())) {
+            if self.chance(self.old_responses) {
+                let responses = (turn.node, Some(&*turn.class.output));
+                self.late.deliver_recent(self.director, responses, &mut self.random);
+            }
+            if self.mutations_left > 0 && self.chance(self.interruptions) {
+                self.mutations_left -= 1;
+                self.mutate_step(turn.node);
+            }
+        }
+        Some(turn)
+    }
+
+    fn latest_key(&self) -> u64 {
+        self.load.written.last().map_or(self.key, |(key, _)| *key)
+    }
+
+    fn outsiders(&self) -> Vec<usize> {
+        (0..self.director.cluster_size()).filter(|node| !self.group.contains(node)).collect()
+    }
+
+    fn chance(&mut self, percent: u64) -> bool {
+        self.random.below(100) < percent
+    }
+}
