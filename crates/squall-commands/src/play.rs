@@ -11,6 +11,7 @@ use squall_world::ClockKind;
 
 use crate::cli::{PlayArgs, TestArgs};
 use crate::replay;
+use crate::servers::simulation::ReopenedServers;
 use crate::simulation::{InteractiveRun, LiveRun};
 use crate::test::{TestRequest, random_seed};
 use squall_page::commands::is_exit;
@@ -135,12 +136,15 @@ fn reopen(args: &TestArgs, run: &str) -> Result<SourceHandle, Failure> {
     }
     let (file, dir) = replay::find_plan_file(&args.store, run)?;
     let plan = replay::prepare_plan(args.bin.first().map(String::as_str), &file, dir.is_some())?;
-    if plan.clock != ClockKind::Virtual || plan.has_servers() {
-        let why = if plan.has_servers() { "has real servers" } else { "ran in real time" };
+    if plan.clock != ClockKind::Virtual {
         let run = shell_quote(run);
         return Err(Failure::usage(format!(
-            "this run {why}, so it cannot be paused and changed; watch it with squall view {run}"
+            "this run used real time, so it cannot be paused and changed; watch it with \
+             squall view {run}"
         )));
+    } else if plan.has_servers() {
+        let store = args.store.clone();
+        return SourceHandle::start(move || ReopenedServers::open(plan, dir.as_deref(), store));
     }
     let store = PathBuf::from(&args.store);
     SourceHandle::start(move || InteractiveRun::reopen(plan, dir.as_deref(), store))

@@ -1,6 +1,7 @@
 //! The `squall replay` command, which reproduces a run from its plan.
 
 mod difference;
+mod exec;
 mod inputs;
 mod node;
 mod relocate;
@@ -41,7 +42,9 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (plan_file, dir) = find_plan_file(&args.store, &args.run)?;
     let mut plan = Arc::new(prepare_plan(args.bin.as_deref(), &plan_file, dir.is_some())?);
     relocate::select_cluster_file(Arc::make_mut(&mut plan), args, &plan_file)?;
-    if let Some(name) = &args.node {
+    if let Some((command, at)) = args.exec.as_ref().zip(args.at.as_ref()) {
+        return exec::run(&plan, at, args.node.as_deref(), command);
+    } else if let Some(name) = &args.node {
         return node::run(&plan, dir.as_deref(), name);
     }
     let before = PreviousRun::from_recording(&plan).or_else(|| PreviousRun::load(dir.as_deref()?));
@@ -295,7 +298,7 @@ fn replay_without_saving(plan: &Arc<Plan>) -> Result<ReplayedRun, Failure> {
 
 /// Runs a plan and saves it as a new run. Used for plans that have never been run, and for
 /// real-time runs, which are never identical.
-fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<ReplayedRun, Failure> {
+pub(crate) fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<ReplayedRun, Failure> {
     // Validate first, so that an invalid plan leaves no directory behind.
     squall_workbench::check_plan(plan)?;
     let saved = Store::new(store).create_run(&plan.workload, &run_dir_name())?;

@@ -2,14 +2,18 @@
 
 use std::fs::{self, File};
 use std::io::BufReader;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use squall_terminal::out::Painter;
 use squall_terminal::stop;
 use squall_view::{EventSequence, StepKind};
-use squall_workbench::{CheckedRun, RunVerdict, explain_run, write_event_sequence};
+use squall_workbench::{
+    CheckedRun, RunVerdict, explain_run, explain_servers, write_event_sequence,
+};
 use squall_world::Plan;
+
+use crate::servers::simulation::activity_without_faults;
 
 const STORY_FILE: &str = "story.json";
 
@@ -18,10 +22,25 @@ pub(crate) fn load(dir: &Path) -> Option<EventSequence> {
     serde_json::from_slice(&fs::read(dir.join(STORY_FILE)).ok()?).ok()
 }
 
+/// Only a run of simulated servers has this file.
+pub(crate) fn activity_file(dir: &Path) -> PathBuf {
+    dir.join("node-logs").join(squall_servers::ACTIVITY_FILE)
+}
+
 /// Works out the story of the failing run in `dir`, and saves it there.
 pub(crate) fn create(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<EventSequence> {
     let mut trace = BufReader::new(File::open(dir.join("trace.jsonl")).ok()?);
-    let story = explain_run(&mut trace, (&Arc::new(plan.clone()), checked), stop::flag());
+    let story = match File::open(activity_file(dir)) {
+        Ok(activity) => {
+            // The runs of `squall test` are too long to repeat for this.
+            let is_compared = plan.boot().is_some() && !plan.events.is_empty();
+            let fault_free =
+                (is_compared && !stop::is_requested()).then(|| activity_without_faults(plan).ok());
+            let fault_free = fault_free.flatten().unwrap_or_default();
+            explain_servers(&mut trace, &mut BufReader::new(activity), &fault_free, checked)
+        }
+        Err(_) => explain_run(&mut trace, (&Arc::new(plan.clone()), checked), stop::flag()),
+    };
     if !stop::is_requested() {
         // In a read-only directory, the story is worked out again when it is needed.
         fs::write(dir.join(STORY_FILE), format!("{:#}\n", serde_json::json!(story))).ok();
@@ -35,7 +54,8 @@ pub(crate) fn find(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<Even
     let has_assertion = checked.findings.iter().any(|(finding, _)| finding.code == "always");
     // The last requests of a run say nothing about its end state.
     let has_events = anomaly.map_or(has_assertion, |it| !it.is_about_end_state());
-    let is_wanted = checked.word == RunVerdict::Broken && has_events;
+    let is_wanted =
+        checked.word == RunVerdict::Broken && (has_events || activity_file(dir).is_file());
     let is_saved = checked.word == RunVerdict::NodeError && dir.join(STORY_FILE).is_file();
     (is_wanted || is_saved).then(|| load(dir).or_else(|| create(plan, checked, dir))).flatten()
 }
@@ -56,5 +76,7 @@ fn is_informative(story: &EventSequence) -> bool {
     let has = |kind| story.steps.iter().any(|step| step.kind == kind && !step.actors.is_empty());
     let inside =
         [StepKind::Message, StepKind::Lost, StepKind::Fault, StepKind::State, StepKind::Log];
-    inside.into_iter().any(has) || has(StepKind::Finding) && has(StepKind::Client)
+    !story.lanes.is_empty()
+        || inside.into_iter().any(has)
+        || has(StepKind::Finding) && has(StepKind::Client)
 }

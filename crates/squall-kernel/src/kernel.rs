@@ -100,6 +100,9 @@ impl core::fmt::Debug for Kernel {
 impl Kernel {
     /// Advances the clock, and applies the frames that have arrived.
     pub fn begin_turn(&mut self, turn: Turn) {
+        if turn.time != self.variations.turn_time {
+            self.restart_random_streams(turn.time);
+        }
         self.follow_wall_clock(turn.wall_offset);
         self.clock.begin_turn(turn.time, turn.time + TURN_NS, turn.wall_offset);
         for frame in turn.frames {

@@ -1,7 +1,8 @@
 //! The optional behaviors of a healthy kernel, and stalls of single threads.
 //!
 //! All of them are off until squall sends [`Frame::Vary`] or [`Frame::Stall`]. Each has its own
-//! random stream, so that switching one off does not redraw the others.
+//! random stream, so that switching one off does not redraw the others. The streams start
+//! afresh in each millisecond, so that removing a request does not redraw what follows it.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -26,6 +27,7 @@ const CLOCK_SITES_MAX: usize = 128;
 #[derive(Default)]
 pub(crate) struct VariationState {
     pub(crate) settings: Variations,
+    pub(crate) turn_time: u64,
     threads: Random,
     pub(crate) disk: Random,
     network: Random,
@@ -71,18 +73,28 @@ impl VariationState {
 
 impl Kernel {
     pub(crate) fn vary(&mut self, settings: Variations) {
-        let mut seeds = Random::new(settings.seed);
-        let VariationState { threads, disk, network, .. } = &mut self.variations;
         // Even if a seed is used twice, programs must not get the same random bytes twice.
-        self.entropy = Random::new(self.entropy.next() ^ seeds.next());
-        for stream in [&mut self.schedule, threads, disk, network] {
-            *stream = Random::new(seeds.next());
-        }
+        self.entropy = Random::new(self.entropy.next() ^ Random::new(settings.seed).next());
         self.config.preempt_one_in = settings.preempt_one_in;
         self.config.stall_one_in = 0;
         self.variations.settings = settings;
         self.variations.clock_sites = Some(BTreeSet::new());
         self.disk.crash_points.report_all_again();
+        self.restart_random_streams(self.variations.turn_time);
+    }
+
+    /// Derives the random choices of a turn from its time, once there has been a [`Frame::Vary`].
+    pub(crate) fn restart_random_streams(&mut self, turn_time: u64) {
+        self.variations.turn_time = turn_time;
+        let VariationState { settings, threads, disk, network, clock_sites: Some(_), .. } =
+            &mut self.variations
+        else {
+            return;
+        };
+        let mut seeds = Random::new(settings.seed ^ Random::new(turn_time).next());
+        for stream in [&mut self.schedule, threads, disk, network] {
+            *stream = Random::new(seeds.next());
+        }
     }
 
     pub(crate) fn resume(&mut self) {

@@ -63,7 +63,8 @@ pub use self::links::{Links, Traffic};
 pub use self::machines::Machines;
 pub use self::protocol::{LaunchSpec, Status};
 pub use self::simulation::{
-    CrashPoint, Environment, FileOperation, NodeDisk, Simulation, SimulationConfig, Snapshots,
+    Activity, ActivityKind, CrashPoint, Environment, FileOperation, NodeDisk, Simulation,
+    SimulationConfig, Snapshots, Transfer,
 };
 pub use squall_kernel::{DiskFailure, StallPoint};
 

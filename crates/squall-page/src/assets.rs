@@ -48,6 +48,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     part!("filter.js"),
     part!("story.js"),
     part!("sequence.js"),
+    part!("diagram.js"),
     part!("time.js"),
     part!("lanes.js"),
     part!("panel.js"),

@@ -6,6 +6,7 @@ import { advanceTour, buildIntro, prepareOpening, replayTour, showIntro } from '
 import { loadPanel } from './panel.js';
 import { page, parts, show, step, tourPace } from './moment.js';
 import { changeSpeed, can, follow, isLive, look } from './follow.js';
+import { showDiagram } from './diagram.js';
 import { showSequence } from './sequence.js';
 import { showVerdict } from './verdict.js';
 import { seats, showCluster } from './cluster.js';
@@ -22,7 +23,7 @@ import { showLogs } from './state.js';
 const STILL_FRAME_MS = 900;
 
 parts.push(showIntro, showVerdict, showLogs, showCluster, showFilter, showStory, showSystem);
-parts.push(showTime, showLanes, showMenu, showSequence);
+parts.push(showTime, showLanes, showMenu, showSequence, showDiagram);
 
 function togglePlay() {
   const isAtEnd = !page.playing && page.t >= page.end - 1;
@@ -256,6 +257,9 @@ async function begin() {
   const left = about.kind === 'play' ? sessionStorage.getItem(location.search) : null;
   const named = momentOf(location.hash) ?? momentOf(left ?? '');
   const first = isView ? (run.ops[0]?.from ?? 0) : isLive() ? page.end : (run.events[0]?.t ?? 0);
+  // A check on servers fails long after the events that made it fail.
+  const story = page.verdict.sequence;
+  if (story?.lanes) opening = run.shown(story.steps.at(-1).t);
   const start = named ?? opening ?? ((isView && broken?.t) || first);
   if (isLive()) page.span = 8e6;
   // The story of a run that was not shrunk says less than its events.

@@ -24,6 +24,7 @@
 //! - This crate gives no verdict. The additional checks for real servers are in
 //!   `verdict/servers/` of `squall-workbench`.
 
+mod activity;
 mod assertions;
 mod check;
 mod deprecated;
@@ -31,6 +32,7 @@ mod faults;
 mod file;
 mod final_checks;
 mod host;
+mod inspection;
 mod lockstep;
 mod logs;
 mod placeholders;
@@ -60,9 +62,11 @@ use squall_world::{End, Finding, Plan, Report, World, real};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
+pub use self::activity::ACTIVITY_FILE;
 use self::faults::leader::LeaderTracker;
 pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
+pub use self::inspection::CommandOutput;
 use self::lockstep::Pacer;
 pub use self::logs::MARKER_PREFIX;
 use self::runtime::{Launch, Observations, RuntimeCommand, RuntimeConfig, StartupInfo};

@@ -15,13 +15,14 @@ use tokio::task::{JoinHandle, LocalSet};
 use tokio::time::{Instant, timeout_at};
 
 use crate::runtime::{Launch, Observations, StartupInfo};
+use crate::sessions::Connector;
 
 const NS_PER_MS: u64 = 1_000_000;
 
 /// How far the runtime has advanced.
 pub(crate) struct Progress {
-    now_ms: u64,
-    has_output: bool,
+    pub(crate) now_ms: u64,
+    pub(crate) has_output: bool,
     digest: u64,
     has_failed: bool,
 }
@@ -52,8 +53,10 @@ impl Pacer {
 }
 
 /// The clients and the simulated machines of a run, whose time stands still between calls.
-#[derive(Debug)]
 pub(crate) struct PausedRuntime {
+    pub(crate) connector: Connector,
+    /// The simulation's time when the World's is 0.
+    pub(crate) origin_ms: u64,
     pub(crate) simulation: Rc<Simulation>,
     /// The runtime's time when the World's is 0.
     origin: Instant,
@@ -64,6 +67,12 @@ pub(crate) struct PausedRuntime {
     runtime: Runtime,
 }
 
+impl std::fmt::Debug for PausedRuntime {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("PausedRuntime").finish_non_exhaustive()
+    }
+}
+
 impl PausedRuntime {
     /// Runs until the servers are ready for the load.
     pub(crate) fn start(launch: Launch) -> Result<(Self, StartupInfo), Failure> {
@@ -71,10 +80,16 @@ impl PausedRuntime {
         let tasks = LocalSet::new();
         let has_output = launch.has_output.clone().expect("the plan is in virtual time");
         let (started, info) = tasks.block_on(&runtime, launch.start())?;
-        let simulation = started.simulation().expect("the machines are simulated");
+        let connector = started.connector();
+        let simulation =
+            connector.machines.simulation().cloned().expect("the machines are simulated");
         let origin = runtime.block_on(async { Instant::now() });
+        let origin_ms = runtime.block_on(async { simulation.now_ms() });
         let cluster = tasks.spawn_local(started.serve());
-        Ok((Self { simulation, origin, has_output, cluster, tasks, runtime }, info))
+        Ok((
+            Self { connector, origin_ms, simulation, origin, has_output, cluster, tasks, runtime },
+            info,
+        ))
     }
 
     /// Runs until there is output, but not beyond the World's time `limit_ms`.
@@ -89,6 +104,10 @@ impl PausedRuntime {
                 has_failed: self.simulation.failure().is_some() || self.cluster.is_finished(),
             }
         })
+    }
+
+    pub(crate) fn block_on<T>(&self, task: impl Future<Output = T>) -> T {
+        self.tasks.block_on(&self.runtime, task)
     }
 
     /// Runs the final checks. The cluster must have been told to stop.

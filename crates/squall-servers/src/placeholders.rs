@@ -61,19 +61,31 @@ pub(crate) fn check_placeholders(file: &ClusterFile) -> Result<(), Error> {
         |node| placeholder_names(file, Some(node)),
     );
     groups.push((commands.collect(), known));
-    for (script, known) in
-        groups.iter().flat_map(|(all, known)| all.iter().map(move |it| (it, known)))
-    {
-        let filled = template::fill(&script.text, &mut |name| {
-            known.iter().any(|it| it == name).then(String::new)
-        });
-        if let Err(name) = filled {
-            let known: Vec<_> =
-                known.iter().map(String::as_str).filter(|it| !it.contains('.')).collect();
-            let text = unknown_name_message("placeholder", &name, &known);
-            let text = format!("{text}; for the text {{{name}}}, write {{{{{name}}}}}");
-            return Err(Error { line: script.line, text });
-        }
+    for (scripts, known) in &groups {
+        scripts.iter().try_for_each(|script| check_script(script, known))?;
+    }
+    Ok(())
+}
+
+/// Checks the placeholders of a command that runs on a node, or beside the nodes.
+pub(crate) fn check_command(
+    script: &Script,
+    file: &ClusterFile,
+    node: Option<usize>,
+) -> Result<(), Error> {
+    check_script(script, &placeholder_names(file, node.map(|index| &file.nodes[index])))
+}
+
+fn check_script(script: &Script, known: &[String]) -> Result<(), Error> {
+    let filled = template::fill(&script.text, &mut |name| {
+        known.iter().any(|it| it == name).then(String::new)
+    });
+    if let Err(name) = filled {
+        let known: Vec<_> =
+            known.iter().map(String::as_str).filter(|it| !it.contains('.')).collect();
+        let text = unknown_name_message("placeholder", &name, &known);
+        let text = format!("{text}; for the text {{{name}}}, write {{{{{name}}}}}");
+        return Err(Error { line: script.line, text });
     }
     Ok(())
 }

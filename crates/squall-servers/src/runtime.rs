@@ -173,8 +173,8 @@ impl Launch {
 }
 
 impl Started {
-    pub(crate) fn simulation(&self) -> Option<Rc<Simulation>> {
-        self.cluster.connector.machines.simulation().cloned()
+    pub(crate) fn connector(&self) -> Connector {
+        self.cluster.connector.clone()
     }
 
     /// Executes orders until it is stopped.

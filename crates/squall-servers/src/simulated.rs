@@ -13,9 +13,10 @@ use squall_workload::Workload;
 use squall_world::variations::Signal;
 use squall_world::{Plan, Report, World};
 
+use crate::activity::{ActivityLog, find_arguments};
 use crate::lockstep::{Pacer, PausedRuntime, Progress};
 use crate::runtime::{Launch, RuntimeCommand};
-use crate::{Servers, add_observations};
+use crate::{CommandOutput, Servers, add_observations};
 
 /// Where simulated programs find the run's logs and squall itself, whose real paths vary.
 pub(crate) const LOGS_DIR: &str = "/squall-logs";
@@ -53,6 +54,31 @@ impl SimulatedServers {
         self.servers.attach_with_pacer(world, Some(pacer));
     }
 
+    /// Runs `world` until `at_ms`, and then a shell command on a node, or beside the nodes. The
+    /// servers keep running meanwhile, but no request or fault begins, and no fault ends.
+    ///
+    /// # Errors
+    /// Fails if the command has an unknown placeholder.
+    pub fn inspect(
+        self,
+        mut world: World,
+        at_ms: u64,
+        node: Option<usize>,
+        command: &str,
+    ) -> Result<CommandOutput, Failure> {
+        let runtime = Rc::clone(&self.runtime);
+        let pacer = Pacer::new(move |limit_ms| {
+            let progress = runtime.borrow().advance(limit_ms.min(at_ms));
+            (progress.has_output || progress.now_ms < at_ms).then_some(progress)
+        });
+        self.servers.attach_with_pacer(&mut world, Some(pacer));
+        world.run();
+        let runtime = self.runtime.borrow();
+        // The time may lie after the last request.
+        while runtime.advance(at_ms).has_output && !squall_terminal::stop::is_requested() {}
+        runtime.block_on(runtime.connector.inspect(command, node))
+    }
+
     /// See [`Servers::record_fault_targets`].
     pub fn record_fault_targets(&self, plan: &mut Plan) {
         self.servers.record_fault_targets(plan);
@@ -62,6 +88,13 @@ impl SimulatedServers {
     #[must_use]
     pub fn take_signals(&self) -> Vec<Signal> {
         self.runtime.borrow().simulation.take_signals()
+    }
+
+    /// Returns the World's time at which the load began.
+    #[must_use]
+    pub fn load_started_ns(&self) -> u64 {
+        let runtime = self.runtime.borrow();
+        runtime.simulation.load_started_ms().saturating_sub(runtime.origin_ms) * 1_000_000
     }
 
     /// See [`Simulation::turns`].
@@ -80,10 +113,21 @@ impl SimulatedServers {
         format: impl FnOnce(&Report) -> String,
     ) -> Result<Vec<(PathBuf, bool)>, Failure> {
         let history = self.servers.prepare_final_checks(report, format);
-        self.servers.commands.send(RuntimeCommand::Stop(history)).ok();
+        self.servers.commands.send(RuntimeCommand::Stop(history.clone())).ok();
         let mut runtime = self.runtime.borrow_mut();
         let crashed = || Failure::environment("the simulation's runtime has crashed");
         add_observations(report, runtime.finish().ok_or_else(crashed)?)?;
+        if let Some(list) = runtime.simulation.take_activity() {
+            let config = &runtime.connector.config;
+            let arguments = find_arguments(&history.unwrap_or_default());
+            let log = ActivityLog {
+                list,
+                nodes: &config.plan.nodes,
+                origin_ms: runtime.origin_ms,
+                arguments,
+            };
+            log.write(&config.logs)?;
+        }
         Ok(runtime.simulation.files_read())
     }
 }

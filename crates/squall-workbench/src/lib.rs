@@ -64,7 +64,9 @@ pub use run::sandbox::set_guard_factory;
 pub use run::traffic::observe_traffic;
 pub use run::{build, run, services, shim, trace_header};
 pub use saved::diagrams::DiagramErrors;
-pub use saved::sequence::{explain_run, summarize_trace, write_event_sequence, write_steps};
+pub use saved::sequence::{
+    explain_run, explain_servers, summarize_trace, write_event_sequence, write_steps,
+};
 pub use saved::store::{SavedRunDir, Store, StoreError, write_results};
 pub use search::minimize::{
     MinimizeError, MinimizeOptions, MinimizedFault, MinimizedPlan, OperationCounts, Scope,

@@ -32,6 +32,7 @@ mod faults;
 mod files;
 mod gossip;
 mod grading;
+mod guided_hunts;
 mod hostile;
 mod http_requests;
 mod hunt_findings;

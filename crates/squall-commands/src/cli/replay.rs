@@ -10,7 +10,9 @@ Examples:
   squall replay store/broadcast/latest
   squall replay plan.json                 a plan that you have edited
   squall replay latest --shrink           find a minimal plan that still fails
-  squall replay latest --node n2          run only n2, on its recorded input";
+  squall replay latest --node n2          run only n2, on its recorded input
+  squall replay --at 0.3s --exec 'ls {dir}' --node db
+                                          look inside simulated servers";
 
 #[derive(Debug, Args)]
 pub struct ReplayArgs {
@@ -22,20 +24,31 @@ pub struct ReplayArgs {
     /// needed.json in the run's directory.
     #[arg(long)]
     pub(crate) shrink: bool,
-    /// Run only this node's program, on the input that it received. Nothing times out, so it can
-    /// stop at breakpoint() in Python, or under NODE_OPTIONS=--inspect-brk.
+    /// Run only this node's program, on the input that it received.
+    ///
+    /// Nothing times out, so it can stop at breakpoint() in Python, or under
+    /// NODE_OPTIONS=--inspect-brk. With --exec, this is the node on which the command runs.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["shrink", "json"])]
     pub(crate) node: Option<String>,
+    /// Replay simulated servers up to --at, and run this shell command among them.
+    ///
+    /// It may use the cluster file's placeholders, such as {db.ip}. The saved run is not changed.
+    #[arg(long, value_name = "COMMAND", requires = "at")]
+    #[arg(conflicts_with_all = ["shrink", "json", "log_syscalls"])]
+    pub(crate) exec: Option<String>,
+    /// The time at which --exec runs, as in the report, such as 0.295s.
+    #[arg(long, value_name = "TIME", requires = "exec")]
+    pub(crate) at: Option<String>,
     /// Run this program on every node [default: the plan's program, in the checkout that contains
     /// the plan].
     #[arg(long, value_name = "FILE")]
     pub(crate) bin: Option<String>,
     /// Test the servers of this cluster file [default: the plan's file, in the checkout that
     /// contains the plan].
-    #[arg(long, value_name = "FILE", conflicts_with = "bin")]
+    #[arg(long, value_name = "FILE", conflicts_with = "bin", hide_short_help = true)]
     pub(crate) cluster: Option<String>,
     /// Write the system calls of this simulated server to NODE-syscalls.log in the store.
-    #[arg(long, value_name = "NODE", conflicts_with = "node")]
+    #[arg(long, value_name = "NODE", conflicts_with = "node", hide_short_help = true)]
     pub(crate) log_syscalls: Option<String>,
     /// Directory in which runs are saved.
     #[arg(long, default_value = "store", value_name = "DIR")]

@@ -403,10 +403,11 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
     let faults = if faults.is_empty() { "no faults".to_owned() } else { format_counts(faults) };
     let has_final = checked.history.events.iter().any(|event| event.is_final);
     let last = if has_final { " and the final requests" } else { "" };
-    // Operations on servers are not shrunk one by one.
+    // In real time, operations on servers are not shrunk one by one.
+    let is_counted = !plan.has_servers() || plan.clock == ClockKind::Virtual;
     let requests = format!("; {}{last}", pluralize(*operations, "operation"));
-    write_row(name, &format!("{faults}{}", if plan.has_servers() { "" } else { &requests }), out);
-    if let Some(original) = metadata.original.as_ref().filter(|_| plan.has_servers()) {
+    write_row(name, &format!("{faults}{}", if is_counted { &requests } else { "" }), out);
+    if let Some(original) = metadata.original.as_ref().filter(|_| !is_counted) {
         if original.faults != metadata.size.faults {
             write_row("", &format!("shrunk from {}", format_counts(&original.faults)), out);
         }

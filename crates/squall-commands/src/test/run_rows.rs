@@ -26,12 +26,15 @@ pub(crate) fn run_rows(data: &ReportData<'_>) -> Vec<(&'static str, String)> {
         return rows;
     }
     rows.push(("watch", format!("squall view {quoted}")));
-    if plan.clock == ClockKind::Virtual && !plan.has_servers() && data.subcommand != "play" {
+    let can_change = !plan.has_servers() || !plan.events.is_empty();
+    if plan.clock == ClockKind::Virtual && can_change && data.subcommand != "play" {
         rows.push(("change", format!("squall play {quoted}")));
     }
     if has_program(plan) && !plan.has_servers() {
         let node = suspect(data).map_or("NODE".into(), shell_quote);
         rows.push(("debug", format!("squall replay {quoted} --node {node}")));
+    } else if plan.has_servers() && plan.clock == ClockKind::Virtual {
+        rows.push(("inspect", format!("squall replay {quoted} --at TIME --exec COMMAND")));
     }
     rows
 }

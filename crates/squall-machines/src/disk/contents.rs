@@ -78,6 +78,17 @@ impl FileContents {
         self.pages.iter().map(|(page, bytes)| (page * PAGE_BYTES, &**bytes))
     }
 
+    /// Returns the number of bytes that differ within the length of both files, apart from holes.
+    pub(crate) fn count_differences(&self, other: &Self) -> usize {
+        let changed =
+            self.pages.iter().filter(|(page, bytes)| other.pages.get(page) != Some(bytes));
+        let count = |(page, _): (&u64, _)| {
+            let [own, others] = [self, other].map(|file| file.read(page * PAGE_BYTES, PAGE_BYTES));
+            own.into_iter().zip(others).filter(|(a, b)| a != b).count()
+        };
+        changed.map(count).sum()
+    }
+
     /// Sets the whole contents, and changes only the pages that differ.
     pub(crate) fn replace(&mut self, bytes: &[u8]) {
         self.resize(bytes.len() as u64);

@@ -3,6 +3,7 @@
 
 mod attributes;
 pub(crate) mod contents;
+mod losses;
 mod names;
 pub(crate) mod tree;
 mod writeback;

@@ -23,7 +23,7 @@ pub struct Environment {
     pub variables: Vec<(OsString, OsString)>,
     /// Real directories, each with the path under which programs see it. The first match applies.
     pub mounts: Vec<(PathBuf, PathBuf)>,
-    /// Whether to keep track of the installed files that programs read.
+    /// Whether to keep track of the installed files that programs read, and of the nodes' activity.
     pub reports_files: bool,
     /// The name of a node, and the file to which its system calls are logged.
     pub call_log: Option<(String, PathBuf)>,

@@ -6,7 +6,7 @@ use squall_kernel::{DiskFailure, Frame, StallPoint};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::live::{Reply, Request};
-use super::{EPOCH_NS, Simulation, State};
+use super::{ActivityKind, EPOCH_NS, Simulation, State};
 use crate::{Damage, LAST_SYNC_TIME, PowerLoss, SYNC_WAIT, TEAR_WAIT, Writeback};
 
 /// A kind of change to a node's data, after which it can be killed.
@@ -60,6 +60,7 @@ impl Simulation {
             state.machines[node].commands.clear();
             state.network.dark.extend(loses_power.then_some(node));
             state.apply(node, Frame::Kill { loses_power });
+            state.record(node, ActivityKind::Killed(loses_power));
         });
     }
 
@@ -145,7 +146,15 @@ impl Simulation {
         state.machines[node].power_losses += 1;
         let seed = state.machines[node].power_losses << 16 | node as u64;
         let loss = PowerLoss { tear, writeback: state.network.variations.writeback(seed) };
-        state.execute(node, Request::RollBack(loss)) == Some(Reply::RolledBack { had_writes: true })
+        let Some(Reply::RolledBack { had_writes, losses }) =
+            state.execute(node, Request::RollBack(loss))
+        else {
+            return false;
+        };
+        for loss in losses {
+            state.record(node, ActivityKind::Discarded(loss));
+        }
+        had_writes
     }
 
     /// Makes a node's disk fail for a while, and then kills the node. Returns the first failure.

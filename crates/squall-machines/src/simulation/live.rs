@@ -31,7 +31,7 @@ pub(super) enum Request {
 pub(super) enum Reply {
     Turn(Turn),
     Synced,
-    RolledBack { had_writes: bool },
+    RolledBack { had_writes: bool, losses: Vec<String> },
     Corrupted { description: Option<String> },
 }
 
@@ -42,6 +42,8 @@ pub(super) struct LiveMachine {
     pub(super) mirror: Option<Mirror>,
     /// Whether a power loss has replaced its files since its last turn.
     pub(super) has_new_inodes: bool,
+    /// Whether replies include the file operations, and the changes that a power loss discards.
+    pub(super) is_recorded: bool,
 }
 
 pub(super) fn data_dir(root: &Path, index: usize) -> PathBuf {
@@ -56,11 +58,12 @@ impl LiveMachine {
         config.data_dir = dir.clone().into_os_string().into_vec();
         config.temp_dir = root.join("tmp").into_os_string().into_vec();
         let mirror = config.reports_disk.then(|| Mirror::new(dir.clone()));
+        let is_recorded = config.reports_files;
         let mut process = squall_layer::Machine::start()?;
         let mut turn = Turn::default();
         turn.frames.push(Frame::Configure { config });
         process.exchange(&turn)?;
-        Ok(Self { process, dir, mirror, has_new_inodes: false })
+        Ok(Self { process, dir, mirror, has_new_inodes: false, is_recorded })
     }
 
     /// # Errors
@@ -78,11 +81,17 @@ impl LiveMachine {
                 }
                 Reply::Synced
             }
-            (Request::RollBack(_), None) => Reply::RolledBack { had_writes: false },
+            (Request::RollBack(_), None) => {
+                Reply::RolledBack { had_writes: false, losses: Vec::new() }
+            }
             (Request::RollBack(loss), Some(mirror)) => {
                 self.has_new_inodes = true;
                 let failed = |error| format!("has data that could not be rolled back: {error}");
-                Reply::RolledBack { had_writes: mirror.cut_power(*loss).map_err(failed)? }
+                let before = self.is_recorded.then(|| mirror.clone());
+                let had_writes = mirror.cut_power(*loss).map_err(failed)?;
+                let losses =
+                    before.map(|before| before.describe_losses(mirror)).unwrap_or_default();
+                Reply::RolledBack { had_writes, losses }
             }
             (Request::Corrupt(damage, seed), mirror) => {
                 let description = damage::apply(&self.dir, *damage, *seed, false).ok().flatten();
@@ -112,7 +121,7 @@ impl LiveMachine {
             reply.frames.retain(|frame| {
                 let Frame::Disk { event } = frame else { return true };
                 mirror.apply(event);
-                false
+                self.is_recorded
             });
             mirror.end_turn().ok_or("changed its data in a way that a power loss cannot follow")?;
         }

@@ -268,11 +268,12 @@ impl Mirror {
     }
 
     fn path_of(&self, ino: INodeNo) -> Option<PathBuf> {
-        if ino == INodeNo::ROOT {
-            return Some(self.dir.clone());
-        }
-        let (parent, name) = self.tree.inodes.get(&ino)?.links.first()?;
-        Some(self.path_of(*parent)?.join(name))
+        Some(self.dir.join(self.tree.relative_path(ino)?))
+    }
+
+    /// Describes the changes that the mirror after a power loss lacks.
+    pub(super) fn describe_losses(&self, after: &Self) -> Vec<String> {
+        self.tree.describe_losses(&after.tree)
     }
 
     /// Makes the real contents of a file durable, unless it has been deleted.

@@ -4,6 +4,7 @@
 //! turn whenever it has input or a deadline. That task blocks while a machine runs, so the clock
 //! stands still, and the order of all events depends only on the seed.
 
+mod activity;
 mod clients;
 mod commands;
 mod environment;
@@ -36,6 +37,8 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout_at};
 
+use self::activity::Recorder;
+pub use self::activity::{Activity, ActivityKind, Transfer};
 use self::commands::Running;
 pub use self::environment::Environment;
 pub use self::faults::{CrashPoint, FileOperation};
@@ -97,6 +100,8 @@ struct State {
     /// The times of the remaining snapshots in ms, once the load has begun.
     snapshot_times: Option<Vec<u64>>,
     signals: Signals,
+    /// Only a run that reports its files, and is therefore saved, has one.
+    recorder: Option<Recorder>,
     turns: u64,
     /// The time of the current turns, in ms.
     now: u64,
@@ -212,6 +217,7 @@ impl Simulation {
             session: Session::new(root, configs, environment.snapshots.clone(), is_cancelled),
             snapshot_times: None,
             signals: Signals::default(),
+            recorder: environment.reports_files.then(Recorder::default),
             turns: 0,
             now: 0,
             last_end: 0,
@@ -274,6 +280,28 @@ impl Simulation {
         state.snapshot_times =
             Some(state.environment.snapshot_times_us.iter().map(to_ms).collect());
         state.signals.load_started_ms = state.now;
+        if let Some(recorder) = &mut state.recorder {
+            recorder.is_under_load = true;
+        }
+    }
+
+    /// Returns the time since the machines were created.
+    #[must_use]
+    pub fn now_ms(&self) -> u64 {
+        self.state().now
+    }
+
+    /// Returns what [`Simulation::now_ms`] was when the load began.
+    #[must_use]
+    pub fn load_started_ms(&self) -> u64 {
+        self.state.borrow().signals.load_started_ms
+    }
+
+    /// Ends the recording of the nodes' activity, and returns it. Needs
+    /// [`Environment::reports_files`].
+    #[must_use]
+    pub fn take_activity(&self) -> Option<Vec<Activity>> {
+        self.state.borrow_mut().recorder.take().map(|recorder| recorder.list)
     }
 
     /// Returns the signals since the previous call. Only a run with a reseed has any.
@@ -331,6 +359,7 @@ impl State {
     /// Delivers what has arrived, and runs the machines. Returns when that is next needed.
     fn run_due_turns(&mut self) -> u64 {
         while let Some((machine, frame)) = self.network.take_arrival(self.now) {
+            self.record_arrival(machine, &frame);
             self.machines[machine].inbox.push(frame);
         }
         for index in 0..self.machines.len() {
@@ -355,6 +384,7 @@ impl State {
         let machine = &mut self.machines[index];
         machine.deadline = if reply.time == NEVER { NEVER } else { reply.time.div_ceil(TURN_NS) };
         self.add_to_digest(index, &reply.time.to_le_bytes());
+        self.network.variations.seed_for(self.now, index);
         reply.frames.into_iter().for_each(|frame| self.handle_frame(index, frame));
     }
 
@@ -376,6 +406,7 @@ impl State {
     }
 
     fn handle_frame(&mut self, index: usize, frame: Frame) {
+        self.record_frame(index, &frame);
         let machine = &mut self.machines[index];
         match frame {
             Frame::Segment { end, segment } => {

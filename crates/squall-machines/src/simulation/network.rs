@@ -109,6 +109,12 @@ impl Network {
         src != dest && src.max(dest) + 1 < self.addresses.len()
     }
 
+    /// Returns the node that has an end, if the other end is on another node.
+    pub(super) fn peer_at(&self, end: u64) -> Option<usize> {
+        let route = self.routes.get(&end)?;
+        self.is_between_nodes(route.src, route.dest).then_some(route.dest)
+    }
+
     pub(super) fn is_client(&self, end: u64) -> bool {
         self.routes.get(&end).is_some_and(|route| route.client.is_some())
     }

@@ -29,6 +29,10 @@ impl Mirror {
         Vec::new()
     }
 
+    pub(super) const fn describe_losses(&self, _: &Self) -> Vec<String> {
+        Vec::new()
+    }
+
     pub(super) const fn reload_all(&mut self) {}
 
     pub(super) const fn sync(&mut self) {}

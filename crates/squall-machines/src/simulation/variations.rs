@@ -31,17 +31,31 @@ pub(super) struct ActiveVariations {
     reseed: Reseed,
     jitter_ms_max: u64,
     random: Random,
+    /// The millisecond and the sender for which `random` was seeded.
+    seeded_for: (u64, usize),
 }
 
 impl Default for ActiveVariations {
     fn default() -> Self {
-        Self { reseed: Reseed::default(), jitter_ms_max: 0, random: Random::new(0) }
+        Self {
+            reseed: Reseed::default(),
+            jitter_ms_max: 0,
+            random: Random::new(0),
+            seeded_for: (0, 0),
+        }
     }
 }
 
 impl ActiveVariations {
     pub(super) fn has(&self, variation: Variation) -> bool {
         self.reseed.variations.contains(&variation)
+    }
+
+    /// Makes the next draws independent of earlier traffic, so that shrinking can remove that.
+    pub(super) fn seed_for(&mut self, now_ms: u64, sender: usize) {
+        if std::mem::replace(&mut self.seeded_for, (now_ms, sender)) != (now_ms, sender) {
+            self.random = Random::new(draw_key(self.reseed.seed, !DOMAIN, now_ms, sender as u64));
+        }
     }
 
     /// Returns the additional delay of a message on a connection, in ms.
@@ -121,8 +135,12 @@ impl Simulation {
         settings.keep_alive_seconds = Some(KEEP_ALIVE_SECONDS);
         settings.restarts_clock = has(Variation::ClockRestart);
         self.change(|state| {
-            state.network.variations =
-                ActiveVariations { reseed: reseed.clone(), jitter_ms_max, random };
+            state.network.variations = ActiveVariations {
+                reseed: reseed.clone(),
+                jitter_ms_max,
+                random,
+                seeded_for: (0, 0),
+            };
             let nodes = state.machines.len() - 1;
             for (index, machine) in (0..).zip(&mut state.machines[..nodes]) {
                 settings.seed = draw_key(reseed.seed, DOMAIN, index, 0);

@@ -175,7 +175,7 @@ impl Connector {
     }
 }
 
-async fn interruption() {
+pub(crate) async fn interruption() {
     while !stop::is_requested() {
         sleep(PORT_POLL_INTERVAL).await;
     }

@@ -65,7 +65,15 @@ fn sent_by_nodes(trace: &mut dyn BufRead) -> impl Iterator<Item = Sent> {
                 let text = format!("{copy}{} {}", line.name.as_deref()?, describe_body(&line));
                 let (t, kind, actors) =
                     (line.t / 1_000, StepKind::Message, format!("{from} → {to}"));
-                let step = SequenceStep { t, kind, actors, text, needed: Vec::new(), mark: None };
+                let step = SequenceStep {
+                    context: String::new(),
+                    t,
+                    kind,
+                    actors,
+                    text,
+                    needed: Vec::new(),
+                    mark: None,
+                };
                 in_flight.extend(line.fate.is_none().then(|| (line.e, step.clone())));
                 let is_own = nodes.contains(&actor) && line.copy.is_none();
                 return is_own.then(|| (step, inputs.get(&actor).cloned().flatten()));

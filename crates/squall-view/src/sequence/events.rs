@@ -111,6 +111,8 @@ pub(super) struct Events {
     pub(super) witness: Option<String>,
     /// The line at which all faults end.
     pub(super) heal_line: Option<u64>,
+    /// The last line that was read.
+    pub(super) end: Moment,
     /// The number of messages between servers, operations and log lines.
     pub(super) total: usize,
     /// The last moment of each actor that can have influenced the violation.
@@ -159,7 +161,7 @@ impl Events {
             }
             reader.add(&line, last);
         }
-        let mut events = reader.events;
+        let mut events = Self { end: last, ..reader.events };
         if events.horizons.is_empty() {
             events.horizons.extend(events.servers.iter().map(|name| (name.clone(), last)));
         }

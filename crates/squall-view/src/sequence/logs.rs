@@ -31,7 +31,7 @@ pub(super) fn rank(events: &Events) -> Vec<(&Remark, bool)> {
     ranked
 }
 
-fn is_complaint(text: &str) -> bool {
+pub(super) fn is_complaint(text: &str) -> bool {
     let text = text.to_lowercase();
     COMPLAINTS.iter().any(|word| text.contains(word))
 }

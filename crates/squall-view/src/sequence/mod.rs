@@ -13,6 +13,7 @@ mod events;
 mod exchanges;
 mod fields;
 mod logs;
+mod servers;
 mod state;
 mod steps;
 
@@ -37,6 +38,9 @@ pub struct EventSequence {
     /// Whether the violation consists of two claims that contradict each other.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_disagreement: bool,
+    /// The clients and nodes of its sequence diagram. Only a story of simulated servers has one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lanes: Vec<String>,
 }
 
 /// One event of a [`EventSequence`]. Its texts come from nodes, and are not escaped.
@@ -51,6 +55,9 @@ pub struct SequenceStep {
     pub actors: String,
     /// The description.
     pub text: String,
+    /// The request or the connection that a call between servers belongs to, if that matters.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub context: String,
     /// The messages without which the run passes: this step's, and any that repeat them. It is
     /// empty unless a replay has shown that.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -81,6 +88,8 @@ pub enum StepKind {
     Finding,
     /// A change to a node's state.
     State,
+    /// A file operation.
+    Disk,
 }
 
 /// Identifies a message, also in a run with other messages dropped.

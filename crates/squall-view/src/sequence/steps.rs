@@ -36,16 +36,27 @@ const NAMES_CHARS_MAX: usize = 12;
 /// A step, with the trace line that determines its position.
 type Placed = (u64, SequenceStep);
 
-fn step(at: Moment, kind: StepKind, actors: String, text: &str) -> Placed {
+pub(super) fn step(at: Moment, kind: StepKind, actors: String, text: &str) -> Placed {
     let text = truncate(text.trim_end(), TEXT_CHARS_MAX).into_owned();
-    (at.e, SequenceStep { t: at.t, kind, actors, text, needed: Vec::new(), mark: None })
+    (
+        at.e,
+        SequenceStep {
+            t: at.t,
+            kind,
+            actors,
+            text,
+            context: String::new(),
+            needed: Vec::new(),
+            mark: None,
+        },
+    )
 }
 
 fn remark_step(remark: &Remark, kind: StepKind) -> Placed {
     step(remark.at, kind, remark.node.clone(), &remark.text)
 }
 
-fn seconds(us: u64) -> String {
+pub(super) fn seconds(us: u64) -> String {
     format!("{}.{:03}", us / 1_000_000, us / 1_000 % 1_000)
 }
 
@@ -88,7 +99,7 @@ pub(super) fn select(events: &Events, mut exchanges: Vec<Exchange<'_>>) -> Event
     }
     let (omitted, is_disagreement) =
         (events.total.saturating_sub(shown), !events.claims.is_empty());
-    EventSequence { steps, omitted, replays: 0, is_disagreement }
+    EventSequence { steps, omitted, is_disagreement, ..EventSequence::default() }
 }
 
 /// Returns the best exchanges that fit beside `fixed` other lines, and their number of lines.
@@ -193,11 +204,13 @@ fn fault_steps(events: &Events, first_us: u64) -> Vec<Placed> {
     faults.into_iter().rev().take(FAULTS_MAX).map(describe).collect()
 }
 
-fn is_crash(fault: &Fault) -> bool {
+pub(super) fn is_crash(fault: &Fault) -> bool {
     matches!(fault.what.as_str(), "kill" | "kill-between-writes" | "torn-write")
 }
 
-fn describe_fault(fault @ Fault { what, targets, settings, begin, end, .. }: &Fault) -> String {
+pub(super) fn describe_fault(
+    fault @ Fault { what, targets, settings, begin, end, .. }: &Fault,
+) -> String {
     let power = if settings["power"] == true { " by a power loss" } else { "" };
     let how =
         match (what.as_str(), settings["after"].as_u64().filter(|_| settings["point"].is_null())) {

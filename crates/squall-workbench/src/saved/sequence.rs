@@ -18,6 +18,7 @@ const TEXT_COLUMNS_MIN: usize = 30;
 const CORE_OPS_MAX: usize = 3;
 /// Longer actors do not widen their column, but push their own text aside.
 const ACTORS_COLUMNS_MAX: usize = 15;
+const COMMON_ACTORS_COLUMNS_MAX: usize = 24;
 
 /// Summarizes a trace up to the completion of the last operation in the first anomaly.
 pub fn summarize_trace(trace: impl BufRead, checked: &CheckedRun) -> EventSequence {
@@ -52,6 +53,23 @@ fn summarize(
     checked: &CheckedRun,
     passes_without: &mut dyn FnMut(&[MessageKey]) -> Option<bool>,
 ) -> EventSequence {
+    let proof = proof_of(checked);
+    let last = checked.history.events.iter().find(|it| Some(&it.index) == proof.iter().max());
+    EventSequence::from_replays(traces, last.map(|event| event.time), &proof, passes_without)
+}
+
+/// Summarizes a run of simulated servers; see [`EventSequence::from_activity`].
+pub fn explain_servers(
+    trace: &mut dyn BufRead,
+    activity: &mut dyn BufRead,
+    fault_free: &[u8],
+    checked: &CheckedRun,
+) -> EventSequence {
+    EventSequence::from_activity(trace, activity, fault_free, &proof_of(checked))
+}
+
+/// Returns the history indexes of the first anomaly's operations.
+fn proof_of(checked: &CheckedRun) -> Vec<u64> {
     // A failed assertion is closer to the cause than anything that clients see.
     let has_assertion = checked.findings.iter().any(|(finding, _)| finding.code == "always");
     let anomaly = checked.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
@@ -59,9 +77,7 @@ fn summarize(
     let core = anomaly.and_then(|it| it.core.as_ref()).filter(|it| it.ops.len() <= CORE_OPS_MAX);
     let operations =
         anomaly.iter().flat_map(|it| &it.ops).chain(core.iter().flat_map(|it| &it.ops));
-    let proof: Vec<u64> = operations.flat_map(|op| [op.invoke, op.index]).collect();
-    let last = checked.history.events.iter().find(|it| Some(&it.index) == proof.iter().max());
-    EventSequence::from_replays(traces, last.map(|event| event.time), &proof, passes_without)
+    operations.flat_map(|op| [op.invoke, op.index]).collect()
 }
 
 /// Appends the section "What happened" of a report.
@@ -73,6 +89,9 @@ pub fn write_event_sequence(sequence: &EventSequence, paint: Painter, out: &mut 
     let mut note = "Times are in seconds.".to_owned();
     if sequence.steps.iter().any(|step| step.actors.contains('↛')) {
         note.push_str(" ↛ marks a lost message.");
+    }
+    if !sequence.lanes.is_empty() && sequence.steps.iter().any(|step| step.text.contains('⇒')) {
+        note.push_str(" ⇒ precedes a call's result.");
     }
     if sequence.needed_steps().next().is_some() {
         note.push_str(" * marks a message without which a replay passes.");
@@ -90,10 +109,17 @@ pub fn write_steps(rows: &[(String, &SequenceStep)], paint: Painter, out: &mut S
     let label_width = rows.iter().map(|(label, _)| label.len()).max().unwrap_or(0).max(1);
     let time_width = rows.iter().map(|(_, step)| time(step).len()).max().unwrap_or(0);
     let widths = rows.iter().map(|(_, step)| step.actors.chars().count());
-    let width = widths.filter(|it| *it <= ACTORS_COLUMNS_MAX).max().unwrap_or(0);
+    // Services have longer names than nodes.
+    let is_common = widths.clone().filter(|it| *it > ACTORS_COLUMNS_MAX).count() * 4 > rows.len();
+    let limit = if is_common { COMMON_ACTORS_COLUMNS_MAX } else { ACTORS_COLUMNS_MAX };
+    let width = widths.filter(|it| *it <= limit).max().unwrap_or(0);
     for (label, step) in rows {
         let actors = format!("{:<width$}", escape_for_display(&step.actors));
-        let prefix = if step.kind == StepKind::Log { "log: " } else { "" };
+        let prefix = match step.kind {
+            StepKind::Log => "log: ".to_owned(),
+            _ if step.context.is_empty() => String::new(),
+            _ => format!("[{}] ", step.context),
+        };
         let text = escape_for_display(&format!("{prefix}{}", step.text)).replace('\n', " ");
         let margin = label_width + time_width + 5;
         let room = COLUMNS.saturating_sub(margin + actors.chars().count() + 2);

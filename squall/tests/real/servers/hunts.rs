@@ -10,7 +10,7 @@ use crate::process::RunningCommand;
 use crate::shell::{CommandOutput, Shell};
 
 /// Returns a shell with a `test.toml` for `fragile_server.py`, and these further settings.
-fn shell_with(mistake: &str, settings: &str) -> Shell {
+pub(super) fn shell_with(mistake: &str, settings: &str) -> Shell {
     let shell = Shell::new();
     fs::write(shell.path("server.py"), include_str!("fragile_server.py")).unwrap();
     fs::write(shell.path("helper.py"), include_str!("snapshot_state.py")).unwrap();
@@ -26,7 +26,7 @@ http.read = {{ ask = "GET /", 200 = {{ value = "" }} }}
     shell
 }
 
-fn hunt(shell: &Shell, flags: &str) -> CommandOutput {
+pub(super) fn hunt(shell: &Shell, flags: &str) -> CommandOutput {
     let line = format!("hunt --cluster test.toml {flags}");
     let output = RunningCommand::start(shell, &line).finish(300).output;
     assert_eq!(count_data_directories(shell), 0);

@@ -6,6 +6,8 @@ mod clients;
 mod evidence;
 mod faults;
 mod files;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod findings;
 mod hosted;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod hunts;

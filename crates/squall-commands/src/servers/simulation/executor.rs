@@ -91,6 +91,7 @@ pub(super) fn run_and_check(plan: Plan, options: RunOptions<'_>) -> Result<Serve
     let mut run = ServerRun::new(plan, checked);
     run.signals = ended.signals;
     run.cost = ended.cost;
+    run.load_started_ns = ended.load_started_ns;
     Ok(run)
 }
 

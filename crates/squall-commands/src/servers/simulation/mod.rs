@@ -4,6 +4,7 @@ mod environment;
 mod executor;
 mod project;
 mod recording;
+mod reopened;
 mod secrets;
 
 use std::io::Write;
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use squall_servers::{SimulatedServers, Simulation, Snapshots};
+use squall_servers::{ACTIVITY_FILE, CommandOutput, SimulatedServers, Simulation, Snapshots};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_terminal::stop;
@@ -26,6 +27,7 @@ pub(crate) use self::executor::Simulator;
 use self::executor::run_and_check;
 pub(crate) use self::project::Project;
 pub(crate) use self::recording::{RECORDING_KNOB, Recording};
+pub(crate) use self::reopened::ReopenedServers;
 use super::Cluster;
 use crate::test::spawn_cleanup_guard;
 
@@ -54,6 +56,7 @@ struct EndedRun {
     files: Vec<(PathBuf, bool)>,
     signals: Vec<Signal>,
     cost: u64,
+    load_started_ns: u64,
 }
 
 impl Scratch {
@@ -124,10 +127,38 @@ pub(crate) fn log_system_calls(plan: Plan, node: &str, store: &Path) -> Result<(
     Ok(())
 }
 
-fn run_with(plan: &mut Arc<Plan>, options: RunOptions<'_>) -> Result<EndedRun, Failure> {
-    let RunOptions { trace, logs, call_log, snapshots, branch_times_us } = options;
-    let (workload, scratch) = (check_plan(plan)?, Scratch::shared()?);
+/// Replays a plan until `at_ms`, and then runs a command; see [`SimulatedServers::inspect`].
+pub(crate) fn inspect(
+    plan: Plan,
+    at_ms: u64,
+    node: Option<usize>,
+    command: &str,
+) -> Result<CommandOutput, Failure> {
+    let scratch = Scratch::shared()?;
     let unsaved = TempDir::new_in(&scratch.dir)?;
+    let mut plan = Arc::new(plan);
+    let servers = start(&mut plan, RunOptions::default(), unsaved.path())?;
+    servers.inspect(WorldBuilder::new(&plan, Bounds::WORKBENCH)?.world, at_ms, node, command)
+}
+
+/// Returns the `activity.jsonl` of a plan's run without its faults.
+pub(crate) fn activity_without_faults(plan: &Plan) -> Result<Vec<u8>, Failure> {
+    let scratch = Scratch::shared()?;
+    let logs = TempDir::new_in(&scratch.dir)?;
+    let mut fault_free = Plan { events: Vec::new(), ..plan.clone() };
+    fault_free.knobs.remove(squall_world::real::LEADER_FAULTS_KNOB);
+    run(&mut Arc::new(fault_free), None, Some(logs.path()))?;
+    Ok(std::fs::read(logs.path().join(ACTIVITY_FILE))?)
+}
+
+/// Boots the servers. The files that are not saved are kept in `unsaved`.
+fn start(
+    plan: &mut Arc<Plan>,
+    options: RunOptions<'_>,
+    unsaved: &Path,
+) -> Result<SimulatedServers, Failure> {
+    let RunOptions { logs, call_log, snapshots, branch_times_us, .. } = options;
+    let workload = check_plan(plan)?;
     let mut recorded = RecordedEnvironment::of(plan)?;
     let mut environment = recorded.apply(&Project::of(plan));
     environment.reports_files = logs.is_some();
@@ -137,11 +168,18 @@ fn run_with(plan: &mut Arc<Plan>, options: RunOptions<'_>) -> Result<EndedRun, F
     let knobs = &mut Arc::make_mut(plan).knobs;
     knobs.insert(ENVIRONMENT_KNOB.to_owned(), serde_json::json!(recorded));
     knobs.remove(RECORDING_KNOB);
-    let logs = logs.unwrap_or(unsaved.path()).canonicalize()?;
+    let logs = logs.unwrap_or(unsaved).canonicalize()?;
     // The threads and processes of the run inherit the CPU, and never run at the same time.
     ProcessPool::pin_thread();
-    let dirs = (logs.clone(), unsaved.path().to_owned());
-    let servers = SimulatedServers::start(Arc::make_mut(plan), workload, dirs, environment)?;
+    SimulatedServers::start(Arc::make_mut(plan), workload, (logs, unsaved.to_owned()), environment)
+}
+
+fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRun, Failure> {
+    let scratch = Scratch::shared()?;
+    let unsaved = TempDir::new_in(&scratch.dir)?;
+    let logs = options.logs.unwrap_or(unsaved.path()).canonicalize()?;
+    let trace = options.trace.take();
+    let servers = start(plan, options, unsaved.path())?;
     let mut world = WorldBuilder::new(plan, Bounds::WORKBENCH)?.world;
     servers.attach_to_world(&mut world);
     if let Some(trace) = trace {
@@ -152,9 +190,10 @@ fn run_with(plan: &mut Arc<Plan>, options: RunOptions<'_>) -> Result<EndedRun, F
     let history = |report: &Report| squall_workbench::format_client_history(plan, report);
     let signals = servers.take_signals();
     let cost = servers.turns();
+    let load_started_ns = servers.load_started_ns();
     let mut files = servers.finish(&mut report, history)?;
     files.retain(|(path, _)| !path.starts_with(&logs));
-    Ok(EndedRun { report, files, signals, cost })
+    Ok(EndedRun { report, files, signals, cost, load_started_ns })
 }
 
 /// Makes a short run without faults twice. Returns the reason if it shows that the servers cannot

@@ -90,6 +90,7 @@ impl Image {
             let path = self.dir.path().join(index.to_string());
             let dir = data_dir(root, index);
             Ok(LiveMachine {
+                is_recorded: false,
                 process: squall_layer::Machine::restore(&path, relocation.clone())?,
                 mirror: saved.mirror.as_ref().map(|it| it.relocated(dir.clone(), &relocation)),
                 dir,

@@ -48,6 +48,8 @@ pub(super) struct Minimizer<'a> {
     has_hit_limit: bool,
     /// The search's start time and time limit, if it has one.
     time_limit: Option<(Instant, Duration)>,
+    /// See [`ServerRun::load_started_ns`].
+    pub(super) load_started_ns: u64,
 }
 
 impl<'a> Minimizer<'a> {
@@ -81,6 +83,7 @@ impl<'a> Minimizer<'a> {
             events,
             has_hit_limit: false,
             time_limit: time,
+            load_started_ns: 0,
         })
     }
 
@@ -98,6 +101,7 @@ impl<'a> Minimizer<'a> {
             stop,
             subject: Subject::Servers(executor),
             results_by_digest: SortedMap::from([(found.plan.digest(), true)]),
+            load_started_ns: found.load_started_ns,
             best: found.plan,
             best_run: found.checked,
             events_max: 0,

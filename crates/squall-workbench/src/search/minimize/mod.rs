@@ -10,6 +10,7 @@ mod advice;
 mod explicit;
 mod minimizer;
 mod passes;
+mod server_requests;
 mod servers;
 mod violation;
 

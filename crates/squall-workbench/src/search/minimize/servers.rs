@@ -1,6 +1,6 @@
 //! The minimization passes for plans of servers.
 //!
-//! A simulated run is unchanged up to the first part that was removed, and is effectively redrawn
+//! A simulated run is unchanged up to the first part that was removed, and may differ in any way
 //! from there. So the passes work from the end, and some try a change with several seeds.
 
 use std::sync::atomic::AtomicBool;
@@ -14,6 +14,7 @@ use squall_world::variations::{RESEEDS_KNOB, Reseed, Variation};
 use super::ViolationKind;
 use super::minimizer::Minimizer;
 use super::passes::{minimize_events, minimize_fault_targets, minimize_list};
+use super::server_requests::{keep_suspects, minimize_requests};
 use crate::plan::manual::ManualActions;
 use crate::search::servers::{Executor, ServerRun};
 
@@ -40,9 +41,12 @@ pub(crate) fn shrink_on_servers(
     if executor.is_repeatable() {
         remove_earlier_episodes(&mut trials);
         minimize_events(&mut trials);
+        keep_suspects(&mut trials);
         shorten_load(&mut trials);
         minimize_variations(&mut trials);
         minimize_fault_targets(&mut trials);
+        minimize_requests(&mut trials);
+        minimize_events(&mut trials);
         shorten_faults(&mut trials);
         trials.try_change(|plan| drop(plan.knobs.remove(OLD_KEYS_KNOB)));
     } else {
@@ -80,6 +84,10 @@ fn remove_period(plan: &mut Plan, from_us: u64, to_us: u64) {
     let mut actions = ManualActions::from_plan(plan).unwrap_or_default();
     actions.loads.retain(|change| is_kept(change.at_us));
     actions.loads.iter_mut().for_each(|change| change.at_us = moved(change.at_us));
+    if let Some(requests) = &mut actions.asks {
+        requests.retain(|request| is_kept(request.at_us));
+        requests.iter_mut().for_each(|request| request.at_us = moved(request.at_us));
+    }
     actions.write_to(plan);
     plan.phases.main_ms = moved(plan.phases.main_ms * 1_000) / 1_000;
 }
@@ -126,13 +134,15 @@ fn shift_names(value: &mut Value, nodes: &[String], shift: usize) {
 fn shorten_load(trials: &mut Minimizer<'_>) {
     loop {
         let plan = trials.best_plan();
-        let last_fault_us = plan.events.iter().filter_map(|event| event.at_us).max().unwrap_or(0);
+        let pinned = ManualActions::from_plan(plan).unwrap_or_default().asks.unwrap_or_default();
+        let faults = plan.events.iter().filter_map(|event| event.at_us);
+        let last_action_us = faults.chain(pinned.last().map(|it| it.at_us)).max().unwrap_or(0);
         let end_us = plan.phases.main_ms * 1_000;
-        let spare_us = end_us.saturating_sub(last_fault_us);
+        let spare_us = end_us.saturating_sub(last_action_us);
         let least_us = if plan.events.is_empty() { LENGTH_US_MIN / 8 } else { LENGTH_US_MIN };
         let mut lengths = [spare_us / 8, spare_us / 2].into_iter().filter(|us| *us >= least_us);
         let mut ends_after = |length_us: u64| {
-            let new_end_us = (last_fault_us + length_us).next_multiple_of(1_000);
+            let new_end_us = (last_action_us + length_us).next_multiple_of(1_000);
             trials.try_change(|plan| remove_period(plan, new_end_us, end_us))
         };
         if !lengths.any(&mut ends_after) {

@@ -54,6 +54,8 @@ pub struct ServerRun {
     pub signals: Vec<Signal>,
     /// A measure of the work after the last reseed, which is the same on every computer.
     pub cost: u64,
+    /// The time in the history from which the plan's times count, if the servers are simulated.
+    pub load_started_ns: u64,
 }
 
 /// The settings of a hunt on servers.
@@ -86,7 +88,7 @@ impl ServerRun {
     /// Creates a run without signals.
     #[must_use]
     pub const fn new(plan: Arc<Plan>, checked: CheckedRun) -> Self {
-        Self { plan, checked, signals: Vec::new(), cost: 0 }
+        Self { plan, checked, signals: Vec::new(), cost: 0, load_started_ns: 0 }
     }
 
     /// Returns whether the run is a finding.

@@ -1,0 +1,119 @@
+//! Redis commands and replies as text.
+
+use redis_protocol::resp2::types::OwnedFrame as Frame2;
+use redis_protocol::resp3::types::{OwnedFrame as Frame3, Resp3Frame};
+use redis_protocol::{resp2, resp3};
+
+use super::text::{MASK, describe_or_size, find_secret_name};
+use super::{Decoded, Protocol};
+
+/// The parser is recursive, so it is not given more aggregates than this at once.
+const AGGREGATES_MAX: usize = 48;
+/// The arguments of these commands may include a password.
+const SECRET_COMMANDS: [&str; 6] = ["ACL", "AUTH", "CONFIG", "HELLO", "MIGRATE", "SENTINEL"];
+/// The commands that identify a connection which does not use arrays.
+const INLINE_COMMANDS: [&str; 16] = [
+    "AUTH", "DEL", "EVAL", "GET", "HGET", "HSET", "INCR", "LPOP", "LPUSH", "MULTI", "RPOP",
+    "RPUSH", "SADD", "SET", "WATCH", "ZADD",
+];
+
+#[derive(Default)]
+pub(super) struct Redis {
+    /// Whether the current transaction has a command about a secret.
+    has_secret: bool,
+}
+
+pub(super) fn is_start(bytes: &[u8]) -> bool {
+    let is_inline = INLINE_COMMANDS.iter().any(|name| bytes.starts_with(name.as_bytes()));
+    bytes.starts_with(b"*") || is_inline && bytes.ends_with(b"\r\n")
+}
+
+impl Protocol for Redis {
+    fn request(&mut self, bytes: &[u8]) -> Decoded {
+        let decoded = match bytes.iter().position(|byte| *byte == b'\n') {
+            Some(end) if bytes[0].is_ascii_alphabetic() => {
+                Decoded::Used(end + 1, Some(describe_or_size(&bytes[..end])))
+            }
+            _ => decode(bytes),
+        };
+        let Decoded::Used(used, Some(text)) = decoded else { return decoded };
+        let text = text.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(&text);
+        let name = text.split(' ').next().unwrap_or_default().to_ascii_uppercase();
+        let is_secret = SECRET_COMMANDS.contains(&name.as_str());
+        self.has_secret = name != "MULTI" && (self.has_secret || find_secret_name(text).is_some());
+        Decoded::Used(
+            used,
+            Some(if is_secret { format!("{name} {MASK}") } else { text.to_owned() }),
+        )
+    }
+
+    fn response(&mut self, bytes: &[u8], request: &str) -> Decoded {
+        let may_be_secret = request.is_empty() || request.eq_ignore_ascii_case("EXEC");
+        let is_secret = request.ends_with(MASK)
+            || find_secret_name(request).is_some()
+            || self.has_secret && may_be_secret;
+        match decode(bytes) {
+            Decoded::Used(used, _) if is_secret && !b"+:".contains(&bytes[0]) => {
+                Decoded::Used(used, Some(MASK.to_owned()))
+            }
+            decoded => decoded,
+        }
+    }
+}
+
+fn decode(bytes: &[u8]) -> Decoded {
+    // The parser accepts any two bytes after a string, so a header need not start a line.
+    let is_header = |pair: &[u8]| b"*%~>|".contains(&pair[0]) && b"0123456789+?".contains(&pair[1]);
+    let mut aggregates = bytes.windows(2).enumerate().filter(|(_, pair)| is_header(pair));
+    let limit = aggregates.nth(AGGREGATES_MAX).map(|(at, _)| at);
+    let window = &bytes[..limit.unwrap_or(bytes.len())];
+    let decoded = match resp2::decode::decode(window) {
+        Ok(frame) => Ok(frame.map(|(frame, used)| (describe_resp2(&frame), used))),
+        Err(_) => resp3::decode::complete::decode(window)
+            .map(|frame| frame.map(|(frame, used)| (describe_resp3(&frame), used))),
+    };
+    match decoded {
+        Ok(Some((text, used))) => Decoded::Used(used, Some(text)),
+        Ok(None) if limit.is_none() => Decoded::Incomplete,
+        Ok(None) | Err(_) => Decoded::Invalid,
+    }
+}
+
+/// Joins the items of an aggregate. Those after a name that suggests a secret are masked.
+fn join(mut items: Vec<String>) -> String {
+    let is_name = |item: &String| !item.starts_with('{') && find_secret_name(item).is_some();
+    if let Some(index) = items.iter().position(is_name).filter(|index| index + 1 < items.len()) {
+        items.splice(index + 1.., [MASK.to_owned()]);
+    }
+    format!("[{}]", items.join(" "))
+}
+
+fn describe_resp2(frame: &Frame2) -> String {
+    match frame {
+        Frame2::SimpleString(bytes) | Frame2::BulkString(bytes) => describe_or_size(bytes),
+        Frame2::Error(text) => describe_or_size(text.as_bytes()),
+        Frame2::Integer(number) => number.to_string(),
+        Frame2::Array(items) => join(items.iter().map(describe_resp2).collect()),
+        Frame2::Null => "nil".to_owned(),
+    }
+}
+
+fn describe_resp3(frame: &Frame3) -> String {
+    let mut unordered: Vec<String> = match frame {
+        Frame3::Array { data, .. } | Frame3::Push { data, .. } => {
+            return join(data.iter().map(describe_resp3).collect());
+        }
+        Frame3::Map { data, .. } => {
+            data.iter().map(|(key, value)| join([key, value].map(describe_resp3).into())).collect()
+        }
+        Frame3::Set { data, .. } => data.iter().map(describe_resp3).collect(),
+        Frame3::Null => return "nil".to_owned(),
+        _ => {
+            return frame
+                .to_string()
+                .map_or("…".to_owned(), |it| describe_or_size(it.as_bytes()));
+        }
+    };
+    unordered.sort();
+    join(unordered)
+}

@@ -1,0 +1,192 @@
+//! Records what the nodes of a saved run send, log and write, so that a finding can be explained.
+
+use std::collections::BTreeMap;
+
+use squall_kernel::{DiskEvent, Frame, Segment};
+
+use super::State;
+
+/// The recording ends at this size.
+const RECORDED_BYTES_MAX: usize = 128 << 20;
+/// Of a *burst*, the bytes that one side sends without a response or a pause, this much is kept.
+const BURST_BYTES_MAX: usize = 64 << 10;
+const BURST_PAUSE_MS: u64 = 250;
+/// This much is kept of one write to a file or a log.
+const WRITE_BYTES_MAX: usize = 8 << 10;
+
+/// Something that a simulated node did.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Activity {
+    /// The time since the machines were created.
+    pub at_ms: u64,
+    /// The node's index.
+    pub node: usize,
+    /// The details.
+    pub kind: ActivityKind,
+}
+
+/// The kinds of [`Activity`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum ActivityKind {
+    /// It sent data to another node over TCP.
+    Sent(Transfer),
+    /// This many bytes arrived at its end of a connection.
+    Received(u64, usize),
+    /// It wrote to standard output or standard error.
+    Logged(Vec<u8>),
+    /// It changed or synced a file. Holds a description, and the start of any bytes.
+    FileOperation(String, Vec<u8>),
+    /// It was killed, by a power loss if this is `true`.
+    Killed(bool),
+    /// A power loss has discarded the change with this description.
+    Discarded(String),
+    /// A fault has stalled the thread with this description.
+    Stalled(String),
+    /// The recording is full.
+    Truncated,
+}
+
+/// A part of a TCP stream.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Transfer {
+    /// The receiving end. The end that connected is even, and the other one is the next number.
+    pub end: u64,
+    /// The receiving node.
+    pub to: usize,
+    /// Whether it follows a pause, or data in the other direction.
+    pub starts_burst: bool,
+    /// The number of bytes.
+    pub length: usize,
+    /// The first of those bytes.
+    pub bytes: Vec<u8>,
+}
+
+#[derive(Default)]
+struct Burst {
+    end: u64,
+    last_ms: u64,
+    bytes: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Recorder {
+    pub(super) list: Vec<Activity>,
+    bytes: usize,
+    /// The current burst of each connection.
+    bursts: BTreeMap<u64, Burst>,
+    /// The path of each node's open files.
+    paths: BTreeMap<(usize, u64), String>,
+    pub(super) is_under_load: bool,
+}
+
+fn head(bytes: &[u8], length_max: usize) -> Vec<u8> {
+    bytes[..bytes.len().min(length_max)].to_vec()
+}
+
+fn display(path: &[u8]) -> String {
+    if path.is_empty() { "the data directory".into() } else { String::from_utf8_lossy(path).into() }
+}
+
+impl State {
+    pub(super) fn record(&mut self, node: usize, kind: ActivityKind) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add(self.now, node, kind);
+        }
+    }
+
+    pub(super) fn record_arrival(&mut self, node: usize, frame: &Frame) {
+        if let Frame::Segment { end, segment: Segment::Data { bytes } } = frame {
+            self.record(node, ActivityKind::Received(*end, bytes.len()));
+        }
+    }
+
+    pub(super) fn record_frame(&mut self, node: usize, frame: &Frame) {
+        let Some(recorder) = &mut self.recorder else { return };
+        match frame {
+            Frame::Segment { end, segment: Segment::Data { bytes } } => {
+                if let Some(to) = self.network.peer_at(*end) {
+                    recorder.add_data(self.now, node, to, *end, bytes);
+                }
+            }
+            Frame::Log { bytes, .. } => recorder.add_log(self.now, node, bytes),
+            Frame::Disk { event } => recorder.add_disk_event(self.now, node, event),
+            Frame::Stalled { what } if self.machines[node].stalled.is_none() => {
+                self.record(node, ActivityKind::Stalled(what.clone()));
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Recorder {
+    fn add(&mut self, at_ms: u64, node: usize, kind: ActivityKind) {
+        if self.bytes > RECORDED_BYTES_MAX {
+            return;
+        }
+        self.bytes += size_of::<Activity>();
+        if let ActivityKind::Sent(Transfer { bytes, .. })
+        | ActivityKind::Logged(bytes)
+        | ActivityKind::FileOperation(_, bytes) = &kind
+        {
+            self.bytes += bytes.len();
+        }
+        let kind = if self.bytes > RECORDED_BYTES_MAX { ActivityKind::Truncated } else { kind };
+        self.list.push(Activity { at_ms, node, kind });
+    }
+
+    fn add_log(&mut self, at_ms: u64, node: usize, bytes: &[u8]) {
+        let mut kept = head(bytes, WRITE_BYTES_MAX);
+        kept.extend((kept.len() < bytes.len()).then_some(b'\n'));
+        self.add(at_ms, node, ActivityKind::Logged(kept));
+    }
+
+    fn add_data(&mut self, at_ms: u64, node: usize, to: usize, end: u64, data: &[u8]) {
+        let burst = self.bursts.entry(end / 2).or_default();
+        let starts_burst = burst.end != end || at_ms > burst.last_ms + BURST_PAUSE_MS;
+        let kept = if starts_burst { 0 } else { burst.bytes };
+        let bytes = head(data, BURST_BYTES_MAX - kept);
+        *burst = Burst { end, last_ms: at_ms, bytes: kept + bytes.len() };
+        let transfer = Transfer { end, to, starts_burst, length: data.len(), bytes };
+        self.add(at_ms, node, ActivityKind::Sent(transfer));
+    }
+
+    fn add_disk_event(&mut self, at_ms: u64, node: usize, event: &DiskEvent) {
+        let name = |file: &u64| self.paths.get(&(node, *file)).map_or("a file", String::as_str);
+        let mut written = Vec::new();
+        let text = match event {
+            DiskEvent::Open { path, file } => {
+                return drop(self.paths.insert((node, *file), display(path)));
+            }
+            DiskEvent::Close { file } => return drop(self.paths.remove(&(node, *file))),
+            DiskEvent::Rename { from, to, .. } => {
+                let [from, to] = [from, to].map(|path| display(path));
+                for (_, path) in self.paths.range_mut((node, 0)..=(node, u64::MAX)) {
+                    if *path == from {
+                        path.clone_from(&to);
+                    }
+                }
+                format!("rename {from} to {to}")
+            }
+            DiskEvent::Remove { path } => format!("remove {}", display(path)),
+            DiskEvent::Resize { file, length } => {
+                format!("resize {} to {length} bytes", name(file))
+            }
+            DiskEvent::Sync { file } | DiskEvent::SyncPages { file, .. } => {
+                format!("sync {}", name(file))
+            }
+            DiskEvent::SyncFailed { file } => format!("fail to sync {}", name(file)),
+            DiskEvent::Write { file, bytes, is_synced, .. } => {
+                written = head(bytes, WRITE_BYTES_MAX);
+                format!("write {}{}", if *is_synced { "and sync " } else { "" }, name(file))
+            }
+            _ => return,
+        };
+        // Creating a database alone could fill the recording.
+        if self.is_under_load {
+            self.add(at_ms, node, ActivityKind::FileOperation(text, written));
+        }
+    }
+}

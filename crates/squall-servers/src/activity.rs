@@ -1,0 +1,147 @@
+//! Writes what the nodes of a saved run did as `activity.jsonl`; see `docs/server-findings.md`.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+
+use serde_json::{Value, json};
+use squall_clients::traffic::{Call, Decoder, Message, describe_payload, mask_secrets};
+use squall_machines::{Activity, ActivityKind};
+
+/// The name of the file among a run's logs.
+pub const ACTIVITY_FILE: &str = "activity.jsonl";
+const LOG_BYTES_MAX: usize = 400;
+/// The file ends at this size.
+const FILE_BYTES_MAX: usize = 32 << 20;
+
+pub(crate) struct ActivityLog<'a> {
+    pub(crate) list: Vec<Activity>,
+    pub(crate) nodes: &'a [String],
+    /// The time at which the World's clock is 0.
+    pub(crate) origin_ms: u64,
+    /// The strings in the clients' requests. Nothing else is shown of binary data.
+    pub(crate) arguments: BTreeSet<String>,
+}
+
+/// Returns the strings in a history that look like IDs, such as `request-12`.
+pub(crate) fn find_arguments(history: &str) -> BTreeSet<String> {
+    let is_id = |word: &&str| {
+        let is_numbered = word.rsplit_once('-').is_some_and(|(_, it)| it.parse::<u64>().is_ok());
+        is_numbered && word.starts_with(char::is_alphabetic)
+    };
+    history.split('"').filter(is_id).map(str::to_owned).collect()
+}
+
+impl ActivityLog<'_> {
+    pub(crate) fn write(&self, logs: &Path) -> io::Result<()> {
+        let mut file = BufWriter::new(File::create(logs.join(ACTIVITY_FILE))?);
+        let mut calls = self.decode_calls().into_iter().peekable();
+        let mut partial_lines = vec![Vec::new(); self.nodes.len()];
+        let mut written = 0;
+        for (index, activity) in self.list.iter().enumerate() {
+            let Some(node) = self.nodes.get(activity.node) else { continue };
+            let mut lines = self.describe(&activity.kind, &mut partial_lines[activity.node]);
+            while let Some(call) = calls.next_if(|call| call.request.sent <= index) {
+                lines.push(self.describe_call(&call));
+            }
+            let is_full = written > FILE_BYTES_MAX;
+            for mut line in if is_full { vec![json!({ "kind": "truncated" })] } else { lines } {
+                line["ms"] = self.time_of(index).into();
+                line["node"] = node.as_str().into();
+                let text = line.to_string();
+                written += text.len();
+                writeln!(file, "{text}")?;
+            }
+            if is_full {
+                break;
+            }
+        }
+        file.flush()
+    }
+
+    fn time_of(&self, index: usize) -> i64 {
+        self.list[index].at_ms.cast_signed() - self.origin_ms.cast_signed()
+    }
+
+    fn decode_calls(&self) -> Vec<Call> {
+        let mut decoder = Decoder::default();
+        for (index, Activity { node, kind, .. }) in self.list.iter().enumerate() {
+            match kind {
+                ActivityKind::Sent(transfer) => decoder.add_transfer(index, *node, transfer),
+                ActivityKind::Received(end, length) => {
+                    decoder.add_arrival(index, *node, *end, *length);
+                }
+                _ => {}
+            }
+        }
+        decoder.finish()
+    }
+
+    fn describe_call(&self, call: &Call) -> Value {
+        let text = |it: &Message| it.text.clone().unwrap_or(format!("({} bytes)", it.bytes));
+        let arrival = |it: &Message| it.arrived.map(|index| self.time_of(index));
+        let response = call.response.as_ref().map(|it| {
+            json!({ "text": text(it), "ms": self.time_of(it.sent), "arrived_ms": arrival(it) })
+        });
+        json!({
+            "kind": if call.request.text.is_some() { "call" } else { "data" },
+            "to": self.nodes[call.to], "connection": call.connection,
+            "transaction": call.transaction, "text": text(&call.request),
+            "arrived_ms": arrival(&call.request), "response": response,
+        })
+    }
+
+    fn describe(&self, kind: &ActivityKind, partial_line: &mut Vec<u8>) -> Vec<Value> {
+        let line = |kind: &str, text: &str| json!({ "kind": kind, "text": text });
+        vec![match kind {
+            ActivityKind::Logged(bytes) => {
+                return split_lines(partial_line, bytes).iter().map(|it| line("log", it)).collect();
+            }
+            ActivityKind::FileOperation(text, bytes) => {
+                let is_secret = mask_secrets(&format!("{text} ")).ends_with('*');
+                let data = describe_payload(bytes)
+                    .filter(|_| !is_secret)
+                    .unwrap_or_else(|| self.arguments_in(bytes));
+                json!({ "kind": "file", "text": text, "data": data })
+            }
+            ActivityKind::Killed(true) => line("crash", "loses power"),
+            ActivityKind::Killed(false) => line("crash", "is killed"),
+            ActivityKind::Discarded(text) => line("loss", text),
+            ActivityKind::Stalled(text) => line("stall", text),
+            ActivityKind::Truncated => json!({ "kind": "truncated" }),
+            _ => return Vec::new(),
+        }]
+    }
+
+    /// Lists the arguments that occur in binary data, where they need not be delimited.
+    fn arguments_in(&self, bytes: &[u8]) -> String {
+        const NAME_BYTES_MAX: usize = 32;
+        let mut found = BTreeSet::new();
+        for dash in (1..bytes.len()).filter(|at| bytes[*at] == b'-') {
+            let digits = bytes[dash + 1..].iter().take_while(|it| it.is_ascii_digit()).count();
+            let starts = (dash.saturating_sub(NAME_BYTES_MAX)..dash).filter(|_| digits > 0);
+            let mut words = starts.filter_map(|at| str::from_utf8(&bytes[at..=dash + digits]).ok());
+            found.extend(words.find(|word| self.arguments.contains(*word)));
+        }
+        if found.is_empty() {
+            String::new()
+        } else {
+            format!("… {} …", Vec::from_iter(found).join(" "))
+        }
+    }
+}
+
+/// Returns the lines that `bytes` completes.
+fn split_lines(partial: &mut Vec<u8>, bytes: &[u8]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+        partial.extend(part);
+        partial.truncate(LOG_BYTES_MAX);
+        if part.ends_with(b"\n") {
+            lines.push(String::from_utf8_lossy(&std::mem::take(partial)).trim_end().to_owned());
+        }
+    }
+    lines.retain(|line| !line.is_empty());
+    lines
+}

@@ -1,0 +1,180 @@
+//! The steps for the calls between nodes.
+
+use squall_collections::SortedMap;
+
+use super::super::StepKind;
+use super::abbreviation::abbreviate;
+use super::activity::{Activity, Kind, is_id, words};
+use super::{Story, format_ms};
+
+const CALL_CHARS_MAX: usize = 130;
+const RESULT_CHARS_MAX: usize = 70;
+/// A message that takes longer than this is said to be late, and so is a response.
+const LATE_MS: i64 = 4;
+const WAIT_MS: i64 = 20;
+/// The number of undecoded messages that are shown, and of repetitions of a call.
+const UNDECODED_MAX: usize = 3;
+const REPETITIONS_MAX: usize = 3;
+/// The calls with which clients manage their connections and transactions.
+const HOUSEKEEPING: [&str; 14] = [
+    "",
+    ";",
+    "BEGIN",
+    "CLIENT",
+    "DEALLOCATE",
+    "EXEC",
+    "HELLO",
+    "INFO",
+    "MULTI",
+    "PING",
+    "RELEASE",
+    "REPLCONF",
+    "SAVEPOINT",
+    "SHOW",
+];
+
+fn is_housekeeping(call: &Activity) -> bool {
+    let text = call.text.to_uppercase();
+    let has_failed =
+        call.response.as_ref().is_some_and(|it| it.text.starts_with("ERR") || it.text == "nil");
+    let is_probe =
+        text.starts_with("SELECT ") && (!text.contains(['(', 'F']) || text.contains("PG_CATALOG"));
+    let verb = text.split(' ').next().unwrap_or_default();
+    !has_failed
+        && !text.contains("SERIALIZABLE")
+        && !text.contains("REPEATABLE")
+        && (is_probe || HOUSEKEEPING.contains(&verb))
+}
+
+impl Story<'_> {
+    pub(super) fn add_calls(&mut self) {
+        let mut repetitions: SortedMap<String, usize> = SortedMap::new();
+        let mut undecoded = 0;
+        for (order, call) in (1..).zip(self.activity) {
+            if call.kind == Kind::Data
+                && undecoded < UNDECODED_MAX
+                && self.is_during_request(call.ms)
+            {
+                undecoded += 1;
+                self.add_call(10, order, call);
+            } else if let Some(score) = self.score_call(call) {
+                let count = repetitions
+                    .entry(format!("{:?}{}", call.request, call.template()))
+                    .or_default();
+                *count += 1;
+                if *count <= REPETITIONS_MAX {
+                    self.add_call(score, order, call);
+                }
+            }
+        }
+    }
+
+    fn score_call(&self, call: &Activity) -> Option<u32> {
+        if call.kind != Kind::Call || is_housekeeping(call) {
+            return None;
+        }
+        let arguments = || self.requests.iter().flat_map(|(_, it)| words(&it.request));
+        let is_number = |word: &&str| word.parse::<u64>().is_ok();
+        let has_argument =
+            || words(&call.text).filter(is_number).any(|it| arguments().any(|own| own == it));
+        match call.request {
+            // The check reads everything, which explains nothing.
+            Some(_)
+                if call.ms >= super::to_ms(self.events.end)
+                    && !words(&call.text).any(is_id)
+                    && call.text.starts_with("SELECT") =>
+            {
+                None
+            }
+            Some(index) if self.requests.iter().any(|(shown, _)| *shown == index) => {
+                // A lookup of a request's own ID involves no other request.
+                let is_empty = call.response.as_ref().is_some_and(|it| it.text == "no rows");
+                let is_private = is_empty && self.requests.len() > 1 && !self.is_proof(index);
+                let is_shared = has_argument();
+                (is_shared || !is_private)
+                    .then_some(60 + u32::from(is_shared) + 2 * u32::from(self.is_proof(index)))
+            }
+            Some(_) => None,
+            None if !self.is_during_request(call.ms) => None,
+            None if has_argument() => Some(50),
+            None => (!self.routine.contains(&call.template())).then_some(30),
+        }
+    }
+
+    fn is_proof(&self, request: u64) -> bool {
+        self.requests.iter().any(|(index, operation)| *index == request && operation.is_proof)
+    }
+
+    fn add_call(&mut self, score: u32, order: usize, call: &Activity) {
+        let request = abbreviate(&call.text, &self.ids, CALL_CHARS_MAX);
+        let mut text = request.clone();
+        let label = self.label(call);
+        if let Some(response) = &call.response {
+            let result = abbreviate(&response.text, &self.ids, RESULT_CHARS_MAX);
+            let is_prompt = response
+                .arrived_ms
+                .is_some_and(|ms| ms <= call.arrived_ms.unwrap_or(call.ms) + WAIT_MS);
+            if !is_prompt {
+                let name = Vec::from_iter(request.split(' ').take(2)).join(" ");
+                let text = format!(
+                    "{result}, in response to {name}{}",
+                    describe_delay(response.ms, response.arrived_ms)
+                );
+                self.add_message(
+                    score,
+                    (response.ms, order),
+                    [&call.to, &call.node],
+                    response.arrived_ms,
+                    &text,
+                );
+                self.label_last(&label);
+                // Omit a blocking call that began before all the requests.
+                if self.requests.iter().all(|(_, it)| call.ms < super::to_ms(it.invoked)) {
+                    return;
+                }
+            } else if !["", "QUEUED", &call.text].contains(&result.as_str()) {
+                text.push_str(&format!(" ⇒ {result}"));
+            }
+        } else if call.arrived_ms.is_some() && call.kind == Kind::Call {
+            text.push_str(" (no response)");
+        }
+        text.push_str(&describe_delay(call.ms, call.arrived_ms));
+        self.add_message(score, (call.ms, order), [&call.node, &call.to], call.arrived_ms, &text);
+        self.label_last(&label);
+    }
+
+    fn add_message(
+        &mut self,
+        score: u32,
+        at: (i64, usize),
+        ends: [&str; 2],
+        arrived_ms: Option<i64>,
+        text: &str,
+    ) {
+        match arrived_ms {
+            Some(_) => self.add(score, at, StepKind::Message, ends.join(" → "), text),
+            None => self.add(score, at, StepKind::Lost, ends.join(" ↛ "), text),
+        }
+    }
+
+    /// Names the request behind a call, or else its connection, if there are several requests.
+    fn label(&self, call: &Activity) -> String {
+        let request = self.requests.iter().find(|(index, _)| Some(*index) == call.request);
+        match request.and_then(|(_, it)| words(&it.request).find(|word| is_id(word))) {
+            _ if self.requests.len() < 2 || call.kind == Kind::Data => String::new(),
+            Some(id) => id.to_owned(),
+            None => format!("connection {}", call.connection),
+        }
+    }
+
+    fn label_last(&mut self, label: &str) {
+        if let Some(last) = self.candidates.last_mut() {
+            label.clone_into(&mut last.step.context);
+        }
+    }
+}
+
+fn describe_delay(sent_ms: i64, arrived_ms: Option<i64>) -> String {
+    let late_ms = arrived_ms.filter(|ms| *ms > sent_ms + LATE_MS);
+    late_ms.map(|ms| format!(" (arrives at {})", format_ms(ms))).unwrap_or_default()
+}

@@ -1,0 +1,229 @@
+//! The story of a violation on simulated servers: its requests, the calls and file operations that
+//! they caused, the crashes with the data that they discarded, and unusual log lines.
+
+mod abbreviation;
+mod activity;
+mod calls;
+mod nodes;
+
+use std::io::BufRead;
+
+use squall_collections::{SortedSet, sort};
+
+use self::activity::{Activity, Kind, is_id, words};
+use super::events::{Events, Moment, Operation};
+use super::steps::{describe_fault, is_crash, seconds, step};
+use super::{EventSequence, SequenceStep, StepKind};
+use crate::text::truncate;
+
+/// The number of steps that a story aims at, and the least number that optional steps get.
+const STEPS: usize = 16;
+const OPTIONAL_STEPS_MIN: usize = 8;
+/// All requests of a run are shown if there are this few.
+const REQUESTS_MAX: usize = 6;
+const FAULTS_MAX: usize = 4;
+const REQUEST_CHARS_MAX: usize = 110;
+/// The score of a step that is always shown.
+const ESSENTIAL: u32 = 100;
+
+struct Candidate {
+    score: u32,
+    /// Its position among the steps of the same millisecond.
+    order: usize,
+    step: SequenceStep,
+}
+
+struct Story<'a> {
+    events: &'a Events,
+    activity: &'a [Activity],
+    /// The activity of the same run without its faults, if that is known.
+    fault_free: &'a [Activity],
+    /// The requests that are shown, by their history index, and the IDs among their arguments.
+    requests: Vec<(u64, &'a Operation)>,
+    ids: Vec<&'a str>,
+    /// The templates of the lines from before the load.
+    routine: SortedSet<String>,
+    candidates: Vec<Candidate>,
+}
+
+const fn to_ms(moment: Moment) -> i64 {
+    (moment.t / 1_000).cast_signed()
+}
+
+fn format_ms(ms: i64) -> String {
+    seconds(ms.max(0).cast_unsigned() * 1_000)
+}
+
+impl EventSequence {
+    /// Summarizes a run of simulated servers from its trace and its `activity.jsonl`. `fault_free`
+    /// is that file for the same run without faults, and may be empty. `proof` is as for
+    /// [`EventSequence::from_trace`].
+    #[must_use]
+    pub fn from_activity(
+        trace: &mut dyn BufRead,
+        activity: &mut dyn BufRead,
+        mut fault_free: &[u8],
+        proof: &[u64],
+    ) -> Self {
+        let events = Events::read(trace, None, proof);
+        let mut activity = activity::read(activity);
+        activity::attribute(&mut activity, &events);
+        let requests = choose_requests(&events);
+        let ids = requests.iter().flat_map(|(_, it)| words(&it.request)).filter(|it| is_id(it));
+        let mut story = Story {
+            events: &events,
+            activity: &activity,
+            fault_free: &activity::read(&mut fault_free),
+            ids: SortedSet::from_iter(ids).into_iter().collect(),
+            requests,
+            routine: activity.iter().take_while(|it| it.ms < 0).map(Activity::template).collect(),
+            candidates: Vec::new(),
+        };
+        story.add_requests();
+        story.add_faults();
+        story.add_calls();
+        story.add_crashes();
+        story.add_file_operations();
+        story.add_logs();
+        story.finish()
+    }
+}
+
+/// Returns the requests of the proof, and the concurrent ones if the load is small.
+fn choose_requests(events: &Events) -> Vec<(u64, &Operation)> {
+    let all = || events.operations.iter().map(|(index, operation)| (*index, operation));
+    let has_few = all().filter(|(_, it)| !it.is_final).count() <= REQUESTS_MAX;
+    let mut chosen = Vec::from_iter(all().filter(|(_, it)| it.is_proof || has_few && !it.is_final));
+    let proof = Vec::from_iter(all().filter(|(_, it)| it.is_proof && !it.is_final));
+    if chosen.len() > REQUESTS_MAX / 2 && !proof.is_empty() {
+        let precedes = |a: &Operation, b: &Operation| {
+            a.completion.as_ref().is_some_and(|end| end.0 < b.invoked)
+        };
+        let overlaps = |a| proof.iter().any(|(_, b)| !precedes(a, b) && !precedes(b, a));
+        chosen.retain(|(_, it)| it.is_proof || overlaps(it));
+    }
+    chosen.split_off(chosen.len().saturating_sub(REQUESTS_MAX))
+}
+
+impl Story<'_> {
+    fn add(&mut self, score: u32, at: (i64, usize), kind: StepKind, actors: String, text: &str) {
+        let moment = Moment { e: 0, t: at.0.max(0).cast_unsigned() * 1_000 };
+        self.candidates.push(Candidate {
+            score,
+            order: at.1,
+            step: step(moment, kind, actors, text).1,
+        });
+    }
+
+    /// Returns whether a request that is shown was in progress at this time.
+    fn is_during_request(&self, ms: i64) -> bool {
+        self.requests.iter().any(|(_, it)| {
+            to_ms(it.invoked) <= ms && it.completion.as_ref().is_none_or(|end| ms <= to_ms(end.0))
+        })
+    }
+
+    fn mentions_request(&self, line: &Activity) -> bool {
+        line.words().any(|word| self.ids.contains(&word))
+    }
+
+    fn add_requests(&mut self) {
+        for (index, operation) in self.requests.clone() {
+            let Operation { client, node, invoked, request, completion, .. } = operation;
+            let mut sends = self.events.messages.values().filter(|it| it.sent.e > invoked.e);
+            let first = sends.next().filter(|it| it.origin.is_some_and(|it| it.operation == index));
+            let request =
+                first.map_or(request.clone(), |it| format!("{} {}", it.key.name, it.fields));
+            let request = truncate(&request, REQUEST_CHARS_MAX);
+            self.add(
+                ESSENTIAL,
+                (to_ms(*invoked), 0),
+                StepKind::Client,
+                format!("{client} → {node}"),
+                &request,
+            );
+            let Some((end, stage, result)) = completion else { continue };
+            let is_own = |name: &String| first.is_some_and(|first| first.key.from == *name);
+            let during = Vec::from_iter(sends.take_while(|it| it.sent.e < end.e));
+            let mut responses = during.iter().filter(|it| is_own(&it.key.to));
+            if let Some(retry) = during.iter().rfind(|it| is_own(&it.key.from)) {
+                let error = responses.clone().next().and_then(|it| it.fields.split_once("text="));
+                let text = format!(
+                    "sends the same request again: {}",
+                    error.map_or("no response", |it| it.1)
+                );
+                self.add(
+                    ESSENTIAL,
+                    (to_ms(retry.sent), 0),
+                    StepKind::Client,
+                    format!("{client} → {}", retry.key.to),
+                    &text,
+                );
+            }
+            let response = responses.next_back();
+            let result = response.map_or(&**result, |it| {
+                it.fields.split_once("text=").map_or(&*it.fields, |it| it.1)
+            });
+            let outcome = match stage.as_str() {
+                "ok" => "ok",
+                "fail" => "failed:",
+                _ => "unknown outcome:",
+            };
+            let text = format!("{outcome} {}", truncate(result, REQUEST_CHARS_MAX));
+            let actors = format!("{} → {client}", response.map_or(node, |it| &it.key.from));
+            self.add(ESSENTIAL, (to_ms(*end), 0), StepKind::Client, actors, &text);
+        }
+    }
+
+    /// Adds the faults other than crashes, and the problems of the nodes.
+    fn add_faults(&mut self) {
+        let events = self.events;
+        let mut faults = Vec::from_iter(events.faults.iter().filter(|fault| !is_crash(fault)));
+        sort::by_key(&mut faults, |fault| self.distance(to_ms(fault.begin)));
+        for fault in faults.into_iter().take(FAULTS_MAX) {
+            self.add(
+                ESSENTIAL,
+                (to_ms(fault.begin), 0),
+                StepKind::Fault,
+                String::new(),
+                &describe_fault(fault),
+            );
+        }
+        if let Some(finding) = events.findings.first() {
+            self.add(
+                ESSENTIAL,
+                (to_ms(finding.at), usize::MAX),
+                StepKind::Finding,
+                finding.node.clone(),
+                &finding.text,
+            );
+        }
+    }
+
+    /// Returns the time between a moment and the nearest request or finding that is shown.
+    fn distance(&self, ms: i64) -> u64 {
+        let requests = self.requests.iter().map(|(_, operation)| operation.invoked);
+        let moments = requests.chain(self.events.findings.first().map(|it| it.at));
+        moments.map(|moment| to_ms(moment).abs_diff(ms)).min().unwrap_or(0)
+    }
+
+    fn finish(self) -> EventSequence {
+        let mut chosen = self.candidates;
+        let essential = chosen.iter().filter(|it| it.score == ESSENTIAL).count();
+        sort::by_key(&mut chosen, |it| ESSENTIAL - it.score);
+        chosen.truncate(STEPS.max(essential + OPTIONAL_STEPS_MIN));
+        sort::by_key(&mut chosen, |it| (it.step.t, it.order));
+        let steps: Vec<SequenceStep> = chosen.into_iter().map(|it| it.step).collect();
+        let mut lanes: Vec<String> = Vec::new();
+        for actor in steps.iter().flat_map(|step| step.actors.split(['→', '↛'])).map(str::trim)
+        {
+            if !actor.is_empty() && !lanes.iter().any(|lane| lane == actor) {
+                lanes.push(actor.to_owned());
+            }
+        }
+        sort::by_key(&mut lanes, |lane| self.events.nodes.contains(lane));
+        let lines =
+            self.activity.iter().filter(|it| it.ms >= 0 && it.kind != Kind::Unknown).count();
+        let omitted = (lines + 2 * self.events.operations.len()).saturating_sub(steps.len());
+        EventSequence { steps, omitted, lanes, ..EventSequence::default() }
+    }
+}
