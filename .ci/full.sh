@@ -246,3 +246,8 @@ step_planted_bugs() {
   use_release_build
   python3 -B benches/bugs/hunt.py "$squall" "--$1"
 }
+
+step_flaky_tests() {
+  use_release_build
+  python3 -B benches/flaky/hunt.py "$squall"
+}

@@ -3,13 +3,15 @@
 
 step_format() {
   cargo fmt --all --check
-  rustfmt --check --edition 2024 workloads/*/starters/node.rs
+  rustfmt --check --edition 2024 workloads/*/starters/node.rs benches/flaky/rust/tests/real/main.rs
 }
 
 # Clippy and rustdoc have their own build directory, so that they never hold the tests' build lock.
 step_clippy() {
   cargo clippy --quiet --target-dir "$target/lint" --workspace --all-targets --locked --keep-going \
     -- -D warnings
+  cargo clippy --quiet --target-dir "$target/lint" --manifest-path benches/flaky/rust/Cargo.toml \
+    --tests --locked -- -D warnings
 }
 
 step_rustdoc() {
@@ -24,9 +26,9 @@ step_python_style() {
   sources+=(crates/squall-world/src/host/process/pool/*.py crates/squall-commands/src/replay/*.py)
   sources+=(crates/squall-workbench/src/run/shim/python/{sitecustomize.py,squall_shim})
   sources+=(crates/squall-workbench/src/run/shim/file_hooks/*.py benches/bugs/{hunt.py,*/node.py})
-  sources+=(tests/harness benches/services/*.py deploy/sweep/ray_sweep.py)
+  sources+=(tests/harness benches/services/*.py benches/flaky/hunt.py deploy/sweep/ray_sweep.py)
   local tests=(tests/nodes/{beginner,gossip,quorum,unanswered}.py tests/lazy)
-  tests+=(tests/clients/*.py deploy/sweep/test_ray_sweep.py)
+  tests+=(tests/clients/*.py deploy/sweep/test_ray_sweep.py benches/flaky/python)
   tests+=(tests/{applications,limits,operations,proxy,servers,shims,course})
   tests+=(squall/tests/real/{servers,in_terminal.py} crates/squall-layer/tests/real)
   local older='broadcast|echo|g-set|kafka|lin-kv|lock|pn-counter|txn-list-append|unique-ids'
@@ -94,7 +96,7 @@ step_lua_style() {
 step_go_style() {
   use_dev_build
   local program unformatted
-  unformatted=$(gofmt -l lessons nodes/go workloads crates tests/shims benches/bugs)
+  unformatted=$(gofmt -l lessons nodes/go workloads crates tests/shims benches/{bugs,flaky})
   [[ -z $unformatted ]] || { echo "gofmt would change: $unformatted" && return 1; }
   "$squall" new go echo --dir "$scratch/go" >/dev/null
   for program in lessons/*/*/go/main.go workloads/*/starters/node.go \
@@ -102,6 +104,7 @@ step_go_style() {
     install -D "$program" "$scratch/go/${program%.go}/main.go"
   done
   (cd "$scratch/go" && go vet ./...)
+  (cd benches/flaky/go && go vet .)
 }
 
 step_page_style() {

@@ -24,6 +24,7 @@ pub mod serve;
 pub mod test;
 pub mod view;
 
+mod command;
 mod deprecated;
 mod minimal_plan;
 mod run_description;

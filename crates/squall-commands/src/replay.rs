@@ -23,6 +23,7 @@ use squall_world::{ClockKind, Plan};
 use self::inputs::ChangedInputs;
 pub(crate) use self::relocate::repository_root;
 use crate::cli::ReplayArgs;
+use crate::command::CommandPlan;
 use crate::minimal_plan::MinimalPlan;
 use crate::runs;
 use crate::servers::simulation::{Recording, log_system_calls};
@@ -40,6 +41,9 @@ use squall_terminal::stop;
 /// time.
 pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (plan_file, dir) = find_plan_file(&args.store, &args.run)?;
+    if let Some(plan) = CommandPlan::read(&plan_file)? {
+        return crate::command::replay(&plan, args);
+    }
     let mut plan = Arc::new(prepare_plan(args.bin.as_deref(), &plan_file, dir.is_some())?);
     relocate::select_cluster_file(Arc::make_mut(&mut plan), args, &plan_file)?;
     if let Some((command, at)) = args.exec.as_ref().zip(args.at.as_ref()) {
@@ -225,7 +229,10 @@ pub fn read_plan(file: &Path) -> Result<Plan, Failure> {
     let bytes = fs::read(file)
         .map_err(|error| Failure::no_input(format!("{}: {error}", file.display())))?;
     let text = String::from_utf8(bytes).map_err(|error| wrong(error.to_string()))?;
-    Plan::parse(&text).map_err(|error| wrong(error.to_string()))
+    Plan::parse(&text).map_err(|error| match CommandPlan::detect(&text) {
+        Some(_) => wrong("a run of --command has no trace; read its output.log".into()),
+        None => wrong(error.to_string()),
+    })
 }
 
 /// A checked run, its duration, and where it was saved.

@@ -56,7 +56,7 @@ impl RunEntry {
     fn from_dir_entries(workload: &fs::DirEntry, run: &fs::DirEntry) -> Option<Self> {
         let path = run.path();
         // Use the trace's modification time, since plans may be edited by hand.
-        let modified = ["trace.jsonl", "sweep.jsonl", "bench.md"]
+        let modified = ["trace.jsonl", "sweep.jsonl", "bench.md", "output.log"]
             .into_iter()
             .find_map(|name| path.join(name).metadata().and_then(|data| data.modified()).ok());
         let name = run.file_name().into_string().ok()?;

@@ -259,6 +259,36 @@ wire! {
 }
 
 wire! {
+    /// A delay of the thread that makes one visit to a site; see `delays.rs`.
+    struct PinnedDelay {
+        /// The site.
+        site: u64,
+        /// The number of the visit, starting at 1.
+        visit: u64,
+        /// The number of that visit among those to all sites.
+        step: u64,
+        /// The length of the delay.
+        ms: u64,
+    }
+}
+
+wire! {
+    /// The delays of a machine that runs alone.
+    struct DelayPlan {
+        /// The seed of the random delays.
+        seed: u64,
+        /// One in this many first visits to a site gets one. 0 means none.
+        one_in: u64,
+        /// The longest random delay.
+        ms_max: u64,
+        /// Whether pinned delays are identified by their step, instead of their site and visit.
+        counts_steps: bool,
+        /// Further delays, sorted by that key.
+        pinned: Vec<PinnedDelay>,
+    }
+}
+
+wire! {
     /// The points at which a thread can stall.
     enum StallPoint {
         /// After any system call.
@@ -337,7 +367,7 @@ wire! {
         /// The machine has stopped after a file operation, a sync has stalled, or a call has
         /// failed because of [`Frame::FailDisk`].
         Stopped { operation: String },
-        /// Output of a command.
+        /// Output of a command, or of one of the [`SDK_STREAMS`](crate::SDK_STREAMS).
         Log { command: u32, bytes: Vec<u8> },
         /// A command has ended, with a status as from `waitpid`.
         Exited { command: u32, status: u32 },
@@ -379,6 +409,12 @@ wire! {
         Save { path: Vec<u8> },
         /// For the loader, alone in the first turn of a machine that starts from a snapshot.
         Restore { relocation: Relocation },
+        /// Announces that no further frame will arrive, and replaces the thread delays.
+        RunAlone { delays: DelayPlan },
+        /// A machine that runs alone has delayed the thread with this description, or could have.
+        Delayed { delay: PinnedDelay, at: u64, what: String },
+        /// A program on such a machine has read the wall clock.
+        WallClockRead { at: u64 },
     }
 }
 

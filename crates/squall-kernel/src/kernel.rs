@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::abi::SIGKILL;
+use crate::delays::Delays;
 use crate::descriptors::Files;
 use crate::disk::Disk;
 use crate::frames::{Config, Frame, TURN_NS, Turn};
@@ -21,6 +22,15 @@ use crate::variations::VariationState;
 pub const INIT: u32 = 1;
 /// Where programs see their data directory. A path that differed between runs could change them.
 pub const DATA_DIR: &str = "/squall-data";
+/// The directory for the output of Antithesis's SDKs. Its files are streams to squall.
+pub const SDK_DIR: &str = "/proc/antithesis";
+/// The number of such a stream is this plus the ID of the process that opened it.
+pub const SDK_STREAMS: u32 = 1 << 31;
+pub(crate) const OUTSIDE_ROUTE: &str = "a route to any address outside the cluster";
+pub(crate) const INTERNET: &str = "access to the internet, including DNS";
+pub(crate) const DOCKER: &str = "access to Docker";
+/// The features in [`Frame::Missing`] that are services outside the simulation.
+pub const MISSING_SERVICES: [&str; 3] = [OUTSIDE_ROUTE, INTERNET, DOCKER];
 /// The distance between the first process ids of two machines, which share a temporary directory.
 const IDS_PER_MACHINE: u32 = 10_000;
 
@@ -54,6 +64,8 @@ pub struct Kernel {
     pub(crate) network: Network,
     pub(crate) disk: Disk,
     pub(crate) variations: VariationState,
+    /// Only a machine that runs alone has these.
+    pub(crate) delays: Option<Delays>,
     pub(crate) outbox: Vec<Frame>,
     /// The frames that only some runs ask for. In `outbox`, they would keep their neighbors from
     /// being merged, and so change the run.
@@ -128,6 +140,7 @@ impl Kernel {
                 Frame::Stall { point, skip, whole_process } => {
                     self.arm_stall(point, skip, whole_process);
                 }
+                Frame::RunAlone { delays } => self.delays = Some(Delays::new(delays)),
                 Frame::EndStall => self.release_stalled_threads(),
                 Frame::StallSyncs => self.disk.stalls_syncs = true,
                 Frame::RestoreInode { real, inode, modified } => {
@@ -170,7 +183,9 @@ impl Kernel {
     pub(crate) fn report_missing(&mut self, feature: &'static str) {
         if !self.missing.contains(&feature) {
             self.missing.push(feature);
-            self.outbox.push(Frame::Missing { feature: feature.into() });
+            let is_observation = [INTERNET, DOCKER].contains(&feature);
+            let frames = if is_observation { &mut self.observations } else { &mut self.outbox };
+            frames.push(Frame::Missing { feature: feature.into() });
         }
     }
 

@@ -33,6 +33,7 @@ extern crate alloc;
 mod abi;
 mod call_log;
 mod calls;
+mod delays;
 mod descriptors;
 mod disk;
 mod frames;
@@ -53,11 +54,11 @@ mod variations;
 
 pub use self::calls::{Args, Call};
 pub use self::frames::{
-    Command, Config, CopiedFile, DiskEvent, DiskFailure, Frame, Mount, NEVER, Relocation, Segment,
-    StallPoint, TURN_NS, Turn, Variations,
+    Command, Config, CopiedFile, DelayPlan, DiskEvent, DiskFailure, Frame, Mount, NEVER,
+    PinnedDelay, Relocation, Segment, StallPoint, TURN_NS, Turn, Variations,
 };
 pub use self::host::{Arg, Host, Program, Stat};
-pub use self::kernel::{DATA_DIR, INIT, Kernel};
+pub use self::kernel::{DATA_DIR, INIT, Kernel, MISSING_SERVICES, SDK_DIR, SDK_STREAMS};
 pub use self::mask::mask_numbers;
 pub use self::processes::signals::Delivery;
 pub use self::scheduler::{Next, Resume};

@@ -109,6 +109,9 @@ impl Kernel {
         if let Some(thread) = self.current.and_then(|id| self.threads.get_mut(&id)) {
             thread.attempt = Attempt { call: Some((call, args)), ..Attempt::default() };
         }
+        if self.delays_before(call) {
+            self.current = None;
+        }
     }
 
     /// Runs the model until the real process `process` has something to do.
@@ -133,7 +136,12 @@ impl Kernel {
                 }
                 continue;
             }
-            let Some(tid) = self.current.or_else(|| self.pick()) else { return Next::EndTurn };
+            let Some(tid) = self.current.or_else(|| self.pick()) else {
+                if self.continue_alone() {
+                    continue;
+                }
+                return Next::EndTurn;
+            };
             self.current = Some(tid);
             let pid = self.threads[&tid].process;
             if pid != process {

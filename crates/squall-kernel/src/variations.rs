@@ -9,6 +9,7 @@ use alloc::format;
 use alloc::string::String;
 
 use crate::abi::{MILLISECOND, SECOND};
+use crate::delays::Step;
 use crate::kernel::{Kernel, Random};
 use crate::time::CLOCK_REALTIME;
 use crate::{Call, Frame, NEVER, StallPoint, Variations};
@@ -130,14 +131,23 @@ impl Kernel {
     }
 
     /// Decides whether the running thread stalls, now that it has read the clock with this id. If
-    /// so, it must make a call before it continues.
-    pub fn stalls_after_reading(&mut self, id: u64, call_site: &dyn Fn() -> Option<u32>) -> bool {
+    /// so, it must make a call before it continues. `call_site` returns a hash of the innermost
+    /// return addresses, and one of the sizes of their frames.
+    pub fn stalls_after_reading(
+        &mut self,
+        id: u64,
+        call_site: &dyn Fn() -> Option<[u32; 2]>,
+    ) -> bool {
         let (point, moment) = match id {
             CLOCK_REALTIME => (StallPoint::WallClock, "reading the wall clock"),
             _ => (StallPoint::MonotonicClock, "reading a monotonic clock"),
         };
+        if self.delays.is_some() {
+            let frames = call_site().map_or(0, |[_, sizes]| sizes);
+            return self.delays_at(Step::Reading { clock: id, frames });
+        }
         if let Some(sites) = self.variations.clock_sites.as_mut().filter(|_| id == CLOCK_REALTIME)
-            && let Some(site) = call_site()
+            && let Some([site, _]) = call_site()
         {
             if sites.len() < CLOCK_SITES_MAX && sites.insert(site) {
                 self.observations.push(Frame::ClockSite { site });
@@ -150,6 +160,9 @@ impl Kernel {
     }
 
     pub(crate) fn stalls_after_call(&mut self, call: Call) -> bool {
+        if self.delays.is_some() {
+            return self.delays_at(Step::After(call));
+        }
         self.trigger_stall(&StallPoint::Call, call.name())
             || call.transfers_data() && self.trigger_stall(&StallPoint::Transfer, call.name())
             || self.draw_thread_delay()

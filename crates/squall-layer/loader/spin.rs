@@ -13,7 +13,10 @@ pub(super) const TICK_US: u64 = 2_000;
 /// After this many ticks without a call, the program is given up on.
 const TICKS_MAX: u64 = 10_000;
 /// The longest cycle that is recognized.
-const CYCLE_STEPS_MAX: usize = 256;
+const CYCLE_STEPS_MAX: usize = 2_048;
+/// Until this many ticks have passed, only short cycles are looked for.
+const LONG_CYCLE_TICKS: u64 = 64;
+const SHORT_CYCLE_STEPS: u64 = 256;
 /// A cycle must repeat for this many steps. One repeated state proves nothing, because a loop may
 /// keep its counter in memory.
 const PROOF_STEPS: u64 = 1_024;
@@ -57,10 +60,14 @@ pub(super) fn step(frame: &mut SignalFrame) -> Progress {
         PERIOD.set(steps);
     }
     let cycle = &STATES[..PERIOD.get() as usize];
+    let is_early = TICKS.get() < LONG_CYCLE_TICKS;
+    let steps_max = if is_early { SHORT_CYCLE_STEPS } else { CYCLE_STEPS_MAX as u64 };
     match steps.checked_rem(PERIOD.get()) {
-        None if steps < CYCLE_STEPS_MAX as u64 => STATES[steps as usize].set(state),
+        None if steps < steps_max => STATES[steps as usize].set(state),
         Some(phase) if cycle[phase as usize].get() == state => {
-            if steps > PROOF_STEPS && cycle.iter().all(|other| state <= other.get()) {
+            if steps > PROOF_STEPS.max(4 * PERIOD.get())
+                && cycle.iter().all(|other| state <= other.get())
+            {
                 return Progress::Stuck;
             }
         }

@@ -28,6 +28,7 @@
 
 mod backend;
 mod clock;
+pub mod command;
 mod compose;
 mod damage;
 mod deprecated;
@@ -42,6 +43,7 @@ mod machines;
 mod protocol;
 mod proxies;
 mod published_ports;
+mod sdk_files;
 mod simulation;
 mod sockets;
 mod switch;
@@ -62,6 +64,7 @@ pub use self::http_messages::HttpMessage;
 pub use self::links::{Links, Traffic};
 pub use self::machines::Machines;
 pub use self::protocol::{LaunchSpec, Status};
+pub use self::sdk_files::SdkChunk;
 pub use self::simulation::{
     Activity, ActivityKind, CrashPoint, Environment, FileOperation, NodeDisk, Simulation,
     SimulationConfig, Snapshots, Transfer,

@@ -16,6 +16,7 @@ use crate::driver::{Driver, Holders};
 use crate::holder_connection::HolderConnection;
 use crate::protocol::{HolderRole, NamespaceConfig};
 use crate::proxies::{self, Proxies};
+use crate::sdk_files::SdkFiles;
 use crate::simulation::{Identity, Simulation, SimulationConfig};
 use crate::switch::{self, Address, Switch};
 use crate::{
@@ -39,6 +40,7 @@ pub struct Machines {
     scratch_dir: PathBuf,
     /// The loopback port that leads from a machine to a node's port.
     routes: RefCell<BTreeMap<(usize, usize, u16), u16>>,
+    pub(crate) sdk_files: SdkFiles,
 }
 
 impl Machines {
@@ -108,6 +110,7 @@ impl Machines {
             is_client_machine_on_switch: true,
             scratch_dir: PathBuf::new(),
             routes: RefCell::default(),
+            sdk_files: SdkFiles::default(),
         })
     }
 

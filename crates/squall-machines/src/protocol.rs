@@ -148,6 +148,19 @@ pub enum Status {
     Failed(String),
 }
 
+impl Status {
+    /// Returns the reason if the status of a shell says that its command was not started.
+    #[must_use]
+    pub fn start_error(&self) -> Option<&str> {
+        match self {
+            Self::Code(126) => Some("a program is not executable"),
+            Self::Code(127) => Some("a program or its interpreter was not found"),
+            Self::Failed(why) => Some(why),
+            _ => None,
+        }
+    }
+}
+
 impl std::fmt::Display for Status {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {

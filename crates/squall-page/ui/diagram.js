@@ -45,7 +45,7 @@ export function showDiagram() {
   const contexts = [...new Set(steps.flatMap((step) => step.context ?? []))];
   const names = html('div.names', ...lanes.map((name) => html('b', { title: name }, name)));
   $('#diagram ol').replaceChildren(
-    html('li', html('small', 'time'), names, html('h2', 'What happened')),
+    html('li', html('small', 'time'), names, html('h2', 'Steps to the violation')),
     ...steps.map((step) => row(step, lanes, contexts)),
   );
 }

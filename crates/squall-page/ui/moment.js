@@ -65,9 +65,11 @@ export function requestsSince() {
   return about.intro?.premise && tour?.run === run && t >= tour.from ? tour.from : 0;
 }
 
-/** Whether the verdict applies to the current moment. Until then, every guarantee holds so far. */
+/** Whether the verdict applies to the current moment. Until then, every guarantee holds so far.
+ * A finding on servers always shows its verdict, above the diagram of its steps. */
 export const isVerdictReached = () =>
-  page.broken ? page.broken.t <= page.t + 1 : page.isOver && !isTouring();
+  Boolean(page.verdict.sequence?.lanes) ||
+  (page.broken ? page.broken.t <= page.t + 1 : page.isOver && !isTouring());
 
 /** The tour's pace while it controls the speed, or `null`. */
 export const tourPace = () => (isTouring() && !page.wait ? (page.tour?.pace ?? null) : null);

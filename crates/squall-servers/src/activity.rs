@@ -37,10 +37,14 @@ impl ActivityLog<'_> {
     pub(crate) fn write(&self, logs: &Path) -> io::Result<()> {
         let mut file = BufWriter::new(File::create(logs.join(ACTIVITY_FILE))?);
         let mut calls = self.decode_calls().into_iter().peekable();
-        let mut partial_lines = vec![Vec::new(); self.nodes.len()];
+        let mut partial_lines = vec![Vec::new(); self.nodes.len() + 1];
         let mut written = 0;
         for (index, activity) in self.list.iter().enumerate() {
-            let Some(node) = self.nodes.get(activity.node) else { continue };
+            let is_guest = activity.node == self.nodes.len();
+            if is_guest && !matches!(activity.kind, ActivityKind::Sent(_) | ActivityKind::Failed(_))
+            {
+                continue;
+            }
             let mut lines = self.describe(&activity.kind, &mut partial_lines[activity.node]);
             while let Some(call) = calls.next_if(|call| call.request.sent <= index) {
                 lines.push(self.describe_call(&call));
@@ -48,7 +52,7 @@ impl ActivityLog<'_> {
             let is_full = written > FILE_BYTES_MAX;
             for mut line in if is_full { vec![json!({ "kind": "truncated" })] } else { lines } {
                 line["ms"] = self.time_of(index).into();
-                line["node"] = node.as_str().into();
+                line["node"] = self.name(activity.node).into();
                 let text = line.to_string();
                 written += text.len();
                 writeln!(file, "{text}")?;
@@ -58,6 +62,10 @@ impl ActivityLog<'_> {
             }
         }
         file.flush()
+    }
+
+    fn name(&self, machine: usize) -> &str {
+        self.nodes.get(machine).map_or(crate::drivers::GUEST_NAME, String::as_str)
     }
 
     fn time_of(&self, index: usize) -> i64 {
@@ -86,7 +94,7 @@ impl ActivityLog<'_> {
         });
         json!({
             "kind": if call.request.text.is_some() { "call" } else { "data" },
-            "to": self.nodes[call.to], "connection": call.connection,
+            "to": self.name(call.to), "connection": call.connection,
             "transaction": call.transaction, "text": text(&call.request),
             "arrived_ms": arrival(&call.request), "response": response,
         })
@@ -109,6 +117,7 @@ impl ActivityLog<'_> {
             ActivityKind::Killed(false) => line("crash", "is killed"),
             ActivityKind::Discarded(text) => line("loss", text),
             ActivityKind::Stalled(text) => line("stall", text),
+            ActivityKind::Failed(text) => line("failure", text),
             ActivityKind::Truncated => json!({ "kind": "truncated" }),
             _ => return Vec::new(),
         }]

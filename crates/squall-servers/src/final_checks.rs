@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use squall_node::Random;
 use squall_workload::ProbeRequests;
+use squall_workload::operations::OPERATIONS;
 use squall_world::real;
 
 use crate::new_finding;
@@ -16,8 +17,14 @@ impl Cluster {
     /// Examines the cluster. `history` is `None` if the run was cut short.
     pub(crate) async fn run_final_checks(&self, history: Option<&str>, seen: &mut Observations) {
         let (connector, file) = (&self.connector, &self.connector.config.file);
-        if history.is_some() && (!self.followers.is_empty() || !file.operations.is_empty()) {
+        if history.is_some() && (!self.followers.is_empty() || file.workload == OPERATIONS) {
             seen.findings.extend(connector.find_closed_port().await);
+        }
+        if let Some(drivers) = &self.drivers {
+            if history.is_some() {
+                drivers.finish().await;
+            }
+            drivers.report(seen);
         }
         // The check precedes the final writes, which are not in its history.
         if let Some(check) = &file.check {

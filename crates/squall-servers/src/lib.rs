@@ -25,9 +25,11 @@
 //!   `verdict/servers/` of `squall-workbench`.
 
 mod activity;
+mod antithesis;
 mod assertions;
 mod check;
 mod deprecated;
+mod drivers;
 mod faults;
 mod file;
 mod final_checks;
@@ -63,6 +65,8 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 pub use self::activity::ACTIVITY_FILE;
+pub use self::antithesis::{FailedAssertion, SdkRecords};
+pub use self::drivers::{TestOutput, runner_variables};
 use self::faults::leader::LeaderTracker;
 pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
@@ -73,8 +77,8 @@ use self::runtime::{Launch, Observations, RuntimeCommand, RuntimeConfig, Startup
 use self::simulated::RemoteClock;
 pub use self::simulated::SimulatedServers;
 pub use squall_machines::{
-    Backend, Clock, Environment, HttpMessage, NodeDisk, Simulation, Snapshots, Unavailable,
-    docker_version, holder_main, published_address,
+    Backend, Clock, Environment, HttpMessage, NodeDisk, Simulation, Snapshots, Status, Unavailable,
+    command, docker_version, holder_main, published_address,
 };
 
 /// The start of each line of an error that names a feature which a server was refused.
@@ -145,13 +149,18 @@ impl Servers {
         plan: &mut Plan,
         workload: &'static Workload,
         logs: PathBuf,
-        simulation: Option<(PathBuf, Environment)>,
+        mut simulation: Option<(PathBuf, Environment)>,
     ) -> Result<(Self, Launch), Failure> {
         let knob = ClusterKnob::from_plan(plan)
             .ok_or_else(|| Failure::data("the plan's knob cluster is invalid"))?;
         let overrides = Overrides { workload: Some(workload.name), client: knob.client.as_deref() };
         let file = ClusterFile::read(&knob.file, overrides)?;
         check_file_fits_plan(&file, plan, &knob)?;
+        if let Some(dir) = &file.drivers.antithesis_dir {
+            let needs_simulation = || Failure::usage("antithesis_dir needs --clock virtual");
+            let (_, environment) = simulation.as_mut().ok_or_else(needs_simulation)?;
+            environment.mounts.push((dir.clone(), "/opt/antithesis".into()));
+        }
         plan.knobs.remove(real::FOLLOWERS_KNOB);
         let latency = Duration::from_micros(plan.network.latency_us);
         let links = Links::new(plan.nodes.len(), latency, plan.seed);

@@ -51,7 +51,9 @@ pub(crate) fn check_placeholders(file: &ClusterFile) -> Result<(), Error> {
         .iter()
         .map(|node| (node_scripts(node).collect(), placeholder_names(file, Some(node))));
     let mut groups: Vec<(Vec<&Script>, _)> = of_nodes.collect();
-    let of_guest = file.setup.iter().chain(adapter).chain(&file.check);
+    let drivers = file.drivers.list.iter();
+    let drivers = drivers.flat_map(|it| it.env.iter().map(|(_, value)| value).chain([&it.run]));
+    let of_guest = file.setup.iter().chain(adapter).chain(&file.check).chain(drivers);
     groups.push((of_guest.collect(), placeholder_names(file, None)));
     groups.push((file.leader.iter().collect(), external_placeholder_names(file)));
     let commands = file.commands.values().flat_map(|it| [&it.begin].into_iter().chain(&it.end));

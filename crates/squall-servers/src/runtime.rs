@@ -22,6 +22,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
+use crate::drivers::Drivers;
 use crate::faults::Nemesis;
 use crate::faults::leader::LeaderTracker;
 use crate::host::Mailbox;
@@ -138,6 +139,7 @@ pub(crate) struct Cluster {
     pub(crate) connector: Connector,
     pub(crate) sessions: Sessions,
     pub(crate) nemesis: Nemesis,
+    pub(crate) drivers: Option<Rc<Drivers>>,
     pub(crate) followers: Vec<String>,
     pub(crate) probes: Option<ProbeRequests>,
     /// The writes from before the first fault that must still be there at the end.
@@ -242,6 +244,7 @@ impl Cluster {
                 Some(exit) = exits.recv() => self.handle_exit(&exit),
                 _ = ticks.tick() => {
                     self.nemesis.logs.poll();
+                    self.connector.poll_sdk();
                     self.show_connections();
                     self.nemesis.clocks.tick(&self.nemesis.effects);
                     // Lets the World's thread fetch the HTTP messages between the nodes.
@@ -250,14 +253,26 @@ impl Cluster {
                 _ = traffic.tick() => mailboxes.iter().for_each(Mailbox::wake),
             }
         };
+        self.finish(history, exits, &stall).await
+    }
+
+    /// Runs the final checks. `stall` is the longest delay of a timer.
+    async fn finish(
+        mut self,
+        history: Option<String>,
+        mut exits: UnboundedReceiver<Exit>,
+        stall: &Cell<Duration>,
+    ) -> Observations {
+        let Connector { config, mailboxes, .. } = self.connector.clone();
         let mut observations = Observations::default();
-        if is_closed {
+        if !config.knob.keep_ports {
             self.run_final_checks(history.as_deref(), &mut observations).await;
         }
         while let Ok(exit) = exits.try_recv() {
             self.handle_exit(&exit);
         }
         self.nemesis.logs.read_to_end();
+        self.connector.finish_sdk(&mut observations);
         observations.findings.extend(mailboxes.iter().flat_map(Mailbox::take_findings));
         observations.marks.extend(self.connector.assertions.take_marks());
         let idle = self
@@ -292,6 +307,9 @@ impl Cluster {
                     let reseeds = self.connector.config.plan.reseeds();
                     spawn_local(apply_reseeds(Rc::clone(simulation), reseeds));
                 }
+                if let Some(drivers) = &self.drivers {
+                    drivers.begin_load();
+                }
                 spawn_local(
                     self.connector
                         .config
@@ -309,7 +327,10 @@ impl Cluster {
             }
             Phase::Heal => {
                 self.nemesis.logs.append_marker_to_all("the load and the faults end");
-                if let Some(simulation) = self.connector.machines.simulation() {
+                // The delays continue until the drivers have ended.
+                if let Some(drivers) = &self.drivers {
+                    drivers.end_load();
+                } else if let Some(simulation) = self.connector.machines.simulation() {
                     simulation.end_delays();
                 }
             }

@@ -19,6 +19,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::antithesis::Sdk;
 use crate::assertions::Assertions;
 use crate::faults::LostResponses;
 use crate::file::{ClientChoice, Script};
@@ -43,6 +44,7 @@ pub(crate) struct Connector {
     /// The number of requests outside the history so far.
     pub(crate) probe_count: Rc<Cell<u64>>,
     pub(crate) assertions: Rc<Assertions>,
+    pub(crate) sdk: Rc<Sdk>,
     pub(crate) lost_responses: Rc<LostResponses>,
     pub(crate) is_final: bool,
 }
@@ -162,6 +164,9 @@ impl Connector {
         let path = self.config.search_path();
         let mut env =
             vec![("PATH".to_owned(), path), ("PYTHONUNBUFFERED".to_owned(), "1".to_owned())];
+        if self.config.plan.knobs.contains_key(squall_world::real::SDK_KNOB) {
+            env.extend(self.machines.sdk_variables(machine));
+        }
         for (name, value) in file.nodes.get(machine).into_iter().flat_map(|node| &node.env) {
             env.push((name.clone(), fill(value)?));
         }

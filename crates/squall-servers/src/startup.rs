@@ -1,8 +1,8 @@
 //! Starts a cluster, and waits until it serves clients.
 //!
 //! The steps are: each node's `first` and `run`, its port, `setup`, the adapters, a harmless
-//! request to every node, `check`, and the witnesses. Whatever is on the disks by then counts as
-//! synced.
+//! request to every node, the SDKs' set-up signal, a template's `first_` command, `check`, and the
+//! witnesses. Whatever is on the disks by then counts as synced.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,9 @@ use squall_workload::{Machine, ProbeRequests, Turn};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::antithesis::Sdk;
 use crate::assertions::Assertions;
+use crate::drivers::Drivers;
 use crate::faults::{CLOCK_SKEW, Clocks, LostResponses, Nemesis};
 use crate::file::{ClientChoice, Node, Script};
 use crate::host::Mailbox;
@@ -116,6 +118,7 @@ pub(crate) async fn start(
         tokens: Rc::default(),
         probe_count: Rc::default(),
         assertions: Rc::new(Assertions::new(Arc::clone(mailboxes))),
+        sdk: Rc::new(Sdk::new(&setting.plan)),
         lost_responses: Rc::new(LostResponses::new(setting.plan.seed)),
         is_final: false,
     };
@@ -193,6 +196,7 @@ impl Startup<'_> {
             let warm_up = sleep(std::time::Duration::from_millis(ms));
             self.wait_with_timeout(u64::MAX, warm_up, || unreachable!("there is no limit")).await?;
         }
+        let drivers = self.prepare_drivers().await?;
         self.await_leader().await?;
         self.try_check().await?;
         // A check may compare the data with the history, which lacks the witnesses.
@@ -209,12 +213,22 @@ impl Startup<'_> {
         let cluster = Cluster {
             sessions: Sessions::new(self.connector.clone(), workload),
             nemesis: Nemesis::new(self.connector.clone(), (launches, clocks), self.finished),
+            drivers,
             probes,
             witnesses,
             connector: self.connector,
             followers,
         };
         Ok((cluster, abilities))
+    }
+
+    async fn prepare_drivers(&mut self) -> Result<Option<Rc<Drivers>>, StartupError> {
+        let connector = self.connector.clone();
+        let steps = async {
+            connector.wait_for_sdk_setup().await;
+            Drivers::prepare(connector).await
+        };
+        self.wait_with_timeout(u64::MAX, steps, || unreachable!("the steps have limits")).await
     }
 
     /// Runs the file's check, if it has one, so that a mistake in it is not blamed on the servers.

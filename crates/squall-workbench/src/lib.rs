@@ -70,7 +70,7 @@ pub use saved::sequence::{
 pub use saved::store::{SavedRunDir, Store, StoreError, write_results};
 pub use search::minimize::{
     MinimizeError, MinimizeOptions, MinimizedFault, MinimizedPlan, OperationCounts, Scope,
-    minimize, needed_faults,
+    minimize, minimize_list, needed_faults,
 };
 pub use search::needed_messages::without_messages;
 pub use search::pool::{Job, WorkerPool};

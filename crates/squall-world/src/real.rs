@@ -25,6 +25,17 @@ pub const CHECK_CRASHED: &str = "SQ23";
 pub const PROBE_LOST: &str = "SQ24";
 /// The finding code for a write outside the history that could not be read back.
 pub const PROBE_UNREAD: &str = "SQ25";
+/// The finding code for a driver that has failed.
+pub const DRIVER_FAILED: &str = "SQ26";
+/// The finding code for a driver that cannot be started, or an assertion that cannot be read.
+pub const TEST_ERROR: &str = "SQ27";
+/// The finding code for a driver that has not ended in time.
+pub const DRIVER_UNFINISHED: &str = "SQ28";
+/// The mark that counts the successful runs of drivers. It exists if the file has any.
+pub const DRIVER_RUNS: &str = "runs of drivers";
+/// The knob that lists the SDK assertions whose failures are ignored. A plan without it predates
+/// the SDKs' variables, which would change its hash.
+pub const SDK_KNOB: &str = "ignored_assertions";
 /// The mark that counts the attempts of `check` after recovery. It exists if the file has a check.
 pub const CHECK_RUNS: &str = "runs of the check";
 /// The mark that counts the writes outside the history that were to be read back.
@@ -71,6 +82,7 @@ pub const DISK_FULL_FAULT: &str = "disk-full";
 pub fn is_reserved_mark(name: &str) -> bool {
     [PACKETS, AFFECTED, CHECK_RUNS, READ_BACKS, ASSERTIONS, FINAL_WRITES, STALL_MS, WRITE_DELAY_MS]
         .contains(&name)
+        || name == DRIVER_RUNS
         || name.starts_with(IDLE_FAULT_PREFIX)
 }
 

@@ -37,10 +37,12 @@ pub enum Variation {
     PartialWriteback,
     /// A power loss keeps unsynced changes to names independently of each other and of the data.
     UnorderedMetadata,
+    /// The wall clock passes midnight right after one of its readings.
+    Midnight,
 }
 
 impl Variation {
-    /// All variations.
+    /// The variations of servers.
     pub const ALL: &[Self] = &[
         Self::Jitter,
         Self::SplitReads,
@@ -53,6 +55,17 @@ impl Variation {
         Self::ClockRestart,
         Self::PartialWriteback,
         Self::UnorderedMetadata,
+    ];
+
+    /// The variations of a test command that runs on its own.
+    pub const OF_COMMANDS: &[Self] = &[
+        Self::ThreadDelays,
+        Self::Midnight,
+        Self::SplitReads,
+        Self::SplitSmallReads,
+        Self::ShortWrites,
+        Self::TimeWait,
+        Self::SlowSyncs,
     ];
 
     /// Returns its name in plans, flags and reports.
@@ -69,12 +82,13 @@ impl Variation {
             Self::SplitReads | Self::SplitSmallReads => "one write arrives in several reads",
             Self::ShortWrites => "a write accepts only a part of its bytes",
             Self::TimeWait => "without SO_REUSEADDR, a port stays in use for a minute",
-            Self::ThreadDelays => "threads lose their CPU for a few ms",
+            Self::ThreadDelays => "threads lose their CPU for a moment",
             Self::SlowSyncs => "syncs take a few ms longer",
             Self::ResumeOrder => "after a pause, work continues in any order",
             Self::ClockRestart => "the monotonic clock restarts after a power loss",
             Self::PartialWriteback => "a power loss keeps some unsynced writes",
             Self::UnorderedMetadata => "a name can reach the disk before earlier changes",
+            Self::Midnight => "the second and the date change between two clock readings",
         }
     }
 
@@ -145,6 +159,8 @@ pub enum SignalKind {
     CrashPoint,
     /// A place in the code that reads the wall clock, which can be the `site` of a `stall`.
     ClockSite,
+    /// A `Sometimes` or `Reachable` assertion that has become true.
+    Goal,
 }
 
 impl Plan {

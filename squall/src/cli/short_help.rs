@@ -34,6 +34,7 @@ const TEST: &[Summary] = &[
 ];
 
 const HUNT: &[Summary] = &[
+    ("command", "A test command to repeat under varied schedules"),
     ("budget", "How long to search, such as 10m [default: 60]"),
     ("runs", "Number of runs, which makes the result repeatable"),
     ("jobs", "Number of runs in parallel"),

@@ -30,6 +30,8 @@ mod extremes;
 #[cfg(target_os = "linux")]
 mod faults;
 mod files;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod flaky_tests;
 mod gossip;
 mod grading;
 mod guided_hunts;

@@ -26,8 +26,9 @@ const VARY_HEADING: &str = "Combinations";
 
 /// Hides the flags that request or report multiple runs of a test, which do not apply here.
 pub(super) fn hide_multi_run_flag(arg: Arg) -> Arg {
-    let is_many = ["seeds", "shard", "jobs", "test_count", "double", "no_shrink", "junit"]
-        .contains(&arg.get_id().as_str());
+    let is_many =
+        ["seeds", "shard", "jobs", "test_count", "double", "no_shrink", "junit", "command"]
+            .contains(&arg.get_id().as_str());
     arg.hide(is_many)
 }
 

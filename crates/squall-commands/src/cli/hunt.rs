@@ -14,7 +14,8 @@ Examples:
   squall hunt lin-kv --bin ./node.py --runs 2000     the same runs every time
   squall hunt g-set --bin ./node.js --nemesis partition,drop
   squall hunt lin-kv --impl paxos -- --without adopt
-  squall hunt --cluster etcd.toml                    real servers";
+  squall hunt --cluster etcd.toml                    real servers
+  squall hunt --command 'go test -run 3A'            a flaky test";
 
 pub const AFTER: &str = "\
 Each run has its own cluster size, load, latency and faults. A flag that sets one of them fixes \
@@ -93,8 +94,8 @@ pub struct HuntArgs {
     ///
     /// The names are jitter, split-reads, split-small-reads, short-writes, time-wait,
     /// thread-delays, slow-syncs, resume-order, clock-restart, partial-writeback and
-    /// unordered-metadata.
-    #[arg(long, value_name = "LIST", help_heading = "Search", requires = "cluster")]
+    /// unordered-metadata. A --command has midnight, but neither jitter nor the last four.
+    #[arg(long, value_name = "LIST", help_heading = "Search", requires = "unmodified")]
     pub(crate) variations: Option<String>,
     #[command(flatten)]
     pub test: TestArgs,

@@ -11,8 +11,7 @@ Examples:
   squall replay plan.json                 a plan that you have edited
   squall replay latest --shrink           find a minimal plan that still fails
   squall replay latest --node n2          run only n2, on its recorded input
-  squall replay --at 0.3s --exec 'ls {dir}' --node db
-                                          look inside simulated servers";
+  squall replay --at 0.3s --exec 'ls {dir}' --node db";
 
 #[derive(Debug, Args)]
 pub struct ReplayArgs {

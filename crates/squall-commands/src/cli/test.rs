@@ -111,7 +111,21 @@ pub struct TestArgs {
             "law_breaker", "lww_replicas", "double", "log_stderr"
         ]
     )]
+    #[arg(group = "unmodified")]
     pub(crate) cluster: Option<PathBuf>,
+    /// Run this shell command, such as 'go test' or 'pytest', under simulated thread schedules and
+    /// delays. It fails if its exit code is not 0, or if it exceeds --time-limit [default: 660].
+    #[arg(long, value_name = "COMMAND", help_heading = "Existing tests", group = "unmodified")]
+    #[arg(conflicts_with_all = [
+        "workload", "bin", "implementation", "node_count", "node", "nodes", "nodes_file", "rate",
+        "concurrency", "latency", "nemesis", "nemesis_interval", "outage", "seeds", "shard",
+        "test_count", "double", "asserts", "availability", "recovery", "init_timeout",
+        "rpc_timeout", "retries", "client", "network", "log_syscalls", "node_cwd"
+    ])]
+    pub(crate) command: Option<String>,
+    /// Do not report the Antithesis assertion with this message. Repeat the flag for several.
+    #[arg(long, value_name = "MESSAGE", help_heading = "Existing tests", requires = "unmodified")]
+    pub(crate) ignore_assertion: Vec<String>,
     /// Built-in client to use instead of the file's, such as etcd, postgres or redis.
     #[arg(long, value_name = "NAME", help_heading = "Real servers", requires = "cluster")]
     pub(crate) client: Option<String>,
@@ -142,6 +156,8 @@ pub struct TestArgs {
     /// How long clients send requests, in seconds.
     #[arg(long, default_value = "60", value_name = "S", help_heading = "Load")]
     #[arg(default_value_if("cluster", IsPresent, FROM_FILE))]
+    // Go's tests print their stacks when they time out, after 600 s.
+    #[arg(default_value_if("command", IsPresent, "660"))]
     pub(crate) time_limit: String,
     /// Number of clients; 2n means two per node [default: 1n; lin-kv: 2n].
     #[arg(long, value_name = "N", help_heading = "Load")]

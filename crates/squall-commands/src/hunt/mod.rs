@@ -30,6 +30,7 @@ use self::finding::FindingOrigin;
 pub use self::grading::{find_violation, try_find_violation};
 pub use self::library::{ClusterHunt, ClusterHuntReport};
 use self::report::{HuntOutcome, HuntScope};
+pub(crate) use self::report::{write_command_row, write_row};
 use self::request::HuntRequest;
 pub(crate) use self::shard::{SHARD_FILE, merge};
 use self::tally::HuntTally;
@@ -45,6 +46,9 @@ const STRESS_AFTER: Duration = Duration::from_secs(20);
 
 /// Searches for a violation, reports the result, and returns the exit code.
 pub fn run(args: &HuntArgs) -> Result<u8, Failure> {
+    if let Some(command) = &args.test.command {
+        return crate::command::run(command, &args.test, Some(args));
+    }
     match hunt(args) {
         // The program was still being built, so there is nothing to report.
         Err(_) if stop::is_requested() => Ok(INTERRUPTED),

@@ -17,7 +17,7 @@ use squall_workbench::hunt::Hunt;
 use squall_workbench::server_hunt::Coverage;
 use squall_workbench::{POWER, RunVerdict, has_program};
 use squall_world::faults::{FAULTS, Fault};
-use squall_world::real::is_reserved_mark;
+use squall_world::real::{DRIVER_RUNS, is_reserved_mark};
 use squall_world::variations::Variation;
 use squall_world::{ClockKind, EventPlan, Plan};
 
@@ -261,8 +261,11 @@ impl HuntOutcome {
             format!("{min} to {max} nodes")
         };
         let took = took.map(|it| format!(" in {:.1} s", it.as_secs_f64())).unwrap_or_default();
-        let (runs, operations) =
-            (pluralize(tally.runs, "run"), pluralize(tally.operations, "operation"));
+        let runs = pluralize(tally.runs, "run");
+        let operations = match tally.operations {
+            0 if tally.goals.contains_key(DRIVER_RUNS) => "drivers".to_owned(),
+            count => pluralize(count, "operation"),
+        };
         write_row("tried", &format!("{runs} on {sizes}, with {operations}{took}"), out);
         if tally.reactive_runs > 0 && self.finding.is_none() {
             let reactive = format_thousands(tally.reactive_runs);
@@ -404,7 +407,8 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
     let has_final = checked.history.events.iter().any(|event| event.is_final);
     let last = if has_final { " and the final requests" } else { "" };
     // In real time, operations on servers are not shrunk one by one.
-    let is_counted = !plan.has_servers() || plan.clock == ClockKind::Virtual;
+    let has_only_drivers = *operations == 0 && checked.goals.contains_key(DRIVER_RUNS);
+    let is_counted = !plan.has_servers() || plan.clock == ClockKind::Virtual && !has_only_drivers;
     let requests = format!("; {}{last}", pluralize(*operations, "operation"));
     write_row(name, &format!("{faults}{}", if is_counted { &requests } else { "" }), out);
     if let Some(original) = metadata.original.as_ref().filter(|_| !is_counted) {
@@ -502,13 +506,13 @@ pub(super) fn format_counts(counts: &BTreeMap<String, u64>) -> String {
 }
 
 /// Appends a row whose text is wrapped.
-fn write_row(name: &str, text: &str, out: &mut String) {
+pub(crate) fn write_row(name: &str, text: &str, out: &mut String) {
     for (index, line) in wrap_text(text, COLUMNS - MARGIN, "").iter().enumerate() {
         write_command_row(if index == 0 { name } else { "" }, &line.replace('\u{a0}', " "), out);
     }
 }
 
 /// Appends a row that stays on one line, so that it can be copied.
-fn write_command_row(name: &str, text: &str, out: &mut String) {
+pub(crate) fn write_command_row(name: &str, text: &str, out: &mut String) {
     out.push_str(&format!("  {} {text}\n", Painter::stdout().faint(&format!("{name:<10}"))));
 }

@@ -3,11 +3,13 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use serde_json::{Value, json};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workbench::RunPurpose;
 use squall_workbench::hunt::{FixedSettings, Hunt, MAELSTROM_CHECKS_KNOB};
 use squall_workbench::server_hunt::ServerHunt;
+use squall_world::real::SDK_KNOB;
 
 use crate::cli::TestArgs;
 use crate::cli::hunt::{HuntArgs, UNSUPPORTED_FLAGS};
@@ -157,7 +159,10 @@ impl HuntRequest {
             other => format!("{other:?}"),
         };
         let (retries, recovery_ms) = (settings.retries, settings.recovery_ms);
-        let checks = (&settings.options, settings.nil_read_is_initial, &settings.law_breaker);
+        // Findings that predate this knob must still match.
+        let is_set = |(name, value): &&(&str, Value)| *name != SDK_KNOB || *value != json!([]);
+        let options = Vec::from_iter(settings.options.iter().filter(is_set));
+        let checks = (options, settings.nil_read_is_initial, &settings.law_breaker);
         let clients = (retries, recovery_ms, settings.rpc_timeout_ms, settings.topology.name);
         format!(
             "{node} {:?}",

@@ -105,7 +105,7 @@ pub(super) fn warn_about_variables(plan: &Plan) -> Result<(), Failure> {
     ] {
         let names = recording.find_mentioned(names, &project);
         if !names.is_empty() {
-            print_stderr(&format!("squall: {}: {text}", list(&names)));
+            print_stderr(&format!("squall: environment: {}: {text}", list(&names)));
         }
     }
     Ok(())

@@ -56,6 +56,9 @@ impl HuntedCluster<'_> {
 
     /// Returns the reason why a fault cannot test these servers, if there is one.
     fn obstacle(&self, name: &str) -> Option<String> {
+        if let Some(driver) = self.file.fault_intolerant_driver() {
+            return Some(format!("the driver {driver} does not set tolerates_faults"));
+        }
         let needs_power = [POWER, TORN_WRITE].contains(&name);
         if needs_power
             && !self.is_simulated

@@ -5,7 +5,7 @@ mod hunted_faults;
 pub(crate) mod report;
 mod schedule;
 pub(crate) mod simulation;
-mod variations;
+pub(crate) mod variations;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -23,7 +23,8 @@ use squall_workbench::server_hunt::ServerHunt;
 use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
 use squall_workload::operations::OPERATIONS;
 use squall_world::faults::Family;
-use squall_world::real::{CLUSTER, DISK_ERROR_FAULT, WARM_UP_KNOB};
+use squall_world::real::{CLUSTER, DISK_ERROR_FAULT, SDK_KNOB, WARM_UP_KNOB};
+use squall_world::variations::Variation;
 use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
 
 use self::hunted_faults::HuntedCluster;
@@ -141,6 +142,7 @@ impl Cluster {
         }
         let operations = file.operations();
         settings.options.extend((!operations.is_empty()).then(|| (OPERATIONS, json!(operations))));
+        settings.options.push((SDK_KNOB, json!(args.ignore_assertion)));
         let is_chosen = args.nemesis.is_some() || file.settings.get("nemesis").is_some();
         let mut left_out = Vec::new();
         if args.is_hunt {
@@ -163,7 +165,7 @@ impl Cluster {
         let warm_up_ms = Arc::default();
         let mut cluster =
             Self { knob, schedule, hunt, left_out, is_simulated, real_time_reason, warm_up_ms };
-        cluster.check_faults(settings.nodes.len())?;
+        cluster.check_faults(&file)?;
         cluster.knob.power = cluster.needs_power_loss()
             || args.is_interactive && network.check_supports_power_loss().is_ok();
         Ok((cluster, settings))
@@ -192,7 +194,14 @@ impl Cluster {
     }
 
     /// Checks that the cluster and this computer support the requested faults.
-    fn check_faults(&self, nodes: usize) -> Result<(), Failure> {
+    fn check_faults(&self, file: &ClusterFile) -> Result<(), Failure> {
+        if let Some(name) = file.fault_intolerant_driver().filter(|_| self.has_faults()) {
+            return Err(Failure::usage(format!(
+                "an ordinary test fails when its server is down; if the driver {name} expects \
+                 faults, set tolerates_faults = true"
+            )));
+        }
+        let nodes = file.names().len();
         let mut simulated = SIMULATED_FAULTS.into_iter().filter(|_| !self.is_simulated);
         if let Some(name) = simulated.find(|name| self.has_fault_matching(|it| it == *name)) {
             let text = format!("{name} needs servers in virtual time; add --clock virtual");
@@ -391,7 +400,7 @@ fn fill_defaults_and_parse(
     hunt.has_fixed_rate = args.rate != FROM_FILE;
     hunt.has_fixed_recovery = args.recovery != FROM_FILE;
     hunt.custom_faults = commands.clone();
-    hunt.variations = variations::parse(args.variations.as_deref())?;
+    hunt.variations = variations::parse(args.variations.as_deref(), Variation::ALL)?;
     let interactive =
         [("time_limit", "1h"), ("rate", "2")].into_iter().filter(|_| args.is_interactive);
     let hunting = args.is_hunt.then_some(("time_limit", "12"));

@@ -5,9 +5,9 @@ use squall_terminal::suggestions::unknown_name_message;
 use squall_world::variations::Variation;
 
 /// Returns the variations of a hunt. Each word of the list changes the default set.
-pub(super) fn parse(list: Option<&str>) -> Result<Vec<Variation>, Failure> {
-    let mut enabled: Vec<bool> = Variation::ALL.iter().map(|it| it.is_default()).collect();
-    let names: Vec<String> = Variation::ALL.iter().map(|it| it.name()).collect();
+pub(crate) fn parse(list: Option<&str>, all: &[Variation]) -> Result<Vec<Variation>, Failure> {
+    let mut enabled: Vec<bool> = all.iter().map(|it| it.is_default()).collect();
+    let names: Vec<String> = all.iter().map(|it| it.name()).collect();
     let list = list.map_or("", |list| if list.is_empty() { "none" } else { list });
     for word in list.split(',').map(str::trim).filter(|word| !word.is_empty()) {
         let name = word.strip_prefix("no-").unwrap_or(word);
@@ -21,5 +21,5 @@ pub(super) fn parse(list: Option<&str>) -> Result<Vec<Variation>, Failure> {
             }
         }
     }
-    Ok(Variation::ALL.iter().zip(enabled).filter_map(|(it, is_on)| is_on.then_some(*it)).collect())
+    Ok(all.iter().zip(enabled).filter_map(|(it, is_on)| is_on.then_some(*it)).collect())
 }

@@ -66,6 +66,9 @@ pub(crate) const INPUTS_DIR: &str = "node-inputs";
 
 /// Runs a single test, a series of tests or a sweep.
 pub fn run(args: &TestArgs) -> Result<u8, Failure> {
+    if let Some(command) = &args.command {
+        return crate::command::run(command, args, None);
+    }
     match run_request(args, TestRequest::from_args(args)?) {
         // The servers were still starting, or the program was being built, so there is nothing to
         // report.

@@ -374,7 +374,10 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
             && !servers::is_shown_as_anomaly(finding)
     };
     let different: Vec<_> = findings.iter().enumerate().filter(is_new).collect();
-    for (_, (finding, _)) in different.iter().take(FINDINGS_MAX) {
+    // A failed assertion on servers may be a known one, which must not hide the others.
+    let assertions = different.iter().filter(|(_, (finding, _))| finding.code == "always");
+    let limit = FINDINGS_MAX + if data.plan.has_servers() { assertions.count() } else { 0 };
+    for (_, (finding, _)) in different.iter().take(limit) {
         let mut same: Vec<_> = findings.iter().filter(|(it, _)| is_same(it, finding)).collect();
         same.sort_by_key(|(it, _)| (it.node.len(), it.node.as_str()));
         let [(first, count), others @ ..] = &same[..] else { continue };
@@ -384,7 +387,7 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
             write_paragraph(6, &format!("also on {}", nodes.join(", ")), out);
         }
     }
-    if let Some(rest) = different.len().checked_sub(FINDINGS_MAX).filter(|rest| *rest > 0) {
+    if let Some(rest) = different.len().checked_sub(limit).filter(|rest| *rest > 0) {
         out.push_str(&format!("  … and {rest} more findings in results.json\n"));
     }
     let has_exit = findings.iter().any(|(finding, _)| finding.code == "SQ06");

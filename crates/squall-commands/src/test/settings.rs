@@ -66,6 +66,9 @@ const SERVICE_TIME_US_MAX: u64 = 10_000_000;
 impl TestRequest {
     /// Parses and validates the arguments.
     pub(crate) fn from_args(args: &TestArgs) -> Result<Self, Failure> {
+        if args.command.is_some() {
+            return Err(Failure::usage("--command requires squall hunt or squall test"));
+        }
         let (cluster, settings) = match &args.cluster {
             Some(file) => {
                 let parse = |args: &TestArgs, nodes, node| {

@@ -5,6 +5,7 @@ use squall_workbench::{
     CheckedRun, RunVerdict, Settings, is_fault_inapplicable, required_recovery_secs,
     sufficient_recovery_secs,
 };
+use squall_world::real::DRIVER_RUNS;
 use squall_world::{End, Plan};
 
 use super::command_line::CommandLine;
@@ -84,6 +85,10 @@ impl Suggestion {
         let (description, command) = match checked.word {
             RunVerdict::Held if has_node_bug(checked) => return None,
             RunVerdict::Held => match &request.cluster {
+                // These drivers may not tolerate faults.
+                Some(it) if !it.has_faults() && checked.goals.contains_key(DRIVER_RUNS) => {
+                    return None;
+                }
                 Some(cluster) => suggest_harder_server_test(typed, settings, cluster),
                 None => suggest_harder_test(typed, settings),
             },

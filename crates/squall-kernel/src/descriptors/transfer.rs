@@ -124,6 +124,8 @@ impl Caller<'_> {
             Object::Log(command) => {
                 let bytes = self.gather(buffers, 0, length)?;
                 self.kernel.log(command, bytes);
+                // A print statement can then be added without changing the schedule.
+                self.is_free |= self.kernel.delays.is_some();
                 Ok(length)
             }
             _ if offset.is_some() => fail(ESPIPE),

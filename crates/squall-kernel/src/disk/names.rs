@@ -141,6 +141,7 @@ impl Caller<'_> {
 
     pub(crate) fn mkdirat(&mut self, [dir, path, mode, ..]: Args) -> Outcome {
         let path = self.load_path(dir, path)?;
+        require(path.absolute != crate::SDK_DIR.as_bytes(), crate::abi::EEXIST)?;
         self.change_name(Call::Mkdirat, &path, [mode])?;
         self.record_creation(&path, Vec::new())
     }

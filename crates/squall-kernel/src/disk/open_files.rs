@@ -150,6 +150,9 @@ impl Caller<'_> {
     }
 
     pub(crate) fn ftruncate(&mut self, [fd, length, ..]: Args) -> Outcome {
+        if let Object::Log(crate::SDK_STREAMS..) = self.file_of(fd)?.object {
+            return Ok(0);
+        }
         let &mut RealFile { fd: real, area, .. } = self.real_file(fd)?;
         self.save_checkpoint(area, true);
         self.forward(Call::Ftruncate, [real, length])?;

@@ -78,6 +78,9 @@ impl Caller<'_> {
 
     pub(crate) fn resolve(&mut self, dir: u64, path: &[u8]) -> Outcome<Path> {
         require(!path.is_empty(), ENOENT)?;
+        if path.ends_with(b"/docker.sock") {
+            self.kernel.report_missing(crate::kernel::DOCKER);
+        }
         let (dir, base) = match path.starts_with(b"/") || dir as i32 == AT_FDCWD as i32 {
             true => (AT_FDCWD, self.process().cwd.clone()),
             false => match &self.file_of(dir)?.object {

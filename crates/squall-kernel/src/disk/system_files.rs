@@ -12,12 +12,12 @@ use crate::descriptors::Object;
 use crate::machine::{CPUS, MEMORY_BYTES, RELEASE};
 use crate::memory::c_string;
 use crate::net::listener::BACKLOG_MAX;
-use crate::{Arg, Call, Stat};
+use crate::{Arg, Call, SDK_DIR, SDK_STREAMS, Stat};
 
 const HIDDEN: [&[u8]; 4] = [b"/proc", b"/sys", b"/var/run/nscd", b"/run/systemd"];
 /// The C library finds the first thread's stack here.
 const MAPS: &[u8] = b"/proc/self/maps";
-const DIRECTORIES: [&[u8]; 3] = [b"/proc", b"/proc/self", b"/sys"];
+const DIRECTORIES: [&[u8]; 4] = [b"/proc", b"/proc/self", b"/sys", SDK_DIR.as_bytes()];
 const RANDOM_DEVICES: [&[u8]; 2] = [b"/dev/random", b"/dev/urandom"];
 const STANDARD_STREAMS: [&[u8]; 3] = [b"/dev/stdin", b"/dev/stdout", b"/dev/stderr"];
 /// The memory that every process appears to use, in pages.
@@ -61,6 +61,10 @@ impl Caller<'_> {
             "/etc/hosts" => self.kernel.config.hosts.clone(),
             "/etc/hostname" | "/proc/sys/kernel/hostname" => self.kernel.config.name.clone() + "\n",
             "/etc/resolv.conf" => "nameserver 127.0.0.1\n".into(),
+            // A query for the name server shows that a test needs the internet.
+            "/etc/nsswitch.conf" if self.kernel.delays.is_some() => {
+                "passwd: files\ngroup: files\nhosts: files dns\n".into()
+            }
             "/etc/nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files\n".into(),
             "/proc/sys/kernel/osrelease" => format!("{RELEASE}\n"),
             "/proc/sys/net/core/somaxconn" => format!("{BACKLOG_MAX}\n"),
@@ -122,6 +126,12 @@ impl Caller<'_> {
             return self.install(file, flags).map(Some);
         } else if RANDOM_DEVICES.contains(&name) {
             return self.open_object(Object::Random, flags).map(Some);
+        } else if let Some(file @ [_, ..]) = below(name, SDK_DIR.as_bytes()) {
+            // Programs also put logs there, which are discarded.
+            let is_json = file.ends_with(b".jsonl") || file == b"/sdk.json";
+            let object = if is_json { Object::Log(SDK_STREAMS + self.pid) } else { Object::Random };
+            require(flags & O_ACCMODE != 0, ENOENT)?;
+            return self.open_object(object, flags).map(Some);
         } else if name == b"/dev/tty" {
             return fail(ENXIO);
         } else if name == b"/dev/ptmx" {

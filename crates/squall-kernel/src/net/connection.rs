@@ -13,6 +13,7 @@ use crate::abi::{
 use crate::calls::{Caller, Outcome, Stop, fail, require, unsupported};
 use crate::descriptors::{FileId, Object};
 use crate::kernel::Kernel;
+use crate::kernel::{INTERNET, OUTSIDE_ROUTE};
 use crate::scheduler::Wait;
 use crate::{Args, Segment};
 
@@ -24,6 +25,9 @@ const ABORTS_ON_CLOSE: u64 = 1;
 const SHUT_RD: u32 = 0;
 const SHUT_WR: u32 = 1;
 const SHUT_RDWR: u32 = 2;
+
+/// The name server in `/etc/resolv.conf`, which does not exist.
+const RESOLVER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 53);
 
 impl Kernel {
     pub(crate) fn receive_segment(&mut self, end: u64, segment: Segment) {
@@ -214,8 +218,11 @@ impl Caller<'_> {
         mut dest: SocketAddrV4,
     ) -> Outcome<(SocketAddrV4, SocketAddrV4)> {
         if !self.kernel.is_reachable(*dest.ip()) {
-            self.kernel.report_missing("a route to any address outside the cluster");
+            let is_alone = self.kernel.delays.is_some();
+            self.kernel.report_missing(if is_alone { INTERNET } else { OUTSIDE_ROUTE });
             return fail(ENETUNREACH);
+        } else if dest == RESOLVER {
+            self.kernel.report_missing(INTERNET);
         }
         let mut src = self.kernel.bind_if_unbound(id)?;
         if dest.ip().is_unspecified() {

@@ -59,6 +59,9 @@ pub(crate) struct Thread {
     pub(crate) deadline: u64,
     /// It gets no CPU before this time, even if its wait is over.
     pub(crate) stalled_until: u64,
+    /// Its latest step and call, for `delays.rs`.
+    pub(crate) last_step: u32,
+    pub(crate) last_call: Option<crate::Call>,
     /// The value of `Files::changes` at which none of the awaited files was ready.
     pub(crate) seen_changes: Cell<u64>,
     pub(crate) signals: ThreadSignals,

@@ -22,6 +22,8 @@ const READING_NS: u64 = 100;
 /// delay also falls between the two readings of a measurement.
 const SLOW_READING_PERIOD: u64 = 7;
 const SLOW_READING_NS: u64 = 1_500;
+/// In a test, all further readings are slow, which makes its busy loops cheaper to simulate.
+const BUSY_READINGS: u64 = 128;
 /// Recognizing a spin takes many real milliseconds. So a machine gets this many, and one more in
 /// each interval, before it is given up on.
 const SPINS_MAX: u64 = 200;
@@ -87,6 +89,7 @@ impl Kernel {
         self.clock.readings += 1;
         let is_slow =
             self.clock.readings.is_multiple_of(SLOW_READING_PERIOD) && !self.config.is_generator_3;
+        let is_slow = is_slow || self.delays.is_some() && self.clock.readings > BUSY_READINGS;
         self.clock.spend(if is_slow { SLOW_READING_NS } else { READING_NS });
         let time = self.time_on(id).ok()?;
         if time == self.clock.wall() && core::mem::take(&mut self.clock.is_offset_new) {
@@ -183,13 +186,18 @@ impl Caller<'_> {
     }
 
     pub(crate) fn spin(&mut self, _: Args) -> Outcome {
-        // The thread may be waiting for a stalled one, and each spin takes long to recognize.
-        self.kernel.release_stalled_threads();
         self.kernel.spins += u64::from(!self.thread().attempt.is_retry);
-        if self.kernel.spins > SPINS_MAX + self.kernel.clock.now / SPIN_INTERVAL_MIN_NS {
+        let mut pause_ns = YIELD_NS;
+        if self.kernel.delays.is_some() {
+            // Real time is no substitute for a test's busy loops, so they pause ever longer.
+            pause_ns = (self.kernel.spins * 10 * YIELD_NS).min(TICK_NS);
+        } else if self.kernel.spins > SPINS_MAX + self.kernel.clock.now / SPIN_INTERVAL_MIN_NS {
             return unsupported("keeps spinning without a system call");
+        } else {
+            // The thread may be waiting for a stalled one, and each spin takes long to recognize.
+            self.kernel.release_stalled_threads();
         }
-        self.wait(Wait::Deadline, Some(YIELD_NS)).ok();
+        self.wait(Wait::Deadline, Some(pause_ns)).ok();
         if self.thread().attempt.is_retry || self.thread().signals.has_deliverable() {
             return Err(Stop::NoReturn);
         }

@@ -24,9 +24,10 @@ unsafe extern "C" {
     pub(crate) fn enter_gettimeofday();
 }
 
-/// Returns a hash of the innermost return addresses, if at least two frames look valid.
-pub(crate) fn call_site(mut frame: u64) -> Option<u32> {
-    let mut hash = 0_u64;
+/// Returns a hash of the innermost return addresses, and one of the sizes of their frames, if at
+/// least two frames look valid.
+pub(crate) fn call_site(mut frame: u64) -> Option<[u32; 2]> {
+    let mut hashes = [0_u64; 2];
     let mut depth = 0;
     let mut bytes = [0; 16];
     while depth < DEPTH && frame > FRAME_BYTES_MAX && read_memory(frame, &mut bytes) {
@@ -34,9 +35,11 @@ pub(crate) fn call_site(mut frame: u64) -> Option<u32> {
         if outer <= frame || outer - frame > FRAME_BYTES_MAX {
             break;
         }
-        hash = (hash ^ hash >> 29 ^ return_address).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        for (hash, word) in hashes.iter_mut().zip([return_address, outer - frame]) {
+            *hash = (*hash ^ *hash >> 29 ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        }
         frame = outer;
         depth += 1;
     }
-    (depth >= 2).then_some((hash >> 32) as u32)
+    (depth >= 2).then_some(hashes.map(|hash| (hash >> 32) as u32))
 }

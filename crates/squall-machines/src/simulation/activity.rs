@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use squall_kernel::{DiskEvent, Frame, Segment};
+use squall_kernel::{DiskEvent, Frame, SDK_STREAMS, Segment};
 
-use super::State;
+use super::{Simulation, State};
 
 /// The recording ends at this size.
 const RECORDED_BYTES_MAX: usize = 128 << 20;
@@ -44,6 +44,8 @@ pub enum ActivityKind {
     Discarded(String),
     /// A fault has stalled the thread with this description.
     Stalled(String),
+    /// A driver or an assertion has failed. It may be listed after later activity.
+    Failed(String),
     /// The recording is full.
     Truncated,
 }
@@ -90,6 +92,15 @@ fn display(path: &[u8]) -> String {
     if path.is_empty() { "the data directory".into() } else { String::from_utf8_lossy(path).into() }
 }
 
+impl Simulation {
+    /// Adds an [`ActivityKind::Failed`] to the recording, if there is one.
+    pub fn record_failure(&self, at_ms: u64, machine: usize, text: String) {
+        if let Some(recorder) = &mut self.state().recorder {
+            recorder.add(at_ms, machine, ActivityKind::Failed(text));
+        }
+    }
+}
+
 impl State {
     pub(super) fn record(&mut self, node: usize, kind: ActivityKind) {
         if let Some(recorder) = &mut self.recorder {
@@ -111,7 +122,7 @@ impl State {
                     recorder.add_data(self.now, node, to, *end, bytes);
                 }
             }
-            Frame::Log { bytes, .. } => recorder.add_log(self.now, node, bytes),
+            Frame::Log { command: ..SDK_STREAMS, bytes } => recorder.add_log(self.now, node, bytes),
             Frame::Disk { event } => recorder.add_disk_event(self.now, node, event),
             Frame::Stalled { what } if self.machines[node].stalled.is_none() => {
                 self.record(node, ActivityKind::Stalled(what.clone()));
@@ -170,6 +181,7 @@ impl Recorder {
                 }
                 format!("rename {from} to {to}")
             }
+            DiskEvent::Create { path, .. } => format!("create {}", display(path)),
             DiskEvent::Remove { path } => format!("remove {}", display(path)),
             DiskEvent::Resize { file, length } => {
                 format!("resize {} to {length} bytes", name(file))

@@ -2,10 +2,9 @@
 
 use std::fs::File;
 use std::io::Write;
-use std::os::unix::ffi::OsStringExt;
 
 use nix::sys::signal::Signal;
-use squall_kernel::{Command, Frame};
+use squall_kernel::Frame;
 use tokio::sync::oneshot;
 
 use super::{Simulation, State};
@@ -37,14 +36,20 @@ impl Running {
     }
 }
 
+/// Decodes a status from `waitpid`.
+pub(crate) fn decode_status(status: u32) -> Status {
+    match Signal::try_from((status & 0x7f).cast_signed()) {
+        Ok(signal) => Status::Signal(signal.as_str().to_owned()),
+        Err(_) => Status::Code((status >> 8).cast_signed()),
+    }
+}
+
 impl State {
     pub(super) fn spawn(&mut self, machine: usize, launch: &LaunchSpec, purpose: Purpose) {
-        let (machine, mut command) = (&mut self.machines[machine], Command::default());
+        let machine = &mut self.machines[machine];
+        let mut command = self.environment.command(launch);
         machine.last_command += 1;
         command.id = machine.last_command;
-        command.args = ["/bin/sh", "-c", &launch.command].map(Vec::from).into();
-        command.env = self.environment.entries_with(&launch.env);
-        command.cwd = self.environment.seen_path(&launch.cwd).into_os_string().into_vec();
         if let Purpose::Attached { stdin, stdout } = purpose {
             (command.stdin, command.stdout) = (Some(stdin), Some(stdout));
         }
@@ -56,10 +61,7 @@ impl State {
     }
 
     pub(super) fn report_exit(&mut self, node: usize, id: u32, status: u32) {
-        let status = match Signal::try_from((status & 0x7f).cast_signed()) {
-            Ok(signal) => Status::Signal(signal.as_str().to_owned()),
-            Err(_) => Status::Code((status >> 8).cast_signed()),
-        };
+        let status = decode_status(status);
         let commands = &mut self.machines[node].commands;
         match commands.get_mut(&id).and_then(|running| running.purpose.take()) {
             Some(Purpose::Server { incarnation, index }) => {

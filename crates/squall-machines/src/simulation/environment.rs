@@ -4,9 +4,10 @@ use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
-use squall_kernel::{Config, Mount};
+use squall_kernel::{Command, Config, Mount};
 
 use super::Snapshots;
+use crate::LaunchSpec;
 
 /// The variables that differ between two shells or two days, and the starts of such names. Even
 /// their lengths can move a program's objects, and so change the order of its hash tables.
@@ -48,7 +49,7 @@ impl Environment {
         Self { variables, ..Self::default() }
     }
 
-    pub(super) fn configure(&self, config: &mut Config) {
+    pub(crate) fn configure(&self, config: &mut Config) {
         config.reports_files = self.reports_files;
         config.logs_calls = self.call_log.as_ref().is_some_and(|(node, _)| *node == config.name);
         for (source, target) in &self.mounts {
@@ -57,6 +58,14 @@ impl Environment {
             mount.target = target.clone().into_os_string().into_vec();
             config.mounts.push(mount);
         }
+    }
+
+    pub(crate) fn command(&self, launch: &LaunchSpec) -> Command {
+        let mut command = Command::default();
+        command.args = ["/bin/sh", "-c", &launch.command].map(Vec::from).into();
+        command.env = self.entries_with(&launch.env);
+        command.cwd = self.seen_path(&launch.cwd).into_os_string().into_vec();
+        command
     }
 
     /// Returns the variables as `NAME=value`, including those of one command.

@@ -35,8 +35,8 @@ pub(super) enum Reply {
     Corrupted { description: Option<String> },
 }
 
-pub(super) struct LiveMachine {
-    pub(super) process: squall_layer::Machine,
+pub(crate) struct LiveMachine {
+    pub(crate) process: squall_layer::Machine,
     /// Its real data directory.
     pub(super) dir: PathBuf,
     pub(super) mirror: Option<Mirror>,
@@ -52,7 +52,7 @@ pub(super) fn data_dir(root: &Path, index: usize) -> PathBuf {
 
 impl LiveMachine {
     /// Starts a machine whose private files are below `root`.
-    pub(super) fn start(root: &Path, mut config: Config) -> io::Result<Self> {
+    pub(crate) fn start(root: &Path, mut config: Config) -> io::Result<Self> {
         let dir = data_dir(root, config.index as usize);
         fs::create_dir(&dir)?;
         config.data_dir = dir.clone().into_os_string().into_vec();

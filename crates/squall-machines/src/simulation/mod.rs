@@ -28,7 +28,7 @@ use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use squall_kernel::{Config, Frame, NEVER, TURN_NS, Turn};
+use squall_kernel::{Config, Frame, MISSING_SERVICES, NEVER, SDK_STREAMS, TURN_NS, Turn};
 use squall_node::{Random, draw_key, hash_bytes};
 use squall_world::variations::{Signal, SignalKind};
 use tempfile::TempDir;
@@ -40,19 +40,22 @@ use tokio::time::{Instant, timeout_at};
 use self::activity::Recorder;
 pub use self::activity::{Activity, ActivityKind, Transfer};
 use self::commands::Running;
+pub(crate) use self::commands::decode_status;
 pub use self::environment::Environment;
 pub use self::faults::{CrashPoint, FileOperation};
+pub(crate) use self::live::LiveMachine;
 use self::live::{Reply, Request};
 use self::network::Network;
 pub use self::node_disk::NodeDisk;
 use self::signals::Signals;
 use self::snapshots::Session;
 pub use self::snapshots::Snapshots;
-use crate::{Exit, Links};
+pub(crate) use self::variations::draw_settings;
+use crate::{Exit, Links, SdkChunk};
 
 const DOMAIN: u64 = 0x6d61_6368_696e_6501;
 /// The wall clock at the start: 2026-01-01T00:00:00Z, as for all other simulated nodes.
-const EPOCH_NS: u64 = 1_767_225_600_000_000_000;
+pub(crate) const EPOCH_NS: u64 = 1_767_225_600_000_000_000;
 /// The thread schedules, of which each run draws one: how rarely a call switches threads, and how
 /// rarely a thread that wakes up is delayed.
 const SCHEDULES: [(u64, u64); 4] = [(4, 0), (16, 0), (64, 0), (16, 64)];
@@ -100,6 +103,7 @@ struct State {
     /// The times of the remaining snapshots in ms, once the load has begun.
     snapshot_times: Option<Vec<u64>>,
     signals: Signals,
+    sdk_output: Vec<SdkChunk>,
     /// Only a run that reports its files, and is therefore saved, has one.
     recorder: Option<Recorder>,
     turns: u64,
@@ -217,6 +221,7 @@ impl Simulation {
             session: Session::new(root, configs, environment.snapshots.clone(), is_cancelled),
             snapshot_times: None,
             signals: Signals::default(),
+            sdk_output: Vec::new(),
             recorder: environment.reports_files.then(Recorder::default),
             turns: 0,
             now: 0,
@@ -310,6 +315,15 @@ impl Simulation {
         std::mem::take(&mut self.state().signals.list)
     }
 
+    /// Adds a signal for an assertion that has become true.
+    pub fn signal_goal(&self, at_ms: u64, name: String) {
+        self.state().signals.add(at_ms, 0, name, SignalKind::Goal, 0);
+    }
+
+    pub(crate) fn take_sdk_output(&self) -> Vec<SdkChunk> {
+        std::mem::take(&mut self.state.borrow_mut().sdk_output)
+    }
+
     /// Returns the number of turns since the last reseed, which is a repeatable measure of work.
     #[must_use]
     pub fn turns(&self) -> u64 {
@@ -332,6 +346,13 @@ impl Simulation {
     #[must_use]
     pub fn missing_features(&self) -> Vec<String> {
         self.state.borrow().missing_features.iter().cloned().collect()
+    }
+
+    /// Returns those of the missing features that are services outside the simulation.
+    #[must_use]
+    pub fn missing_services(&self) -> Vec<&'static str> {
+        let missing = &self.state.borrow().missing_features;
+        MISSING_SERVICES.into_iter().filter(|it| missing.contains(*it)).collect()
     }
 
     /// Returns the real paths of the installed files that programs have read, each with whether it
@@ -421,6 +442,11 @@ impl State {
             Frame::Datagram { src, dest, bytes } => {
                 self.add_to_digest(index, &bytes);
                 self.network.send_datagram(self.now + 1, index, (src, dest), bytes);
+            }
+            Frame::Log { command: stream @ SDK_STREAMS.., bytes } => {
+                self.add_to_digest(index, &bytes);
+                let stream = (index as u64) << 32 | u64::from(stream);
+                self.sdk_output.push(SdkChunk { machine: index, stream, at_ms: self.now, bytes });
             }
             Frame::Log { command, bytes } => {
                 machine.commands.get_mut(&command).into_iter().for_each(|it| it.log(&bytes));

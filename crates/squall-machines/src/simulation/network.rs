@@ -35,6 +35,7 @@ pub(super) struct Network {
     pub(super) dark: BTreeSet<usize>,
     pub(super) events: Vec<Event>,
     pub(super) variations: ActiveVariations,
+    pub(super) includes_guest: bool,
 }
 
 /// A change to a connection between two nodes, as the node that opened it sees it.
@@ -89,7 +90,17 @@ const fn stall_notice(segment: &Segment) -> Option<Segment> {
 impl Network {
     pub(super) fn new(addresses: Vec<Ipv4Addr>, links: Links) -> Self {
         let (routes, agenda, scheduled, dark, events, variations) = Default::default();
-        Self { addresses, links, routes, agenda, scheduled, dark, events, variations }
+        Self {
+            addresses,
+            links,
+            routes,
+            agenda,
+            scheduled,
+            dark,
+            events,
+            variations,
+            includes_guest: false,
+        }
     }
 
     fn schedule(&mut self, time: u64, item: Item) {
@@ -112,7 +123,12 @@ impl Network {
     /// Returns the node that has an end, if the other end is on another node.
     pub(super) fn peer_at(&self, end: u64) -> Option<usize> {
         let route = self.routes.get(&end)?;
-        self.is_between_nodes(route.src, route.dest).then_some(route.dest)
+        self.is_varied(route.src, route.dest).then_some(route.dest)
+    }
+
+    fn is_varied(&self, src: usize, dest: usize) -> bool {
+        self.is_between_nodes(src, dest)
+            || self.includes_guest && src != dest && src.max(dest) < self.addresses.len()
     }
 
     pub(super) fn is_client(&self, end: u64) -> bool {
@@ -186,7 +202,8 @@ impl Network {
             if fate.is_lost {
                 route.held.push_front(segment);
             } else {
-                let jitter = if is_exposed { self.variations.draw_delay(end) } else { 0 };
+                let jitter =
+                    if self.is_varied(src, dest) { self.variations.draw_delay(end) } else { 0 };
                 let arrival = time + milliseconds(fate.delay) + jitter;
                 route.last_arrival = route.last_arrival.max(arrival);
                 self.schedule(route.last_arrival, Item::Segment(end, segment));

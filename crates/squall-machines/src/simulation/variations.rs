@@ -100,12 +100,17 @@ impl ActiveVariations {
 }
 
 impl Simulation {
-    /// Gives the nodes a new seed and new variations. Checks and adapters are not affected.
+    /// Gives the nodes a new seed and new variations. By default, the guest is not affected.
     pub fn reseed(&self, reseed: &Reseed) {
         self.apply_variations(reseed);
         let mut state = self.state();
         state.signals.report_all_again();
         state.turns = 0;
+    }
+
+    /// Gives the guest the nodes' variations, and records its traffic, because it runs drivers.
+    pub fn include_guest(&self) {
+        self.state().network.includes_guest = true;
     }
 
     /// Ends the variations that would slow down a recovery.
@@ -118,22 +123,7 @@ impl Simulation {
 
     fn apply_variations(&self, reseed: &Reseed) {
         let mut random = Random::new(reseed.seed);
-        let mut pick = |choices: &[u64]| random.pick(choices).copied().unwrap_or(0);
-        let has = |variation| reseed.variations.contains(&variation);
-        let mut settings = Variations::default();
-        settings.preempt_one_in = pick(&PREEMPT_ONE_IN);
-        settings.sync_delay_max_ms =
-            pick(&SYNC_DELAY_MS_MAX) * u64::from(has(Variation::SlowSyncs));
-        let jitter_ms_max = pick(&JITTER_MS_MAX);
-        let delays = random.pick(&THREAD_DELAYS).filter(|_| has(Variation::ThreadDelays));
-        (settings.delay_one_in, settings.delay_max_ms) = delays.copied().unwrap_or_default();
-        settings.splits_large_writes = has(Variation::SplitReads);
-        settings.splits_small_writes = has(Variation::SplitSmallReads);
-        settings.shortens_writes = has(Variation::ShortWrites);
-        settings.keeps_time_wait = has(Variation::TimeWait);
-        settings.shuffles_after_pause = has(Variation::ResumeOrder);
-        settings.keep_alive_seconds = Some(KEEP_ALIVE_SECONDS);
-        settings.restarts_clock = has(Variation::ClockRestart);
+        let (mut settings, jitter_ms_max) = draw_settings(&reseed.variations, &mut random);
         self.change(|state| {
             state.network.variations = ActiveVariations {
                 reseed: reseed.clone(),
@@ -141,11 +131,31 @@ impl Simulation {
                 random,
                 seeded_for: (0, 0),
             };
-            let nodes = state.machines.len() - 1;
+            let nodes = state.machines.len() - usize::from(!state.network.includes_guest);
             for (index, machine) in (0..).zip(&mut state.machines[..nodes]) {
                 settings.seed = draw_key(reseed.seed, DOMAIN, index, 0);
                 machine.inbox.push(Frame::Vary { variations: settings.clone() });
             }
         });
     }
+}
+
+/// Draws the intensities. Returns the settings of a machine, and the longest jitter in ms.
+pub(crate) fn draw_settings(variations: &[Variation], random: &mut Random) -> (Variations, u64) {
+    let mut pick = |choices: &[u64]| random.pick(choices).copied().unwrap_or(0);
+    let has = |variation| variations.contains(&variation);
+    let mut settings = Variations::default();
+    settings.preempt_one_in = pick(&PREEMPT_ONE_IN);
+    settings.sync_delay_max_ms = pick(&SYNC_DELAY_MS_MAX) * u64::from(has(Variation::SlowSyncs));
+    let jitter_ms_max = pick(&JITTER_MS_MAX);
+    let delays = random.pick(&THREAD_DELAYS).filter(|_| has(Variation::ThreadDelays));
+    (settings.delay_one_in, settings.delay_max_ms) = delays.copied().unwrap_or_default();
+    settings.splits_large_writes = has(Variation::SplitReads);
+    settings.splits_small_writes = has(Variation::SplitSmallReads);
+    settings.shortens_writes = has(Variation::ShortWrites);
+    settings.keeps_time_wait = has(Variation::TimeWait);
+    settings.shuffles_after_pause = has(Variation::ResumeOrder);
+    settings.keep_alive_seconds = Some(KEEP_ALIVE_SECONDS);
+    settings.restarts_clock = has(Variation::ClockRestart);
+    (settings, jitter_ms_max)
 }

@@ -2,12 +2,15 @@
 
 use std::fmt;
 
-use squall_clients::{CLIENTS, Protocol, configure_mapping, configure_mapping_for_operations};
+use squall_clients::{
+    CLIENTS, Pending, Protocol, SendOutcome, Session, Target, configure_mapping,
+    configure_mapping_for_operations, refusal,
+};
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workload::operations::{OPERATIONS, OperationSpec};
 
-use super::{Overrides, Script};
+use super::{DRIVERS, Overrides, Script, TEMPLATE};
 
 /// The name of the client that the `http` table describes.
 const HTTP_CLIENT: &str = "http";
@@ -27,12 +30,35 @@ impl fmt::Debug for ClientChoice {
     }
 }
 
+/// The client of a file whose drivers send all requests.
+struct NoClient;
+
+impl Protocol for NoClient {
+    fn new_session(&self, _: Target) -> Box<dyn Session> {
+        Box::new(Self)
+    }
+}
+
+impl Session for NoClient {
+    fn send<'s>(&'s mut self, _: &'s serde_json::Value) -> Pending<'s, SendOutcome> {
+        Box::pin(async { Err(refusal(squall_node::code::NOT_SUPPORTED, "the file has no client")) })
+    }
+}
+
 /// Returns the client, the workload's name, and the default port of the client's server.
 pub(super) fn parse_client(
     settings: &Entry,
     overrides: Overrides<'_>,
     operations: &[OperationSpec],
 ) -> Result<(ClientChoice, String, Option<u16>), Error> {
+    let has_any = |keys: &[&str]| keys.iter().any(|key| settings.get(key).is_some());
+    if has_any(&[DRIVERS, TEMPLATE])
+        && !has_any(&["client", "workload", HTTP_CLIENT, OPERATIONS])
+        && overrides.client.is_none()
+        && overrides.workload.is_none_or(|name| name == OPERATIONS)
+    {
+        return Ok((ClientChoice::BuiltIn(Box::new(NoClient)), OPERATIONS.to_owned(), None));
+    }
     let workload = select_workload(settings, overrides)?;
     let (none, entry) = (Entry::default(), settings.get("client"));
     let in_file = match entry {

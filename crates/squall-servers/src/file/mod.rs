@@ -2,6 +2,7 @@
 
 mod client;
 mod commands;
+mod drivers;
 mod nodes;
 mod operations;
 mod services;
@@ -18,14 +19,28 @@ use squall_workload::operations::{OPERATIONS, OperationSpec};
 
 pub(crate) use self::client::ClientChoice;
 use self::commands::FaultCommand;
+use self::drivers::{DRIVERS, DriverSettings, TEMPLATE};
+pub(crate) use self::drivers::{Driver, Role};
 use crate::placeholders;
 
 /// Maximum size of a cluster file. A larger one is rejected.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 /// The keys that both formats have. A Compose file has them under `x-squall`.
 const COMMON_KEYS: &[&str] = &[
-    "workload", OPERATIONS, "client", "http", "setup", "check", "faults", "leader", "status",
+    "workload",
+    OPERATIONS,
+    "client",
+    "http",
+    "setup",
+    "check",
+    "faults",
+    "leader",
+    "status",
     "commands",
+    DRIVERS,
+    TEMPLATE,
+    "driver_timeout",
+    "antithesis_dir",
 ];
 
 /// The flags that take precedence over the file.
@@ -52,6 +67,7 @@ pub struct ClusterFile {
     pub(crate) operations: Vec<OperationSpec>,
     /// The command that judges the cluster after recovery.
     pub(crate) check: Option<Script>,
+    pub(crate) drivers: DriverSettings,
     /// All machines. Those that are never subject to faults come last.
     pub(crate) nodes: Vec<Node>,
     pub(crate) setup: Vec<Script>,
@@ -187,6 +203,7 @@ impl ClusterFile {
             warnings,
             operations,
             check,
+            drivers: drivers::parse_drivers(&settings, path.parent().unwrap_or(path))?,
             setup: Script::list_from_entry(settings.get("setup"))?,
             leader: settings.get("leader").map(Script::from_entry).transpose()?,
             status: settings.get("status").map(Entry::text).transpose()?,
@@ -238,6 +255,12 @@ impl ClusterFile {
     #[must_use]
     pub const fn has_check(&self) -> bool {
         self.check.is_some()
+    }
+
+    /// Returns the name of a driver that does not tolerate faults, if there is one.
+    #[must_use]
+    pub fn fault_intolerant_driver(&self) -> Option<&str> {
+        self.drivers.list.iter().find(|it| !it.tolerates_faults).map(|it| it.name.as_str())
     }
 
     /// Returns whether the client can pass a request's id on, as a mapping or an adapter can.
@@ -333,7 +356,8 @@ fn check_key_order(settings: &Entry) -> Result<Option<Error>, Error> {
             "{key} is inside the table {table} here; as a setting, it belongs above the first table"
         )))
     };
-    let sections = ["nodes", "http", "commands"].into_iter().filter_map(|key| settings.get(key));
+    let sections =
+        ["nodes", "http", "commands", DRIVERS].into_iter().filter_map(|key| settings.get(key));
     let operations = settings.get(OPERATIONS);
     let tables: Vec<_> =
         sections.chain(operations).filter_map(|it| it.table().ok()).flatten().collect();

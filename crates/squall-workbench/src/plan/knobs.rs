@@ -76,6 +76,7 @@ pub(crate) struct Knobs {
     boot: Option<Boot>,
     reseeds: Vec<Reseed>,
     old_keys: bool,
+    ignored_assertions: Vec<String>,
     warm_up_ms: Option<u32>,
     environment: IgnoredAny,
     recording: IgnoredAny,

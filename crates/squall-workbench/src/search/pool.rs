@@ -42,7 +42,8 @@ impl Job<'_> {
     }
 
     /// Returns whether the job should be given up.
-    pub(crate) fn is_cancelled(&self) -> bool {
+    #[must_use]
+    pub fn is_cancelled(&self) -> bool {
         self.number >= self.pool.end.load(Relaxed) || self.pool.stop.load(Relaxed)
     }
 }

@@ -366,9 +366,13 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
     let mut guarantees = Vec::new();
     let mut others = Vec::new();
     let mut findings = Vec::new();
+    let workload = workloads::find(&plan.workload);
+    let has_only_drivers = servers::has_only_drivers(plan, &knobs);
     if let Some(unchecked) = servers::unchecked_outcome(&knobs) {
         guarantees.push(unchecked);
-    } else if let Some(workload) = workloads::find(&plan.workload) {
+    } else if let Some(workload) = workload.filter(|_| has_only_drivers) {
+        guarantees = servers::check_guarantees((plan, &knobs), workload, run);
+    } else if let Some(workload) = workload {
         let wants_cores = cores == CounterexampleSearch::Find;
         let seen = CheckerInput { plan, history, faults: &faults, wants_cores };
         let mut outcome = (workload.check)(&seen);
@@ -420,7 +424,7 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
     others.push(("availability", availability));
     let has_begun = history.events.iter().any(|event| event.process.is_client());
     // A hunt arms faults that may find nothing to interrupt.
-    let expects_faults = has_begun && (!knobs.hunt || plan.has_servers());
+    let expects_faults = has_only_drivers || has_begun && (!knobs.hunt || plan.has_servers());
     if let Some(outcome) =
         fault_spans::not_exercised_outcome(plan, &run.fault_counts).filter(|_| expects_faults)
     {

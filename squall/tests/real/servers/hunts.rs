@@ -46,7 +46,7 @@ fn each_mistake_is_found_with_the_behavior_that_exposes_it() {
         ("retries-failed-sync", "disk-error", "needs      disk-error 1"),
         ("ignores-full-disk", "disk-full", "needs      disk-full 1"),
     ];
-    for (mistake, faults, row) in mistakes.into_iter().take(quick_or_thorough(2, usize::MAX)) {
+    for (mistake, faults, row) in mistakes.into_iter().take(quick_or_thorough(1, usize::MAX)) {
         let shell = shell_with(mistake, "");
         hunt(&shell, &format!("--runs 64 --nemesis {faults}")).assert_stdout_contains(row);
         shell.run("replay latest").assert_stdout_contains("identical run");

@@ -3,6 +3,8 @@
 
 mod applications;
 mod clients;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod drivers;
 mod evidence;
 mod faults;
 mod files;

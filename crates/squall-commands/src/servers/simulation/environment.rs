@@ -60,14 +60,18 @@ impl RecordedEnvironment {
             let invalid = |error| Failure::data(format!("the plan's knob environment: {error}"));
             return Self::deserialize(knob).map_err(invalid);
         }
+        Ok(Self::capture(Project::of(plan)))
+    }
+
+    /// Records the variables of this process.
+    pub(crate) fn capture(Project { root, file, .. }: Project) -> Self {
         let record = |(name, value): (OsString, OsString)| {
             let name = name.into_string().ok()?;
             let value = Value::of(&name, &value);
             Some((name, value))
         };
         let variables = Environment::inherit().variables.into_iter().filter_map(record).collect();
-        let Project { root, file, .. } = Project::of(plan);
-        Ok(Self { root, file, variables })
+        Self { root, file, variables }
     }
 
     /// Returns a variable's value in this process, with paths as the servers see them.
@@ -108,8 +112,21 @@ impl RecordedEnvironment {
         names.filter(|name| !self.variables.contains_key(name)).collect()
     }
 
+    pub(crate) fn add_variable(&mut self, name: &str) {
+        self.variables.extend(env::var_os(name).map(|it| (name.to_owned(), Value::of(name, &it))));
+    }
+
+    /// Undoes the changes to the variables whose values were recorded.
+    pub(crate) fn restore_values(&self, environment: &mut Environment) {
+        for (name, value) in &mut environment.variables {
+            if let Some(Value::Text(text)) = self.variables.get(&*name.to_string_lossy()) {
+                *value = text.into();
+            }
+        }
+    }
+
     /// Returns what the servers get, and records the values that have changed.
-    pub(super) fn apply(&mut self, project: &Project) -> Environment {
+    pub(crate) fn apply(&mut self, project: &Project) -> Environment {
         self.root.clone_from(&project.recorded_root);
         let mut environment = Environment::default();
         environment.mounts.extend(project.mount().map(|(new, old)| (new.into(), old.into())));

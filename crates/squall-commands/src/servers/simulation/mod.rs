@@ -77,6 +77,10 @@ impl Scratch {
         })
     }
 
+    pub(crate) fn path(&self) -> &Path {
+        self.dir.path()
+    }
+
     fn get_or_create(
         spawn_guard: fn(&Path) -> std::io::Result<Guard>,
     ) -> Result<Arc<Self>, Failure> {

@@ -49,6 +49,11 @@ impl Project {
         Self { root: root.into(), recorded_root: recorded_root.into(), file: file.clone() }
     }
 
+    /// Returns a project without a cluster file, which programs see under its real path.
+    pub(crate) fn in_place(root: &Path) -> Self {
+        Self { root: root.into(), recorded_root: root.into(), file: PathBuf::new() }
+    }
+
     /// Returns the project's directory and its recorded path, if it has moved.
     pub(super) fn mount(&self) -> Option<(&Path, &Path)> {
         can_mount(&self.root, &self.recorded_root).then_some((&self.root, &self.recorded_root))

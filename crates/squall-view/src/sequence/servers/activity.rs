@@ -21,6 +21,8 @@ pub(super) enum Kind {
     Crash,
     Loss,
     Stall,
+    /// A driver or an assertion of an SDK has failed.
+    Failure,
     Truncated,
     #[default]
     #[serde(other)]

@@ -5,13 +5,15 @@ use squall_collections::SortedMap;
 use super::super::StepKind;
 use super::abbreviation::abbreviate;
 use super::activity::{Activity, Kind, is_id, words};
-use super::{Story, format_ms};
+use super::{ESSENTIAL, STEPS, Story, format_ms};
 
 const CALL_CHARS_MAX: usize = 130;
 const RESULT_CHARS_MAX: usize = 70;
 /// A message that takes longer than this is said to be late, and so is a response.
 const LATE_MS: i64 = 4;
 const WAIT_MS: i64 = 20;
+/// Background work within this time after a response may belong to its request.
+const FOLLOW_UP_MS: i64 = 100;
 /// The number of undecoded messages that are shown, and of repetitions of a call.
 const UNDECODED_MAX: usize = 3;
 const REPETITIONS_MAX: usize = 3;
@@ -40,7 +42,7 @@ fn is_housekeeping(call: &Activity) -> bool {
     let is_probe =
         text.starts_with("SELECT ") && (!text.contains(['(', 'F']) || text.contains("PG_CATALOG"));
     let verb = text.split(' ').next().unwrap_or_default();
-    !has_failed
+    (!has_failed || verb == "CLIENT")
         && !text.contains("SERIALIZABLE")
         && !text.contains("REPEATABLE")
         && (is_probe || HOUSEKEEPING.contains(&verb))
@@ -66,6 +68,25 @@ impl Story<'_> {
                     self.add_call(score, order, call);
                 }
             }
+        }
+    }
+
+    /// Adds the failure of a driver or an assertion. Without requests, only their time says which
+    /// calls have led to it.
+    pub(super) fn add_failure(&mut self) {
+        let Some(Activity { ms, node, text, .. }) = self.failure else { return };
+        self.add(ESSENTIAL, (*ms, usize::MAX), StepKind::Finding, node.clone(), text);
+        let is_shown = |call: &Activity| {
+            let is_empty = call.response.as_ref().is_some_and(|it| it.text == "no rows");
+            call.kind == Kind::Call
+                && (0..=*ms).contains(&call.ms)
+                && !is_housekeeping(call)
+                && !is_empty
+                && !["COMMIT", "ROLLBACK"].contains(&call.text.as_str())
+        };
+        let calls = self.activity.iter().enumerate().rev().filter(|(_, call)| is_shown(call));
+        for (index, call) in calls.take(if self.requests.is_empty() { STEPS } else { 0 }) {
+            self.add_call(50, index + 1, call);
         }
     }
 
@@ -95,7 +116,11 @@ impl Story<'_> {
                     .then_some(60 + u32::from(is_shared) + 2 * u32::from(self.is_proof(index)))
             }
             Some(_) => None,
-            None if !self.is_during_request(call.ms) => None,
+            None if !self.is_during_request(call.ms) => {
+                let ends = self.requests.iter().filter_map(|(_, it)| it.completion.as_ref());
+                let mut gaps = ends.map(|end| call.ms - super::to_ms(end.0));
+                (gaps.any(|ms| (0..FOLLOW_UP_MS).contains(&ms)) && has_argument()).then_some(35)
+            }
             None if has_argument() => Some(50),
             None => (!self.routine.contains(&call.template())).then_some(30),
         }
@@ -106,7 +131,10 @@ impl Story<'_> {
     }
 
     fn add_call(&mut self, score: u32, order: usize, call: &Activity) {
-        let request = abbreviate(&call.text, &self.ids, CALL_CHARS_MAX);
+        let request = match call.text.starts_with("EVAL ") {
+            true => abbreviate(&call.text.replace("redis.call", ""), &self.ids, 2 * CALL_CHARS_MAX),
+            false => abbreviate(&call.text, &self.ids, CALL_CHARS_MAX),
+        };
         let mut text = request.clone();
         let label = self.label(call);
         if let Some(response) = &call.response {
@@ -129,7 +157,7 @@ impl Story<'_> {
                 );
                 self.label_last(&label);
                 // Omit a blocking call that began before all the requests.
-                if self.requests.iter().all(|(_, it)| call.ms < super::to_ms(it.invoked)) {
+                if self.requests.first().is_some_and(|(_, it)| call.ms < super::to_ms(it.invoked)) {
                     return;
                 }
             } else if !["", "QUEUED", &call.text].contains(&result.as_str()) {
@@ -161,7 +189,7 @@ impl Story<'_> {
     fn label(&self, call: &Activity) -> String {
         let request = self.requests.iter().find(|(index, _)| Some(*index) == call.request);
         match request.and_then(|(_, it)| words(&it.request).find(|word| is_id(word))) {
-            _ if self.requests.len() < 2 || call.kind == Kind::Data => String::new(),
+            _ if self.requests.len() == 1 || call.kind == Kind::Data => String::new(),
             Some(id) => id.to_owned(),
             None => format!("connection {}", call.connection),
         }

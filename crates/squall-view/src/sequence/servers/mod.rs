@@ -41,6 +41,8 @@ struct Story<'a> {
     /// The requests that are shown, by their history index, and the IDs among their arguments.
     requests: Vec<(u64, &'a Operation)>,
     ids: Vec<&'a str>,
+    /// The first failure of a driver or of an SDK's assertion.
+    failure: Option<&'a Activity>,
     /// The templates of the lines from before the load.
     routine: SortedSet<String>,
     candidates: Vec<Candidate>,
@@ -76,12 +78,14 @@ impl EventSequence {
             fault_free: &activity::read(&mut fault_free),
             ids: SortedSet::from_iter(ids).into_iter().collect(),
             requests,
+            failure: activity.iter().find(|it| it.kind == Kind::Failure),
             routine: activity.iter().take_while(|it| it.ms < 0).map(Activity::template).collect(),
             candidates: Vec::new(),
         };
         story.add_requests();
         story.add_faults();
         story.add_calls();
+        story.add_failure();
         story.add_crashes();
         story.add_file_operations();
         story.add_logs();
@@ -203,7 +207,12 @@ impl Story<'_> {
     fn distance(&self, ms: i64) -> u64 {
         let requests = self.requests.iter().map(|(_, operation)| operation.invoked);
         let moments = requests.chain(self.events.findings.first().map(|it| it.at));
-        moments.map(|moment| to_ms(moment).abs_diff(ms)).min().unwrap_or(0)
+        moments
+            .map(to_ms)
+            .chain(self.failure.map(|it| it.ms))
+            .map(|it| it.abs_diff(ms))
+            .min()
+            .unwrap_or(0)
     }
 
     fn finish(self) -> EventSequence {

@@ -23,6 +23,8 @@ impl Story<'_> {
     pub(super) fn add_crashes(&mut self) {
         let all = self.activity;
         let exit_ms = self.events.findings.first().map_or(i64::MAX, |it| to_ms(it.at));
+        let failure = self.failure.filter(|_| self.requests.is_empty());
+        let exit_ms = failure.map_or(exit_ms, |it| it.ms);
         let is_fault = |line: &Activity| {
             matches!(line.kind, Kind::Crash | Kind::Stall | Kind::Truncated)
                 && (0..exit_ms).contains(&line.ms)
@@ -100,7 +102,11 @@ impl Story<'_> {
             });
             let is_serving = self.is_during_request(first.ms)
                 && self.requests.iter().any(|(_, it)| it.node == first.node);
-            if !is_interrupted && !is_serving {
+            // A write implies that its file was created.
+            let is_implied = first.text.strip_prefix("create").is_some_and(|name| {
+                groups.peek().is_some_and(|next| next[0].1.text.ends_with(name))
+            });
+            if is_implied || !is_interrupted && !is_serving {
                 continue;
             }
             let mut text = first.text.clone();

@@ -22,6 +22,7 @@ use std::{error, fmt};
 
 use squall_world::{ClockKind, NetworkPlan, Plan, ProcessSpec, SHIM_VARIABLE};
 
+pub use self::go::go_test_variables;
 use crate::plan::knobs::Knobs;
 
 /// The knob that runs a plan's programs with a shim, if they can have one.

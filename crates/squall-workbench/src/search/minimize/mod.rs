@@ -24,6 +24,7 @@ use squall_node::Launcher;
 use squall_world::{ClockKind, EventPlan, Plan};
 
 use self::minimizer::Minimizer;
+pub use self::passes::minimize_list;
 pub(crate) use self::servers::shrink_on_servers;
 pub(crate) use self::violation::ViolationKind;
 use crate::plan::RunError;

@@ -1,6 +1,6 @@
 //! Chooses the plans of a hunt in virtual time, given the results of its earlier rounds.
 //!
-//! It returns to the crash points and clock readings that earlier runs have reached. Log lines are
+//! It returns to the crash points, clock readings and goals of earlier runs. Log lines are
 //! only counted, because branching at new ones finds no more bugs than random episodes do.
 
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use squall_node::{Random, draw_key, hash_text};
 use squall_workload::operations::OLD_KEYS_KNOB;
 use squall_world::Plan;
 use squall_world::real::{STALL_FAULT, WARM_UP_KNOB};
-use squall_world::variations::SignalKind::{ClockSite, CrashPoint, LogLine};
+use squall_world::variations::SignalKind::{ClockSite, CrashPoint, Goal, LogLine};
 use squall_world::variations::{BOOT_KNOB, Boot, RESEEDS_KNOB, Signal, SignalKind};
 
 use super::episode::{Episode, MS};
@@ -34,6 +34,8 @@ pub(super) const BLOCK_RUNS: u64 = 8;
 const SLOTS: u64 = 3_000;
 /// Longer chains would cost more to check and to shrink than they gain.
 const EPISODES_MAX: usize = 4;
+/// The number of runs that continue from the moment at which an assertion has become true.
+const GOAL_TRIES_MAX: u64 = 8;
 /// Long outages may cost this much, plus one part in [`OUTAGE_ONE_IN`] of all work.
 const OUTAGE_ALLOWANCE: u64 = 30_000;
 const OUTAGE_ONE_IN: u64 = 5;
@@ -155,6 +157,7 @@ impl<'h> Explorer<'h> {
             _ if opening.is_some() => None,
             0 => self.branch_at(CrashPoint, u64::MAX, seed),
             2 => self.branch_at(ClockSite, u64::MAX, seed),
+            3 => self.branch_at(Goal, GOAL_TRIES_MAX, seed),
             4 => self.branch_at(CrashPoint, 2, seed).or_else(|| self.branch_at(ClockSite, 2, seed)),
             5 => self.branch_at(ClockSite, 2, seed).or_else(|| self.branch_at(CrashPoint, 1, seed)),
             6 if !is_heavy => self.branch_at(CrashPoint, 1, seed),
@@ -218,6 +221,7 @@ impl<'h> Explorer<'h> {
     fn branch_at(&mut self, kind: SignalKind, tries_max: u64, seed: u64) -> Option<Candidate> {
         let has_fault = match kind {
             CrashPoint => self.hunt.has_fault(POWER) || self.hunt.has_fault(KILL_BETWEEN_WRITES),
+            Goal => true,
             _ => self.hunt.has_fault(STALL_FAULT),
         };
         let is_eligible = |seen: &&mut SeenSignal| {
@@ -226,6 +230,7 @@ impl<'h> Explorer<'h> {
         // Random crashes already hit the common file operations. Stalls matter most in the code
         // that serves requests, which every run reaches.
         let rank = |seen: &&mut SeenSignal| match kind {
+            Goal => ((seen.tries + 1) * seen.runs, 0),
             ClockSite => ((seen.tries + 1) * self.runs / seen.runs, 0),
             _ => (
                 100 * (seen.tries + 1) * (seen.restarts + 1) / (seen.signal.exposure + 2),
@@ -233,10 +238,14 @@ impl<'h> Explorer<'h> {
             ),
         };
         let seen = self.signals.values_mut().filter(is_eligible).min_by_key(rank)?;
-        let start_us = seen.signal.at_us.saturating_sub(2 * MS);
+        let start_us = match kind {
+            Goal => seen.signal.at_us + MS,
+            _ => seen.signal.at_us.saturating_sub(2 * MS),
+        };
         let mut episode = Episode::new(self.hunt, Plan::clone(seen.plan.as_ref()?), start_us, seed);
         match kind {
             CrashPoint => episode.crash_at(&seen.signal, start_us, seen.tries),
+            Goal => episode.any_shape(),
             _ => episode.stall_at(&seen.signal, start_us),
         }
         seen.is_used = true;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use squall_terminal::exit::Failure;
 use squall_world::Plan;
 use squall_world::faults::Family;
-use squall_world::real::{CHECK_CRASHED, CHECK_FAILED};
+use squall_world::real::{CHECK_CRASHED, CHECK_FAILED, TEST_ERROR};
 
 use super::explorer::{BLOCK_RUNS, Candidate, Coverage, Explorer};
 use super::shapes::restarts;
@@ -48,7 +48,7 @@ impl ServerRun {
     }
 
     fn ends_search(&self) -> bool {
-        self.has_failed() || self.has_finding(CHECK_CRASHED)
+        self.has_failed() || self.has_finding(CHECK_CRASHED) || self.has_finding(TEST_ERROR)
     }
 
     /// Returns whether this run has the same kind of violation as another.

@@ -1,5 +1,6 @@
 //! The additional checks for real servers, without which a run could be `held` by mistake.
 
+mod drivers;
 mod own_check;
 
 use std::collections::BTreeMap;
@@ -7,6 +8,7 @@ use std::collections::BTreeMap;
 use squall_check::{Anomaly, Class, Outcome, Reason, ReasonCode, Verdict};
 use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Kind, Operation, Value};
+use squall_workload::operations::OPERATIONS;
 use squall_world::faults::{Family, Fault};
 use squall_world::real::{
     BYPASS, FINAL_WRITES, FOLLOWER_DOWN, PROBE_LOST, PROBE_UNREAD, READ_BACKS, REFUSES_WRITES,
@@ -58,6 +60,11 @@ pub(crate) fn unchecked_outcome(knobs: &Knobs) -> Option<(&'static str, Outcome)
     is_open.then(|| (HISTORY_COMPLETE, outcome_from_reason(Some((text, "run squall test")))))
 }
 
+/// Returns whether drivers send all requests, so that the history has none.
+pub(crate) fn has_only_drivers(plan: &Plan, knobs: &Knobs) -> bool {
+    plan.has_servers() && plan.workload == OPERATIONS && knobs.operations.is_empty()
+}
+
 /// Returns whether an error is a regular result of the function `f`, and so counts as served. A
 /// real server may decline any request, as a shop does that has sold out.
 #[must_use]
@@ -85,10 +92,11 @@ pub(crate) fn check_guarantees(
 ) -> Vec<(&'static str, Outcome)> {
     let found = |code| run.findings.iter().find(|it| it.0.code == code).map(|it| it.0.what.clone());
     let mut promises = Vec::from_iter(own_check::guarantee(knobs, run));
+    promises.extend(drivers::guarantee(run));
     if run.history.is_complete() {
         let how = "find the cause in node-logs, or allow more time with --recovery";
-        let reason = describe_failed_final_reads((plan, knobs), workload, run)
-            .or_else(|| found(FOLLOWER_DOWN));
+        let reason =
+            describe_failed_final_reads(plan, workload, run).or_else(|| found(FOLLOWER_DOWN));
         let is_complete = !plan.nodes.iter().any(|node| plan.may_lose_node(node));
         let name = if is_complete { ALL_NODES_SERVE } else { INTACT_NODES_SERVE };
         promises.push((name, outcome_from_reason(reason.map(|text| (text, how)))));
@@ -124,7 +132,7 @@ pub(crate) fn check_guarantees(
 
 /// Describes the nodes that served no final request, or else a final read that never succeeded.
 fn describe_failed_final_reads(
-    (plan, knobs): (&Plan, &Knobs),
+    plan: &Plan,
     workload: &Workload,
     run: &RunRecord,
 ) -> Option<String> {
@@ -149,7 +157,7 @@ fn describe_failed_final_reads(
     let is_silent = |name: &&String| {
         // A file's own operations need not include a read for every node.
         plan.is_target(name)
-            && (knobs.operations.is_empty() || failed.iter().any(|op| node(op) == **name))
+            && (plan.workload != OPERATIONS || failed.iter().any(|op| node(op) == **name))
             && !serving.contains(*name)
             && (serving.is_empty() || !plan.may_refuse_requests(name))
     };

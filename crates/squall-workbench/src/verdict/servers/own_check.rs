@@ -3,7 +3,9 @@
 use squall_check::{Anomaly, Class, OpRef, Outcome, Verdict};
 use squall_collections::SortedSet;
 use squall_history::{History, Operation};
-use squall_world::real::{ASSERTIONS, CHECK_CRASHED, CHECK_FAILED, CHECK_RUNS, CHECK_UNSETTLED};
+use squall_world::real::{
+    ASSERTIONS, CHECK_CRASHED, CHECK_FAILED, CHECK_RUNS, CHECK_UNSETTLED, DRIVER_RUNS,
+};
 
 use super::outcome_from_reason;
 use crate::plan::knobs::Knobs;
@@ -26,6 +28,7 @@ pub(super) fn guarantee(knobs: &Knobs, run: &RunRecord) -> Option<(&'static str,
             _ if knobs.operations.is_empty() => return None,
             (Some(_), _) => Verdict::Broken,
             (None, true) => Verdict::Held,
+            (None, false) if run.goals.contains_key(DRIVER_RUNS) => return None,
             (None, false) => Verdict::NotExercised,
         };
         let text = "the file has no check, and no always assertion was reported".to_owned();

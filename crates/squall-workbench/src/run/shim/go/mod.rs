@@ -13,6 +13,7 @@ use squall_collections::{SortedMap, sort};
 use squall_terminal::out::{escape_for_display, print_stderr};
 
 use self::overlay::Files;
+pub use self::toolchain::go_test_variables;
 use self::toolchain::{Toolchain, run};
 use super::{LaunchMode, ProgramError, cache};
 

@@ -62,6 +62,22 @@ const OPTIONAL_PROLOGUES: &[(&str, &str, &str)] = &[
     ("sync/hashtriemap.go", "func (m *Map) Store(", STALL_CALL),
 ];
 
+/// The functions before which a test's goroutine can be delayed.
+const PREEMPTED_FUNCTIONS: &[(&str, &str)] = &[
+    ("runtime/proc.go", "func newproc("),
+    ("runtime/proc.go", "func Gosched("),
+    // The sweeper calls this in a loop while it waits for another thread.
+    ("runtime/mgcwork.go", "func freeSomeWbufs("),
+    ("runtime/chan.go", "func chansend("),
+    ("runtime/chan.go", "func chanrecv("),
+    ("runtime/chan.go", "func closechan("),
+    ("runtime/select.go", "func selectgo("),
+    ("sync/mutex.go", "func (m *Mutex) Lock("),
+    ("sync/mutex.go", "func (m *Mutex) TryLock("),
+    ("sync/rwmutex.go", "func (rw *RWMutex) RLock("),
+    ("sync/waitgroup.go", "func (wg *WaitGroup) Add("),
+];
+
 /// A file, some text in it, and the replacement.
 const REPLACEMENTS: &[(&str, &str, &str)] = &[
     ("runtime/proc.go", "newm(sysmon, nil, -1)", ""),
@@ -94,6 +110,26 @@ pub(super) fn patched_files(source: &Path) -> Result<Files, &'static str> {
         edit(name, &|text| (text.matches(old).count() == 1).then(|| text.replace(old, new)))?;
     }
     Ok(files)
+}
+
+/// Returns the overlay for tests on the system-call layer. It adds preemption points, and shuffles
+/// the run queues as `-race` does. A function that this version of Go has moved goes without.
+pub(super) fn files_for_tests(source: &Path) -> Files {
+    let point = ("runtime/squall_preemption.go", include_str!("preemption.go").to_owned());
+    let mut files = Files::from([point]);
+    for (name, declaration) in PREEMPTED_FUNCTIONS {
+        let package = if name.starts_with("runtime/") { "" } else { "squall." };
+        let call = format!("{package}SquallPreemptionPoint()");
+        let text = files.get(name).cloned().or_else(|| fs::read_to_string(source.join(name)).ok());
+        let text = text.and_then(|it| with_prologue(&it, declaration, &call));
+        files.extend(text.map(|it| (*name, it)));
+    }
+    if let Some(text) = files.get_mut("runtime/proc.go") {
+        *text = text.replace("Scheduler = raceenabled", "Scheduler = true");
+        // These statistics would make a print statement shift later clock readings.
+        *text = text.replace("gp.tracking = true", "gp.tracking = false");
+    }
+    files
 }
 
 /// Adds the file hooks. A function that this version of Go has moved goes without.

@@ -105,15 +105,7 @@ impl Toolchain {
         if has_hooks {
             overlay::add_file_hooks(&root.join("src"), &mut files);
         }
-        let files: Vec<_> = files.iter().map(|(name, text)| (*name, text.as_str())).collect();
-        let dir = cache::unpack_files("go-overlay", &files)?;
-        let original = |name: &str| root.join("src").join(name).to_string_lossy().into_owned();
-        let replace: serde_json::Map<_, _> =
-            files.iter().map(|(name, _)| (original(name), json!(dir.join(name)))).collect();
-        let list = json!({ "Replace": replace }).to_string();
-        let file = dir.join(cache::digest(list.as_bytes())).with_extension("json");
-        cache::write_atomically(&file, list.as_bytes())?;
-
+        let file = write_overlay(&root, &files)?;
         let mut command = Command::new("go");
         if root != self.goroot {
             command = Command::new(root.join("bin/go"));
@@ -137,6 +129,37 @@ impl Toolchain {
             _ => Ok(link),
         }
     }
+}
+
+/// Returns the variables with which `go test` builds tests for the system-call layer.
+///
+/// # Errors
+/// Fails if Go is not installed, or if the cache is not writable.
+pub fn go_test_variables(directory: &Path) -> Result<Vec<(String, String)>, ProgramError> {
+    let go = Toolchain::detect(directory)?;
+    let root = go.root_for_overlay()?;
+    let file = write_overlay(&root, &overlay::files_for_tests(&root.join("src")))?;
+    let flags = format!("-count=1 '-overlay={}' {}", file.display(), go.goflags);
+    let mut variables = vec![("GOFLAGS", flags)];
+    if root != go.goroot {
+        let path = format!("{}/bin:{}", root.display(), std::env::var("PATH").unwrap_or_default());
+        variables.extend([("GOROOT", root.display().to_string()), ("PATH", path)]);
+        variables.push(("GOTOOLCHAIN", "local".to_owned()));
+    }
+    Ok(variables.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+}
+
+/// Writes the files to the cache, and returns the argument of `-overlay`.
+fn write_overlay(root: &Path, files: &overlay::Files) -> Result<PathBuf, ProgramError> {
+    let files: Vec<_> = files.iter().map(|(name, text)| (*name, text.as_str())).collect();
+    let dir = cache::unpack_files("go-overlay", &files)?;
+    let original = |name: &str| root.join("src").join(name).to_string_lossy().into_owned();
+    let replace: serde_json::Map<_, _> =
+        files.iter().map(|(name, _)| (original(name), json!(dir.join(name)))).collect();
+    let list = json!({ "Replace": replace }).to_string();
+    let file = dir.join(cache::digest(list.as_bytes())).with_extension("json");
+    cache::write_atomically(&file, list.as_bytes())?;
+    Ok(file)
 }
 
 /// Runs a `go` command until it ends or the user interrupts it, and returns its standard output.

@@ -1,0 +1,4 @@
+//! Two flaky tests; see `tests.toml`.
+
+mod broken_pipe;
+mod lost_wakeup;

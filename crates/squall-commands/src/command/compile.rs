@@ -1,0 +1,162 @@
+//! Compiles `go test` and `cargo test` outside the simulation.
+//!
+//! Both can start their test programs through a wrapper. Ours only records each invocation, so
+//! squall need not understand their flags.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use squall_servers::Status;
+use squall_servers::command::{Ending, TestCommand};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{StatusLine, print_stderr, shell_quote};
+use squall_terminal::stop;
+use squall_workbench::shim::go_test_variables;
+
+use super::runner::failure_with_output;
+
+/// Where simulated programs find the copies of Go's test programs.
+const PROGRAMS_DIR: &str = "/squall-tests";
+/// Go deletes a test program after its run, so that is copied. Doctests are left out.
+const RECORDER: &str = r#"#!/bin/sh -e
+case $1 in */rustdoctest*) exit ;; esac
+record=$(mktemp -d "$0.XXXXXX")
+case $1 in *.test) cp "$1" "$record/program" ;; esac
+printf '%s\0' "$(pwd -P)" "$@" > "$record/arguments"
+cat /proc/$$/environ > "$record/variables"
+"#;
+const CARGO_RUNNERS: [&str; 2] = [
+    "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER",
+    "CARGO_TARGET_X86_64_UNKNOWN_LINUX_MUSL_RUNNER",
+];
+/// The variables that only the build has, by the starts of their entries.
+const BUILD_VARIABLES: [&str; 9] = [
+    "ANTITHESIS_",
+    "CARGO_MAKEFLAGS=",
+    "CARGO_TARGET_X86",
+    "GOFLAGS=",
+    "GOTMPDIR=",
+    "OLDPWD=",
+    "PWD=",
+    "SHLVL=",
+    "_=",
+];
+/// With these, the allocations of an added print statement do not change the schedule.
+const GO_DEFAULTS: [(&str, &str); 3] =
+    [("GOGC", "off"), ("GOMEMLIMIT", "1GiB"), ("GODEBUG", "memprofilerate=0")];
+/// The flags that name files in Go's temporary build directory.
+const BUILD_FLAGS: [&str; 3] = ["-test.gocoverdir=", "-test.coverprofile=", "-test.testlogfile="];
+
+/// Returns the tool and its directory, if a command is `[cd DIR &&] [NAME=VALUE]... TOOL test …`.
+fn find_tool(script: &str) -> Option<(String, String)> {
+    let words = shlex::split(script)?;
+    let (directory, rest, operators) = match &words[..] {
+        [cd, directory, and, rest @ ..] if cd == "cd" && and == "&&" => (&**directory, rest, 2),
+        all => (".", all, 0),
+    };
+    let mut plain = rest.iter().filter(|word| !word.contains('=') && !word.starts_with('+'));
+    let tool = plain.next().filter(|tool| ["go", "cargo"].contains(&tool.as_str()))?;
+    (plain.next()? == "test" && count_operators(script)? == operators)
+        .then(|| (tool.clone(), directory.to_owned()))
+}
+
+/// Counts the shell's operator characters outside quotes. Only there can spaces isolate them.
+fn count_operators(script: &str) -> Option<usize> {
+    let spaced = script.trim().replace("2>&1", "").replace(['|', '&', ';', '<', '>', '\n'], " ; ");
+    Some(shlex::split(&spaced)?.iter().filter(|word| *word == ";").count())
+}
+
+/// Replaces such a command with the invocations of its test programs, which are kept in `dir`.
+pub(super) fn compile(command: &mut TestCommand, dir: &Path) -> Result<(), Failure> {
+    let Some((tool, directory)) = find_tool(&command.script) else {
+        if command.script.contains("go test") {
+            print_stderr("squall: every run compiles again; pass go test or cargo test on its own");
+        }
+        return Ok(());
+    };
+    let recorder = dir.join("record");
+    fs::write(&recorder, RECORDER)?;
+    fs::set_permissions(&recorder, fs::Permissions::from_mode(0o700))?;
+    let mut build = command.clone();
+    build.time_limit_ms = u64::MAX;
+    build.variables =
+        CARGO_RUNNERS.map(|name| (name.into(), recorder.display().to_string())).into();
+    if tool == "go" {
+        let directory = Some(command.directory.join(directory)).filter(|it| it.is_dir());
+        build.variables = go_test_variables(directory.as_ref().unwrap_or(&command.directory))?;
+        for (_, flags) in build.variables.iter_mut().filter(|(name, _)| name == "GOFLAGS") {
+            flags.push_str(&format!(" -failfast '-exec={}'", recorder.display()));
+        }
+        build.variables.push(("GOTMPDIR".to_owned(), dir.display().to_string()));
+        let defaults = GO_DEFAULTS.into_iter().filter(|(name, _)| std::env::var_os(name).is_none());
+        command.variables.extend(defaults.map(|(name, value)| (name.into(), value.into())));
+    }
+    let mut status = StatusLine::new();
+    status.set("compiling the tests (only the first build is slow)");
+    let run = build.run_in_real_time(&stop::is_requested, &mut |_, _| {})?;
+    status.clear();
+    let output = String::from_utf8_lossy(&run.output);
+    // A doctest that should panic fails, because it was not run.
+    if run.ending != Ending::Exited(Status::Code(0)) && !output.contains("error: doctest failed") {
+        return Err(failure_with_output(
+            &format!("{tool} test could not build the tests"),
+            &output,
+        ));
+    }
+    if output.lines().any(|line| line.starts_with("test ") && line.contains(" (line ")) {
+        print_stderr("squall: doctests are not run");
+    }
+    command.script = read_invocations(dir)?.join(" && ");
+    if command.script.is_empty() {
+        return Err(failure_with_output(&format!("{tool} test has no test program"), &output));
+    }
+    command.environment.mounts.push((dir.canonicalize()?, PROGRAMS_DIR.into()));
+    Ok(())
+}
+
+/// Returns a shell command for each record, in an order that is the same for every build.
+fn read_invocations(dir: &Path) -> Result<Vec<String>, Failure> {
+    let read_list = |path| {
+        let text = String::from_utf8_lossy(&fs::read(path).ok()?).into_owned();
+        Some(Vec::from_iter(text.split_terminator('\0').map(str::to_owned)))
+    };
+    let paths = dir.read_dir()?.flatten().map(|entry| entry.path());
+    let mut records =
+        Vec::from_iter(paths.filter_map(|it| Some((read_list(it.join("arguments"))?, it))));
+    records.sort();
+    let mut commands = Vec::new();
+    for (index, (mut words, record)) in records.into_iter().enumerate() {
+        let [directory, program, ..] = &mut words[..] else { continue };
+        if record.join("program").exists() {
+            let name = format!("{index}/{}", program.rsplit('/').next().unwrap_or_default());
+            fs::create_dir(dir.join(index.to_string()))?;
+            fs::rename(record.join("program"), dir.join(&name))?;
+            *program = format!("{PROGRAMS_DIR}/{name}");
+        }
+        let directory = shell_quote(directory).into_owned();
+        let mut variables = read_list(record.join("variables")).unwrap_or_default();
+        variables.retain(|entry| is_set_by_tool(entry));
+        variables.sort();
+        words.retain(|word| !BUILD_FLAGS.iter().any(|flag| word.starts_with(flag)));
+        let mut quoted = Vec::from_iter(variables.iter().map(|entry| quote_variable(entry)));
+        quoted.extend(words[1..].iter().map(|word| shell_quote(word).into_owned()));
+        commands.push(format!("cd {directory} && env {}", quoted.join(" ")));
+    }
+    Ok(commands)
+}
+
+/// Go extends `PATH`, whose original value must stay that of the plan.
+fn quote_variable(entry: &str) -> String {
+    let path = std::env::var("PATH").ok().filter(|_| entry.starts_with("PATH="));
+    match path.and_then(|path| entry.strip_suffix(&path)) {
+        Some(start) => format!("{}\"$PATH\"", shell_quote(start)),
+        None => shell_quote(entry).into_owned(),
+    }
+}
+
+fn is_set_by_tool(entry: &str) -> bool {
+    let Some((name, value)) = entry.split_once('=') else { return false };
+    std::env::var_os(name).is_none_or(|own| own != value)
+        && !BUILD_VARIABLES.iter().any(|start| entry.starts_with(start))
+}

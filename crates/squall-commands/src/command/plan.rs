@@ -1,0 +1,101 @@
+//! The `plan.json` of a command's run.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use squall_servers::Environment;
+use squall_servers::command::Schedule;
+use squall_terminal::exit::Failure;
+
+use crate::cli::TestArgs;
+use crate::replay::repository_root;
+use crate::servers::simulation::{Project, RecordedEnvironment};
+use crate::test::parse_seconds_as_ms;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CommandPlan {
+    pub(super) command: String,
+    pub(super) directory: PathBuf,
+    /// The same directory relative to its Git checkout, if it is in one.
+    in_checkout: Option<PathBuf>,
+    pub(super) time_limit_ms: u64,
+    pub(super) ignored_assertions: Vec<String>,
+    pub(super) schedule: Schedule,
+    /// The results of the run. One in real time has no hash.
+    pub(super) failure: Option<String>,
+    pub(super) hash: Option<String>,
+    environment: RecordedEnvironment,
+}
+
+impl CommandPlan {
+    pub(super) fn from_args(command: &str, args: &TestArgs) -> Result<Self, Failure> {
+        if command.trim().is_empty() {
+            return Err(Failure::usage("--command is empty"));
+        } else if let Some(word) = args.words.iter().chain(&args.args).next() {
+            let text = format!("unexpected {word:?}: put quotes around the whole --command");
+            return Err(Failure::usage(text));
+        }
+        let directory = std::env::current_dir()?.canonicalize()?;
+        if directory.to_str().is_none() {
+            return Err(Failure::usage("--command needs a directory whose path is UTF-8"));
+        }
+        let relative = |root| directory.strip_prefix(root).ok().map(Path::to_owned);
+        Ok(Self {
+            command: command.to_owned(),
+            in_checkout: repository_root(&directory).and_then(relative),
+            time_limit_ms: parse_seconds_as_ms("--time-limit", &args.time_limit, 1)?,
+            ignored_assertions: args.ignore_assertion.clone(),
+            schedule: Schedule::default(),
+            failure: None,
+            hash: None,
+            environment: RecordedEnvironment::capture(Project::in_place(&directory)),
+            directory,
+        })
+    }
+
+    /// Returns the JSON of a plan file if it is that of a command.
+    pub(crate) fn detect(text: &str) -> Option<Value> {
+        let json = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}')).ok();
+        json.filter(|json| json["command"].is_string())
+    }
+
+    /// Returns `None` for any other kind of plan. A plan tests the checkout that contains it.
+    pub(crate) fn read(file: &Path) -> Result<Option<Self>, Failure> {
+        let text = fs::read_to_string(file).unwrap_or_default();
+        let Some(json) = Self::detect(&text) else { return Ok(None) };
+        let invalid = |error| Failure::data(format!("{}: {error}", file.display()));
+        let mut plan = Self::deserialize(json).map_err(invalid)?;
+        let file = file.canonicalize()?;
+        let here = std::env::current_dir()?;
+        let within = |path| Some(repository_root(path)?.join(plan.in_checkout.as_ref()?));
+        let candidates = [within(&file), Some(plan.directory.clone()), within(&here)];
+        let found = candidates.into_iter().flatten().find(|dir| dir.is_dir());
+        plan.directory = found.unwrap_or(here).canonicalize()?;
+        Ok(Some(plan))
+    }
+
+    /// Adds the new variables of this process, such as a log level. Returns all that differ.
+    pub(super) fn adopt_variables(&mut self) -> Vec<String> {
+        let mut names = self.environment.changed_variables(&Project::in_place(&self.directory));
+        let withheld = self.environment.withheld_variables();
+        names.extend(withheld.filter(|name| std::env::var_os(name).is_none()).map(str::to_owned));
+        for name in self.environment.new_variables() {
+            self.environment.add_variable(&name);
+            names.push(name);
+        }
+        names
+    }
+
+    pub(super) fn saved_environment(&self) -> Environment {
+        let mut environment = self.clone().apply_environment();
+        self.environment.restore_values(&mut environment);
+        environment
+    }
+
+    pub(super) fn apply_environment(&mut self) -> Environment {
+        self.environment.apply(&Project::in_place(&self.directory))
+    }
+}

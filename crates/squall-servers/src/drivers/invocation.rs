@@ -1,0 +1,111 @@
+//! One run of a driver's command, and the finding if it fails.
+
+use std::fs::File;
+use std::io::Write;
+use std::path::Path;
+
+use squall_config::Error;
+use squall_machines::{LaunchSpec, Status};
+use squall_world::Finding;
+use squall_world::real::{DRIVER_FAILED, TEST_ERROR};
+
+use super::{Drivers, TestOutput};
+use crate::file::{Driver, Role};
+use crate::logs::{MARKER_PREFIX, read_file_range};
+use crate::sessions::Connector;
+use crate::{MISSING_FEATURE, new_finding, placeholders};
+
+/// The number of bytes that are read from the end of the output, and of lines that are quoted.
+const OUTPUT_BYTES_MAX: u64 = 1 << 20;
+const QUOTED_LINES: usize = 10;
+
+/// Returns the variables that keep test runners from carrying results over to the next run.
+#[must_use]
+pub fn runner_variables(is_simulated: bool) -> Vec<(String, String)> {
+    let pytest = is_simulated.then_some(("PYTEST_ADDOPTS", "-o cache_dir=/squall-data/pytest"));
+    let extend = |(name, option): (&str, &str)| {
+        let own = std::env::var(name).unwrap_or_default();
+        (name.to_owned(), format!("{option} {own}").trim_end().to_owned())
+    };
+    pytest.into_iter().chain([("GOFLAGS", "-count=1")]).map(extend).collect()
+}
+
+impl Drivers {
+    pub(super) async fn invoke(&self, driver: &Driver, lane: u64, round: u64) {
+        let Connector { config, machines, .. } = &self.connector;
+        let log = config.logs.join(format!("driver{lane}-{}.log", driver.name));
+        let file = File::options().create(true).append(true).open(&log);
+        file.and_then(|mut file| writeln!(file, "{MARKER_PREFIX}: the command starts")).ok();
+        let length = || log.metadata().map_or(0, |it| it.len());
+        let start = length();
+        self.running.borrow_mut().push(driver.clone());
+        let result = match self.prepare_launch(driver, &log) {
+            Ok(launch) => machines.run(machines.client_machine(), launch).await,
+            Err(error) => Err(Status::Failed(error.text)),
+        };
+        self.running.borrow_mut().extract_if(.., |it| it.name == driver.name).next();
+        let is_killed = self.is_killing.get() && matches!(result, Err(Status::Signal(_)));
+        if is_killed || self.failure.borrow().is_some() {
+            return;
+        }
+        let start = start.max(length().saturating_sub(OUTPUT_BYTES_MAX));
+        let output = read_file_range(&log, start, OUTPUT_BYTES_MAX).unwrap_or_default();
+        let output = String::from_utf8_lossy(&output);
+        let output = TestOutput::new(&output);
+        if result.is_ok() && !output.has_run_nothing() {
+            return self.successes.update(|count| count + 1);
+        }
+        let status = result.err().unwrap_or(Status::Code(0));
+        let mut finding = self.describe_failure(driver, &status, output, &log);
+        if round == 2 && matches!(driver.role, Role::Plain { .. }) {
+            finding
+                .help
+                .push_str(". Its first run passed; if it needs empty servers, set repeat = false");
+        }
+        if let Some(simulation) = machines.simulation() {
+            let text = finding.what.clone();
+            simulation.record_failure(simulation.now_ms(), machines.client_machine(), text);
+        }
+        self.failure.replace(Some(finding));
+    }
+
+    fn prepare_launch(&self, driver: &Driver, log: &Path) -> Result<LaunchSpec, Error> {
+        let Connector { config, machines, .. } = &self.connector;
+        let guest = (machines.client_machine(), machines.client_machine());
+        let dir = machines.guest_dir().display();
+        let mut launch = self.connector.prepare_launch(&driver.run, guest, log)?;
+        launch.env.extend(runner_variables(machines.simulation().is_some()));
+        launch.env.push(("TMPDIR".to_owned(), dir.to_string()));
+        launch.env.push(("ANTITHESIS_STOP_FAULTS".to_owned(), format!("{dir}/stop-faults")));
+        for (name, value) in &driver.env {
+            let value = placeholders::expand(value, &config.file, machines, guest)?;
+            launch.env.push((name.clone(), value));
+        }
+        Ok(launch)
+    }
+
+    fn describe_failure(
+        &self,
+        driver: &Driver,
+        status: &Status,
+        output: TestOutput<'_>,
+        log: &Path,
+    ) -> Finding {
+        let name = &driver.name;
+        let tests = output.failed_tests().join(", ");
+        let (code, what) = match status.start_error() {
+            Some(why) => (TEST_ERROR, format!("{name} could not be run: {why}")),
+            None if tests.is_empty() && output.has_run_nothing() => {
+                (TEST_ERROR, format!("{name} ran no tests"))
+            }
+            None if tests.is_empty() => (DRIVER_FAILED, format!("{name} ended with {status}")),
+            None => (DRIVER_FAILED, format!("{tests} failed")),
+        };
+        let mut help = format!("read node-logs/{}", log.file_name().unwrap_or_default().display());
+        let missing = self.connector.machines.simulation().map(|it| it.missing_services());
+        for service in missing.unwrap_or_default() {
+            help.push_str(&format!("; {MISSING_FEATURE} {service}"));
+        }
+        new_finding(code, name.clone(), what, output.excerpt(QUOTED_LINES).join("\n"), &help)
+    }
+}

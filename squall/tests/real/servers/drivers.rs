@@ -1,0 +1,86 @@
+//! Drivers and test templates in a cluster file.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use super::hunts::hunt;
+use super::run_cluster_test;
+use crate::flaky_tests::assertion;
+use crate::shell::Shell;
+
+const SERVER: &str = "import socket, sys
+server = socket.create_server((sys.argv[1], int(sys.argv[2])))
+while True:
+    server.accept()[0].close()
+";
+
+fn shell_with(settings: &str) -> Shell {
+    let shell = Shell::new();
+    fs::write(shell.path("server.py"), SERVER).unwrap();
+    let node = r#"nodes.n = { port = 8000, run = "exec python3 -S server.py {ip} {port}" }"#;
+    fs::write(shell.path("test.toml"), format!("{node}\n{settings}")).unwrap();
+    shell
+}
+
+fn add_command(shell: &Shell, name: &str, script: &str) {
+    let path = shell.path("template").join(name);
+    fs::create_dir_all(shell.path("template")).unwrap();
+    fs::write(&path, format!("#!/bin/sh -e\ncd $TMPDIR\n{script}")).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+#[test]
+fn the_exit_of_a_driver_decides_the_verdict() {
+    for (command, clock, code, text) in [
+        ("test $PORT = 8000", "virtual", 0, "the drivers succeed"),
+        ("echo 'FAILED a.py::test_b - oops'; exit 1", "virtual", 1, "a.py::test_b failed"),
+        ("exit 4", "wall --network proxies", 1, "api ended with exit"),
+        ("./missing", "virtual", 2, "was not found"),
+        ("sleep 999", "virtual", 2, "still running"),
+        ("echo [ > $ANTITHESIS_SDK_LOCAL_OUTPUT", "virtual", 2, "malformed"),
+    ] {
+        let driver = format!("run = \"{command}\"\nenv.PORT = \"{{n.port}}\"");
+        let shell = shell_with(&format!("driver_timeout = 5\n[drivers.api]\n{driver}"));
+        let flags = format!("test.toml --clock {clock} --time-limit 0.5 --recovery 0");
+        run_cluster_test(&shell, &flags).assert_code(code).assert_stdout_contains(text);
+    }
+}
+
+#[test]
+fn a_driver_gets_faults_only_if_it_tolerates_them() {
+    let shell = shell_with("drivers.api.run = \"true\"");
+    hunt(&shell, "--runs 3").assert_code(0).assert_stdout_contains("faults     none");
+    assert!(hunt(&shell, "--nemesis kill").assert_code(64).stderr.contains("tolerates_faults"));
+}
+
+#[test]
+fn the_commands_of_a_template_run_at_their_times() {
+    let shell = shell_with("test_template = \"template\"");
+    let commands = [
+        ("first_a", "mkdir busy"),
+        ("parallel_driver_a", "test ! -e alone; : > busy/$$; sleep 0.4; rm busy/$$"),
+        ("serial_driver_a", "mkdir alone; rmdir busy; sleep 0.4; mkdir busy; rmdir alone"),
+        ("singleton_driver_a", "mkdir alone; rmdir busy; sleep 5; mkdir busy"),
+        ("anytime_a", "$ANTITHESIS_STOP_FAULTS 1; sleep 20; : > late"),
+        ("eventually_a", "sleep 30; test ! -e late"),
+        ("finally_a", "rmdir busy; test -e late"),
+    ];
+    for (name, script) in commands {
+        add_command(
+            &shell,
+            name,
+            &format!("{script}\n{}", assertion("Sometimes", name, true, true)),
+        );
+    }
+    add_command(&shell, "helper_a", "exit 1");
+    let ended = hunt(&shell, "--runs 7 --nemesis pause --json");
+    for (name, _) in commands {
+        ended.assert_code(0).assert_stdout_contains(&format!("\"{name}\":"));
+    }
+    add_command(&shell, "anytime_a", &assertion("Always", "sum", true, false));
+    hunt(&shell, "--runs 1").assert_code(1).assert_stdout_contains("\"sum\" at main.go:7");
+    shell.run("replay").assert_stdout_contains("identical run");
+    hunt(&shell, "--runs 1 --ignore-assertion sum --json").assert_stdout_contains("reaches");
+    fs::write(shell.path("template/first_b"), "").unwrap();
+    assert!(hunt(&shell, "").assert_code(65).stderr.contains("first_b is not executable"));
+}
