@@ -37,6 +37,8 @@ pub(super) struct Episode<'h> {
     /// The earliest time for the next fault.
     pub(super) now_us: u64,
     pub(super) restarts_at_end: bool,
+    /// The time at which the load ends, if that is before the last fault does.
+    pub(super) load_end_us: Option<u64>,
     aimed_ids: Vec<u64>,
 }
 
@@ -82,6 +84,7 @@ impl<'h> Episode<'h> {
             start_us,
             now_us: 0,
             restarts_at_end: false,
+            load_end_us: None,
             aimed_ids,
         };
         episode.set_load(speed, volume);
@@ -204,6 +207,10 @@ impl<'h> Episode<'h> {
         let mut actions = ManualActions::from_plan(&self.plan).unwrap_or_default();
         actions.loads.retain(|change| change.at_us < self.start_us);
         actions.loads.extend(self.load.changes(&(self.start_us..end_us), &moments));
+        if let Some(at_us) = self.load_end_us {
+            actions.loads.retain(|change| change.at_us < at_us);
+            actions.loads.push(LoadChange { at_us, gap_max_ns: 0 });
+        }
         if self.restarts_at_end && self.hunt.has_fault("kill") {
             // No later request can then repair the files before the check sees them.
             actions.loads.push(LoadChange { at_us: end_us, gap_max_ns: 0 });

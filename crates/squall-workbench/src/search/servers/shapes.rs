@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use squall_world::faults::Family;
-use squall_world::real::STALL_FAULT;
+use squall_world::real::{STALL_FAULT, STALL_SYNC_FAULT};
 use squall_world::variations::{Signal, Variation};
 
 use super::episode::{Episode, MS};
@@ -65,6 +65,10 @@ impl<'h> Episode<'h> {
     /// Adds a fault in the shape that most often exposes a bug: a crash of all nodes, or an outage
     /// of the leader or of a dependency that outlasts a failover.
     pub(super) fn opening_fault(&mut self, name: &str) {
+        let has_no_failover = name == STALL_FAULT && self.plan.nodes.len() == 1;
+        if (name == STALL_SYNC_FAULT || has_no_failover) && self.reorder_last_requests(name) {
+            return;
+        }
         self.set_load(2, if restarts(name) { 2 } else { 1 });
         let mut nodes = self.shuffled_nodes();
         if family(name) == Family::Crash && name != KILL_BETWEEN_WRITES {
@@ -87,12 +91,33 @@ impl<'h> Episode<'h> {
             0 => None,
             1 => self.flip().or_else(|| self.series()),
             2..7 => self.nested_faults(),
+            14 if self.reorder_last_requests(STALL_FAULT) => return,
+            15 if self.reorder_last_requests(STALL_SYNC_FAULT) => return,
             _ => self.series(),
         };
         if added.is_none() {
             self.set_load(10, 4);
         }
         self.restarts_at_end = added.is_none() || self.one_in(12);
+    }
+
+    /// Holds up the last requests of an application, so that they finish in any order, and no later
+    /// one repairs the result. Returns whether the hunt has that fault.
+    fn reorder_last_requests(&mut self, stall: &str) -> bool {
+        const STALL_US: u64 = 300 * MS;
+        if !self.hunt.is_application() || !self.hunt.has_fault(stall) {
+            return false;
+        }
+        self.set_load(2, 1);
+        self.enable(Variation::SlowSyncs);
+        let nodes = self.shuffled_nodes();
+        self.add(stall, &nodes[..1], STALL_US);
+        self.set("point", "transfer".into());
+        // A stalled disk blocks every client, and a request that waits for one would come last.
+        let requests = if stall == STALL_FAULT { 20 } else { 3 };
+        self.load_end_us = Some(self.now_us + self.load.time_for(requests).min(STALL_US));
+        self.restarts_at_end = true;
+        true
     }
 
     /// Adds a few faults of one kind, one after another.
