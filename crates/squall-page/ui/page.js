@@ -259,7 +259,7 @@ async function begin() {
   const first = isView ? (run.ops[0]?.from ?? 0) : isLive() ? page.end : (run.events[0]?.t ?? 0);
   // A check on servers fails long after the events that made it fail.
   const story = page.verdict.sequence;
-  if (story?.lanes) opening = run.shown(story.steps.at(-1).t);
+  if (story?.lanes) opening = run.shown(story.steps.at(-1)?.t ?? 0);
   const start = named ?? opening ?? ((isView && broken?.t) || first);
   if (isLive()) page.span = 8e6;
   // The story of a run that was not shrunk says less than its events.

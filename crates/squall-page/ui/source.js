@@ -13,7 +13,8 @@ import { $ } from './dom.js';
  *   promise?: string, node?: string, code?: string, ops?: number[],
  *   promises?: { name: string, verdict: string }[],
  *   needed?: { all: string[], kept: number[] }, counts?: Record<string, number>,
- *   sequence?: { steps: import('./sequence.js').SequenceStep[] }, changed?: boolean,
+ *   sequence?: { steps: import('./sequence.js').SequenceStep[], lanes?: string[] },
+ *   changed?: boolean,
  *   hunted?: boolean,
  *   load?: number, finished?: { word: string, text: string } }} Verdict
  * @typedef {{ about?: About, branch: number, keep: number, end: number, over: boolean,

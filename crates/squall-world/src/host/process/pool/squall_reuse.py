@@ -106,7 +106,8 @@ def save_shared_state(library: types.ModuleType) -> Callable[[], None]:
     """Returns a function that undoes the changes that a copy can still make through an alias."""
     modules = [sys.modules[name] for name in STATELESS_MODULES & sys.modules.keys()]
     classes = [it for it in vars(library).values() if isinstance(it, type)]
-    attributes = [(owner, dict(vars(owner))) for owner in [*modules, *classes]]
+    owners: list[types.ModuleType | type] = [*modules, *classes]
+    attributes = [(owner, dict(vars(owner))) for owner in owners]
     variables = vars(os.environ)["_data"]
     initial_variables = dict(variables)
     path = list(sys.path)
