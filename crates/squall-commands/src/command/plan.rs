@@ -19,7 +19,7 @@ use crate::test::parse_seconds_as_ms;
 pub(crate) struct CommandPlan {
     pub(super) command: String,
     pub(super) directory: PathBuf,
-    /// The same directory relative to its Git checkout, if it is in one.
+    /// The working directory relative to the Git root, or `None` outside a repository.
     in_checkout: Option<PathBuf>,
     pub(super) time_limit_ms: u64,
     pub(super) ignored_assertions: Vec<String>,
