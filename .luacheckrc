@@ -6,71 +6,69 @@ not_globals = { "arg", "debug", "io", "module", "os", "package", "require" }
 max_line_length = 100
 
 -- Defined by the Rust code in crates/squall-learn/src/rules.
+stds.values = { read_globals = { "include", "is_list", "list", "null", "parse_json", "show" } }
 stds.native = {
-  read_globals = {
-    "address", "append_file", "from_scratch", "include", "is_list", "is_virtual", "list", "now",
-    "null", "parse_json", "peer", "show",
-  },
+  read_globals = { "address", "append_file", "from_scratch", "is_virtual", "now", "peer" },
 }
 
+local common = {
+  "check", "equal", "exclude", "fail", "hint", "is_number", "matches", "rule", "skip",
+}
 local prelude = {
-  "call", "check", "clear", "connect", "crash_during_recovery", "equal", "fail", "kill", "matches",
-  "note", "on", "receive", "receive_all", "reply", "request", "restart", "rule", "send", "skip",
-  "sleep", "start",
+  "call", "clear", "connect", "crash_during_recovery", "highlight", "kill", "note", "on", "receive",
+  "receive_all", "reply", "request", "restart", "send", "sleep", "start",
+}
+local monitor = {
+  "blame", "invariant", "is_node", "now", "on_end", "on_kill", "on_receive", "on_send", "probe",
 }
 local generators = {
   "edge_integers", "edge_pairs", "edge_texts", "edge_values", "lose_replies", "retry_ages",
 }
 local sockets = { "show_bytes", "tcp_connect", "tcp_listen" }
+stds.common = { read_globals = common }
+stds.monitor = { read_globals = { "arguments", "nodes", unpack(monitor) } }
 stds.prelude = { read_globals = prelude }
 stds.generators = { read_globals = generators }
 stds.sockets = { read_globals = sockets }
 
 -- `host` and `rules` connect the prelude to the Rust code, and are not part of the lessons' API.
+files["crates/squall-learn/src/rules/common.lua"] = {
+  std = "+values",
+  globals = { "rules", unpack(common) },
+}
+files["crates/squall-learn/src/rules/monitor.lua"] = {
+  std = "+values+common",
+  globals = { "rules", unpack(monitor) },
+  read_globals = { "nodes" },
+}
 files["crates/squall-learn/src/rules/prelude.lua"] = {
-  std = "+native",
-  globals = { "rules", unpack(prelude) },
+  std = "+values+common+native",
+  globals = prelude,
   read_globals = {
     host = {
       fields = {
         "connect", "erase", "is_service", "kill", "receive", "record", "request", "respond", "send",
-        "snapshot", "start", "tear",
+        "highlight", "snapshot", "start", "tear",
       },
     },
   },
 }
 
 files["crates/squall-learn/src/rules/generators.lua"] = {
-  std = "+native+prelude",
+  std = "+values+common+native+prelude",
   globals = generators,
 }
 files["crates/squall-learn/src/rules/sockets.lua"] = {
-  std = "+native+prelude",
+  std = "+values+common+native+prelude",
   globals = sockets,
   read_globals = { "host.record", "host.tcp_connect", "host.tcp_listen" },
 }
 
-files["lessons"] = { std = "+native+prelude+generators+sockets" }
+files["lessons/**/invariants.lua"] = { std = "+values+common+monitor" }
+files["lessons/**/rules.lua"] = { std = "+values+common+native+prelude+generators+sockets" }
 
 -- The peers acknowledge votes with `host.send`, because `reply` would record each as a step.
 files["lessons/32-byzantine-faults"] = { read_globals = { "host.send" } }
-
--- Declares the globals that one session defines, and that a later one gets through `include`.
-local function share(definer, includer, names)
-  files["lessons/projects/" .. definer] = { globals = names }
-  files["lessons/projects/" .. includer] = { read_globals = names }
-end
-
-share("chat/s6-publish-subscribe", "chat/s7-reconnecting", {
-  "boot", "exchange", "expect_range", "frames", "join", "message_frame", "post", "post_many",
-  "pushed", "take", "transmit",
-})
-
-share("raft/s9-log-replication", "raft/s10-state-machine", {
-  "APPEND", "VOTE", "append", "await_append", "await_election", "await_entry", "boot",
-  "boot_with_log", "commit_index", "confirm", "covered", "elect", "entries", "expect",
-  "expect_commit", "expect_length", "extra_fields", "fetch", "grant", "peers", "request_vote",
-})
 
 -- The sandbox removes `string.dump` and guards `table.insert` before any script runs.
 files["systems/raft-kv/src/script/sandbox.lua"] = { globals = { "string.dump", "table.insert" } }

@@ -11,7 +11,8 @@ pub(crate) const LANGUAGES: &[(&str, &str)] =
     &[("python", "node.py"), ("typescript", "node.ts"), ("go", "main.go"), ("rust", "main.rs")];
 
 /// The files that only some lessons have.
-const OPTIONAL_FILES: &[&str] = &["bugs.toml", "rules.lua", "spec-hints.toml", "spec.md"];
+const OPTIONAL_FILES: &[&str] =
+    &["bugs.toml", "invariants.lua", "rules.lua", "spec-hints.toml", "spec.md"];
 
 /// Returns the files that learners see, sorted by their paths relative to `home`.
 pub(crate) fn lesson_files(home: &Path) -> io::Result<Vec<SourceFile>> {

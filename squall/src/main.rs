@@ -27,6 +27,8 @@ fn main() -> ExitCode {
     squall_workbench::set_guard_factory(test::spawn_cleanup_guard);
     squall_workbench::set_disk_factory(test::create_program_disk);
     squall_workbench::interrupt_programs_on(squall_terminal::stop::flag());
+    squall_world::monitor::set_factory(squall_learn::create_monitor);
+    squall_commands::set_course_detector(squall_learn::is_in_course);
     squall_raft_kv::script::isolate("__scripts");
     let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));
     if let Some(why) = cli::check_fault_separators(&typed) {

@@ -24,6 +24,7 @@ pub mod serve;
 pub mod test;
 pub mod view;
 
+mod closing_line;
 mod command;
 mod deprecated;
 mod minimal_plan;
@@ -34,3 +35,5 @@ mod shards;
 mod simulation;
 mod story;
 mod violation_report;
+
+pub use self::closing_line::set_course_detector;

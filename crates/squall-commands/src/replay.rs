@@ -23,6 +23,7 @@ use squall_world::{ClockKind, Plan};
 use self::inputs::ChangedInputs;
 pub(crate) use self::relocate::repository_root;
 use crate::cli::ReplayArgs;
+use crate::closing_line::closing_line;
 use crate::command::CommandPlan;
 use crate::minimal_plan::MinimalPlan;
 use crate::runs;
@@ -99,7 +100,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         }
         let text = report::format_report(&data, &last);
         // Omit the closing line, which could suggest success, if the replay proves nothing.
-        let omitted = if diverged || is_inconclusive { checked.word.closing_line() } else { "" };
+        let omitted = if diverged || is_inconclusive { closing_line(checked.word) } else { "" };
         print_report(text.trim_end_matches(omitted).trim_end())?;
     }
     if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {

@@ -51,7 +51,7 @@ pub(crate) fn create(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<Ev
 /// Returns the story of a run, if a guarantee or an assertion has failed in it.
 pub(crate) fn find(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<EventSequence> {
     let anomaly = checked.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
-    let has_assertion = checked.findings.iter().any(|(finding, _)| finding.code == "always");
+    let has_assertion = checked.findings.iter().any(|(finding, _)| finding.is_assertion());
     // The last requests of a run say nothing about its end state.
     let has_events = anomaly.map_or(has_assertion, |it| !it.is_about_end_state());
     let is_wanted =

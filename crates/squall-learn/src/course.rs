@@ -7,11 +7,11 @@ mod files;
 mod session;
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 use std::sync::OnceLock;
 
 use serde::Deserialize;
 
+pub(crate) use self::files::is_overridden;
 pub(crate) use self::session::{ClusterRun, Probe, Session};
 use squall_terminal::exit::Failure;
 use squall_terminal::suggestions::unknown_name_message;
@@ -42,39 +42,38 @@ pub(crate) struct LessonProgram {
     pub(crate) solution: &'static str,
 }
 
-/// A group of related lessons, as a range of lesson numbers.
+/// A group of related lessons, in the order in which they are taken.
 #[derive(Debug)]
 pub(crate) struct CoursePart {
     pub(crate) title: &'static str,
-    pub(crate) numbers: RangeInclusive<u32>,
+    pub(crate) numbers: &'static [u32],
 }
 
 /// The parts of the course, in order.
 pub(crate) const PARTS: &[CoursePart] = &[
-    CoursePart { title: "Messages", numbers: 0..=5 },
-    CoursePart { title: "Gossip and convergence", numbers: 6..=10 },
-    CoursePart { title: "Work queues", numbers: 11..=13 },
-    CoursePart { title: "Key-value stores", numbers: 14..=18 },
-    CoursePart { title: "Chat", numbers: 19..=20 },
-    CoursePart { title: "Consensus", numbers: 21..=26 },
-    CoursePart { title: "Large data", numbers: 27..=29 },
-    CoursePart { title: "Beyond Raft", numbers: 30..=32 },
-    CoursePart { title: "Design problems", numbers: 33..=35 },
-    CoursePart { title: "Sockets, shards and scale", numbers: 36..=39 },
+    CoursePart { title: "Messages", numbers: &[0, 1, 2, 3, 4, 5] },
+    CoursePart { title: "Gossip and convergence", numbers: &[6, 7, 8, 9, 10] },
+    CoursePart { title: "Work queues", numbers: &[11, 12, 13] },
+    CoursePart { title: "Key-value stores", numbers: &[14, 36, 38, 15, 16, 17, 37, 18, 39] },
+    CoursePart { title: "Chat", numbers: &[19, 20] },
+    CoursePart { title: "Consensus", numbers: &[21, 22, 23, 24, 25, 26] },
+    CoursePart { title: "Large data", numbers: &[27, 28, 29] },
+    CoursePart { title: "Beyond Raft", numbers: &[30, 31, 32] },
+    CoursePart { title: "Design problems", numbers: &[33, 34, 35] },
 ];
 
-/// The projects, as ranges of session numbers.
+/// The projects, with their session numbers.
 pub(crate) const PROJECTS: &[CoursePart] = &[
-    CoursePart { title: "Project: a work queue", numbers: 1..=2 },
-    CoursePart { title: "Project: a key-value store", numbers: 3..=5 },
-    CoursePart { title: "Project: a chat server", numbers: 6..=7 },
-    CoursePart { title: "Project: a Raft database", numbers: 8..=10 },
+    CoursePart { title: "Project: a work queue", numbers: &[1, 2] },
+    CoursePart { title: "Project: a key-value store", numbers: &[3, 4, 5] },
+    CoursePart { title: "Project: a chat server", numbers: &[6, 7] },
+    CoursePart { title: "Project: a Raft database", numbers: &[8, 9, 10] },
 ];
 
 impl CoursePart {
     /// Returns the existing lessons in this part.
     pub(crate) fn lessons(&self) -> impl Iterator<Item = &'static Lesson> {
-        lessons().filter(|lesson| self.numbers.contains(&lesson.number()))
+        self.numbers.iter().filter_map(|number| lessons().find(|it| it.number() == *number))
     }
 }
 
@@ -270,7 +269,7 @@ mod tests {
     #[test]
     fn every_lesson_has_readable_facts_and_follows_what_it_builds_on() {
         let mut before: Vec<&str> = Vec::new();
-        for lesson in lessons() {
+        for lesson in PARTS.iter().flat_map(CoursePart::lessons) {
             let facts: LessonMetadata = toml::from_str(lesson.metadata_toml)
                 .unwrap_or_else(|error| panic!("{}: {error}", lesson.name));
             let number = lesson.number();

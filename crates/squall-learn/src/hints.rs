@@ -1,9 +1,13 @@
 //! Chooses the hint for a run that did not hold.
 
 use squall_check::Verdict;
+use squall_commands::test::DecidingRun;
 use squall_workbench::{CheckedRun, RunVerdict};
+use squall_world::Finding;
+use squall_world::monitor::BROKEN_RULE;
 
 use crate::course::LessonMetadata;
+use crate::exceptions::{Exception, find_first_exception};
 
 /// The default hint for an uncaught exception, shared by all lessons.
 const EXCEPTION_HINT: &str = "A function in your program failed with an error. The lines marked ! \
@@ -24,15 +28,37 @@ pub(crate) fn lookup_hint<'f>(
 pub(crate) fn select_hint<'f>(
     facts: &'f LessonMetadata,
     star: Option<usize>,
-    checked: &CheckedRun,
+    run: &'f DecidingRun,
 ) -> Option<(&'f str, &'f str)> {
+    let checked = &run.judged;
     let get = |key: &str| lookup_hint(facts, star, key);
     let of = |name: &String| {
         let after = checked.faults.keys().find_map(|it| get(&format!("{name} after {it}")));
         after.or_else(|| get(name)).or_else(|| (name == "SQ12").then_some(("SQ12", EXCEPTION_HINT)))
     };
     let verdict = (checked.word != RunVerdict::Held).then(|| checked.word.as_str().to_owned());
-    problem_names(checked).iter().chain(&verdict).find_map(of)
+    let rule = broken_invariant(checked).map(|finding| (BROKEN_RULE, finding.help.as_str()));
+    let (key, text) =
+        rule.or_else(|| problem_names(checked).iter().chain(&verdict).find_map(of))?;
+    let own = find_first_exception(run).and_then(|(_, exception)| exception_hint(&exception));
+    Some((key, own.unwrap_or(text)))
+}
+
+/// Returns the hint for an exception that has nothing to do with the lesson.
+pub(crate) fn exception_hint(exception: &Exception) -> Option<&'static str> {
+    Some(match exception.error.split(':').next()? {
+        "NameError" | "ReferenceError" => {
+            "That line uses a name that is not defined. Is it misspelled, or is an import missing?"
+        }
+        "SyntaxError" | "IndentationError" | "TabError" if exception.place.contains(".py:") => {
+            "Python cannot parse the program. Check that line and the one before it."
+        }
+        _ => return None,
+    })
+}
+
+pub(crate) fn broken_invariant(checked: &CheckedRun) -> Option<&Finding> {
+    checked.findings.iter().map(|(finding, _)| finding).find(|it| it.code == BROKEN_RULE)
 }
 
 /// Returns the names of a run's problems, with node findings before the anomalies that clients

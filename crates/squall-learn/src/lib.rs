@@ -23,6 +23,7 @@ mod check;
 mod course;
 mod debugging;
 mod diagram;
+mod exceptions;
 mod fixture;
 mod from_scratch;
 mod grade;
@@ -50,6 +51,8 @@ use std::env;
 use std::path::PathBuf;
 
 use self::course::Lesson;
+pub use self::location::is_in_course;
+pub use self::rules::create_monitor;
 use self::terminal::{LessonPart, render_markdown};
 use crate::cli::{LearnArgs, LearnCommand};
 use squall_terminal::exit::Failure;
@@ -84,17 +87,22 @@ pub fn lesson_titles() -> impl Iterator<Item = (String, String)> {
 
 /// Returns the values of `--path`.
 pub fn path_names() -> impl Iterator<Item = &'static str> {
-    learning_paths::PATHS.iter().map(|path| path.name).chain([overview::WHOLE_COURSE])
+    learning_paths::PATHS
+        .iter()
+        .map(|path| path.name)
+        .chain([overview::WHOLE_COURSE, overview::NO_PATH])
 }
 
 /// Shows the course or one of its pages, in the terminal or in a browser.
 fn show(args: &LearnArgs) -> Result<u8, Failure> {
+    let shows_all =
+        args.path.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(overview::WHOLE_COURSE));
     let name = match args.lesson.as_deref() {
-        Some(NEXT) => overview::find_next_lesson()?.map(|lesson| lesson.name),
+        Some(NEXT) => overview::find_next_lesson(shows_all)?.map(|lesson| lesson.name),
         name => name,
     };
     if !args.web {
-        return name.map_or_else(overview::run, |name| print_lesson(name, args.open));
+        return name.map_or_else(|| overview::run(shows_all), |name| print_lesson(name, args.open));
     }
     let page = |name: &str| match guides::Guide::find(name) {
         Some(guide) => Ok(guide.name),

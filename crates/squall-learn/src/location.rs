@@ -71,6 +71,14 @@ pub(crate) fn find_course_dir(here: &Path) -> PathBuf {
     if detect_lesson(here).is_some() { parent_dir(here) } else { here.to_owned() }
 }
 
+/// Returns whether the current directory belongs to a lesson, or holds a learner's progress.
+#[must_use]
+pub fn is_in_course() -> bool {
+    working_dir().is_ok_and(|here| {
+        detect_lesson(&here).is_some() || here.join(crate::progress::PROGRESS_FILE).is_file()
+    })
+}
+
 /// Returns whether `dir` is the place for `lesson`, perhaps among others.
 pub(crate) fn is_dir_for_lesson(dir: &Path, lesson: &Lesson) -> bool {
     let stages = || {

@@ -11,8 +11,10 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{Painter, print_paged, print_stdout, write_paragraph};
 use squall_terminal::suggestions::unknown_name_message;
 
-/// The value of `--path` that returns to the whole course.
+/// The value of `--path` that shows the whole course, but keeps the chosen path.
 pub(crate) const WHOLE_COURSE: &str = "all";
+/// The value of `--path` that leaves the chosen path.
+pub(crate) const NO_PATH: &str = "none";
 
 pub(crate) const WHOLE_COURSE_AUDIENCE: &str = "anyone with a semester to spare";
 
@@ -25,9 +27,11 @@ pub(crate) fn select_learning_path(name: &str) -> Result<(), Failure> {
     let known: Vec<_> = crate::path_names().collect();
     if !known.contains(&name.as_str()) {
         return Err(Failure::usage(unknown_name_message("path", &name, &known)));
+    } else if name == WHOLE_COURSE {
+        return Ok(());
     }
     let mut progress = Progress::read(&find_course_dir(&working_dir()?))?;
-    let chosen = (name != WHOLE_COURSE).then_some(name);
+    let chosen = (name != NO_PATH).then_some(name);
     if std::mem::replace(&mut progress.learning_path, chosen) == progress.learning_path {
         return Ok(());
     }
@@ -45,14 +49,18 @@ pub(crate) fn sections(progress: &Progress) -> Vec<Section> {
 }
 
 /// Returns the learner's next lesson, or `None` if all are complete.
-pub(crate) fn find_next_lesson() -> Result<Option<&'static Lesson>, Failure> {
-    let progress = Progress::read(&find_course_dir(&working_dir()?))?;
+pub(crate) fn find_next_lesson(shows_all: bool) -> Result<Option<&'static Lesson>, Failure> {
+    let mut progress = Progress::read(&find_course_dir(&working_dir()?))?;
+    progress.learning_path.take_if(|_| shows_all);
     Ok(next_lesson(&section_lessons(&sections(&progress)), &progress))
 }
 
 /// Prints the lessons of the chosen path, or else the paths and all lessons.
-pub(crate) fn run() -> Result<u8, Failure> {
-    let progress = Progress::read(&find_course_dir(&working_dir()?))?;
+pub(crate) fn run(shows_all: bool) -> Result<u8, Failure> {
+    let mut progress = Progress::read(&find_course_dir(&working_dir()?))?;
+    let chosen = selected_learning_path(&progress);
+    let next_steps = format_next_steps(&section_lessons(&sections(&progress)), &progress);
+    progress.learning_path.take_if(|_| shows_all);
     let (mut text, sections) = (String::new(), sections(&progress));
     match selected_learning_path(&progress) {
         Some(path) => {
@@ -69,15 +77,16 @@ pub(crate) fn run() -> Result<u8, Failure> {
         }
     }
     selected_learning_path(&progress).inspect(|path| write_meetings(path, &mut text));
-    if let Some(LearningPath { name, .. }) = selected_learning_path(&progress) {
-        text.push_str(&format!(
-            "\n  You are on the {name} path. For the others: squall learn --path \
-             {WHOLE_COURSE}\n"
-        ));
+    if let Some(LearningPath { name, .. }) = chosen {
+        let advice = match shows_all {
+            true => format!("To leave it: squall learn --path {NO_PATH}"),
+            false => format!("For the others: squall learn --path {WHOLE_COURSE}"),
+        };
+        text.push_str(&format!("\n  You are on the {name} path. {advice}\n"));
     }
     print_paged(&text)?;
     // This stays on the screen after the pager has closed.
-    print_stdout(&format_next_steps(&section_lessons(&sections), &progress)).map(|()| 0)
+    print_stdout(&next_steps).map(|()| 0)
 }
 
 /// Appends the paths, with their lengths and audiences.

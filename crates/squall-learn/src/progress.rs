@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use crate::course::{Lesson, lessons, sessions};
 use squall_terminal::exit::Failure;
 
-const PROGRESS_FILE: &str = "squall-progress.txt";
+pub(crate) const PROGRESS_FILE: &str = "squall-progress.txt";
 const FILE_HEADER: &str =
     "# Stars awarded by `squall learn check`. You can delete or merge this file.";
 

@@ -25,6 +25,7 @@ pub(crate) fn run_quiz(place: &LessonLocation, facts: &LessonMetadata) -> Result
                 break;
             }
             print_stdout(&question.wrong_answer_feedback(&answer))?;
+            print_stdout(&text)?;
         }
         let paint = Painter::stdout();
         let proof = paint.code(&question.command);

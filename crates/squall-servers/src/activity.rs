@@ -36,7 +36,7 @@ pub(crate) fn find_arguments(history: &str) -> BTreeSet<String> {
 impl ActivityLog<'_> {
     pub(crate) fn write(&self, logs: &Path) -> io::Result<()> {
         let mut file = BufWriter::new(File::create(logs.join(ACTIVITY_FILE))?);
-        let mut calls = self.decode_calls().into_iter().peekable();
+        let mut calls = decode_calls(Decoder::default(), &self.list).into_iter().peekable();
         let mut partial_lines = vec![Vec::new(); self.nodes.len() + 1];
         let mut written = 0;
         for (index, activity) in self.list.iter().enumerate() {
@@ -70,20 +70,6 @@ impl ActivityLog<'_> {
 
     fn time_of(&self, index: usize) -> i64 {
         self.list[index].at_ms.cast_signed() - self.origin_ms.cast_signed()
-    }
-
-    fn decode_calls(&self) -> Vec<Call> {
-        let mut decoder = Decoder::default();
-        for (index, Activity { node, kind, .. }) in self.list.iter().enumerate() {
-            match kind {
-                ActivityKind::Sent(transfer) => decoder.add_transfer(index, *node, transfer),
-                ActivityKind::Received(end, length) => {
-                    decoder.add_arrival(index, *node, *end, *length);
-                }
-                _ => {}
-            }
-        }
-        decoder.finish()
     }
 
     fn describe_call(&self, call: &Call) -> Value {
@@ -153,4 +139,17 @@ fn split_lines(partial: &mut Vec<u8>, bytes: &[u8]) -> Vec<String> {
     }
     lines.retain(|line| !line.is_empty());
     lines
+}
+
+pub(crate) fn decode_calls(mut decoder: Decoder, list: &[Activity]) -> Vec<Call> {
+    for (index, Activity { node, kind, .. }) in list.iter().enumerate() {
+        match kind {
+            ActivityKind::Sent(transfer) => decoder.add_transfer(index, *node, transfer),
+            ActivityKind::Received(end, length) => {
+                decoder.add_arrival(index, *node, *end, *length);
+            }
+            _ => {}
+        }
+    }
+    decoder.finish()
 }

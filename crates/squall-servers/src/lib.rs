@@ -35,6 +35,7 @@ mod file;
 mod final_checks;
 mod host;
 mod inspection;
+mod invariants;
 mod lockstep;
 mod logs;
 mod placeholders;

@@ -7,13 +7,15 @@ use std::rc::Rc;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
-use squall_machines::{Environment, Simulation};
+use squall_machines::{Activity, Environment, Simulation};
 use squall_terminal::exit::Failure;
 use squall_workload::Workload;
+use squall_world::monitor::{self, INVARIANTS_KNOB};
 use squall_world::variations::Signal;
 use squall_world::{Plan, Report, World};
 
 use crate::activity::{ActivityLog, find_arguments};
+use crate::invariants::find_violation;
 use crate::lockstep::{Pacer, PausedRuntime, Progress};
 use crate::runtime::{Launch, RuntimeCommand};
 use crate::{CommandOutput, Servers, add_observations};
@@ -117,6 +119,17 @@ impl SimulatedServers {
         let mut runtime = self.runtime.borrow_mut();
         let crashed = || Failure::environment("the simulation's runtime has crashed");
         add_observations(report, runtime.finish().ok_or_else(crashed)?)?;
+        let plan = &runtime.connector.config.plan;
+        if let Some(mut monitor) = monitor::create(plan).map_err(Failure::data)? {
+            let list = runtime.simulation.activity();
+            if let Some((index, finding)) = find_violation(&mut *monitor, &list, &plan.nodes) {
+                let Activity { at_ms, node, .. } = list[index];
+                runtime.block_on(async {
+                    runtime.simulation.record_failure(at_ms, node, finding.what.clone());
+                });
+                report.findings.push((report.lines, finding));
+            }
+        }
         if let Some(list) = runtime.simulation.take_activity() {
             let config = &runtime.connector.config;
             let arguments = find_arguments(&history.unwrap_or_default());
@@ -146,6 +159,7 @@ fn prepare(
         let target = PathBuf::from(SQUALL_DIR).join("squall");
         environment.mounts.insert(0, (squall, target));
     }
+    environment.records_activity = plan.knobs.contains_key(INVARIANTS_KNOB);
     let simulation = Some((scratch_dir, environment));
     squall_clients::with_fixed_keys(|| Servers::prepare(plan, workload, logs, simulation))
 }

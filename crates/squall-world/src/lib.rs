@@ -64,6 +64,7 @@ mod queue;
 
 pub mod exception;
 pub mod faults;
+pub mod monitor;
 pub mod real;
 
 mod clock;

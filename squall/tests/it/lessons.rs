@@ -26,6 +26,8 @@ fn a_path_is_remembered_until_another_is_chosen() {
     assert!(weekend.lines().count() < all.lines().count());
     assert_eq!(shell.run("learn").stdout, weekend);
     shell.run("learn --path all").assert_code(0);
+    assert!(shell.run("learn").stdout.contains("You are on the"));
+    shell.run("learn --path none").assert_code(0);
     assert_eq!(shell.run("learn").stdout, all);
 }
 

@@ -129,7 +129,7 @@ impl ProgramUnderTest<'_> {
             return Some(format!("expected {expected}, but the verdict is held"));
         }
         // The failure of a rule is its own hint.
-        if expected == REFUSED || (expected == "rule" && signs == ["rule"]) {
+        if expected == REFUSED || (expected == "rule" && signs.contains(&"rule")) {
             return None;
         }
         // The first symptom can differ between languages, so any of those listed is accepted.

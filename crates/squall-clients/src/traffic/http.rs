@@ -12,7 +12,9 @@ const BODY_BYTES_MAX: usize = 16 << 10;
 const SHOWN_HEADERS: [&str; 7] =
     ["idempoten", "request-id", "correlation", "if-", "etag", "retry", "authorization"];
 
-pub(super) struct Http;
+pub(super) struct Http {
+    pub(super) is_verbatim: bool,
+}
 
 pub(super) fn is_start(bytes: &[u8]) -> bool {
     let mut headers = [EMPTY_HEADER; HEADERS_MAX];
@@ -26,9 +28,10 @@ impl Protocol for Http {
         let mut request = Request::new(&mut headers);
         match request.parse(bytes) {
             Ok(Status::Complete(used)) => {
-                let path = mask_secrets(request.path.unwrap_or_default());
+                let path = request.path.unwrap_or_default();
+                let path = if self.is_verbatim { path.into() } else { mask_secrets(path) };
                 let start = format!("{} {path}", request.method.unwrap_or_default());
-                describe(start, request.headers, used, &bytes[used..], false)
+                describe(start, request.headers, used, &bytes[used..], false, self.is_verbatim)
             }
             Ok(Status::Partial) => Decoded::Incomplete,
             Err(_) => Decoded::Invalid,
@@ -44,15 +47,21 @@ impl Protocol for Http {
             Err(_) => return Decoded::Invalid,
         };
         let path = request.split(' ').nth(1).unwrap_or_default();
+        let is_secret = find_secret_name(path).is_some() || path.contains("login");
         match response.code.unwrap_or(0) {
             100 | 102 | 103 => Decoded::Used(used, None),
             code if request.starts_with("HEAD ") || [101, 204, 304].contains(&code) => {
                 Decoded::Used(used, Some(code.to_string()))
             }
-            code if find_secret_name(path).is_some() || path.contains("login") => {
-                Decoded::Head(format!("{code} {MASK}"))
-            }
-            code => describe(code.to_string(), response.headers, used, &bytes[used..], true),
+            code if is_secret && !self.is_verbatim => Decoded::Head(format!("{code} {MASK}")),
+            code => describe(
+                code.to_string(),
+                response.headers,
+                used,
+                &bytes[used..],
+                true,
+                self.is_verbatim,
+            ),
         }
     }
 }
@@ -64,6 +73,7 @@ fn describe(
     used: usize,
     rest: &[u8],
     is_response: bool,
+    is_verbatim: bool,
 ) -> Decoded {
     let mut length = (!is_response).then_some(0);
     let mut is_chunked = false;
@@ -73,17 +83,19 @@ fn describe(
         is_chunked |= name == "transfer-encoding";
         if name == "content-length" {
             length = value.parse().ok();
-        } else if SHOWN_HEADERS.iter().any(|part| name.contains(part)) {
+        } else if !is_verbatim && SHOWN_HEADERS.iter().any(|part| name.contains(part)) {
             let value = if find_secret_name(&name).is_some() { MASK } else { &value };
             text.push_str(&format!(" [{}: {value}]", header.name));
         }
     }
-    let with_body =
-        |body: &[u8]| format!("{text} {}", describe_or_size(body)).trim_end().to_owned();
+    let with_body = |body: &[u8]| match is_verbatim {
+        true => format!("{text} {}", String::from_utf8_lossy(body)),
+        false => format!("{text} {}", describe_or_size(body)).trim_end().to_owned(),
+    };
     let body = match length {
         _ if is_chunked && rest.len() > BODY_BYTES_MAX => return Decoded::Head(text + " …"),
         _ if is_chunked => join_chunks(rest),
-        Some(length) if length > BODY_BYTES_MAX => {
+        Some(length) if length > BODY_BYTES_MAX && !is_verbatim => {
             return Decoded::Head(format!("{text} ({length} bytes)"));
         }
         Some(length) => rest.get(..length).map(|body| (length, body.to_vec())),

@@ -89,6 +89,7 @@ struct Direction {
 
 #[derive(Default)]
 struct Connection {
+    is_verbatim: bool,
     number: u64,
     protocol: Option<Box<dyn Protocol>>,
     /// The stream of responses, and that of requests.
@@ -100,6 +101,7 @@ struct Connection {
 /// Decodes all connections of a run.
 #[derive(Default)]
 pub struct Decoder {
+    is_verbatim: bool,
     connections: BTreeMap<u64, Connection>,
     calls: Vec<Call>,
 }
@@ -117,13 +119,20 @@ impl Call {
 }
 
 impl Decoder {
+    /// Returns a decoder whose HTTP messages are for programs: the method and path or the status,
+    /// a space, and the whole body, with any secrets.
+    #[must_use]
+    pub fn verbatim() -> Self {
+        Self { is_verbatim: true, ..Self::default() }
+    }
+
     /// Adds data that the node `from` has sent.
     pub fn add_transfer(&mut self, mark: usize, from: usize, transfer: &Transfer) {
         if self.calls.len() >= CALLS_MAX {
             return;
         }
         let number = self.connections.len() as u64 + 1;
-        let new = || Connection { number, ..Connection::default() };
+        let new = || Connection { number, is_verbatim: self.is_verbatim, ..Connection::default() };
         let connection = self.connections.entry(transfer.end / 2).or_insert_with(new);
         let is_request = transfer.end % 2 == 1;
         let side = usize::from(is_request);
@@ -154,7 +163,8 @@ impl Decoder {
             if used.is_some() && text.is_none() {
                 continue;
             }
-            let request = Message { sent: mark, arrived: None, text: text.map(text::bound), bytes };
+            let text = if self.is_verbatim { used.and(text) } else { text.map(text::bound) };
+            let request = Message { sent: mark, arrived: None, text, bytes };
             let call = Call { from, to: transfer.to, request, ..Call::default() };
             let index = connection.add_message(call, is_request, &mut self.calls);
             let direction = &mut connection.directions[side];
@@ -197,7 +207,9 @@ impl Connection {
                 [0, 0, _, _, 0, 3, ..] | [0, 0, 0, 8, 4, 0xd2, ..] => {
                     Some(Box::new(postgres::Postgres::default()))
                 }
-                _ if http::is_start(bytes) => Some(Box::new(http::Http)),
+                _ if http::is_start(bytes) => {
+                    Some(Box::new(http::Http { is_verbatim: self.is_verbatim }))
+                }
                 _ if redis::is_start(bytes) => Some(Box::new(redis::Redis::default())),
                 _ => None,
             };

@@ -148,6 +148,9 @@ pub struct TestArgs {
     /// Whether the flags are those of `squall hunt`.
     #[arg(skip)]
     pub(crate) is_hunt: bool,
+    /// Also check the invariants of a lesson's star, such as 24:2.
+    #[arg(long, value_name = "LESSON:STAR", hide = true)]
+    pub(crate) invariants: Option<String>,
 
     /// Total requests per second across all clients.
     #[arg(long, default_value = "5", value_name = "RATE", help_heading = "Load")]

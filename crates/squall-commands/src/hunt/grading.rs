@@ -38,12 +38,7 @@ pub fn try_find_violation(
     stop::install_handler();
     let outcome = match request.test.cluster.clone() {
         Some(cluster) if cluster.is_simulated => {
-            // A lesson allows only a few runs, so each must try a whole schedule.
-            let mut hunt = request.server_hunt();
-            hunt.has_fixed_length = true;
-            hunt.has_fixed_recovery = true;
-            hunt.variations.clear();
-            simulated::search(&request, &hunt)?
+            simulated::search(&request, &request.server_hunt())?
         }
         Some(cluster) => Err(cluster.real_time_reason.unwrap_or_default()),
         None => {

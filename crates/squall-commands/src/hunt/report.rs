@@ -24,6 +24,7 @@ use squall_world::{ClockKind, EventPlan, Plan};
 use super::finding::{FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use super::request::HuntRequest;
 use super::tally::HuntTally;
+use crate::closing_line::closing_line;
 use crate::test::report::{self, MARGIN, ReportData};
 use crate::test::{JunitReport, Shard, TestCase};
 
@@ -234,7 +235,7 @@ impl HuntOutcome {
             RunVerdict::Held => {
                 out.push_str("This is not a proof: a longer hunt may still find a bug.");
             }
-            RunVerdict::Broken | RunVerdict::NodeError => out.push_str(verdict.closing_line()),
+            RunVerdict::Broken | RunVerdict::NodeError => out.push_str(closing_line(verdict)),
             _ if stop::is_requested() => out.push_str("The hunt was interrupted."),
             RunVerdict::Unknown if !self.undecided.is_empty() => {
                 out.push_str("Some runs had no verdict, so they may hide lost data.");

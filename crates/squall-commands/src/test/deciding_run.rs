@@ -1,6 +1,6 @@
 //! Runs a test without printing a report, for `squall learn check`, which prints its own.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
@@ -125,6 +125,12 @@ impl DecidingRun {
     /// Returns whether the remaining seeds were skipped because the run used real time.
     pub const fn has_skipped_seeds(&self) -> bool {
         self.why_real.is_some() && self.has_many_seeds
+    }
+
+    /// Returns the directory in which the run is saved.
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        &self.dir
     }
 
     /// Returns the data needed to report the run.

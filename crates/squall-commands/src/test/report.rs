@@ -20,6 +20,7 @@ use squall_world::{ClockKind, End, Finding, Plan};
 
 pub(crate) use super::run_rows::run_rows;
 use super::suggestion::{Suggestion, SuggestionGoal};
+use crate::closing_line::closing_line;
 use crate::servers::report as servers;
 use crate::violation_report::{
     render_anomalies, render_finding, render_first_anomaly, render_violation,
@@ -89,12 +90,12 @@ pub(crate) fn format_report(data: &ReportData<'_>, last: &str) -> String {
             text.push_str("Apart from the error marked with ! above: ");
         }
         // Maelstrom's closing line for these verdicts confuses first-time readers, so introduce it.
-        RunVerdict::NotExercised | RunVerdict::Unknown => {
+        RunVerdict::NotExercised | RunVerdict::Unknown if !crate::closing_line::is_plain() => {
             text.push_str("There is no verdict yet, or in Maelstrom's words:\n");
         }
         _ => {}
     }
-    text.push_str(verdict.closing_line());
+    text.push_str(closing_line(verdict));
     text
 }
 
@@ -119,11 +120,7 @@ pub(crate) fn format_report_body(data: &ReportData<'_>, last: &str) -> String {
     }
     // Show a node's errors first if they explain what its clients observed.
     let is_cause = verdict != RunVerdict::Held
-        && data
-            .checked
-            .findings
-            .iter()
-            .any(|it| explains_bad_responses(it) || it.0.code == "always");
+        && data.checked.findings.iter().any(|it| explains_bad_responses(it) || it.0.is_assertion());
     if is_cause {
         write_findings(data, paint, &mut text);
     }
@@ -375,7 +372,7 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
     };
     let different: Vec<_> = findings.iter().enumerate().filter(is_new).collect();
     // A failed assertion on servers may be a known one, which must not hide the others.
-    let assertions = different.iter().filter(|(_, (finding, _))| finding.code == "always");
+    let assertions = different.iter().filter(|(_, (finding, _))| finding.is_assertion());
     let limit = FINDINGS_MAX + if data.plan.has_servers() { assertions.count() } else { 0 };
     for (_, (finding, _)) in different.iter().take(limit) {
         let mut same: Vec<_> = findings.iter().filter(|(it, _)| is_same(it, finding)).collect();
@@ -439,7 +436,7 @@ fn write_finding(finding: &Finding, times: &str, paint: Painter, out: &mut Strin
     match finding.column {
         Some(column) => write_line_with_caret(&finding.raw, column, out),
         // The raw text of an assertion is its name, which has just been shown.
-        None if finding.code == "always" && finding.what.contains(&finding.raw) => {}
+        None if finding.is_assertion() && finding.what.contains(&finding.raw) => {}
         None => {
             for line in finding.raw.lines().take(12) {
                 out.push_str(&format!("      {}\n", line_excerpt(&strip_colors(line), 0)));

@@ -9,6 +9,7 @@ use super::command_line::CommandLine;
 use super::junit::JunitReport;
 use super::report::{MARGIN, format_seeds_headline};
 use super::{TestRequest, run_seed};
+use crate::closing_line::closing_line;
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout};
 use squall_terminal::stop;
@@ -78,7 +79,7 @@ fn format_summary(
         text.push_str(&format!("  {} {line}\n", paint.faint(&format!("{name:<10}"))));
     }
     text.push('\n');
-    text.push_str(worst.closing_line());
+    text.push_str(closing_line(worst));
     text
 }
 

@@ -14,6 +14,7 @@ use squall_workbench::{
     OPTION_LIMITS, OUTAGE_KINDS, POWER, RunPurpose, Settings, TOPOLOGIES, Topology,
 };
 use squall_world::faults::{FAULTS, Fault};
+use squall_world::monitor::INVARIANTS_KNOB;
 use squall_world::{BYZANTINE, Plan, SERVICE_TIME_KNOB, Shape, check_node_name};
 
 use super::command_line::CommandLine;
@@ -304,6 +305,7 @@ fn parse_workload_options(
     }
     options.extend(has_power_loss(args.nemesis.as_deref()).then(|| (POWER, true.into())));
     options.extend(parse_service_time(args)?.map(|micros| (SERVICE_TIME_KNOB, micros.into())));
+    options.extend(args.invariants.as_deref().map(|name| (INVARIANTS_KNOB, name.into())));
     let has_random_turns = descriptor(workload.name).is_some_and(|it| it.has_random_turns);
     if has_random_turns && (!args.bin.is_empty() || args.cluster.is_some()) && !args.round_robin {
         options.push(("random_clients", true.into()));

@@ -94,10 +94,12 @@ impl Grader<'_> {
             let mut skipped = SkippedTests::default();
             let outcome = self.test_star(&subject, (at, seed), &mut skipped, &ticker);
             drop(ticker);
+            // A test that was cut short has no verdict.
+            if is_outdated() || stop::is_requested() {
+                return self.report_interruption(&earned);
+            }
             let decisive = match outcome? {
-                _ if is_outdated() => return Ok(INTERRUPTED),
                 StarOutcome::Run(decisive) => *decisive,
-                _ if stop::is_requested() => return Ok(INTERRUPTED),
                 StarOutcome::BrokenRule(it) => return self.report_broken_rule((at, &earned), &it),
                 StarOutcome::NotStarted(why) => {
                     return self.report_start_failure((at, &earned), &why);
@@ -105,17 +107,20 @@ impl Grader<'_> {
                 StarOutcome::Busy(why) => return self.report_busy_machine((at, &earned), &why),
             };
             let heading = ("star", Some(at), &*star.title);
-            print_stdout(&self.format_result(heading, &decisive, &skipped))?;
             earned[at] = (decisive.judged.word == RunVerdict::Held).then(|| skipped.is_empty());
-            if earned[at].is_none() || stop::is_requested() {
+            // A star that has been shown must survive Ctrl-C.
+            self.save_stars(&earned)?;
+            print_stdout(&self.format_result(heading, &decisive, &skipped))?;
+            if earned[at].is_none() {
                 *suspect = Some(LastFailure { star: at, seed: decisive.plan.seed });
                 missed = Some((Some(at), decisive));
                 break;
             }
             *suspect = None;
+            self.report_early_completion(&earned)?;
             let Some(fault_run) = self.run_saved_faults(at, &subject)? else { continue };
-            if is_outdated() {
-                return Ok(INTERRUPTED);
+            if is_outdated() || stop::is_requested() {
+                return self.report_interruption(&earned);
             }
             let heading = ("storm", None, "Your own faults");
             print_stdout(&self.format_result(heading, &fault_run, &SkippedTests::default()))?;
@@ -145,18 +150,17 @@ impl Grader<'_> {
                 let trial = self.metadata.star[0].test_args(TRIAL_FLAGS, self.metadata, program)?;
                 rules::TestedProgram::Node(DecidingRun::find(&trial, None)?.plan)
             }
-            TestSubject::Service(service) => {
-                rules::TestedProgram::Service(service.write_launcher()?)
-            }
+            TestSubject::Service(service) => service.for_rules()?,
         };
         let mut all = SkippedTests::default();
         for (at, rules) in
             self.star_order(None).into_iter().filter_map(|at| Some((at, self.star_rules(at)?)))
         {
             match rules.check(&under_test)? {
+                _ if stop::is_requested() => break,
                 RulesOutcome::Broken(it) => return self.report_broken_rule((at, &[]), &it),
                 RulesOutcome::Busy(why) => return self.report_busy_machine((at, &[]), &why),
-                RulesOutcome::Held { count, skipped } => {
+                RulesOutcome::Held { count, skipped, .. } => {
                     all.rules_count += count;
                     all.rules.extend(skipped);
                 }

@@ -2,18 +2,22 @@
 
 use serde_json::json;
 use squall_commands::test::{DecidingRun, report};
-use squall_terminal::exit::Failure;
-use squall_terminal::out::{Painter, escape_for_display, print_stdout, write_paragraph};
+use squall_terminal::exit::{Failure, INTERRUPTED};
+use squall_terminal::out::{
+    Painter, escape_for_display, is_interactive, print_stdout, write_paragraph,
+};
+use squall_terminal::stop;
 use squall_workbench::{CheckedRun, RunVerdict, metric_value};
 use squall_world::ClockKind;
 
 use super::{Grader, SkippedTests};
 use crate::course::sessions;
-use crate::hints::{self, problem_names, select_hint};
+use crate::exceptions::{Exception, find_first_exception};
+use crate::hints::{self, broken_invariant, problem_names, select_hint};
 use crate::overview::{PARTIAL_NOTE, format_stars};
 use crate::progress::{Progress, STARS_TO_PASS};
 use crate::rules::Violation;
-use crate::{debugging, from_scratch, project};
+use crate::{debugging, from_scratch};
 
 /// The key of the hint for a server that exits before it opens its port.
 const NOT_STARTED_KEY: &str = "did not start";
@@ -23,6 +27,8 @@ const BUSY_SIGN: &str = "busy machine";
 const LAST_STAGE_ADVICE: &str = "squall learn, for another project";
 /// Maximum number of findings shown for a star that the program earned anyway.
 const FINDINGS_MAX: usize = 3;
+/// The lines that a terminal of 24 rows shows above the hint and the commands.
+const VISIBLE_LINES: usize = 15;
 
 /// `None` for a star that has not been earned, and otherwise whether all of its tests ran.
 type EarnedStar = Option<bool>;
@@ -38,7 +44,7 @@ impl Grader<'_> {
     ) -> String {
         let checked = &decisive.judged;
         if self.args.json {
-            let hint = select_hint(self.metadata, at, checked);
+            let hint = select_hint(self.metadata, at, decisive);
             return json!({
                 "v": 1, "type": kind,
                 "star": at.map(|at| at + 1), "verdict": checked.word.as_str(),
@@ -46,6 +52,7 @@ impl Grader<'_> {
                 "hint": hint.as_ref().map(|(_, text)| text), "hint-key": hint.map(|(key, _)| key),
                 "msgs-per-op": messages_per_request(checked), "why": checked.explain_verdict(),
                 "clock": decisive.plan.clock, "skipped": skipped.to_json(),
+                "rule": broken_invariant(checked).map(|finding| &finding.raw),
                 "last-log-line": last_line_before_exit(checked),
             })
             .to_string();
@@ -59,17 +66,20 @@ impl Grader<'_> {
         let mut cost = cost.unwrap_or_default();
         if decisive.has_skipped_seeds() {
             cost.push_str("  in real time, one seed only");
-        } else if kind == "star"
-            && decisive.plan.has_servers()
-            && decisive.plan.clock == ClockKind::Wall
-        {
-            cost.push_str("  in real time");
+        } else if kind == "star" && decisive.plan.has_servers() {
+            cost.push_str(match decisive.plan.clock {
+                ClockKind::Wall => "  in real time",
+                ClockKind::Virtual if skipped.has_real_time_rules => "  partly in real time",
+                ClockKind::Virtual => "  simulated",
+            });
         }
         let (stars, cost) = ("★".repeat(at.map_or(0, |at| at + 1)), paint.faint(&cost));
         let mut text = format!("  {stars:<4} {title:<36} {label}{cost}");
-        if let Some(exception) =
-            decisive.plan.has_servers().then(project::latest_exception).flatten()
+        if checked.word == RunVerdict::Held
+            && decisive.plan.has_servers()
+            && let Some((node, Exception { error, place })) = find_first_exception(decisive)
         {
+            let exception = format!("{node} logged an exception at {place}: {error}");
             text.push('\n');
             write_paragraph(7, &format!("! {}", escape_for_display(&exception)), &mut text);
             text.truncate(text.trim_end().len());
@@ -139,7 +149,9 @@ impl Grader<'_> {
         (at, earned): (usize, &[EarnedStar]),
         violation: &Violation,
     ) -> Result<u8, Failure> {
-        let hint = hints::lookup_hint(self.metadata, Some(at), RULE_HINT_KEY).map(|(_, text)| text);
+        let general = hints::lookup_hint(self.metadata, Some(at), RULE_HINT_KEY);
+        let hint = violation.exception.as_ref().and_then(hints::exception_hint);
+        let hint = hint.or(violation.hint.as_deref()).or(general.map(|(_, text)| text));
         print_stdout(&if self.args.json {
             let line = json!({
                 "v": 1, "type": "star", "star": at + 1, "verdict": RunVerdict::Broken.as_str(),
@@ -151,8 +163,9 @@ impl Grader<'_> {
             let (stars, title) = ("★".repeat(at + 1), &self.metadata.star[at].title);
             format!("  {stars:<4} {title:<36} {}", RunVerdict::Broken.label(Painter::stdout()))
         })?;
-        let mut text = violation.format_report();
-        hint.iter().for_each(|hint| write_paragraph(2, &format!("Hint: {hint}"), &mut text));
+        let mut text = violation.format_evidence();
+        write_rule(&violation.title, &violation.text, &mut text);
+        write_conclusion(violation.exception.as_ref(), hint, &mut text);
         self.save_and_report_stars(
             earned,
             Some((RunVerdict::Broken, text.trim_end().to_owned() + "\n")),
@@ -176,6 +189,34 @@ impl Grader<'_> {
         print_stdout(&text).map(|()| 0)
     }
 
+    pub(super) fn save_stars(&self, earned: &[EarnedStar]) -> Result<(), Failure> {
+        let (stars, is_whole) = count_stars(earned);
+        // A debugging exercise starts from the solution, so it earns no stars.
+        let is_debugging = debugging::is_exercise_dir(&self.location.dir);
+        let mut progress = Progress::read(&self.location.course_dir)?;
+        if !is_debugging && progress.record_result(self.location.lesson, stars, is_whole) {
+            progress.write()?;
+        }
+        Ok(())
+    }
+
+    /// Tells a learner at a terminal that there is no need to wait for the last star.
+    pub(super) fn report_early_completion(&self, earned: &[EarnedStar]) -> Result<(), Failure> {
+        let is_due = count_stars(earned).0 == STARS_TO_PASS && earned.last() == Some(&None);
+        if !is_due || self.args.json || !is_interactive(&std::io::stdout()) {
+            return Ok(());
+        }
+        let note = "Complete, and saved. The third star is optional: Ctrl-C skips it.";
+        print_stdout(&format!("       {}", Painter::stdout().success(note)))
+    }
+
+    pub(super) fn report_interruption(&self, earned: &[EarnedStar]) -> Result<u8, Failure> {
+        if stop::is_requested() && count_stars(earned).0 >= STARS_TO_PASS && !self.args.json {
+            self.save_and_report_stars(earned, None)?;
+        }
+        Ok(INTERRUPTED)
+    }
+
     /// Saves the stars and prints the next steps. `missed` is the verdict and the explanation of
     /// the test that failed, if one did.
     pub(super) fn save_and_report_stars(
@@ -183,15 +224,9 @@ impl Grader<'_> {
         earned: &[EarnedStar],
         missed: Option<(RunVerdict, String)>,
     ) -> Result<u8, Failure> {
-        let earned: Vec<bool> = earned.iter().map_while(|it| *it).collect();
-        let stars = u8::try_from(earned.len()).unwrap_or(u8::MAX);
-        let is_whole = earned.iter().all(|it| *it);
-        // A debugging exercise starts from the solution, so it earns no stars.
+        let (stars, is_whole) = count_stars(earned);
         let is_debugging = debugging::is_exercise_dir(&self.location.dir);
-        let mut progress = Progress::read(&self.location.course_dir)?;
-        if !is_debugging && progress.record_result(self.location.lesson, stars, is_whole) {
-            progress.write()?;
-        }
+        self.save_stars(earned)?;
         let is_done = stars >= STARS_TO_PASS;
         let exit =
             missed.as_ref().filter(|_| !is_done).map_or(0, |(verdict, _)| verdict.exit_code());
@@ -259,12 +294,21 @@ impl Grader<'_> {
             write_paragraph(2, &why, &mut text);
             text.push('\n');
         }
-        text.push_str(&report::format_failure_reasons(&missed.report_data()));
-        text.push_str(missed.events_text());
-        if let Some((_, hint)) = select_hint(self.metadata, at, &missed.judged) {
-            write_paragraph(2, &format!("Hint: {hint}"), &mut text);
-            text.push('\n');
+        let exception = find_first_exception(missed).map(|(_, exception)| exception);
+        if let Some(rule) = broken_invariant(&missed.judged) {
+            text.push_str(missed.events_text());
+            write_rule(&rule.raw, &rule.what, &mut text);
+        } else {
+            text.push_str(&report::format_failure_reasons(&missed.report_data()));
+            text.push_str(missed.events_text());
+            let has_scrolled = exception.is_none() && text.lines().count() > VISIBLE_LINES;
+            if let Some(why) = missed.judged.explain_verdict().filter(|_| has_scrolled) {
+                write_paragraph(2, &format!("In short: {}", escape_for_display(&why)), &mut text);
+                text.push('\n');
+            }
         }
+        let hint = select_hint(self.metadata, at, missed).map(|(_, hint)| hint);
+        write_conclusion(exception.as_ref(), hint, &mut text);
         if missed.plan.has_servers() {
             text.push_str("  logs       store/latest/node-logs/\n");
         }
@@ -272,6 +316,28 @@ impl Grader<'_> {
             text.push_str("  replay     squall replay latest\n");
         }
         text + "  watch      squall view latest\n"
+    }
+}
+
+/// Returns the number of consecutive stars, and whether all of their tests ran.
+fn count_stars(earned: &[EarnedStar]) -> (u8, bool) {
+    let earned: Vec<bool> = earned.iter().map_while(|it| *it).collect();
+    (u8::try_from(earned.len()).unwrap_or(u8::MAX), earned.iter().all(|it| *it))
+}
+
+fn write_rule(title: &str, failure: &str, text: &mut String) {
+    write_paragraph(2, &escape_for_display(failure), text);
+    text.push('\n');
+    write_paragraph(2, &format!("Rule: {title}"), text);
+    text.push('\n');
+}
+
+/// Appends the end of an explanation, which is all that a small terminal shows.
+fn write_conclusion(exception: Option<&Exception>, hint: Option<&str>, text: &mut String) {
+    let error = exception.map(|it| format!("Error at {}: {}", it.place, it.error));
+    for paragraph in error.into_iter().chain(hint.map(|hint| format!("Hint: {hint}"))) {
+        write_paragraph(2, &escape_for_display(&paragraph), text);
+        text.push('\n');
     }
 }
 

@@ -10,6 +10,8 @@ pub(crate) struct SkippedTests {
     /// The number of the star's rules, including those that ran.
     pub(crate) rules_count: usize,
     pub(crate) rules: Vec<SkippedRule>,
+    /// Whether a rule ran in real time, in which it leaves out its long waits.
+    pub(crate) has_real_time_rules: bool,
     /// The reason why there was no search.
     pub(crate) search: Option<String>,
     /// Whether servers were only killed when their power should have failed.

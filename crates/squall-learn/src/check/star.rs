@@ -11,11 +11,13 @@ use crate::course::{LessonMetadata, Star};
 use crate::status_line::StatusTicker;
 
 impl Star {
-    /// Returns the first of the star's runs that does not hold, or else its main run.
+    /// Returns the first of the star's runs that does not hold, or else its main run. The main run
+    /// has no invariants, so that a learner first sees the effect of a mistake on the clients.
     pub(super) fn evaluate(
         &self,
         facts: &LessonMetadata,
         (program, seed): (&[String], Option<u64>),
+        invariants_flag: &str,
         ticker: &StatusTicker,
     ) -> Result<DecidingRun, Failure> {
         ticker.begin_run(0, 1 + self.also.len());
@@ -23,7 +25,8 @@ impl Star {
         if main.judged.word == RunVerdict::Held {
             for (flags, index) in self.also.iter().zip(1..).take_while(|_| !stop::is_requested()) {
                 ticker.begin_run(index, 1 + self.also.len());
-                let further = DecidingRun::find(&self.test_args(flags, facts, program)?, seed)?;
+                let flags = format!("{invariants_flag} {flags}");
+                let further = DecidingRun::find(&self.test_args(&flags, facts, program)?, seed)?;
                 if further.judged.word != RunVerdict::Held {
                     return Ok(further);
                 }

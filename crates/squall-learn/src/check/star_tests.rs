@@ -10,6 +10,7 @@ use squall_workbench::RunVerdict;
 use squall_world::ClockKind;
 
 use super::{Grader, SkippedTests, TestSubject};
+use crate::exceptions::find_first_exception;
 use crate::rules::{self, Rules, RulesOutcome, TestedProgram, Violation};
 use crate::status_line::StatusTicker;
 use crate::{debugging, from_scratch, machine_load};
@@ -34,13 +35,12 @@ impl StarOutcome {
     /// Returns the outcome of a run that did not hold.
     fn from_failure(run: DecidingRun) -> Self {
         let findings = || run.judged.findings.iter().map(|(finding, _)| finding);
-        let has_exited =
-            |node: &str| findings().any(|it| it.code == EXIT_FINDING && it.node == node);
-        let is_doubtful = match findings().find(|it| it.code == SETUP_FINDING) {
-            // Load can make the setup time out, but cannot make a node crash during it.
-            Some(setup) => !has_exited(&setup.node),
-            None => run.plan.clock == ClockKind::Wall,
-        };
+        // Load can make a request or the setup time out, but cannot make a node exit.
+        let has_own_error = findings().any(|it| it.code == EXIT_FINDING)
+            || !run.judged.exits.is_empty()
+            || find_first_exception(&run).is_some_and(|(_, it)| it.is_programming_error());
+        let is_doubtful = !has_own_error
+            && (run.plan.clock == ClockKind::Wall || findings().any(|it| it.code == SETUP_FINDING));
         let load = is_doubtful.then(machine_load::describe_if_busy).flatten();
         load.map_or_else(|| Self::Run(run.into()), Self::Busy)
     }
@@ -58,13 +58,18 @@ impl Grader<'_> {
         let star = &self.metadata.star[at];
         let (main, under_test) = match subject {
             TestSubject::Node(program) => {
-                let main = star.evaluate(self.metadata, (program, suspect), ticker)?;
+                let main = star.evaluate(
+                    self.metadata,
+                    (program, suspect),
+                    &self.invariants_flag(at),
+                    ticker,
+                )?;
                 let plan = Arc::clone(&main.plan);
                 (main, TestedProgram::Node(plan))
             }
             TestSubject::Service(service) => {
                 match service.evaluate_star((at, &star.run), skipped, ticker)? {
-                    Ok(main) => (main, TestedProgram::Service(service.write_launcher()?)),
+                    Ok(main) => (main, service.for_rules()?),
                     Err(why) => return Ok(StarOutcome::NotStarted(why)),
                 }
             }
@@ -83,10 +88,6 @@ impl Grader<'_> {
                 return Ok(failure);
             }
         }
-        // Tests that were cut short earn no star.
-        if stop::is_requested() {
-            return Err(Failure::environment("interrupted"));
-        }
         Ok(StarOutcome::Run(main.into()))
     }
 
@@ -98,6 +99,14 @@ impl Grader<'_> {
             star: at + 1,
             is_strict,
         })
+    }
+
+    fn invariants_flag(&self, at: usize) -> String {
+        // An invariant would name the cause of the hidden bug.
+        if debugging::is_exercise_dir(&self.location.dir) {
+            return String::new();
+        }
+        rules::invariants_flag(self.location.lesson, at + 1)
     }
 
     fn check_rules(
@@ -112,7 +121,8 @@ impl Grader<'_> {
         Ok(match rules.check(program)? {
             RulesOutcome::Broken(violation) => Some(StarOutcome::BrokenRule(violation)),
             RulesOutcome::Busy(why) => Some(StarOutcome::Busy(why)),
-            RulesOutcome::Held { count, skipped } => {
+            RulesOutcome::Held { count, skipped, used_real_time } => {
+                skipped_tests.has_real_time_rules = used_real_time;
                 (skipped_tests.rules_count, skipped_tests.rules) = (count, skipped);
                 None
             }
@@ -128,14 +138,15 @@ impl Grader<'_> {
     ) -> Result<Option<StarOutcome>, Failure> {
         let star = &self.metadata.star[at];
         let seed = self.parse_seed()?.map(|seed| format!("--seed {seed}")).unwrap_or_default();
+        let further = format!("{seed} {}", self.invariants_flag(at));
         for (index, flags) in star.hunt.iter().enumerate().take_while(|_| !stop::is_requested()) {
             ticker.begin_step(&format!("search {} of {}", index + 1, star.hunt.len()));
             let result = match subject {
                 TestSubject::Node(program) => {
-                    let words = star.command_args((flags, &seed), self.metadata, program);
+                    let words = star.command_args((flags, &further), self.metadata, program);
                     try_find_violation(&words)?
                 }
-                TestSubject::Service(service) => service.search(&format!("{flags} {seed}"))?,
+                TestSubject::Service(service) => service.search(&format!("{flags} {further}"))?,
             };
             match result {
                 Ok(None) => {}

@@ -28,8 +28,8 @@ pub struct LearnArgs {
     /// troubleshooting, stars or teaching. If omitted, the paths and lessons are listed.
     #[arg(value_name = "LESSON")]
     pub(crate) lesson: Option<String>,
-    /// Switch to a learning path: projects, glomers, systems, ddia or weekend. Use all to return to
-    /// the full course.
+    /// Switch to a learning path: projects, glomers, systems, ddia or weekend. Use all to see
+    /// the full course, and none to leave your path.
     #[arg(long, value_name = "NAME", conflicts_with = "lesson")]
     pub(crate) path: Option<String>,
     /// Reveal the lesson's hidden answer or hint with this number.

@@ -21,6 +21,11 @@ pub(super) type Files = &'static [(&'static str, &'static str)];
 static LESSONS: Files = include!(concat!(env!("OUT_DIR"), "/lessons.rs"));
 static PROJECTS: Files = include!(concat!(env!("OUT_DIR"), "/projects.rs"));
 
+/// Returns whether the lessons are read from an author's directory.
+pub(crate) fn is_overridden() -> bool {
+    ["SQUALL_LESSONS_DIR", "SQUALL_PROJECTS_DIR"].iter().any(|it| std::env::var_os(it).is_some())
+}
+
 /// Returns all lessons, in order.
 pub(super) fn load_lessons() -> Vec<Lesson> {
     let files = read_override_dir("SQUALL_LESSONS_DIR", scan::lesson_files).unwrap_or(LESSONS);

@@ -1,7 +1,6 @@
 //! The commands for sessions, in which the learner builds a real service in one directory.
 
 mod containers;
-mod exceptions;
 mod service;
 mod start;
 
@@ -14,7 +13,7 @@ use squall_terminal::out::{Painter, print_paged};
 use squall_terminal::suggestions::unknown_name_message;
 
 pub(crate) use self::containers::check_containers;
-pub(crate) use self::service::{RunOverrides, Service, latest_exception};
+pub(crate) use self::service::{RunOverrides, Service};
 pub(crate) use self::start::start;
 use crate::cli::learn::PlayArgs;
 use crate::course::{LessonMetadata, Session, sessions};

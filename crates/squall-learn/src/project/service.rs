@@ -11,12 +11,14 @@ use squall_terminal::exit::{ENVIRONMENT, Failure};
 use squall_terminal::out::shell_quote;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
+use squall_world::ClockKind;
 
-use super::{Language, exceptions};
+use super::Language;
 use crate::check::{SkippedTests, parse_test_args};
 use crate::course::{ClusterRun, Lesson, Session};
 use crate::from_scratch::ExerciseCommands;
 use crate::location::LessonLocation;
+use crate::rules::TestedProgram;
 use crate::status_line::StatusTicker;
 use crate::tools::{self, NPM, VENV_PYTHON};
 
@@ -27,11 +29,6 @@ const CLUSTER_FILE: &str = "cluster.toml";
 /// The script beside the cluster files that starts squall, or a program in the project's directory.
 const LAUNCHER_FILE: &str = "run.sh";
 const GENERATED_HEADER: &str = "# Written by squall learn, which replaces this file each time.";
-
-/// Describes the first exception that a server logged in the latest run, if there was one.
-pub(crate) fn latest_exception() -> Option<String> {
-    exceptions::find_first_exception(Path::new("store/latest/node-logs"))
-}
 
 /// A service that is ready to start. Its directory is the current one.
 pub(crate) struct Service {
@@ -97,6 +94,15 @@ impl Service {
         }
         words.extend(self.options.network.iter().map(|kind| format!("--network={kind}")));
         words.join(" ")
+    }
+
+    /// Prepares the service for its rules, which are simulated whenever that is possible.
+    pub(crate) fn for_rules(&self) -> Result<TestedProgram, Failure> {
+        let is_real = self.options.network.is_some()
+            || Simulation::check().is_err()
+            || self.real_time_reason.get().is_some() && !self.lesson.metadata().real_time;
+        let clock = if is_real { ClockKind::Wall } else { ClockKind::Virtual };
+        Ok(TestedProgram::Service(self.write_launcher()?, clock))
     }
 
     /// Writes the script that starts the service's programs, and returns its absolute path.

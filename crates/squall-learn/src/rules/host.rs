@@ -1,10 +1,10 @@
 //! The program that one rule tests, as the table `host` of `prelude.lua`.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::Write;
-use std::net::TcpStream;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::thread;
@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 use mlua::{BString, Error, FromLuaMulti, IntoLuaMulti, Lua, Result, Table, Value};
 use serde_json::Value as Json;
 use squall_commands::test::spawn_cleanup_guard;
+use squall_machines::{Change, LaunchSpec};
+use squall_terminal::out::shell_quote;
 use squall_terminal::stop;
 use squall_workbench::process_spec;
 use squall_world::{ClockKind, DataSnapshot, ProcessSpec, StandaloneError, StandaloneProcess};
@@ -20,50 +22,51 @@ use tempfile::TempDir;
 
 use super::TestedProgram;
 use super::http::HttpHarness;
+use super::network::Network;
 use super::tcp::{Listener, Socket};
+use super::transcript::Transcript;
 use super::values::{to_json, to_lua};
 
 /// How long a service may take to open its port.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The number of steps that are kept for the report.
-const STEPS_MAX: usize = 14;
 
 /// A node's name, its program and environment, and whether to wait for its port.
 type StartRequest = (String, String, BTreeMap<String, String>, bool);
 
 pub(super) struct ProgramHost {
     subject: TestedProgram,
-    dir: TempDir,
     process: Option<StandaloneProcess>,
     /// Only for a service.
     http: Option<HttpHarness>,
+    /// It is removed after the program has stopped.
+    dir: TempDir,
     incarnations: u32,
     /// The node's files before the write that is to be torn.
     snapshot: Option<DataSnapshot>,
     started_at: Instant,
     /// The virtual time while no process runs.
     downtime: Duration,
-    /// The latest steps: their time, the parties, and the text.
-    pub(super) steps: VecDeque<(Duration, String, String)>,
+    pub(super) transcript: Transcript,
     /// The reason why the program became unusable, if it did.
     pub(super) error: Option<StandaloneError>,
 }
 
 impl ProgramHost {
     pub(super) fn new(subject: TestedProgram) -> std::io::Result<Self> {
+        let dir = TempDir::with_prefix("squall-rule-")?;
+        let network = matches!(subject, TestedProgram::Service(..))
+            .then(|| Network::new(subject.uses_virtual_time(), dir.path()));
         Ok(Self {
-            http: matches!(subject, TestedProgram::Service(_))
-                .then(HttpHarness::new)
-                .transpose()?,
+            http: network.transpose()?.map(HttpHarness::new),
             subject,
-            dir: TempDir::with_prefix("squall-rule-")?,
+            dir,
             process: None,
             incarnations: 0,
             snapshot: None,
             started_at: Instant::now(),
             downtime: Duration::ZERO,
-            steps: VecDeque::new(),
+            transcript: Transcript::default(),
             error: None,
         })
     }
@@ -78,6 +81,9 @@ impl ProgramHost {
     }
 
     fn now(&self) -> Duration {
+        if let Some(http) = &self.http {
+            return http.network.now();
+        }
         match &self.process {
             _ if !self.subject.uses_virtual_time() => self.started_at.elapsed(),
             Some(process) => process.now(),
@@ -94,6 +100,20 @@ impl ProgramHost {
         self.http.as_mut().ok_or_else(|| Error::runtime("only a service has HTTP"))
     }
 
+    fn network(&self) -> Result<&Rc<Network>> {
+        let http = self.http.as_ref().ok_or_else(|| Error::runtime("only a service has sockets"));
+        http.map(|http| &http.network)
+    }
+
+    /// Returns the real path of a temporary file, and the path under which the program sees it.
+    fn locate(&self, name: &str) -> (PathBuf, PathBuf) {
+        let machines = self.network().ok().and_then(|it| it.service.machines.as_ref());
+        match machines.and_then(|it| Some((it.simulation()?, &it.nodes()[0].dir))) {
+            Some((simulation, seen)) => (simulation.real_data_dir(0).join(name), seen.join(name)),
+            None => (self.dir.path().join(name), self.dir.path().join(name)),
+        }
+    }
+
     fn build_spec(
         &self,
         name: &str,
@@ -105,11 +125,14 @@ impl ProgramHost {
                 let spec = process_spec(plan, name, self.dir.path()).map_err(Error::runtime)?;
                 spec.ok_or_else(|| Error::runtime("there is no program"))?
             }
-            TestedProgram::Service(launcher) => {
-                let (data, port) = (self.dir.path().join(name), self.http.as_ref());
-                let port = port.map(|http| http.address.port().to_string()).unwrap_or_default();
-                let usual = [("HOST", "127.0.0.1".into()), ("PORT", port.into())];
-                let usual = usual.into_iter().chain([("DATA_DIR", data.clone().into_os_string())]);
+            TestedProgram::Service(launcher, _) => {
+                let address = self.network()?.service.address;
+                let (data, seen) = self.locate(name);
+                let usual = [
+                    ("HOST", address.ip().to_string().into()),
+                    ("PORT", address.port().to_string().into()),
+                    ("DATA_DIR", seen.into_os_string()),
+                ];
                 ProcessSpec {
                     program: "/bin/sh".into(),
                     // A service's stdout is part of its log.
@@ -120,7 +143,7 @@ impl ProgramHost {
                     directory: launcher.parent().map(Into::into),
                     data,
                     seed: 0,
-                    env: usual.map(|(name, value)| (name.into(), value)).collect(),
+                    env: usual.map(|(name, value)| (name.into(), value)).into(),
                 }
             }
         };
@@ -140,30 +163,65 @@ impl ProgramHost {
         self.kill();
         let spec = self.build_spec(&name, &program, env)?;
         fs::create_dir_all(&spec.data)?;
-        let log = File::options().create(true).append(true).open(self.log_path())?;
-        let (incarnation, is_virtual) =
-            ((self.incarnations, self.now()), self.subject.uses_virtual_time());
-        let mut guard = spawn_cleanup_guard()?;
-        guard.register_dir(self.dir.path());
-        let started = StandaloneProcess::start(&spec, incarnation, is_virtual, (log, Some(guard)));
-        self.process = Some(started.map_err(|error| self.record_failure(error))?);
+        if self.subject.is_simulated_service() {
+            let launches = vec![self.to_launch(&spec)];
+            self.change_machine(Change::Start { incarnation: self.incarnations, launches });
+        } else {
+            let log = File::options().create(true).append(true).open(self.log_path())?;
+            let incarnation = (self.incarnations, self.now());
+            let is_virtual = self.subject.uses_virtual_time();
+            let mut guard = spawn_cleanup_guard()?;
+            guard.register_dir(self.dir.path());
+            let started =
+                StandaloneProcess::start(&spec, incarnation, is_virtual, (log, Some(guard)));
+            self.process = Some(started.map_err(|error| self.record_failure(error))?);
+        }
         self.incarnations += 1;
-        let address = self.http.as_ref().map(|http| http.address).filter(|_| listens);
-        let begun = Instant::now();
-        while address.is_some_and(|address| TcpStream::connect(address).is_err()) {
-            self.check_running()?;
-            if begun.elapsed() > START_TIMEOUT {
-                return Err(self.record_failure(StandaloneError::Failed(
-                    "it did not open its port".to_owned(),
-                )));
+        let deadline = self.now() + START_TIMEOUT;
+        while listens && self.http.is_some() && self.connect_tcp()?.is_none() {
+            if self.now() > deadline {
+                let why = "it did not open its port".to_owned();
+                return Err(self.record_failure(StandaloneError::Failed(why)));
             }
-            thread::sleep(POLL_INTERVAL);
+            self.network()?.wait(POLL_INTERVAL, std::future::pending::<()>());
         }
         Ok(())
     }
 
+    fn to_launch(&self, spec: &ProcessSpec) -> LaunchSpec {
+        let text = |it: &OsString| it.to_string_lossy().into_owned();
+        let words: Vec<_> = spec.args.iter().map(|it| shell_quote(&text(it)).to_string()).collect();
+        LaunchSpec {
+            command: format!("exec {} {}", spec.program.display(), words.join(" ")),
+            env: spec.env.iter().map(|(name, value)| (text(name), text(value))).collect(),
+            cwd: spec.directory.clone().unwrap_or_default(),
+            log: self.log_path(),
+        }
+    }
+
+    /// Starts or kills the service, if it is simulated.
+    fn change_machine(&self, change: Change) {
+        if let Ok(network) = self.network()
+            && let Some(machines) = &network.service.machines
+        {
+            network.block_on(machines.apply_change(0, change));
+            while network.exits.borrow_mut().try_recv().is_ok() {}
+        }
+    }
+
+    /// Returns whether the result of a rule may be due to the limits of the simulation.
+    pub(super) fn needs_real_time(&self, has_passed: bool) -> bool {
+        let simulation = self.network().ok().and_then(|network| network.simulation());
+        !stop::is_requested()
+            && simulation.is_some_and(|it| {
+                it.failure().is_some() || !has_passed && !it.missing_services().is_empty()
+            })
+    }
+
     fn check_running(&mut self) -> Result<()> {
+        let simulated = self.network().ok().and_then(|it| it.exits.borrow_mut().try_recv().ok());
         let exit = self.process.as_mut().and_then(StandaloneProcess::exit_status);
+        let exit = exit.map(|it| it.to_string()).or(simulated.map(|it| it.status.to_string()));
         let why = exit.map(|status| format!("it has ended with {status}"));
         let why = why.or_else(|| stop::is_requested().then(|| "it was interrupted".to_owned()));
         why.map_or(Ok(()), |why| Err(self.record_failure(StandaloneError::Failed(why))))
@@ -171,13 +229,14 @@ impl ProgramHost {
 
     /// Connects to the service. Returns `None` if it is running, but refuses.
     fn connect_tcp(&mut self) -> Result<Option<Socket>> {
-        let socket = Socket::connect(self.http_mut()?.address).ok();
+        let socket = Socket::connect(self.network()?);
         self.check_running().map(|()| socket)
     }
 
     fn kill(&mut self) {
         self.downtime = self.now();
         self.process = None;
+        self.change_machine(Change::Kill { loses_power: false });
     }
 
     fn send(&mut self, message: &Json) -> Result<()> {
@@ -190,8 +249,8 @@ impl ProgramHost {
     }
 
     fn receive(&mut self, deadline: Duration) -> Result<Option<Json>> {
-        while let Some(http) = &self.http {
-            let left = deadline.saturating_sub(self.now());
+        while let Some(http) = &mut self.http {
+            let left = deadline.saturating_sub(http.network.now());
             let event = http.receive(left.min(5 * POLL_INTERVAL));
             self.check_running()?;
             if event.is_some() || left.is_zero() {
@@ -207,42 +266,34 @@ impl ProgramHost {
         }
         Ok(None)
     }
-
-    fn record_step(&mut self, parties: String, text: String) {
-        if self.steps.len() == STEPS_MAX {
-            self.steps.pop_front();
-        }
-        self.steps.push_back((self.now(), parties, text));
-    }
 }
 
 impl TestedProgram {
     pub(super) fn uses_virtual_time(&self) -> bool {
         matches!(self, Self::Node(plan) if plan.clock == ClockKind::Virtual)
+            || self.is_simulated_service()
+    }
+
+    pub(super) const fn is_simulated_service(&self) -> bool {
+        matches!(self, Self::Service(_, ClockKind::Virtual))
     }
 }
 
 /// Defines the table `host`, and the globals that need no Lua code.
 pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Result<()> {
-    fn define_function<A: FromLuaMulti, R: IntoLuaMulti>(
-        (lua, host, table): (&Lua, &Rc<RefCell<ProgramHost>>, &Table),
-        name: &str,
-        call: impl Fn(&Lua, &mut ProgramHost, A) -> Result<R> + 'static,
-    ) -> Result<()> {
-        let host = Rc::clone(host);
-        table.set(name, lua.create_function(move |lua, it| call(lua, &mut host.borrow_mut(), it))?)
-    }
     let (table, globals) = (lua.create_table()?, lua.globals());
     let (private, public) = ((lua, host, &table), (lua, host, &globals));
     define_function(public, "now", |_, host, ()| Ok(host.now().as_secs_f64()))?;
-    define_function(public, "address", |_, host, ()| Ok(host.http_mut()?.address.to_string()))?;
+    define_function(public, "address", |_, host, ()| {
+        Ok(host.network()?.service.address.to_string())
+    })?;
     define_function(public, "peer", |_, host, name: String| {
         Ok(host.http_mut()?.peer_address(&name)?.to_string())
     })?;
     define_function(public, "append_file", |_, host, (name, text): (String, BString)| {
-        let path = host.dir.path().join(name);
+        let (path, seen) = host.locate(&name);
         File::options().create(true).append(true).open(&path)?.write_all(&text)?;
-        Ok(path.to_string_lossy().into_owned())
+        Ok(seen.to_string_lossy().into_owned())
     })?;
     define_function(private, "start", |_, host, start| host.start(start))?;
     define_function(private, "erase", |_, host, name: String| {
@@ -261,8 +312,12 @@ pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Res
         host.kill();
         Ok(())
     })?;
-    define_function(private, "record", |_, host, (parties, text)| {
-        host.record_step(parties, text);
+    define_function(private, "record", |_, host, (parties, text): (String, BString)| {
+        host.transcript.record(host.now(), parties, &text.to_string());
+        Ok(())
+    })?;
+    define_function(private, "highlight", |_, host, ()| {
+        host.transcript.highlight();
         Ok(())
     })?;
     define_function(private, "send", |_, host, message: Value| host.send(&to_json(&message)?))?;
@@ -274,7 +329,7 @@ pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Res
         Ok(host.http_mut()?.connect_websocket(&name, &path).err().map(|error| error.to_string()))
     })?;
     define_function(private, "tcp_connect", |_, host, ()| host.connect_tcp())?;
-    define_function(private, "tcp_listen", |_, _, ()| Ok(Listener::new()?))?;
+    define_function(private, "tcp_listen", |_, host, ()| Ok(Listener::new(host.network()?)?))?;
     define_function(private, "respond", |_, host, (id, status, body): (usize, u16, Value)| {
         host.http_mut()?.respond(id, status, to_json(&body)?);
         Ok(())
@@ -285,11 +340,20 @@ pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Res
         "request",
         |_, host, (id, method, path, body, headers): HttpRequestArgs| {
             let body = body.as_ref().map(to_json).transpose()?;
-            host.http_mut()?.send_request(id, (method, path), body, headers.into_iter().collect());
+            host.http_mut()?.send_request(id, (method, path), body, headers);
             Ok(())
         },
     )?;
     table.set("is_service", host.borrow().http.is_some())?;
     globals.set("is_virtual", host.borrow().subject.uses_virtual_time())?;
     globals.set("host", table)
+}
+
+fn define_function<A: FromLuaMulti, R: IntoLuaMulti>(
+    (lua, host, table): (&Lua, &Rc<RefCell<ProgramHost>>, &Table),
+    name: &str,
+    call: impl Fn(&Lua, &mut ProgramHost, A) -> Result<R> + 'static,
+) -> Result<()> {
+    let host = Rc::clone(host);
+    table.set(name, lua.create_function(move |lua, it| call(lua, &mut host.borrow_mut(), it))?)
 }

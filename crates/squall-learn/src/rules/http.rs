@@ -1,79 +1,75 @@
 //! The HTTP peers and clients of a service under test. Their events arrive in one queue.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
+use std::net::SocketAddr;
+use std::rc::Rc;
 use std::time::Duration;
 
-use axum::Router;
-use axum::body::Bytes;
-use axum::http::{Method, StatusCode, Uri};
-use axum::response::{IntoResponse, Response};
+use axum::BoxError;
+use http_body_util::{BodyExt, Limited};
+use hyper::body::{Bytes, Incoming};
+use hyper::header::{CONTENT_TYPE, HOST};
+use hyper::service::service_fn;
+use hyper::{Request, Response, client, server};
+use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
-use squall_web::client::Client;
-use squall_web::{Limits, ServerHandle};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
+use tokio::task::spawn_local;
 
+use super::network::{Endpoint, Network};
 use super::websocket;
 
 const BODY_BYTES_MAX: usize = 16 << 20;
-/// A rule's own timeouts are all shorter than this.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+const JSON_TYPE: &str = "application/json";
 
 /// The peers' requests that have no response yet, by id.
-type PendingResponses = Arc<Mutex<Vec<Option<oneshot::Sender<(u16, Value)>>>>>;
+type PendingResponses = Rc<RefCell<Vec<Option<oneshot::Sender<(u16, Value)>>>>>;
 
 pub(super) struct HttpHarness {
-    /// The address of the service.
-    pub(super) address: SocketAddr,
-    peers: BTreeMap<String, (SocketAddr, ServerHandle)>,
+    pub(super) network: Rc<Network>,
+    peers: BTreeMap<String, SocketAddr>,
     /// The frames to send on each WebSocket client.
-    sockets: BTreeMap<String, Sender<Value>>,
+    sockets: BTreeMap<String, UnboundedSender<Value>>,
     pending: PendingResponses,
-    sender: Sender<Value>,
-    events: Receiver<Value>,
+    sender: UnboundedSender<Value>,
+    events: UnboundedReceiver<Value>,
 }
 
 impl HttpHarness {
-    pub(super) fn new() -> io::Result<Self> {
-        let (sender, events) = channel();
-        // If another program takes the port first, the rule fails and is repeated.
-        let address = listen()?.local_addr()?;
+    pub(super) fn new(network: Network) -> Self {
+        let (sender, events) = unbounded_channel();
         let (peers, sockets, pending) = Default::default();
-        Ok(Self { address, peers, sockets, pending, sender, events })
+        Self { network: network.into(), peers, sockets, pending, sender, events }
     }
 
     /// Returns the address of a peer, which starts to listen when it is first named.
     pub(super) fn peer_address(&mut self, name: &str) -> io::Result<SocketAddr> {
-        if let Some((address, _)) = self.peers.get(name) {
+        if let Some(address) = self.peers.get(name) {
             return Ok(*address);
         }
-        let (dest, pending, events) = (name.to_owned(), self.pending.clone(), self.sender.clone());
-        let handler = move |method: Method, uri: Uri, body: Bytes| {
-            let (respond, response) = oneshot::channel();
-            let mut pending = pending.lock().unwrap_or_else(PoisonError::into_inner);
-            let (path, body) = (uri.to_string(), serde_json::from_slice::<Value>(&body).ok());
-            let (id, method) = (pending.len(), method.as_str());
-            pending.push(Some(respond));
-            let event =
-                json!({ "id": id, "dest": dest, "method": method, "path": path, "body": body });
-            events.send(event).ok();
-            async { to_response(response.await.ok()) }
-        };
-        let listener = listen()?;
-        let (address, limits) = (listener.local_addr()?, Limits { body_bytes: BODY_BYTES_MAX });
-        let running = squall_web::start(listener, Router::new().fallback(handler), limits)?;
-        self.peers.insert(name.to_owned(), (address, running));
+        let pending = Rc::clone(&self.pending);
+        let peer = Peer { name: name.to_owned(), pending, events: self.sender.clone() };
+        let service = service_fn(move |request| peer.clone().serve(request));
+        let (address, mut streams) = self.network.listen()?;
+        self.network.spawn(async move {
+            let mut builder = server::conn::http1::Builder::new();
+            builder.auto_date_header(false);
+            while let Some(stream) = streams.recv().await {
+                spawn_local(builder.serve_connection(TokioIo::new(stream), service.clone()));
+            }
+        });
+        self.peers.insert(name.to_owned(), address);
         Ok(address)
     }
 
     pub(super) fn respond(&self, id: usize, status: u16, body: Value) {
-        let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
-        // The service may have given up on the request.
-        pending.get_mut(id).and_then(Option::take).map(|respond| respond.send((status, body)));
+        if let Some(respond) = self.pending.borrow_mut().get_mut(id).and_then(Option::take) {
+            // The service may have given up on the request.
+            respond.send((status, body)).ok();
+        }
     }
 
     /// Sends a request to the service. A failed connection yields a response with status 0.
@@ -82,23 +78,28 @@ impl HttpHarness {
         id: u64,
         (method, path): (String, String),
         body: Option<Value>,
-        headers: Vec<(String, String)>,
+        headers: BTreeMap<String, String>,
     ) {
-        let (address, events) = (self.address, self.sender.clone());
-        thread::spawn(move || {
-            let mut client = Client::new(vec![format!("http://{address}")]).with_headers(headers);
-            let (status, body) = match client.send((&method, &path), body.as_ref(), REQUEST_TIMEOUT)
-            {
-                Ok(reply) => (reply.status, reply.body),
-                Err(error) => (0, error.to_string().into()),
-            };
+        let service = self.network.service.clone();
+        let request = headers
+            .into_iter()
+            .fold(Request::builder(), |request, (name, value)| request.header(name, value))
+            .method(method.as_str())
+            .uri(path)
+            .header(HOST, service.address.to_string())
+            .header(CONTENT_TYPE, JSON_TYPE)
+            .body(body.map(|body| body.to_string()).unwrap_or_default());
+        let events = self.sender.clone();
+        self.network.spawn(async move {
+            let result = async { exchange(&service, request?).await }.await;
+            let (status, body) = result.unwrap_or_else(|error| (0, error.to_string().into()));
             events.send(json!({ "response_to": id, "status": status, "body": body })).ok();
         });
     }
 
     /// Opens a WebSocket connection to the service, in place of an earlier one with this name.
-    pub(super) fn connect_websocket(&mut self, name: &str, path: &str) -> io::Result<()> {
-        let frames = websocket::connect(name, (self.address, path), self.sender.clone())?;
+    pub(super) fn connect_websocket(&mut self, name: &str, path: &str) -> Result<(), BoxError> {
+        let frames = websocket::connect(&self.network, name, path, self.sender.clone())?;
         self.sockets.insert(name.to_owned(), frames);
         Ok(())
     }
@@ -109,24 +110,46 @@ impl HttpHarness {
         frames.map(|frames| frames.send(message["body"].clone()));
     }
 
-    pub(super) fn receive(&self, timeout: Duration) -> Option<Value> {
-        self.events.recv_timeout(timeout).ok()
+    pub(super) fn receive(&mut self, timeout: Duration) -> Option<Value> {
+        self.network.wait(timeout, self.events.recv())?
     }
 }
 
-impl Drop for HttpHarness {
-    /// The peers stop only once they have responded to all requests.
-    fn drop(&mut self) {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner).fill_with(|| None);
+#[derive(Clone)]
+struct Peer {
+    name: String,
+    pending: PendingResponses,
+    events: UnboundedSender<Value>,
+}
+
+impl Peer {
+    /// Passes a request on to the rule, and waits for its response.
+    async fn serve(self, request: Request<Incoming>) -> Result<Response<String>, BoxError> {
+        let (head, body) = request.into_parts();
+        let body = serde_json::from_slice::<Value>(&read_body(body).await?).ok();
+        let (respond, response) = oneshot::channel();
+        self.events.send(json!({
+            "id": self.pending.borrow().len(), "dest": self.name, "method": head.method.as_str(),
+            "path": head.uri.to_string(), "body": body,
+        }))?;
+        self.pending.borrow_mut().push(Some(respond));
+        let (status, body) = response.await?;
+        let response = Response::builder().status(status).header(CONTENT_TYPE, JSON_TYPE);
+        Ok(response.body(body.to_string())?)
     }
 }
 
-pub(super) fn listen() -> io::Result<TcpListener> {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+/// Sends a request on a new connection, and returns the status and the body of its response.
+async fn exchange(service: &Endpoint, request: Request<String>) -> Result<(u16, Value), BoxError> {
+    let stream = TokioIo::new(service.connect().await?);
+    let (mut sender, connection) = client::conn::http1::handshake(stream).await?;
+    spawn_local(connection);
+    let (head, body) = sender.send_request(request).await?.into_parts();
+    let body = read_body(body).await?;
+    let text = |_| (!body.is_empty()).then(|| String::from_utf8_lossy(&body)).into();
+    Ok((head.status.as_u16(), serde_json::from_slice(&body).unwrap_or_else(text)))
 }
 
-fn to_response(response: Option<(u16, Value)>) -> Response {
-    let (status, body) = response.unwrap_or((503, Value::Null));
-    let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    (status, [("content-type", "application/json")], body.to_string()).into_response()
+async fn read_body(body: Incoming) -> Result<Bytes, BoxError> {
+    Ok(Limited::new(body, BODY_BYTES_MAX).collect().await?.to_bytes())
 }

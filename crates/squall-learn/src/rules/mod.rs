@@ -1,13 +1,17 @@
 //! Scripted peers. A lesson's `rules.lua` runs one node, plays its peers and clients, and checks
 //! each rule that the lesson teaches directly, as a unit test would.
 //!
-//! A node runs in virtual time if it can. In real time, a stalled machine can make a correct
+//! A program runs in virtual time if it can. In real time, a stalled machine can make a correct
 //! program fail, so a rule counts as broken only if it fails several times in a row, on a machine
 //! that is not busy.
 
 mod host;
 mod http;
+mod invariants;
+mod network;
+mod script;
 mod tcp;
+mod transcript;
 mod values;
 mod websocket;
 
@@ -16,17 +20,20 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
+use std::thread;
 
-use mlua::{Function, Lua, LuaOptions, StdLib, Table, Value};
+use mlua::{Function, Lua, Table, Value};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{COLUMNS, Painter, escape_for_display, write_paragraph};
+use squall_terminal::out::{Painter, escape_for_display};
 use squall_terminal::stop;
 use squall_workbench::{Job, WorkerPool};
 use squall_world::{ClockKind, Plan, StandaloneError};
 
 use self::host::ProgramHost;
-use crate::course::Lesson;
+pub use self::invariants::create_monitor;
+pub(crate) use self::invariants::invariants_flag;
+use self::transcript::Transcript;
+use crate::exceptions::{Exception, parse_first_exception};
 use crate::machine_load;
 
 /// The file with a lesson's rules.
@@ -41,8 +48,7 @@ const PRELUDE: [(&str, &str); 3] = [
 const REAL_TIME_ATTEMPTS: usize = 3;
 /// The number of rules that run at once. In real time they mostly wait.
 const THREADS: usize = 3;
-/// Maximum number of lines that are shown of a message, and of the program's log.
-const STEP_LINES_MAX: usize = 3;
+/// Maximum number of lines that are shown of the program's log.
 const LOG_LINES_MAX: usize = 6;
 
 /// The program under test.
@@ -50,8 +56,8 @@ const LOG_LINES_MAX: usize = 6;
 pub(crate) enum TestedProgram {
     /// A node, which is started as in this plan.
     Node(Arc<Plan>),
-    /// An HTTP service, with the absolute path of the script that starts its programs.
-    Service(PathBuf),
+    /// A service, with the absolute path of the script that starts its programs.
+    Service(PathBuf, ClockKind),
 }
 
 /// The rules of one star.
@@ -70,7 +76,10 @@ pub(crate) struct Rules<'a> {
 pub(crate) struct Violation {
     pub(crate) title: String,
     pub(crate) text: String,
-    steps: Vec<(Duration, String, String)>,
+    pub(crate) hint: Option<String>,
+    /// The first exception that the program logged.
+    pub(crate) exception: Option<Exception>,
+    transcript: Transcript,
     /// The end of the program's log, if the program itself failed or raised an exception.
     log: Vec<String>,
     /// Whether the program itself failed without an exception, as one does that runs out of time.
@@ -90,6 +99,8 @@ pub(crate) enum RulesOutcome {
     Held {
         count: usize,
         skipped: Vec<SkippedRule>,
+        /// Whether any rule ran in real time.
+        used_real_time: bool,
     },
     Broken(Violation),
     /// A rule failed in real time, but the machine is busy, as described.
@@ -106,23 +117,33 @@ enum AttemptOutcome {
 impl Rules<'_> {
     /// Checks the rules until the program breaks one.
     pub(crate) fn check(&self, subject: &TestedProgram) -> Result<RulesOutcome, Failure> {
-        let count = self.load(subject).map_err(invalid_script_error)?.2.len();
+        // A simulation pins its thread to one CPU, which the workers must not inherit.
+        let count = || self.load(subject).map(|it| it.2.len()).map_err(invalid_script_error);
+        let count = thread::scope(|scope| scope.spawn(count).join());
+        let count = count.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
         let (mut next, mut skipped) = (0, Vec::new());
+        let mut used_real_time = false;
         while next < count && !stop::is_requested() {
             for (index, subject, outcome) in self.attempt_until_failure(subject, next..count)? {
                 next = index + 1;
+                used_real_time |= !subject.uses_virtual_time();
                 match self.repeat_alone(&subject, index, outcome)? {
                     AttemptOutcome::Passed => {}
                     AttemptOutcome::Skipped(rule) => skipped.push(rule),
                     AttemptOutcome::Failed(violation) => {
                         let is_doubtful = !subject.uses_virtual_time() || violation.may_be_stall;
+                        let is_doubtful = is_doubtful
+                            && !violation
+                                .exception
+                                .as_ref()
+                                .is_some_and(Exception::is_programming_error);
                         let load = is_doubtful.then(machine_load::describe_if_busy).flatten();
                         return Ok(load.map_or(RulesOutcome::Broken(violation), RulesOutcome::Busy));
                     }
                 }
             }
         }
-        Ok(RulesOutcome::Held { count, skipped })
+        Ok(RulesOutcome::Held { count, skipped, used_real_time })
     }
 
     /// Attempts rules in parallel. Returns each one's index, the program with the clock that it
@@ -173,7 +194,7 @@ impl Rules<'_> {
             {
                 (Some(outcome), _) => return Ok(outcome),
                 (None, TestedProgram::Node(plan)) => Arc::make_mut(plan).clock = ClockKind::Wall,
-                (None, TestedProgram::Service(_)) => {}
+                (None, TestedProgram::Service(_, clock)) => *clock = ClockKind::Wall,
             }
         }
     }
@@ -183,16 +204,13 @@ impl Rules<'_> {
         &self,
         subject: &TestedProgram,
     ) -> mlua::Result<(Lua, Rc<RefCell<ProgramHost>>, Vec<Table>)> {
-        let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, LuaOptions::new())?;
+        let lua = script::new_interpreter(RULES_FILE)?;
         let host = Rc::new(RefCell::new(ProgramHost::new(subject.clone())?));
-        values::install_globals(&lua)?;
         host::install_globals(&lua, &host)?;
         lua.globals().set("from_scratch", self.is_strict)?;
-        lua.globals().set("include", lua.create_function(include_script)?)?;
-        for (name, code) in PRELUDE {
-            lua.load(code).set_name(format!("={name}")).exec()?;
+        for script in PRELUDE.into_iter().chain([(RULES_FILE, self.script)]) {
+            script::run(&lua, script)?;
         }
-        lua.load(self.script).set_name("=rules.lua").exec()?;
         let mut rules: Vec<Table> = lua.globals().get("rules")?;
         rules.retain(|rule| rule.get::<usize>("star").is_ok_and(|star| star == self.star));
         Ok((lua, host, rules))
@@ -205,12 +223,14 @@ impl Rules<'_> {
         index: usize,
     ) -> mlua::Result<Option<AttemptOutcome>> {
         let (lua, host, rules) = self.load(subject)?;
+        lua.globals().get::<Table>("rules")?.set("current", &rules[index])?;
         let protected: Function = lua.globals().get("pcall")?;
         let (is_ok, error): (bool, Value) =
             protected.call(rules[index].get::<Function>("body")?)?;
         let field = |name: &str| error.as_table().and_then(|it| it.get::<String>(name).ok());
         let (host, title) = (host.borrow(), rules[index].get("title")?);
         let text = match (&host.error, field("skipped"), field("failure")) {
+            _ if host.needs_real_time(is_ok) => return Ok(None),
             _ if is_ok => return Ok(Some(AttemptOutcome::Passed)),
             (Some(StandaloneError::Failed(why)), ..) => format!("The program failed: {why}."),
             (Some(_), ..) => return Ok(None),
@@ -227,21 +247,20 @@ impl Rules<'_> {
         };
         let log = host.read_log();
         let has_trace = ["Traceback", "Error", "panic"].iter().any(|marker| log.contains(marker));
+        let exception = parse_first_exception(&log);
         let lines = log.lines().rev().take(LOG_LINES_MAX).map(str::to_owned);
         let mut log: Vec<_> = lines.filter(|_| has_trace || host.error.is_some()).collect();
         log.reverse();
-        let (steps, may_be_stall) = (host.steps.iter().cloned().collect(), host.error.is_some());
-        let may_be_stall = may_be_stall && !has_trace;
-        Ok(Some(AttemptOutcome::Failed(Violation { title, text, steps, log, may_be_stall })))
+        Ok(Some(AttemptOutcome::Failed(Violation {
+            title,
+            text,
+            hint: rules[index].get("hint")?,
+            exception,
+            transcript: host.transcript.clone(),
+            log,
+            may_be_stall: host.error.is_some() && !has_trace && !subject.is_simulated_service(),
+        })))
     }
-}
-
-/// Runs the script of an earlier lesson.
-#[expect(clippy::needless_pass_by_value, reason = "Lua passes its arguments by value")]
-fn include_script(lua: &Lua, lesson: String) -> mlua::Result<()> {
-    let script = Lesson::find(&lesson).ok().and_then(|it| it.file(RULES_FILE));
-    let script = script.ok_or_else(|| mlua::Error::runtime(format!("{lesson} has no rules")))?;
-    lua.load(script).set_name(format!("={lesson}/{RULES_FILE}")).exec()
 }
 
 fn invalid_script_error(error: mlua::Error) -> Failure {
@@ -249,50 +268,17 @@ fn invalid_script_error(error: mlua::Error) -> Failure {
 }
 
 impl Violation {
-    /// Returns the failure, the rule, and the messages that led to it.
-    pub(crate) fn format_report(&self) -> String {
-        let (paint, mut text) = (Painter::stdout(), String::from("\n"));
-        write_paragraph(2, &escape_for_display(&self.text), &mut text);
-        text.push('\n');
-        write_paragraph(2, &format!("Rule: {}", self.title), &mut text);
-        text.push_str(&format!("\n  {}\n", paint.bold("squall played the peers and clients")));
-        let width = self
-            .steps
-            .iter()
-            .map(|(_, parties, _)| escape_for_display(parties).chars().count())
-            .max();
-        let (width, margin) = (width.unwrap_or(0), "     0.000  ".len() + 2);
-        for (time, parties, step) in &self.steps {
-            let step = escape_for_display(&abbreviate_message(step)).into_owned();
-            let lines = textwrap::wrap(&step, COLUMNS.saturating_sub(margin + width).max(30));
-            let mut start =
-                format!("{:8.3}  {:width$}", time.as_secs_f64(), escape_for_display(parties));
-            for (index, line) in lines.iter().enumerate().take(STEP_LINES_MAX) {
-                let more =
-                    if index + 1 == STEP_LINES_MAX && lines.len() > index + 1 { "…" } else { "" };
-                text.push_str(&format!("  {}  {line}{more}\n", paint.faint(&start)));
-                start = " ".repeat(start.chars().count());
-            }
-        }
+    /// Returns the messages that led to the failure, and the end of the program's log.
+    pub(crate) fn format_evidence(&self) -> String {
+        let paint = Painter::stdout();
+        let mut text = format!("\n  {}\n", paint.bold("squall played the peers and clients"));
+        text.push_str(&self.transcript.clone().format(paint));
         if !self.log.is_empty() {
             text.push_str(&format!("\n  {}\n", paint.bold("The end of the program's log")));
-            self.log
-                .iter()
-                .for_each(|line| text.push_str(&format!("    {}\n", escape_for_display(line))));
+            for line in &self.log {
+                text.push_str(&format!("    {}\n", escape_for_display(line)));
+            }
         }
         text + "\n"
     }
-}
-
-/// Shortens `{"term":2,"type":"vote"}` to `vote term=2`. Other text stays as it is.
-fn abbreviate_message(step: &str) -> String {
-    let (head, body) = step.split_at(step.find('{').unwrap_or(step.len()));
-    let Ok(serde_json::Value::Object(mut fields)) = serde_json::from_str(body) else {
-        return step.to_owned();
-    };
-    fields.retain(|name, _| !["msg_id", "in_reply_to"].contains(&name.as_str()));
-    let kind = fields.remove("type").map(|kind| kind.to_string());
-    let parts =
-        kind.into_iter().chain(fields.iter().map(|(name, value)| format!("{name}={value}")));
-    format!("{head}{}", parts.collect::<Vec<_>>().join(" ").replace('"', ""))
 }

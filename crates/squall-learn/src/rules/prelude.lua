@@ -1,49 +1,10 @@
 -- The functions that a rules.lua file uses. docs/write-lessons.md describes them.
--- `host` provides the process, and `rules` collects what the file defines.
+-- `host` provides the process.
 
-rules = {}
 local inbox, handlers, requests, last_id = {}, {}, {}, 0
 local name, options
 -- Scripted peers respond at once, so an endless exchange would keep virtual time from advancing.
 local BURST_MAX, burst = 10000, {}
-
-function rule(title, body, star)
-  rules[#rules + 1] = { title = title, body = body, star = star or 2 }
-end
-
-function fail(text, ...)
-  error({ failure = select("#", ...) > 0 and text:format(...) or text }, 0)
-end
-
-function check(condition, text, ...)
-  if not condition then
-    local values = { ... }
-    for index = 1, select("#", ...) do
-      if type(values[index]) ~= "string" then values[index] = show(values[index]) end
-    end
-    fail(text, unpack(values))
-  end
-  return condition
-end
-
-function skip(text)
-  error({ skipped = text }, 0)
-end
-
--- Whether `value` has every field of `pattern`. Lists must also have the same length.
-function matches(value, pattern)
-  if type(pattern) == "function" then return pattern(value) and true or false end
-  if type(pattern) ~= "table" or type(value) ~= "table" then return value == pattern end
-  if (#pattern > 0 or is_list(pattern)) and #pattern ~= #value then return false end
-  for key, part in pairs(pattern) do
-    if not matches(value[key], part) then return false end
-  end
-  return true
-end
-
-function equal(a, b)
-  return show(a) == show(b)
-end
 
 function note(text)
   host.record("", text)
@@ -54,6 +15,11 @@ local function record(message)
   if message.path then text = message.method .. " " .. message.path .. " " .. text end
   if message.status then text = message.status .. " " .. text end
   host.record(message.src .. " → " .. message.dest, text)
+end
+
+function highlight(message)
+  if message then record(message) end
+  host.highlight()
 end
 
 -- Runs `handler` for each message that matches, whenever the rule waits. Returns a function that

@@ -1,86 +1,84 @@
 //! Scripted TCP clients and peers, for services whose protocol is not HTTP.
 
-use std::io::{self, ErrorKind, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::io;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Duration;
 
 use mlua::{BString, UserData, UserDataMethods};
+use squall_machines::Stream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::http::listen;
+use super::network::Network;
 
 /// How long a write waits for a service that does not read.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// Every wait takes some time, so that a polling loop ends in virtual time too.
+const WAIT_MIN: Duration = Duration::from_millis(1);
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// One end of a connection. `prelude.lua` adds the buffering.
-pub(super) struct Socket(TcpStream);
+/// One end of a connection. `sockets.lua` adds the buffering.
+pub(super) struct Socket {
+    /// `None` once the rule has closed it.
+    stream: Option<Stream>,
+    network: Rc<Network>,
+}
 
 impl Socket {
-    pub(super) fn connect(address: SocketAddr) -> io::Result<Self> {
-        TcpStream::connect(address).and_then(Self::new)
-    }
-
-    fn new(stream: TcpStream) -> io::Result<Self> {
-        stream.set_nonblocking(false)?;
-        // Each write must be a packet of its own, so that a rule can split a frame.
-        stream.set_nodelay(true)?;
-        stream.set_write_timeout(Some(WRITE_TIMEOUT))?;
-        Ok(Self(stream))
+    pub(super) fn connect(network: &Rc<Network>) -> Option<Self> {
+        let stream = network.wait(WRITE_TIMEOUT, network.service.connect())?.ok()?;
+        Some(Self { stream: Some(stream), network: Rc::clone(network) })
     }
 
     /// Returns the bytes that arrive within the time, or `None` if the connection has ended.
-    fn read(&self, seconds: f64) -> Option<Vec<u8>> {
-        self.0.set_read_timeout(Some(to_duration(seconds).max(POLL_INTERVAL))).ok()?;
-        let mut bytes = vec![0; CHUNK_BYTES];
-        let count = match (&self.0).read(&mut bytes).map_err(|error| error.kind()) {
-            Err(ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted) => 0,
-            Ok(0) | Err(_) => return None,
-            Ok(count) => count,
-        };
-        bytes.truncate(count);
-        Some(bytes)
+    fn read(&mut self, seconds: f64) -> Option<BString> {
+        let mut bytes = Vec::with_capacity(CHUNK_BYTES);
+        match self.network.wait(to_duration(seconds), self.stream.as_mut()?.read_buf(&mut bytes)) {
+            Some(Ok(0) | Err(_)) => None,
+            _ => Some(bytes.into()),
+        }
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> Option<()> {
+        self.network.wait(WRITE_TIMEOUT, self.stream.as_mut()?.write_all(bytes))?.ok()
     }
 }
 
 impl UserData for Socket {
     fn add_methods<M: UserDataMethods<Self>>(methods: &mut M) {
-        methods.add_method("read", |_, it, seconds| Ok(it.read(seconds).map(BString::from)));
-        methods.add_method("write", |_, it, bytes: BString| Ok((&it.0).write_all(&bytes).is_ok()));
-        methods.add_method("close", |_, it, ()| Ok(it.0.shutdown(Shutdown::Both).is_ok()));
+        methods.add_method_mut("read", |_, it, seconds| Ok(it.read(seconds)));
+        methods.add_method_mut("write", |_, it, bytes: BString| Ok(it.write(&bytes).is_some()));
+        methods.add_method_mut("close", |_, it, ()| Ok(it.stream.take().is_some()));
     }
 }
 
 /// The port of a scripted peer.
-pub(super) struct Listener(TcpListener);
+pub(super) struct Listener {
+    address: SocketAddr,
+    streams: UnboundedReceiver<Stream>,
+    network: Rc<Network>,
+}
 
 impl Listener {
-    pub(super) fn new() -> io::Result<Self> {
-        let listener = listen()?;
-        listener.set_nonblocking(true)?;
-        Ok(Self(listener))
+    pub(super) fn new(network: &Rc<Network>) -> io::Result<Self> {
+        let (address, streams) = network.listen()?;
+        Ok(Self { address, streams, network: Rc::clone(network) })
     }
 
-    fn accept(&self, seconds: f64) -> Option<Socket> {
-        let begun = Instant::now();
-        loop {
-            match self.0.accept() {
-                Ok((stream, _)) => return Socket::new(stream).ok(),
-                Err(_) if begun.elapsed() >= to_duration(seconds) => return None,
-                Err(_) => thread::sleep(POLL_INTERVAL),
-            }
-        }
+    fn accept(&mut self, seconds: f64) -> Option<Socket> {
+        let stream = self.network.wait(to_duration(seconds), self.streams.recv())??;
+        Some(Socket { stream: Some(stream), network: Rc::clone(&self.network) })
     }
 }
 
 impl UserData for Listener {
     fn add_methods<M: UserDataMethods<Self>>(methods: &mut M) {
-        methods.add_method("address", |_, it, ()| Ok(it.0.local_addr()?.to_string()));
-        methods.add_method("accept", |_, it, seconds| Ok(it.accept(seconds)));
+        methods.add_method("address", |_, it, ()| Ok(it.address.to_string()));
+        methods.add_method_mut("accept", |_, it, seconds| Ok(it.accept(seconds)));
     }
 }
 
 fn to_duration(seconds: f64) -> Duration {
-    Duration::try_from_secs_f64(seconds).unwrap_or_default()
+    Duration::try_from_secs_f64(seconds).unwrap_or_default().max(WAIT_MIN)
 }

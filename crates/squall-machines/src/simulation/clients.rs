@@ -1,7 +1,7 @@
 //! The streams between squall's own tasks and a simulated machine.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
@@ -11,16 +11,20 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::spawn_local;
 use tokio::time::sleep;
 
-use super::Simulation;
 use super::commands::Purpose;
-use crate::LaunchSpec;
+use super::{Simulation, State};
 use crate::protocol::CHUNK_BYTES;
+use crate::{LaunchSpec, Stream};
 
 /// The size of a client's reads. Requests are small, and the buffer is cleared for each connection.
 const READ_BYTES: usize = 4 << 10;
 /// The source ports of clients lie above the machines' own ephemeral ones.
 const FIRST_PORT: u16 = 61_000;
 const PORTS: u64 = 4_000;
+const FIRST_LISTENING_PORT: u16 = 7_001;
+
+/// A connection to squall: the machine that has opened it, squall's end, and its segments.
+pub(super) type Incoming = (usize, u64, UnboundedReceiver<Segment>);
 
 /// squall's end of a stream. Dropping it closes the stream.
 struct End {
@@ -90,7 +94,46 @@ impl Drop for End {
     }
 }
 
+impl State {
+    /// Returns whether the segment opens a connection to a port of squall's, which then gets it.
+    pub(super) fn accept_connection(
+        &mut self,
+        machine: usize,
+        end: u64,
+        segment: &Segment,
+    ) -> bool {
+        let Segment::Connect { dest, .. } = segment else { return false };
+        let Some((_, listener)) = self.listeners.iter().find(|(address, _)| address == dest) else {
+            return false;
+        };
+        let (sender, segments) = unbounded_channel();
+        self.network.add_client(machine, end, sender);
+        listener.send((machine, end, segments)).is_ok()
+    }
+}
+
 impl Simulation {
+    /// Opens a port that the machines can connect to, and that no fault affects. Returns its
+    /// address, and the queue of its connections.
+    #[must_use]
+    pub fn listen(self: &Rc<Self>) -> (SocketAddr, UnboundedReceiver<Stream>) {
+        let mut state = self.state();
+        let port = state.listeners.last().map_or(FIRST_LISTENING_PORT, |(it, _)| it.port() + 1);
+        let address = SocketAddrV4::new(state.network.guest_address(), port);
+        let (listener, mut incoming) = unbounded_channel();
+        state.listeners.push((address, listener));
+        let (sender, streams) = unbounded_channel::<Stream>();
+        let simulation = Rc::downgrade(self);
+        spawn_local(async move {
+            while let Some((machine, own, segments)) = incoming.recv().await {
+                let end = End { simulation: simulation.clone(), machine, own, peer: own ^ 1 };
+                end.send(Segment::Accept);
+                sender.send(Box::new(end.into_stream(segments))).ok();
+            }
+        });
+        (address.into(), streams)
+    }
+
     /// Returns a new end, which sends to its own number plus `distance`.
     fn new_end(
         self: &Rc<Self>,

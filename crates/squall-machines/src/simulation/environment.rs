@@ -26,6 +26,8 @@ pub struct Environment {
     pub mounts: Vec<(PathBuf, PathBuf)>,
     /// Whether to keep track of the installed files that programs read, and of the nodes' activity.
     pub reports_files: bool,
+    /// Whether [`Simulation::activity`](super::Simulation::activity) works without `reports_files`.
+    pub records_activity: bool,
     /// The name of a node, and the file to which its system calls are logged.
     pub call_log: Option<(String, PathBuf)>,
     /// The snapshots that the run may start from, and to which it adds its own.

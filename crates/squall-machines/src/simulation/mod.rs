@@ -23,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
+use std::net::SocketAddrV4;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::rc::{Rc, Weak};
@@ -92,7 +93,7 @@ pub struct Simulation {
     /// Wakes the task that gives the turns.
     has_input: Rc<Notify>,
     /// It is removed after the machines have stopped.
-    _files: TempDir,
+    files: TempDir,
 }
 
 struct State {
@@ -104,7 +105,9 @@ struct State {
     snapshot_times: Option<Vec<u64>>,
     signals: Signals,
     sdk_output: Vec<SdkChunk>,
-    /// Only a run that reports its files, and is therefore saved, has one.
+    /// The ports on which squall itself listens, each with the queue of its new ends.
+    listeners: Vec<(SocketAddrV4, UnboundedSender<clients::Incoming>)>,
+    /// Only a run that is saved or has invariants has one.
     recorder: Option<Recorder>,
     turns: u64,
     /// The time of the current turns, in ms.
@@ -222,7 +225,9 @@ impl Simulation {
             snapshot_times: None,
             signals: Signals::default(),
             sdk_output: Vec::new(),
-            recorder: environment.reports_files.then(Recorder::default),
+            recorder: (environment.reports_files || environment.records_activity)
+                .then(Recorder::default),
+            listeners: Vec::new(),
             turns: 0,
             now: 0,
             last_end: 0,
@@ -238,7 +243,7 @@ impl Simulation {
             state,
             origin: Instant::now(),
             has_input: Rc::clone(&has_input),
-            _files: files,
+            files,
         });
         spawn_local(Self::give_turns(Rc::downgrade(&simulation), has_input));
         Ok(simulation)
@@ -306,7 +311,20 @@ impl Simulation {
     /// [`Environment::reports_files`].
     #[must_use]
     pub fn take_activity(&self) -> Option<Vec<Activity>> {
-        self.state.borrow_mut().recorder.take().map(|recorder| recorder.list)
+        let mut state = self.state.borrow_mut();
+        state.recorder.take().filter(|_| state.environment.reports_files).map(|it| it.list)
+    }
+
+    /// Returns the nodes' activity so far. Needs [`Environment::records_activity`].
+    #[must_use]
+    pub fn activity(&self) -> Vec<Activity> {
+        self.state.borrow().recorder.as_ref().map(|it| it.list.clone()).unwrap_or_default()
+    }
+
+    /// Returns the real directory with a node's data, in a simulation without snapshots.
+    #[must_use]
+    pub fn real_data_dir(&self, node: usize) -> PathBuf {
+        live::data_dir(self.files.path(), node)
     }
 
     /// Returns the signals since the previous call. Only a run with a reseed has any.
@@ -431,6 +449,9 @@ impl State {
         let machine = &mut self.machines[index];
         match frame {
             Frame::Segment { end, segment } => {
+                if self.accept_connection(index, end, &segment) {
+                    return;
+                }
                 // A client may send random bytes, such as a WebSocket key, which the reply repeats.
                 if let squall_kernel::Segment::Data { bytes } = &segment
                     && !self.network.is_client(end)

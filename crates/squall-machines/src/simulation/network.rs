@@ -112,6 +112,10 @@ impl Network {
         self.agenda.first_key_value().map_or(NEVER, |((time, _), _)| *time)
     }
 
+    pub(super) fn guest_address(&self) -> Ipv4Addr {
+        self.addresses[self.addresses.len() - 1]
+    }
+
     fn machine_at(&self, address: SocketAddrV4) -> Option<usize> {
         self.addresses.iter().position(|ip| ip == address.ip())
     }

@@ -154,7 +154,9 @@ impl Events {
                 break;
             }
             last = Moment { e: line.e, t: line.t / 1_000 };
-            if matches!(line.code.as_deref(), Some("always" | "SQ06")) && until_ns.is_none() {
+            if matches!(line.code.as_deref(), Some("always" | "rule" | "SQ06"))
+                && until_ns.is_none()
+            {
                 until_ns = Some(line.t);
                 reader.events.horizons.insert(line.a.to_string(), last);
                 reader.events.witness = Some(line.a.to_string());

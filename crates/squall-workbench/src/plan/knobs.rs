@@ -75,6 +75,7 @@ pub(crate) struct Knobs {
 
     boot: Option<Boot>,
     reseeds: Vec<Reseed>,
+    invariants: Option<String>,
     old_keys: bool,
     ignored_assertions: Vec<String>,
     warm_up_ms: Option<u32>,

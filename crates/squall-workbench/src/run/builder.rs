@@ -61,6 +61,11 @@ impl WorldBuilder {
         let mut world = World::new(shim::with_minimum_latency(plan), &members, bounds)?;
         world.describe_bodies(squall_replica::describe);
         world.stop_on_message_storm();
+        // The messages between servers do not pass through the World.
+        let monitor = squall_world::monitor::create(plan).map_err(RunError::Plan)?;
+        if let Some(monitor) = monitor.filter(|_| !plan.has_servers()) {
+            world.set_monitor(monitor);
+        }
         let actor = |at: usize| ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
         let nodes: Vec<ActorId> = (0..plan.nodes.len()).map(actor).collect();
         let node_setup = NodeSetup {

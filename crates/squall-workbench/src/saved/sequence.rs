@@ -71,7 +71,7 @@ pub fn explain_servers(
 /// Returns the history indexes of the first anomaly's operations.
 fn proof_of(checked: &CheckedRun) -> Vec<u64> {
     // A failed assertion is closer to the cause than anything that clients see.
-    let has_assertion = checked.findings.iter().any(|(finding, _)| finding.code == "always");
+    let has_assertion = checked.findings.iter().any(|(finding, _)| finding.is_assertion());
     let anomaly = checked.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
     let anomaly = anomaly.filter(|_| !has_assertion);
     let core = anomaly.and_then(|it| it.core.as_ref()).filter(|it| it.ops.len() <= CORE_OPS_MAX);

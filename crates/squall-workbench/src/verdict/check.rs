@@ -188,7 +188,7 @@ impl CheckedRun {
     pub fn explain_verdict(&self) -> Option<String> {
         let outcomes = || self.promises.iter().map(|(_, outcome)| outcome);
         let anomaly = outcomes().find_map(|outcome| outcome.anomalies.first());
-        let own = self.findings.iter().find(|(finding, _)| finding.code == "always");
+        let own = self.findings.iter().find(|(finding, _)| finding.is_assertion());
         let finding = || self.findings.first().map(|(finding, _)| finding.to_string());
         let assertion = || {
             let mut wrong = self.asserted.iter().filter(|it| it.verdict != Verdict::Held);
@@ -452,7 +452,10 @@ fn overall_verdict(
 ) -> RunVerdict {
     let verdict = promises.iter().map(|(_, outcome)| outcome.verdict).max();
     let has = |code: &str| findings.iter().any(|(finding, _)| finding.code == code);
-    if verdict == Some(Verdict::Broken) || has("always") || has(recovery::NOT_CONVERGED) {
+    if verdict == Some(Verdict::Broken)
+        || findings.iter().any(|(it, _)| it.is_assertion())
+        || has(recovery::NOT_CONVERGED)
+    {
         return RunVerdict::Broken;
     }
     // After a fault, a correct node may answer a duplicated or retransmitted request twice.
@@ -472,7 +475,7 @@ pub(crate) fn merge_findings(findings: Vec<(u64, Finding)>) -> Vec<(Finding, u64
     for (_, finding) in findings {
         let same = |other: &Finding| {
             (other.code, &other.node, &other.help) == (finding.code, &finding.node, &finding.help)
-                && (finding.code != "always" || other.raw == finding.raw)
+                && (!finding.is_assertion() || other.raw == finding.raw)
         };
         match groups.iter_mut().find(|(other, _)| same(other)) {
             Some((_, count)) => *count += 1,

@@ -308,6 +308,7 @@ const FINDING_CODES: &[&str] = &[
     OWN_TIME,
     squall_world::DATA_RACE,
     "always",
+    squall_world::monitor::BROKEN_RULE,
     "replicated",
 ];
 

@@ -462,6 +462,7 @@ impl fmt::Display for Finding {
         // Some descriptions already begin with the node's name.
         let rest = self.what.strip_prefix(&*self.node);
         match self.line_no {
+            None if self.code == crate::monitor::BROKEN_RULE => {}
             None if self.code == "always" => write!(f, "assertion on {}: ", self.node)?,
             None if rest.is_some_and(|rest| rest.starts_with([' ', ','])) => {
                 return write!(f, "{} {}", self.code, self.what);

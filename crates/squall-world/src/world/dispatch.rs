@@ -79,6 +79,7 @@ impl World {
             Some(actor) => self.add_to_inbox(actor, slot),
             None => self.queue.release(slot),
         }
+        self.check_invariants();
         self.begin_triggered_faults();
         if self.events > before {
             self.update_hash_chain();
@@ -165,6 +166,7 @@ impl World {
         let at = self.current_moment(self.journal.next_line_number(), Lineage::default());
         self.hosts[host].collect(at, &mut self.out);
         self.execute_outputs(UNSOLICITED);
+        self.check_invariants();
         self.begin_triggered_faults();
         // Unsolicited process output does not count as an event, but can still fill the queue.
         self.check_limits();

@@ -196,6 +196,7 @@ impl World {
     }
 
     pub(super) fn into_report(mut self) -> Report {
+        self.check_final_invariants();
         self.drop_in_flight_messages();
         self.compare_replicas();
         self.shut_down_hosts();

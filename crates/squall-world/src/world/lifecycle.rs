@@ -65,6 +65,9 @@ impl World {
         let actor = &mut self.actors[id.index()];
         (actor.state, actor.is_busy, actor.is_ready) = (State::Down, false, false);
         actor.is_reading = false;
+        if let Some(monitoring) = &mut self.monitoring {
+            monitoring.add_kill(actor);
+        }
         actor.paused_by.clear();
         let incarnation = u64::from(actor.incarnation);
         let key = draw_key(self.plan.seed, DOMAIN_POWER, u64::from(id.0), incarnation);

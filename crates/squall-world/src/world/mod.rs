@@ -13,6 +13,7 @@ mod event_loop;
 mod late;
 mod lifecycle;
 mod message_storm;
+mod monitoring;
 mod network;
 mod outputs;
 mod pause;
@@ -268,6 +269,7 @@ pub struct World {
     twins: Twins,
     /// The network between the nodes, if they are real servers.
     real_network: Option<Box<dyn RealNetwork>>,
+    monitoring: Option<monitoring::Monitoring>,
     faults: Vec<PlannedFault>,
     triggers: Triggers,
     /// For each edit of the plan, whether it has matched a message.
@@ -355,6 +357,7 @@ impl World {
             network: Network::new(plan.seed, latency),
             twins: Twins::from_plan(&plan),
             real_network: None,
+            monitoring: None,
             plan,
             actors,
             names,
@@ -464,7 +467,7 @@ impl World {
     /// only in virtual time.
     #[must_use]
     pub fn fork(&self) -> Option<Self> {
-        if self.plan.clock == ClockKind::Wall {
+        if self.plan.clock == ClockKind::Wall || self.monitoring.is_some() {
             return None;
         }
         let hosts = self.hosts.iter().map(|host| host.fork()).collect::<Option<Vec<_>>>()?;
@@ -482,6 +485,7 @@ impl World {
             network: self.network.clone(),
             twins: self.twins,
             real_network: None,
+            monitoring: None,
             faults: self.faults.clone(),
             triggers: self.triggers.clone(),
             edits_matched: self.edits_matched.clone(),

@@ -613,6 +613,9 @@ impl World {
             .then(|| Box::new(Envelope { src: identity, ..envelope.clone() }));
         let envelope = disguised.as_deref().unwrap_or(envelope);
         let from = &*self.actors[envelope.src.index()].name;
+        if let Some(monitoring) = &mut self.monitoring {
+            monitoring.add_delivery(from, receiver, route, &envelope.body);
+        }
         let input = HostInput::Message { to: dest, envelope, name: text, src: from };
         let watch = self.triggers.is_armed().then(|| {
             WriteWatch::start(&self.triggers, &self.plan, &receiver.name, &mut *self.hosts[host])

@@ -37,7 +37,10 @@ enum AddressError {
 impl World {
     /// Validates and posts a message that a process has printed.
     pub(super) fn handle_printed_message(&mut self, printed: PrintedMessage) {
-        if self.check_printed_assertion(&printed) || self.record_shown_state(&printed) {
+        if self.check_printed_assertion(&printed)
+            || self.record_shown_state(&printed)
+            || self.belongs_to_probe(&printed.src, &printed.dest)
+        {
             return;
         }
         let Some(&from) = self.names.get(printed.src.as_str()) else {
@@ -62,6 +65,9 @@ impl World {
             return self.report_undeliverable(&printed, what, &help);
         };
         let receiver = &self.actors[to.index()];
+        if let Some(monitoring) = &mut self.monitoring {
+            monitoring.add_send(&self.actors[printed.by.index()], receiver, &printed.body);
+        }
         if receiver.state == State::Gone {
             // A late reply to a client that has disconnected is not an error.
             self.network.counts.undeliverable += 1;

@@ -15,6 +15,7 @@ use squall_workbench::{RunVerdict, TWICE_EVERY};
 
 use super::SAVED_MAX;
 use super::tally::SweepTally;
+use crate::closing_line::closing_line;
 use crate::minimal_plan::MinimalPlanSummary;
 use crate::shards::Shard;
 use crate::test::command_line::CommandLine;
@@ -139,7 +140,7 @@ impl SweepReport<'_> {
         text.push_str(&format!("\n  saved in         {path}\n"));
         self.write_next_commands(is_cut, &mut text);
         text.push('\n');
-        text.push_str(verdict.closing_line());
+        text.push_str(closing_line(verdict));
         text
     }
 

@@ -1,6 +1,7 @@
 //! The violation that must be preserved while a plan is minimized.
 
 use squall_check::{Anomaly, Outcome, Verdict};
+use squall_world::monitor::BROKEN_RULE;
 use squall_world::{Expectation, Plan};
 
 use crate::verdict::check::{CheckedRun, NODE_ERRORS};
@@ -26,6 +27,10 @@ impl ViolationKind {
     pub(super) fn from_run(plan: &Plan, checked: &CheckedRun) -> Option<Self> {
         if checked.word != RunVerdict::Broken {
             return None;
+        }
+        // A lesson's invariant names the cause, so it must survive even if an anomaly does not.
+        if let Some((rule, _)) = checked.findings.iter().find(|(it, _)| it.code == BROKEN_RULE) {
+            return Some(Self::Finding(BROKEN_RULE, rule.raw.clone()));
         }
         let expected = plan.expect.as_ref().and_then(|expect| expect.promise.as_deref());
         let expected = expected.and_then(|promise| checked.outcome(promise));

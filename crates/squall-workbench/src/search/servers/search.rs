@@ -159,7 +159,8 @@ impl ServerHunt {
         let mut run = executor.run(hurried, branch_times_us)?;
         let is_doubtful = run.has_failed() || run.checked.word == RunVerdict::Unknown;
         // No amount of time excuses a crash or a failed assertion.
-        let is_definite = !run.checked.exits.is_empty() || run.has_finding("always");
+        let is_definite = !run.checked.exits.is_empty()
+            || run.checked.findings.iter().any(|(it, _)| it.is_assertion());
         if is_definite && run.plan.phases != plan.phases {
             let patient = executor.run(plan.clone(), &[])?;
             return Ok(SearchedRun::new(number, if patient.has_failed() { patient } else { run }));

@@ -1,38 +1,77 @@
-//! Finds uncaught exceptions in the servers' logs. A web framework turns them into status 500,
-//! which a checker must treat as an unknown outcome, so they would otherwise go unnoticed.
+//! Finds uncaught exceptions in logs, with their place in the learner's code. A web framework turns
+//! them into status 500, which is only an unknown outcome, so they would otherwise go unnoticed.
 
 use std::fs::{self, File};
 use std::io::Read;
-use std::path::Path;
+
+use squall_commands::test::DecidingRun;
 
 /// Maximum number of bytes searched in each log.
 const LOG_BYTES_MAX: u64 = 4 << 20;
+const PYTHON_HEADING: &str = "Traceback (most recent call last)";
 /// Parts of the paths of frames that are not the learner's.
-const LIBRARY_PATHS: &[&str] = &["/lib/python", "<frozen", "node_modules", "node:", "<anonymous>"];
+const LIBRARY_PATHS: &[&str] = &[
+    "/lib/python",
+    "<frozen",
+    "node_modules",
+    "node:",
+    "<anonymous>",
+    "/squall.",
+    "squall_shim",
+    "squall_reuse",
+    "fork_server",
+];
 /// Parts of the errors that a correct server logs when a client or a peer disappears.
 const EXPECTED_ERRORS: &[&str] = &["Connection", "Cancelled", "aborted", "ECONN", "EPIPE"];
 
-/// Describes the first exception in the logs in a directory, if there is one.
-pub(super) fn find_first_exception(directory: &Path) -> Option<String> {
+/// The starts of the errors that no load on the machine can explain.
+const PROGRAMMING_ERRORS: &[&str] = &[
+    "ImportError",
+    "IndentationError",
+    "ModuleNotFoundError",
+    "NameError",
+    "ReferenceError",
+    "SyntaxError",
+    "TabError",
+    "UnboundLocalError",
+];
+
+#[derive(Clone, Debug)]
+pub(crate) struct Exception {
+    pub(crate) error: String,
+    /// The file and line of the innermost frame in the learner's code.
+    pub(crate) place: String,
+}
+
+impl Exception {
+    pub(crate) fn is_programming_error(&self) -> bool {
+        PROGRAMMING_ERRORS.iter().any(|name| self.error.starts_with(name))
+    }
+}
+
+/// Returns the first exception in the logs of a saved run, and the name of its node.
+pub(crate) fn find_first_exception(run: &DecidingRun) -> Option<(String, Exception)> {
+    let directory = run.dir().join("node-logs");
     let mut logs: Vec<_> = fs::read_dir(directory).ok()?.flatten().map(|it| it.path()).collect();
     logs.sort();
     logs.iter().find_map(|path| {
         let mut bytes = Vec::new();
         File::open(path).ok()?.take(LOG_BYTES_MAX).read_to_end(&mut bytes).ok()?;
-        let (error, place) = parse_first_exception(&String::from_utf8_lossy(&bytes))?;
-        Some(format!("{} logged an exception at {place}: {error}", path.file_stem()?.display()))
+        let exception = parse_first_exception(&String::from_utf8_lossy(&bytes))?;
+        Some((path.file_stem()?.display().to_string(), exception))
     })
 }
 
-/// Returns the first exception's message, and its innermost frame in the learner's code.
-fn parse_first_exception(log: &str) -> Option<(String, String)> {
-    let lines: Vec<_> = log.lines().collect();
+pub(crate) fn parse_first_exception(log: &str) -> Option<Exception> {
+    // Python reports a syntax error in the main file without a heading.
+    let heading = log.starts_with("  File \"").then_some(PYTHON_HEADING);
+    let lines: Vec<_> = heading.into_iter().chain(log.lines()).collect();
     let is_own = |frame: &&&str| !LIBRARY_PATHS.iter().any(|part| frame.contains(part));
     let file_name = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
     let found = |(at, line): (usize, &&str)| {
         let rest = &lines[at + 1..];
         let trace = &rest[..rest.iter().take_while(|line| line.starts_with(' ')).count()];
-        if line.starts_with("Traceback (most recent call last)") {
+        if line.starts_with(PYTHON_HEADING) {
             let frames = trace.iter().filter(is_own).rev();
             let frame = { frames }.find_map(|it| it.trim().strip_prefix("File \""))?;
             let (path, number) = frame.split_once("\", line ")?;
@@ -46,11 +85,23 @@ fn parse_first_exception(log: &str) -> Option<(String, String)> {
     starts
         .filter_map(found)
         .find(|(error, _)| !EXPECTED_ERRORS.iter().any(|part| error.contains(part)))
+        .map(|(error, place)| Exception { error, place })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::parse_first_exception;
+    fn parse_first_exception(log: &str) -> Option<(String, String)> {
+        super::parse_first_exception(log).map(|it| (it.error, it.place))
+    }
+
+    #[test]
+    fn a_syntax_error_has_a_place_although_it_has_no_traceback() {
+        let log = "  File \"/app/node.py\", line 4\n    for it in all\n    ^\nSyntaxError: no\n";
+        assert_eq!(
+            parse_first_exception(log),
+            Some(("SyntaxError: no".into(), "node.py:4".into()))
+        );
+    }
 
     #[test]
     fn the_learners_innermost_frame_is_found_in_both_languages() {

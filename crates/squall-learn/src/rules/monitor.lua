@@ -1,0 +1,69 @@
+-- The functions that an invariants.lua file uses. docs/write-lessons.md describes them.
+
+local watchers = { send = {}, receive = {}, kill = {}, ["end"] = {} }
+local time_ns, send_probe, culprit = 0, nil, nil
+
+invariant = rule
+
+local function watch(kind, pattern, handler)
+  table.insert(watchers[kind], { rule = rules.current, pattern = pattern, handler = handler })
+end
+
+function on_send(pattern, handler) watch("send", pattern, handler) end
+
+function on_receive(pattern, handler) watch("receive", pattern, handler) end
+
+function on_kill(handler) watch("kill", nil, handler) end
+
+function on_end(handler) watch("end", nil, handler) end
+
+function now() return time_ns / 1e9 end
+
+function blame(node) culprit = node end
+
+function probe(node, body) return send_probe(node, body) end
+
+function is_node(name)
+  for _, node in ipairs(nodes) do
+    if node == name then return true end
+  end
+  return false
+end
+
+local function notify(watcher, subject)
+  if not watcher.pattern or matches(subject, watcher.pattern) then watcher.handler(subject) end
+end
+
+local function actor_of(kind, subject)
+  if kind == "send" then return subject.src end
+  if kind == "receive" then return subject.dest end
+  return subject or nodes[1]
+end
+
+-- Starts the invariants up to a star, and returns the function that checks an event.
+return function(star, is_author)
+  for _, each in ipairs(rules) do
+    rules.current = each
+    if each.star <= star then each.body() end
+  end
+  return function(kind, subject, time, probe_function)
+    time_ns, send_probe = time, probe_function
+    for _, watcher in ipairs(watchers[kind]) do
+      local current = watcher.rule
+      if not current.is_off then
+        rules.current, culprit = current, nil
+        local is_ok, problem = pcall(notify, watcher, subject)
+        -- An error in the script means that the program has messages of its own design.
+        current.is_off = not is_ok
+        local text = type(problem) == "table" and problem.failure
+        if is_author and not is_ok and type(problem) ~= "table" then
+          text = "The invariant itself failed: " .. tostring(problem)
+        end
+        if text then
+          local node = tostring(culprit or actor_of(kind, subject))
+          return { node = node, title = current.title, text = text, hint = current.hint or "" }
+        end
+      end
+    end
+  end
+end

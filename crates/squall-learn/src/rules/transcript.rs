@@ -1,0 +1,139 @@
+//! The steps that led to a broken rule.
+
+use std::time::Duration;
+
+use squall_terminal::out::{COLUMNS, Painter, escape_for_display, pluralize};
+
+/// The number of latest steps that are shown, besides the highlighted ones.
+const STEPS_MAX: usize = 12;
+/// The number of highlighted steps. Beyond it, the oldest becomes an ordinary one.
+const HIGHLIGHTS_MAX: usize = 6;
+/// The longest sequence of steps whose repetitions are counted instead of listed.
+const PERIOD_MAX: usize = 6;
+/// Maximum number of lines that are shown of a message.
+const STEP_LINES_MAX: usize = 3;
+
+#[derive(Clone, Debug, Default)]
+struct Step {
+    time: Duration,
+    parties: String,
+    text: String,
+    is_highlighted: bool,
+    /// How often it occurred again, as in a polling loop.
+    repetitions: u64,
+    /// The number of steps before it that have been discarded.
+    omitted: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Transcript {
+    steps: Vec<Step>,
+}
+
+impl Transcript {
+    pub(super) fn record(&mut self, time: Duration, parties: String, text: &str) {
+        self.steps.push(Step { time, parties, text: abbreviate_message(text), ..Step::default() });
+        self.fold_repetition();
+        // A repetition that is still incomplete must not displace anything.
+        self.trim(STEPS_MAX + PERIOD_MAX);
+    }
+
+    /// Keeps the latest step, however many follow.
+    pub(super) fn highlight(&mut self) {
+        if let Some(step) = self.steps.last_mut() {
+            step.is_highlighted = true;
+        }
+        let mut highlighted = self.steps.iter_mut().rev().filter(|it| it.is_highlighted);
+        if let Some(oldest) = highlighted.nth(HIGHLIGHTS_MAX) {
+            oldest.is_highlighted = false;
+        }
+    }
+
+    fn fold_repetition(&mut self) {
+        let count = self.steps.len();
+        for period in 1..=PERIOD_MAX.min(count / 2) {
+            let (first, second) = self.steps[count - 2 * period..].split_at_mut(period);
+            if first.iter().zip(&*second).all(|(a, b)| a.parties == b.parties && a.text == b.text) {
+                for (kept, repeated) in first.iter_mut().zip(second) {
+                    kept.repetitions += 1 + repeated.repetitions;
+                    kept.is_highlighted |= repeated.is_highlighted;
+                }
+                return self.steps.truncate(count - period);
+            }
+        }
+    }
+
+    fn trim(&mut self, latest: usize) {
+        while let Some(index) = self.steps.iter().position(|it| !it.is_highlighted)
+            && index + latest < self.steps.len()
+        {
+            let step = self.steps.remove(index);
+            self.steps[index].omitted += step.omitted + 1 + step.repetitions;
+        }
+    }
+
+    pub(super) fn format(mut self, paint: Painter) -> String {
+        self.trim(STEPS_MAX);
+        let widths = self.steps.iter().map(|it| escape_for_display(&it.parties).chars().count());
+        let width = widths.max().unwrap_or(0);
+        let room = COLUMNS.saturating_sub("     0.000    ".len() + width).max(30);
+        let mut text = String::new();
+        for step in &self.steps {
+            if step.omitted > 0 {
+                let note = format!("{:>8}  {} not shown", "…", pluralize(step.omitted, "step"));
+                text.push_str(&format!("  {}\n", paint.faint(&note)));
+            }
+            let mut content = escape_for_display(&step.text).into_owned();
+            if step.repetitions > 0 {
+                content.push_str(&format!("  ({} times)", step.repetitions + 1));
+            }
+            let parties = escape_for_display(&step.parties);
+            let mut start = format!("{:8.3}  {parties:width$}", step.time.as_secs_f64());
+            let mut mark = if step.is_highlighted { "*" } else { " " };
+            let lines = textwrap::wrap(&content, room);
+            for (index, line) in lines.iter().enumerate().take(STEP_LINES_MAX) {
+                let is_cut = index + 1 == STEP_LINES_MAX && lines.len() > STEP_LINES_MAX;
+                let more = if is_cut { "…" } else { "" };
+                text.push_str(&format!(" {mark}{}  {line}{more}\n", paint.faint(&start)));
+                start = " ".repeat(start.chars().count());
+                mark = " ";
+            }
+        }
+        if self.steps.iter().any(|it| it.is_highlighted) {
+            text.push_str(&format!("    {}\n", paint.faint("* marks a decisive step.")));
+        }
+        text
+    }
+}
+
+/// Shortens `{"term":2,"type":"vote"}` to `vote term=2`. Other text stays as it is.
+fn abbreviate_message(step: &str) -> String {
+    let (head, body) = step.split_at(step.find('{').unwrap_or(step.len()));
+    let Ok(serde_json::Value::Object(mut fields)) = serde_json::from_str(body) else {
+        return step.to_owned();
+    };
+    fields.retain(|name, _| !["msg_id", "in_reply_to"].contains(&name.as_str()));
+    let kind = fields.remove("type").map(|kind| kind.to_string());
+    let parts =
+        kind.into_iter().chain(fields.iter().map(|(name, value)| format!("{name}={value}")));
+    format!("{head}{}", parts.collect::<Vec<_>>().join(" ").replace('"', ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_polling_nor_later_steps_displace_the_decisive_message() {
+        let mut transcript = Transcript::default();
+        transcript.record(Duration::ZERO, String::new(), "decisive");
+        transcript.highlight();
+        let others = (0..50).map(|number| format!("step {number}"));
+        let polls = (0..80).map(|id| format!(r#"{{"type":"poll{}","msg_id":{id}}}"#, id % 2));
+        others.chain(polls).for_each(|it| transcript.record(Duration::ZERO, String::new(), &it));
+        let text = transcript.format(Painter::stdout());
+        for part in ["decisive\n", "40 steps not shown", "step 40\n", "poll1  (40 times)"] {
+            assert!(text.contains(part), "{text}");
+        }
+    }
+}
