@@ -90,6 +90,15 @@ fn list_values_can_be_varied() {
     assert_eq!(struck, [vec![], vec!["kill"], vec!["kill", "partition"]]);
 }
 
+#[test]
+fn a_backlog_does_not_raise_throughput_above_capacity() {
+    let line = "bench echo --service-time 10 --node-count 1 --concurrency 64 --time-limit 4 \
+                --seed 1 --vary rate=1000,5000 --json";
+    let lines = Shell::new().run(line).json_lines();
+    let rate = lines.iter().find_map(|line| line["figures"]["ok-rate"].as_f64()).unwrap();
+    assert!((99.0..=100.0).contains(&rate), "{rate}");
+}
+
 /// Queueing theory gives both figures: a node serves at most 1 / S requests per second, and at
 /// half of that load, most requests find it idle or wait for less than one other request.
 #[test]

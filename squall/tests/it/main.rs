@@ -14,6 +14,7 @@ mod benches;
 mod byzantine;
 mod checks;
 mod demos;
+mod diagnoses;
 mod documentation;
 mod explanations;
 mod first_steps;

@@ -7,6 +7,8 @@
 //! | one ran while no fault was active, and none got a response | broken |
 //! | there were none, all ran during faults, or all responses were errors | not exercised |
 //!
+//! [`check_handlers`] also rejects a function whose handler fails on every call.
+//!
 //! Result: `:by-f`, per function `:invoked-count`, `:invoked-without-fault-count`,
 //! `:answered-count`, `:ok-count`, `:definite-error-count`, `:indefinite-error-count` and
 //! `:verdict`.
@@ -14,7 +16,7 @@
 use squall_collections::SortedMap;
 use squall_history::{History, Kind, Name, Operation, Value};
 
-use crate::base::anomaly::{Anomalies, Anomaly, NO_ANSWER, OpRef};
+use crate::base::anomaly::{Anomalies, Anomaly, NO_ANSWER, NOT_ANSWERED, OpRef};
 use crate::base::faults::{FaultSpan, in_force};
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::models::statistics::EXEMPT_FUNCTIONS;
@@ -32,6 +34,13 @@ const DEFINITE_ERRORS: &[&str] = &[
     "precondition-failed",
     "txn-conflict",
 ];
+
+/// The errors that node libraries return when a handler raises an exception or reads a missing
+/// field.
+const HANDLER_ERRORS: &[&str] = &["crash", "malformed-request"];
+/// The number of those errors from which a handler counts as always failing. A correct node may
+/// return a few while it starts.
+const HANDLER_ERRORS_MIN: u64 = 5;
 
 /// The error of a call that timed out.
 pub(crate) const NET_TIMEOUT: &str = "net-timeout";
@@ -63,6 +72,16 @@ struct Counts {
     definite: u64,
     /// All other error responses.
     indefinite: u64,
+    /// Calls that did not overlap any fault, and got one of the [`HANDLER_ERRORS`].
+    handler_errors: u64,
+}
+
+impl Counts {
+    const fn has_failing_handler(&self) -> bool {
+        self.ok == 0
+            && self.handler_errors >= HANDLER_ERRORS_MIN
+            && self.handler_errors == self.invoked_without_fault
+    }
 }
 
 /// Counts the calls of each function. Functions that `options` lists are included even if they were
@@ -81,7 +100,10 @@ fn count_calls(history: &History, options: &Options) -> SortedMap<Name, Counts> 
         let begin = operation.invocation.time;
         let end = operation.completion.map_or(begin, |completion| completion.time);
         counts.invoked += 1;
-        counts.invoked_without_fault += u64::from(!in_force(&options.faults, begin, end));
+        if !in_force(&options.faults, begin, end) {
+            counts.invoked_without_fault += 1;
+            counts.handler_errors += u64::from(has_handler_error(operation));
+        }
         match classify_response(operation) {
             ResponseKind::None => continue,
             ResponseKind::Ok => counts.ok += 1,
@@ -91,6 +113,11 @@ fn count_calls(history: &History, options: &Options) -> SortedMap<Name, Counts> 
         counts.responded += 1;
     }
     by_f
+}
+
+fn has_handler_error(operation: &Operation<'_>) -> bool {
+    let name = operation.error().and_then(|error| error.as_list()?.first()?.as_text());
+    name.is_some_and(|name| HANDLER_ERRORS.contains(&name))
 }
 
 enum ResponseKind {
@@ -131,15 +158,34 @@ fn classify_response(operation: &Operation<'_>) -> ResponseKind {
 /// Checks every function that appears in `options` or in the history.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
+    check_functions(history, options, false)
+}
+
+/// Like [`check`], but a function is also broken if it never succeeded, and its handler failed on
+/// each of several calls that ran while no fault was active.
+#[must_use]
+pub fn check_handlers(history: &History, options: &Options) -> Outcome {
+    check_functions(history, options, true)
+}
+
+fn check_functions(history: &History, options: &Options, checks_handlers: bool) -> Outcome {
     let by_f = count_calls(history, options);
     let mut verdict = if by_f.is_empty() { Verdict::NotExercised } else { Verdict::Held };
     let mut anomalies = Anomalies::default();
     let mut idle = Vec::new();
     let mut rows = Vec::new();
     for (f, counts) in &by_f {
-        let of_f = decide_verdict(counts, options.refusals_count.contains(f));
+        let always_fails = checks_handlers && counts.has_failing_handler();
+        let of_f = if always_fails {
+            Verdict::Broken
+        } else {
+            decide_verdict(counts, options.refusals_count.contains(f))
+        };
         verdict = verdict.merge(of_f);
         match of_f {
+            Verdict::Broken if always_fails => {
+                anomalies.add(&NOT_ANSWERED, || failing_handler_anomaly(history, f));
+            }
             Verdict::Broken => {
                 anomalies.add(&NO_ANSWER, || no_response_anomaly(history, f, counts));
             }
@@ -178,6 +224,13 @@ fn counts_to_value(counts: &Counts, verdict: Verdict) -> Value {
         ("indefinite-error-count", Value::uint(counts.indefinite)),
         ("verdict", Value::str(verdict.as_str())),
     ])
+}
+
+fn failing_handler_anomaly(history: &History, f: &Name) -> Anomaly {
+    let operations = history.operations();
+    let first = operations.list.iter().find(|it| it.f() == f && has_handler_error(it));
+    let title = format!("the {f} handler failed on every request");
+    Anomaly::new(&NOT_ANSWERED, title, first.map(OpRef::from_operation).into_iter().collect())
 }
 
 fn no_response_anomaly(history: &History, f: &Name, counts: &Counts) -> Anomaly {

@@ -47,6 +47,9 @@ pub(super) struct HuntScope {
     /// The faults of real servers that are not tried, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) left_out: Vec<(String, String)>,
+    /// See [`HuntRequest::chosen_flags`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) chosen_flags: Vec<String>,
     /// The number of runs, unless the hunt has a time budget.
     pub(super) asked: Option<u64>,
     pub(super) shard: Option<Shard>,
@@ -75,6 +78,7 @@ impl HuntScope {
             lacks_restarts: false,
             ignored_files: Vec::new(),
             left_out: request.test.cluster.iter().flat_map(|it| it.left_out.clone()).collect(),
+            chosen_flags: request.chosen_flags.clone(),
             asked: request.budget.is_none().then(|| request.runs.end - request.runs.start),
             shard: request.shard,
         }
@@ -218,7 +222,7 @@ impl HuntOutcome {
             format!("{mark}  {workload}  {}  {seed}{shard}\n\n", escape_for_display(&subject));
         if let Some(finding) = &self.finding {
             write_finding(finding, &mut out);
-            write_caveats(finding, &mut out);
+            write_caveats(finding, &scope.chosen_flags, &mut out);
         }
         self.write_search_stats(took, &mut out);
         self.write_warnings(&mut out);
@@ -474,9 +478,12 @@ fn write_variations(plan: &Plan, is_minimal: bool, out: &mut String) {
 }
 
 /// Appends the ways in which a finding goes beyond Maelstrom, and the flags that leave them out.
-fn write_caveats(finding: &SavedFinding, out: &mut String) {
+/// Omits those that the user has asked for.
+fn write_caveats(finding: &SavedFinding, chosen_flags: &[String], out: &mut String) {
+    let mut caveats = finding.caveats();
+    caveats.retain(|caveat| !chosen_flags.iter().any(|flag| caveat.flag.starts_with(flag)));
     let (texts, flags): (Vec<_>, Vec<_>) =
-        finding.caveats().into_iter().map(|caveat| (caveat.text, caveat.flag)).unzip();
+        caveats.into_iter().map(|caveat| (caveat.text, caveat.flag)).unzip();
     if !texts.is_empty() {
         write_row("stricter", &format!("{} To exclude it, add:", texts.join(" ")), out);
         write_command_row("", &flags.join(" "), out);

@@ -28,6 +28,8 @@ pub(super) struct HuntRequest {
     /// The settings that a hunt shares with `squall test`.
     pub(super) test: TestRequest,
     fixed: FixedSettings,
+    /// The flags that a caveat could suggest, but whose values the user has chosen.
+    pub(super) chosen_flags: Vec<String>,
     pub(super) seed: u64,
     /// The run numbers of the whole hunt, and those of this shard.
     pub(super) all_runs: Range<u64>,
@@ -84,6 +86,7 @@ impl HuntRequest {
             test.seeds.is_none().then(|| budget.map_or(default_budget, Duration::from_millis));
         Ok(Self {
             fixed: fixed_settings(args, &test),
+            chosen_flags: chosen_flags(args),
             shows_progress: true,
             shrink_time: budget.map(|budget| SHRINK_TIME_MIN.max(budget / 4)),
             seed: test.seed.unwrap_or_else(|| if test.seeds.is_some() { 0 } else { random_seed() }),
@@ -185,4 +188,20 @@ fn fixed_settings(args: &HuntArgs, test: &TestRequest) -> FixedSettings {
     fixed.concurrency = given("concurrency");
     fixed.nodes |= fixed.concurrency;
     fixed
+}
+
+fn chosen_flags(args: &HuntArgs) -> Vec<String> {
+    /// The ID of an argument, and the flag that would override it.
+    const OVERRIDES: &[(&str, &str)] = &[
+        ("consistency_models", "--consistency-models"),
+        ("latency_dist", "--latency-dist"),
+        ("nemesis", "--nemesis"),
+        ("nil_read", "--nil-read"),
+        ("node", "--node-count"),
+        ("node_count", "--node-count"),
+        ("nodes", "--node-count"),
+        ("nodes_file", "--node-count"),
+    ];
+    let given = OVERRIDES.iter().filter(|(id, _)| args.given.contains(id));
+    given.map(|(_, flag)| (*flag).to_owned()).collect()
 }

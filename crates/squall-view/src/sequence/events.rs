@@ -332,7 +332,10 @@ impl Reader {
         let (process, index) = (line.process.unwrap_or(0), line.index.unwrap_or(0));
         let value = line.value.map(RawValue::get).filter(|it| *it != "null").unwrap_or("");
         let error = line.error.map_or("", |it| it.get().split('"').nth(1).unwrap_or(""));
-        let words = [text(line.f.as_ref()), &value.replace('"', ""), error].join(" ");
+        let function = text(line.f.as_ref());
+        // A client's `crash` operation ends with an error of the same name.
+        let error = if error == function { "" } else { error };
+        let words = [function, &value.replace('"', ""), error].join(" ");
         let words = words.split_whitespace().collect::<Vec<_>>().join(" ");
         let (events, stage) = (&mut self.events, text(line.what_is_done.as_ref()));
         let is_proof = self.proof.contains(&index);

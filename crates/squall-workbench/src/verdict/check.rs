@@ -383,9 +383,10 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
         });
         requests::explain_not_exercised(&refused, &mut outcome);
         requests::remove_unseen_anomalies(&requests, &mut outcome);
+        let check_responses = response_checker(plan, outcome.verdict);
         guarantees.push((workload.promise, outcome));
         let options = response_check_options(&knobs, workload, &requests, faults.clone());
-        let mut outcome = answers::check(&requests, &options);
+        let mut outcome = check_responses(&requests, &options);
         requests::explain_refusals(&refused, &mut outcome);
         // A run with manual requests need not cover every request type.
         let is_by_hand = knobs.asks.is_some();
@@ -405,12 +406,8 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
             findings.extend(unanswered);
         }
         if !is_by_hand && !knobs.hunt && !run.has_message_storm() {
-            guarantees.extend(liveness::check_liveness(
-                (plan, workload),
-                history,
-                &faults,
-                &run.outages,
-            ));
+            let live = liveness::check_liveness((plan, workload), history, &faults, &run.outages);
+            guarantees.extend(live);
         }
         if knobs.progress && history.is_complete() {
             guarantees.push((PROGRESS_GUARANTEE, check_progress(plan, history)));
@@ -483,6 +480,16 @@ pub(crate) fn merge_findings(findings: Vec<(u64, Finding)>) -> Vec<(Finding, u64
         }
     }
     groups
+}
+
+/// Returns the checker for [`RESPONSE_GUARANTEE`], given the verdict of the workload's checker.
+fn response_checker(plan: &Plan, verdict: Verdict) -> fn(&History, &answers::Options) -> Outcome {
+    // The errors of real servers do not show that a handler failed, and one violation is enough.
+    if plan.has_servers() || verdict == Verdict::Broken {
+        answers::check
+    } else {
+        answers::check_handlers
+    }
 }
 
 fn response_check_options(

@@ -76,7 +76,6 @@ fn function_that_always_fails_is_reported_as_not_exercised() {
     for (function, code, text, told) in [
         ("cas", 10, "later", "every cas was refused: later (error 10, not supported)"),
         ("write", 11, "", "every write was refused: error 11, temporarily unavailable"),
-        ("read", 13, "KeyError: 'k'", "every read was refused: KeyError: 'k' (error 13, crash)"),
         ("cas", 4_711, "no", "every cas was refused: no"),
     ] {
         let lied = run_store_with_failing_function(function, code, text);
@@ -85,6 +84,16 @@ fn function_that_always_fails_is_reported_as_not_exercised() {
         let (why, how) = lied.reason("every request type is answered");
         assert_eq!((&*why, how), (told, format!("fix {function} first")));
     }
+}
+
+#[test]
+fn handler_that_always_crashes_is_a_violation() {
+    let lied = run_store_with_failing_function("read", 13, "KeyError: 'k'");
+    assert_eq!(lied.checked.word, RunVerdict::Broken);
+    assert_eq!(
+        lied.finding_messages(),
+        ["every read was refused: KeyError: 'k' (error 13, crash)"]
+    );
 }
 
 #[test]

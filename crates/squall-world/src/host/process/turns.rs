@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Pid;
 use serde::Deserialize;
+use squall_history::format_thousands;
 
 use super::affinity;
 use super::child::{Process, ReadBuffers};
@@ -33,6 +34,8 @@ pub(super) const TURN_MESSAGE: &str = "turn";
 const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum timeout for a process that has had its share of CPU time, or whose share is unknown.
 const EXTENDED_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum number of messages in one turn. A process that sends more is killed, and the run ends.
+const TURN_MESSAGES_MAX: u64 = 200_000;
 /// The interval between checks on a silent process.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a process that has closed its stdout may take to exit.
@@ -118,6 +121,8 @@ impl TurnProtocol {
             return false;
         }
         let begun = poller::now();
+        let first_output = out.len();
+        let mut messages = 0;
         loop {
             let buffers = &mut ReadBuffers {
                 now: begun,
@@ -125,6 +130,14 @@ impl TurnProtocol {
                 outputs: &mut self.outputs,
             };
             let is_open = process.wait_for_output(POLL_INTERVAL, buffers);
+            messages +=
+                self.outputs.iter().filter(|it| matches!(it, Output::Spoken(_))).count() as u64;
+            if messages > TURN_MESSAGES_MAX {
+                // The amount that was read depends on timing, so none of it may enter the run.
+                out.truncate(first_output);
+                self.handle_flood(process, node_info, out);
+                return false;
+            }
             if self.forward_outputs(node_info, out) {
                 self.detect_sleep(process, node_info, begun, out);
                 return true;
@@ -233,6 +246,21 @@ impl TurnProtocol {
             std::thread::sleep(pause);
         }
         process.collect_outputs(out);
+    }
+
+    /// Kills a process that has exceeded [`TURN_MESSAGES_MAX`], and ends the run.
+    fn handle_flood(&mut self, process: &Process, node_info: &NodeInfo, out: &mut Vec<Output>) {
+        self.has_failed = true;
+        self.outputs.clear();
+        process.kill_group();
+        let what = format!(
+            "message storm: the node sent more than {} messages without waiting for input",
+            format_thousands(TURN_MESSAGES_MAX)
+        );
+        let help = "look for a loop that sends without end; retry on a timer instead";
+        out.push(node_info.finding("SQ13", String::new(), what, help));
+        let status = "killed for sending too many messages".to_owned();
+        out.extend([Output::Exit { actor: node_info.actor, status }, Output::Done]);
     }
 
     fn handle_turn_timeout(
