@@ -1,58 +1,18 @@
-local function begin()
-  start { nodes = { "n0" }, empty = true }
-end
+local queue = include "11"
+local begin, enqueue, dequeue, take = queue.begin, queue.enqueue, queue.dequeue, queue.take
+local report, accept = queue.report, queue.accept
+local expect_no_job, expect_dead = queue.expect_no_job, queue.expect_dead
 
-local function enqueue(job, options)
-  local body = { type = "enqueue", job = job, key = options and options.key or "k" .. job }
-  for field, usual in pairs { priority = 0, delay_ms = 0, attempts = 3, limit = 10 } do
-    body[field] = options and options[field] or usual
-  end
-  return check(call("c1", body).id, "The queue refused job %s.", show(job))
-end
-
--- Asks for work for up to `seconds`. Returns the lease, or nil.
-local function dequeue(lease_seconds, seconds)
-  local deadline = now() + (seconds or 0)
-  sleep(0.01) -- a job need not be ready in the instant in which it is enqueued
-  while true do
-    local response = call("c2", { type = "dequeue", lease_ms = lease_seconds * 1000 })
-    if response.type == "dequeue_ok" then return response end
-    if now() >= deadline then return nil end
-    sleep(math.min(math.max((deadline - now()) / 4, 0.01), 0.5))
-  end
-end
-
-local function take(job, lease_seconds, seconds)
-  local lease = check(dequeue(lease_seconds, seconds), "Job %s is not available.", show(job))
-  check(equal(lease.job, job), "The queue delivered job %s instead of job %s.",
-    show(lease.job), show(job))
-  return lease
-end
-
-local function expect_no_job(seconds, why)
-  local lease = dequeue(1, seconds)
-  check(not lease, "Job %s was delivered although %s.", lease and lease.job, why)
-end
-
-local function report(kind, lease)
-  return call("c3", { type = kind, id = lease.id, token = lease.token }).type == kind .. "_ok"
-end
-
-local function accept(kind, lease)
-  check(report(kind, lease), "The queue rejected %s with the current token.", kind)
-end
-
-local function expect_dead(jobs)
-  local dead = call("c1", { type = "dead_letters" }).jobs
-  if dead == null then dead = list {} end
-  table.sort(dead)
-  check(equal(dead, list(jobs)), "The dead letters are %s instead of %s.", dead, list(jobs))
-end
+-- A queue may also back off after an expired lease, for up to two seconds.
+queue.grace = queue.grace + 2
+queue.backoffs = { 0.25, 0.5 }
 
 -- An upper bound on any backoff, and on the time by which a restart extends a lease.
 local PATIENCE = 20
 
 rule("A job gets exactly as many attempts as its enqueue allows.", function()
+  hint [[Does the limit come from the job's attempts field? Does each fail and each expired lease
+    count exactly once?]]
   begin()
   for _, attempts in ipairs { 1, 2, 4 } do
     enqueue(attempts, { attempts = attempts })
@@ -66,6 +26,8 @@ rule("A job gets exactly as many attempts as its enqueue allows.", function()
 end)
 
 rule("A job is not a dead letter while its last attempt is in progress.", function()
+  hint [[The last attempt can still succeed. Does a job become dead only when that attempt fails,
+    rather than when it begins or the queue restarts?]]
   begin()
   enqueue(1, { attempts = 1 })
   local lease = take(1, 3)
@@ -81,6 +43,7 @@ end)
 local function expect_backoff(job, lease, least, which)
   local failed_at = now()
   accept("fail", lease)
+  highlight()
   lease = check(dequeue(3, least - 0.05) or dequeue(3, 2.2 - least),
     "Job %s was not available 2 seconds after its %s fail.", job, which)
   check(now() - failed_at > least - 0.02,
@@ -89,6 +52,8 @@ local function expect_backoff(job, lease, least, which)
 end
 
 rule("After each reported failure, a job waits longer for its next attempt.", function()
+  hint [[Is the wait counted from the fail, and does it grow with this job's own failures? It must
+    stay under two seconds, whatever the attempt limit or delay.]]
   begin()
   local cases = {
     { attempts = 3, work_seconds = 0 },
@@ -107,14 +72,22 @@ rule("After each reported failure, a job waits longer for its next attempt.", fu
 end)
 
 rule("A restart does not reset a job's backoff.", function()
+  hint [[Are the end of the wait and the number of failures on disk before you reply to fail? Does
+    your clock resume after a restart?]]
   begin()
   enqueue(1, { attempts = 5 })
-  accept("fail", take(1, 3))
+  local lease = take(1, 3)
+  local failed_at = now()
+  accept("fail", lease)
   restart()
-  expect_backoff(1, take(1, 3, PATIENCE), 0.5, "second")
+  lease = take(1, 3, PATIENCE)
+  check(now() - failed_at > 0.23, "Job 1 was delivered less than 0.25 seconds after its fail.")
+  expect_backoff(1, lease, 0.5, "second")
 end)
 
 rule("A job that waits for its next attempt does not hold up others.", function()
+  hint [[Does the backoff apply only to the job that failed? A dequeue should skip that job and look
+    at the others.]]
   begin()
   enqueue(1)
   enqueue(2)
@@ -123,6 +96,8 @@ rule("A job that waits for its next attempt does not hold up others.", function(
 end)
 
 rule("Jobs survive restarts, with their ids, keys, priorities and order.", function()
+  hint [[Is each new or completed job on disk before the reply, with its key and priority? Do your
+    id counter and your clock resume after a restart?]]
   begin()
   sleep(3)
   local ids, seen = {}, {}
@@ -139,6 +114,8 @@ rule("Jobs survive restarts, with their ids, keys, priorities and order.", funct
 end)
 
 rule("A delay survives a restart.", function()
+  hint [[Is the time at which a job becomes ready on disk? Does it still mean the same after a
+    restart, when node.now() is 0 again?]]
   begin()
   for job, seconds in ipairs(is_virtual and { 5, 90 } or { 5 }) do
     enqueue(job, { delay_ms = seconds * 1000 })
@@ -149,6 +126,8 @@ rule("A delay survives a restart.", function()
 end)
 
 rule("A lease and its heartbeats survive restarts.", function()
+  hint [[Do both dequeue and heartbeat store the lease's token, duration and deadline? Does your
+    clock resume after each restart?]]
   begin()
   enqueue(1)
   local lease = take(1, 4)
@@ -161,6 +140,8 @@ rule("A lease and its heartbeats survive restarts.", function()
 end)
 
 rule("Attempts, tokens and dead letters survive restarts.", function()
+  hint [[Is every delivery and every failure on disk before the reply? Does recovery restore the
+    attempts, the dead letters and the token counter exactly?]]
   for attempts = 3, 4 do
     begin()
     enqueue(1, { attempts = attempts })
@@ -181,6 +162,8 @@ rule("Attempts, tokens and dead letters survive restarts.", function()
 end)
 
 rule("A lease that has used up the last attempt stays expired after a restart.", function()
+  hint [[An expired lease changes a job, although no worker reports anything. Do you write that
+    change to disk too?]]
   begin()
   enqueue(1, { attempts = 1 })
   local lease = take(1, 1)
@@ -190,19 +173,9 @@ rule("A lease that has used up the last attempt stays expired after a restart.",
   check(not report("complete", lease), "The queue accepted complete for a dead letter.")
 end)
 
-rule("A job may be any value.", function()
-  begin()
-  for index, job in ipairs(edge_values()) do
-    enqueue(job, { key = "value " .. index, attempts = 1 })
-    local lease = take(job, 1)
-    accept("fail", lease)
-    local dead = call("c1", { type = "dead_letters" }).jobs
-    check(dead ~= null and #dead == index, "After job %s failed, the dead letters are %s.",
-      show(job), dead)
-  end
-end)
-
 rule("A restart keeps any job, the order of equal priorities, and the key of a retry.", function()
+  hint [[Can your records hold any job and any key, including empty ones and line breaks? Does
+    recovery order the ids as numbers, so that 9 precedes 10?]]
   begin()
   local jobs, keys, ids = edge_values(), edge_texts(), {}
   for index, job in ipairs(jobs) do
@@ -215,4 +188,10 @@ rule("A restart keeps any job, the order of equal priorities, and the key of a r
       "After a restart, a retried enqueue with the key %s created a second job.", show(keys[index]))
   end
   for _, job in ipairs(jobs) do accept("complete", take(job, 1)) end
+end)
+
+rule("Every acknowledged change survives repeated restarts, in any mix of requests.", function()
+  hint "Can your queue recover from its own records, however often it restarts?"
+  queue.recovery_hint = "Does every restart restore all changes, and your clock?"
+  queue.check_random_requests(45)
 end)

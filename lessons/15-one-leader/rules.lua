@@ -2,10 +2,10 @@
 -- any fields.
 
 local COPY = { body = { type = "copy" } }
+local OUTAGE_SECONDS = is_virtual and 200 or 10
 
-local function is_acknowledged(response, seconds)
-  response = receive(response, seconds)
-  return response and response.body.type ~= "error"
+local function is_success(kind)
+  return kind ~= "error"
 end
 
 local function acknowledge(copy)
@@ -19,27 +19,46 @@ local function read()
   return call("c1", { type = "read", key = 0 }).value or null
 end
 
-rule("The leader does not acknowledge a change that no follower has.", function()
-  start { empty = true }
-  for key, kind in ipairs { "write", "delete" } do
-    local response = request("c1", { type = kind, key = key, value = key == 1 and 5 or nil })
-    check(not is_acknowledged(response, 15), "A %s succeeded, but no follower responded.", kind)
+-- Each change is sent twice, because the second changes nothing in the leader's table.
+local function expect_no_acknowledgement(why)
+  for index, kind in ipairs { "write", "write", "delete", "delete" } do
+    request("c1", { type = kind, key = 1, value = kind == "write" and 5 or nil })
+    highlight()
+    local seconds = index == 1 and OUTAGE_SECONDS or OUTAGE_SECONDS / 20
+    local response = receive({ dest = "c1", body = { type = is_success } }, seconds)
+    check(not response, "A change succeeded although %s.", why)
   end
+end
+
+rule("The leader does not acknowledge a change that no follower has.", function()
+  hint [[Only a follower's response shows that it has a change: a timer, a timeout error or the
+    leader's own table does not. What makes your leader reply?]]
+  start { empty = true }
+  expect_no_acknowledgement("no follower responded")
+end)
+
+rule("A follower does not acknowledge a change without the leader.", function()
+  hint [[Does a follower wait for the leader's response, and pass it on unchanged? A timeout is
+    neither a success nor a reason to take over.]]
+  start { empty = true, name = "n2" }
+  expect_no_acknowledgement("the leader never responded")
 end)
 
 for silent, other in pairs { n2 = "n3", n3 = "n2" } do
   rule("The leader waits for every follower, including " .. silent .. ".", function()
+    hint [[Do you wait for each follower by name, for writes and deletes alike? A repeated response
+      does not count twice, and a silent follower still serves reads.]]
     start { empty = true }
     on({ dest = other, body = COPY.body }, function(copy)
       acknowledge(copy)
       acknowledge(copy)
     end)
-    local response = request("c1", { type = "write", key = 1, value = 5 })
+    request("c1", { type = "write", key = 1, value = 4 })
     if not receive({ dest = silent, body = COPY.body }, 1) then
       skip("The leader sent no copy to " .. silent .. ".")
     end
-    check(not is_acknowledged(response, 15),
-      "The write succeeded although %s never responded. %s responded twice.", silent, other)
+    highlight()
+    expect_no_acknowledgement(("%s never responded. %s responded twice"):format(silent, other))
   end)
 end
 
@@ -78,15 +97,23 @@ local function check_late_copy(age, value, kind)
   for index = 2, #copies do deliver(copies[index]) end
   local found = read()
   check(found == value, "The follower has all copies, but returns %s instead of %s.", found, value)
+  sleep(is_virtual and 600 or 0)
   for _, copy in ipairs(copies) do
     local acknowledges_again = deliver(copy)
-    check(read() == value, "A late copy of an earlier write undid the %s.", kind)
-    check(acknowledges_again or not acknowledges, "The follower did not acknowledge a late copy.")
+    found = call("c1", { type = "read", key = 0 })
+    check(found.type == "error" and found.code ~= 20 or (found.value or null) == value,
+      "A late copy of an earlier write undid the %s.", kind)
+    if acknowledges and not acknowledges_again then
+      hint "The first acknowledgement may have been lost. Do you respond to a copy that you ignore?"
+      fail("The follower did not acknowledge a late copy.")
+    end
   end
 end
 
 for kind, value in pairs { write = 0, delete = null } do
   rule("A follower acknowledges a late copy, but does not let it undo a " .. kind .. ".", function()
+    hint [[Does a follower compare sequence numbers, and keep a key's number for good, even after a
+      delete? The value 0 is not a delete.]]
     for _, age in ipairs(retry_ages(is_virtual and 11 or 0)) do
       check_late_copy(age, value, kind)
     end

@@ -1,6 +1,7 @@
 -- The scripted replicas return copies that the node itself created, so a version may have any form.
 
 local SELF = { dest = "n1" }
+local OUTAGE_SECONDS = is_virtual and 200 or 10
 
 local function begin()
   start()
@@ -55,22 +56,45 @@ local function read(key, copy)
   return perform(copy, { type = "read", key = key })[1].value or null
 end
 
-rule("An isolated node completes neither reads nor writes.", function()
-  begin()
-  for _, body in ipairs { { type = "read", key = 1 }, { type = "write", key = 1, value = 5 } } do
-    local response = receive(request("c1", body), 10)
-    check(not response or response.body.type == "error",
-      "A %s succeeded although no other node responded.", body.type)
+local function expect_no_success()
+  local function is_success(body) return body.type ~= "error" or body.code == 20 end
+  local success = { dest = "c1", body = is_success }
+  -- The second round follows an outage that is long enough for a node to give up on its peers.
+  for _, seconds in ipairs { OUTAGE_SECONDS, OUTAGE_SECONDS / 20 } do
+    for _, kind in ipairs { "read", "write", "delete" } do
+      request("c1", { type = kind, key = 1, value = kind == "write" and 5 or nil })
+      highlight()
+    end
+    check(not receive(success, seconds), "A request succeeded although no other node responded.")
   end
+end
+
+rule("An isolated node completes neither reads nor writes.", function()
+  hint [[Do reads, writes and deletes all wait for two different replicas? A timeout is not a
+    response, and your own replica counts only once.]]
+  begin()
+  expect_no_success()
+end)
+
+rule("A node needs a quorum even for a key that it has just written and read.", function()
+  hint [[The other two nodes can change a key without this one. Does every request ask a second
+    replica, rather than use a cached value or an earlier response?]]
+  begin()
+  read(1, write(1, 5))
+  note("n1 is isolated")
+  highlight()
+  expect_no_success()
 end)
 
 rule("A write that reaches too few replicas has an unknown outcome.", function()
+  hint [[Do you wait until two replicas have the change? If that times out, one may still have it:
+    send no reply, or error code 0.]]
   begin()
   local nothing = query(1)
   on({ dest = "n2", body = { type = "query" } }, function(message)
     reply(message, { type = "query_ok", copy = nothing })
   end)
-  local response = receive(request("c1", { type = "write", key = 1, value = 5 }), 10)
+  local response = receive(request("c1", { type = "write", key = 1, value = 5 }), OUTAGE_SECONDS)
   if not response then return end
   check(response.body.type == "error", "The write succeeded, but no other replica has it.")
   local is_definite = response.body.code ~= 0 and response.body.code ~= 13
@@ -79,6 +103,8 @@ rule("A write that reaches too few replicas has an unknown outcome.", function()
 end)
 
 rule("A read returns the highest version in its quorum.", function()
+  hint [[Does a read compare the versions of all its responses, as numbers? A tombstone or the value
+    0 can be the newest copy.]]
   begin()
   -- Two passes take the version past 9, where numbers and texts sort differently.
   local old, key = write(0, 8), 0
@@ -95,9 +121,16 @@ rule("A read returns the highest version in its quorum.", function()
       old = new
     end
   end
+  local tombstone = write(0, nil)
+  keep(100, old)
+  check(read(100, tombstone) == null, "The read returned a value, although n2 had its tombstone.")
+  keep(101, tombstone)
+  check(read(101, write(0, 7)) == 7, "The read preferred a tombstone to n2's newer value.")
 end)
 
 rule("A write gets a higher version than any in its quorum, whatever the clock shows.", function()
+  hint [[Do writes and deletes both query a quorum, and go beyond its highest version? Does a
+    replica keep the higher version, whichever arrives last?]]
   begin()
   local ahead = write(1, 8)
   if type(ahead.version) ~= "table" or type(ahead.version[1]) ~= "number" then
@@ -115,9 +148,14 @@ rule("A write gets a higher version than any in its quorum, whatever the clock s
     check(query(key + 2).value == 5, "A new write with version %s lost to the earlier version %s.",
       new.version, ahead.version)
   end
+  local tombstone = write(6, nil, ahead)
+  check(read(6, ahead) == null, "A new delete with version %s lost to the earlier version %s.",
+    tombstone.version, ahead.version)
 end)
 
 rule("Replicas agree on the order of concurrent writes, even from one node.", function()
+  hint [[Two writes on one node can find the same highest version. What makes their new versions
+    differ, and do replicas compare that part?]]
   begin()
   local _, kept = perform(query(1),
     { type = "write", key = 1, value = 5 }, { type = "write", key = 1, value = 8 })
@@ -131,10 +169,12 @@ rule("Replicas agree on the order of concurrent writes, even from one node.", fu
 end)
 
 rule("A tombstone outlasts older copies.", function()
+  hint "An old copy can arrive at any time. Does a deleted key keep its version for good?"
   begin()
   local old = write(1, 5)
   write(1, nil)
-  sleep(60)
+  highlight()
+  sleep(is_virtual and 600 or 60)
   keep(1, old)
-  check(read(1, old) == null, "A minute after its deletion, an old copy brought key 1 back.")
+  check(read(1, old) == null, "Long after its deletion, an old copy brought key 1 back.")
 end)

@@ -9,6 +9,8 @@ local function place(key, servers)
 end
 
 rule("A key's server is the same in every process.", function()
+  hint [[Does the result depend only on the key and the servers' names, for any key? A built-in
+    hash, random points and earlier requests all differ between processes.]]
   local servers, keys, before = { "a", "b", "c", "d" }, edge_texts(), {}
   for number = 1, 30 do keys[#keys + 1] = "key-" .. number end
   start { env = { PYTHONHASHSEED = "1" } }
@@ -23,6 +25,8 @@ rule("A key's server is the same in every process.", function()
 end)
 
 rule("When a server is added, keys move only to that server.", function()
+  hint [[Does each server keep the same points when another is added? They may depend on its name,
+    but not on the number of servers.]]
   start()
   local servers, before = { "a" }, {}
   for new in ("bcdefg"):gmatch(".") do
@@ -38,6 +42,36 @@ end)
 
 -- With 128 points, about one key in 129 lies past the last point of a lone server.
 rule("Every key belongs to one of the given servers, even past the last point.", function()
+  hint [[Does the ring wrap around after its last point? Is it built from this request's servers,
+    rather than an earlier request's?]]
   start()
   for number = 1, 1500 do place("key-" .. number, { "server-" .. math.ceil(number / 100) }) end
+end)
+
+rule("Servers may join and leave in any order, and only their own keys move.", function()
+  hint [[Do a server's points depend only on its whole name, and not on its position in the list or
+    on other servers? Does each list of servers get its own ring?]]
+  start()
+  local names = { "a", "zeta", "db-9", "db-10", "10.0.0.7:80", "eu west", "cache#2" }
+  local placements, seed = {}, 1
+  for round = 1, 14 do
+    local rest, servers, is_member = { unpack(names) }, {}, {}
+    for index = 1, 3 + math.floor(round / 2) % 5 do
+      seed = seed * 16807 % 2147483647
+      servers[index] = table.remove(rest, seed % #rest + 1)
+      is_member[servers[index]] = true
+    end
+    local current = { servers = servers, is_member = is_member }
+    for number = 1, 30 do
+      local new = place("key-" .. number, servers)
+      current[number] = new
+      for _, earlier in ipairs(placements) do
+        local old = earlier[number]
+        check(old == new or not is_member[old] or not earlier.is_member[new],
+          "key-%s is on %s among %s, but on %s among %s, although both lists have both servers.",
+          number, old, earlier.servers, new, servers)
+      end
+    end
+    placements[round] = current
+  end
 end)

@@ -25,6 +25,8 @@ local function value_of(response)
 end
 
 rule("A request for a stalled server fails after a limited number of attempts.", function()
+  hint [[Do you limit both the timeout and the number of attempts? After the last one, do you
+    respond to every waiting client, and forget the fetch?]]
   start { nodes = { "n1" } }
   local fetches, responses = stall(), { get(1), get(1), get(1) }
   for _, response in ipairs(responses) do
@@ -39,6 +41,8 @@ rule("A request for a stalled server fails after a limited number of attempts.",
 end)
 
 rule("The limit on requests in flight also applies to retries.", function()
+  hint [[Does every attempt, including a retry, check the limit and count as in flight until it
+    ends?]]
   start { nodes = { "n1" } }
   -- The shortest interval between a lone request's attempts and its failure bounds the timeout.
   local times, timeout = stall(), 5
@@ -67,6 +71,8 @@ rule("The limit on requests in flight also applies to retries.", function()
 end)
 
 rule("A fetch that times out frees its slot.", function()
+  hint [[Does the count go down on every path, including a timeout and a retry? If you avoid a
+    server that has failed, when do you try it again?]]
   start { nodes = { "n1" } }
   stall()
   for _ = 1, 10 do
@@ -80,6 +86,8 @@ rule("A fetch that times out frees its slot.", function()
 end)
 
 rule("A value is never returned after its time to live.", function()
+  hint [[Does each key get its own value, including key 0? If you cache, is the expiry counted from
+    the fetch, in the right unit, and unchanged by later requests?]]
   start { nodes = { "n1" } }
   for _, key in ipairs(edge_integers(function(it) return it >= 0 and it < 10 end)) do
     serve("old")
@@ -90,4 +98,50 @@ rule("A value is never returned after its time to live.", function()
     sleep(0.7)
     check(value_of(get(key)) ~= "old", "A value with a TTL of 2 s was returned after 2.2 s.")
   end
+end)
+
+-- Sends far more requests than a server can handle in time. Returns the number that are not shed.
+local function send_burst()
+  local admitted = 200
+  local stop = on({ dest = "c1", body = { type = "error", code = 11 } }, function()
+    admitted = admitted - 1
+  end)
+  for _ = 1, 200 do get() end
+  sleep(is_virtual and 0.1 or 0.3)
+  stop()
+  return admitted
+end
+
+rule("Excess requests get error 11 immediately, before and after a stall.", function()
+  hint [[Do you reject a request with error 11 as soon as you are at the limit, rather than let it
+    wait or time out?]]
+  start { nodes = { "n1" } }
+  stall()
+  local before = send_burst()
+  check(before <= 100, "Of 200 requests for one server, only %s got error 11 at once.",
+    200 - before)
+  hint [[Does each attempt increment the count once, and decrement it once? Check the paths for a
+    timeout, a retry and a rejection.]]
+  for _ = 1, is_virtual and 5 or 0 do
+    sleep(30)
+    local after = send_burst()
+    check(after <= math.max(1.5 * before, 25),
+      "The balancer admitted %s simultaneous requests at first, but %s after timeouts.",
+      before, after)
+  end
+end)
+
+rule("No request succeeds after more than five seconds.", function()
+  hint "How long can a request take in total, with all its attempts and the waits between them?"
+  start { nodes = { "n1" } }
+  local response = get()
+  highlight()
+  local fetches = receive_all(FETCH, 5.2)
+  if receive(response, 0) then return end
+  note("the server recovers")
+  serve("late")
+  for _, fetch in ipairs(fetches) do
+    reply(fetch, { type = "fetch_ok", value = "late", ttl_ms = 2000 })
+  end
+  check(not value_of(response), "A request succeeded after more than 5 s.")
 end)

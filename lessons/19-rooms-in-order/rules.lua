@@ -10,32 +10,47 @@ local function expect_number(body, number, what)
 end
 
 rule("A retry keeps its number, and is identified by its room, user and ID.", function()
+  hint [[Do you identify a message by its room, user and id together, and remember its number for
+    good? Each room counts from 1.]]
   start { empty = true, nodes = { "n1" } }
   expect_number(say("lobby", "ada", "1", 7), 1, "The first message")
   expect_number(say("lobby", "bob", "1", 7), 2, "Another user's message with the same ID")
   expect_number(say("garden", "bob", "1", 7), 1, "The first message in another room")
   expect_number(say("lobby", "ada", "2", 7), 3, "A new message with the same text")
-  sleep(30)
+  sleep(is_virtual and 600 or 30)
   expect_number(say("lobby", "ada", "1", 7), 1, "A late retry")
   expect_number(say("lobby", "ada", "3", 8), 4, "The message after a retry")
 end)
 
 rule("A retry is recognized whatever its ID, and however many messages follow it.", function()
+  hint [[Do you remember every id, rather than only recent ones? An id is arbitrary text, so can two
+    different pairs of user and id look the same in your table?]]
   start { empty = true, nodes = { "n1" } }
   local count = 0
   local function post(user, id, age)
     local number = count + 1
     count = number + age
     expect_number(say("lobby", user, id, 7), number, "A new message with the ID " .. show(id))
+    if age > 1 then highlight() end
     for other = number + 1, count do call("c1", say("lobby", user, "other " .. other, 7)) end
     expect_number(say("lobby", user, id, 7), number, "A retry with the ID " .. show(id))
   end
   for _, id in ipairs(edge_texts()) do post("ada", id, 0) end
   post("ada1", "0", 0) -- differs from ada's message 10
   for _, age in ipairs(retry_ages()) do post("bob", "age " .. age, age) end
+  hint [[Does a room keep all its messages? History starts right after since, however far back that
+    is.]]
+  for _, since in ipairs { 0, 9, 99, count - 1 } do
+    local body = { type = "history", room = "lobby", since = since, limit = 1 }
+    local found = call("c1", body).messages
+    check(#found == 1 and found[1][1] == since + 1,
+      "A request for one message after number %s returned %s.", since, found)
+  end
 end)
 
 rule("A text may be any value.", function()
+  hint [[A text may be 0, false or empty. Does history return it unchanged, with its number and
+    user?]]
   start { empty = true, nodes = { "n1" } }
   for number, text in ipairs(edge_values()) do
     call("c1", say("lobby", "ada", tostring(number), text))
@@ -46,6 +61,8 @@ rule("A text may be any value.", function()
 end)
 
 rule("History returns up to `limit` messages that follow `since`.", function()
+  hint [[Does history start right after the number in since, and return at most limit messages? If
+    there are none, the result is an empty list.]]
   start { empty = true, nodes = { "n1" } }
   for number = 1, 5 do call("c1", say("lobby", "ada", tostring(number), 10 * number)) end
   local found = call("c1", { type = "history", room = "lobby", since = 1, limit = 2 }).messages
@@ -56,12 +73,21 @@ rule("History returns up to `limit` messages that follow `since`.", function()
 end)
 
 rule("Only one node assigns a room's numbers, even if the others cannot reach it.", function()
+  hint [[A sequencer that does not respond may still be assigning numbers. What does your node do
+    when forwarding times out?]]
   local sequencer
   for _, name in ipairs { "n1", "n2", "n3" } do
     note(name .. " starts, and is cut off from the other nodes")
     start { empty = true, name = name }
-    local response = receive(request("c1", say("lobby", "user-" .. name, "1", name)), 30)
-    if response and response.body.type == "say_ok" then
+    local response
+    -- The later requests find a node that has given up on the sequencer.
+    for id, seconds in ipairs(is_virtual and { 200, 5, 5, 5, 5, 5 } or { 30 }) do
+      request("c1", say("lobby", "user-" .. name, tostring(id), id))
+      response = receive({ dest = "c1", body = { type = "say_ok" } }, seconds)
+      if response then break end
+    end
+    if response then
+      highlight()
       check(not sequencer, "Both %s and %s assigned a number on their own.", sequencer, name)
       sequencer = name
     end

@@ -39,40 +39,58 @@ def send(msg):
     node.reply(msg, {"type": "send_ok", "offset": offset})
 
 
-@node.on("poll")
-def poll(msg):
+def ask_owners(msg, keys, kind, field=None):
+    """Sends a request to the owners of `keys`, and replies with their merged results."""
     found = {}
-    missing = {owner_of(key) for key in msg["offsets"]}
+    missing = {owner_of(key) for key in keys}
+
+    def finish():
+        if not missing:
+            node.reply(msg, {"type": msg.type + "_ok", **({field: found} if field else {})})
 
     def collect(reply):
-        found.update(reply["msgs"])
+        found.update(reply["found"])
         missing.remove(reply.src)
-        if not missing:
-            node.reply(msg, {"type": "poll_ok", "msgs": found})
+        finish()
 
-    if not missing:
-        node.reply(msg, {"type": "poll_ok", "msgs": {}})
+    finish()
     for owner in sorted(missing):
-        node.rpc(owner, {"type": "fetch", "offsets": msg["offsets"]}, collect)
+        node.rpc(owner, {**msg.body, "type": kind}, collect)
+
+
+@node.on("poll")
+def poll(msg):
+    ask_owners(msg, msg["offsets"], "fetch", "msgs")
+
+
+@node.on("commit_offsets")
+def commit_offsets(msg):
+    ask_owners(msg, msg["offsets"], "commit")
+
+
+@node.on("list_committed_offsets")
+def list_committed_offsets(msg):
+    ask_owners(msg, msg["keys"], "look_up", "offsets")
 
 
 @node.on("fetch")
 def fetch(msg):
     found = {key: logs[key][first:] for key, first in msg["offsets"].items() if key in logs}
-    node.reply(msg, {"type": "fetch_ok", "msgs": found})
+    node.reply(msg, {"type": "fetch_ok", "found": found})
 
 
-@node.on("commit_offsets")
-def commit_offsets(msg):
+@node.on("commit")
+def commit(msg):
     for key, offset in msg["offsets"].items():
-        record("commit", key, offset, None)
-    node.reply(msg, {"type": "commit_offsets_ok"})
+        if owner_of(key) == node.id:
+            record("commit", key, offset, None)
+    node.reply(msg, {"type": "commit_ok", "found": {}})
 
 
-@node.on("list_committed_offsets")
-def list_committed_offsets(msg):
-    known = {key: committed[key] for key in msg["keys"] if key in committed}
-    node.reply(msg, {"type": "list_committed_offsets_ok", "offsets": known})
+@node.on("look_up")
+def look_up(msg):
+    found = {key: committed[key] for key in msg["keys"] if key in committed}
+    node.reply(msg, {"type": "look_up_ok", "found": found})
 
 
 for line in journal:

@@ -1,0 +1,51 @@
+-- The invariants use only client requests, so they apply to any design.
+
+local function is_client(name)
+  return name:match("^c%d") ~= nil
+end
+
+-- Calls `handler(body, node)` for each client request of this type. If it returns a function, that
+-- is called with the body and the sender of a successful response.
+local function on_request(kind, handler)
+  local pending = {}
+  on_receive({ body = { type = kind }, src = is_client }, function(request)
+    local id = request.src .. " " .. tostring(request.body.msg_id)
+    pending[id] = pending[id] or handler(request.body, request.dest)
+  end)
+  on_send({ body = { type = kind .. "_ok" } }, function(response)
+    local id = response.dest .. " " .. tostring(response.body.in_reply_to)
+    local finish = pending[id]
+    pending[id] = nil
+    if finish then finish(response.body, response.src) end
+  end)
+end
+
+local FENCING = "A report is valid only with the token of the job's current lease."
+
+invariant(FENCING, function()
+  hint [[Do heartbeat, complete and fail each check that the job is still taken, and that the token
+    matches? Can your queue forget that a lease has ended?]]
+  local latest, leases = {}, {}
+  on_send({ body = { type = "dequeue_ok", id = is_number, token = is_number } }, function(response)
+    local body = response.body
+    if latest[body.id] then latest[body.id].has_ended = true end
+    latest[body.id] = { job = body.job, reports = {} }
+    leases[show { body.id, body.token }] = latest[body.id]
+  end)
+  for _, kind in ipairs { "heartbeat", "complete", "fail" } do
+    on_request(kind, function(report)
+      local lease = leases[show { report.id, report.token }]
+      if not lease then return end
+      -- The report that ended a lease may be acknowledged again.
+      local is_valid = not lease.has_ended or lease.reports[kind]
+      lease.reports[kind] = is_valid and kind ~= "heartbeat"
+      return function()
+        check(is_valid, "The queue accepted %s for job %s with token %s, whose lease had ended.",
+          kind, lease.job, report.token)
+        lease.has_ended = lease.has_ended or kind ~= "heartbeat"
+      end
+    end)
+  end
+end)
+
+return { on_request = on_request, FENCING = FENCING }
