@@ -1,12 +1,21 @@
-rule("A node returns any text unchanged.", function()
-  start { nodes = { "n1" } }
-  for _, text in ipairs { "init", "x", "x", unpack(edge_texts()) } do
+rule("A node returns any text unchanged, under the name that init gives it.", function()
+  hint "Does your node reply to every request, and use the name in the node_id of init?"
+  start { nodes = { "n7" } }
+  local first = receive(request("c1", { type = "echo", echo = "hello" }))
+  check(first, "The node n7 did not respond to echo.")
+  check(first.src == "n7", "The node n7 sent a reply whose src is %s.", show(first.src))
+  hint [[A text may be empty, long, repeated or full of special characters. Does your node copy it
+    without inspecting it, and leave the encoding to a JSON library?]]
+  for _, text in ipairs { "init", "x", "x", ("long "):rep(1000), unpack(edge_texts()) } do
     local response = call("c1", { type = "echo", echo = text })
-    check(response.echo == text, "The node echoed %s as %s.", show(text), show(response.echo))
+    local shown = #text > 100 and "a text of " .. #text .. " characters" or show(text)
+    check(response.echo == text, "The node did not echo %s unchanged.", shown)
   end
 end)
 
 rule("A reply goes to the sender of the request, and repeats its id.", function()
+  hint [[Each client chooses its own ids, in any order, and 0 is valid. Does every request get a
+    reply, with the recipient and the id taken from that request?]]
   start { nodes = { "n1" } }
   local requests = { { "c1", 7 }, { "c2", 7 }, { "c1", 3 } }
   for _, id in ipairs(edge_integers(function(it) return it >= 0 and it < 2 ^ 31 end)) do
@@ -20,11 +29,4 @@ rule("A reply goes to the sender of the request, and repeats its id.", function(
     local body = { type = "echo_ok", in_reply_to = it[2], echo = "text " .. index }
     check(receive { dest = it[1], body = body }, "%s got no reply to request %s.", it[1], it[2])
   end
-end)
-
-rule("A node uses the name that init gives it.", function()
-  start { nodes = { "n7" } }
-  local response = receive(request("c1", { type = "echo", echo = "hello" }))
-  check(response, "The node n7 did not respond to echo.")
-  check(response.src == "n7", "The node n7 sent a reply whose src is %s.", show(response.src))
 end)

@@ -1,14 +1,26 @@
 -- The messages between nodes are the learner's design, so these rules record what one node sends,
 -- and deliver it to another.
 
--- Discards all messages for a long time, which is affordable only in virtual time.
+-- A wait ends early after about this much traffic, which limits the cost of frequent retries.
+local LOST_BYTES_MAX = 1000000
+
+-- Discards all messages for a long time, which is affordable only in virtual time. Returns their
+-- number.
 local function idle(seconds)
   if not is_virtual then skip("The node runs in real time.") end
-  note(seconds .. " seconds pass, and all messages are lost")
-  local remove = on({}, function() end)
-  sleep(seconds)
+  local count, passed, size = 0, 0, 0
+  local remove = on({}, function(message)
+    if count == 0 then size = #show(message.body) end
+    count = count + 1
+  end)
+  while passed < seconds and count * size < LOST_BYTES_MAX do
+    sleep(2)
+    passed = passed + 2
+  end
   remove()
   clear()
+  note(passed .. " seconds have passed, and all messages were lost")
+  return count
 end
 
 local function deliver(messages)
@@ -20,97 +32,105 @@ local function sum()
   return call("c9", { type = "read" }).value
 end
 
--- Adds 1 at n1 `count` times. Returns the distinct messages that n1 sends, by recipient.
-local function record_additions(count)
-  start()
-  for _ = 1, count do request("c1", { type = "add", delta = 1 }) end
-  local sent, seen = { n2 = {}, n3 = {} }, {}
-  for _, message in ipairs(receive_all({}, 1.1)) do
-    local id = show { message.dest, message.body.msg_id or message.body }
-    if sent[message.dest] and not seen[id] then table.insert(sent[message.dest], message) end
-    seen[id] = true
+-- Returns the distinct messages that n1 sends to n2 about `count` additions.
+local function record(count)
+  local sent, seen = {}, {}
+  -- Only a node that sends in batches needs the second wait.
+  for _, seconds in ipairs { 0.01, 1.1 } do
+    for _, message in ipairs(receive_all({ dest = "n2" }, seconds)) do
+      local id = show(message.body.msg_id or message.body)
+      if not seen[id] then table.insert(sent, message) end
+      seen[id] = true
+    end
+    if #sent >= count then break end
   end
   return sent
 end
 
 local function start_receiver(messages, total)
-  start { name = "n2" }
+  start { name = "n2", empty = true }
   deliver(messages)
   local value = sum()
   check(value <= total, "Clients added %s, but the sum at n2 is %s.", total, value)
   if value < total then skip("The nodes need several round trips to share an addition.") end
 end
 
-rule("Different requests are different additions, even if they add the same number.", function()
+rule("Every addition counts once, in whatever order the messages arrive.", function()
+  hint [[Can two different requests get the same id in your node? They may have the same amount,
+    time or msg_id, and c1 with 11 must differ from c11 with 1.]]
   start()
-  local requests = { { "c1", 11 }, { "c11", 1 }, { "c2", 11 }, { "c1", 12 } }
-  for index, it in ipairs(requests) do
-    send(it[1], { type = "add", delta = 3, msg_id = it[2] })
-    local value = sum()
-    if index == 1 and value == 0 then skip("The node counts only acknowledged additions.") end
-    check(value == 3 * index, "Clients added 3 in %s requests, but the sum is %s.", index, value)
+  local requests = { { "c1", 11, 3 }, { "c11", 1, 3 }, { "c2", 11, 3 }, { "c1", 12, 3 } }
+  for index, delta in ipairs(edge_integers(function(it) return it >= 0 and it < 100 end)) do
+    table.insert(requests, { "c3", 7 + index, delta })
   end
-end)
-
-rule("An addition of any amount counts once.", function()
-  start()
   local total = 0
-  for _, delta in ipairs(edge_integers(function(it) return it >= 0 and it < 100 end)) do
-    request("c1", { type = "add", delta = delta })
-    total = total + delta
+  for _, it in ipairs(requests) do
+    send(it[1], { type = "add", msg_id = it[2], delta = it[3] })
+    highlight()
+    total = total + it[3]
   end
-  local sent = receive_all({ dest = "n2" }, 1.1)
-  start_receiver(sent, total)
-  deliver(sent)
+  local sent = record(#requests)
+  -- A node may count an addition only when its peers have acknowledged it.
   local value = sum()
-  check(value == total, "Duplicates changed the sum at n2 from %s to %s.", total, value)
-end)
+  check(value == total or value == 0, "Clients added %s, but the sum is %s.", total, value)
 
-rule("A duplicate has no effect, however late it arrives.", function()
-  local sent = record_additions(150)
-  start_receiver(sent.n2, 150)
-  idle(600)
-  deliver(sent.n2)
-  local value = sum()
-  check(value == 150, "Late duplicates changed the sum at n2 from 150 to %s.", value)
-end)
-
-rule("An addition counts even if a later one has overtaken it.", function()
-  local sent = record_additions(3)
-  start { name = "n3" }
-  deliver(sent.n3)
-  if sum() < 3 then skip("Additions do not travel straight from n1 to n3.") end
-  start { name = "n3", empty = true }
-  for index = #sent.n3, 1, -1 do deliver { sent.n3[index] } end
-  deliver(sent.n3)
-  local value = sum()
-  check(value == 3, "n3 got three additions of 1 out of order, and its sum is %s.", value)
-end)
-
-rule("A node replies to duplicates, too.", function()
-  local message = record_additions(1).n2[1]
-  if not (message and message.body.msg_id) then skip("The node sends no requests to its peers.") end
-  local response = { dest = "n1", body = { in_reply_to = message.body.msg_id } }
+  hint [[A message can overtake an earlier one, and both can arrive again. Does the receiver
+    remember each id, or only the latest? Does a retry keep its id?]]
   start { name = "n2" }
-  deliver { message }
-  if not receive(response) then skip("The node does not reply to its peers.") end
+  for index = #sent, 1, -1 do deliver { sent[index] } end
+  deliver(sent)
+  deliver { sent[1] }
+  value = sum()
+  if value < total then
+    highlight()
+    note("for comparison, a new n2 gets the same messages in order")
+    start_receiver(sent, total)
+  end
+  check(value == total, "n2 got each message out of order and again, and its sum was %s, not %s.",
+    value, total)
+end)
+
+rule("A duplicate gets a reply but has no effect, however late it arrives.", function()
+  hint [[A duplicate can arrive after any time, and after any number of other additions. Does your
+    node ever forget an id?]]
+  local count = is_virtual and 1030 or 130
+  start()
+  for _ = 1, count do request("c1", { type = "add", delta = 1 }) end
+  local sent = record(count)
+  start_receiver(sent, count)
+  local response = { dest = "n1", body = { in_reply_to = sent[1].body.msg_id } }
+  local has_replied = sent[1].body.msg_id and receive(response, 0)
+  if is_virtual then idle(660) end
+  deliver { sent[#sent], sent[math.ceil(#sent / 2)], sent[1] }
+  local value = sum()
+  check(value == count, "Late duplicates changed the sum at n2 from %s to %s.", count, value)
+
+  if not has_replied then return end
+  hint [[A retry means that the first reply may have been lost. Does your node also reply when it
+    has seen the id before?]]
   for _ = 1, 3 do
-    deliver { message }
+    clear()
+    deliver { sent[1] }
     check(receive(response), "n2 did not reply to a retry, so n1 would retry forever.")
   end
 end)
 
 rule("A node retries until it gets a reply.", function()
+  hint [[A link can be down for any length of time. Does your node limit how often or how long it
+    retries?]]
   for _, name in ipairs { "n1", "n2", "n3" } do
     start { name = name }
     request("c1", { type = "add", delta = 1 })
-    idle(300)
-    if receive({ dest = function(dest) return dest ~= "c1" end }, 900) then return end
+    -- A node that retries slowly needs longer to use up a thousand tries for each peer.
+    if idle(310) < 2100 then idle(900) end
+    if receive({ dest = function(dest) return dest ~= "c1" end }, 3600) then return end
   end
-  fail("After five minutes of lost messages, no node tries to share its addition any more.")
+  fail("After many minutes of lost messages, no node tries to share its addition any more.")
 end)
 
 rule("A client's retry counts once, whichever node it reaches.", function()
+  hint [[Which parts of a request stay the same when a client retries it? Does every node derive the
+    same id from them, and check it before adding?]]
   local add = { type = "add", delta = 3, msg_id = 100 }
   start()
   send("c1", add)
@@ -126,6 +146,8 @@ rule("A client's retry counts once, whichever node it reaches.", function()
 end, 3)
 
 rule("A client's retry counts once, however many requests come between.", function()
+  hint [[A client's retry can follow any number of other requests. Does your node still remember its
+    id?]]
   start()
   local total = 0
   for index, age in ipairs(retry_ages(130)) do

@@ -45,7 +45,10 @@ local function accept_calls(server)
     server.input = server.input:sub(last + 1)
     note("the frame contains " .. text)
     for _, old in ipairs(server.calls) do
-      check(old.id ~= new.id, "Two calls in progress on one connection have the id %s.", new.id)
+      if old.id == new.id then
+        hint "A response is matched to its call only by the id. Does every call get a new one?"
+        fail("Two calls in progress on one connection have the id %s.", new.id)
+      end
     end
     table.insert(server.calls, new)
   end
@@ -125,17 +128,23 @@ local function look_up(name, users, options)
 end
 
 rule("Every call has its own id, even if two calls are for the same user.", function()
+  hint [[Several lookups of one user can be in progress at once. Does each call get a new id, and
+    each lookup its own fallback and reply?]]
   begin()
   look_up("s2", { 42, 42, 7, 42 })
   look_up("s1", { 42, 42, 7, 42 })
 end)
 
 rule("A chunk can end anywhere, even inside a length or a character.", function()
+  hint [[Does your stub keep raw bytes until it has all four bytes of the length, and then the whole
+    frame? Does it keep the bytes that follow?]]
   begin()
   for size = 1, 3 do look_up("s2", { 1, 2 }, { chunk = size }) end
 end)
 
 rule("A chunk can complete any number of frames, in any order.", function()
+  hint [[Does your stub handle every complete frame in its buffer, and find each call by its id? A
+    user's id may be 0, and a name may contain any character.]]
   begin()
   local users = { 0 }
   for user in ipairs(edge_texts()) do users[#users + 1] = user end
@@ -144,6 +153,8 @@ rule("A chunk can complete any number of frames, in any order.", function()
 end)
 
 rule("A frame can be long, and a result can have unknown fields.", function()
+  hint [[Does your stub find the end of a frame from all four bytes of its length, and from nothing
+    else? Does it ignore the fields that it does not know?]]
   begin()
   look_up("s2", { 1, 2 }, { motto = ("}{"):rep(150), chunk = 100 })
   look_up("s2", { 3 }, { motto = ("x"):rep(70000), chunk = 8000 })
@@ -151,14 +162,20 @@ rule("A frame can be long, and a result can have unknown fields.", function()
 end)
 
 rule("Each server has its own version.", function()
+  hint [[Either server may be the old one. Does what your node learns about one server affect its
+    calls to the other?]]
   begin()
   for user, name in ipairs { "s1", "s2", "s1", "s2" } do look_up(name, { user }) end
 end)
 
 rule("Only the error -32602 shows that a server is old.", function()
+  hint [[A new server can fail for other reasons. Does your node check the error's code before it
+    treats the server as old, and keep working afterward?]]
   begin()
   request("c1", { type = "lookup", server = "s2", id = 1 })
   serve("s2", { error = { code = -32603, message = "Internal error" } })
+  note("s2 has responded with the error -32603, and now works again")
+  highlight()
   serve("s2", {})
   look_up("s2", { 2 })
 end)

@@ -24,9 +24,13 @@ local function check_diary(name, sent)
   local previous
   for _, event in ipairs(call("c1", { type = "diary" }).events) do
     local what, letter, timestamp = unpack(event)
+    hint [[Does every event advance the clock? Can a late or duplicated letter, or anything else,
+      set it back?]]
     check(not previous or is_before(previous, timestamp),
       "On %s, an event at %s follows one at %s.", name, timestamp, previous)
     if what == "sent" then sent[letter] = timestamp end
+    hint [[Does a letter carry the timestamp of its sending? Does the receiver exceed it, whether
+      its own clock is behind, level or ahead?]]
     check(what == "sent" or is_before(sent[letter], timestamp),
       "Letter %s left at %s, but reached %s at %s.", letter, sent[letter], name, timestamp)
     previous = timestamp
@@ -34,12 +38,14 @@ local function check_diary(name, sent)
 end
 
 rule("An event has a larger timestamp than its causes, however letters are delayed.", function()
+  hint "Does your node reply to post and diary without waiting for another node?"
   local sent = {}
   start()
   local early, late = post("n3", 1, 1), post("n2", 2, 200)
   check_diary("n1", sent)
   start { name = "n2" }
-  for _, index in ipairs { #late, 1, #late, 2 } do
+  -- The receiver is behind, level and ahead in turn, also where 9 and 10 sort wrongly as text.
+  for _, index in ipairs { 1, 2, 4, 3, 7, 9, 8, 98, 99, #late, 1, #late, 5 } do
     if late[index] then send("n1", late[index].body) end
   end
   local relayed = post("n3", 201, 202)
@@ -50,21 +56,4 @@ rule("An event has a larger timestamp than its causes, however letters are delay
   end
   post("n1", 203, 203)
   check_diary("n3", sent)
-end)
-
-rule("A letter arrives after it left, whether its receiver is ahead, behind or level.", function()
-  local sent = {}
-  start()
-  local letters = post("n2", 1, 10)
-  check_diary("n1", sent)
-  for _, pair in ipairs(edge_pairs()) do
-    local letter, own_events = letters[pair[1]], pair[2]
-    if letter and own_events <= 10 then
-      start { name = "n2", empty = true }
-      post("n3", 11, 10 + own_events)
-      send("n1", letter.body)
-      post("n3", 30, 30)
-      check_diary("n2", sent)
-    end
-  end
 end)

@@ -21,25 +21,34 @@ local function generate(count, when)
   end
 end
 
--- No virtual time passes during this restart.
-rule("Ids are unique even if the clock shows the same time again after a restart.", function()
+-- No virtual time passes during these restarts.
+rule("Ids are unique across incarnations and nodes, whatever the clock shows.", function()
+  hint [[Can your node generate ids on its own, and do they differ even if the clock has not
+    advanced?]]
   start { nodes = NODES }
-  generate(1, "before a restart")
-  restart()
-  generate(1, "after it, at the same clock reading")
-end)
-
-rule("Ids are unique across any number of incarnations and nodes.", function()
-  start { nodes = NODES }
-  for incarnation = 1, 11 do
-    if incarnation > 1 then restart() end
-    generate(11, "by incarnation " .. incarnation .. " of n1")
+  generate(12, "by incarnation 1 of n1")
+  hint [[Which part of the id changes at every restart, even if the clock shows the same time? Is it
+    on disk before the first id is issued?]]
+  for incarnation = 2, 12 do
+    if incarnation == 10 then
+      hint [[Does the incarnation number still work with two digits? Are the parts of an id
+        separated, so that 1 and 11 cannot be mistaken for 11 and 1?]]
+    end
+    restart()
+    generate(12, "by incarnation " .. incarnation .. " of n1")
   end
+  hint [[Can every node generate ids on its own? Does an id contain the node's whole name, separated
+    from the other parts?]]
   start { nodes = NODES, name = "n11" }
-  generate(11, "by n11")
+  generate(12, "by n11")
+  hint [[A node may issue any number of ids. Can a part of the id wrap around, overflow into another
+    part, or repeat by chance?]]
+  generate(1030, "by n11, in a long series")
 end)
 
 rule("Ids are unique however many a node issues between restarts.", function()
+  hint [[How many ids can your node issue between two writes to disk? Can it issue any of them again
+    after a restart?]]
   start { nodes = NODES }
   for _, age in ipairs(retry_ages()) do
     generate(age, "in a batch of " .. age)

@@ -3,12 +3,34 @@
 
 local VALUES = { 1000000, 4, unpack(edge_integers(function(it) return it >= 0 and it < 100 end)) }
 
-local NODES = { "n1", "n2", "n3" }
-local TOPOLOGY = { n1 = { "n2", "n3" }, n2 = { "n1", "n3" }, n3 = { "n1", "n2" } }
+-- Later lessons include these rules, and may replace the cluster.
+local shared = {
+  nodes = { "n1", "n2", "n3" },
+  topology = { n1 = { "n2", "n3" }, n2 = { "n1", "n3" }, n3 = { "n1", "n2" } },
+}
+
+-- A wait ends early after this many messages, which limits the cost of frequent retries.
+local LOST_MAX = 30000
+
+-- Discards all messages for a long time, which is affordable only in virtual time. Returns their
+-- number.
+local function idle(seconds)
+  if not is_virtual then skip("The node runs in real time.") end
+  local count, passed = 0, 0
+  local remove = on({}, function() count = count + 1 end)
+  while passed < seconds and count < LOST_MAX do
+    sleep(1)
+    passed = passed + 1
+  end
+  remove()
+  clear()
+  note(passed .. " seconds have passed, and all messages were lost")
+  return count
+end
 
 local function begin(name)
-  start { nodes = NODES, name = name }
-  call("c0", { type = "topology", topology = TOPOLOGY })
+  start { nodes = shared.nodes, name = name, empty = true }
+  call("c0", { type = "topology", topology = shared.topology })
 end
 
 local function broadcast(value)
@@ -32,9 +54,13 @@ local function deliver(messages)
 end
 
 rule("A node stores every value, and serves its clients without its peers.", function()
-  begin(NODES[1])
+  hint [[Does your node wait for another node before it replies? It can store a value and reply at
+    once.]]
+  begin(shared.nodes[#shared.nodes])
   for _, value in ipairs(VALUES) do broadcast(value) end
   sleep(2)
+  hint [[Values arrive in any order, and may be 0 or very large. Does your node store each one
+    itself, and answer a read from its own copy?]]
   local values = read()
   for _, value in ipairs(VALUES) do
     check(values[value], "The node acknowledged the value %s, but a read lacks it.", value)
@@ -54,14 +80,27 @@ local function start_receiver(values)
 end
 
 rule("A node forwards only values that are new to it.", function()
+  hint [[A known value can arrive again at any time. Does your node compare it with all the values
+    that it has ever seen, before it stores or forwards it?]]
   local sent = start_receiver(VALUES)
   receive_all({}, 2)
   local usual = #receive_all({ dest = "n3" }, 2)
+  -- A node that has no timers sends only what the duplicates cause.
+  local is_quiet = usual == 0 and is_virtual and idle(600) == 0
   for _ = 1, 20 do
     deliver(sent)
     sleep(0.1)
   end
   local extra = #receive_all({ dest = "n3" }, 0) - usual
-  check(extra < 15 + usual, "Values that n2 already knew caused %s more messages to n3.", extra)
+  local tolerance = is_quiet and 0 or 14 + usual
+  check(extra <= tolerance, "Values that n2 already knew caused %s more messages to n3.", extra)
   check(select(2, read()) == #VALUES, "Duplicate messages changed the values of n2.")
 end)
+
+shared.values = VALUES
+shared.begin = begin
+shared.broadcast = broadcast
+shared.deliver = deliver
+shared.idle = idle
+shared.read = read
+return shared

@@ -42,14 +42,19 @@ local function view_after(seconds, lag)
 end
 
 rule("A node that has been silent from the start is dead.", function()
+  hint [[What does your node assume about a peer that has sent nothing yet? When does the timeout
+    for that peer start?]]
   start()
   local view = view_after(10, 0)
   if not view.n2 then skip("The nodes do not all behave alike.") end
   check(not view.n3, "n1 has received nothing about n3 for 10 seconds, but still lists it.")
+  hint "A node gets no heartbeats from itself. Does its view include it anyway?"
   check(view.n1, "n1 does not list itself.")
 end)
 
 rule("Nodes keep contacting the dead, however long a partition lasts.", function()
+  hint [[After a long partition, each side considers the other dead. Does your node ever stop
+    sending to a dead peer?]]
   for _, name in ipairs { "n1", "n2" } do
     start { name = name }
     idle(300)
@@ -59,6 +64,8 @@ rule("Nodes keep contacting the dead, however long a partition lasts.", function
 end)
 
 rule("A node measures timeouts on its own clock.", function()
+  hint [[Clocks can disagree by any amount. Does your node compare a time from a peer's message with
+    its own clock?]]
   start()
   if not view_after(15, 0).n2 or has_replied then skip("The node does not use heartbeats.") end
   restart()

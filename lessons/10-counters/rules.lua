@@ -37,6 +37,8 @@ local function add_and_record(delta)
 end
 
 rule("A node serves its clients without its peers.", function()
+  hint [[Does your node add every amount to its own count, even 0 or a repeated one, and reply
+    without waiting for a peer?]]
   start()
   local total = 0
   for _, delta in ipairs(edge_integers(function(it) return it >= 0 and it < 100 end)) do
@@ -48,6 +50,8 @@ rule("A node serves its clients without its peers.", function()
 end)
 
 rule("A merge loses nothing, and messages may be late or duplicated.", function()
+  hint [[An old message can arrive again, even after a newer one. Does your merge keep the larger
+    count for each node, whatever arrives last?]]
   start()
   local old, new = add_and_record(3), add_and_record(4)
   start { name = "n2" }
@@ -67,16 +71,20 @@ rule("A merge loses nothing, and messages may be late or duplicated.", function(
 end)
 
 rule("Nodes keep resending, however long a partition lasts.", function()
+  hint [[A node cannot know when a partition ends. Does yours keep sending its counts, even if they
+    have not changed for a long time?]]
   for _, name in ipairs { "n1", "n2", "n3" } do
     start { name = name }
     add(1)
-    idle(300)
-    if receive({}, 900) then return end
+    idle(610)
+    if receive({}, 1800) then return end
   end
-  fail("After a partition of five minutes, no node sends anything, so none can catch up.")
+  fail("After a partition of ten minutes, no node sends anything, so none can catch up.")
 end)
 
 rule("An addition is durable before it is acknowledged.", function()
+  hint [[Are both increments and decrements on disk before your node replies with add_ok? Does it
+    load the latest of each, as numbers, when it starts?]]
   start()
   local total = 0
   -- The sums of the positive and of the negative amounts each go from 9 to 10.
