@@ -40,6 +40,7 @@ end
 local function publish(owners)
   configs[#configs + 1] = make_config(#configs + 1, owners)
   send("n1", configs[#configs])
+  highlight()
   sleep(WAIT)
 end
 
@@ -57,6 +58,7 @@ end
 -- Defines a rule once for each scheme. `owners` is the first configuration, with three shards.
 local function for_both_schemes(title, owners, body, star)
   rule(title, function()
+    hint "Can your node start with an empty data directory, and take its first configuration?"
     for _, name in ipairs { "hash", "range" } do
       note("the scheme is " .. name)
       begin(name, owners)
@@ -123,6 +125,7 @@ end
 
 local function confirm(message)
   reply(message, { type = "transfer_ok", number = message.body.number, shard = message.body.shard })
+  highlight()
 end
 
 -- Confirms a transfer, and discards the copies that n2 has sent in the meantime.
@@ -132,13 +135,15 @@ local function acknowledge(message)
   clear()
 end
 
--- Sends a shard from n3. Returns whether n2 acknowledged it.
-local function offer(number, shard, values, applied)
-  send("n3", {
+-- Sends a shard, by default from n3. Returns whether n2 acknowledged it.
+local function offer(number, shard, values, applied, src)
+  src = src or "n3"
+  send(src, {
     type = "transfer", number = number, shard = shard, values = list(values),
     applied = applied or {},
   })
-  local pattern = { dest = "n3", body = { type = "transfer_ok", number = number, shard = shard } }
+  highlight()
+  local pattern = { dest = src, body = { type = "transfer_ok", number = number, shard = shard } }
   return receive(pattern, WAIT) ~= nil
 end
 
@@ -150,6 +155,8 @@ end
 -- The first star: the controller and the router.
 
 rule("The controller keeps moving shards.", function()
+  hint [[Which configurations has the controller been asked for, and which has it published? Work
+    out this one's owners by hand.]]
   start { nodes = NODES }
   on(transfer_pattern(), confirm)
   for _, number in ipairs { 1, 2, 3, 4, 5, 6, 7, 8, 2 } do
@@ -191,6 +198,7 @@ local function expect_routing(owners, keys)
 end
 
 rule("A request goes to the owner of its key's hash slot.", function()
+  hint "Work out this key's slot by hand. Does your node get the same one, for any number of slots?"
   for _, owners in ipairs {
     { "n1", "n3", "n2", "n3", "n1" }, { "n3", "n1", "n1", "n2", "n3", "n1", "n3", "n2" },
   } do
@@ -200,12 +208,16 @@ rule("A request goes to the owner of its key's hash slot.", function()
 end, 1)
 
 rule("A request goes to the owner of its key's range.", function()
+  hint [[Work out this key's range by hand. What about a key at the very start of a range, or in the
+    last one?]]
   local owners = { "n1", "n3", "n2", "n1", "n3" }
   begin("range", owners, { 0, 1, 10, 100, 2 ^ 31 })
   expect_routing(owners, { 2, 11, 99, 100, 101, 2 ^ 31 - 1 })
 end, 1)
 
 rule("When ranges split, only keys with a new owner move.", function()
+  hint [[Write down each shard's keys before and after the split. Does an index still mean the same
+    keys?]]
   begin("range", { "n3", "n2", "n1" })
   for _, key in ipairs { 10, 14, 15, 19 } do write(key, key + 100) end
   starts = { 0, 5, 10, 15, 20 }
@@ -219,6 +231,7 @@ end, 1)
 -- The second star.
 
 for_both_schemes("A router retries until it has a result.", { "n1", "n1", "n1" }, function()
+  hint "What does silence, or wrong_group, tell a router about a request? Who can answer it now?"
   local response = request("c1", { type = "read", key = keys_of(1) })
   local seq = response.body.in_reply_to
   local pattern = { dest = "n1", body = { type = "forward", client = "c1", seq = seq } }
@@ -235,6 +248,8 @@ for_both_schemes("A router retries until it has a result.", { "n1", "n1", "n1" }
 end)
 
 for_both_schemes("A group refuses requests for other shards, without effect.", nil, function()
+  hint [[What should a router learn from a group that does not own the key? What has changed in that
+    group afterward?]]
   local key = keys_of(1)
   local function expect_refusal(body)
     check(forward(body, "c1", 5).type == "wrong_group",
@@ -251,6 +266,8 @@ for_both_schemes("A group refuses requests for other shards, without effect.", n
 end)
 
 for_both_schemes("The old owner freezes a shard and sends it.", { "n2", "n2", "n2" }, function()
+  hint [[What does each new owner expect from n2 after this configuration? Which keys is n2 still
+    responsible for?]]
   local keys, values = { keys_of(1) }, {}
   for index, value in ipairs(edge_integers()) do
     values[keys[index]] = value
@@ -267,6 +284,8 @@ for_both_schemes("The old owner freezes a shard and sends it.", { "n2", "n2", "n
 end)
 
 for_both_schemes("A transfer is resent until acknowledged.", { "n2", "n2", "n2" }, function()
+  hint [[For each move above, what does n2 know about whether the shard has arrived, and from which
+    message?]]
   local key = keys_of(1)
   write(key, 7)
   publish { "n2", "n3", "n3" }
@@ -287,6 +306,7 @@ for_both_schemes("A transfer is resent until acknowledged.", { "n2", "n2", "n2" 
 end)
 
 for_both_schemes("The new owner waits for each shard.", { "n3", "n3", "n3" }, function()
+  hint "At the time of the last request, where was the newest value of that key?"
   local first, second = keys_of(0), keys_of(2)
   publish { "n2", "n3", "n2" }
   sleep(2)
@@ -299,6 +319,8 @@ for_both_schemes("The new owner waits for each shard.", { "n3", "n3", "n3" }, fu
 end)
 
 for_both_schemes("A shard is installed once for each move.", { "n1", "n3", "n1" }, function()
+  hint [[Which move does each transfer above belong to? What should the shard contain afterward, and
+    what does the sender still need?]]
   local key, other = keys_of(1)
   local first = { { key, 7 }, { other, 7 } }
   publish { "n1", "n2", "n1" }
@@ -318,6 +340,8 @@ for_both_schemes("A shard is installed once for each move.", { "n1", "n3", "n1" 
 end)
 
 for_both_schemes("A transfer that arrives early is not lost.", { "n1", "n3", "n1" }, function()
+  hint [[Groups learn of a configuration at different times. What does n3 conclude from n2's
+    response, or from its silence?]]
   local key = keys_of(1)
   local is_acknowledged = offer(2, 1, { { key, 7 } })
   publish { "n1", "n2", "n1" }
@@ -331,6 +355,8 @@ for_both_schemes("A transfer that arrives early is not lost.", { "n1", "n3", "n1
 end)
 
 for_both_schemes("Configurations take effect in order.", { "n1", "n2", "n1" }, function()
+  hint [[What do the other groups expect from n2 in each configuration, whichever order the messages
+    arrive in?]]
   local key = keys_of(1)
   write(key, 7)
   note("configuration 2, which gives shard 1 to n3, is delayed")
@@ -349,6 +375,7 @@ for_both_schemes("Configurations take effect in order.", { "n1", "n2", "n1" }, f
 end)
 
 for_both_schemes("A shard moves on only after it has arrived.", { "n1", "n3", "n1" }, function()
+  hint "Follow the shard's data through all three configurations. What can n2 give to n1, and when?"
   local key = keys_of(1)
   publish { "n1", "n2", "n1" }
   publish { "n1", "n1", "n1" }
@@ -359,12 +386,14 @@ for_both_schemes("A shard moves on only after it has arrived.", { "n1", "n3", "n
 end)
 
 rule("A retried write or delete takes effect only once.", function()
+  hint "Has n2 seen this request before? How would it know, however much has happened since?"
   begin("hash", { "n2", "n2", "n2" })
   local why = "c1's retry must not undo another client's write."
   local changes = { { type = "write", key = 0, value = 7 }, { type = "delete", key = 0 } }
   for index, age in ipairs(retry_ages(130)) do
     for seq, body in ipairs(changes) do
       serve(body, "c1", 2 * index + seq)
+      highlight()
       write(0, 8)
       for other = 1, age do write(other, 0) end
       serve(body, "c1", 2 * index + seq)
@@ -378,6 +407,8 @@ rule("A retried write or delete takes effect only once.", function()
 end)
 
 for_both_schemes("The duplicate table moves with a shard.", { "n2", "n2", "n3" }, function()
+  hint [[A retry can reach another group than the original did. What does each group know about this
+    client before and after the move?]]
   local kept, leaving, arriving = keys_of(0), keys_of(1), keys_of(2)
   write(leaving, 7, "c1", 9)
   write(kept, 7, "c1", 10)
@@ -397,9 +428,263 @@ for_both_schemes("The duplicate table moves with a shard.", { "n2", "n2", "n3" }
   expect_value(kept, 8, "n2 had executed c1's request 10 before the transfer arrived.")
 end)
 
+rule("A handover survives a long partition.", function()
+  hint [[From silence alone, what can n2 conclude about the other group, however long it lasts?
+    Where is the only copy of each shard?]]
+  if not is_virtual then return end
+  begin("hash", { "n2", "n2", "n3" })
+  local kept, leaving, arriving = keys_of(0), keys_of(1), keys_of(2)
+  write(kept, 7, "c1", 1)
+  write(kept, 8)
+  write(leaving, 7)
+  publish { "n2", "n3", "n2" }
+  note("n3's group is cut off for ten minutes")
+  local heal = on({ dest = "n3" }, function() end)
+  sleep(610)
+  heal()
+  clear()
+  expect_not_served(leaving, "after its shard had moved away")
+  expect_not_served(arriving, "before its shard had arrived")
+  acknowledge(expect_transfer("n3", 2, 1, { [leaving] = 7 }))
+  deliver(2, 2, { { arriving, 9 } })
+  expect_value(arriving, 9, "It arrived with shard 2.")
+  hint "How late can a copy of a request arrive? Does n2 still recognize it then?"
+  for _ = 1, 1030 do write(arriving, 0) end
+  write(kept, 7, "c1", 1)
+  expect_value(kept, 8, "n2 had executed c1's request ten minutes and 1,030 clients earlier.")
+end)
+
+for_both_schemes("A transfer outlasts later configurations.", { "n2", "n2", "n1" }, function()
+  hint [[n3 is still waiting in configuration 2. What does it need from n2, whatever has happened
+    there since?]]
+  local key = keys_of(1)
+  write(key, 7)
+  note("all transfers for configuration 2 are lost")
+  publish { "n2", "n3", "n1" }
+  on(transfer_pattern(3), confirm)
+  for _ = 1, is_virtual and 40 or 1 do publish { "n3", "n3", "n1" } end
+  publish { "n3", "n2", "n1" }
+  clear()
+  expect_not_served(key, "before its shard had returned from n3")
+  expect_transfer("n3", 2, 1, { [key] = 7 })
+end)
+
+-- Random handovers, which are compared with a model of the whole store.
+
+local KEY_MAX = 11
+local model
+local seed = 1
+
+-- Returns a number from 1 to `count`. The sequence is the same in every check.
+local function random(count)
+  seed = seed * 48271 % 2147483647
+  return seed % count + 1
+end
+
+local function pick(items)
+  return #items > 0 and items[random(#items)] or nil
+end
+
+local function next_seq(client)
+  model.seqs[client] = (model.seqs[client] or 0) + 1
+  return model.seqs[client]
+end
+
+local function read(key)
+  return forward({ type = "read", key = key }, "c9", next_seq("c9"))
+end
+
+local function compare_with_model(event)
+  for key = 0, KEY_MAX do
+    local result = read(key)
+    if model.owners[key] == "n2" then
+      check(matches(result, { type = "result", response = {} }),
+        "After %s, n2 does not serve key %s, although it has received that shard.", event, key)
+      local found, expected = result.response.value or null, model.values[key] or null
+      check(found == expected, "After %s, key %s is %s instead of %s.", event, key, found, expected)
+    else
+      check(result.type ~= "result", "After %s, n2 served %s's key %s.",
+        event, model.owners[key], key)
+    end
+  end
+end
+
+-- Executes a new request at the key's owner. Only the model changes if that is a scripted group.
+local function execute_random_request()
+  local key, client = random(KEY_MAX + 1) - 1, "c" .. random(8)
+  local body = { type = pick { "read", "write", "write", "delete" }, key = key }
+  local seq = next_seq(client)
+  if body.type == "write" then body.value = #model.requests end
+  if model.owners[key] == "n2" then
+    serve(body, client, seq)
+    if body.type == "read" then
+      check((serve(body, client, seq).value or null) == (model.values[key] or null),
+        "A repeated read of key %s did not return its value.", key)
+    end
+  end
+  if body.type ~= "read" then
+    model.values[key] = body.value
+    model.applied[key][client] = seq
+  end
+  table.insert(model.requests, { body, client, seq })
+end
+
+local function offer_move(move)
+  return offer(move.number, move.shard, move.pairs, move.applied, move.src)
+end
+
+-- Acknowledges the latest copy of one of n2's transfers.
+local function release(index)
+  local message = table.remove(model.unacknowledged, index)
+  clear()
+  confirm(receive(transfer_pattern(message.body.number, message.body.shard), WAIT) or message)
+  table.insert(model.acknowledged, message)
+end
+
+-- A group may wait for its acknowledgements before it continues, so it gets them if it stalls.
+local function eventually(attempt)
+  if attempt() then return true end
+  while #model.unacknowledged > 0 do release(1) end
+  sleep(WAIT)
+  return attempt()
+end
+
+local function describe_move(owners, shard)
+  local move = {
+    number = #configs + 1, shard = shard, dest = owners[shard + 1],
+    values = {}, pairs = {}, applied = {},
+  }
+  for key = 0, KEY_MAX do
+    if shard_of(key, #owners) == shard then
+      move.key, move.src = key, model.owners[key]
+      move.values[key] = model.values[key]
+      if model.values[key] then table.insert(move.pairs, { key, model.values[key] }) end
+      for client, seq in pairs(model.applied[key]) do
+        move.applied[client] = math.max(seq, move.applied[client] or 0)
+      end
+    end
+  end
+  return move
+end
+
+local function split_random_range()
+  local key = random(KEY_MAX)
+  local index = shard_of(key) + 1
+  if starts[index] == key then return end
+  starts = { unpack(starts) }
+  table.insert(starts, index + 1, key)
+end
+
+-- Returns the next owners, and n2's outgoing and incoming moves, of which there is at least one.
+local function plan_moves()
+  local owners, outgoing, incoming = {}, {}, {}
+  for index = 1, #starts do owners[index] = pick { "n1", "n2", "n2", "n3" } end
+  for shard = 0, #owners - 1 do
+    local move = describe_move(owners, shard)
+    if move.src == "n2" and move.dest ~= "n2" then table.insert(outgoing, move) end
+    if move.src ~= "n2" and move.dest == "n2" then
+      table.insert(incoming, random(#incoming + 1), move)
+    end
+  end
+  if #outgoing + #incoming == 0 then return plan_moves() end
+  return owners, outgoing, incoming
+end
+
+local function expect_departure(move)
+  hint [[What does the new owner need in order to continue exactly where n2 stopped? Consider the
+    shard's earlier moves and splits too.]]
+  eventually(function() return receive(transfer_pattern(move.number, move.shard), WAIT) end)
+  local message = expect_transfer(move.dest, move.number, move.shard, move.values)
+  for client, seq in pairs(move.applied) do
+    local function covers(found) return is_number(found) and found >= seq end
+    check(matches(message.body.applied, { [client] = covers }),
+      "%s's request %s changed shard %s, but the transfer's applied does not cover it.",
+      client, seq, move.shard)
+  end
+  table.insert(model.unacknowledged, message)
+end
+
+local function reconfigure()
+  if scheme == "range" and random(3) == 1 then split_random_range() end
+  local owners, outgoing, incoming = plan_moves()
+  for _, move in ipairs(incoming) do move.is_delivered = random(4) == 1 and offer_move(move) end
+  publish(owners)
+  for _, move in ipairs(outgoing) do expect_departure(move) end
+  hint [[Which move does each transfer above belong to? Which shards should n2 have now, and with
+    which keys?]]
+  for _, move in ipairs(incoming) do
+    if not move.is_delivered then
+      if #model.delivered > 0 then offer_move(pick(model.delivered)) end
+      expect_not_served(move.key, "before its shard had arrived")
+      check(eventually(function() return offer_move(move) end),
+        "n2 did not acknowledge shard %s of configuration %s.", move.shard, move.number)
+    end
+    table.insert(model.delivered, move)
+  end
+  for _, move in ipairs(incoming) do
+    eventually(function() return read(move.key).type == "result" end)
+  end
+  for key = 0, KEY_MAX do model.owners[key] = owners[shard_of(key, #owners) + 1] end
+  compare_with_model("the moves of configuration " .. #configs)
+end
+
+local function deliver_late_messages()
+  hint [[Which move does each acknowledgement belong to? What has happened to those keys since, and
+    what does n2 change when it arrives?]]
+  for index = #model.unacknowledged, 1, -1 do
+    if random(3) == 1 then release(index) end
+  end
+  if #model.acknowledged > 0 then confirm(pick(model.acknowledged)) end
+  compare_with_model("a late transfer_ok")
+
+  hint [[Messages can arrive again many configurations later. What should such a copy change, and
+    what does its sender still need?]]
+  send("n1", pick(configs))
+  highlight()
+  clear()
+  local move = pick(model.delivered)
+  check(not move or offer_move(move), "n2 did not acknowledge a repeated transfer.")
+  compare_with_model("a repeated config or transfer")
+
+  hint [[Some group has already executed each of these requests. How would n2 know, after all the
+    moves, splits and other requests since?]]
+  for _ = 1, 8 do
+    local body, client, seq = unpack(pick(model.requests))
+    if model.owners[body.key] == "n2" then
+      send("n3", { type = "forward", client = client, seq = seq, request = body })
+      highlight()
+    end
+  end
+  compare_with_model("late copies of old requests")
+end
+
+rule("Every key keeps its value through many moves and late messages.", function()
+  hint "Follow the key's shard through the messages above. Which of them should have changed it?"
+  for _, name in ipairs { "hash", "range" } do
+    note("the scheme is " .. name)
+    begin(name, { "n2", "n2", "n2" }, { 0, 4, 8 })
+    model = {
+      owners = {}, values = {}, applied = {}, -- by key
+      seqs = {}, requests = {},
+      delivered = {}, -- the moves to n2
+      unacknowledged = {}, acknowledged = {}, -- the transfers from n2
+    }
+    for key = 0, KEY_MAX do model.owners[key], model.applied[key] = "n2", {} end
+    for _ = 1, is_virtual and 30 or 3 do
+      hint [[Which of these requests are new, and which has n2 seen before? What does the client
+        expect from each?]]
+      for _ = 1, 10 do execute_random_request() end
+      compare_with_model("new requests")
+      deliver_late_messages()
+      reconfigure()
+    end
+  end
+end)
+
 -- The third star.
 
 for_both_schemes("A stalled move does not block other shards.", { "n2", "n3", "n3" }, function()
+  hint "Which keys does the missing shard really affect?"
   local kept, arriving = keys_of(0), keys_of(1)
   publish { "n2", "n2", "n2" }
   write(kept, 7)
@@ -408,6 +693,7 @@ for_both_schemes("A stalled move does not block other shards.", { "n2", "n3", "n
 end, 3)
 
 for_both_schemes("The old owner survives a restart at each stage.", { "n1", "n2", "n1" }, function()
+  hint "What had n2 told other nodes before it was killed? Does it still act accordingly?"
   local key = keys_of(1)
   write(key, 7, "c1", 5)
   write(key, 8)
@@ -425,6 +711,8 @@ for_both_schemes("The old owner survives a restart at each stage.", { "n1", "n2"
 end, 3)
 
 for_both_schemes("The new owner survives a restart at each stage.", { "n1", "n3", "n1" }, function()
+  hint [[What did n2 know just before it was killed, and what does it know now? Which of that do
+    other nodes rely on?]]
   local key = keys_of(1)
   publish { "n1", "n2", "n1" }
   restart()

@@ -5,6 +5,7 @@ local NODES = { "n1", "n2", "n3", "n4", "n5" }
 -- The backups of this key wrap around the end of the list.
 local KEY, OWNER, BACKUPS = 3, "n4", { "n5", "n1" }
 local COPY = { type = "copy" }
+local SERVICE_TIME = 0.01 -- seconds
 
 local function start_node(name)
   start { nodes = NODES, name = name, empty = true }
@@ -16,6 +17,7 @@ end
 
 -- Writes a value, or deletes the key if the value is null. Returns the pattern of the response.
 local function update(key, value)
+  sleep(SERVICE_TIME)
   if value == null then return request("c1", { type = "delete", key = key }) end
   return request("c1", { type = "write", key = key, value = value })
 end
@@ -37,24 +39,26 @@ local function await_copy(backup)
 end
 
 -- Makes the owner apply rounds of {key, value} pairs, and returns the copies for one backup.
--- The changes of one round are concurrent.
+-- The changes of one round are concurrent: no copy is acknowledged before the last has arrived.
 local function collect_copies(backup, rounds)
   start_node(OWNER)
   local copies = {}
-  local stop = on({ body = COPY }, function(copy)
+  local function accept(copy)
     if copy.dest == backup then copies[#copies + 1] = copy.body end
     acknowledge(copy)
-  end)
+  end
   for _, round in ipairs(rounds) do
     local responses = {}
     for index, change in ipairs(round) do responses[index] = update(change[1], change[2]) end
+    local stop = on({ body = COPY }, accept)
+    for _, copy in ipairs(receive_all({ body = COPY }, 0)) do accept(copy) end
     for _, response in ipairs(responses) do
       local has_succeeded = succeeds(response)
       if #copies == 0 then skip(backup .. " received no copy.") end
       check(has_succeeded, "A change did not succeed, although every copy was acknowledged.")
     end
+    stop()
   end
-  stop()
   note(backup .. " starts, and receives the copies")
   start_node(backup)
   return copies
@@ -62,8 +66,10 @@ end
 
 local function deliver(copy)
   send(OWNER, copy)
-  check(receive({ dest = OWNER, body = { type = "copy_ok" } }, 1),
-    "The backup did not acknowledge a copy.")
+  if not receive({ dest = OWNER, body = { type = "copy_ok" } }, 1) then
+    hint "Does a backup respond to every copy, even one that is late or repeated?"
+    fail("The backup did not acknowledge a copy.")
+  end
 end
 
 local function check_replica(key, expected)
@@ -74,6 +80,8 @@ local function check_replica(key, expected)
 end
 
 rule("A node serves its own keys, and forwards other requests to the key's owner.", function()
+  hint [[Which position in the list of nodes owns this key? Does every other node pass the request
+    there, and the response back?]]
   start_node("n1")
   local keys = edge_integers(function(key) return key >= 0 end)
   for _, key in ipairs { 2, 3, unpack(keys) } do
@@ -94,6 +102,8 @@ end, 1)
 
 for kind, value in pairs { write = 5, delete = null } do
   rule("The owner sends a " .. kind .. " to the key's backups, and waits for them.", function()
+    hint [[Which nodes follow the owner, if the list wraps around? Does every change wait for them,
+      even after a timeout or if the key has no value?]]
     start_node(OWNER)
     check(not succeeds(update(KEY, value), 6), "The %s succeeded, but no backup responded.", kind)
     for _, backup in ipairs(BACKUPS) do
@@ -109,6 +119,7 @@ end
 
 for index, silent in ipairs(BACKUPS) do
   rule("The owner resends a copy to " .. silent .. " until it is acknowledged.", function()
+    hint "Does the owner track which backups have responded, or only count responses and timeouts?"
     start_node(OWNER)
     local other = BACKUPS[3 - index]
     on({ dest = other, body = COPY }, function(copy)
@@ -120,6 +131,7 @@ for index, silent in ipairs(BACKUPS) do
     check(not succeeds(response, 6),
       "The write succeeded although %s never responded. %s responded twice.", silent, other)
     clear()
+    hint "What does the owner do when a copy gets no response, and when that backup responds again?"
     acknowledge(check(receive({ dest = silent, body = COPY }, 4),
       "%s never acknowledged its copy, but the owner stopped sending it.", silent))
     on({ body = COPY }, acknowledge)
@@ -128,6 +140,7 @@ for index, silent in ipairs(BACKUPS) do
 end
 
 rule("An acknowledgement covers only the changes in its copy.", function()
+  hint "When copy_ok arrives, how does the owner know which changes were in that copy?"
   start_node(OWNER)
   local first = update(KEY, 5)
   local copies = { await_copy(BACKUPS[1]), await_copy(BACKUPS[2]) }
@@ -142,6 +155,8 @@ end)
 
 for _, backup in ipairs(BACKUPS) do
   rule("The backup " .. backup .. " stores every change that it acknowledges.", function()
+    hint [[Is every change of a batch sent, stored and acknowledged? Values such as 0 and false are
+      not deletes.]]
     local round = {}
     for index, value in ipairs(edge_values()) do round[index] = { KEY + index * #NODES, value } end
     for _, copy in ipairs(collect_copies(backup, { round })) do deliver(copy) end
@@ -151,11 +166,139 @@ end
 
 for kind, value in pairs { write = 0, delete = null } do
   rule("A backup acknowledges a late copy, but does not let it undo a " .. kind .. ".", function()
-    local copies = collect_copies(BACKUPS[1], { { { KEY, 5 } }, { { KEY, value } } })
+    hint [[How does a backup recognize an older change? Can it still do so after a delete, and much
+      later?]]
+    local rounds = { { { KEY, 5 } }, { { KEY, value } } }
+    for index = 1, is_virtual and 130 or 3 do
+      rounds[#rounds + 1] = { { KEY + index * #NODES, value } }
+    end
+    local copies = collect_copies(BACKUPS[1], rounds)
     for _, copy in ipairs(copies) do deliver(copy) end
     check_replica(KEY, value)
+    if is_virtual then
+      note("ten minutes pass")
+      sleep(600)
+    end
     note("the first copy arrives again")
     deliver(copies[1])
     check_replica(KEY, value)
   end)
 end
+
+-- Makes the owner apply {key, value} pairs while one backup is cut off for `seconds`. Returns the
+-- copies for that backup in two lists: those sent during the outage, and those sent afterward.
+local function cut_off(backup, changes, seconds)
+  start_node(OWNER)
+  local during, after, sent_at = {}, {}, nil
+  on({ body = COPY }, acknowledge)
+  on({ dest = backup, body = COPY }, function(copy)
+    during[#during + 1] = copy.body
+    sent_at = now()
+  end)
+  for _, change in ipairs(changes) do update(change[1], change[2]) end
+  note(("%s is cut off for %s s"):format(backup, seconds))
+  for second = 1, seconds do
+    check(not succeeds({ dest = "c1" }, 1), "A change succeeded, but %s never responded.", backup)
+    if not sent_at then skip(backup .. " received no copy.") end
+    check(now() - sent_at < 4,
+      "%s s into the outage, the owner has sent %s no copy for more than 3 s.", second, backup)
+  end
+  note(backup .. " responds again")
+  on({ dest = backup, body = COPY }, function(copy)
+    after[#after + 1] = copy.body
+    acknowledge(copy)
+  end)
+  for _ = 1, 10 do
+    local count = #after
+    sleep(4)
+    if #after == count then break end
+  end
+  note(backup .. " starts, and receives the copies")
+  start_node(backup)
+  return during, after
+end
+
+-- Returns writes and a few deletes, which go to `key_count` keys in turn.
+local function make_changes(count, key_count)
+  local changes = {}
+  for index = 1, count do
+    changes[index] = { KEY + index % key_count * #NODES, index % 5 == 0 and null or 2000 - index }
+  end
+  return changes
+end
+
+local function check_last_changes(changes, key_count)
+  for index = #changes - key_count + 1, #changes do check_replica(unpack(changes[index])) end
+end
+
+for _, outage in ipairs {
+  { title = "a long outage", seconds = 600, changes = 5, keys = 3 },
+  { title = "missing many changes", seconds = 1, changes = 300, keys = 280 },
+} do
+  rule("A backup catches up after " .. outage.title .. ".", function()
+    hint [[Does the owner keep every change waiting, and resend it at least every 3 s, until the
+      backup responds? Look for a limit on tries, time or queue length.]]
+    if not is_virtual then return end
+    local changes = make_changes(outage.changes, outage.keys)
+    local _, copies = cut_off(BACKUPS[1], changes, outage.seconds)
+    hint [[Does the owner keep every unacknowledged change, however many there are? Does the backup
+      end up with each key's newest one, in whatever order the retries arrive?]]
+    -- A backup may leave a copy unacknowledged until the earlier ones have arrived.
+    for _ = 1, #copies do
+      local rest = {}
+      for _, copy in ipairs(copies) do
+        send(OWNER, copy)
+        if not receive({ body = { type = "copy_ok", in_reply_to = copy.msg_id } }, 0.01) then
+          rest[#rest + 1] = copy
+        end
+      end
+      if #rest == #copies then break end
+      copies = rest
+    end
+    check_last_changes(changes, outage.keys)
+  end)
+end
+
+rule("A backup keeps each key's newest change when copies overtake each other.", function()
+  hint [[Which changes does a backup treat as outdated? A newer change of one key says nothing about
+    another key.]]
+  local changes = make_changes(36, 3)
+  local during, after = cut_off(BACKUPS[2], changes, 1)
+  note("the copies arrive in reverse order, and then again in order")
+  for index = #during, 1, -1 do send(OWNER, during[index]) end
+  for _, copies in ipairs { during, after } do
+    for _, copy in ipairs(copies) do send(OWNER, copy) end
+  end
+  sleep(0.1)
+  check_last_changes(changes, 3)
+end)
+
+for kind, value in pairs { write = 5, delete = null } do
+  rule("A forwarded " .. kind .. " succeeds only through the owner, and only once.", function()
+    hint "If the owner does not respond, what does the forwarding node know about the change?"
+    start_node("n2")
+    check(not succeeds(update(KEY, value), is_virtual and 60 or 2),
+      "The %s succeeded, but the owner never responded.", kind)
+    local forwards = receive_all({ dest = OWNER, body = { type = kind } }, 0)
+    if #forwards < 2 then return end
+    hint "Perhaps only the owner's response was lost. What happens if a change is forwarded again?"
+    note("the owner starts, and receives both requests")
+    start_node(OWNER)
+    on({ body = COPY }, acknowledge)
+    send("n2", forwards[1].body)
+    highlight()
+    sleep(0.6)
+    call("c2", { type = "write", key = KEY, value = 6 })
+    send("n2", forwards[2].body)
+    sleep(0.6)
+    check(call("c2", { type = "read", key = KEY }).value == 6,
+      "n2 forwarded one %s twice, and the second request undid another client's write.", kind)
+  end)
+end
+
+rule("Only the owner serves reads, even if it is unreachable.", function()
+  hint "Can any other node know that its value is still the newest?"
+  start_node(BACKUPS[1])
+  check(not succeeds(request("c1", { type = "read", key = KEY }), is_virtual and 60 or 2),
+    "A backup served a read of key %s without a response from the owner.", KEY)
+end)

@@ -1,0 +1,131 @@
+-- Replicas are inspected with `peek`, so a copy may have any form.
+
+local replicas = 3
+for index, argument in ipairs(arguments) do
+  if argument == "--replicas" then replicas = tonumber(arguments[index + 1]) end
+end
+replicas = math.min(replicas, #nodes)
+
+local function is_change(name) return name == "write" or name == "delete" end
+local function is_success(name) return name == "write_ok" or name == "delete_ok" end
+local CHANGE = { body = { type = is_change, key = is_number } }
+
+-- Offset 0 is the key's owner, and the offsets below `replicas` are its backups.
+local function node_at(key, offset)
+  return nodes[(key + offset) % #nodes + 1]
+end
+
+local function value_of(body)
+  return show(body.type == "delete" and null or body.value)
+end
+
+-- Returns a node's replica as JSON, or nil if the node cannot be probed.
+local function peek(node, key)
+  local response = probe(node, { type = "peek", key = key })
+  blame(node)
+  return matches(response, { type = "peek_ok" }) and value_of(response) or nil
+end
+
+-- A key is checked only if each change for it was forwarded once, in its original form. Otherwise,
+-- the messages do not show which changes the owner has applied.
+local function is_observable(history)
+  return history.unforwarded == 0 and not history.has_retries
+end
+
+-- Requires each backup to have the latest acknowledged change, or a later or concurrent one.
+local function check_backups(history)
+  local key, latest, allowed = history.key, history.latest, {}
+  if not latest or not is_observable(history) then return end
+  for _, change in ipairs(history) do
+    if (change.overlaps_until or math.huge) >= latest.index then allowed[change.value] = true end
+  end
+  for offset = 1, replicas - 1 do
+    local backup = node_at(key, offset)
+    local value = peek(backup, key)
+    check(not value or allowed[value],
+      "%s has acknowledged the change of key %s to %s, but its backup %s has %s.",
+      node_at(key, 0), key, latest.value, backup, value)
+  end
+end
+
+local function compare_replicas(history)
+  local key, owner = history.key, node_at(history.key, 0)
+  if history.unacknowledged > 0 or not is_observable(history) then return end
+  hint [[Can a backup skip a change when copies overtake each other? Do the owner and its backups
+    put the changes of a key in the same order?]]
+  local expected = peek(owner, key)
+  for offset = 1, replicas - 1 do
+    local value = peek(node_at(key, offset), key)
+    check(not expected or not value or value == expected,
+      "Every change of key %s is acknowledged, but its owner %s has %s, and its backup %s has %s.",
+      key, owner, expected, node_at(key, offset), value)
+  end
+end
+
+invariant("An acknowledged change is on all backups of its key.", function()
+  hint [[Has each of the key's R - 1 backups acknowledged this very change? Can a backup skip or
+    undo a change when copies are lost or overtake each other?]]
+  -- A history lists the changes of one key in the order in which they reached its owner.
+  local histories, by_key, pending = {}, {}, {}
+  local function history_of(key)
+    if not by_key[key] then
+      by_key[key] = { key = key, unforwarded = 0, unacknowledged = 0 }
+      histories[#histories + 1] = by_key[key]
+    end
+    return by_key[key]
+  end
+
+  on_receive(CHANGE, function(message)
+    local history = history_of(message.body.key)
+    if message.dest == node_at(history.key, 0) then
+      local change = { history = history, index = #history + 1, value = value_of(message.body) }
+      history[change.index] = change
+      history.unacknowledged = history.unacknowledged + 1
+      pending[show { message.dest, message.src, message.body.msg_id }] = change
+    elseif not is_node(message.src) then
+      history.unforwarded = history.unforwarded + 1
+    end
+  end)
+
+  on_send(CHANGE, function(message)
+    local history = history_of(message.body.key)
+    if message.dest ~= node_at(history.key, 0) then return end
+    history.unforwarded = history.unforwarded - 1
+    history.has_retries = history.has_retries or history.unforwarded < 0
+  end)
+
+  on_send({ body = { type = is_success, in_reply_to = is_number } }, function(response)
+    local change = pending[show { response.src, response.dest, response.body.in_reply_to }]
+    if not change or change.overlaps_until then return end
+    local history = change.history
+    change.overlaps_until = #history
+    history.unacknowledged = history.unacknowledged - 1
+    if not history.latest or history.latest.index < change.index then history.latest = change end
+    check_backups(history)
+  end)
+
+  on_end(function()
+    for _, history in ipairs(histories) do check_backups(history) end
+    for _, history in ipairs(histories) do compare_replicas(history) end
+  end)
+end)
+
+invariant("Only a key's owner and backups store it.", function()
+  hint [[Does the number of backups follow --replicas? Does a copy hold only changes of keys that
+    its recipient backs up?]]
+  local keys, is_listed = {}, {}
+  on_receive(CHANGE, function(message)
+    local key = message.body.key
+    if not is_listed[key] then keys[#keys + 1] = key end
+    is_listed[key] = true
+  end)
+  on_end(function()
+    for _, key in ipairs(keys) do
+      for offset = replicas, #nodes - 1 do
+        local node = node_at(key, offset)
+        check((peek(node, key) or "null") == "null",
+          "%s stores key %s, but is not one of its %s replicas.", node, key, replicas)
+      end
+    end
+  end)
+end)
