@@ -13,16 +13,17 @@ local function read(key)
   return run({ "r", key, null })[1][3]
 end
 
--- Returns the messages that n2 sends in the next 5 s, one of which must contain `value`.
-local function collect(value)
+-- Returns the messages that n2 sends within `seconds`, one of which must contain `value`.
+local function collect(value, seconds)
+  seconds = seconds or 5
   local bodies, is_known = {}, true
-  for _, message in ipairs(receive_all({ dest = "n1" }, 5)) do
+  for _, message in ipairs(receive_all({ dest = "n1" }, seconds)) do
     bodies[#bodies + 1] = message.body
     is_known = is_known and message.body.type == "tell"
   end
   if not show(bodies):find(value, 1, true) then
     if not is_known then skip("The node sends no values unless its peer asks for them.") end
-    fail("For 5 s, n2 sent no message with the value %d to n1.", value)
+    fail("For %d s, n2 sent no message with the value %d to n1.", seconds, value)
   end
   return bodies
 end
@@ -43,9 +44,12 @@ local function deliver(bodies, after_each)
 end
 
 rule("A transaction's final values reach the other node, and no others do.", function()
+  hint "Does a transaction read its own earlier writes?"
   start { empty = true, nodes = NODES, name = "n2" }
   local steps = run({ "w", X, A }, { "r", X, null }, { "w", Y, C }, { "w", X, B })
   check(steps[2][3] == A, "A transaction wrote %s, and then read %s.", A, steps[2][3])
+  hint [[Does the other node get the last value of every key that a transaction wrote, and no other?
+    JSON turns the keys of an object into strings.]]
   local sent = collect(B)
   start_n1()
   deliver(sent, function() check(read(X) ~= A, "n1 returned the intermediate value %s.", A) end)
@@ -56,6 +60,7 @@ rule("A transaction's final values reach the other node, and no others do.", fun
 end)
 
 rule("Any value under any key reaches the other node.", function()
+  hint "Does your node mistake 0 for a missing key or value? Do large numbers survive the trip?"
   start { empty = true, nodes = NODES, name = "n2" }
   local numbers, steps = edge_integers(function(it) return it >= 0 end), { { "w", Y, B } }
   for _, number in ipairs(numbers) do steps[#steps + 1] = { "w", number, number } end
@@ -70,6 +75,7 @@ rule("Any value under any key reaches the other node.", function()
 end)
 
 rule("The writes of two transactions are never interleaved.", function()
+  hint "Do all writes of a transaction share one stamp? What decides between equal numbers?"
   start { empty = true, nodes = NODES, name = "n2" }
   run({ "w", X, A }, { "w", Y, B })
   local sent = collect(B)
@@ -82,6 +88,7 @@ rule("The writes of two transactions are never interleaved.", function()
 end)
 
 rule("The last write wins, even if an earlier one arrives later.", function()
+  hint "Does each value travel with its own stamp, and do you compare the numbers as numbers?"
   start { empty = true, nodes = NODES, name = "n2" }
   -- The stamps go from 9 to 10, where numbers and texts sort differently.
   for _ = 1, 9 do run { "w", X, B } end
@@ -93,16 +100,23 @@ rule("The last write wins, even if an earlier one arrives later.", function()
   deliver(new)
   deliver(old)
   check(read(X) == A, "n2 wrote %s and then %s, but n1 kept the earlier value.", B, A)
+  hint "Does the clock also advance when a write arrives from the other node?"
   run({ "r", X, null }, { "w", X, C })
   deliver(new)
   check(read(X) == C, "A transaction read %s and wrote %s, but its write lost.", A, C)
 end)
 
 rule("A write is sent again if its messages are lost.", function()
+  hint "How does a node know that a write has arrived? Does it stop sending before then?"
   start { empty = true, nodes = NODES, name = "n2" }
   run { "w", X, A }
   note("a partition drops all messages for 5 s")
   sleep(5)
   clear()
   collect(A)
+  if not is_virtual then return end
+  note("the partition lasts another five minutes")
+  sleep(300)
+  clear()
+  collect(A, 300)
 end, 3)

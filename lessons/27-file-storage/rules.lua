@@ -40,30 +40,35 @@ local function begin()
   for _, size in ipairs(SIZES) do
     files[#files + 1] = ("The quick brown fox " .. size):rep(20):sub(-size)
   end
+  -- These bytes look like padding.
+  files[#files + 1] = "\0a \0\0"
   for key in ipairs(files) do
     local response = call("c1", { type = "write", key = key, tag = key, data = files[key] })
     if response.type ~= "write_ok" then skip("The node needs more than the starter's disks.") end
   end
 end
 
-local function flipped(stored)
+-- Flips a bit in the first or the last byte of a piece.
+local function flipped(stored, is_last)
   local function flip(byte) return byte + 1 - byte % 2 * 2 end
   if stored.hex then
     local function flip_hex(byte) return ("%02x"):format(flip(tonumber(byte, 16))) end
-    return { hex = (stored.hex:gsub("^..", flip_hex)) }
+    return { hex = (stored.hex:gsub(is_last and "..$" or "^..", flip_hex)) }
   end
   if type(stored.piece) ~= "table" then skip("A piece has another form than in the starter.") end
   local piece = list { unpack(stored.piece) }
-  piece[1] = piece[1] and flip(piece[1])
+  local index = is_last and #piece or 1
+  piece[index] = piece[index] and flip(piece[index])
   return { piece = piece }
 end
 
 local function damage(name, how)
-  if name == "n1" then return call("c1", { type = "damage", how = how }) end
   note(("the disk of %s is damaged: %s"):format(name, how))
+  highlight()
+  if name == "n1" then return call("c1", { type = "damage", how = how }) end
   local damaged = {}
   for chunk, stored in pairs(how == "flip" and disks[name] or {}) do
-    damaged[chunk] = flipped(stored)
+    damaged[chunk] = flipped(stored, name == "n2")
   end
   disks[name] = damaged
 end
@@ -75,6 +80,8 @@ end
 
 for _, name in ipairs { "n1", "n2", "n3" } do
   rule("Every file survives damage to the disk of " .. name .. ".", function()
+    hint [[Can a load do without any one piece, whether it is missing or corrupt? Does it return
+      exactly the stored bytes, for any length and content?]]
     begin()
     for _, how in ipairs { "flip", "wipe" } do
       damage(name, how)
@@ -88,6 +95,8 @@ for _, name in ipairs { "n1", "n2", "n3" } do
 end
 
 rule("A read fails rather than return corrupt data.", function()
+  hint [[Is every byte that a load uses covered by a checksum? What does it do if too few pieces are
+    intact?]]
   begin()
   for _, name in ipairs { "n3", "n2", "n1" } do
     damage(name, "flip")
@@ -100,6 +109,8 @@ rule("A read fails rather than return corrupt data.", function()
 end)
 
 rule("A piece is repaired within ten seconds, however often it is damaged.", function()
+  hint [[Does every pass of the repair read and verify the piece again, even if it was intact or
+    repaired before?]]
   begin()
   local originals, chunks = {}, {}
   for chunk in pairs(disks.n2) do originals[chunk] = own_piece(chunk) end
@@ -119,4 +130,14 @@ rule("A piece is repaired within ten seconds, however often it is damaged.", fun
         round + 1, how, chunk)
     end
   end
+end)
+
+rule("A write succeeds only once another disk has its pieces.", function()
+  hint "Do you wait for the pieces to be stored? What happens to the write if that fails?"
+  begin()
+  note("n2 and n3 stop responding")
+  on(function(message) return disks[message.dest] end, function() end)
+  local pending = request("c1", { type = "write", key = 99, tag = 99, data = "only one copy" })
+  check(not matches(receive(pending, is_virtual and 20 or 2), { body = { type = "write_ok" } }),
+    "The write succeeded, although the file would not survive the loss of n1's disk.")
 end)

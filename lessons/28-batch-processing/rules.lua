@@ -10,6 +10,7 @@ local function report(attempt, kind, fields)
   local body = fields or {}
   body.type, body.job, body.attempt = kind, 1, attempt.id
   send(attempt.worker, body)
+  if kind == "fetch_failed" then highlight() end
 end
 
 local function finish(attempt)
@@ -62,8 +63,9 @@ end
 -- Runs a job. At each tick, `step` decides for each live attempt whether it finishes (true), sends
 -- a heartbeat (false), or does neither (nil).
 local function run_job(seconds, step)
-  start { nodes = NODES }
-  on(function(message) return message.dest ~= "c1" end, accept)
+  attempts, by_id, tasks, suspects = {}, {}, {}, {}
+  start { nodes = NODES, empty = true }
+  local stop = on(function(message) return message.dest ~= "c1" end, accept)
   local pending = request("c1", { type = "run", job = 1, splits = SPLITS })
   local deadline = now() + seconds
   local response = receive(pending, 0.1)
@@ -80,6 +82,7 @@ local function run_job(seconds, step)
     end
     response = receive(pending, TICK)
   end
+  stop()
   local counts = check(response.body.counts, "The job failed.")
   check(next(counts), "The job ended before any reduce task had finished.")
   for name in pairs(tasks) do
@@ -89,11 +92,15 @@ local function run_job(seconds, step)
 end
 
 rule("Reducers wait for every map task, and the result waits for every reducer.", function()
+  hint [[Do you check that every task of a phase is committed, and not only started? Does a
+    committed task stay finished?]]
   run_job(15, function(_, task, age) return age > 0.6 or not task.name:find("2") end)
 end)
 
 for _, name in ipairs { "map 1", "reduce 0" } do
   rule("A silent attempt of " .. name .. " is replaced, and no other task is repeated.", function()
+    hint [[Do the leases of both map and reduce attempts expire? Does only that attempt's task start
+      again?]]
     run_job(20, function(attempt, task, age)
       if task.name ~= name or attempt ~= task[1] then return true end
       if age < 0.5 then return false end
@@ -103,6 +110,8 @@ for _, name in ipairs { "map 1", "reduce 0" } do
   end)
 
   rule("Heartbeats renew the lease of " .. name .. ", however long it takes.", function()
+    hint [[Does a lease run from the last heartbeat, or from the start? What limits the number of
+      backups?]]
     run_job(60, function(_, task, age)
       if task.name ~= name then return true end
       check(#task <= #NODES, "%s was started %s times, although all its attempts sent heartbeats.",
@@ -112,14 +121,19 @@ for _, name in ipairs { "map 1", "reduce 0" } do
   end)
 
   rule("A task keeps getting new attempts until one of " .. name .. " finishes.", function()
-    run_job(60, function(attempt, task)
-      if task.name ~= name or #task > #NODES + 1 then return true end
+    hint [[Does a lease expire even if no heartbeat ever arrives? Do dead attempts count toward some
+      limit?]]
+    local failures = is_virtual and 35 or #NODES + 1
+    run_job(12 * failures, function(attempt, task)
+      if task.name ~= name or #task > failures then return true end
       abandon(attempt)
     end)
   end)
 end
 
 rule("Exactly one attempt of each task counts, even if reports are late or repeated.", function()
+  hint [[What happens when a report arrives for a task that is already committed, or for an attempt
+    that you no longer wait for?]]
   run_job(30, function(attempt, task, age)
     -- Task 1 finishes twice, because its first worker is only cut off. Task 2 finishes last.
     if task.name:find("2") then
@@ -135,6 +149,8 @@ rule("Exactly one attempt of each task counts, even if reports are late or repea
 end)
 
 rule("Lost map output is recomputed, and the barrier applies again.", function()
+  hint [[Do you withdraw every lost output, and no other? Does the failed reducer start again, and
+    only after they are recomputed?]]
   run_job(20, function(attempt, task, age)
     if not attempt.inputs then return not task.done or age > 0.6 end
     local lost = list {}
@@ -148,4 +164,61 @@ rule("Lost map output is recomputed, and the barrier applies again.", function()
     attempt.is_over = true
     report(attempt, "fetch_failed", { lost = lost })
   end)
+end)
+
+rule("One worker's heartbeats do not renew another's lease.", function()
+  hint [[Whose lease does a heartbeat renew? Do you check leases while other tasks are still
+    running?]]
+  run_job(30, function(attempt, task, age)
+    local silent = tasks["map 1"]
+    if not silent or silent[2] then return true end
+    if attempt.worker ~= silent[1].worker then return task.name ~= "map 2" end
+    suspects[attempt.worker] = true
+    check(task ~= silent or age < 6, "map 1 has had no heartbeat for 5 s, but no new attempt.")
+  end)
+end)
+
+local seed = 1
+
+-- Returns a number from 1 to `count`. The sequence is the same in every check.
+local function random(count)
+  seed = seed * 48271 % 2147483647
+  return seed % count + 1
+end
+
+-- Reports that a reducer could not fetch one of its inputs. The report arrives twice.
+local function lose_input(attempt)
+  local source = by_id[attempt.inputs[random(SPLITS)][1]]
+  source.is_lost, attempt.is_over = true, true
+  for _, other in ipairs(source.task) do suspects[other.worker] = true end
+  -- A coordinator may now cancel the other running reducers, and ignore their reports.
+  for _, other in ipairs(attempts) do
+    if other.inputs and not other.is_over then
+      other.may_be_canceled, suspects[other.worker] = true, true
+    end
+  end
+  for _ = 1, 2 do report(attempt, "fetch_failed", { lost = { source.id } }) end
+end
+
+rule("A job survives any mix of silent workers, repeated reports and lost output.", function()
+  hint [[Output can be lost more than once, even after some reducers have finished. Do you withdraw
+    exactly the lost commits each time, and cope with late or repeated reports?]]
+  local FATES = { "healthy", "repeated", "dead", "late", "fetch fails", "fetch fails" }
+  for _ = 1, is_virtual and 8 or 0 do
+    run_job(300, function(attempt, task, age)
+      attempt.fate = attempt.fate or #task <= 4 and FATES[random(#FATES)] or "healthy"
+      if attempt.fate == "dead" then return abandon(attempt) end
+      if attempt.fate == "late" then
+        suspects[attempt.worker] = true
+        return age > 2 and random(6) == 1 or nil
+      end
+      if random(3) > 1 then return false end
+      -- A coordinator may ignore the failure of an attempt that it no longer needs.
+      local is_needed = attempt.inputs and attempt == task[#task] and not task.done
+        and not attempt.may_be_canceled
+      if attempt.fate == "fetch fails" and is_needed then return lose_input(attempt) end
+      if attempt.fate == "repeated" then finish(attempt) end
+      return true
+    end)
+  end
 end)

@@ -42,6 +42,8 @@ local function expect(totals, situation, from)
 end
 
 rule("An event is late exactly if the watermark has reached the end of its window.", function()
+  hint [[Where does the event's window end, and where is the watermark? Check the case where they
+    are equal, and that reports begin at `from`.]]
   start { nodes = { "n1" } }
   event(5300, 1, "accepted")
   expect({ 0, 0, 0, 0 }, "With the watermark at 4300")
@@ -54,11 +56,13 @@ rule("An event is late exactly if the watermark has reached the end of its windo
   event(5000, 64, "accepted")
   expect({ 0, 18 }, "From window 3 on, with the watermark at 5000", 3)
   event(4999, 128, "late")
+  hint "Which watermark does the source compare with? Does that one survive a kill?"
   restart()
   event(4999, 128, "late")
 end)
 
 rule("Every window keeps its own total across a restart, even if that is 0.", function()
+  hint "Does each closed window appear in numerical order, with 0 if it has no events?"
   start { nodes = { "n1" } }
   local totals = {}
   for window = 1, 12 do totals[window] = 0 end
@@ -70,10 +74,13 @@ rule("Every window keeps its own total across a restart, even if that is 0.", fu
   event(13000, 1, "accepted")
   expect(totals, "With the watermark at 12000")
   restart(1)
+  hint [[Does a checkpoint bring back everything that the operator had read? JSON turns the keys of
+    an object into strings.]]
   expect(totals, "After a restart")
 end)
 
 rule("A source keeps its promise, even if its own operator is behind.", function()
+  hint "Which watermark decides whether an event is late: the source's own, or the operator's?"
   begin()
   event(4500, 1, "accepted")
   sleep(0.5)
@@ -81,6 +88,8 @@ rule("A source keeps its promise, even if its own operator is behind.", function
 end)
 
 rule("A window closes only after the operator has read its events.", function()
+  hint [[Does the operator use the watermarks that it has read from the logs, or one that is ahead
+    of them?]]
   start { nodes = { "n1" } }
   event(500, 7, "accepted")
   event(2000, 1, "accepted")
@@ -89,6 +98,8 @@ rule("A window closes only after the operator has read its events.", function()
 end)
 
 rule("The operator's watermark is the minimum over all sources, even silent ones.", function()
+  hint [[Can a silent source still hold events, however long it is silent or however far it is
+    behind? What is its watermark before it has sent one?]]
   begin()
   event(100, 1, "accepted")
   event(4500, 2, "accepted")
@@ -105,11 +116,23 @@ rule("The operator's watermark is the minimum over all sources, even silent ones
   advance_without_n3({}, "While n3 has sent no watermark")
   append("n3", 300, 8, 1999)
   advance_without_n3({ 13 }, "While n3's watermark is 1999")
+  if is_virtual then
+    note("n3 stays silent for ten minutes, while event time advances on n1 and n2")
+    for _ = 1, 10 do
+      time = time + 120000
+      event(time, 1, "accepted")
+      append("n2", time, 1, time - 1000)
+      sleep(60)
+    end
+    expect({ 13 }, "While n3's watermark is still 1999")
+  end
   append("n3", 1500, 16, 3000)
   expect({ 13, 16, 0 }, "With all watermarks at 3000 or more")
 end)
 
 rule("A restarted node continues as if it had never crashed.", function()
+  hint [[Which variables change when the operator reads a record? Are they all saved together, and
+    all restored?]]
   begin()
   event(100, 1, "accepted")
   event(2100, 2, "accepted")
@@ -123,4 +146,57 @@ rule("A restarted node continues as if it had never crashed.", function()
   sleep(0.3)
   restart(1)
   expect({ 9, 0, 50 }, "After a restart between two checkpoints")
+end)
+
+local seed = 1
+
+-- Returns a number from 1 to `count`. The sequence is the same in every check.
+local function random(count)
+  seed = seed * 48271 % 2147483647
+  return seed % count + 1
+end
+
+-- n1 always has the largest event time, so it makes no difference how it handles idle sources.
+rule("Totals stay exact through many windows, equal events and restarts.", function()
+  hint "Does every accepted event count once, and does every closed window keep its total?"
+  begin()
+  local sums, largest, watermarks = {}, 3000, { n2 = 0, n3 = 0 }
+  local function window_of(time) return math.floor(time / 1000) end
+  local function add(time, amount) sums[window_of(time)] = (sums[window_of(time)] or 0) + amount end
+  local function submit(time, amount)
+    hint [[Is the source's watermark always one second behind its largest event time? Can an older
+      event move it back, perhaps after a restart?]]
+    local is_late = window_of(time) < window_of(largest - 1000)
+    event(time, amount, is_late and "late" or "accepted")
+    if not is_late then add(time, amount) end
+  end
+
+  for round = 1, is_virtual and 24 or 2 do
+    largest = largest + 250 * random(round % 6 == 0 and 400 or 8)
+    submit(largest, random(9))
+    for _, name in ipairs { "n2", "n3" } do
+      -- An event may be behind its source's watermark, as long as its window is open.
+      local time, amount = 1000 * window_of(watermarks[name]), random(9)
+      watermarks[name] = math.max(watermarks[name] + 1, largest - 1000 - 250 * random(8))
+      append(name, time, amount, watermarks[name])
+      add(time, amount)
+    end
+    sleep(0.4 + random(8) / 10)
+    if round % 3 == 2 then restart() end
+    for _ = 1, 4 do
+      local time, amount = largest - 250 * random(10), random(9)
+      for _ = 1, random(2) do submit(time, amount) end
+    end
+
+    hint [[Does every accepted event count once, even if it equals another or is behind a watermark?
+      Does every window, open or long closed, keep its total across restarts?]]
+    sleep(2.5)
+    local found = check(windows(), "The request for the windows failed.")
+    local count = window_of(math.min(watermarks.n2, watermarks.n3))
+    check(#found == count, "The node reported %s closed windows instead of %s.", #found, count)
+    for window = 0, count - 1 do
+      check(found[window + 1] == (sums[window] or 0), "Window %s has the total %s instead of %s.",
+        window, found[window + 1], sums[window] or 0)
+    end
+  end
 end)

@@ -40,6 +40,8 @@ local function deliver(sent, dest)
 end
 
 rule("A write replaces exactly the values that its client has read.", function()
+  hint [[Which values does the client's context cover? An empty context covers none, and a write
+    affects only its own key.]]
   start { empty = true, nodes = { "n1" } }
   local empty = read(1).context
   write(1, 10, empty)
@@ -58,7 +60,27 @@ rule("A write replaces exactly the values that its client has read.", function()
   end
 end)
 
+rule("Every concurrent write survives, whatever its value.", function()
+  hint [[What identifies a write: its value, or its origin and counter? Is there a limit on
+    siblings?]]
+  start { empty = true, nodes = { "n1" } }
+  local empty = read(1).context
+  write(1, 10, empty)
+  local first = read(1).context
+  write(1, 10, empty)
+  write(1, 11, first)
+  local values = { 10, 11 }
+  expect(1, values, "After two writes of 10, of which the writer of 11 had read only the first")
+  for value = 12, 44 do
+    write(1, value, empty)
+    values[#values + 1] = value
+    expect(1, values, "After another write by a client that had read nothing")
+  end
+end)
+
 rule("Concurrent writes on different nodes become siblings.", function()
+  hint [[Do you compare a write's counter, as a number, with the context's entry for that write's
+    origin? Is a repeated write applied only once?]]
   become("n2")
   -- The counters go past 9, where numbers and texts sort differently.
   for value = 0, 12 do write(1, value, read(1).context) end
@@ -76,6 +98,8 @@ rule("Concurrent writes on different nodes become siblings.", function()
 end)
 
 rule("A value that arrives after the write that replaces it does not come back.", function()
+  hint [[When a value arrives late, how does the node know that an earlier context covered it,
+    however many writes have followed?]]
   become("n2")
   write(1, 10, read(1).context)
   local first = collect()
@@ -85,9 +109,31 @@ rule("A value that arrives after the write that replaces it does not come back."
   expect(1, { 10 }, "After a write on n2")
   write(1, 11, read(1).context)
   write(1, 12, empty)
+  local siblings = { 11, 12 }
+  for value = 13, 24 do
+    write(1, value, empty)
+    siblings[#siblings + 1] = value
+  end
+  for value = 1, is_virtual and 130 or 1 do write(2, value, read(2).context) end
   local later = collect()
   become("n1")
   deliver(later, "n1")
+  if is_virtual then
+    note("ten minutes pass")
+    sleep(600)
+  end
   deliver(first, "n1")
-  expect(1, { 11, 12 }, "After 10 arrived later than 11, which replaces it")
+  expect(1, siblings, "After 10 arrived later than 11, which replaces it")
+end)
+
+rule("A write reaches the other nodes after a long partition.", function()
+  hint "Does a node keep sending a write until each peer has acknowledged it, without a limit?"
+  if not is_virtual then return end
+  become("n2")
+  write(1, 10, read(1).context)
+  collect()
+  note("a partition drops all messages for five minutes")
+  sleep(300)
+  clear()
+  check(receive({ dest = "n1" }, 600), "n1 never received the write, but n2 has stopped sending.")
 end)
