@@ -6,7 +6,9 @@
 //! An argument can select `seq-kv` or `lww-kv` instead, to demonstrate their weaker guarantees.
 
 use squall_collections::SortedMap;
-use squall_node::{ActorId, CallError, Ctx, Duration, Input, Never, Node, Policy, Sender, code};
+use squall_node::{
+    ActorId, CallError, Ctx, Duration, Input, Never, Node, Policy, Sender, View, code,
+};
 
 use squall_workload::kv::Message;
 use squall_workload::rules::{Rule, Rules};
@@ -19,7 +21,12 @@ pub struct Proxy {
     service: Option<ActorId>,
     /// A cache of the writes that this node has seen. It may be stale.
     cache: SortedMap<String, String>,
+    /// The keys that were written last, oldest first.
+    recent_keys: Vec<String>,
 }
+
+/// Maximum number of cached values in the view. Those of older keys are left out.
+const SHOWN_KEYS_MAX: usize = 8;
 
 const SERVICES: [&str; 3] = ["lin-kv", "seq-kv", "lww-kv"];
 
@@ -66,7 +73,7 @@ impl Proxy {
             })?,
         };
         let name = service.unwrap_or(&SERVICES[0]);
-        Ok(Self { rules, name, service: None, cache: SortedMap::new() })
+        Ok(Self { rules, name, service: None, cache: SortedMap::new(), recent_keys: Vec::new() })
     }
 
     /// Forwards a client's request to the service.
@@ -95,7 +102,14 @@ impl Proxy {
     /// Updates the cache: a write sets the key, and a cas invalidates it.
     fn update_cache(&mut self, change: &Message) {
         match change {
-            Message::Write { key, value } => drop(self.cache.insert(key.clone(), value.clone())),
+            Message::Write { key, value } => {
+                self.cache.insert(key.clone(), value.clone());
+                self.recent_keys.retain(|recent| recent != key);
+                self.recent_keys.push(key.clone());
+                if self.recent_keys.len() > SHOWN_KEYS_MAX {
+                    self.recent_keys.remove(0);
+                }
+            }
             Message::Cas { key, .. } => drop(self.cache.remove(key)),
             _ => {}
         }
@@ -132,6 +146,18 @@ impl Node for Proxy {
             | Input::Disk(_)
             | Input::PeerGone { .. }
             | Input::Stop => {}
+        }
+    }
+
+    fn view(&self, out: &mut View) {
+        if self.rules.is_enabled(&READ_FROM_SERVICE) {
+            return;
+        }
+        out.set("keys", self.cache.len());
+        for key in &self.recent_keys {
+            if let Some(value) = self.cache.get(key) {
+                out.set(format!("key {}", key.trim_matches('"')), value.as_str());
+            }
         }
     }
 }

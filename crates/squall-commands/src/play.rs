@@ -1,6 +1,6 @@
 //! `squall play`: runs a cluster interactively, on the page and in the terminal.
 
-use std::io::{self, BufRead, IsTerminal};
+use std::io::{self, BufRead, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread;
@@ -163,19 +163,56 @@ fn command_loop(source: &SourceHandle, has_page: bool) -> Result<(), Failure> {
     thread::spawn(move || forward_stdin(&words));
     let is_script = !io::stdin().is_terminal();
     let mut has_words = true;
+    let mut prompt = Prompt::default();
     while !stop::is_requested() {
-        let line =
-            if has_words { typed.recv_timeout(POLL_INTERVAL) } else { sleep_poll_interval() };
+        let line = if has_words {
+            prompt.show();
+            typed.recv_timeout(POLL_INTERVAL)
+        } else {
+            sleep_poll_interval()
+        };
+        // The terminal has echoed the newline that ends a command.
+        prompt.is_shown &= line.is_err();
         match line {
             Ok(line) if is_exit(&line) => break,
             Ok(line) => execute_line(source, line, is_script)?,
             Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) if has_page => has_words = false,
+            Err(RecvTimeoutError::Disconnected) if has_page => {
+                has_words = false;
+                prompt.end_line();
+            }
             Err(RecvTimeoutError::Disconnected) => break,
         }
-        print_final_report(source)?;
+        if let Some(report) = source.with(|source| source.report()).flatten() {
+            prompt.end_line();
+            print_report(&report)?;
+        }
     }
+    prompt.end_line();
     Ok(())
+}
+
+/// The command prompt, which appears only in a terminal.
+#[derive(Default)]
+struct Prompt {
+    /// Whether the cursor is on the prompt's line.
+    is_shown: bool,
+}
+
+impl Prompt {
+    fn show(&mut self) {
+        let mut out = io::stdout();
+        if !self.is_shown && io::stdin().is_terminal() && out.is_terminal() {
+            self.is_shown = out.write_all(b"> ").and_then(|()| out.flush()).is_ok();
+        }
+    }
+
+    /// Leaves the prompt's line, so that other output starts in the first column.
+    fn end_line(&mut self) {
+        if std::mem::take(&mut self.is_shown) {
+            writeln!(io::stdout()).ok();
+        }
+    }
 }
 
 fn run_ended_error() -> Failure {

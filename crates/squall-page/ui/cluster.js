@@ -1,7 +1,7 @@
 // The cluster: nodes on a circle, services in the middle, messages on their way, cut links.
 
 import { $, html, svg, set, changed, cut, sizeOf } from './dom.js';
-import { page, isStill, isTooFast, requestsSince, seenBroken } from './moment.js';
+import { page, accusedIcon, isStill, isTooFast, requestsSince, seenBroken } from './moment.js';
 import { placeAt, way } from './run.js';
 import { logExtent } from './state.js';
 import { KINDS, REPLY, askedText, brief, requestText, short } from './words.js';
@@ -20,6 +20,10 @@ const CELLS = 10;
 const LABELLED_MAX = 9;
 const FLYING_MAX = 250;
 const TEXTS_MAX = 16;
+/** A field with this prefix holds a node's value of a key. */
+const KEY_PREFIX = 'key ';
+/** The number of characters that fit beside a node, even on a phone. */
+const VALUES_WIDTH = 18;
 const SHAPES = [
   'M-6-5 6 0-6 5z',
   'M-5.5-5.5h11v11h-11z',
@@ -337,7 +341,8 @@ function showNodes() {
       set(ring, { class: look, 'stroke-dasharray': `${left * 100} 100` });
     }
     showLog(seat, state, first);
-    showRequest(seat, asked.get(seat.number));
+    const op = asked.get(seat.number);
+    showRequest(seat, op, op && broken?.ops.includes(op));
   }
   const isLate = broken && t > broken.t + page.run.hop * 8;
   if (broken && t >= broken.from && !isLate) {
@@ -375,8 +380,29 @@ const termOf = ({ term, detail }) => detail ?? (term ? `term ${term}` : '');
 
 const KNOWN_ROLES = ['leader', 'candidate', 'pre-candidate', 'follower'];
 
+/** A node's values, such as `x = 1`. The violation's key comes first, then keys that the user has
+ * named, then the newest of the clients' numbered keys. @param {Record<string, any>} fields */
+function valuesOf(fields) {
+  const violated = seenBroken()?.ops.find((op) => op.hasKey)?.value?.[0];
+  const isNumber = (/** @type {string} */ key) => /^\d+$/.test(key);
+  const rank = (/** @type {string} */ key) => (key === `${violated}` ? 0 : isNumber(key) ? 2 : 1);
+  const values = Object.keys(fields)
+    .filter((name) => name.startsWith(KEY_PREFIX) && fields[name] !== null)
+    .map((name) => name.slice(KEY_PREFIX.length))
+    .sort((a, b) => rank(a) - rank(b) || Number(b) - Number(a) || a.localeCompare(b))
+    .slice(0, 2)
+    .map((key) => {
+      const name = KEY_PREFIX + key;
+      return `${isNumber(key) ? name : cut(key, 10)} = ${short(fields[name])}`;
+    });
+  const both = values.join(' · ');
+  return both.length <= VALUES_WIDTH ? both : cut(values[0], VALUES_WIDTH);
+}
+
 /** What a node shows of itself, as far as it is short. @param {Record<string, any>} fields */
 export function factsOf(fields) {
+  const values = valuesOf(fields);
+  if (values) return values;
   const isBrief = (/** @type {any} */ value) =>
     typeof value === 'number' || (typeof value === 'string' && value.length < 13);
   const facts = Object.entries(fields).filter(([name, it]) => isBrief(it) && !name.endsWith(']'));
@@ -459,11 +485,12 @@ function showRequest(seat, op, isAccused = false) {
     text.textContent = '';
     return;
   }
-  const result = isAccused ? 'request' : RESULTS[isOpen ? 'open' : op.result];
+  const result = isAccused ? accusedIcon(op) : RESULTS[isOpen ? 'open' : op.result];
   const current = { ...op, result: isOpen ? 'open' : op.result };
   // In a narrow picture, the clients' names would make neighboring labels overlap.
   const words = seat.side ? askedText(current) : cut(requestText(current, 7), 20);
-  if (changed(text, words, seat.x, seat.y, isAccused)) placeRequest(seat, words);
+  const facts = seat.label.children[0].textContent;
+  if (changed(text, words, seat.x, seat.y, facts)) placeRequest(seat, words);
   sign.style.display = '';
   if (changed(sign, result)) set(sign, { href: `#${result}`, class: result });
   if (text.textContent !== words) text.textContent = words;

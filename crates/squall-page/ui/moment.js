@@ -55,6 +55,14 @@ export const isStill = matchMedia('(prefers-reduced-motion: reduce)');
 export const seenBroken = () =>
   page.broken && page.broken.t <= page.head ? page.broken : null;
 
+/** The icon of a request in the counterexample. A read of a key that completes the violation gets
+ * a cross. The others get a neutral icon, since each may be correct by itself.
+ * @param {import('./run.js').Operation} op */
+export function accusedIcon({ f, hasKey, to }) {
+  const isWrong = f === 'read' && hasKey && to === page.broken?.t;
+  return isWrong && isVerdictReached() ? 'broken' : 'request';
+}
+
 /** Whether the run has a tour that has yet to reach its verdict. */
 export const isTouring = () => page.tour?.run === page.run && !page.tour.isDone;
 

@@ -3,7 +3,7 @@
 
 import { $, html, icon, changed, seconds, sizeOf } from './dom.js';
 import { currentFilter, passes } from './filter.js';
-import { page, go, requestsSince, seenBroken } from './moment.js';
+import { page, accusedIcon, go, requestsSince, seenBroken } from './moment.js';
 import { placeAt } from './run.js';
 
 export const list = $('#events');
@@ -71,7 +71,7 @@ function draw(count, broken) {
         'button',
         { 'data-go': t, tabindex: place === now || (now < 0 && place === 0) ? 0 : -1, title: text },
         html('time', seconds(page.run.clock(t)).slice(0, -2)),
-        icon(sign === kind ? kind : 'request'),
+        icon(op && sign !== kind ? accusedIcon(op) : kind),
         html('span', text),
       ),
     );

@@ -1,7 +1,7 @@
 // The verdict, for the moment that is shown, and what it rests on.
 
 import { $, html, icon, changed, jump, seconds, capital } from './dom.js';
-import { isTouring, isVerdictReached, page } from './moment.js';
+import { accusedIcon, isTouring, isVerdictReached, page } from './moment.js';
 import { clientOf, requestText } from './words.js';
 
 /** More requests than these are no story: the last ones are told. */
@@ -160,7 +160,7 @@ function showBroken(place) {
     line: html(
       'li',
       jump(op.to < Infinity ? op.to : op.from, seconds(run.clock(op.from))),
-      icon(op.result === 'open' ? 'unknown' : 'request'),
+      icon(op.result === 'open' ? 'unknown' : accusedIcon(op)),
       html(
         'span',
         html('b', capital(clientOf(op.process))),
@@ -199,7 +199,7 @@ function needed({ all, kept }) {
     : isLess
       ? `${left} of ${isView ? '' : 'your '}${whole} ${name} ` +
         `${kept.length === 1 ? 'was' : 'were'} enough`
-      : `No ${isView ? 'fault' : 'action'} can be left out`;
+      : `It took ${all.length > 1 ? `these ${whole}` : 'this one'} ${name} to cause the violation`;
   const words = all
     .map((act, i) => html(kept.includes(i) ? 'mark' : 's', act))
     .filter((_, i) => kept.includes(i) || all.length - kept.length <= UNNEEDED_MAX);

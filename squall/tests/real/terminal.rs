@@ -40,6 +40,13 @@ fn no_line_is_wider_than_the_terminal() {
 }
 
 #[test]
+fn play_prompts_for_each_command() {
+    let keys = ("Enter a command", "isolate n1\nexit\n");
+    let output = run_in_terminal(&Shell::new(), "play lin-kv --no-page", &[], keys).stdout;
+    assert!(output.replace('\r', "").contains("n1 was isolated.\n> "), "{output}");
+}
+
+#[test]
 fn the_last_screen_of_a_long_report_names_the_failure() {
     let line = "test lin-kv --latency 100 --time-limit 10 --seed 4 -- --without ask";
     let output = run_in_terminal(&Shell::new(), line, &[], NO_KEYS).stdout;
