@@ -51,6 +51,32 @@ test('a command of a lesson can be watched', { skip }, async (t) => {
   await page.waitForURL(/07-partitions#command-1$/);
 });
 
+test('on a phone, notes keep their owner and the contents stay in view', { skip }, async (t) => {
+  const page = await open(t, `${await serve(t, 'learn', '--web')}37`, LOOKS[2][1], 'h1');
+  const covered = await page.$eval('svg.narrow', (svg) => {
+    const boxes = (query) => [...svg.querySelectorAll(query)].map((it) => it.getBBox());
+    return boxes('rect.note').map(({ x, width }) =>
+      boxes('.lifeline').flatMap((line, i) => (x < line.x && line.x < x + width ? [i] : [])),
+    );
+  });
+  assert.deepEqual(covered, [[2], [1]]);
+  await page.click('.contents summary');
+  await page.click('.contents a:text("Now run it")');
+  await page.waitForSelector('.contents details:not([open]) .current:text("Now run it")');
+  assert.equal((await page.locator('.contents').boundingBox()).y, 0);
+});
+
+test('viewing the whole course keeps the path until the reader leaves it', { skip }, async (t) => {
+  const address = await serve(t, 'learn', '--web');
+  const page = await open(t, `${address}path-weekend`, {}, 'h1');
+  await page.goto(`${address}path-all`);
+  await page.click('text=Leave the weekend path');
+  for (const [lesson, next] of Object.entries({ 2: 3, 14: 36, 38: 15, 17: 37, 39: 19 })) {
+    await page.goto(`${address}${lesson}`);
+    assert.equal(Number.parseInt(await page.textContent('nav.on:visible .go'), 10), next);
+  }
+});
+
 test('predictions are marked on request', { skip }, async (t) => {
   const page = await open(t, `${await serve(t, 'learn', '--web')}s1`, {}, 'h1');
   await page.check('.pills >> nth=0 >> [value=held]');
@@ -76,6 +102,14 @@ test('lesson 0 starts a cluster that the reader breaks', { skip }, async (t) => 
     await page.waitForSelector(`#events >> text=${result}`);
   }
   await page.waitForSelector('#verdict.broken');
+  await page.waitForSelector('text=It took this one action to cause the violation');
+  // The stale read keeps its cross long after the violation.
+  await page.fill('#words', 'wait 1s');
+  await page.press('#words', 'Enter');
+  await page.waitForTimeout(1_000);
+  assert.equal(await page.getAttribute('.asked:has-text("read x") use', 'href'), '#broken');
+  const values = await page.locator('.node text.role').allTextContents();
+  assert.deepEqual(values, ['x = 1', 'x = 4', 'x = 4', 'x = 4', 'x = 4']);
   await page.click('text=Back to the lesson');
   await page.click('a:text("Watch it happen"):visible >> nth=0');
   await page.waitForSelector('#premise >> text=Five nodes');

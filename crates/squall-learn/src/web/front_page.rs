@@ -9,7 +9,7 @@ use crate::learning_paths::{
     LearningPath, MEETING_FORMAT, PATHS, Section, all_sections, hours, section_lessons,
 };
 use crate::overview::{
-    WHOLE_COURSE, WHOLE_COURSE_AUDIENCE, next_lesson, sections, selected_learning_path,
+    NO_PATH, WHOLE_COURSE, WHOLE_COURSE_AUDIENCE, next_lesson, sections, selected_learning_path,
 };
 use crate::progress::Progress;
 
@@ -61,7 +61,7 @@ pub(super) fn render_index(progress: &Progress, site: Site<'_>) -> Markup {
 fn render_card(name: &str, audience: &str, sections: &[Section], site: Site<'_>) -> Markup {
     html! {
         li { a.card href=(site.page_url(&path_page_name(name))) {
-            strong { (name) }
+            strong { @if name == WHOLE_COURSE { "Browse the whole course" } @else { (name) } }
             span.meta { (format_length(sections)) }
             span { "For " (audience) }
         } }
@@ -79,13 +79,26 @@ pub(super) fn render_path(name: &str, progress: &Progress, site: Site<'_>) -> Ma
     let sections = path.map_or_else(all_sections, LearningPath::sections);
     let title = path.map_or("The whole course".to_owned(), |_| format!("The {name} path"));
     let content = html! {
-        p.meta data-chosen-path=(name) { (format_length(&sections)) }
+        p.meta data-chosen-path=[path.map(|path| path.name)] { (format_length(&sections)) }
         h1 { (title) }
         @if let Some(path) = path { p.lead { (path.description) } }
         @if let Some(lesson) = next_lesson(&section_lessons(&sections), progress) {
             p { a.go href=(site.page_url(lesson.name)) { "Start: " (lesson_title(lesson)) " →" } }
         }
-        p { "To follow it in the terminal too, run " code { "squall learn --path " (name) } "." }
+        @if path.is_some() {
+            p {
+                "To follow it in the terminal too, run " code { "squall learn --path " (name) } "."
+            }
+        } @else {
+            p {
+                "Viewing this list, here or with " code { "squall learn --path " (WHOLE_COURSE) }
+                ", does not change your path. To leave your path and take every lesson, run "
+                code { "squall learn --path " (NO_PATH) } "."
+            }
+            @if selected_learning_path(progress).is_none() {
+                button id="leave-path" type="button" hidden {}
+            }
+        }
         @for section in &sections {
             h2.step { (section.title) }
             ul.entries { @for lesson in &section.lessons {

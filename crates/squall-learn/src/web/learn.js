@@ -1,9 +1,13 @@
-// Adds copy buttons, the language switch and the links along the reader's path. Every page is
-// readable without them.
+// Adds copy buttons, the language switch, the reader's position in the table of contents and the
+// links along the reader's path. Every page is readable without them.
 
 const STORAGE_KEY = "squall-language";
 const PATH_KEY = "squall-path";
 const COPIED_MS = 1500;
+/** Matches if the style sheet puts the table of contents beside the text. */
+const WIDE = matchMedia("(min-width: 79rem)");
+/** A section is current once its heading is this close to the top of the window. */
+const CURRENT_TOP_PX = 120;
 
 /** @param {Element} source */
 function addCopyButton(source) {
@@ -61,6 +65,29 @@ function showLanguage(select) {
   }
 }
 
+/** Marks the current section, and closes the menu after a choice where it covers the text.
+ * @param {HTMLDetailsElement} menu */
+function followSections(menu) {
+  const links = [...menu.querySelectorAll("a")];
+  const reset = () => (menu.open = WIDE.matches);
+  const mark = () => {
+    const current = links.findLast((link) => {
+      const heading = document.getElementById(decodeURIComponent(link.hash.slice(1)));
+      return heading && heading.getBoundingClientRect().top < CURRENT_TOP_PX;
+    });
+    for (const link of links) link.ariaCurrent = link === current ? "location" : null;
+    menu.querySelector(".current")?.replaceChildren(current?.textContent ?? "");
+  };
+  for (const link of links) link.addEventListener("click", reset);
+  WIDE.addEventListener("change", reset);
+  addEventListener("scroll", mark);
+  reset();
+  mark();
+}
+
+const contents = document.querySelector(".contents details");
+if (contents instanceof HTMLDetailsElement) followSections(contents);
+
 const copyable = '.code[data-language]:not([data-language="text"]) > pre, .command';
 document.querySelectorAll(copyable).forEach(addCopyButton);
 
@@ -79,6 +106,17 @@ if (select instanceof HTMLSelectElement) {
 // Opening the page of a path chooses it, and each of its lessons then links to the next one on it.
 const chosen = document.querySelector("[data-chosen-path]")?.getAttribute("data-chosen-path");
 if (chosen) localStorage.setItem(PATH_KEY, chosen);
+// The page of the whole course keeps the path, and has a button to leave it.
+const leave = document.querySelector("#leave-path");
+const kept = localStorage.getItem(PATH_KEY);
+if (leave instanceof HTMLElement && kept && kept !== "all") {
+  leave.textContent = `Leave the ${kept} path in this browser`;
+  leave.hidden = false;
+  leave.addEventListener("click", () => {
+    localStorage.removeItem(PATH_KEY);
+    leave.hidden = true;
+  });
+}
 const neighbors = [...document.querySelectorAll("nav.on")];
 const path = localStorage.getItem(PATH_KEY);
 const along = neighbors.find((nav) => nav.getAttribute("data-path") === path);

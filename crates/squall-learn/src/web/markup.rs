@@ -46,12 +46,19 @@ fn render(text: &str, name: &str, site: Site<'_>, has_buttons: bool) -> String {
     html.replace("<th></th>", "<td></td>")
 }
 
-/// A second-level heading.
+/// A second- or third-level heading.
 struct SectionHeading {
     /// The index of its first event.
     position: usize,
     id: String,
     title: String,
+    is_subsection: bool,
+}
+
+impl SectionHeading {
+    fn render_link(&self) -> Markup {
+        html! { a href={ "#" (self.id) } { (self.title) } }
+    }
 }
 
 struct HtmlWriter<'t> {
@@ -152,8 +159,9 @@ impl<'t> HtmlWriter<'t> {
         let mut name = title.to_lowercase().replace(' ', "-");
         name.retain(|it| it.is_alphanumeric() || "-_".contains(it));
         *id = Some(name.clone().into());
-        if *level == HeadingLevel::H2 {
-            self.sections.push(SectionHeading { position, id: name, title });
+        let is_subsection = *level == HeadingLevel::H3;
+        if *level == HeadingLevel::H2 || is_subsection {
+            self.sections.push(SectionHeading { position, id: name, title, is_subsection });
         }
     }
 
@@ -163,11 +171,17 @@ impl<'t> HtmlWriter<'t> {
             return;
         }
         let contents = html! {
-            nav.contents aria-label="On this page" {
-                ol { @for section in &self.sections {
-                    li { a href={ "#" (section.id) } { (section.title) } }
+            nav.contents aria-label="On this page" { details {
+                summary { "On this page" span.current {} }
+                ol { @for group in self.sections.chunk_by(|_, next| next.is_subsection) {
+                    li {
+                        (group[0].render_link())
+                        @if group.len() > 1 {
+                            ol { @for section in &group[1..] { li { (section.render_link()) } } }
+                        }
+                    }
                 } }
-            }
+            } }
         };
         self.events.insert(self.sections[0].position, Event::Html(contents.into_string().into()));
     }

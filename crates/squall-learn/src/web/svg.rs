@@ -1,5 +1,7 @@
 //! Renders a sequence diagram as SVG, with one lifeline per participant and time running downward.
 
+use std::ops::Range;
+
 use maud::{Markup, html};
 use squall_history::wrap_text;
 
@@ -13,6 +15,8 @@ const GAP_MIN: usize = 110;
 const ROW_HEIGHT: usize = 30;
 const LINE_HEIGHT: usize = 17;
 const MARGIN: usize = 12;
+/// Minimum distance between a note and another participant's lifeline, in pixels.
+const NOTE_CLEARANCE: usize = 8;
 
 /// The width that a phone's screen leaves for a diagram, in pixels.
 const NARROW_WIDTH: usize = 336;
@@ -41,12 +45,26 @@ impl Layout {
         Self { places, width: NARROW_WIDTH }
     }
 
-    /// Wraps a label to the drawing's width. Returns its lines, their width, and the nearest center
-    /// to `x` at which they are visible.
-    fn place_label(&self, lines: &[String], x: usize) -> (Vec<String>, usize, usize) {
-        let chars = (self.width - 16) / CHAR_WIDTH;
+    /// Returns the space in which a note covers no lifelines but those from `first` to `last`.
+    fn note_space(&self, first: usize, last: usize) -> Range<usize> {
+        let left = self.places[..first].last().map_or(0, |x| x + NOTE_CLEARANCE);
+        let right = self.places.get(last + 1).map_or(self.width, |x| x - NOTE_CLEARANCE);
+        left..right
+    }
+
+    /// Wraps a label to fit `space`. Returns its lines, their width, and the nearest center to `x`
+    /// at which they fit.
+    fn place_label(
+        &self,
+        lines: &[String],
+        x: usize,
+        space: Range<usize>,
+    ) -> (Vec<String>, usize, usize) {
+        let chars = space.len().saturating_sub(16) / CHAR_WIDTH;
         let lines: Vec<_> = lines.iter().flat_map(|line| wrap_text(line, chars, "")).collect();
         let width = lines.iter().map(|line| text_width(line)).max().unwrap_or(0) + 16;
+        let x = x.min(space.end.saturating_sub(width / 2)).max(space.start + width / 2);
+        // A long word may exceed the space, but must stay in the drawing.
         (lines, width, x.min(self.width.saturating_sub(width / 2)).max(width / 2))
     }
 }
@@ -146,7 +164,8 @@ fn render_steps(diagram: &Diagram, layout: &Layout, mut y: usize) -> (Markup, us
         match step {
             Step::Message { from, to, text, is_lost } => {
                 let middle = usize::midpoint(places[*from], places[*to]);
-                let (lines, _, x) = layout.place_label(std::slice::from_ref(text), middle);
+                let (lines, _, x) =
+                    layout.place_label(std::slice::from_ref(text), middle, 0..layout.width);
                 parts.push(render_lines("said", &lines, x, y + 5));
                 y += lines.len().saturating_sub(1) * LINE_HEIGHT;
                 parts.push(render_arrow((places[*from], places[*to]), y + 18, *is_lost));
@@ -154,10 +173,14 @@ fn render_steps(diagram: &Diagram, layout: &Layout, mut y: usize) -> (Markup, us
             }
             Step::Note { first, last, lines } => {
                 let middle = usize::midpoint(places[*first], places[*last]);
-                let (lines, width, x) = layout.place_label(lines, middle);
+                let (lines, width, x) =
+                    layout.place_label(lines, middle, layout.note_space(*first, *last));
                 let height = lines.len() * LINE_HEIGHT + 8;
                 parts.push(html! {
                     rect.note x=(x - width / 2) y=(y) width=(width) height=(height) rx="4" {}
+                    @if first == last {
+                        circle.owner cx=(middle) cy=(y) r="3.5" {}
+                    }
                     (render_lines("note", &lines, x, y + 13))
                 });
                 y += height + 10;
