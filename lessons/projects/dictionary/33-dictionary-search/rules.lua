@@ -40,6 +40,7 @@ end
 
 rule("While all servers are healthy, a search uses one copy of each shard that it needs.",
   with_server(function(held)
+    hint "Does a search call a shard's second replica only if the first fails or is slow?"
     local asked
     on(shard_of, function(message)
       asked[#asked + 1] = shard_of(message)
@@ -68,12 +69,15 @@ rule("While all servers are healthy, a search uses one copy of each shard that i
       fail(text, copies, shards)
     end
     expect(FUZZY, "A fuzzy search used %d copies of %d shards.")
+    hint "How many shards can hold an exact match, and how many of their copies do you need?"
     for _, word in ipairs { "forum", "quorum", "abacus", "zebra" } do
       expect("/search?mode=exact&q=" .. word, "An exact search used %d copies instead of one.", 1)
     end
   end), 1)
 
 rule("Matches are ordered by distance, and then by word in byte order.", with_server(function()
+  hint [[Do you merge all shards' matches before you apply the limit? Are ties broken by comparing
+    the words' bytes, regardless of case or locale?]]
   local function is_better(a, b)
     return a.distance < b.distance or a.distance == b.distance and a.word < b.word
   end
@@ -105,6 +109,8 @@ end), 1)
 
 for _, server in ipairs { "n2", "n3", "n4" } do
   rule("Searches are complete while " .. server .. " is down or frozen.", with_server(function(held)
+    hint [[Does every shard have copies on two different servers? Do you try the next after an error
+      as well as after a timeout?]]
     local remote, fault = {}, refuse
     on(shard_of, function(message)
       if not held[shard_of(message)] then remote["quorum" .. shard_of(message)] = true end
@@ -130,8 +136,26 @@ for _, server in ipairs { "n2", "n3", "n4" } do
   end))
 end
 
+rule("A search fails even if only one shard is unreachable.", with_server(function(held)
+  hint [[The missing shard may hold the best match. Does its failure reach the client, even if the
+    other shards return enough matches?]]
+  local missing
+  on(shard_of, function(message)
+    if not held[shard_of(message)] then missing = missing or shard_of(message) end
+    if shard_of(message) ~= missing then return serve(message) end
+    highlight(message)
+    refuse(message)
+  end)
+  local response = receive(request("GET", "/search?q=quorun&mode=fuzzy&limit=1"), 15)
+  check(response, "A search never gave up on shard %s.", missing)
+  check(response.status == 503 or not missing,
+    "No copy of shard %s was available, but a search returned %s.", missing, response.status)
+end))
+
 rule("A search with an unreachable shard fails, and no call waits for more than a second.",
   with_server(function(held)
+    hint [[Does every call time out within a second? Once any shard has no replica left, does the
+      whole search fail?]]
     local fault, is_needed, latest = refuse, false
     on(shard_of, function(message)
       is_needed, latest = is_needed or not held[shard_of(message)], now()

@@ -42,6 +42,8 @@ end
 
 local function expect_reply(client, command, wanted)
   local actual = read_reply(client, command)
+  check(actual == wanted or show_bytes(actual) ~= show_bytes(wanted),
+    "The reply to %s begins correctly, but later bytes are wrong or missing.", describe(command))
   check(actual == wanted, "The reply to %s was %s instead of %s.",
     describe(command), show_bytes(actual), show_bytes(wanted))
 end
@@ -68,6 +70,13 @@ local function expect_silence(client)
   check(why ~= "closed", "The server closed the connection before the command was complete.")
 end
 
+-- Outlasts the usual timeouts, if that takes no real time.
+local function stay_silent()
+  if not is_virtual then return end
+  note("the clients are silent for over ten minutes")
+  sleep(610)
+end
+
 local function boot()
   start()
   return tcp_connect("client")
@@ -90,6 +99,8 @@ local function large_string(length)
 end
 
 rule("Each command has the specified reply, whatever the case of its name.", function()
+  hint [[Does each command get exactly one reply, in the specified encoding? Does a deleted key
+    count as missing?]]
   local client = boot()
   expect(client, { "PING" }, PONG)
   for _, command in ipairs { { "INFO" }, { "info", "replication" } } do
@@ -112,6 +123,8 @@ rule("Each command has the specified reply, whatever the case of its name.", fun
 end, 1)
 
 rule("An invalid command gets one error, changes nothing, and keeps its connection.", function()
+  hint [[A well-formed command that cannot be executed is not malformed input. Does it get a single
+    line as its error, before anything changes?]]
   local client = boot()
   expect(client, { "SET", "k", "1" }, OK)
   local commands = {
@@ -129,6 +142,7 @@ rule("An invalid command gets one error, changes nothing, and keeps its connecti
 end, 1)
 
 rule("Keys and values may contain any bytes, and be empty or large.", function()
+  hint "Do you keep strings as bytes, and find their end only by their length, which may be 0?"
   local client, strings = boot(), edge_strings()
   for _, text in ipairs(strings) do
     expect(client, { "GET", text }, NULL)
@@ -136,12 +150,16 @@ rule("Keys and values may contain any bytes, and be empty or large.", function()
   end
   for _, text in ipairs(strings) do expect(client, { "GET", text }, bulk(text)) end
   expect(client, { "DEL", "" }, integer(1))
+  hint [[A string of the maximum length takes many reads, and one write may send only part of it. Do
+    you continue until all bytes are through?]]
   local value = large_string(STRING_BYTES_MAX)
   expect(client, { "SET", "large", value }, OK)
   expect(client, { "GET", "large" }, bulk(value))
 end, 1)
 
 rule("A command may be split after any byte.", function()
+  hint [[One read is not one command. Do you keep an incomplete command until its final CRLF has
+    arrived, wherever the read ends?]]
   local client = boot()
   local function command_for(cut) return { "SET", "k", ("é\r\n🌩%02d"):format(cut) } end
   for cut = 1, #encode(command_for(0)) - 1 do
@@ -161,6 +179,8 @@ rule("A command may be split after any byte.", function()
 end, 1)
 
 rule("Pipelined commands take effect, and get their replies, in order.", function()
+  hint [[One read can hold many commands, and the start of another. Do you execute all complete ones
+    in order before you read again, and keep the rest?]]
   local client, key, steps, packet = boot(), "key", {}, {}
   for round = 1, 10 do
     table.insert(steps, { { "SET", key, "value " .. round }, OK })
@@ -177,13 +197,20 @@ rule("Pipelined commands take effect, and get their replies, in order.", functio
 end, 1)
 
 rule("Many clients can be connected at once, and share the same keys.", function()
+  hint [[Can the server accept and serve a connection while 99 others stay open? Do they all use the
+    same keys?]]
   expect(boot(), { "SET", "k", "shared" }, OK)
   local clients = {}
-  for index = 1, 50 do clients[index] = tcp_connect("client " .. index) end
+  for index = 1, 99 do
+    clients[index] = tcp_connect("client " .. index)
+    expect(clients[index], { "PING" }, PONG)
+  end
   for index = #clients, 1, -1 do expect(clients[index], { "GET", "k" }, bulk("shared")) end
 end, 1)
 
 rule("A client that stalls in the middle of a command does not affect others.", function()
+  hint [[Does each connection have its own buffer? Do you hold a lock, or block the only thread,
+    while you wait for its next bytes?]]
   local client, command, stalled = boot(), { "SET", "k", "stalled" }, {}
   local bytes = encode(command)
   for _, cut in ipairs { 0, 1, 4, #bytes - 5, #bytes - 1 } do
@@ -192,6 +219,10 @@ rule("A client that stalls in the middle of a command does not affect others.", 
     sleep(GAP)
     expect(client, { "GET", "k" }, NULL)
   end
+  hint [[A client may be silent for any length of time, even within a command. Does a timeout close
+    its connection, or does anything discard its buffer?]]
+  stay_silent()
+  expect(client, { "PING" }, PONG)
   for cut, other in pairs(stalled) do
     other:write(bytes:sub(cut + 1))
     expect_reply(other, command, OK)
@@ -199,6 +230,8 @@ rule("A client that stalls in the middle of a command does not affect others.", 
 end)
 
 rule("A client may disconnect at any time, and its incomplete command has no effect.", function()
+  hint [[When a read reports the end of the stream, or a write fails, do you discard that
+    connection's buffer, release all that it holds, and carry on?]]
   local client, bytes = boot(), encode { "SET", "k", "incomplete" }
   expect(client, { "SET", "large", large_string(STRING_BYTES_MAX) }, OK)
   local inputs = { "", "*", bytes:sub(1, -7), bytes:sub(1, -3), bytes:sub(1, -2) }
@@ -210,15 +243,24 @@ rule("A client may disconnect at any time, and its incomplete command has no eff
     sleep(5 * GAP)
     expect(client, { "GET", "k" }, NULL)
   end
-  expect(tcp_connect("next"), { "PING" }, PONG)
+  -- These exhaust a limit on connections that also counts closed ones.
+  for index = 1, 260 do
+    local visitor = tcp_connect("client " .. index)
+    expect(visitor, { "PING" }, PONG)
+    visitor:close()
+  end
 end)
 
 rule("Malformed input closes its connection, and no other.", function()
+  hint [[Do you check each header's first byte, digits and limit, and the CRLF after each string,
+    and then close the connection? Library functions for numbers accept more than digits.]]
   local client, head = boot(), "*3\r\n" .. bulk("SET") .. bulk("k")
   local inputs = {
     "*x\r\n", "*17\r\n", head .. ":1\r\nv\r\n", head .. "$-2\r\n", head .. "$\r\n\r\n",
     head .. "$1x\r\nv\r\n", head .. "$1\r\nvalue\r\n",
     head .. "$" .. STRING_BYTES_MAX + 1 .. "\r\n", "*" .. ("0"):rep(100000),
+    "*-1\r\n", head .. "$-1\r\n", head .. "$+1\r\nv\r\n", head .. "$ 1\r\nv\r\n",
+    head .. "$1\r\nv..", head .. "$" .. ("0"):rep(100000),
   }
   for _, input in ipairs(inputs) do
     local faulty = tcp_connect("faulty")
@@ -229,9 +271,16 @@ rule("Malformed input closes its connection, and no other.", function()
       show_bytes(input))
     expect(client, { "GET", "k" }, NULL)
   end
+  hint "Do you execute each complete command, even if malformed input follows it in the same read?"
+  local faulty = tcp_connect("faulty")
+  faulty:write(encode { "SET", "k", "complete" } .. "*x\r\n")
+  faulty:read_line()
+  expect(client, { "GET", "k" }, bulk("complete"))
 end)
 
 rule("A client that does not read its replies is paused, and others are not.", function()
+  hint [[When a client does not read, do you stop executing its commands? Do you hold a lock, or
+    block the only thread, while you wait for it?]]
   local client, value, count = boot(), large_string(256 * 1024), 200
   local get, set = { "GET", "large" }, { "SET", "finished", "yes" }
   expect(client, { "SET", "large", value }, OK)
@@ -241,12 +290,17 @@ rule("A client that does not read its replies is paused, and others are not.", f
   check(ask(client, { "GET", "finished" }) == NULL,
     "The server executed a command of a client that had 50 MiB of unread replies.")
   expect(client, { "SET", "k", "v" }, OK)
+  hint [[A write to a full socket may send only some of its bytes, or none. Do you send the rest,
+    however long that takes, and then resume that client's commands?]]
+  stay_silent()
   local wanted = bulk(value)
   for _ = 1, count do expect_reply(slow, get, wanted) end
   expect_reply(slow, set, OK)
 end)
 
 rule("Commands from different clients are atomic.", function()
+  hint [[Can another client's command run between reading a value and storing the new one, for
+    example during the sync? A lock helps only if all connections share it.]]
   local client, command, others, count, seen = boot(), { "INCRBY", "n", "1" }, {}, 10, {}
   for index = 1, 5 do others[index] = tcp_connect("client " .. index) end
   for _, other in ipairs(others) do other:write(encode(command):rep(count)) end
@@ -261,6 +315,8 @@ rule("Commands from different clients are atomic.", function()
 end)
 
 rule("Every acknowledged change survives repeated restarts.", function()
+  hint [[Is every change logged, including deletions and increments, and nothing else? Does recovery
+    replay the whole file once, as bytes, and keep it for the next restart?]]
   local client, wanted = boot(), {}
   local function set(key, value)
     expect(client, { "SET", key, value }, OK)
@@ -292,6 +348,8 @@ local function restart_after_appending(bytes)
 end
 
 rule("Recovery keeps every complete record, and removes a torn one.", function()
+  hint [[Does recovery truncate the file just after the last complete record? A value may contain
+    CRLF, and a torn record may end with zeros.]]
   expect(boot(), { "SET", "0", "kept" }, OK)
   local client = restart_after_appending(encode { "SET", "k", "complete" })
   -- This value misleads a server that searches for the start or the end of a record.

@@ -51,6 +51,8 @@ local function expect(query, wanted, page_lines_max)
 end
 
 rule("A search returns exactly the matching lines, once each, in the order of arrival.", function()
+  hint [[Check each bound in matches and may_match: which are inclusive? Times need not be in order,
+    and a full page must continue just after its last line.]]
   start_collector(1)
   local position = post(batch("h1", nil, { { 20, "a" }, { 10, "b" }, { 30, "A" } }))
   post(batch("h10", nil, { { 30, "c" }, { 40, "ca" } }))
@@ -66,6 +68,8 @@ rule("A search returns exactly the matching lines, once each, in the order of ar
 end, 1)
 
 rule("Any text can be a host's name, a line, or the text of a search.", function()
+  hint [[Do you compare hosts exactly, and search for the text literally? Can a host's name collide
+    with a built-in property of your table of positions?]]
   start_collector(100000)
   local function escape(text)
     return (text:gsub("%W", function(byte) return ("%%%02X"):format(byte:byte()) end))
@@ -83,6 +87,8 @@ rule("Any text can be a host's name, a line, or the text of a search.", function
 end, 1)
 
 rule("A page reads a limited number of segments, and the next page continues there.", function()
+  hint [[Do you count the segments that a page reads? If it stops at that limit, even without a
+    match, where does next point?]]
   start_collector(1)
   local position, texts = nil, {}
   for number = 1, 2 * SEGMENTS_PER_PAGE_MAX + 2 do
@@ -96,6 +102,8 @@ rule("A page reads a limited number of segments, and the next page continues the
 end, 1)
 
 rule("A search reads no segment whose summary rules out a match.", function()
+  hint [[Does may_match use the summary's hosts, both of its times and its last number, with the
+    same bounds as matches? Do you call it before you read the segment?]]
   start_collector(1)
   on({ dest = "archive" }, function(message)
     check(message.method ~= "GET", "The search downloaded a segment that cannot match.")
@@ -115,6 +123,8 @@ rule("A search reads no segment whose summary rules out a match.", function()
 end, 1)
 
 rule("A repeated batch is stored once, even after a restart, and for each host.", function()
+  hint [[Does accept recognize a repeated batch by its host's position, rather than by its text? Is
+    each host's latest position restored after a restart?]]
   start_collector(150)
   local position, sent = nil, nil
   for _ = 1, 3 do
@@ -133,6 +143,8 @@ rule("A repeated batch is stored once, even after a restart, and for each host."
 end)
 
 rule("A delayed copy of a batch is not stored, however many batches have followed it.", function()
+  hint [[Does accept store only a batch that continues the host's log? A copy may be much older than
+    the last batch, and offsets in different files are not comparable.]]
   start_collector(100000)
   local position
   for _, age in ipairs(retry_ages(130)) do
@@ -143,6 +155,13 @@ rule("A delayed copy of a batch is not stored, however many batches have followe
     call("POST", "/batch", original)
     expect("text=%3C" .. age .. "%3E", text)
   end
+  note("the log is rotated")
+  local old = batch("h1", position, { { 1, "file-1" } })
+  local new = batch("h1", nil, { { 1, "file-2" } })
+  new.start, new["end"].file = post(old), "e"
+  post(new)
+  for _, copy in ipairs { old, new } do call("POST", "/batch", copy) end
+  expect("text=file", "file-1 file-2")
 end)
 
 local function start_agent(file)
@@ -151,10 +170,12 @@ local function start_agent(file)
 end
 
 rule("An agent retries with a random delay, whose limit doubles from 100 ms up to 1 s.", function()
+  hint [[After every failure, does ship retry the same lines after a random delay? Does the limit of
+    that delay double, and stop at 1 s?]]
   start_agent(append_file("app.log", "first\nsecond\n"))
   local sent = receive({ path = "/batch" }, 10) or skip("The agent sent no batch.")
   local first, capped = sent.body.lines[1], {}
-  for failure = 1, 12 do
+  for failure = 1, is_virtual and 400 or 12 do
     local failed, limit = now(), math.min(1, 0.1 * 2 ^ (failure - 1))
     reply(sent, 503, { error = "Unavailable" })
     sent = check(receive({ path = "/batch" }, limit + 0.4),
@@ -163,12 +184,15 @@ rule("An agent retries with a random delay, whose limit doubles from 100 ms up t
     if limit == 1 then capped[#capped + 1] = (now() - failed) * 1000 end
   end
   local shortest, longest = math.min(unpack(capped)), math.max(unpack(capped))
-  check(longest > 250, "Even after 12 failures, the agent waited at most %d ms.", longest)
+  check(longest > 250, "Even after many failures, the agent waited at most %d ms.", longest)
   check(longest - shortest > 100, "The agent always waited about %d ms.", longest)
+  hint [[Does ship continue at the position that the collector returns? Where does next_batch begin
+    if no file has that ID?]]
   -- The agent begins again with the oldest file, since no file has this ID.
   reply(sent, 200, { position = { file = "deleted", offset = 5 } })
   sent = check(receive { path = "/batch" }, "The agent stopped when its position's file was gone.")
   check(sent.body.lines[1] == first, "Its file is gone, but the agent did not begin at the oldest.")
+  hint "Does a success reset the limit of the delay?"
   local failed = now()
   for _ = 1, 2 do
     reply(sent, 503, { error = "Unavailable" })
@@ -178,6 +202,8 @@ rule("An agent retries with a random delay, whose limit doubles from 100 ms up t
 end, 1)
 
 rule("An agent ships whole lines, and no line can block the log.", function()
+  hint [[Does next_batch count bytes, split only at a line feed, and leave an unfinished line for
+    later? What does it do with invalid UTF-8, or a full read without a line feed?]]
   local wanted, shipped = {}, {}
   for index = 1, 400 do wanted[index] = ("%04d"):format(index):rep(250) end
   local file = append_file("app.log", table.concat(wanted, "\n") .. "\na\fb\r\nhalf")
@@ -204,6 +230,7 @@ rule("An agent ships whole lines, and no line can block the log.", function()
 end, 1)
 
 rule("A failure to read the log does not end the agent.", function()
+  hint "Listing and reading the files can fail too. Does ship handle that like a failure to send?"
   start_agent("missing/app.log")
   sleep(2)
 end, 1)

@@ -1,4 +1,20 @@
-include "s9"
+-- squall runs n1, and plays its peers and clients.
+
+local raft = include "s9"
+local APPEND, boot, boot_with_log, elect = raft.APPEND, raft.boot, raft.boot_with_log, raft.elect
+local entries, append, confirm = raft.entries, raft.append, raft.confirm
+local await_entry, expect, expect_commit = raft.await_entry, raft.expect, raft.expect_commit
+
+-- Starting a server is expensive, and a state machine is unlikely to break these rules.
+exclude "A node that sees a later term enters it as a follower."
+exclude "A heartbeat postpones the election, unless it is from an earlier term."
+exclude "A granted vote postpones the election, and a denied request does not."
+exclude "A candidate has no leader until it wins or receives a heartbeat."
+exclude "Rejected requests leave a candidate or a leader in its state."
+exclude "A node without peers elects itself."
+exclude "If the last terms are equal, a node votes for a log that is at least as long."
+exclude "A follower's log and commit index are right after any series of requests."
+exclude "A leader commits an entry when three nodes out of 5 have it."
 
 -- Makes n1 the leader of three nodes, with the committed entries 1 to 3. Returns its term.
 local function boot_leader()
@@ -30,6 +46,8 @@ local function cas(from, to)
 end
 
 rule("Each command has its specified result.", function()
+  hint [[Does each result have the key's value after the command, even for a failed CAS? Are values
+    compared by content, and does every command handle a missing key?]]
   boot_leader()
   on({ path = APPEND }, function(message) if message.dest == "n2" then confirm(message) end end)
   local function step(method, path, body, ...) expect_response(request(method, path, body), ...) end
@@ -46,14 +64,19 @@ rule("Each command has its specified result.", function()
 end)
 
 rule("Any key can have any value, and a CAS tells all values apart.", function()
+  hint [[Does your code mistake 0, false or an empty value for a missing one, or for each other,
+    even inside a list or an object?]]
   boot_leader()
   on({ path = APPEND, dest = "n2" }, confirm)
   local values = edge_values()
+  table.insert(values, list { false })
+  table.insert(values, { a = false })
   for _, value in ipairs(values) do
     local subject, failing = "a CAS from %s on " .. show(value), {}
     expect_response(request("POST", "/kv", { key = "k", value = value }), 200, value, "a write")
     for index, other in ipairs(values) do
-      if other ~= value then failing[index] = request("POST", "/kv/cas", cas(other, "wrong")) end
+      if other == value then break end
+      failing[index] = request("POST", "/kv/cas", cas(other, "wrong"))
     end
     for index, pending in pairs(failing) do
       expect_response(pending, 412, value, subject:format(show(values[index])))
@@ -62,6 +85,7 @@ rule("Any key can have any value, and a CAS tells all values apart.", function()
     expect_response(pending, 200, value, subject:format("an equal value"))
     expect_response(request("GET", "/kv/k"), 200, value, "a read")
   end
+  hint "Can a key collide with a built-in property of your dictionary, or turn into another type?"
   for _, key in ipairs(edge_texts(function(text) return text:find("^[%w_]+$") end)) do
     expect_response(request("GET", "/kv/" .. key), 200, null, "a read of the missing key " .. key)
     expect_response(request("POST", "/kv", { key = key, value = 1 }), 200, 1, "a write of " .. key)
@@ -70,8 +94,11 @@ rule("Any key can have any value, and a CAS tells all values apart.", function()
 end)
 
 rule("A follower applies each committed entry once, in order, and forwards requests.", function()
+  hint "Does a node that is not the leader ever answer from its own data?"
   boot(3)
   expect_response(request("GET", "/kv/a"), 503, nil, "a read on a node without a leader")
+  hint [[Does every node apply all entries up to the commit index, and no others, once each and past
+    any no-op? After a restart, does it begin with the first?]]
   local log = {}
   for index, command in ipairs {
     { type = "CAS", key = "a", from = 1, to = 2 },
@@ -93,6 +120,8 @@ rule("A follower applies each committed entry once, in order, and forwards reque
   commit(20, 6, { a = 1, b = 2 })
   restart()
   commit(30, 7, { a = 1 })
+  hint [[Does a follower forward every request exactly once, and relay the response? Without one,
+    the outcome is unknown.]]
   local read = request("GET", "/kv/a")
   local forwarded = receive({ dest = "n2", path = "/raft/forward", body = { key = "a" } }, 1)
   check(forwarded, "A follower did not forward a read to the leader.")
@@ -106,6 +135,8 @@ rule("A follower applies each committed entry once, in order, and forwards reque
 end)
 
 rule("A command's result is decided when its entry is applied.", function()
+  hint [[Does the leader append each command at once, and take its result at the moment when that
+    entry is applied? Earlier entries may still change the key.]]
   local term = boot_leader()
   local first = submit(4, "/kv/cas", cas(2, "ada"))
   local second = submit(5, "/kv/cas", cas(2, "bob"))
@@ -114,16 +145,23 @@ rule("A command's result is decided when its entry is applied.", function()
   expect_response(first, 200, "ada", "the first of three commands that were committed together")
   expect_response(second, 412, "ada", "the second CAS from the same value")
   expect_response(third, 200, "eve", "a CAS from the value of an earlier, uncommitted CAS")
+  hint "What can a leader know about the outcome of a read or a write while no majority responds?"
   local read, lost = request("GET", "/kv/k"), request("POST", "/kv", { key = "k", value = 1 })
   expect_response(read, 504, nil, "a read on a leader that cannot reach a majority")
   expect_response(lost, 504, nil, "a write on a leader that cannot reach a majority")
+  hint "Is a committed entry applied even if its request has timed out?"
+  on({ path = APPEND, dest = "n2" }, confirm)
+  expect("/debug", { stateMachine = { k = 1 } }, 1.5,
+    "n2 responds again, but n1 did not apply the write that had timed out.")
 end)
 
 rule("A client gets the outcome of its own entry, even from a deposed leader.", function()
+  hint [[Does a request wait until an entry is applied at its index, even a no-op? Is the outcome
+    then decided by that entry's term, rather than by its command or the node's current term?]]
   local term = boot_leader()
   local kept = submit(4, "/kv", { key = "a", value = "kept" })
   local under_noop = submit(5, "/kv", { key = "b", value = "lost" })
-  local under_write = submit(6, "/kv", { key = "k", value = "lost" })
+  local under_write = submit(6, "/kv", { key = "k", value = 6 }) -- Equal to its replacement.
   local batch = entries(5, 6, term + 1)
   batch[1].command = null
   append("n3", term + 1, { 4, term }, batch, 3)

@@ -78,8 +78,11 @@ local function times_out_despite(action, after)
 end
 
 rule("Each election has a new random timeout, and counts only its own votes.", function()
+  hint [[Does each election start with no votes but the node's own, and ignore responses from
+    earlier terms? Does a candidate that times out try again?]]
   boot(5)
   on({ path = APPEND }, function(message)
+    highlight(message)
     fail("n1 leads term %d with two votes of five. It counted a vote from an earlier term.",
       message.body.term)
   end)
@@ -95,18 +98,19 @@ rule("Each election has a new random timeout, and counts only its own votes.", f
     began = now()
     grant(previous.n4)
     grant(previous.n5)
-    if #timeouts >= 7 then
-      -- Quartiles, so that a stalled machine does not decide the result.
-      local low, high = timeouts[math.ceil(#timeouts / 4)], timeouts[math.ceil(#timeouts * 3 / 4)]
-      check(high - low > 0.04 and low > 0.35 and high < 0.9,
-        "Most election timeouts were %s, but they should vary at random from 0.4 to 0.8 s.",
-        ("%.2f to %.2f s"):format(low, high))
-    end
-  until #timeouts == 30 or (#timeouts >= 7 and timeouts[1] < 0.48)
+  until #timeouts == 30 or (not is_virtual and #timeouts >= 7 and timeouts[1] < 0.48)
   sleep(0.1)
+  hint "Is the timeout drawn anew whenever the timer restarts, from the whole range?"
+  -- Quartiles, so that a stalled machine does not decide the result.
+  local low, high = timeouts[math.ceil(#timeouts / 4)], timeouts[math.ceil(#timeouts * 3 / 4)]
+  check(high - low > 0.04 and low > 0.35 and high < 0.9,
+    "Most election timeouts were %s, but they should vary at random from 0.4 to 0.8 s.",
+    ("%.2f to %.2f s"):format(low, high))
 end)
 
 rule("A node votes once in each term, and only in its current term.", function()
+  hint [[When does your node record its vote, and when does it forget it? Only a later term frees
+    the vote, but the same candidate may ask again.]]
   boot(3)
   check(matches(request_vote("n2", 10), { term = 10, voteGranted = true }),
     "n1 did not grant its vote in term 10 to the first candidate.")
@@ -118,14 +122,17 @@ rule("A node votes once in each term, and only in its current term.", function()
   check(not request_vote("n3", 10).voteGranted, "After a heartbeat, n1 voted again in term 10.")
   check(request_vote("n3", 20).voteGranted, "n1 did not vote in the new term 20.")
   heartbeat("n3", 30)
+  hint "Is a request from an earlier term denied, with the node's own term in the response?"
   local response = request_vote("n2", 29)
   check(not response.voteGranted, "n1 was in term 30, but granted a request from term 29.")
   check(response.term >= 30, "n1 was in term 30, but responded with term %s.", response.term)
+  hint "Does a node that times out record its vote for itself like any other?"
   local term = await_election(30)
   check(not request_vote("n2", term).voteGranted, "n1 voted for itself and n2 in term %s.", term)
 end)
 
 rule("Terms are compared as numbers.", function()
+  hint "Are terms compared as numbers, and is every request from an earlier term rejected?"
   boot(3)
   for _, pair in ipairs(edge_pairs()) do
     local earlier, later = unpack(pair)
@@ -141,6 +148,8 @@ rule("Terms are compared as numbers.", function()
 end)
 
 rule("The term and the vote survive a restart.", function()
+  hint [[Is every change of the term or the vote saved before the node sends anything, including a
+    vote for itself? Are both loaded at start-up?]]
   boot(3)
   check(request_vote("n2", 10).voteGranted, "n1 did not vote in the new term 10.")
   restart()
@@ -156,6 +165,8 @@ rule("The term and the vote survive a restart.", function()
 end)
 
 rule("A node that sees a later term enters it as a follower.", function()
+  hint [[Does a later term, in any request or response, make a candidate or leader a follower that
+    knows no leader yet? Can that node win a later election?]]
   boot(3)
   local function lead(after)
     local term, requests = await_election(after)
@@ -177,10 +188,12 @@ rule("A node that sees a later term enters it as a follower.", function()
 end)
 
 rule("A heartbeat postpones the election, unless it is from an earlier term.", function()
+  hint "Does every heartbeat of the current term succeed, and restart the election timer?"
   boot(3)
   check(matches(heartbeat("n2", 10), { term = 10, success = true }), "n1 rejected a heartbeat.")
   check(not times_out_despite(function() heartbeat("n2", 10) end, 10),
     "n1 started an election although a heartbeat arrived every 0.1 s.")
+  hint "Do you check a heartbeat's term before you change the leader or restart the timer?"
   check(matches(heartbeat("n3", 9), { term = 10, success = false }),
     "n1 should reject a heartbeat from term 9, and respond with its own term, 10.")
   expect_status("follower", 10, "n2", "a heartbeat from an earlier term")
@@ -188,28 +201,76 @@ rule("A heartbeat postpones the election, unless it is from an earlier term.", f
     "Heartbeats from an earlier term kept n1 from starting an election.")
 end)
 
-rule("A granted vote postpones the election.", function()
+rule("A granted vote postpones the election, and a denied request does not.", function()
+  hint "Does granting a vote restart the election timer?"
   boot(3)
   request_vote("n2", 10)
   check(not times_out_despite(function(round) request_vote("n2", 10 + 10 * round) end, 10),
     "n1 started an election within 0.1 s of granting its vote.")
+  hint "Does your node restart its election timer even when it denies its vote?"
+  request_vote("n2", 200)
+  check(times_out_despite(function() request_vote("n3", 200) end, 200),
+    "Requests that n1 had to deny kept it from starting an election.")
 end)
 
 rule("A candidate has no leader until it wins or receives a heartbeat.", function()
+  hint "Does a node that starts an election enter the next term, and forget the old leader?"
   boot(3)
   heartbeat("n2", 10)
   local term, requests = await_election(10)
   check(term == 11, "After term 10, n1 started an election for term %s.", term)
   expect_status("candidate", 11, null, "its election timeout")
+  hint "What does a heartbeat of its own term tell a candidate about the election?"
   check(heartbeat("n3", 11).success, "A candidate rejected the leader of its own term.")
   expect_status("follower", 11, "n3", "a heartbeat from the winner")
+  hint "Is the node still a candidate when it counts a vote?"
   grant(requests.n2)
   sleep(0.1)
   expect_status("follower", 11, "n3", "a vote that arrived when the election was over")
+  hint "Does a candidate keep its vote when it becomes a follower in the same term?"
+  check(not request_vote("n2", 11).voteGranted, "n1 voted for itself and n2 in term 11.")
+end)
+
+rule("Rejected requests leave a candidate or a leader in its state.", function()
+  hint [[Does a request change the node's state or its vote before its term is checked? An equal
+    term is not a later one.]]
+  boot(3)
+  heartbeat("n2", 10)
+  local term, requests = await_election(10)
+  local function disturb(state, leader)
+    check(not heartbeat("n2", 10).success, "A %s accepted a heartbeat of an earlier term.", state)
+    for rival_term = term - 1, term do
+      check(not request_vote("n3", rival_term, rival_term, 9).voteGranted,
+        "The %s of term %s voted for n3 in term %s.", state, term, rival_term)
+    end
+    expect_status(state, term, leader, "requests that it rejected")
+  end
+  disturb("candidate", null)
+  grant(requests.n2)
+  await_heartbeat(term, "n1 has two votes of three, but sent no heartbeat.")
+  reply(requests.n3, 200, { term = term, voteGranted = false })
+  disturb("leader", "n1")
+end)
+
+rule("A node keeps trying, however long its peer is silent.", function()
+  hint "Does a candidate start a new election after every timeout, without a limit or a backoff?"
+  boot(2)
+  local silence = is_virtual and 130 or 1
+  local deadline, term, requests = now() + silence, await_election(0)
+  while now() < deadline do term, requests = await_election(term) end
+  hint [[Does the winner keep sending heartbeats to a peer that does not respond? Only a later term
+    ends its leadership.]]
+  grant(requests.n2)
+  local elected = now()
+  while now() < elected + silence do
+    await_heartbeat(term, "n1 sent no heartbeat %s s after it had won.", math.ceil(now() - elected))
+  end
 end)
 
 for _, size in ipairs { 4, 5 } do
   rule(("A candidate needs three votes out of %d."):format(size), function()
+    hint [[A majority is more than half of all nodes, including the candidate. Do you count only
+      granted votes, and keep counting after a denial?]]
     boot(size)
     local term, requests = await_election(0)
     grant(requests.n2)
@@ -223,7 +284,13 @@ for _, size in ipairs { 4, 5 } do
 end
 
 rule("A node without peers elects itself.", function()
+  hint "No response will ever arrive. When does your node check whether it alone is a majority?"
   boot(1)
   sleep(0.8)
   expect("/status", { state = "leader", leader = "n1" }, 1, "n1 did not win with its own vote.")
 end)
+
+return {
+  APPEND = APPEND, peers = peers, boot = boot, fetch = fetch, expect = expect,
+  request_vote = request_vote, await_election = await_election, grant = grant,
+}

@@ -1,56 +1,18 @@
 -- squall runs n1, and plays its peers and clients.
 
-VOTE, APPEND = "/raft/request-vote", "/raft/append-entries"
-peers = {}
+local raft = include "s8"
+local APPEND, peers, boot = raft.APPEND, raft.peers, raft.boot
+local fetch, expect, grant = raft.fetch, raft.expect, raft.grant
+local request_vote, await_election = raft.request_vote, raft.await_election
 
-function boot(size)
-  local members = "n1=" .. address()
-  for number = 2, size do
-    peers[number - 1] = "n" .. number
-    members = members .. ",n" .. number .. "=" .. peer("n" .. number)
-  end
-  start { env = { NODE_ID = "n1", MEMBERS = members } }
-end
-
-function fetch(method, path, body)
-  local status, response = call(method, path, body)
-  check(status == 200, "%s %s returned status %s.", method, path, status)
-  return response
-end
-
--- Waits up to `seconds` for the response to GET `path` to match `pattern`.
-function expect(path, pattern, seconds, ...)
-  local deadline = now() + seconds
-  while not matches(fetch("GET", path), pattern) do
-    check(now() < deadline, ...)
-    sleep(0.05)
-  end
-end
-
-function request_vote(candidate, term, last_term, last_index)
-  return fetch("POST", VOTE, {
-    term = term, candidateId = candidate,
-    lastLogTerm = last_term or 0, lastLogIndex = last_index or 0,
-  })
-end
-
--- Waits for an election in a term later than `after`. Returns its term, and its requests by peer.
-function await_election(after)
-  local term, requests = function(it) return it > after end, {}
-  for _, name in ipairs(peers) do
-    local pattern = { dest = name, path = VOTE, body = { term = term } }
-    requests[name] = check(receive(pattern, 2), "n1 did not request %s's vote within 2 s.", name)
-    term = requests[name].body.term
-  end
-  return term, requests
-end
-
-function grant(message)
-  reply(message, 200, { term = message.body.term, voteGranted = true })
-end
+-- Starting a server is expensive, and a log is unlikely to break these rules.
+exclude "Terms are compared as numbers."
+exclude "The term and the vote survive a restart."
+exclude "A node keeps trying, however long its peer is silent."
+exclude "A candidate needs three votes out of 5."
 
 -- Returns the entries `first` to `last`, which each set the key "k" to their index.
-function entries(first, last, term)
+local function entries(first, last, term)
   local result = list {}
   for index = first, last do
     local command = { type = "SET", key = "k", value = index }
@@ -60,16 +22,16 @@ function entries(first, last, term)
 end
 
 -- Returns the last index that an AppendEntries request covers.
-function covered(body)
+local function covered(body)
   return body.prevLogIndex + (body.entries == null and 0 or #body.entries)
 end
 
 -- A follower may add a field such as `matchIndex` for its leader to read. Scripted followers send
 -- the same fields as n1; each is kept here as its distance from the last covered index.
-extra_fields = {}
+local extra_fields = {}
 
 -- Sends AppendEntries to n1. `previous` is the index and the term of the previous entry.
-function append(leader, term, previous, batch, commit)
+local function append(leader, term, previous, batch, commit)
   local body = {
     term = term, leaderId = leader, prevLogIndex = previous[1], prevLogTerm = previous[2],
     entries = list(batch), leaderCommit = commit or 0,
@@ -83,14 +45,14 @@ function append(leader, term, previous, batch, commit)
   return response.success
 end
 
-function confirm(message)
+local function confirm(message)
   local body = { term = message.body.term, success = true }
   for name, distance in pairs(extra_fields) do body[name] = covered(message.body) + distance end
   reply(message, 200, body)
 end
 
 -- Starts n1 as a follower with `length` uncommitted entries of term 10. Returns its term.
-function boot_with_log(size, length)
+local function boot_with_log(size, length)
   local term
   boot(size)
   for first = 1, length, 16 do
@@ -103,19 +65,19 @@ function boot_with_log(size, length)
 end
 
 -- Makes n1 the leader of a term later than `after`, and returns that term.
-function elect(after)
+local function elect(after)
   local term, requests = await_election(after)
   for number = 1, math.ceil(#peers / 2) do grant(requests[peers[number]]) end
   return term
 end
 
-function await_append(name, term)
+local function await_append(name, term)
   local pattern = { dest = name, path = APPEND, body = { term = term } }
   return check(receive(pattern, 1.5), "n1 won term %s, but sent no request to %s.", term, name)
 end
 
 -- Confirms requests until one covers `index`, and returns that one without a response.
-function await_entry(name, term, index)
+local function await_entry(name, term, index)
   local deadline = now() + 1.5
   repeat
     local message = await_append(name, term)
@@ -125,23 +87,24 @@ function await_entry(name, term, index)
   fail("The leader did not send entry %d to %s.", index, name)
 end
 
-function commit_index()
+local function commit_index()
   return fetch("GET", "/debug").commitIndex
 end
 
-function expect_commit(index, cause)
+local function expect_commit(index, cause)
   expect("/debug", { commitIndex = index }, 0.2,
     "After %s, the commit index should be %s.", cause, index)
 end
 
-function expect_length(length, ...)
+local function expect_length(length, ...)
   expect("/debug", { logLength = length }, 0, ...)
 end
 
 -- A response arrives in a later term only if the election timeout is shorter than the 0.5 s of an
--- RPC. The first two rules repeat their elections until that has happened.
-
+-- RPC. This rule repeats its elections until that has happened.
 rule("A confirmation counts only in the term of its request.", function()
+  hint [[Does a new leader append a no-op, and treat nothing as confirmed, even if it has led
+    before? Does it ignore responses to the requests of earlier terms?]]
   local term, late, sent = boot_with_log(5, 28), nil, nil
   for noop = 29, 4, -1 do
     term = elect(term)
@@ -160,41 +123,30 @@ rule("A confirmation counts only in the term of its request.", function()
   end
 end)
 
-rule("A vote counts only in the term of its request.", function()
-  boot(5)
-  on({ path = APPEND }, function(message)
-    fail("n1 leads term %d with two votes of five. It counted a vote from an earlier term.",
-      message.body.term)
-  end)
-  local term, requests = await_election(0)
-  for _ = 1, 30 do
-    local previous, began = requests, now()
-    grant(requests[term % 2 == 0 and "n2" or "n3"])
-    term, requests = await_election(term)
-    grant(previous.n4)
-    grant(previous.n5)
-    if now() - began < 0.48 then break end
-  end
-  sleep(0.1)
-end)
-
 rule("A follower's log changes only to match the current leader's.", function()
+  hint [[Does a follower accept a request exactly when it has the previous entry, with the same
+    term? Even a request that fails this check is a heartbeat.]]
   boot_with_log(3, 5)
   check(not append("n2", 10, { 6, 10 }, entries(7, 7, 10)), "n1 accepted entry 7 without entry 6.")
   check(not append("n3", 20, { 5, 15 }, entries(6, 6, 20)),
     "n1 accepted a request whose previous entry has term 15. Its own entry 5 has term 10.")
   expect("/status", { leader = "n3" }, 0, "n1 rejected n3's entries, and did not follow n3.")
   check(append("n3", 20, { 2, 10 }, entries(3, 3, 15)), "n1 rejected a request that matches.")
+  hint [[When an entry conflicts, does the follower remove it and all later ones? Only the current
+    leader may cause that.]]
   expect_length(3, "Entry 3 was replaced, so the log should end there.")
   check(not append("n2", 10, { 2, 10 }, entries(3, 4, 10)),
     "n1 accepted entries from the leader of an earlier term.")
   check(append("n3", 20, { 3, 15 }, entries(4, 4, 20)), "n1 does not have the new entry 3.")
+  hint "Do both appending and truncating reach the disk before the follower responds?"
   restart()
   check(append("n3", 30, { 4, 20 }, {}), "n1 confirmed entry 4, and lost it in a restart.")
   expect_length(4, "Entries that n1 had removed were back after a restart.")
 end)
 
 rule("A late or repeated AppendEntries request removes no entries.", function()
+  hint [[Requests can arrive twice, or after newer ones. Does your follower skip the entries that it
+    already has, and truncate only where the terms differ?]]
   boot_with_log(3, 5)
   check(append("n2", 10, { 1, 10 }, entries(2, 3, 10)), "n1 rejected entries that it has.")
   expect_length(5, "A late AppendEntries removed entries 4 and 5.")
@@ -207,6 +159,8 @@ rule("A late or repeated AppendEntries request removes no entries.", function()
 end)
 
 rule("A follower commits what the leader has committed, as far as the request covers.", function()
+  hint [[Which entries does an accepted request prove to be the leader's, even if it carries none?
+    The commit index follows leaderCommit only that far, and never decreases.]]
   boot_with_log(3, 6)
   expect_commit(0, "a request with leaderCommit 0")
   append("n2", 10, { 6, 10 }, {}, 1)
@@ -222,7 +176,67 @@ rule("A follower commits what the leader has committed, as far as the request co
   expect_commit(4, "a late heartbeat")
 end)
 
+rule("A follower's log and commit index are right after any series of requests.", function()
+  hint [[Does the follower check the previous entry's term, compare every new entry with its own,
+    and truncate only at a conflict? Does it commit only what an accepted request covers?]]
+  boot(3)
+  local seed = 9
+  local function random(low, high)
+    seed = seed * 16807 % 2147483647
+    return low + seed % (high - low + 1)
+  end
+  local function truncate(log, length)
+    for index = #log, length + 1, -1 do log[index] = nil end
+  end
+  -- The logs of the leader and of a correct follower, as lists of terms.
+  local leader, follower = { [0] = 0 }, { [0] = 0 }
+  local leader_commit, commit = 0, 0
+  for term = 10, is_virtual and 200 or 60, 10 do
+    truncate(leader, random(math.max(leader_commit, #leader - 4), #leader))
+    for _ = 1, random(1, 5) do leader[#leader + 1] = term end
+    if random(1, 3) == 1 then leader_commit = #leader end
+    for _ = 1, 5 do
+      local previous = math.max(0, math.min(#leader, #follower + 1) - random(0, 5))
+      local last, batch = random(previous, math.min(#leader, previous + 16)), {}
+      local is_match = follower[previous] == leader[previous]
+      note("the terms of n1's entries: " .. table.concat(follower, " "))
+      for index = previous + 1, last do
+        batch[#batch + 1] = entries(index, index, leader[index])[1]
+        if is_match and follower[index] ~= leader[index] then
+          truncate(follower, index - 1)
+          follower[index] = leader[index]
+        end
+      end
+      if is_match then commit = math.max(commit, math.min(leader_commit, last)) end
+      local success = append("n2", term, { previous, leader[previous] }, batch, leader_commit)
+      check((success == true) == is_match, "n1 should %s a request that follows entry %s.",
+        is_match and "accept" or "reject", previous)
+      expect("/debug", { logLength = #follower, commitIndex = commit }, 0.2,
+        "n1 should now have %s entries, and the commit index %s.", #follower, commit)
+    end
+  end
+end)
+
+rule("A leader appends one no-op in each of its terms.", function()
+  hint [[Does every new leader append a no-op, even if its log is empty or fully committed? Can a
+    further vote make it win the same election again?]]
+  boot(3)
+  local term = 0
+  for length = 1, 2 do
+    local requests
+    term, requests = await_election(term)
+    grant(requests.n2)
+    await_entry("n2", term, length)
+    grant(requests.n3)
+    sleep(0.05)
+    expect_length(length, "After n1 has won term %s, its log should end at entry %s.", term, length)
+    append("n2", term + 1, { length, term }, {}, length)
+  end
+end)
+
 rule("A node votes once per term, and only for a log that is at least as up to date.", function()
+  hint [[Do you compare the last terms first, and the lengths only if those are equal? A node enters
+    a later term even if it denies its vote.]]
   boot_with_log(3, 3)
   for round, case in ipairs {
     { 9, 8, false, "a longer log with an earlier last term" },
@@ -236,6 +250,8 @@ rule("A node votes once per term, and only for a log that is at least as up to d
       case[3] and "denied its vote to" or "voted for", case[4])
     check(response.term == 10 + 10 * round, "n1 did not enter the candidate's term.")
   end
+  hint [[Are the vote and the log restored after a restart, and does a vote request describe the end
+    of that log?]]
   restart()
   check(not request_vote("n2", 60, 11, 9).voteGranted,
     "n1 voted for n3 in term 60, restarted, and voted for n2 in the same term.")
@@ -245,6 +261,7 @@ rule("A node votes once per term, and only for a log that is at least as up to d
 end)
 
 rule("If the last terms are equal, a node votes for a log that is at least as long.", function()
+  hint "Do you compare the last indexes as numbers, and accept an equal log, even an empty one?"
   boot(3)
   local lengths, term = edge_pairs(), 10
   table.sort(lengths, function(a, b) return a[1] < b[1] end)
@@ -260,6 +277,8 @@ rule("If the last terms are equal, a node votes for a log that is at least as lo
 end)
 
 rule("A lost response confirms nothing, and the leader tries again.", function()
+  hint [[Does the leader record a follower's progress when it sends entries, or only when they are
+    confirmed? Does it send its no-op again until then?]]
   local term = elect(boot_with_log(3, 2))
   local copies = lose_replies({ dest = "n2", path = APPEND, body = { term = term } }, 0.9)
   check(#copies > 1, "n2's response was lost, and the leader sent it no further request.")
@@ -269,6 +288,8 @@ rule("A lost response confirms nothing, and the leader tries again.", function()
 end)
 
 rule("A new leader repairs a follower's log, and commits it only with its no-op.", function()
+  hint [[Does a new leader start at the end of its log, back up after each rejection, but not past
+    the start, and then continue up to its no-op? Which entry does prevLogTerm describe?]]
   local length, copied, delays = 48, 0, { rejection = {}, confirmation = {} }
   local term = elect(boot_with_log(3, length))
   local message, has_rejected_start = await_append("n2", term), false
@@ -296,21 +317,28 @@ rule("A new leader repairs a follower's log, and commits it only with its no-op.
     check(now() < deadline, copied < length and "The leader did not bring n2's log up to date."
       or "The new leader did not append a no-op.")
   end
+  hint [[Does a confirmation count only for what its request covered? From which term must an entry
+    be for the leader to commit it by counting copies?]]
   local commit = commit_index()
   check(commit <= copied, "n1 committed entry %s, but n2 has confirmed only %s.", commit, copied)
   check(commit == 0, "The leader of term %s committed entry %s of term 10 by counting its copies.",
     term, commit)
+  hint [[After any response, does the leader send the next request at once if the follower still
+    lacks entries?]]
   for kind, seconds in pairs(delays) do
     table.sort(seconds)
     check(#seconds == 0 or seconds[math.ceil(#seconds / 2)] < 0.07,
       "After a %s, the leader waited for the next heartbeat although n2 lacked entries.", kind)
   end
+  hint [[Does a confirmation advance the commit index and the follower's next index, and does the
+    next request reflect both?]]
   confirm(message)
   expect_commit(length + 1, "n2 confirmed the no-op")
   local announcement = { dest = "n2", body = { leaderCommit = length + 1 } }
   on({ dest = "n2", path = APPEND, body = { leaderCommit = 0 } }, confirm)
   message = check(receive(announcement, 1), "The leader did not send its commit index to n2.")
   check(message.body.prevLogIndex == length + 1, "The leader resent entries that n2 has confirmed.")
+  hint "Does the leader check a response's term before it backs up?"
   reply(message, 200, { term = term + 1, success = false, conflictIndex = 1 })
   expect("/status", { state = "follower", term = term + 1 }, 0.2,
     "The leader did not step down after a response from a later term.")
@@ -318,6 +346,9 @@ end)
 
 for _, size in ipairs { 4, 5 } do
   rule(("A leader commits an entry when three nodes out of %d have it."):format(size), function()
+    hint [[Does the leader count itself and each follower once, and only for what a confirmed
+      request covered? Does it commit the last entry that more than half have, even if later ones
+      must wait?]]
     local term = elect(boot_with_log(size, 2))
     confirm(await_entry("n2", term, 3))
     local held, repeated = await_entry("n3", term, 3), await_append("n2", term)
@@ -336,3 +367,9 @@ for _, size in ipairs { 4, 5 } do
     check(matches(receive(write, 1), { status = 200 }), "n1 did not acknowledge a committed write.")
   end)
 end
+
+return {
+  APPEND = APPEND, boot = boot, expect = expect, entries = entries, append = append,
+  confirm = confirm, boot_with_log = boot_with_log, elect = elect, await_entry = await_entry,
+  expect_commit = expect_commit,
+}

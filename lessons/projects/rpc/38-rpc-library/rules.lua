@@ -129,6 +129,8 @@ local function expect_sum(client, sum)
 end
 
 rule("The counter finds every frame, however the stream is split.", function()
+  hint [[One read may return part of a length or a body, or the start of the next frame. Do you wait
+    for all of a frame's bytes and keep the rest? Does the length count bytes, not characters?]]
   local client = start_counter()
   expect_result(client:call("echo", { value = TEXT }), TEXT, "echo")
   client:write_bytewise(client:request("echo", { value = TEXT }))
@@ -139,9 +141,24 @@ rule("The counter finds every frame, however the stream is split.", function()
   expect_result(client:response(), LONG_TEXT, "A long echo")
   client:write(short:sub(3))
   expect_result(client:response(), TEXT, "An echo that began in the previous chunk")
+  hint [[Do you accept a body of exactly 1 MiB? One write may send only part of a large response: do
+    you send the rest?]]
+  local value = ("x"):rep(BODY_BYTES_MAX - 1000)
+  -- A simulated connection buffers 4 MiB in each direction, so the fifth response does not fit.
+  local count = is_virtual and 5 or 1
+  for _ = 1, count do
+    local body = client:request("echo", { value = value }):sub(5)
+    client:write(frame(body .. (" "):rep(BODY_BYTES_MAX - #body)))
+    sleep(0.2)
+  end
+  for _ = 1, count do
+    check(client:response().result == value, "An echo of 1 MiB did not return its value.")
+  end
 end, 1)
 
 rule("The counter responds to each request of a chunk, with that request's id.", function()
+  hint [[Do you take every complete frame from a chunk? Are the id and the result passed on
+    unchanged, even if they are 0, false or empty?]]
   local client, ids, values = start_counter(), edge_texts(), edge_values()
   for _, id in ipairs(edge_integers()) do ids[#ids + 1] = id end
   local frames, expected = {}, {}
@@ -159,6 +176,8 @@ rule("The counter responds to each request of a chunk, with that request's id.",
 end, 1)
 
 rule("A bad request gets an error, and the connection stays usable.", function()
+  hint [[Does every failure become a response with its own error code, including an unknown method
+    and a body that is empty or not JSON?]]
   local client = start_counter()
   for _, method in ipairs(edge_texts(function(text) return text ~= "" end)) do
     expect_error(client:call(method, {}), -32601, "The unknown method " .. show(method))
@@ -174,6 +193,8 @@ rule("A bad request gets an error, and the connection stays usable.", function()
 end, 1)
 
 rule("A slow call does not delay the other calls on its connection.", function()
+  hint [[Does the loop that reads requests wait for each call to finish, or do all calls share a
+    lock?]]
   local client = start_counter()
   client:write(client:request("add", { delta = 1, delay_ms = 1500 }))
   client:write(client:request("echo", { value = "quick" }))
@@ -181,6 +202,8 @@ rule("A slow call does not delay the other calls on its connection.", function()
 end, 1)
 
 rule("A broken connection does not affect the counter's other clients.", function()
+  hint [[Does a length above the limit close the connection at once? Does the counter survive a
+    stream that ends within a frame, and a response to a client that has left?]]
   local client, leaver = start_counter(), connect_client("leaver")
   leaver:write(leaver:request("add", { delta = 0, delay_ms = 100 }))
   leaver:write(leaver:request("add", { delta = 0, delay_ms = 150 }))
@@ -197,6 +220,8 @@ rule("A broken connection does not affect the counter's other clients.", functio
 end, 1)
 
 rule("A retry gets the first result, even on another connection and much later.", function()
+  hint [[Do all connections share one table of outcomes? Does it keep each one, even a result of 0,
+    however much time passes and although later calls have finished?]]
   local client, number, sum = start_counter(), 1, 0
   local session = client:open_session()
   for _, age in ipairs(retry_ages()) do
@@ -204,9 +229,16 @@ rule("A retry gets the first result, even on another connection and much later."
     local token, params = session .. ":" .. number, { delta = age }
     sum = sum + age
     expect_result(client:call("add", params, token), sum, "A new addition")
+    highlight()
     client:use_tokens(session, number + 1, age)
     client:call("add", { delta = 1 })
     client:close()
+    if is_virtual and age == 1 then
+      note("over ten minutes pass")
+      sleep(610)
+      local other = connect_client("other")
+      other:use_tokens(other:open_session(), 1, 1)
+    end
     client = connect_client()
     expect_result(client:call("add", params, token), sum, ("A retry after %d calls"):format(age))
     number, sum = number + age + 1, sum + 1
@@ -215,6 +247,8 @@ rule("A retry gets the first result, even on another connection and much later."
 end)
 
 rule("Calls with different tokens all run, in whichever order they arrive.", function()
+  hint [[Is every session new, and does the table use both parts of a token? A lower number may be a
+    new call that was overtaken.]]
   local client, sum = start_counter(), 0
   local sessions = { client:open_session(), client:open_session() }
   check(sessions[1] ~= sessions[2], "rpc.session returned %s twice.", sessions[1])
@@ -228,6 +262,8 @@ rule("Calls with different tokens all run, in whichever order they arrive.", fun
 end)
 
 rule("A retry does not run while the first attempt is still running.", function()
+  hint [[Is a token marked as running before its call starts? Does the call finish, and record its
+    outcome, even if its connection has closed?]]
   local first, second = start_counter(), connect_client("retrier")
   local token, params = first:open_session() .. ":1", { delta = 5, delay_ms = 500 }
   first:write(first:request("add", params, token))
@@ -242,9 +278,20 @@ rule("A retry does not run while the first attempt is still running.", function(
   sleep(0.2)
   expect_sum(second, 5)
   expect_result(response, 5, "The retry")
+  hint "Can another request run between looking up a token and marking it as running?"
+  token, params = second:open_session() .. ":1", { delta = 1, delay_ms = 50 }
+  second:write(second:request("add", params, token) .. second:request("add", params, token))
+  for _ = 1, 2 do second:response() end
+  expect_sum(second, 6)
+  hint "Does a call with a token wait for other tokens' calls, for example because of a lock?"
+  local session = second:open_session()
+  second:write(second:request("add", { delta = 1, delay_ms = 1500 }, session .. ":1"))
+  second:write(second:request("add", { delta = 1 }, session .. ":2"))
+  check(second:response().id == second.last_id, "An addition waited for the slow one before it.")
 end)
 
 rule("A retry of a call that has failed gets the same error.", function()
+  hint "An error is an outcome too. What does the table hold after a call has failed?"
   local client = start_counter()
   local token = client:open_session() .. ":1"
   client:call("add", { delta = 2 ^ 53 - 1 })
@@ -254,6 +301,7 @@ rule("A retry of a call that has failed gets the same error.", function()
 end)
 
 rule("After a restart, the counter refuses the tokens of its earlier sessions.", function()
+  hint "Can a session from before the restart be accepted, or issued again? Does the sum survive?"
   local client = start_counter()
   local token = client:open_session() .. ":1"
   expect_result(client:call("add", { delta = 5 }, token), 5, "A new addition")
@@ -265,6 +313,8 @@ rule("After a restart, the counter refuses the tokens of its earlier sessions.",
 end, 3)
 
 rule("The counter discards old outcomes, and never runs their calls again.", function()
+  hint [[Do you limit the outcomes of all sessions together? Does each session remember the highest
+    number that it has discarded, even if calls finish out of order?]]
   local client = start_counter { RESULTS_MAX = "8" }
   local busy, idle = client:open_session(), client:open_session()
   for _, number in ipairs { 10, 9 } do client:call("add", { delta = 1 }, busy .. ":" .. number) end
@@ -336,7 +386,7 @@ function Counter:poll(handler)
       end
     end
   end
-  sleep(0.002)
+  sleep(self.poll_interval or 0.002)
 end
 
 function Counter:serve_for(seconds, handler)
@@ -375,6 +425,8 @@ function Counter:parse_token(attempt)
 end
 
 rule("The gateway makes one call for each request, and returns its result or error.", function()
+  hint [[Does each request become a call with the specified method and parameters? Is its result
+    returned even if it is 0, and its error passed on without a retry?]]
   local counter = start_gateway()
   local function expect_call(pending, method, params, result)
     expect_value(counter:await(pending, function(attempt)
@@ -387,23 +439,37 @@ rule("The gateway makes one call for each request, and returns its result or err
   for _, delta in ipairs(edge_integers()) do
     expect_call(request("POST", "/add", { delta = delta }), "add", { delta = delta }, 0 - delta)
   end
-  local response = counter:await(request("POST", "/add", { delta = 1 }), function(attempt)
-    refuse(attempt, 1)
-  end)
-  check(matches(response, { status = 502, body = { code = 1 } }),
-    "Error 1 must become status 502 with that code, not %s with %s.", response.status,
-    response.body)
+  for _, code in ipairs { 1, -32601, -32602, -32603 } do
+    local response = counter:await(request("POST", "/add", { delta = 1 }), function(attempt)
+      refuse(attempt, code)
+    end)
+    check(matches(response, { status = 502, body = { code = code } }),
+      "Error %s must become status 502 with that code, not %s with %s.", code, response.status,
+      response.body)
+  end
 end, 1)
 
 rule("The gateway finds every frame, however the stream is split.", function()
+  hint [[Responses are a byte stream too. Do you wait for all bytes of the length and of the body,
+    keep what follows, and skip unknown ids? Is each request written completely?]]
   local counter = start_gateway()
   expect_value(counter:await(request("POST", "/echo", { value = TEXT }), function(attempt)
     attempt.link:write_bytewise(result_frame(attempt, attempt.params.value))
   end), TEXT)
   expect_value(counter:await(request("POST", "/echo", { value = LONG_TEXT }), echo), LONG_TEXT)
+  for _, cut in ipairs { 2, 10 } do
+    expect_value(counter:await(request("POST", "/echo", { value = cut }), function(attempt)
+      local bytes = result_frame(attempt, attempt.params.value)
+      attempt.link:write(result_frame({ id = 987654321 }, "stray") .. bytes:sub(1, cut))
+      sleep(0.02)
+      attempt.link:write(bytes:sub(cut + 1))
+    end), cut)
+  end
 end, 1)
 
 rule("Concurrent calls share one connection, and each gets its own response.", function()
+  hint [[Do calls that start together wait for the same connection, and then send without waiting
+    for each other's responses?]]
   local counter, values, pending = start_gateway(), edge_values(), {}
   for index, value in ipairs(values) do
     pending[index] = request("POST", "/echo", { value = value })
@@ -419,6 +485,8 @@ rule("Concurrent calls share one connection, and each gets its own response.", f
   end
   -- On a slow machine, a retry may have opened another connection.
   check(#counter.links == 1 or #attempts > count, "The calls used %s connections.", #counter.links)
+  hint [[Do you take every frame from a chunk, match it by its id, and ignore an unknown id? A
+    result may be 0, false or empty.]]
   note("the counter responds in reverse order, after a response with an unknown id")
   local chunks = {}
   for _, attempt in ipairs(attempts) do
@@ -430,6 +498,8 @@ rule("Concurrent calls share one connection, and each gets its own response.", f
 end, 1)
 
 rule("A call ends at its deadline, and a later response is ignored.", function()
+  hint [[Do you compute the time left before each attempt, send it in whole milliseconds, and limit
+    every wait and pause to it?]]
   local counter, attempts = start_gateway(), {}
   local pending = request("POST", "/echo?timeoutMs=1700", { value = "late" })
   expect_unknown(counter:await(pending, function(attempt)
@@ -440,18 +510,16 @@ rule("A call ends at its deadline, and a later response is ignored.", function()
       "A retry has less time left than the first attempt, but its timeout_ms is %s.", left)
     attempts[#attempts + 1] = attempt
   end, 2.4))
+  hint [[What happens to a response whose attempt has timed out? Can it end the reader, or reach
+    another call?]]
   for _, attempt in ipairs(attempts) do echo(attempt) end
   expect_value(counter:await(request("POST", "/echo", { value = "next" }), echo), "next")
 end)
 
-rule("The deadline includes the time to open a session.", function()
-  local counter = start_gateway()
-  counter.is_frozen = true
-  expect_unknown(counter:await(request("POST", "/add?timeoutMs=300", { delta = 1 }), ignore, 1))
-end)
-
 -- The calls add up to 7 MB. By default, Linux buffers a little over 4 MB for a connection.
 rule("A call ends at its deadline even if the counter has stopped reading.", function()
+  hint [[A write waits when the socket's buffers are full. Does the deadline limit that wait, and
+    the wait for a turn to write?]]
   local counter, body = start_gateway(), { value = ("x"):rep(99000) }
   for _ = 1, 7 do
     local pending, deadline = {}, now() + 1.2
@@ -463,6 +531,8 @@ rule("A call ends at its deadline even if the counter has stopped reading.", fun
     end
     repeat until not counter:accept()
   end
+  hint [[A write to a full socket may send only part of a frame. Do you send the rest, or else close
+    the connection, before the next frame?]]
   note("the counter reads again")
   expect_value(counter:await(request("POST", "/echo", { value = "next" }), function(attempt)
     if attempt.params.value == "next" then echo(attempt) end
@@ -470,6 +540,8 @@ rule("A call ends at its deadline even if the counter has stopped reading.", fun
 end)
 
 rule("Every attempt of an addition has the same token, which no other addition has.", function()
+  hint [[Is the token chosen once for each addition? Do you retry after a timeout, error -32002 and
+    a closed connection, and start a new connection with an empty buffer?]]
   local counter, highest = start_gateway(), {}
   local faults = {
     function() note("the response is lost") end,
@@ -498,6 +570,8 @@ rule("Every attempt of an addition has the same token, which no other addition h
 end)
 
 rule("Concurrent additions have different tokens.", function()
+  hint [[Can another call run between choosing a number and building the token, for example while
+    the session is being opened?]]
   local counter, pending, deltas = start_gateway(), {}, {}
   for delta = 1, 8 do pending[delta] = request("POST", "/add", { delta = delta }) end
   for delta = 1, 8 do
@@ -511,7 +585,32 @@ rule("Concurrent additions have different tokens.", function()
   end
 end)
 
+rule("The deadline includes the time to open a session.", function()
+  hint [[Does the call's own deadline also limit the wait for a session, even if another call is
+    opening it?]]
+  local counter = start_gateway()
+  counter.is_frozen = true
+  expect_unknown(counter:await(request("POST", "/add?timeoutMs=300", { delta = 1 }), ignore, 1))
+  local patient, begun = request("POST", "/add", { delta = 2 }), now()
+  sleep(0.1)
+  expect_unknown(check(receive(request("POST", "/add?timeoutMs=300", { delta = 1 }), 1),
+    "A call with a deadline of 0.3 s was still waiting for a session after a second."))
+  hint [[If opening a session has failed, does a later call try again? Does the time that this takes
+    count toward its deadline?]]
+  counter.is_frozen = false
+  local left = math.ceil(5000 - 1000 * (now() - begun))
+  expect_value(counter:await(patient, function(attempt)
+    counter:parse_token(attempt)
+    check(attempt.params.delta == 2, "The gateway sent an addition after its deadline.")
+    check(attempt.timeout_ms <= left + 200,
+      "The call has about %s ms left, but its timeout_ms is %s.", left, attempt.timeout_ms)
+    succeed(attempt, 2)
+  end), 2)
+end)
+
 rule("The gateway retries with backoff until the deadline, and then stops.", function()
+  hint [[Does a growing pause follow every failed attempt, even if reconnecting succeeds? Is it the
+    deadline, and nothing else, that ends the retries?]]
   local counter, count, begun = start_gateway(), 0, now()
   expect_unknown(counter:await(request("GET", "/read?timeoutMs=2000"), function(attempt)
     count = count + 1
@@ -525,7 +624,31 @@ rule("The gateway retries with backoff until the deadline, and then stops.", fun
   counter:serve_for(0.6, function() fail("The gateway retried a call after its deadline.") end)
 end)
 
+rule("The gateway keeps retrying a running call, with pauses of at most a second.", function()
+  hint [[Does error -32002 lead to a pause that grows, but never beyond a second, including its
+    random part? Does anything but the deadline limit the attempts?]]
+  local counter, times = start_gateway(), {}
+  local duration = is_virtual and 130 or 2
+  counter.poll_interval = 0.04
+  local pending = request("POST", "/add?timeoutMs=200000", { delta = 1 })
+  expect_value(counter:await(pending, function(attempt)
+    local pause = attempt.time - (times[#times] or attempt.time)
+    check(pause < 1.2, "The gateway paused for %s ms between attempts.", math.floor(pause * 1000))
+    times[#times + 1] = attempt.time
+    local elapsed = attempt.time - times[1]
+    check(#times <= 15 or elapsed > 2, "The gateway made more than 15 attempts in two seconds.")
+    if elapsed < duration then refuse(attempt, IN_PROGRESS) else succeed(attempt, 1) end
+  end, duration + 5), 1)
+  hint "Does each call start with a timeout of at most a second for its first attempt?"
+  local is_lost = true
+  expect_value(counter:await(request("GET", "/read?timeoutMs=60000"), function(attempt)
+    if is_lost then note("the response is lost") else succeed(attempt, 1) end
+    is_lost = false
+  end, 2.4), 1)
+end)
+
 rule("A call succeeds although every response takes 0.8 s.", function()
+  hint "If every attempt has the same short timeout, which response can ever arrive in time?"
   local counter, attempts, response = start_gateway(), {}, nil
   local pending, deadline = request("GET", "/read"), now() + 6
   while not response do
@@ -551,6 +674,8 @@ function Counter:expect_addition(sum)
 end
 
 rule("If the token of a first attempt is refused, the call continues in a new session.", function()
+  hint [[After error -32001 on a first attempt, the call cannot have run. Do you open a new session
+    and repeat it, each time that happens?]]
   local counter = start_gateway()
   for sum = 1, 3 do
     counter:expect_addition(sum)
@@ -559,6 +684,8 @@ rule("If the token of a first attempt is refused, the call continues in a new se
 end, 3)
 
 rule("If the token of a retry is refused, the outcome is unknown.", function()
+  hint [[If an earlier attempt may have run, is a new token safe? Does the next call still get a new
+    session?]]
   local counter, token = start_gateway(), nil
   expect_unknown(counter:await(request("POST", "/add", { delta = 1 }), function(attempt)
     if token then

@@ -28,8 +28,11 @@ local function begin_visit()
 end
 
 rule("A visit that fails is reported to the queue, and does not crash the worker.", function()
+  hint [[Does visit get the URL's rule before it fetches anything? Does process report any error
+    with fail, and call complete only after a success?]]
   reply((begin_visit()), 503, "unavailable")
   on({ dest = "web" }, function(message)
+    highlight(message)
     check(message.path:find("/robots%.txt$"),
       "robots.txt is unavailable, but the worker requested %s.", message.path)
     reply(message, 503, "unavailable")
@@ -44,8 +47,9 @@ rule("A visit that fails is reported to the queue, and does not crash the worker
 end)
 
 rule("A task keeps its lease for as long as its visit runs.", function()
+  hint "Do the heartbeats run during the whole visit, including the download of robots.txt?"
   local _, lease = begin_visit()
-  for _ = 1, 2 do
+  for _ = 1, is_virtual and 6 or 2 do
     local message = receive({ dest = "queue" }, lease)
     check(matches(message, report("heartbeat")), "The worker did not renew a lease during a visit.")
     reply(message, 200, {})
