@@ -15,6 +15,9 @@ local grant_fields = { "type", "granted" }
 local peers
 local ignores_copies -- of its own heartbeat
 
+-- Lesson 23 has other messages and no `leader` request, so it replaces parts of this table.
+local election = { samples = samples, names_other_leaders = true }
+
 local function is_name(value)
   return type(value) == "string" and value:match("^n%d$")
 end
@@ -31,17 +34,34 @@ local function rewrite(sample, src, dest, term)
   end
   local body = rename(sample.body)
   body.term, body.in_reply_to = term, nil
+  if sample.complete then sample.complete(body) end
   return body
 end
 
-local function status()
-  sleep(0.02)
+-- Returns n1's term, and the leader that it knows of.
+function election.status()
   local body = call("c1", { type = "leader" })
   return body.term, body.leader ~= null and body.leader or nil
 end
 
+local function status()
+  sleep(0.02)
+  return election.status()
+end
+
 local function leads()
   return select(2, status()) == "n1"
+end
+
+-- Like `leads`, but waits for a leader that shows itself only with its next periodic heartbeat.
+local function comes_to_lead()
+  if leads() then return true end
+  sleep(0.25)
+  return leads()
+end
+
+local function is_expected_leader(named, leader)
+  return named == leader or not (named or election.names_other_leaders)
 end
 
 local function heartbeat(src, term)
@@ -74,6 +94,7 @@ local function campaign()
   local kind, requests = samples.request.body.type, {}
   local is_later = function(term) return type(term) == "number" and term > before end
   local first = receive({ body = { type = kind, term = is_later } }, 10)
+  if not first then hint "Does the election timeout keep running after every change of role?" end
   check(first, "n1 had no leader for 10 s, but started no election after term %s.", before)
   local term = first.body.term
   requests[first.dest] = first
@@ -93,7 +114,10 @@ end
 local function win()
   local term, requests = campaign()
   for _, peer in ipairs(peers) do answer(requests[peer], samples.grant) end
-  if not leads() then skip("n1 did not become the leader with the votes of all nodes.") end
+  if not comes_to_lead() then
+    hint "Does a candidate count the votes of its current term, and lead once it has a majority?"
+    skip("n1 did not become the leader with the votes of all nodes.")
+  end
   return term
 end
 
@@ -163,21 +187,26 @@ local function observe()
   probe_heartbeats(term + 1)
 end
 
+-- Prepares a rule's first process.
+function election.prepare(nodes)
+  if from_scratch then return end
+  observe()
+  note("squall has recorded the node's messages, and tests a new process")
+  start { nodes = nodes }
+end
+
 -- Starts n1 in a cluster of `size` nodes. Returns a term that is later than any that it has seen.
 local function begin(size)
-  local nodes = { unpack(NAMES, 1, size) }
-  local is_observed = from_scratch or peers
+  local nodes, is_first = { unpack(NAMES, 1, size) }, not peers
   peers = { unpack(nodes, 2) }
   start { nodes = nodes }
-  if not is_observed then
-    observe()
-    note("squall has recorded the node's messages, and tests a new process")
-    start { nodes = nodes }
-  end
+  if is_first then election.prepare(nodes) end
   return status() + 10
 end
 
 rule("A node has one vote in each term.", function()
+  hint [[Does your node remember whom it has voted for? Only a later term frees that vote: a
+    heartbeat or a refusal does not.]]
   local term = begin(3)
   check(grants("n2", term), "n1 refused its vote to the first candidate of term %s.", term)
   check(not grants("n3", term), "n1 voted for both n2 and n3 in term %s.", term)
@@ -190,14 +219,19 @@ rule("A node has one vote in each term.", function()
 end)
 
 rule("A candidate votes for itself.", function()
+  hint "Does a candidate record its own vote like any other, and keep it until the term ends?"
   begin(3)
   local term = campaign()
   check(not grants("n2", term), "n1 is a candidate in term %s, but also voted for n2.", term)
+  heartbeat("n3", term)
+  check(not grants("n2", term), "n1 voted for itself, lost term %s, and voted again.", term)
   term = win()
   check(not grants("n2", term), "n1 leads term %s, but also voted for n2.", term)
 end)
 
 rule("A candidate needs votes from more than half of all nodes.", function()
+  hint [[Does a candidate count each voter once, itself included, and only granted votes? What is a
+    majority of three, four and five nodes?]]
   for size = 3, 5 do
     begin(size)
     local majority, _, requests = math.floor(size / 2) + 1, campaign()
@@ -207,11 +241,14 @@ rule("A candidate needs votes from more than half of all nodes.", function()
       answer(requests[NAMES[count]], samples.grant)
       answer(requests[NAMES[count]], samples.grant)
     end
-    check(leads(), "n1 did not become the leader with the votes of %s of %s nodes.", majority, size)
+    check(comes_to_lead(),
+      "n1 did not become the leader with the votes of %s of %s nodes.", majority, size)
   end
 end)
 
 rule("A vote counts only in the term in which it was granted.", function()
+  hint [[Does every election start with only the candidate's own vote? Before it counts a vote, does
+    the node check that it is still a candidate in that vote's term?]]
   begin(5)
   local old, late = campaign()
   answer(late.n2, samples.grant)
@@ -232,11 +269,13 @@ rule("A vote counts only in the term in which it was granted.", function()
 end)
 
 rule("A node that sees a later term adopts it, and becomes a follower.", function()
+  hint [[Does every handler, even for a response, first compare the message's term with the node's
+    own? A later term resets the role, the vote and the leader.]]
   local function expect(term, leader, cause)
     local own, named = status()
     check(own == term, "After %s of term %s, n1 is in term %s.", cause, term, own)
-    check(named == leader, "After %s of term %s, n1 names %s as that term's leader.",
-      cause, term, named or "no node")
+    check(is_expected_leader(named, leader),
+      "After %s of term %s, n1 names %s as that term's leader.", cause, term, named or "no node")
     clear()
     local beat = receive({ body = { type = samples.heartbeat.body.type } }, 0.3)
     check(not beat, "After %s of term %s, n1 sends heartbeats.", cause, term)
@@ -258,11 +297,13 @@ rule("A node that sees a later term adopts it, and becomes a follower.", functio
 end)
 
 rule("A message from an earlier term has no effect.", function()
+  hint [[Does each handler check for an earlier term before it changes the term, the vote or the
+    leader?]]
   local term = begin(3)
   heartbeat("n2", term)
   heartbeat("n3", term - 1)
   local own, leader = status()
-  check(own == term and leader == "n2",
+  check(own == term and is_expected_leader(leader, "n2"),
     "n2 leads term %s, but after a late heartbeat n1 reports term %s and the leader %s.",
     term, own, leader)
   heartbeat("n2", term)
@@ -272,22 +313,33 @@ rule("A message from an earlier term has no effect.", function()
 end)
 
 rule("A node holds elections until it has a leader.", function()
+  hint "Does a new candidate forget the leader of the previous term?"
   heartbeat("n2", begin(3))
   local term = campaign()
   local _, leader = status()
   check(not leader, "n1 names %s as the leader of term %s, which nobody has won.", leader, term)
   term = campaign()
+  hint [[Does a heartbeat of its own term make a candidate a follower, and does each one restart the
+    election timeout?]]
   for _ = 1, 40 do
     heartbeat("n3", term)
     sleep(0.03)
   end
   local own, named = status()
-  check(own == term and named == "n3",
+  check(own == term and is_expected_leader(named, "n3"),
     "n3 won term %s and sends heartbeats, but n1 reports term %s and the leader %s.",
     term, own, named)
+  if not is_virtual then return end
+  hint "Does a candidate keep starting elections, however many it has lost?"
+  note("n1 is isolated for two minutes")
+  sleep(120)
+  clear()
+  check(receive({ dest = "n2" }, 300), "n1 has no leader, but has stopped requesting votes.")
 end)
 
 rule("A node's vote survives a restart.", function()
+  hint [[Is every vote, including a candidate's own, saved with its term before it is sent? Are both
+    loaded at startup?]]
   local term = begin(3)
   check(grants("n2", term), "n1 refused its vote to the first candidate of term %s.", term)
   restart()
@@ -299,6 +351,8 @@ rule("A node's vote survives a restart.", function()
 end, 3)
 
 rule("A node's term survives a restart.", function()
+  hint [[Is a term saved even if the node has not voted in it? Does the node load the latest one,
+    comparing terms as numbers?]]
   local terms = { begin(3) }
   for _, pair in ipairs(edge_pairs()) do
     if terms[#terms] < pair[1] and pair[1] < pair[2] then
@@ -313,3 +367,6 @@ rule("A node's term survives a restart.", function()
     check(own >= term, "n1 was in term %s, and is in term %s after a restart.", term, own)
   end
 end, 3)
+
+election.win, election.heartbeat, election.grants = win, heartbeat, grants
+return election

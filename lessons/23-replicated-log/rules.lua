@@ -1,8 +1,12 @@
 -- Scripted peers for log replication. The node under test is n1.
 
+local election = include "22"
+
 local NAMES = { "n1", "n2", "n3", "n4", "n5" }
 local logs = {} -- the terms of each scripted follower's entries
-local peers, term -- `term` is the latest one that n1 has won
+local peers = {}
+local term -- the latest one that n1 has won
+local candidate_in -- the latest term in which n1 has requested votes
 local unknown_type -- of a message from n1 that the scripted peers cannot answer
 local unknown_field -- of a message from n1. The scripted peers do not send it
 local own_rejections = {} -- for each follower and previous index, a response to use instead
@@ -14,10 +18,43 @@ local function set(words)
   return members
 end
 
-local TYPES = set "request_vote vote append_entries appended error say say_ok"
 local RAFT_TYPES = set "request_vote vote append_entries appended"
 local FIELDS = set [[type msg_id in_reply_to term last_log_index last_log_term granted
   prev_log_index prev_log_term entries leader_commit success index]]
+
+-- Lessons 24 and 25 inherit the rules, and replace these settings and the next three functions.
+local raft = {
+  other_types = set "error say say_ok", -- that nodes may exchange besides Raft's messages
+  reads_locally = true, -- whether a follower shows clients what it has applied
+  is_durable = false, -- whether the log survives a restart
+}
+
+-- Returns the client request that a letter stands for.
+function raft.command(letter)
+  return { type = "say", room = "a", user = "ann", text = letter, id = letter }
+end
+
+function raft.entry(entry_term, command)
+  return { term = entry_term, [from_scratch and "command" or "said"] = command }
+end
+
+-- Returns the state that n1 shows to clients, and the state that these commands produce.
+function raft.states(letters)
+  local response = receive(request("c2", { type = "history", room = "a", since = 0, limit = 50 }))
+  if not matches(response, { body = { type = "history_ok" } }) then
+    skip("n1 did not answer history by itself.")
+  end
+  local shown = ""
+  for _, message in ipairs(response.body.messages ~= null and response.body.messages or {}) do
+    shown = shown .. message[3]
+  end
+  return "the messages " .. show(shown), "the messages " .. show(letters)
+end
+
+local function skip_other_design(text)
+  hint "Does your node send and handle each message at once, with exactly the specified fields?"
+  skip(text)
+end
 
 -- Like `check`, for progress that a node of another design may be unable to make here.
 local function expect(condition, ...)
@@ -29,12 +66,11 @@ local function expect(condition, ...)
   return check(condition, ...)
 end
 
--- Returns entries of one term, with one chat message for each letter.
+-- Returns entries of one term, with one command for each letter.
 local function entries(entry_term, letters, rest)
   local result = list {}
-  for text in letters:gmatch(".") do
-    local said = { type = "say", room = "a", user = "ann", text = text, id = text }
-    table.insert(result, { term = entry_term, [from_scratch and "command" or "said"] = said })
+  for letter in letters:gmatch(".") do
+    table.insert(result, raft.entry(entry_term, raft.command(letter)))
   end
   for _, entry in ipairs(rest or {}) do table.insert(result, entry) end
   return result
@@ -52,7 +88,10 @@ local function append(src, leader_term, prev_index, prev_term, new, commit)
 end
 
 local function accept(...)
-  check(append(...), "n1 did not accept an AppendEntries whose previous entry it has.")
+  if append(...) then return end
+  hint [[Does a follower accept every AppendEntries of the current or a later term whose previous
+    entry it has? Has it lost an entry that it confirmed earlier?]]
+  fail("n1 did not accept an AppendEntries whose previous entry it has.")
 end
 
 local function grants(src, candidate_term, last_index, last_term)
@@ -66,24 +105,16 @@ local function grants(src, candidate_term, last_index, last_term)
   })
 end
 
--- Returns the letters that n1 shows to clients.
-local function history()
+local function has_applied(letters)
+  if not raft.reads_locally then return true end
   sleep(0.06)
-  local response = receive(request("c2", { type = "history", room = "a", since = 0, limit = 20 }))
-  if not matches(response, { body = { type = "history_ok" } }) then
-    skip("n1 did not answer history by itself.")
-  end
-  local letters = ""
-  for _, message in ipairs(response.body.messages ~= null and response.body.messages or {}) do
-    letters = letters .. message[3]
-  end
-  return letters
+  local shown, expected = raft.states(letters)
+  return shown == expected, shown, expected
 end
 
-local function check_history(expected, situation)
-  local letters = history()
-  check(letters == expected, '%s, n1 shows the messages "%s" instead of "%s".',
-    situation, letters, expected)
+local function check_applied(letters, situation)
+  local is_right, shown, expected = has_applied(letters)
+  check(is_right, "%s, n1 shows %s instead of %s.", situation, shown, expected)
 end
 
 -- Notes what n1 sends beyond the specification. Returns whether the message's type is unknown.
@@ -92,24 +123,25 @@ local function inspect(message)
   for field in pairs(RAFT_TYPES[message.body.type] and message.body or {}) do
     if not FIELDS[field] then unknown_field = field end
   end
-  return not TYPES[message.body.type]
+  if message.body.type == "request_vote" then candidate_in = message.body.term end
+  return not (RAFT_TYPES[message.body.type] or raft.other_types[message.body.type])
 end
 
 -- Starts n1 as a follower of n2 in term 1. Every node has entry 1, which is committed.
 local function begin(size)
-  peers = { unpack(NAMES, 2, size) }
+  for index = 2, #NAMES do peers[index - 1] = index <= size and NAMES[index] or nil end
   for _, peer in ipairs(peers) do logs[peer] = { 1 } end
-  term, own_rejections = nil, {}
+  term, candidate_in, own_rejections = nil, 0, {}
   start { nodes = { unpack(NAMES, 1, size) }, empty = true }
   on(inspect, function(message) unknown_type = show(message.body.type) end)
   local is_accepted, response = append("n2", 1, 0, 0, entries(1, "a"))
   if not is_accepted or response.index ~= 1 then
-    skip("n1 did not confirm entry 1 with appended, success true and index 1.")
+    skip_other_design("n1 did not confirm entry 1 with appended, success true and index 1.")
   end
-  if history() ~= "a" then skip("n1 did not apply entry 1, although it is committed.") end
+  if not has_applied("a") then skip_other_design("n1 did not apply the committed entry 1.") end
 end
 
--- Lets n1 time out, and grants it every vote.
+-- Lets n1 time out, and grants it every vote. Returns its term.
 local function elect()
   clear()
   local first = receive({ body = { type = "request_vote" } }, 10)
@@ -120,6 +152,7 @@ local function elect()
     reply(message, { type = "vote", term = term, granted = true })
   end
   sleep(0.02)
+  return term
 end
 
 -- Handles an AppendEntries as a correct follower would. Returns the response.
@@ -169,10 +202,11 @@ local function reject(src, follower_term, index)
   send(src, { type = "appended", term = follower_term, success = false, index = index })
 end
 
--- Posts a message. Returns a function that tells whether n1 has acknowledged it.
-local function say(text)
-  local pattern = request("c1", { type = "say", room = "a", user = "ann", text = text, id = text })
-  pattern.body.type = "say_ok"
+-- Sends a command. Returns a function that tells whether n1 has acknowledged it.
+local function submit(value)
+  local command = raft.command(value)
+  local pattern = request("c1", command)
+  pattern.body.type = command.type .. "_ok"
   local response
   return function()
     response = response or receive(pattern, 0)
@@ -191,7 +225,7 @@ local function works_without_own_fields()
   if not receive({ dest = "n3", body = { type = "vote" } }, 0.25) then return false end
   if not has_led then return true end
   elect()
-  return serve(peers, 3, say("c"))
+  return serve(peers, 3, submit("c")) and (raft.reads_locally or raft.serves_reads())
 end
 
 -- A failure counts unless the node has a field of its own, and proves to depend on it.
@@ -211,26 +245,89 @@ local function rule(title, body, star)
   end, star)
 end
 
+-- Defines a rule about this lesson's state machine, which the next lesson excludes.
+local workload_titles = {}
+local function workload_rule(title, body, star)
+  table.insert(workload_titles, title)
+  rule(title, body, star)
+end
+
+function raft.exclude_workload_rules()
+  while #workload_titles > 0 do exclude(table.remove(workload_titles)) end
+end
+
+-- Elections: the rules of lesson 22, with this lesson's messages. No node is killed.
+
+exclude "A node's vote survives a restart."
+exclude "A node's term survives a restart."
+election.names_other_leaders = false
+election.samples.heartbeat.body = {
+  type = "append_entries", prev_log_index = 0, prev_log_term = 0, entries = list {},
+  leader_commit = 0,
+}
+
+function election.samples.request.complete(body)
+  body.last_log_index, body.last_log_term = 9, body.term - 1
+end
+
+local leader_in -- the latest term in which n1 has sent append_entries
+
+-- The response to an outdated vote request reveals n1's term.
+function election.status()
+  local pattern = { dest = "n2", body = { type = "vote", term = is_number } }
+  receive_all(pattern, 0)
+  send("n2", { type = "request_vote", term = 0, last_log_index = 0, last_log_term = 0 })
+  local vote = receive(pattern, 0.25)
+  if not vote then skip_other_design("n1 did not respond to an outdated request_vote.") end
+  return vote.body.term, vote.body.term == leader_in and "n1" or nil
+end
+
+-- Takes n1 through each role, to see whether it works with the scripted messages.
+function election.prepare()
+  on(function(message)
+    if message.body.type == "init_ok" then leader_in = nil end
+    if message.body.type == "append_entries" then leader_in = message.body.term end
+  end)
+  if not receive({ body = { type = "request_vote" } }, 10) then
+    skip_other_design("n1 had no leader for 10 s, but sent no request_vote.")
+  end
+  if from_scratch then return end
+  local later = election.win() + 1
+  election.heartbeat("n2", later)
+  local has_followed = receive({ body = { type = "appended", success = true } }, 0)
+  if not (has_followed and election.grants("n3", later + 1)) then
+    skip("n1 did not confirm a heartbeat with appended, and then vote in the next term.")
+  end
+end
+
+-- Followers.
+
 rule("A follower accepts entries only if it has the previous entry.", function()
+  hint [[Does a follower check both the index and the term of the previous entry, before it changes
+    its log or its commit index?]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, "b"))
   check(not append("n2", 1, 3, 1, entries(1, "d")), "n1 accepted entry 4, but lacks entry 3.")
   check(not append("n3", 10, 2, 5, entries(10, "y"), 3),
     "n1 accepted an entry that follows entry 2 of term 5, but its own entry 2 is from term 1.")
-  check_history("a", "After it rejected an AppendEntries")
+  check_applied("a", "After it rejected an AppendEntries")
   accept("n3", 20, 1, 1, entries(5, "x", entries(20, "z")), 3)
-  check_history("axz", "After the leader backed up")
+  check_applied("axz", "After the leader backed up")
 end)
 
 rule("A follower truncates its log at the first conflict.", function()
+  hint [[When an entry's term differs from the leader's, does the follower remove it and all later
+    entries, and then store the new ones?]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, "bcde"))
-  accept("n3", 2, 0, 0, entries(1, "ab", entries(2, "x")), 3)
-  check_history("abx", "After entry 3 was replaced")
+  accept("n3", 2, 1, 1, entries(1, "b", entries(2, "x")), 3)
+  check_applied("abx", "After entry 3 was replaced")
   check(not append("n3", 2, 5, 1), "n1 replaced entry 3, but kept the old entries after it.")
 end)
 
 rule("A late or duplicated AppendEntries does not change the log.", function()
+  hint [[A late message may carry entries that the follower already has. Does it compare each with
+    the entry at that index, and truncate only at a conflict?]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, "bcde"))
   append("n2", 1, 1, 1, entries(1, "bc"))
@@ -240,11 +337,12 @@ rule("A late or duplicated AppendEntries does not change the log.", function()
   accept("n2", 1, 3, 1, entries(1, "def"), 6)
   append("n2", 1, 3, 1, entries(1, "def"), 6)
   append("n2", 1, 1, 1, entries(1, "bc"))
-  check_history("abcdef", "After overlapping messages")
+  check_applied("abcdef", "After overlapping messages")
   check(not append("n2", 1, 7, 1), "n1 appended the entries of a duplicated message again.")
 end)
 
 rule("A follower rejects the leader of an earlier term.", function()
+  hint "Does a follower check the message's term before it touches its log?"
   begin(3)
   accept("n3", 2, 1, 1, entries(2, "x"))
   check(not append("n2", 1, 1, 1, entries(1, "b")), "In term 2, n1 accepted entries from term 1.")
@@ -252,6 +350,8 @@ rule("A follower rejects the leader of an earlier term.", function()
 end)
 
 rule("A follower that receives heartbeats starts no election.", function()
+  hint [[Does every AppendEntries from the current leader restart the election timeout, even one
+    without entries?]]
   begin(3)
   for _ = 1, 25 do
     check(append("n2", 1, 1, 1), "n1 left term 1, although its leader keeps sending heartbeats.")
@@ -259,20 +359,24 @@ rule("A follower that receives heartbeats starts no election.", function()
   end
 end)
 
-rule("A follower applies the committed entries, and each message only once.", function()
+workload_rule("A follower applies the committed entries, and each message only once.", function()
+  hint [[Does a follower apply entries only up to leader_commit? A retry can be in the log twice: is
+    it recognized when it is applied?]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, "bbc"))
-  check_history("a", "With only entry 1 committed")
+  check_applied("a", "With only entry 1 committed")
   accept("n2", 1, 4, 1, nil, 3)
-  check_history("ab", "With a retried message in the committed entries 2 and 3")
+  check_applied("ab", "With a retried message in the committed entries 2 and 3")
 end)
 
-rule("A follower shows any message, and recognizes a retry however old it is.", function()
+workload_rule("A follower shows any message, and recognizes a retry of any age.", function()
+  hint [[Is a retry recognized by its user and id together, however many messages lie in between? Is
+    an empty or false text mistaken for a no-op?]]
   begin(3)
   local log, expected = list {}, list {}
   local function post(user, id, text, is_retry)
     local said = { type = "say", room = "b", user = user, text = text, id = id }
-    log[#log + 1] = { term = 1, [from_scratch and "command" or "said"] = said }
+    log[#log + 1] = raft.entry(1, said)
     if not is_retry then expected[#expected + 1] = { #expected + 1, user, text } end
   end
   for index, text in ipairs(edge_values()) do post("ann", "value " .. index, text) end
@@ -282,14 +386,14 @@ rule("A follower shows any message, and recognizes a retry however old it is.", 
     post("bob", id, 1, true)
   end
   post("ann1", "0", 1) -- differs from ann's message 10
-  for _, age in ipairs(retry_ages(130)) do
+  for _, age in ipairs(retry_ages()) do
     post("cy", "age " .. age, age)
     for other = 1, age do post("cy", age .. "-" .. other, other) end
     post("cy", "age " .. age, age, true)
   end
   accept("n2", 1, 1, 1, log, #log + 1)
   sleep(0.06)
-  for since = 0, #expected, 10 do
+  for _, since in ipairs { 0, 10, 20, 30, 40, 175, #expected - 5 } do
     local found = call("c2", { type = "history", room = "b", since = since, limit = 10 }).messages
     for offset = 1, 10 do
       local shown, message = found ~= null and found[offset] or nil, expected[since + offset]
@@ -301,16 +405,20 @@ end)
 -- The guided lesson's leader sends its log up to the end, which always overwrites a stale suffix.
 if from_scratch then
   rule("A follower confirms and commits only entries that it has compared.", function()
+    hint [[The follower's log may continue with stale entries. Up to which index does this message
+      prove that the logs match?]]
     begin(3)
     accept("n2", 1, 1, 1, entries(1, "bc"))
     local _, response = append("n3", 2, 1, 1, nil, 3)
     check(matches(response, { success = true, index = 1 }),
       "The logs are known to match up to entry 1, but n1 responded with %s.", response)
-    check_history("a", "With entries 2 and 3 not yet compared")
+    check_applied("a", "With entries 2 and 3 not yet compared")
   end)
 end
 
 rule("A node does not vote for a candidate whose log is behind its own.", function()
+  hint [[Does a voter compare the terms of the last entries first, and the lengths only in a tie? An
+    equal log gets the vote, if that is still free.]]
   begin(3)
   accept("n2", 3, 1, 1, entries(3, "bc"))
   check(not grants("n3", 5, 0, 0), "n1 voted for an empty log.")
@@ -322,7 +430,7 @@ rule("A node does not vote for a candidate whose log is behind its own.", functi
   check(grants("n2", 60, 2, 4), "n1 refused its vote to a shorter log whose last term is later.")
   for index, pair in ipairs(edge_pairs()) do
     local own, other, base = pair[1], pair[2], 100 * index
-    if own > 1 then
+    if own > 1 and own <= 10 then -- A longer log may not fit on lesson 24's disk.
       accept("n2", base, 1, 1, entries(base, ("x"):rep(own - 1)))
       sleep(2)
       check(grants("n3", base + 50, other, base) == (other >= own),
@@ -331,28 +439,112 @@ rule("A node does not vote for a candidate whose log is behind its own.", functi
   end
 end)
 
+-- Returns a generator of repeatable random integers (Park and Miller).
+local function new_random(state)
+  return function(low, high)
+    state = state * 48271 % 2147483647
+    return low + state % (high - low + 1)
+  end
+end
+
+-- Plays a series of leaders whose logs diverge at random, and compares n1 with a model. Each log
+-- is a string with one letter for each entry.
+local function play_leaders(random)
+  local unused, terms = "bcdefghijklmnopqrstuvwxyz", { a = 1 }
+  local own, applied, committed = "a", 1, "a" -- n1's log and commit index; the committed entries
+  local earlier_logs, sent = { "a" }, {}
+
+  local function replicate(src, leader_term, log, prev)
+    local new = list {}
+    for index = #log, prev + 1, -1 do
+      new = entries(terms[log:sub(index, index)], log:sub(index, index), new)
+    end
+    sent[#sent + 1] = { src, leader_term, prev, terms[log:sub(prev, prev)], new, #committed }
+    hint [[Does a follower compare both the index and the term of the previous entry, whether or not
+      entries follow? Does it keep the entries that it has confirmed, unless they conflict?]]
+    local has_previous = own:sub(1, prev) == log:sub(1, prev)
+    local is_accepted = append(unpack(sent[#sent]))
+    check(has_previous or not is_accepted, "n1 accepted a previous entry that it does not have.")
+    -- A node that stays silent instead of rejecting may have timed out meanwhile.
+    check(is_accepted or not has_previous or candidate_in > leader_term or unknown_type,
+      "n1 rejected an AppendEntries, although it has confirmed its previous entry.")
+    if is_accepted then own, applied = log, #committed end
+    return is_accepted
+  end
+
+  for round = 1, 8 do
+    local leader_term, src, rival = 10 * round, peers[round % 4 + 1], peers[(round + 1) % 4 + 1]
+    local log = earlier_logs[random(1, #earlier_logs)]
+    log = log:sub(1, random(#committed, #log))
+    local last_term, own_term = terms[log:sub(-1)], terms[own:sub(-1)]
+    hint "Does a voter compare the terms of the last entries first, and the lengths only in a tie?"
+    local has_voted = grants(src, leader_term, #log, last_term)
+    check(not has_voted or last_term > own_term or last_term == own_term and #log >= #own,
+      "n1 has entry %s of term %s, but voted for a log that is behind.", #own, own_term)
+
+    for _ = 1, random(1, 3) do
+      log, unused = log .. unused:sub(1, 1), unused:sub(2)
+      terms[log:sub(-1)] = leader_term
+      if random(1, 5) == 1 then committed, earlier_logs = log, {} end
+      local is_accepted = replicate(src, leader_term, log, random(applied, #log))
+      if not is_accepted and random(1, 3) > 1 then replicate(src, leader_term, log, applied) end
+    end
+    table.insert(earlier_logs, log)
+    if raft.is_durable and round % 4 == 0 then restart() end
+    hint "Only a later term frees a vote. Does anything else make your node forget it?"
+    check(not (has_voted and grants(rival, leader_term, 99, leader_term - 1)),
+      "n1 voted for both %s and %s in term %s.", src, rival, leader_term)
+
+    if own == log then
+      append(unpack(sent[random(math.max(1, #sent - 3), #sent)]))
+      if replicate(src, leader_term, log, #log) then
+        hint "Does a follower apply exactly the committed entries, in order, and each only once?"
+        check_applied(committed, "With entry " .. #committed .. " committed")
+      end
+    end
+  end
+end
+
+rule("A follower keeps its log and its vote correct through many changes of leader.", function()
+  hint "Follow n1's term, vote and log through the messages above."
+  local random = new_random(23)
+  for _ = 1, is_virtual and 4 or 1 do
+    begin(5)
+    play_leaders(random)
+  end
+end)
+
+-- Leaders.
+
 for size = 3, 5 do
   rule("An entry is committed when a majority has it.", function()
+    hint [[Does the leader count itself and each follower once, and respond only after the commit?
+      What is a majority of three, four and five nodes?]]
     begin(size)
     elect()
     serve(peers, 0.15)
-    local majority, acknowledged = math.floor(size / 2) + 1, say("b")
+    local majority, acknowledged = math.floor(size / 2) + 1, submit("b")
     check(not serve({ unpack(peers, 1, majority - 2) }, 0.3, acknowledged),
-      "n1 acknowledged a message that only %s of %s nodes have.", majority - 1, size)
+      "n1 acknowledged a request that only %s of %s nodes have.", majority - 1, size)
     expect(serve({ unpack(peers, 1, majority - 1) }, 2, acknowledged),
-      "n1 did not acknowledge a message that %s of %s nodes have.", majority, size)
+      "n1 did not acknowledge a request that %s of %s nodes have.", majority, size)
   end)
 end
 
 rule("A response confirms only the entries up to its index.", function()
+  hint [[The leader may have appended and sent more entries since that request. Where does it get
+    the follower's match index from?]]
   begin(3)
   elect()
   serve(peers, 0.15)
-  say("b")
+  submit("b")
   local pattern = appends_to("n2")
-  pattern.body.entries = function(new) return show(new):find('"b"') end
-  local message = expect(receive(pattern), "n1 did not send a new entry to n2.")
-  local acknowledged, response = say("c"), follow(message)
+  local message = expect(receive(function(it)
+    return matches(it, pattern) and type(it.body.entries) == "table"
+      and it.body.prev_log_index + #it.body.entries > #logs.n2
+  end), "n1 did not send a new entry to n2.")
+  local acknowledged, response = submit("c"), follow(message)
+  sleep(0.12) -- n1 sends the next entry before the response arrives.
   reply(message, response)
   check(not serve({}, 0.1, acknowledged),
     "n2 confirmed entry %s, and n1 acknowledged the next one, which no follower has.",
@@ -360,28 +552,45 @@ rule("A response confirms only the entries up to its index.", function()
 end)
 
 rule("A rejection confirms no entries.", function()
+  hint "Does the leader check success before it changes a follower's match index?"
   begin(3)
   elect()
   serve(peers, 0.15)
-  local acknowledged = say("b")
+  local acknowledged = submit("b")
   sleep(0.02)
   note("n2 rejects a delayed request from n1's earlier term, and has a long, stale log")
   reject("n2", term, #logs.n2 + 1)
-  check(not serve({}, 0.1, acknowledged), "n1 acknowledged a message after a rejection.")
+  check(not serve({}, 0.1, acknowledged), "n1 acknowledged a request after a rejection.")
 end)
 
 rule("A leader resends entries that were lost.", function()
+  hint [[Does the leader keep sending a follower what it has not confirmed, however long it has been
+    silent?]]
   begin(3)
   elect()
   serve(peers, 0.15)
-  local acknowledged = say("b")
+  local acknowledged = submit("b")
   sleep(0.05)
   clear()
   note("the messages to n2 and n3 are lost")
   expect(serve(peers, 3, acknowledged), "n1 did not send a lost entry again within 3 s.")
+  if not is_virtual then return end
+  note("n3 is unreachable for two minutes")
+  local stop = on(appends_to("n2"), function(message) reply(message, follow(message)) end)
+  submit("c")
+  sleep(125)
+  stop()
+  clear()
+  note("n3 is reachable again")
+  local function has_caught_up()
+    return #logs.n3 == #logs.n2 or receive({ dest = "n3", body = { type = "install_snapshot" } }, 0)
+  end
+  expect(serve(peers, 30, has_caught_up), "n3 was unreachable for two minutes, and n1 gave up.")
 end)
 
 rule("A leader backs up until a follower's log matches its own.", function()
+  hint [[Does each rejection move that follower's next index back, without confirming anything? Does
+    the next message carry the entries from there on?]]
   begin(3)
   -- Designs differ in what a rejection reports, so the followers repeat n1's own rejections.
   local function record_rejections(leader_term)
@@ -401,7 +610,7 @@ rule("A leader backs up until a follower's log matches its own.", function()
   local message = expect(receive(appends_to("n3")), "n1 sent no append_entries as the leader.")
   local response = follow(message)
   reply(message, response)
-  if not response.success then check_history("a", "After a rejection") end
+  if not response.success then check_applied("a", "After a rejection") end
   for _, peer in ipairs(peers) do
     expect(serve(peers, 3, function() return logs[peer][5] == 10 end),
       "After 3 s, %s still lacks n1's entry 5. The terms of its entries are %s.", peer, logs[peer])
@@ -409,43 +618,60 @@ rule("A leader backs up until a follower's log matches its own.", function()
 end)
 
 rule("A leader commits entries of earlier terms only through one of its own term.", function()
+  hint [[An entry of an earlier term can be overwritten even if a majority has it (figure 8). Does
+    the leader check an entry's term before it commits it?]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, "b"))
   logs.n2 = { 1, 1 }
   elect()
   local message = expect(receive(appends_to("n2")), "n1 sent no append_entries as the leader.")
   -- A response to a particular request would confirm all of that request's entries.
-  if not message.body.msg_id then
-    reply(message, { type = "appended", term = term, success = true, index = 2 })
-    check(history() == "a",
-      "In term %s, n1 committed entry 2 of term 1 because a majority has it.", term)
+  if message.body.msg_id then return end
+  reply(message, { type = "appended", term = term, success = true, index = 2 })
+  local has_waited = has_applied("a")
+  for _, later in ipairs(receive_all(appends_to("n2"), 0.2)) do
+    has_waited = has_waited and later.body.leader_commit ~= 2
   end
-  reply(message, follow(message))
-  expect(serve({ "n2" }, 3, function() return history() == "ab" end),
-    "n1 has led for 3 s without committing entry 2 of term 1. Did it append a no-op?")
+  check(has_waited, "In term %s, n1 committed entry 2 of term 1 because a majority has it.", term)
+end)
+
+rule("A new leader commits earlier entries without waiting for a client.", function()
+  hint "Does a new leader append a no-op of its own term, and replicate it like any other entry?"
+  begin(3)
+  accept("n2", 1, 1, 1, entries(1, "b"))
+  logs.n2 = { 1, 1 }
+  elect()
+  expect(serve({ "n2" }, 3, function() return has_applied("ab") end),
+    "n1 has led for 3 s without committing entry 2 of term 1.")
 end)
 
 rule("Confirmations from an earlier term do not count.", function()
+  hint [[A new leader can replace an entry for which a client is waiting. Does your node apply the
+    new entry, and notice that it is not the client's?]]
   begin(5)
   elect()
-  local old, lost = term, { say("b"), say("c"), say("d") }
+  local old, lost = term, { submit("b"), submit("c"), submit("d") }
   serve({ "n2" }, 0.3)
   local late = { type = "appended", term = old, success = true, index = #logs.n2 }
   accept("n3", old + 5, 1, 1, entries(old + 5, "xy"), 3)
-  check_history("axy", "After a new leader replaced its entries")
+  check_applied("axy", "After a new leader replaced its entries")
   check(not (lost[1]() or lost[2]() or lost[3]()),
-    "n1 acknowledged a message because another entry was committed at its index.")
+    "n1 acknowledged a request because another entry was committed at its index.")
+  hint [[Does a leader reset every match index when it is elected, and ignore responses from earlier
+    terms?]]
   logs.n4 = { 1, old + 5, old + 5 }
   elect()
-  local acknowledged = say("e")
+  local acknowledged = submit("e")
   check(not serve({ "n4" }, 0.3, acknowledged),
-    "n1 acknowledged a message that 2 of 5 nodes have. It kept n2's match index from term %s.", old)
+    "n1 acknowledged a request that 2 of 5 nodes have. It kept n2's match index from term %s.", old)
   send("n2", late)
   check(not serve({ "n4" }, 0.1, acknowledged),
-    "n1 acknowledged a message that 2 of 5 nodes have, after a late response from term %s.", old)
+    "n1 acknowledged a request that 2 of 5 nodes have, after a late response from term %s.", old)
 end)
 
 rule("A leader steps down for a later term, and not for an earlier one.", function()
+  hint [[Does a leader compare the term of every message with its own, including a rejection's? Only
+    a later term makes it a follower.]]
   begin(3)
   elect()
   local message = expect(receive(appends_to("n2")), "n1 sent no append_entries as the leader.")
@@ -453,7 +679,7 @@ rule("A leader steps down for a later term, and not for an earlier one.", functi
     type = "append_entries", term = 1, prev_log_index = 1, prev_log_term = 1,
     entries = list {}, leader_commit = 1,
   })
-  check(serve({ "n3" }, 2, say("b")) or unknown_type,
+  check(serve({ "n3" }, 2, submit("b")) or unknown_type,
     "n1 stopped serving clients after a late message from term 1.")
   has_rejected = true
   reply(message, { type = "appended", term = term + 5, success = false, index = 0 })
@@ -463,10 +689,11 @@ rule("A leader steps down for a later term, and not for an earlier one.", functi
 end)
 
 rule("A late rejection does not disturb the leader.", function()
+  hint "Can a rejection move a follower's next index past the end of the leader's log?"
   begin(5)
   append("n2", 1, 9, 1) -- shows whether n1's own rejections have further fields
   elect()
-  for text in ("bcdefgh"):gmatch(".") do say(text) end
+  for text in ("bcdefgh"):gmatch(".") do submit(text) end
   serve({ "n2" }, 0.3)
   accept("n3", term + 5, 1, 1, entries(term + 5, "x"))
   elect()
@@ -477,3 +704,9 @@ rule("A late rejection does not disturb the leader.", function()
   expect(serve(peers, 3, function() return logs.n2[2] == term - 1 end),
     "A rejection whose index is past the end of n1's log stopped the replication to n2.")
 end, 3)
+
+raft.logs, raft.peers, raft.types, raft.set = logs, peers, RAFT_TYPES, set
+raft.rule, raft.workload_rule, raft.expect, raft.begin = rule, workload_rule, expect, begin
+raft.append, raft.accept, raft.grants, raft.elect = append, accept, grants, elect
+raft.follow, raft.appends_to, raft.serve, raft.submit = follow, appends_to, serve, submit
+return raft

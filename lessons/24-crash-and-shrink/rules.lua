@@ -1,73 +1,29 @@
 -- Scripted peers for persistence and snapshots. The node under test is n1.
 
-local NAMES = { "n1", "n2", "n3", "n4", "n5" }
-local logs = {} -- the terms of each scripted follower's entries
-local peers, term -- `term` is the latest one that n1 has won
-local unknown_type -- of a message from n1 that the scripted peers cannot answer
-local unknown_field -- of a message from n1. The scripted peers do not send it
-local has_rejected -- whether a scripted follower has rejected entries
+local raft = include "23"
+local rule, workload_rule, expect = raft.rule, raft.workload_rule, raft.expect
+local begin, append, accept, grants = raft.begin, raft.append, raft.accept, raft.grants
+local elect, serve, add, logs, peers = raft.elect, raft.serve, raft.submit, raft.logs, raft.peers
 
-local function set(words)
-  local members = {}
-  for word in words:gmatch("%S+") do members[word] = true end
-  return members
+raft.exclude_workload_rules()
+raft.other_types = raft.set "error add add_ok install_snapshot"
+raft.is_durable = true
+
+-- A letter in an inherited rule stands for its position in the alphabet.
+function raft.to_number(value)
+  return is_number(value) and value or value:byte() - ("a"):byte() + 1
 end
 
-local TYPES = set "request_vote vote append_entries appended error add add_ok install_snapshot"
-local RAFT_TYPES = set "request_vote vote append_entries appended"
-local FIELDS = set [[type msg_id in_reply_to term last_log_index last_log_term granted
-  prev_log_index prev_log_term entries leader_commit success index]]
-
--- Like `check`, for progress that a node of another design may be unable to make here.
-local function expect(condition, ...)
-  if not condition and unknown_type then
-    skip("n1 sent " .. unknown_type .. ", which the specification does not define.")
-  elseif not condition and term and receive({ body = { term = term + 1 } }, 0) then
-    skip("n1 started another election, although no node had a later term.")
-  end
-  return check(condition, ...)
+function raft.command(value)
+  return { type = "add", delta = raft.to_number(value) }
 end
 
--- Returns entries of one term, with one addition for each argument.
-local function entries(entry_term, ...)
-  local result = list {}
-  for index, delta in ipairs { ... } do
-    result[index] = { term = entry_term, delta = delta }
-    if from_scratch then
-      result[index] = { term = entry_term, command = { type = "add", delta = delta } }
-    end
-  end
-  return result
-end
-
--- Sends AppendEntries. Returns whether n1 accepted it, and the response.
-local function append(src, leader_term, prev_index, prev_term, new, commit)
-  clear()
-  send(src, {
-    type = "append_entries", term = leader_term, prev_log_index = prev_index,
-    prev_log_term = prev_term, entries = new or list {}, leader_commit = commit or 1,
-  })
-  local response = receive({ dest = src, body = { type = "appended" } }, 0.25)
-  return response and response.body.success == true, response and response.body
-end
-
-local function accept(...)
-  check(append(...), "n1 did not accept an AppendEntries whose previous entry it has.")
-end
-
-local function grants(src, candidate_term, last_index, last_term)
-  clear()
-  send(src, {
-    type = "request_vote", term = candidate_term,
-    last_log_index = last_index, last_log_term = last_term,
-  })
-  return matches(receive({ dest = src, body = { type = "vote" } }, 0.25), {
-    body = { granted = true },
-  })
+function raft.entry(term, command)
+  if from_scratch then return { term = term, command = command } end
+  return { term = term, delta = command.delta }
 end
 
 local function read()
-  sleep(0.06)
   local response = receive(request("c2", { type = "read" }))
   if not matches(response, { body = { type = "read_ok" } }) then
     skip("n1 did not answer read by itself.")
@@ -75,123 +31,32 @@ local function read()
   return response.body.value
 end
 
+function raft.states(letters)
+  local sum = 0
+  for letter in letters:gmatch(".") do sum = sum + raft.to_number(letter) end
+  return "the sum " .. show(read()), "the sum " .. sum
+end
+
 local function check_sum(expected, situation)
+  if not raft.reads_locally then return end
+  sleep(0.06)
   local sum = read()
-  check(sum == expected, "%s, n1's sum is %s instead of %s.", situation, sum, expected)
+  if sum == expected then return end
+  hint [[Do the sum and the index of the last applied entry always change together, even in a
+    restart or a snapshot? Only committed entries count, and an old snapshot must not undo them.]]
+  fail("%s, n1's sum is %s instead of %s.", situation, sum, expected)
 end
 
--- Notes what n1 sends beyond the specification. Returns whether the message's type is unknown.
-local function inspect(message)
-  if not logs[message.dest] then return false end
-  for field in pairs(RAFT_TYPES[message.body.type] and message.body or {}) do
-    if not FIELDS[field] then unknown_field = field end
-  end
-  return not TYPES[message.body.type]
-end
-
--- Starts n1 as a follower of n2 in term 1. Every node has entry 1, which is committed.
-local function begin(size)
-  peers = { unpack(NAMES, 2, size) }
-  for _, peer in ipairs(peers) do logs[peer] = { 1 } end
-  term = nil
-  start { nodes = { unpack(NAMES, 1, size) }, empty = true }
-  on(inspect, function(message) unknown_type = show(message.body.type) end)
-  local is_accepted, response = append("n2", 1, 0, 0, entries(1, 1))
-  if not is_accepted or response.index ~= 1 then
-    skip("n1 did not confirm entry 1 with appended, success true and index 1.")
-  end
-  if read() ~= 1 then skip("n1 did not apply entry 1, although it is committed.") end
-end
-
--- Lets n1 time out, and grants it every vote.
-local function elect()
-  clear()
-  local first = receive({ body = { type = "request_vote" } }, 10)
-  if not first then skip("n1 had no leader for 10 s, but sent no request_vote.") end
-  term = first.body.term
-  local others = receive_all({ body = { type = "request_vote", term = term } }, 0.02)
-  for _, message in ipairs { first, unpack(others) } do
-    reply(message, { type = "vote", term = term, granted = true })
-  end
-  sleep(0.02)
-end
-
--- Handles an AppendEntries as a correct follower would. Returns the response.
-local function follow(message)
-  local log, body = logs[message.dest], message.body
-  local prev, new = body.prev_log_index, body.entries ~= null and body.entries or {}
-  local success = prev == 0 or log[prev] == body.prev_log_term
-  for offset, entry in ipairs(success and new or {}) do
-    if log[prev + offset] ~= entry.term then
-      for index = #log, prev + offset, -1 do log[index] = nil end
-      log[prev + offset] = entry.term
-    end
-  end
-  has_rejected = has_rejected or not success
-  local index = success and prev + #new or math.max(0, math.min(prev - 1, #log))
-  return { type = "appended", term = body.term, success = success, index = index }
-end
-
-local function appends_to(dest)
-  return { dest = dest, body = { type = "append_entries", term = term } }
-end
-
--- Lets `followers` respond for some time, or until `goal` returns a value. The network duplicates
--- their confirmations, and delays the messages to all other nodes.
-local function serve(followers, seconds, goal)
-  local deadline, is_served = now() + seconds, set(table.concat(followers, " "))
-  local pattern = appends_to(function(dest) return is_served[dest] end)
-  repeat
-    for _, message in ipairs(receive_all(pattern, 0.01)) do
-      local response = follow(message)
-      reply(message, response)
-      local has_new = response.success and response.index > message.body.prev_log_index
-      if has_new then reply(message, response) end
-    end
-    local result = goal and goal()
-    if result then return result end
-  until now() > deadline
-end
-
--- Sends an addition. Returns a function that tells whether n1 has acknowledged it.
-local function add(delta)
-  local pattern = request("c1", { type = "add", delta = delta })
-  pattern.body.type = "add_ok"
-  return function() return receive(pattern, 0) end
-end
-
--- Whether a new process can do without its own fields: it must answer a vote request, and, if the
--- rule has made it the leader, serve clients with the kinds of response that the rule has sent.
-local function works_without_own_fields()
-  local has_led = term
-  begin(3)
-  if has_rejected then append("n2", 1, 1, 1, entries(1, 5)) end
-  sleep(2)
-  send("n3", { type = "request_vote", term = 30, last_log_index = 9, last_log_term = 9 })
-  if not receive({ dest = "n3", body = { type = "vote" } }, 0.25) then return false end
-  if not has_led then return true end
-  elect()
-  return serve(peers, 3, add(10))
-end
-
--- A failure counts unless the node has a field of its own, and proves to depend on it.
-local define_rule = rule
-local function rule(title, body, star)
-  define_rule(title, function()
-    local has_passed, problem = pcall(body)
-    if has_passed then return end
-    if unknown_field and not from_scratch and type(problem) == "table" and problem.failure then
-      if not works_without_own_fields() then
-        skip("n1 needs fields of its own in its peers' messages, such as " .. unknown_field .. ".")
-      end
-      note("squall tests a new process")
-      body() -- again, so that the report shows the steps of the failure
-    end
-    error(problem, 0)
-  end, star)
+-- Returns entries of one term, with one command for each further argument.
+local function entries(term, ...)
+  local result = list {}
+  for index, value in ipairs { ... } do result[index] = raft.entry(term, raft.command(value)) end
+  return result
 end
 
 rule("A follower saves entries before it confirms them.", function()
+  hint [[Is every new entry on disk before the follower responds, and is the whole log loaded at
+    startup?]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, 10, 100))
   restart()
@@ -203,6 +68,8 @@ rule("A follower saves entries before it confirms them.", function()
 end)
 
 rule("A follower saves entries that replace others.", function()
+  hint [[A log can change without growing. Are replacements and truncations saved too, and restored
+    in the same order?]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, 10, 20, 30))
   accept("n3", 2, 3, 1, entries(2, 40))
@@ -216,7 +83,8 @@ rule("A follower saves entries that replace others.", function()
   check(not append("n2", 3, 4, 2), "A restart brought back entries that n1 had removed.")
 end)
 
-rule("After a restart, a node applies each committed entry once, and no others.", function()
+workload_rule("A restarted node applies each committed entry once, and no others.", function()
+  hint "A saved log may end with uncommitted entries. Which ones may a restarted node apply?"
   begin(3)
   accept("n2", 1, 1, 1, entries(1, 10, 100), 2)
   check_sum(11, "With entries 1 and 2 committed")
@@ -227,10 +95,11 @@ rule("After a restart, a node applies each committed entry once, and no others."
 end)
 
 rule("A leader saves an entry before it acknowledges it.", function()
+  hint "The leader's own copy counts toward the majority. Is it on disk by then?"
   begin(3)
-  elect()
+  local term = elect()
   serve({ "n2" }, 0.15)
-  expect(serve({ "n2" }, 2, add(10)), "n1 did not acknowledge an addition that 2 of 3 nodes have.")
+  expect(serve({ "n2" }, 2, add(10)), "n1 did not acknowledge a request that 2 of 3 nodes have.")
   restart()
   check(append("n2", term + 5, #logs.n2, term, nil, #logs.n2),
     "n1 counted its own copy of entry %s, and lost it in a restart.", #logs.n2)
@@ -241,9 +110,11 @@ local function is_small(number)
   return number < 100
 end
 
-rule("Any addition is acknowledged, and survives a restart.", function()
+workload_rule("Any addition is acknowledged, and survives a restart.", function()
+  hint [[Is an addition of 0 mistaken for a no-op, or an equal addition for a retry? Is each one
+    saved?]]
   begin(3)
-  elect()
+  local term = elect()
   serve(peers, 0.15)
   local sum = 1
   for _, delta in ipairs(edge_integers(is_small)) do
@@ -264,7 +135,7 @@ local function forwarded_copies(body)
   begin(3)
   local copies = {}
   local stop = on(function(message)
-    local is_request = logs[message.dest] and not RAFT_TYPES[message.body.type]
+    local is_request = logs[message.dest] and not raft.types[message.body.type]
     return is_request and show(message.body):find(MARK)
   end, function(message) copies[#copies + 1] = message.body end)
   request("c1", body)
@@ -276,7 +147,9 @@ local function forwarded_copies(body)
   return copies
 end
 
-rule("A forwarded addition counts once, even if the leader's response is lost.", function()
+workload_rule("A forwarded addition counts once, even if the response is lost.", function()
+  hint [[Without a response, a follower cannot know whether the leader has the request. If it sends
+    it again, how would the leader recognize the copy?]]
   local copies = forwarded_copies { type = "add", delta = MARK }
   if #copies < 2 then return end
   begin(3)
@@ -293,9 +166,12 @@ rule("A forwarded addition counts once, even if the leader's response is lost.",
 end)
 
 rule("A node's term and vote survive a restart.", function()
+  hint [[Are the term and the vote saved whenever either changes, including a candidate's own vote?
+    Are both loaded at startup?]]
   begin(3)
   sleep(2)
-  check(grants("n2", 30, 1, 1), "n1 refused its vote to the first candidate of term 30.")
+  grants("n3", 30, 0, 0) -- n1 enters the term before it votes, so only the vote changes next.
+  check(grants("n2", 30, 1, 1), "n1 refused its vote to an up-to-date candidate of term 30.")
   restart()
   check(not grants("n3", 30, 1, 1), "n1 voted for n2, restarted, and voted for n3 in term 30.")
   accept("n3", 40, 1, 1)
@@ -306,17 +182,6 @@ rule("A node's term and vote survive a restart.", function()
   restart()
   check(not grants("n3", own.body.term, 1, 1),
     "n1 voted for itself, restarted, and voted for n3 in term %s.", own.body.term)
-end)
-
-rule("An entry is committed when a majority has it.", function()
-  begin(5)
-  elect()
-  serve(peers, 0.15)
-  local acknowledged = add(10)
-  check(not serve({ "n2" }, 0.3, acknowledged),
-    "n1 acknowledged an addition that only 2 of 5 nodes have.")
-  expect(serve({ "n2", "n3" }, 2, acknowledged),
-    "n1 did not acknowledge an addition that 3 of 5 nodes have.")
 end)
 
 -- Snapshots.
@@ -339,7 +204,9 @@ local function install_new(src, leader_term, last_index, ...)
   end
 end
 
-rule("A follower saves a snapshot, and continues from it.", function()
+workload_rule("A follower saves a snapshot, and continues from it.", function()
+  hint [[Is a snapshot saved with its index and term before the response? Does its last entry count
+    as the end of an otherwise empty log?]]
   begin(3)
   install_new("n2", 2, 60, 2, 500)
   check_sum(500, "After a snapshot")
@@ -357,7 +224,9 @@ rule("A follower saves a snapshot, and continues from it.", function()
   end
 end, 3)
 
-rule("A late snapshot or AppendEntries does not change the sum.", function()
+workload_rule("A late snapshot or AppendEntries does not change the sum.", function()
+  hint [[Does a follower ignore a snapshot that is not ahead of it, and skip the entries that its
+    own snapshot covers?]]
   begin(3)
   install_new("n2", 1, 60, 1, 500)
   accept("n2", 1, 60, 1, entries(1, 7, 20), 61)
@@ -372,7 +241,9 @@ rule("A late snapshot or AppendEntries does not change the sum.", function()
   check_sum(527, "After entries that its snapshot partly covers")
 end, 3)
 
-rule("A snapshot keeps the later entries only if the log has its last entry.", function()
+workload_rule("A snapshot keeps later entries only if the log has its last entry.", function()
+  hint [[Does the follower have the snapshot's last entry, with the same term? That decides whether
+    its later entries are still valid.]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, 10, 20, 30, 40, 50))
   install_new("n2", 1, 3, 1, 31)
@@ -384,7 +255,9 @@ rule("A snapshot keeps the later entries only if the log has its last entry.", f
   check_sum(907, "After a snapshot that conflicts with its log")
 end, 3)
 
-rule("A node's own snapshots match their index.", function()
+workload_rule("A node's own snapshots match their index.", function()
+  hint [[Does a follower compact its log too? Does it discard only applied entries, and save the
+    index at which its log now starts?]]
   begin(3)
   for last = 1, LONG_LOG, 10 do
     local new = entries(1, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10)
@@ -396,9 +269,11 @@ rule("A node's own snapshots match their index.", function()
   check_sum(1 + 55 * LONG_LOG / 10, "After " .. LONG_LOG .. " additions and a restart")
 end, 3)
 
-rule("A follower that needs discarded entries gets the snapshot.", function()
+workload_rule("A follower that needs discarded entries gets the snapshot.", function()
+  hint [[Does the leader send a snapshot whose index, term and sum describe the same entry? Where
+    does it continue once the follower has confirmed it?]]
   begin(3)
-  elect()
+  local term = elect()
   serve(peers, 0.15)
   local base = #logs.n2 -- the last entry before the additions
   for count = 7, LONG_LOG, 7 do
@@ -425,3 +300,6 @@ rule("A follower that needs discarded entries gets the snapshot.", function()
   reply(message, { type = "appended", term = term, success = true, index = index })
   expect(serve({ "n3" }, 3, add(2)), "n1 did not continue with the entries after the snapshot.")
 end, 3)
+
+raft.entries, raft.forwarded_copies, raft.MARK = entries, forwarded_copies, MARK
+return raft

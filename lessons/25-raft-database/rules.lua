@@ -1,138 +1,24 @@
 -- Scripted peers for the Raft database. The node under test is n1.
 
-local NAMES = { "n1", "n2", "n3", "n4", "n5" }
-local logs = {} -- the terms of each scripted follower's entries
-local peers, term -- `term` is the latest one that n1 has won
-local unknown_type -- of a message from n1 that the scripted peers cannot answer
-local unknown_field -- of a message from n1. The scripted peers do not send it
-local has_rejected -- whether a scripted follower has rejected entries
+local raft = include "24"
+local rule, expect, begin, accept = raft.rule, raft.expect, raft.begin, raft.accept
+local elect, serve, follow, appends_to = raft.elect, raft.serve, raft.follow, raft.appends_to
+local entries, logs, peers, MARK = raft.entries, raft.logs, raft.peers, raft.MARK
 
-local function set(words)
-  local members = {}
-  for word in words:gmatch("%S+") do members[word] = true end
-  return members
+raft.exclude_workload_rules()
+-- A read can commit the earlier entries, so no no-op is needed.
+exclude "A new leader commits earlier entries without waiting for a client."
+-- The first rule below extends this one to cas, for each size of cluster.
+for _ = 3, 5 do exclude "An entry is committed when a majority has it." end
+raft.other_types = raft.set "error read write cas"
+raft.reads_locally = false
+
+function raft.command(value)
+  return { type = "write", key = 0, value = raft.to_number(value) }
 end
 
-local TYPES = set "request_vote vote append_entries appended error read write cas"
-local RAFT_TYPES = set "request_vote vote append_entries appended"
-local FIELDS = set [[type msg_id in_reply_to term last_log_index last_log_term granted
-  prev_log_index prev_log_term entries leader_commit success index]]
-
--- Like `check`, for progress that a node of another design may be unable to make here.
-local function expect(condition, ...)
-  if not condition and unknown_type then
-    skip("n1 sent " .. unknown_type .. ", which the specification does not define.")
-  elseif not condition and term and receive({ body = { term = term + 1 } }, 0) then
-    skip("n1 started another election, although no node had a later term.")
-  end
-  return check(condition, ...)
-end
-
--- Returns entries of one term, which write each argument to key 0.
-local function entries(entry_term, ...)
-  local result = list {}
-  for index, value in ipairs { ... } do
-    result[index] = { term = entry_term, command = { type = "write", key = 0, value = value } }
-  end
-  return result
-end
-
--- Sends AppendEntries. Returns whether n1 accepted it, and the response.
-local function append(src, leader_term, prev_index, prev_term, new, commit)
-  clear()
-  send(src, {
-    type = "append_entries", term = leader_term, prev_log_index = prev_index,
-    prev_log_term = prev_term, entries = new or list {}, leader_commit = commit or 1,
-  })
-  local response = receive({ dest = src, body = { type = "appended" } }, 0.25)
-  return response and response.body.success == true, response and response.body
-end
-
-local function accept(...)
-  check(append(...), "n1 did not accept an AppendEntries whose previous entry it has.")
-end
-
-local function grants(src, candidate_term, last_index, last_term)
-  clear()
-  send(src, {
-    type = "request_vote", term = candidate_term,
-    last_log_index = last_index, last_log_term = last_term,
-  })
-  return matches(receive({ dest = src, body = { type = "vote" } }, 0.25), {
-    body = { granted = true },
-  })
-end
-
--- Notes what n1 sends beyond the specification. Returns whether the message's type is unknown.
-local function inspect(message)
-  if not logs[message.dest] then return false end
-  for field in pairs(RAFT_TYPES[message.body.type] and message.body or {}) do
-    if not FIELDS[field] then unknown_field = field end
-  end
-  return not TYPES[message.body.type]
-end
-
--- Starts n1 as a follower of n2 in term 1. Every node has entry 1, which is committed.
-local function begin(size)
-  peers = { unpack(NAMES, 2, size) }
-  for _, peer in ipairs(peers) do logs[peer] = { 1 } end
-  term = nil
-  start { nodes = { unpack(NAMES, 1, size) }, empty = true }
-  on(inspect, function(message) unknown_type = show(message.body.type) end)
-  local is_accepted, response = append("n2", 1, 0, 0, entries(1, 1))
-  if not is_accepted or response.index ~= 1 then
-    skip("n1 did not confirm entry 1 with appended, success true and index 1.")
-  end
-end
-
--- Lets n1 time out, and grants it every vote.
-local function elect()
-  clear()
-  local first = receive({ body = { type = "request_vote" } }, 10)
-  if not first then skip("n1 had no leader for 10 s, but sent no request_vote.") end
-  term = first.body.term
-  local others = receive_all({ body = { type = "request_vote", term = term } }, 0.02)
-  for _, message in ipairs { first, unpack(others) } do
-    reply(message, { type = "vote", term = term, granted = true })
-  end
-  sleep(0.02)
-end
-
--- Handles an AppendEntries as a correct follower would. Returns the response.
-local function follow(message)
-  local log, body = logs[message.dest], message.body
-  local prev, new = body.prev_log_index, body.entries ~= null and body.entries or {}
-  local success = prev == 0 or log[prev] == body.prev_log_term
-  for offset, entry in ipairs(success and new or {}) do
-    if log[prev + offset] ~= entry.term then
-      for index = #log, prev + offset, -1 do log[index] = nil end
-      log[prev + offset] = entry.term
-    end
-  end
-  has_rejected = has_rejected or not success
-  local index = success and prev + #new or math.max(0, math.min(prev - 1, #log))
-  return { type = "appended", term = body.term, success = success, index = index }
-end
-
-local function appends_to(dest)
-  return { dest = dest, body = { type = "append_entries", term = term } }
-end
-
--- Lets `followers` respond for some time, or until `goal` returns a value. The network duplicates
--- their confirmations, and delays the messages to all other nodes.
-local function serve(followers, seconds, goal)
-  local deadline, is_served = now() + seconds, set(table.concat(followers, " "))
-  local pattern = appends_to(function(dest) return is_served[dest] end)
-  repeat
-    for _, message in ipairs(receive_all(pattern, 0.01)) do
-      local response = follow(message)
-      reply(message, response)
-      local has_new = response.success and response.index > message.body.prev_log_index
-      if has_new then reply(message, response) end
-    end
-    local result = goal and goal()
-    if result then return result end
-  until now() > deadline
+function raft.entry(term, command)
+  return { term = term, command = command }
 end
 
 local READ = { type = "read", key = 0 }
@@ -148,49 +34,24 @@ local function submit(body)
   end
 end
 
--- Makes n1 a leader that has committed an entry of its own term.
+-- Makes n1 a leader that has committed an entry of its own term. Returns that term.
 local function lead(size)
   begin(size)
-  elect()
+  local term = elect()
   expect(serve(peers, 2, submit { type = "write", key = 0, value = 2 }),
     "n1 did not acknowledge a write that every node has.")
   serve(peers, 0.15)
+  return term
 end
 
--- Whether a new process can do without its own fields: it must answer a vote request, and, if the
--- rule has made it the leader, serve clients with the kinds of response that the rule has sent.
-local function works_without_own_fields()
-  local has_led = term
-  begin(3)
-  if has_rejected then append("n2", 1, 1, 1, entries(1, 2)) end
-  sleep(2)
-  send("n3", { type = "request_vote", term = 30, last_log_index = 9, last_log_term = 9 })
-  if not receive({ dest = "n3", body = { type = "vote" } }, 0.25) then return false end
-  if not has_led then return true end
-  elect()
-  return serve(peers, 3, submit { type = "write", key = 0, value = 3 })
-    and serve(peers, 3, submit(READ))
-end
-
--- A failure counts unless the node has a field of its own, and proves to depend on it.
-local define_rule = rule
-local function rule(title, body, star)
-  define_rule(title, function()
-    local has_passed, problem = pcall(body)
-    if has_passed then return end
-    if unknown_field and not from_scratch and type(problem) == "table" and problem.failure then
-      if not works_without_own_fields() then
-        skip("n1 needs fields of its own in its peers' messages, such as " .. unknown_field .. ".")
-      end
-      note("squall tests a new process")
-      body() -- again, so that the report shows the steps of the failure
-    end
-    error(problem, 0)
-  end, star)
+function raft.serves_reads()
+  return serve(peers, 3, submit(READ))
 end
 
 for size = 3, 5 do
   rule("A write is acknowledged when a majority has it.", function()
+    hint [[Does the leader respond to both write and cas only when the entry is committed? What is a
+      majority of three, four and five nodes?]]
     lead(size)
     local majority = math.floor(size / 2) + 1
     for _, body in ipairs {
@@ -208,6 +69,8 @@ end
 
 for _, size in ipairs { 3, 5 } do
   rule("A leader answers a read only when a majority has confirmed that it still leads.", function()
+    hint [[Another leader may have been elected at any time. Has a majority of this cluster
+      responded to messages that were sent after the read arrived?]]
     lead(size)
     local majority = math.floor(size / 2) + 1
     local earlier = expect(receive(appends_to(peers[#peers])), "n1 sent no heartbeat for 3 s.")
@@ -223,6 +86,7 @@ for _, size in ipairs { 3, 5 } do
 end
 
 rule("An isolated leader returns no results, not even errors that depend on its data.", function()
+  hint "A failed cas and a missing key also reveal the data. Does every result wait for a majority?"
   lead(3)
   serve(peers, 2, submit(READ))
   local cas = submit { type = "cas", key = 0, from = 4, to = 3 }
@@ -234,11 +98,14 @@ rule("An isolated leader returns no results, not even errors that depend on its 
 end)
 
 rule("A follower does not answer from its own copy.", function()
+  hint "A follower's copy may be stale. Which node has to answer a read?"
   begin(3)
   check(not serve({}, 0.2, submit(READ)), "n1 answered a read without contacting its leader.")
 end)
 
 rule("A new leader's reads reflect the entries of earlier terms.", function()
+  hint [[A new leader does not yet know which of its entries are committed. Does a read wait until
+    an entry of the current term is?]]
   begin(3)
   accept("n2", 1, 1, 1, entries(1, 3))
   logs.n2 = { 1, 1 }
@@ -256,6 +123,8 @@ local function check_result(body, expected)
 end
 
 rule("Each request takes effect once, in the order of the log.", function()
+  hint [[Is each request executed once, when its entry is applied? Is a key or value of 0 mistaken
+    for a missing one?]]
   lead(3)
   for _, number in ipairs(edge_integers(function(it) return it < 100 end)) do
     local read = { type = "read", key = number }
@@ -269,27 +138,10 @@ rule("Each request takes effect once, in the order of the log.", function()
   end
 end)
 
--- Sends a request to the follower n1, and returns the copies that it forwards. No response to them
--- arrives, and n3 replaces n2 as the leader. Only the copies contain `MARK`.
-local MARK = 70701
-local function forwarded_copies(body)
-  begin(3)
-  local copies = {}
-  local stop = on(function(message)
-    local is_request = logs[message.dest] and not RAFT_TYPES[message.body.type]
-    return is_request and show(message.body):find(MARK)
-  end, function(message) copies[#copies + 1] = message.body end)
-  request("c1", body)
-  for beat = 1, 40 do
-    if beat <= 30 then append("n2", 1, 1, 1) else append("n3", 2, 1, 1) end
-    sleep(0.2)
-  end
-  stop()
-  return copies
-end
-
 rule("A forwarded write takes effect once, even if the leader's response is lost.", function()
-  local copies = forwarded_copies { type = "write", key = 0, value = MARK }
+  hint [[Without a response, a follower cannot know whether the leader has the request. If it sends
+    it again, how would the leader recognize the copy?]]
+  local copies = raft.forwarded_copies { type = "write", key = 0, value = MARK }
   if #copies < 2 then return end
   lead(3)
   note("n1 now leads, and receives the copies that it forwarded as a follower")
@@ -305,6 +157,7 @@ rule("A forwarded write takes effect once, even if the leader's response is lost
 end)
 
 rule("A follower relays errors 20 and 22, because they are results.", function()
+  hint "Does a follower pass the leader's response on unchanged, even if it is an error?"
   begin(3)
   for _, code in ipairs { 20, 22 } do
     accept("n2", 1, 1, 1)
@@ -318,7 +171,9 @@ rule("A follower relays errors 20 and 22, because they are results.", function()
 end)
 
 rule("A request whose entry was overwritten is not acknowledged.", function()
-  lead(3)
+  hint [[An index alone does not identify an entry. Is the committed entry the one for which the
+    client is waiting?]]
+  local term = lead(3)
   local index, result = #logs.n2, submit { type = "write", key = 0, value = 3 }
   sleep(0.1)
   send("n2", {
@@ -329,55 +184,30 @@ rule("A request whose entry was overwritten is not acknowledged.", function()
     "n1 acknowledged a write because another entry was committed at its index.")
 end)
 
-rule("A leader does not commit an entry of an earlier term by counting its copies.", function()
-  begin(3)
-  accept("n2", 1, 1, 1, entries(1, 3))
-  elect()
-  local message = expect(receive(appends_to("n2")), "n1 sent no append_entries as the leader.")
-  -- A response to a particular request would confirm all of that request's entries.
-  if message.body.msg_id then return end
-  reply(message, { type = "appended", term = term, success = true, index = 2 })
-  for _, later in ipairs(receive_all(appends_to("n2"), 0.3)) do
-    check(later.body.leader_commit < 2,
-      "In term %s, n1 committed entry 2 of term 1 because a majority has it.", term)
+rule("Concurrent requests take effect one after another.", function()
+  hint "Does a cas compare the value when it arrives, or when its entry is applied?"
+  lead(3)
+  local first = submit { type = "cas", key = 0, from = 2, to = 3 }
+  local second = submit { type = "cas", key = 0, from = 2, to = 4 }
+  first, second = serve(peers, 2, first), serve(peers, 2, second)
+  if not (first and second) then return end
+  check(first.type ~= second.type, "Two cas requests expected the value 2, and both got %s.",
+    first.type)
+  check_result(READ, { value = first.type == "cas_ok" and 3 or 4 })
+end)
+
+rule("An isolated leader has no shortcut for any request.", function()
+  hint [[Does every request wait for a majority, even if it changes nothing? Neither a timeout nor
+    the commit of an earlier request proves that the node still leads.]]
+  lead(3)
+  local write = submit { type = "write", key = 0, value = 2 }
+  check(not serve({}, 0.05, write), "n1 alone acknowledged a write of the value that it has.")
+  local earlier = receive_all(appends_to("n2"), 0.1)
+  local pending = { submit(READ), submit { type = "cas", key = 9, from = 1, to = 1 } }
+  sleep(0.02)
+  for _, message in ipairs(earlier) do reply(message, follow(message)) end
+  sleep(is_virtual and 12 or 1)
+  for _, result in ipairs(pending) do
+    check(not result(), "n1 returned a result, but no follower responded to a later message.")
   end
-end)
-
-rule("A follower's log changes only as its current leader directs.", function()
-  begin(3)
-  accept("n2", 1, 1, 1, entries(1, 2, 3, 4, 5))
-  append("n2", 1, 1, 1, entries(1, 2, 3))
-  check(append("n2", 1, 5, 1), "A late AppendEntries removed entries 4 and 5.")
-  check(not append("n3", 10, 5, 2), "n1 accepted a previous entry whose term differs from its own.")
-  accept("n3", 20, 2, 1, entries(20, 0))
-  check(not append("n2", 1, 2, 1, entries(1, 3)), "In term 20, n1 accepted entries from term 1.")
-  restart()
-  check(append("n3", 30, 3, 20), "n1 confirmed a new entry 3, but lacks it after a restart.")
-end)
-
-rule("A node does not vote for a candidate whose log is behind its own.", function()
-  begin(3)
-  accept("n2", 3, 1, 1, entries(3, 2, 3))
-  check(not grants("n3", 10, 2, 3), "n1 voted for a shorter log with the same last term.")
-  check(not grants("n3", 20, 9, 2), "n1 voted for a longer log whose last term is earlier.")
-  sleep(2)
-  check(grants("n3", 50, 3, 3), "n1 refused its vote to a candidate with the same log.")
-  check(not grants("n2", 50, 3, 3), "n1 voted for both n3 and n2 in term 50.")
-  check(grants("n2", 60, 2, 4), "n1 refused its vote to a shorter log whose last term is later.")
-end)
-
-rule("A node's term and vote survive a restart.", function()
-  begin(3)
-  sleep(2)
-  check(grants("n2", 30, 1, 1), "n1 refused its vote to the first candidate of term 30.")
-  restart()
-  check(not grants("n3", 30, 1, 1), "n1 voted for n2, restarted, and voted for n3 in term 30.")
-  accept("n3", 40, 1, 1)
-  restart()
-  check(not append("n2", 30, 1, 1), "n1 saw term 40, restarted, and accepted a leader of term 30.")
-  local own = receive({ body = { type = "request_vote" } }, 10)
-  if not own then skip("n1 had no leader for 10 s, but sent no request_vote.") end
-  restart()
-  check(not grants("n3", own.body.term, 1, 1),
-    "n1 voted for itself, restarted, and voted for n3 in term %s.", own.body.term)
 end)

@@ -60,9 +60,11 @@ local function begin(node_count)
   if not (empty_promise and full_promise and confirmation) then
     skip("n1 did not respond to a plain prepare and accept with promise and accepted.")
   end
-  check(show(full_promise):find(SAMPLE.value) and show(full_promise):find(SAMPLE.accepted),
-    "n1 accepted %s in ballot %s, but its next promise does not report both.",
-    SAMPLE.value, SAMPLE.accepted)
+  if not (show(full_promise):find(SAMPLE.value) and show(full_promise):find(SAMPLE.accepted)) then
+    hint "Does a promise carry the last accepted value, and the ballot in which it was accepted?"
+    fail("n1 accepted %s in ballot %s, but its next promise does not report both.",
+      SAMPLE.value, SAMPLE.accepted)
+  end
   if not reports(full_promise, SAMPLE.accepted, SAMPLE.value) then
     skip("n1's promises encode the accepted ballot or value in a text.")
   end
@@ -130,6 +132,8 @@ local function begin_proposer(node_count)
 end
 
 rule("An acceptor rejects ballots below its promise, in both phases.", function()
+  hint [[Do both phases compare the ballot with the highest one promised for that key? An equal
+    ballot may be accepted, and a rejected request changes nothing.]]
   begin(3)
   check(prepare(1, 20), "n1 rejected the first ballot for a key.")
   check(not prepare(1, 10), "n1 promised ballot 10 after ballot 20.")
@@ -144,6 +148,8 @@ rule("An acceptor rejects ballots below its promise, in both phases.", function(
 end)
 
 rule("Accepting a ballot counts as promising it.", function()
+  hint [[An accept can arrive without its prepare. Does the acceptor take it, and raise its promise
+    to that ballot?]]
   begin(3)
   prepare(1, 10)
   check(accept(1, 20, 8), "n1 did not accept ballot 20, although it has promised only ballot 10.")
@@ -152,6 +158,8 @@ rule("Accepting a ballot counts as promising it.", function()
 end)
 
 rule("A promise reports the last accepted value, and its ballot.", function()
+  hint [[Is the accepted ballot kept apart from the promised one, and changed only by an accept? Is
+    an accepted 0 mistaken for no value?]]
   begin(3)
   for key, value in ipairs(edge_integers(is_proposable)) do
     for _, vote in ipairs { { 10, 7 }, { 20, value } } do
@@ -168,6 +176,8 @@ end)
 
 for node_count = 3, 5 do
   rule("Each phase needs replies from more than half of all acceptors.", function()
+    hint [[Does each phase count its own replies, once for each acceptor, including this node? What
+      is a majority of three, four and five nodes?]]
     begin_proposer(node_count)
     local majority, ballot, result = math.floor(size / 2) + 1, propose(1, 7)
     for count = 2, majority do
@@ -211,6 +221,8 @@ local function check_choice(key, own, ballots, values)
 end
 
 rule("A proposer adopts the reported value with the highest ballot.", function()
+  hint [[Does the proposer compare the accepted ballots of all promises, and then propose and decide
+    that value? Is a reported 0 mistaken for no value?]]
   begin_proposer(5)
   local key = 0
   for _, value in ipairs(edge_integers(is_proposable)) do
@@ -228,6 +240,7 @@ rule("A proposer adopts the reported value with the highest ballot.", function()
 end)
 
 rule("A proposer sends only one value in each ballot.", function()
+  hint "Can a promise that arrives after phase 2 has begun still change the value?"
   begin_proposer(3)
   prepare(1, 20)
   local ballot, result = propose(1, 7)
@@ -241,6 +254,8 @@ rule("A proposer sends only one value in each ballot.", function()
 end)
 
 rule("A reply counts only for the ballot that it names.", function()
+  hint [[Does the proposer compare each reply's ballot with its current one, in both phases? Does a
+    new round start with no replies?]]
   begin_proposer(5)
   local first, result = propose(1, 7)
   promise("n2", 1, first)
@@ -249,6 +264,7 @@ rule("A reply counts only for the ballot that it names.", function()
   promise("n4", 1, second)
   check(not proposed(1, second), "n1 counted a promise for ballot %s in ballot %s.", first, second)
   promise("n5", 1, second)
+  confirm("n2", 1, second)
   local third = next_round(1, second)
   promise("n4", 1, third)
   promise("n5", 1, third)
@@ -257,7 +273,67 @@ rule("A reply counts only for the ballot that it names.", function()
   check(not result(), "n1 counted a confirmation for ballot %s in ballot %s.", second, third)
 end)
 
+rule("An acceptor follows both rules for any order of requests.", function()
+  hint [[Does the promised ballot only ever rise? Does every successful accept record its ballot,
+    even if the value is the same?]]
+  begin(3)
+  local state = 31
+  local function random(count)
+    state = state * 48271 % 2147483647
+    return state % count
+  end
+  for key = 1, is_virtual and 20 or 2 do
+    local promised, accepted, values = 0, nil, {}
+    for step = 1, 12 do
+      local ballot = 3 * (step + random(5)) + 1
+      values[ballot] = values[ballot] or 7 + random(2)
+      local is_prepare = random(2) == 0
+      local response = (is_prepare and prepare or accept)(key, ballot, values[ballot])
+      check(not response or ballot >= promised, "n1 agreed to ballot %s after ballot %s.",
+        ballot, promised)
+      check(response or ballot <= promised, "n1 rejected ballot %s, the highest so far.", ballot)
+      if is_prepare and accepted and ballot > promised then
+        check(reports(response, accepted, values[accepted]),
+          "n1 last accepted %s in ballot %s, but responded with %s.",
+          values[accepted], accepted, response)
+      end
+      if response then promised = ballot end
+      if response and not is_prepare then accepted = ballot end
+    end
+  end
+end)
+
+rule("An acceptor never forgets a promise or an accepted value.", function()
+  hint [[Another proposer may arrive at any time, even after this node has decided. Does anything
+    delete or reset an acceptor's state?]]
+  begin_proposer(3)
+  local value = 70701
+  local ballot = propose(1, value)
+  promise("n2", 1, ballot)
+  proposed(1, ballot)
+  confirm("n2", 1, ballot, value)
+  highlight()
+  accept(2, 1300, value)
+  highlight()
+  prepare(3, 1303)
+  highlight()
+  if is_virtual then
+    for key = 1001, 2030 do accept(key, 1306, 7) end
+    note("ten minutes pass")
+    sleep(600)
+  end
+  check(not accept(3, 10, 7), "n1 promised ballot 1303 for key 3, and later accepted ballot 10.")
+  for key = 1, 2 do
+    -- A node that knows the decision may announce it instead of promising.
+    local report = prepare(key, 3001)
+    check(not report or show(report):find(value),
+      "n1 accepted %s for key %s, but no longer reports it.", value, key)
+  end
+end)
+
 rule("An acceptor's promise and accepted value survive a restart.", function()
+  hint [[Are the promised ballot, the accepted ballot and the value saved before each reply? Is the
+    latest record of each key loaded at startup?]]
   begin(3)
   prepare(1, 20)
   restart()
@@ -278,6 +354,7 @@ rule("An acceptor's promise and accepted value survive a restart.", function()
 end, 3)
 
 rule("A proposer never reuses a ballot.", function()
+  hint "Is each of the node's own ballots on disk before its prepare is sent?"
   begin(3)
   local before = propose(1, 7)
   restart()

@@ -97,6 +97,8 @@ local function begin(n)
 end
 
 rule("A node echoes only the first initial message, and only from the sender.", function()
+  hint [[Does a node check that an initial message comes from the broadcast's sender, before it
+    records anything? Does it echo once per broadcast, not once per value?]]
   begin(4)
   vote("initial", 1, B, 3)
   check(not has_voted("echo", 1, B), "n1 echoed an initial message that n3 sent in n2's name.")
@@ -107,6 +109,7 @@ rule("A node echoes only the first initial message, and only from the sender.", 
 end)
 
 rule("Any value can be broadcast, and no other replaces it.", function()
+  hint "Is a value of 0 mistaken for no value, or for not having voted?"
   begin(4)
   for seq, value in ipairs(edge_integers(function(it) return it >= 0 end)) do
     vote("initial", seq, value, 2)
@@ -122,6 +125,8 @@ end)
 
 for _, n in ipairs { 4, 5, 7 } do
   rule(("With %d nodes, a quorum of echoes has more than (n + f) / 2 voters."):format(n), function()
+    hint [[Do you count distinct voters, separately for each broadcast, step and value? Work out f
+      and the echo quorum for this number of nodes.]]
     local f = begin(n)
     local too_few = math.floor((n + f) / 2)
     vote("initial", 1, A, 2)
@@ -136,6 +141,8 @@ for _, n in ipairs { 4, 5, 7 } do
     vote("initial", 3, A, 2)
     vote("echo", 3, A, 2, n - f)
     check(has_voted("ready", 3, A), "n1 is not ready, although all %s honest nodes echoed.", n - f)
+    hint [[Delivery takes ready votes from 2f + 1 distinct nodes, including this one. What is f
+      here?]]
     vote("ready", 3, A, 2, 2 * f)
     check(not has_delivered(3, A), "n1 delivered after only %s ready votes, including its own.",
       2 * f)
@@ -146,6 +153,8 @@ for _, n in ipairs { 4, 5, 7 } do
   end)
 
   rule(("With %d nodes, amplification needs f + 1 ready voters."):format(n), function()
+    hint [[How many distinct nodes must be ready for one value before one of them is surely honest?
+      Does your node then vote and deliver, even without any echoes?]]
     local f = begin(n)
     vote("ready", 1, A, 2, f + 1)
     check(not has_voted("ready", 1, A), "The liars alone made n1 ready.")
@@ -162,7 +171,57 @@ for _, n in ipairs { 4, 5, 7 } do
   end)
 end
 
+for _, n in ipairs { 4, 7 } do
+  rule(("With %d nodes, the thresholds hold for any order of votes."):format(n), function()
+    hint [[The initial message may come late, or carry another value. Does each vote trigger the
+      checks for its own value, with echoes and ready votes counted separately?]]
+    local f, state = begin(n), 32
+    for seq = 1, is_virtual and 8 or 1 do
+      -- The sender lies to n1, and sends A to all other nodes.
+      local pending = { { "initial", B, 2 } }
+      for number = 2, n do
+        table.insert(pending, { "echo", A, number })
+        if seq > 2 then table.insert(pending, { "ready", A, number }) end
+      end
+      local counts = { initial = 0, echo = 0, ready = 0 }
+      while #pending > 0 do
+        state = state * 48271 % 2147483647
+        local step, value, number = unpack(table.remove(pending, state % #pending + 1))
+        vote(step, seq, value, number)
+        counts[step] = counts[step] + 1
+        check(not has_voted("ready", seq, B), "n1 is ready for %s, which no peer voted for.", B)
+        check(has_voted("ready", seq, A) or counts.echo < n - f and counts.ready <= f,
+          "n1 is not ready after %s echoes and %s ready votes for %s.",
+          counts.echo, counts.ready, A)
+        local is_delivered = has_delivered(seq, A)
+        check(not is_delivered or counts.ready >= 2 * f,
+          "n1 delivered %s with ready votes from only %s peers.", A, counts.ready)
+        check(is_delivered or counts.ready < 2 * f,
+          "n1 did not deliver %s, although it and %s peers are ready.", A, counts.ready)
+      end
+    end
+  end)
+end
+
+rule("A node remembers a broadcast however long it takes.", function()
+  hint [[Votes can be delayed without limit. Does anything discard the state of a broadcast, after
+    some time or on delivery?]]
+  begin(4)
+  vote("initial", 1, A, 2)
+  vote("ready", 1, A, 3)
+  if is_virtual then
+    note("ten minutes pass")
+    sleep(600)
+  end
+  vote("ready", 1, A, 4)
+  check(has_delivered(1, A), "n1 no longer counts n3's ready vote.")
+  vote("initial", 1, B, 2)
+  check(not has_voted("echo", 1, B), "n1 echoed and delivered %s, and then echoed %s.", A, B)
+end)
+
 rule("A restarted node keeps its own votes and those that it has acknowledged.", function()
+  hint [[Is every input on disk before it is acknowledged? Does a restarted node replay them in
+    their original order?]]
   begin(4)
   vote("initial", 1, A, 2)
   vote("ready", 1, A, 3)
