@@ -1,5 +1,9 @@
+-- squall plays the clients of one chat server.
+
+local BATCH = 25
+
 -- The frames that each client has received.
-frames = {}
+local frames = {}
 
 on({ path = function(path) return not path end }, function(message)
   local frame = message.closed and { type = "closed" } or message.body
@@ -7,21 +11,21 @@ on({ path = function(path) return not path end }, function(message)
 end)
 
 -- Starts the server, after killing the previous one.
-function boot(program)
+local function boot(program)
   start { program = program, listens = true }
   sleep(0) -- Takes in the end of the earlier connections.
-  frames = {}
+  for client in pairs(frames) do frames[client] = nil end
 end
 
 -- Sends a frame, if there is one. The first call for a client opens its connection.
-function transmit(client, frame)
+local function transmit(client, frame)
   if not frames[client] then connect(client, "/ws") end
   frames[client] = frames[client] or {}
   if frame then send(client, frame) end
 end
 
 -- Removes the client's oldest frame of this type, and returns its data.
-function take(client, kind, seconds)
+local function take(client, kind, seconds)
   local deadline = now() + (seconds or 3)
   repeat
     for index, frame in ipairs(frames[client]) do
@@ -31,34 +35,42 @@ function take(client, kind, seconds)
   until now() > deadline
 end
 
-function exchange(client, frame, kind)
+local function exchange(client, frame, kind)
   transmit(client, frame)
   return check(take(client, kind), "%s sent `%s`, but got no `%s`.", client, frame.type, kind)
 end
 
-function join(client, room, user)
+local function join(client, room, user)
   transmit(client, { type = "hello", user = user or client })
   return exchange(client, { type = "join", room = room }, "history").messages
 end
 
-function message_frame(room, id, content)
+local function message_frame(room, id, content)
   return { type = "message", data = { room = room, clientMsgId = id, content = content or "yes" } }
 end
 
-function post(client, room, id, sequence, subject, content)
+local function post(client, room, id, sequence, subject, content)
   local ack = exchange(client, message_frame(room, id, content), "ack")
   check(matches(ack, { room = room, clientMsgId = id, sequence = sequence }),
     "The ack for %s should have the number %s, but is %s.", subject, sequence, ack)
 end
 
-function post_many(client, room, first, last)
-  for number = first, last do transmit(client, message_frame(room, "m" .. number)) end
-  for _ = first, last do check(take(client, "ack", 10), "A message got no ack.") end
+-- Posts in batches, because a server may disconnect a client that has many unread frames.
+local function post_many(client, room, first, last)
+  for from = first, last, BATCH do
+    local to = math.min(from + BATCH - 1, last)
+    for number = from, to do transmit(client, message_frame(room, "m" .. number)) end
+    for _ = from, to do check(take(client, "ack", 10), "A message got no ack.") end
+  end
+end
+
+local function history(client, since)
+  return exchange(client, { type = "history", room = "lobby", since = since }, "history").messages
 end
 
 -- Removes and returns the messages that the server has pushed to the client. Waits for `count` of
 -- them, since a push may follow the ack, and then for a round trip, which reveals any others.
-function pushed(client, count)
+local function pushed(client, count)
   local messages = list {}
   local function collect(seconds)
     local message = take(client, "message", seconds)
@@ -72,7 +84,7 @@ function pushed(client, count)
 end
 
 -- Checks that the messages have exactly the numbers `first` to `last`.
-function expect_range(messages, first, last, subject)
+local function expect_range(messages, first, last, subject)
   local numbers, is_right = list {}, #messages == last - first + 1
   for index, message in ipairs(messages) do
     numbers[index], is_right = message.sequence, is_right and message.sequence == first + index - 1
@@ -84,6 +96,8 @@ function expect_range(messages, first, last, subject)
 end
 
 rule("A retry has the same room, sender and ID as its original, and only gets an ack.", function()
+  hint [[Do exactly the room, the user's name and the ID identify a message, as separate values?
+    Does a retry get the original's number, with no other effect?]]
   boot()
   join("a", "lobby")
   join("a1", "lobby")
@@ -98,24 +112,55 @@ rule("A retry has the same room, sender and ID as its original, and only gets an
   expect_range(pushed("a1", 5), 1, 5, "After two retries, a subscriber")
   expect_range(join("a", "garden"), 1, 0, "A new room")
   post("a", "garden", "13", 1, "the first message in another room")
+  post("a", "lobby", "12", 1, "a retry with another text", "changed")
+  check(matches(history("a", 0)[1], { content = "yes" }), "A retry changed its original.")
+  hint [[Can two different pairs of user and ID produce the same key? Both are case-sensitive, and
+    may contain the character that you put between them.]]
+  local count = 0
+  local function post_new(user, id)
+    count = count + 1
+    join("client " .. count, "hall", user)
+    post("client " .. count, "hall", id, count, ("user %s's new ID %s"):format(user, id))
+  end
+  for _, separator in ipairs { ":", "-", "_", "|", "/", ",", "#" } do
+    post_new("x" .. separator .. "x", "x")
+    post_new("x", "x" .. separator .. "x")
+  end
+  for _, pair in ipairs { { "y", "z" }, { "Y", "z" }, { "y", "Z" }, { "z", "y" } } do
+    post_new(unpack(pair))
+  end
 end)
 
-rule("A retry is recognized, however many messages follow its original.", function()
+rule("A room keeps its messages and recognizes their retries, however old they are.", function()
+  hint [[A retry or a reader can arrive at any time. Does a room ever drop a message or an ID,
+    because of its age or a limit on their number?]]
   boot()
   join("ada", "lobby")
   local newest, began = 0, now()
   for _, age in ipairs(retry_ages()) do
     -- From session 7 on, a slow disk would make the oldest retry take too long.
-    if age > 1000 and now() - began > 0.6 then break end
+    if not is_virtual and age > 1000 and now() - began > 0.6 then break end
     local original = newest + 1
     newest = original + age
     post_many("ada", "lobby", original, newest)
     expect_range(pushed("ada", age + 1), original, newest, "The sender")
     post("ada", "lobby", "m" .. original, original, ("a retry after %d other messages"):format(age))
   end
+  if is_virtual then
+    note("11 minutes pass")
+    sleep(660)
+  end
+  join("ada's phone", "lobby", "ada")
+  post("ada's phone", "lobby", "later", newest + 1, "a new message")
+  for _, number in ipairs { newest, 1, 1 } do
+    post("ada's phone", "lobby", "m" .. number, number, "a late retry")
+  end
+  expect_range(history("ada's phone", 0), 1, 100, "A history since 0")
 end)
 
 rule("Any text can be an ID or a content, and any word the name of a user or a room.", function()
+  hint [[Do you store and compare names, IDs and contents unchanged, and for each room separately?
+    Can one collide with a built-in property of an object?]]
   boot()
   local texts = edge_texts(function(text) return text ~= "" end)
   for _, name in ipairs(edge_texts(function(text) return text:find("^[%w_]+$") end)) do
@@ -134,10 +179,14 @@ rule("Any text can be an ID or a content, and any word the name of a user or a r
 end)
 
 rule("A message reaches every subscriber of its room, and no other connection.", function()
+  hint [[Does each connection in the room get the message once, even if it shares the sender's name
+    or has joined twice? Does each room have its own subscribers?]]
   boot()
   join("ada", "lobby")
   join("ada's phone", "lobby", "ada")
   join("bob", "lobby")
+  join("bob", "lobby")
+  join("bob", "garden")
   join("eve", "garden")
   post("ada", "lobby", "m1", 1, "the first message", "hi")
   local message = { room = "lobby", sequence = 1, user = "ada", content = "hi", clientMsgId = "m1" }
@@ -147,22 +196,32 @@ rule("A message reaches every subscriber of its room, and no other connection.",
       client, messages)
   end
   expect_range(pushed("eve", 0), 1, 0, "A subscriber of another room")
+  hint "Does an ack go only to the connection that sent the message?"
+  check(not take("bob", "ack", 0), "bob got the ack for ada's message.")
 end)
 
 rule("join returns the newest 50 messages, and history returns up to 100.", function()
+  hint [[Which end of the list does each response need, and what if the list is shorter than the
+    limit? `since` excludes its own number, and 0 is not the same as none.]]
   boot()
-  local function history(since)
-    return exchange("bob", { type = "history", room = "lobby", since = since }, "history").messages
-  end
   join("ada", "lobby")
   post_many("ada", "lobby", 1, 30)
   expect_range(join("bob", "lobby"), 1, 30, "The response to join")
-  expect_range(history(), 1, 30, "A history without `since`")
-  post_many("ada", "lobby", 31, 130)
+  expect_range(history("bob"), 1, 30, "A history without `since`")
+  post_many("ada", "lobby", 31, 70)
+  expect_range(history("bob"), 1, 70, "A history without `since`")
+  post_many("ada", "lobby", 71, 130)
   expect_range(pushed("bob", 100), 31, 130, "Apart from its history, a client that joined at 30")
   expect_range(join("eve", "lobby"), 81, 130, "The response to join")
-  expect_range(history(), 31, 130, "A history without `since`")
-  for _, since in ipairs { 0, 20, 129, 130 } do
-    expect_range(history(since), since + 1, math.min(since + 100, 130), "A history since " .. since)
+  expect_range(history("bob"), 31, 130, "A history without `since`")
+  for _, since in ipairs { 0, 1, 20, 30, 129, 130, 131, 500 } do
+    local last = math.max(since, math.min(since + 100, 130))
+    expect_range(history("bob", since), since + 1, last, "A history since " .. since)
   end
 end)
+
+return {
+  boot = boot, exchange = exchange, expect_range = expect_range, frames = frames, join = join,
+  message_frame = message_frame, post = post, post_many = post_many, pushed = pushed, take = take,
+  transmit = transmit,
+}

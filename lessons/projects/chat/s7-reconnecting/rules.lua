@@ -1,30 +1,55 @@
-include "s6"
+local chat = include "s6"
+local boot, exchange, take, transmit = chat.boot, chat.exchange, chat.take, chat.transmit
+local join, post, post_many, pushed = chat.join, chat.post, chat.post_many, chat.pushed
+local expect_range, frames, message_frame = chat.expect_range, chat.frames, chat.message_frame
 
 rule("A connection is closed when no frame has arrived from it for the timeout.", function()
+  hint [[Does each connection have its own timeout, which starts when it opens and restarts with
+    every frame from it, but none to it? Do you use a monotonic clock?]]
   if not from_scratch then note("The server's wall clock runs 1,000 times as fast.") end
   boot(from_scratch and "server" or "test_fast_clock")
-  transmit("mute")
   join("ada", "lobby")
-  join("bob", "lobby")
-  local began, count = now(), 0
-  local silent = { mute = "never sent a frame", bob = "only received frames" }
-  while next(silent) do
-    sleep(0.5)
-    for client, behavior in pairs(silent) do
-      if take(client, "closed", 0) then
-        check(now() - began > 4, "%s was disconnected after less than 4 s of silence.", client)
-        silent[client] = nil
-      else
-        check(now() - began < 8.5, "A client that %s is still connected after 8 s.", behavior)
+  join("eve", "lobby")
+  local count = 0
+  -- The second round shows that the detector still runs after it has closed a connection.
+  for round = 1, is_virtual and 2 or 1 do
+    local mute, bob, phone = "mute" .. round, "bob" .. round, "ada's phone " .. round
+    transmit(mute)
+    join(bob, "lobby")
+    join(phone, "lobby", "ada")
+    local began = now()
+    local silent = {
+      [mute] = "never sent a frame", [bob] = "only received frames",
+      [phone] = "is silent while its user posts on another connection",
+    }
+    while next(silent) do
+      sleep(0.5)
+      for client, behavior in pairs(silent) do
+        if take(client, "closed", 0) then
+          check(now() - began > 4, "%s was disconnected after less than 4 s of silence.", client)
+          silent[client] = nil
+        else
+          check(now() - began < 8.5, "A client that %s is still connected after 8 s.", behavior)
+        end
       end
+      count = count + 1
+      transmit("ada", message_frame("lobby", "m" .. count))
+      check(take("ada", "ack"), "ada was disconnected although she posted every 0.5 s.")
+      transmit("eve", { type = "history", room = "lobby", since = count })
+      check(take("eve", "history"), "eve was disconnected although she sent a frame every 0.5 s.")
     end
-    count = count + 1
-    transmit("ada", message_frame("lobby", "m" .. count))
-    check(take("ada", "ack"), "ada was disconnected although she posted every 0.5 s.")
   end
+  hint "Is a user listed once, for as long as any of their connections subscribes to the room?"
+  join("guest", "lobby", "eve")
+  local users = exchange("guest", { type = "presence", room = "lobby" }, "presence").users
+  local listed = {}
+  for _, it in ipairs(users) do listed[it.user] = (listed[it.user] or 0) + 1 end
+  check(listed.ada == 1 and listed.eve == 1, "ada and eve are online, but the list is %s.", users)
 end)
 
 rule("A restart preserves every room's messages, numbers and retries.", function()
+  hint [[Is each new message saved once, and no retry? Does recovery put it back unchanged into its
+    own room, without saving it again, and rebuild what detects its retries?]]
   boot()
   join("ada", "lobby")
   join("ada", "garden")
@@ -58,6 +83,8 @@ rule("A restart preserves every room's messages, numbers and retries.", function
 end)
 
 rule("resume reports its range, replays every missed message, and subscribes.", function()
+  hint [[Does `resumed` come first, with `to` taken from the room? Does every message above
+    `last_seq` follow, and is the client subscribed even if it missed nothing?]]
   boot()
   local function resume(client, last, newest)
     transmit(client, { type = "hello", user = client })
@@ -82,9 +109,25 @@ rule("resume reports its range, replays every missed message, and subscribes.", 
   resume("eve", 130, 130)
   post("bob", "lobby", "m1", 131, "a message after resume")
   expect_range(pushed("eve", 1), 131, 131, "After the next post, a client that missed nothing")
+  hint "Does a replay go to the resuming connection only, even if that is already subscribed?"
+  resume("eve", 128, 131)
+  expect_range(pushed("bob", 1), 131, 131, "After eve's replay, bob")
+  if not is_virtual then return end
+  hint [[Does a limit on the number of messages apply to recovery or to a replay? Both
+    need all of them.]]
+  kill()
+  boot()
+  join("ada", "lobby")
+  post_many("ada", "lobby", 132, 1100)
+  kill()
+  boot()
+  resume("ada", 0, 1100)
+  post("ada", "lobby", "m1", 1, "a retry of the first message")
 end)
 
 rule("The delay before reconnecting is random, up to a limit that doubles.", function()
+  hint [[Is each delay a new random time between 0 and a limit? Does that limit double with every
+    failure, including the first, and do you cap it before you draw the delay?]]
   if from_scratch then return end
   start { program = "test_backoff", env = { SCRIPT_URL = "http://" .. peer("samples") } }
   local report = check(receive({ dest = "samples" }, 30), "test_backoff sent no samples.").body

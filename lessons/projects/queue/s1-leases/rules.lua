@@ -4,8 +4,8 @@ local LONG_MS = 60000
 -- A queue that uses a timer may notice an expired lease this many seconds late.
 local GRACE = 0.3
 
-local function expect(wanted, method, path, body)
-  local status, response = call(method, path, body)
+local function expect(wanted, method, path, body, headers)
+  local status, response = call(method, path, body, headers)
   check(status == wanted, "%s %s returned %s instead of %s.", method, path, status, wanted)
   return response
 end
@@ -49,6 +49,7 @@ end
 
 -- The lease began between `sent` and `received`, so a stalled machine cannot fail these checks.
 local function expect_expiry(task, event, seconds, sent, received)
+  highlight()
   while true do
     local asked = now()
     if dequeue(LONG_MS, { task.type }) then break end
@@ -81,6 +82,8 @@ local function expect_stale(task, token, description)
 end
 
 rule("A lease lasts for the duration that the worker requested.", function()
+  hint [[Does each lease expire its own `leaseMs` after its dequeue? Does the search for expired
+    leases look at every leased task, and end only those that are due?]]
   start()
   submit { payload = "A" }
   submit { payload = "B" }
@@ -92,10 +95,12 @@ rule("A lease lasts for the duration that the worker requested.", function()
 end)
 
 rule("A heartbeat renews the lease for its full duration, starting now.", function()
+  hint [[Does every heartbeat keep the token, and set the expiry to the current time plus the
+    lease's original duration?]]
   start()
   submit { payload = "A" }
   local task, sent = take("A", 1000), nil
-  for _ = 1, 2 do
+  for _ = 1, is_virtual and 110 or 2 do
     sleep(0.4)
     sent = now()
     report(200, "heartbeat", task)
@@ -104,6 +109,8 @@ rule("A heartbeat renews the lease for its full duration, starting now.", functi
 end)
 
 rule("A reported failure ends the attempt at once, and attempts are limited.", function()
+  hint [[Does a reported failure count one attempt, store its error and change the status at once?
+    Do you compare the new count with that task's own limit?]]
   start()
   for _, limit in ipairs { 1, 4 } do
     submit { payload = "A", maxRetries = limit }
@@ -121,6 +128,8 @@ rule("A reported failure ends the attempt at once, and attempts are limited.", f
 end)
 
 rule("An expired lease is a failed attempt, unless the attempt has already ended.", function()
+  hint [[Does every expired lease count as one failed attempt, even if several expire together? Do
+    you leave a task alone unless it is still `processing`?]]
   start()
   local tasks = {}
   for index, limit in ipairs { 3, 1, 3, 3, 3, 1 } do
@@ -139,10 +148,16 @@ rule("An expired lease is a failed attempt, unless the attempt has already ended
   expect_state(tasks[2], event, { status = "failed", retries = 1, error = "reported" })
   expect_state(tasks[3], event, { retries = 1, error = "reported" })
   expect_state(tasks[4], "one expired lease", { retries = 1 })
+  hint [[An expiry is a failed attempt like any other. Does it set `error`, and respect the task's
+    limit?]]
+  local reason = expect(200, "GET", "/task/" .. tasks[4].id).error
+  check(reason and reason ~= null, "After an expired lease, a task has no error.")
   expect_state(tasks[6], "its last attempt expired", { status = "failed", retries = 1 })
 end)
 
 rule("Only the worker that currently holds a task may report on it.", function()
+  hint [[Before it changes anything, does each kind of report check both that the task is
+    `processing` and that the token equals that of its current lease?]]
   start()
   expect_stale({ id = submit { payload = "A" } }, 1, "a task that was never leased")
   local first = take("A", 50)
@@ -166,6 +181,8 @@ rule("Only the worker that currently holds a task may report on it.", function()
 end)
 
 rule("Tasks are offered oldest first, and each token is higher than every earlier one.", function()
+  hint [[Does a task keep its position after a failed attempt? Do all tokens come from one counter
+    that never decreases?]]
   start()
   local highest = -math.huge
   for _, payload in ipairs { "C", "A", "D", "B" } do submit { payload = payload } end
@@ -176,12 +193,15 @@ rule("Tasks are offered oldest first, and each token is higher than every earlie
     if index == 1 then report(200, "fail", task, { error = "reported" }) end
     if index == 3 then report(200, "complete", task) end
   end
+  hint "Does `/stats` count each task once, under its current status?"
   local stats = expect(200, "GET", "/stats")
   local wanted = { pending = 0, processing = 3, completed = 1, failed = 0 }
   check(matches(stats, wanted), "/stats returned %s instead of %s.", stats, wanted)
 end)
 
 rule("A task keeps its type, payload, error and result, whatever their values.", function()
+  hint [[Do you treat 0, false or an empty value as missing, or alter a text? Can a type collide
+    with a built-in property of an object?]]
   start()
   local values, types = edge_values(), edge_texts(function(text) return text ~= "" end)
   for _, value in ipairs(values) do submit { payload = value } end
@@ -200,18 +220,102 @@ rule("A task keeps its type, payload, error and result, whatever their values.",
 end)
 
 rule("A worker can wait for a task of the types that it handles.", function()
+  hint [[Does a dequeue choose only among the requested types? While it waits, does it notice a
+    submission, a failure, an expiry and the end of `waitMs`?]]
   start()
   submit { type = "image", payload = "A" }
   local body = { workerId = "w", leaseMs = LONG_MS, types = { "email" }, waitMs = 4000 }
   local waiting = request("POST", "/dequeue", body)
   check(not receive(waiting, 0.3), "A dequeue for the type email did not wait for such a task.")
   submit { type = "email", payload = "B" }
-  check(matches(receive(waiting, 2), { status = 200, body = { payload = "B" } }),
-    "A waiting dequeue did not receive the new task.")
+  local function expect_task(event)
+    local response = receive(waiting, 2)
+    check(matches(response, { status = 200, body = { payload = "B" } }),
+      "A waiting dequeue did not receive the task after %s.", event)
+    return response.body
+  end
+  local task = expect_task("its submission")
+  body.leaseMs = 300
+  waiting = request("POST", "/dequeue", body)
+  sleep(0.1)
+  report(200, "fail", task, { error = "reported" })
+  expect_task("a reported failure")
+  body.leaseMs = LONG_MS
+  waiting = request("POST", "/dequeue", body)
+  expect_task("its lease had expired")
+  body.waitMs = 200
+  expect(204, "POST", "/dequeue", body)
+  hint "Which status does a report on an unknown task get?"
   expect(404, "POST", "/complete/unknown", { lease = 1 })
 end)
 
+-- Requests are sent at the start of a round, and leases end in the middle of one. No response
+-- therefore depends on how soon the queue notices an expiry.
+local ROUND_SECONDS, ROUNDS, LEASE_ROUNDS = 10, 40, { 0.5, 0.5, 1.5, 3.5, 12.5, 31.5 }
+
+rule("Every task follows the rules through minutes of leases, reports and expiries.", function()
+  hint [[Does each lease keep its own token and duration, however long? Does every failure or expiry
+    count once, and return the task to its original position?]]
+  if not is_virtual then return end
+  start()
+  local seed, tasks, highest, began = 1, {}, -math.huge, now()
+  local function pick(choices)
+    seed = seed * 16807 % 2147483647
+    return choices[seed % #choices + 1]
+  end
+  local function end_attempt(task)
+    task.retries = task.retries + 1
+    task.status = task.retries < task.limit and "pending" or "failed"
+  end
+  local function add()
+    local task = { type = pick { "mail", "email" }, payload = #tasks + 1 }
+    task.maxRetries = pick { 1, 2, 6, false } or nil
+    submit(task)
+    task.status, task.retries, task.limit = "pending", 0, task.maxRetries or 3
+    tasks[#tasks + 1] = task
+  end
+  local function lease(round)
+    local types = pick { { "mail" }, { "email" }, { "email", "mail" }, false } or nil
+    for _, task in ipairs(tasks) do
+      if task.status == "pending" and (not types or #types == 2 or types[1] == task.type) then
+        task.rounds, task.previous = pick(LEASE_ROUNDS), task.held
+        task.held = take(task.payload, task.rounds * ROUND_SECONDS * 1000, types)
+        task.status, task.expiry = "processing", round + task.rounds
+        local token = task.held.lease.token
+        check(token > highest, "Token %s followed token %s.", token, highest)
+        highest = token
+        return expect_state(task.held, "a dequeue", { retries = task.retries })
+      end
+    end
+    check(not dequeue(LONG_MS, types), "The queue offered a task that is finished or leased.")
+  end
+  local function report_on(task, round)
+    local route = pick { "heartbeat", "heartbeat", "fail", "fail", "complete" }
+    if task.previous then report(409, route, task.previous) end
+    report(200, route, task.held)
+    if route == "heartbeat" then task.expiry = round + task.rounds end
+    if route == "fail" then end_attempt(task) end
+    if route == "complete" then task.status = "completed" end
+    expect_state(task.held, "/" .. route, { status = task.status, retries = task.retries })
+  end
+  for round = 1, ROUNDS do
+    sleep(began + round * ROUND_SECONDS - now())
+    add()
+    for _, task in ipairs(tasks) do
+      if task.status == "processing" and task.expiry < round then
+        note(("the lease on task %d has expired"):format(task.payload))
+        end_attempt(task)
+      elseif task.status == "processing" and pick { true, false, false, false, false } then
+        report_on(task, round)
+      end
+    end
+    for _ = 1, pick { 0, 3, 6 } do lease(round) end
+  end
+end)
+
 rule("The lowest priority number goes first, and the oldest task among equals.", function()
+  hint [[Do you compare priorities as numbers, including 0? Which of several equally urgent tasks do
+    you choose?]]
   start()
   local tasks = {}
   for _, pair in ipairs(edge_pairs()) do
@@ -225,3 +329,5 @@ rule("The lowest priority number goes first, and the oldest task among equals.",
   end)
   for _, task in ipairs(tasks) do take(task.payload, LONG_MS) end
 end, 3)
+
+return { GRACE = GRACE, LONG_MS = LONG_MS, dequeue = dequeue, expect = expect }

@@ -1,15 +1,11 @@
 -- squall plays the clients of the queue, and then the queue of a worker.
 
-local LONG_MS = 60000
--- A queue that uses a timer may notice an expired lease this many seconds late.
-local GRACE = 0.3
-local FIELDS = { "status", "retries", "maxRetries", "payload", "result", "error" }
+local queue = include "s1"
+-- Priorities were optional.
+exclude "The lowest priority number goes first, and the oldest task among equals."
 
-local function expect(wanted, method, path, body, headers)
-  local status, response = call(method, path, body, headers)
-  check(status == wanted, "%s %s returned %s instead of %s.", method, path, status, wanted)
-  return response
-end
+local GRACE, LONG_MS, expect = queue.GRACE, queue.LONG_MS, queue.expect
+local FIELDS = { "status", "retries", "maxRetries", "payload", "result", "error" }
 
 -- Each task's name is its type too, so that a dequeue can select it.
 local function submit(name, key, attempts)
@@ -18,10 +14,7 @@ local function submit(name, key, attempts)
 end
 
 local function dequeue(name, lease_ms)
-  local request = { workerId = "w", leaseMs = lease_ms or LONG_MS, types = name and { name } }
-  local status, task = call("POST", "/dequeue", request)
-  check(status == 200 or status == 204, "POST /dequeue returned %s.", status)
-  return status == 200 and task or nil
+  return queue.dequeue(lease_ms or LONG_MS, name and { name })
 end
 
 local function take(name, lease_ms)
@@ -43,6 +36,7 @@ local function expect_recovery(ids)
   local before = {}
   for name, id in pairs(ids) do before[name] = state(id, name) end
   restart()
+  highlight()
   for name, id in pairs(ids) do
     local after = state(id, name)
     for _, field in ipairs(FIELDS) do
@@ -53,6 +47,8 @@ local function expect_recovery(ids)
 end
 
 rule("A restarted queue has every task in its last state, and in the original order.", function()
+  hint [[Is every change saved after it is made, including a failure and an expiry? Does recovery
+    keep each task's last record unchanged, also for the next restart?]]
   start()
   local ids = {}
   for _, name in ipairs { "E", "B", "F", "A", "G", "C", "D" } do
@@ -73,22 +69,30 @@ rule("A restarted queue has every task in its last state, and in the original or
   dequeue("D")
   ids.H = submit("H")
   expect_recovery(ids)
+  hint [[Does recovery keep the tasks in the order of their submission, rather than of their last
+    change? Do leases stay valid?]]
   for _, name in ipairs { "E", "B", "C", "H" } do
     local task = check(dequeue(), "After a restart, task %s was not offered.", name)
     check(task.payload == name, "After a restart, %s was offered before %s.", task.payload, name)
   end
   check(not dequeue(), "After a restart, the queue offered a task that is finished or leased.")
+  hint [[Does a lease stay valid across a restart? Are both the old records and the new ones still
+    on disk at the second restart?]]
   report(200, "complete", held)
   expect_recovery(ids)
 end)
 
 rule("Tokens keep increasing across restarts.", function()
+  hint [[After a restart, do tokens continue above the highest one ever issued, even if its task is
+    finished? Does each task keep its lease and status?]]
   start()
   for _, name in ipairs { "A", "B", "C", "D" } do submit(name) end
   -- The highest token belongs to a finished task, which is neither the newest nor the last changed.
   local lowest, held, highest = take("D"), take("C"), take("B")
   report(200, "complete", highest)
   report(200, "fail", lowest)
+  -- The first recovery may compact the records, which must preserve the highest token.
+  restart()
   restart()
   local token = take("A").lease.token
   check(token > highest.lease.token, "After a restart, token %s followed token %s.",
@@ -98,6 +102,8 @@ rule("Tokens keep increasing across restarts.", function()
 end)
 
 rule("A renewed lease survives a restart, and still expires.", function()
+  hint [[Is the new expiry time saved after each heartbeat? Does a saved time mean the same in a new
+    process, and does a recovered lease still expire?]]
   start()
   submit("A")
   local task = take("A", 2000)
@@ -118,6 +124,8 @@ rule("A renewed lease survives a restart, and still expires.", function()
 end)
 
 rule("A submission with a known key returns the original task, and stores nothing.", function()
+  hint [[Does the key alone identify a submission, whatever the task's status or payload? Does
+    recovery rebuild the keys, and is a task without one always new?]]
   start()
   local ids = {}
   for _, name in ipairs { "pending", "processing", "completed", "failed" } do
@@ -141,9 +149,22 @@ rule("A submission with a known key returns the original task, and stores nothin
     local wanted = { pending = 1 + 3 * round, processing = 1, completed = 1, failed = 1 }
     check(matches(stats, wanted), "%s, /stats returned %s instead of %s.", moment, stats, wanted)
   end
+  hint "Can another request run between looking up a key and storing it?"
+  local task, responses, first = { type = "A", payload = "A" }, {}, nil
+  for index = 1, 5 do
+    responses[index] = request("POST", "/task", task, { ["Idempotency-Key"] = "concurrent" })
+  end
+  for _, pending in ipairs(responses) do
+    local response = receive(pending)
+    check(matches(response, { status = 202 }), "A concurrent submission did not get 202.")
+    first = first or response.body.taskId
+    check(response.body.taskId == first, "Concurrent submissions with one key got different IDs.")
+  end
 end)
 
-rule("A key is remembered, whatever its text and however many submissions follow it.", function()
+rule("A key is remembered, whatever its text and age, and however many others follow.", function()
+  hint [[Do you compare the exact key and nothing else? A retry can arrive at any time, so does a
+    key ever expire, get evicted, or go missing in recovery?]]
   start()
   -- A header has only visible ASCII characters.
   local keys, ids, known = edge_texts(function(text) return text:find("^[!-~]+$") end), {}, {}
@@ -152,9 +173,21 @@ rule("A key is remembered, whatever its text and however many submissions follow
     check(ids[key] and not known[ids[key]], "The new key %s did not create a task.", key)
     known[ids[key]] = true
   end
+  for _, key in ipairs { "key", "KEY", ("k"):rep(70) .. 1, ("k"):rep(70) .. 2 } do
+    keys[#keys + 1] = key
+  end
   for _, key in ipairs(keys) do submit_new(key) end
-  -- Each submission waits for the disk, so older retries would take too long.
-  for _, age in ipairs(retry_ages(130)) do
+  if is_virtual then
+    report(200, "complete", take("A"))
+    note("11 minutes pass")
+    sleep(660)
+    submit_new("later")
+    for _, key in ipairs(keys) do
+      check(submit("A", key) == ids[key], "The key %s was forgotten after 11 minutes.", key)
+    end
+  end
+  -- Each submission waits for the disk, so older retries would take too long in real time.
+  for _, age in ipairs(retry_ages(is_virtual and 1030 or 130)) do
     local key = "age-" .. age
     keys[#keys + 1] = key
     submit_new(key)
@@ -175,12 +208,17 @@ local function start_worker()
 end
 
 rule("A worker retries with exponential backoff and jitter.", function()
-  local asked, rounds, sums, fourths = start_worker(), 6, { 0, 0, 0, 0 }, {}
+  hint [[Is each delay a new random time between 0 and a limit? Does that limit start at 100 ms for
+    every request, and double with each failure?]]
+  -- A simulated rule gets only one attempt, so it needs enough samples to rule out bad luck.
+  local rounds = is_virtual and 30 or 6
+  local asked, sums, fourths = start_worker(), { 0, 0, 0, 0 }, {}
   for round = 1, rounds do
     for failure = 1, 4 do
       local failed, limit = now(), 100 * 2 ^ (failure - 1)
       reply(asked, 503, { error = "Unavailable" })
-      asked = check(receive({ path = "/dequeue" }, limit / 1000 + 0.5),
+      local slack = is_virtual and round > 1 and 0.1 or 0.5
+      asked = check(receive({ path = "/dequeue" }, limit / 1000 + slack),
         "After failure %s, the worker did not retry within %s ms.", failure, limit)
       fourths[round] = (now() - failed) * 1000
       sums[failure] = sums[failure] + fourths[round]
@@ -194,11 +232,24 @@ rule("A worker retries with exponential backoff and jitter.", function()
   local shortest, longest = math.min(unpack(fourths)), math.max(unpack(fourths))
   check(longest - shortest > 60, "After a fourth failure, the worker always waited about %d ms.",
     longest)
+  if not is_virtual then return end
+  check(shortest < 400, "After a fourth failure, the worker never waited less than 400 ms.")
+  hint [[Does the limit stop growing at 5,000 ms? After the tenth failure, does the worker start a
+    new dequeue?]]
+  local began = now()
+  while now() < began + 400 do
+    reply(asked, 503, { error = "Unavailable" })
+    asked = check(receive({ path = "/dequeue" }, 60),
+      "The worker fell silent after %d s without a queue.", now() - began)
+  end
 end)
 
 rule("A worker repeats a report until the queue accepts or rejects it.", function()
+  hint [[Does the worker repeat a report after a 5xx status, treat a 409 as final, and then dequeue
+    again?]]
   local lease, payload = { token = 7 }, { ms = 0, failureRate = 0 }
-  reply(start_worker(), 200, { id = "A", type = "email", payload = payload, lease = lease })
+  local task = { id = "A", type = "email", payload = payload, lease = lease }
+  reply(start_worker(), 200, task)
   on({ path = "/heartbeat/A" }, function(message) reply(message, 200, {}) end)
   local completion = { path = "/complete/A", body = { lease = 7 } }
   local sent = check(receive(completion), "The worker did not complete its task.")
@@ -208,5 +259,14 @@ rule("A worker repeats a report until the queue accepts or rejects it.", functio
   end
   reply(sent, 409, { error = "Stale lease" })
   check(not receive(completion, 0.6), "The worker repeated its report after a 409.")
-  check(receive { path = "/dequeue" }, "The worker stopped after a 409.")
+  local asked = check(receive { path = "/dequeue" }, "The worker stopped after a 409.")
+  if not is_virtual then return end
+  hint "Does every request get exactly ten attempts, at most 5,000 ms apart?"
+  lease.token, completion.body.lease = 8, 8
+  reply(asked, 200, task)
+  for attempt = 1, 10 do
+    sent = check(receive(completion, 5.5), "Attempt %s of a report did not come in time.", attempt)
+    reply(sent, attempt % 2 == 0 and 500 or 503, { error = "Unavailable" })
+  end
+  check(not receive(completion, 6), "The worker sent a report for the eleventh time.")
 end)

@@ -72,6 +72,7 @@ local function expect_no_copy(key)
 end
 
 rule("The ring wraps around, and a server's points do not depend on the others.", function()
+  hint "Which server owns a key whose position is past the last point?"
   boot()
   -- With one server, about one key in 129 is past the last point.
   for number = 1, 500 do
@@ -79,6 +80,8 @@ rule("The ring wraps around, and a server's points do not depend on the others."
     local found = owner("k" .. number, { server })
     check(found == server, "The only server is %s, but the owner is %s.", server, found)
   end
+  hint [[Do a server's points depend only on its name, and not on the number or the order of the
+    servers?]]
   for number = 1, 40 do
     local key = "k" .. number
     local before, after = owner(key, { "a", "b", "c", "d" }), owner(key, { "d", "c", "b" })
@@ -88,9 +91,11 @@ rule("The ring wraps around, and a server's points do not depend on the others."
 end)
 
 rule("Only the owner executes an operation, and the client receives its reply.", function()
+  hint [[Does every method go to the key's owner exactly once, without a local copy? Do you wait a
+    full second for its reply, and relay even a 404 unchanged?]]
   local keys = boot()
   for _, server in ipairs { "n2", "n3" } do
-    expect_relay("PUT", keys[server], server, 200, server == "n2" and 0.6)
+    expect_relay("PUT", keys[server], server, 200, server == "n2" and (is_virtual and 0.85 or 0.6))
     expect_no_copy(keys[server])
     for _, method in ipairs { "GET", "DELETE" } do
       expect_relay(method, keys[server], server, 200)
@@ -101,6 +106,8 @@ rule("Only the owner executes an operation, and the client receives its reply.",
 end)
 
 rule("A server stores its own keys durably, and needs no other server for them.", function()
+  hint [[Does a server execute every operation on its own keys locally, whether it was forwarded or
+    not? Is each change on disk before the response?]]
   local key = boot().n1
   expect_local("GET", key, 404)
   local status, result = call("POST", EXECUTE.path, { method = "PUT", key = key, value = "lamp" })
@@ -111,11 +118,14 @@ rule("A server stores its own keys durably, and needs no other server for them."
   restart()
   expect_local("GET", key, 200, "book")
   expect_local("DELETE", key, 200)
+  restart()
   expect_local("DELETE", key, 404)
   check(not receive(EXECUTE, 0.1), "n1 sent an operation on its own key to another server.")
 end)
 
 rule("Any key and any value is stored and forwarded unchanged.", function()
+  hint [[Do you treat 0, false or an empty value as missing? Can a key collide with a built-in
+    property of an object?]]
   local keys = boot()
   local function write_and_read(key, server, value)
     if server == "n1" then
@@ -140,11 +150,27 @@ rule("Any key and any value is stored and forwarded unchanged.", function()
   end
 end)
 
-for _, method in ipairs { "PUT", "GET" } do
+rule("A silent owner does not affect the keys of other servers.", function()
+  hint "Do the requests for different owners share a lock, a queue or a record of failures?"
+  local keys = boot()
+  local pending = forward("PUT", keys.n2, "n2")
+  local began = now()
+  expect_local("PUT", keys.n1, 200)
+  expect_relay("PUT", keys.n3, "n3", 200)
+  check(now() < began + 0.9, "Requests for other owners waited for the call to n2.")
+  receive(pending, 1.6)
+  expect_local("GET", keys.n1, 200, "book")
+  expect_relay("GET", keys.n3, "n3", 200)
+end)
+
+for _, method in ipairs { "PUT", "GET", "DELETE" } do
   rule(("A %s whose call fails or times out gets 504, and no retry."):format(method), function()
+    hint [[After a failed call or a second of silence, the owner may still execute the operation. Do
+      you return 504 for every method, without a retry or a local fallback?]]
     local keys = boot()
     local function expect_unknown(pending, key, event)
-      local response = check(receive(pending, 1.6), "n1 did not respond in time after %s.", event)
+      local response = check(receive(pending, is_virtual and 1.3 or 1.6),
+        "n1 did not respond in time after %s.", event)
       check(response.status == 504, "After %s, n1 returned %s.", event, response.status)
       check(not receive(EXECUTE, 0.3), "After %s, n1 sent the operation again.", event)
       expect_no_copy(key)
@@ -157,10 +183,22 @@ for _, method in ipairs { "PUT", "GET" } do
     pending, message = forward(method, keys.n3, "n3")
     reply(message, 500, { error = "Internal error" })
     expect_unknown(pending, keys.n3, "a failed call")
+    if not is_virtual then return end
+    hint [[Is a failed operation dropped for good? However often an owner has failed, do later
+      requests reach it again?]]
+    for _ = 1, 6 do
+      check(not receive(EXECUTE, 35), "n1 sent a failed operation again later.")
+      expect_unknown(forward(method, keys.n2, "n2"), keys.n2, "another second of silence")
+    end
+    sleep(35)
+    expect_relay(method, keys.n2, "n2", 200)
+    check(not receive(EXECUTE, 5), "n1 sent a failed operation again once the owner was back.")
   end)
 end
 
 rule("For two seconds after a failed call, that owner's requests get 503 at once.", function()
+  hint [[Do you keep the time of the last failed call for each owner, and refuse all of its requests
+    for two seconds? A refusal must not extend that time.]]
   local keys = boot()
   local pending, message = forward("PUT", keys.n2, "n2")
   reply(message, 500, { error = "Internal error" })

@@ -85,11 +85,13 @@ local function elect(others, needed, after)
 end
 
 rule("A vote counts only in the term for which it was requested.", function()
+  hint [[A new term can begin while a campaign waits for votes. Does each campaign use the term in
+    which it began, and its own count, without blocking the next one?]]
   local others = boot(3)
   accept_heartbeats(others, 2)
   -- A call times out after a second, so only a short election timeout leaves one open.
   local term, requests, begun = campaign(others, 0)
-  for _ = 1, 10 do
+  for _ = 1, is_virtual and 30 or 10 do
     local new_term, new_requests, new_begun = campaign(others, term)
     vote(requests[1], true)
     sleep(0.1)
@@ -101,6 +103,8 @@ rule("A vote counts only in the term for which it was requested.", function()
 end)
 
 rule("A server votes for at most one candidate per term, and never in an old term.", function()
+  hint [[Is a vote refused only for an earlier term, or after a vote for a different candidate in
+    this term? Is every granted vote saved on disk, and no refused one?]]
   boot(3)
   local function expect(granted, candidate, term, text)
     local response = tell(candidate, "vote", { term = term })
@@ -117,11 +121,15 @@ rule("A server votes for at most one candidate per term, and never in an old ter
   tell("n2", "replicate", { entry = stored })
   expect(false, "n3", 19, "n1 is in term 20, but voted in term 19.")
   local entries = expect(true, "n2", 20, "n1 has not voted in term 20, but refused n2.").entries
+  hint "Does a granted vote include all of the voter's entries?"
   check(matches(entries, { stored }), "n1's vote has the entries %s instead of its own.", entries)
+  hint "Is a server free to vote again in each new term?"
   expect(true, "n3", 21, "n1 refused the first candidate of term 21.")
 end)
 
 rule("Of five servers, only a majority of granted votes elects.", function()
+  hint [[Does each campaign count only its own granted votes, with the candidate's saved and counted
+    once, against a majority of all servers? After a loss, does it wait for the timer?]]
   local others = boot(5)
   accept_heartbeats(others, #others)
   local term, begun = 0, -math.huge
@@ -136,9 +144,16 @@ rule("Of five servers, only a majority of granted votes elects.", function()
     sleep(0.2)
     check(status().role ~= "leader", "n1 leads with only two of five votes.")
   end
+  if not is_virtual then return end
+  hint [[Does a server campaign whenever its timer fires, however many elections it has lost? A
+    majority is always one of all servers, not of those that respond.]]
+  for _ = 1, 35 do term = campaign(others, term) end
+  elect(others, 2, term)
 end)
 
 rule("Of five servers, a majority elects at once, and passes on its data.", function()
+  hint [[Does a candidate lead as soon as a majority has granted its votes, even if another server
+    has refused or is silent?]]
   local others, needed = boot(5)
   accept_heartbeats(others, needed)
   tell("n2", "replicate", { entry = entry("x", "old", 4, 9) })
@@ -150,8 +165,12 @@ rule("Of five servers, a majority elects at once, and passes on its data.", func
     vote(requests[index], true, { x, entry(others[index], index, 4, index) })
   end
   check(await_role("leader", 0.5), "n1 has three of five votes, but does not lead.")
+  hint [[Does a new leader merge the entries of every vote in its majority, and keep the highest
+    version of each key?]]
   expect_value("x", "new", "an election")
   for index = 1, needed do expect_value(others[index], index, "an election") end
+  hint [[Does a leader stay in office while a majority, including itself, accepts its heartbeats?
+    Does it yield to a later term, and only to a later one?]]
   sleep(1.4)
   check(matches(status(), { role = "leader", term = term, leaderId = "n1" }),
     "n1 stopped leading, although a majority accepts its heartbeats.")
@@ -163,6 +182,9 @@ end)
 
 for _, size in ipairs { 3, 5 } do
   rule(("Of %d servers, a majority must store a write."):format(size), function()
+    hint [[Does the leader send every PUT and DELETE to all servers, and respond as soon as a
+      majority has stored it? Its own copy counts once; a refusal neither counts nor ends the
+      wait.]]
     local others, needed = boot(size)
     accept_heartbeats(others, #others)
     local term, sequence = elect(others, needed), -math.huge
@@ -181,7 +203,7 @@ for _, size in ipairs { 3, 5 } do
       sequence = version[2]
       for index = 1, refusals do reply(messages[#others + 1 - index], 200, { ok = false }) end
       for index = 1, acks do
-        local early = receive(pending, 0.1)
+        local early = receive(pending, is_virtual and 0.8 / needed or 0.1)
         check(not early, "The leader returned %s while %s of %s servers had stored the write.",
           early and early.status, index, size)
         reply(messages[index], 200, { ok = true })
@@ -198,11 +220,21 @@ for _, size in ipairs { 3, 5 } do
     expect(200, write("DELETE", null, 0, needed), "a majority had stored a delete")
     expect_value("x", null, "an acknowledged delete")
     expect(200, write("PUT", "b", 1, needed), "one refusal and a majority of acknowledgments")
+    hint [[Do you count only responses whose `ok` is true, against a majority of all servers? An
+      entry that misses it may still spread, so which status fits?]]
     expect(504, write("PUT", "c", needed + 1, needed - 1), "a majority had refused a write")
     expect(504, write("PUT", "d", 0, needed - 1), "a majority had failed to respond")
+    hint [[Does every write need a majority, even if it seems to change nothing? The leader's copy
+      may be the only one.]]
+    expect(504, write("PUT", "d", needed + 1, needed - 1), "a majority had refused a repeated PUT")
+    for _ = 1, 2 do
+      expect(504, write("DELETE", null, needed + 1, needed - 1), "a majority had refused a delete")
+    end
   end)
 
   rule(("Of %d servers, a leader needs a majority for its heartbeats."):format(size), function()
+    hint [[Does each round of heartbeats count only responses whose `ok` is true? Does the leader
+      step down when a round ends without a majority?]]
     local others, needed = boot(size)
     local term = 0
     for _, is_refused in ipairs { true, false } do
@@ -220,7 +252,28 @@ for _, size in ipairs { 3, 5 } do
   end, 3)
 end
 
+rule("An acknowledgment counts only for its own write.", function()
+  hint "Several writes can be in progress at once. Does each have its own count of acknowledgments?"
+  local others, needed = boot(5)
+  accept_heartbeats(others, #others)
+  elect(others, needed)
+  local pending, messages = {}, {}
+  for index, key in ipairs { "x", "y" } do
+    pending[index] = request("PUT", "/key/" .. key, "a")
+    messages[index] = receive(sent("replicate", others[index], { entry = { key = key } }), 0.4)
+    -- A leader that performs one write at a time cannot confuse them.
+    if not messages[index] then return end
+  end
+  for _, message in ipairs(messages) do reply(message, 200, { ok = true }) end
+  for _, response in ipairs(pending) do
+    check(not matches(receive(response, 0.2), { status = 200 }),
+      "The leader acknowledged a write that only two of five servers had stored.")
+  end
+end)
+
 rule("Only the leader accepts writes.", function()
+  hint [[Do both a follower and a candidate refuse every PUT and DELETE with 503 and the leader's
+    name, before they store or send anything?]]
   local others = boot(3)
   local function expect_refusal(role, leader)
     for method, value in pairs { PUT = "b", DELETE = false } do
@@ -239,6 +292,8 @@ rule("Only the leader accepts writes.", function()
   local term, requests = campaign(others, 5)
   expect_refusal("candidate")
   check(not receive(sent("replicate"), 0), "n1 sent an entry although it is not the leader.")
+  hint [[Once a candidate has accepted a leader of its term, can a late vote still elect it? Does
+    every heartbeat restart its election timer?]]
   tell("n3", "heartbeat", { term = term })
   vote(requests[1], true)
   for _ = 1, 8 do
@@ -250,6 +305,8 @@ rule("Only the leader accepts writes.", function()
 end)
 
 rule("A replica stores any key and value, and compares versions as numbers.", function()
+  hint [[Do you compare versions as numbers, term first? Do you treat 0, false or an empty value as
+    missing, or can a key collide with a built-in property of an object?]]
   boot(3)
   -- Each case has a later term, since a slow disk can make n1 campaign.
   local term = 0
@@ -277,6 +334,8 @@ rule("A replica stores any key and value, and compares versions as numbers.", fu
 end)
 
 rule("A replica durably keeps the highest version, and refuses an old leader.", function()
+  hint [[Does a replica acknowledge every entry of the current term, keep the highest version even
+    if it is a tombstone, and refuse earlier terms? Are its term and entries on disk?]]
   boot(3)
   local function replicate(sender, ...)
     return tell(sender, "replicate", { entry = entry(...) }).ok
@@ -292,6 +351,8 @@ rule("A replica durably keeps the highest version, and refuses an old leader.", 
   expect_value("x", "newest", "a write in a later term, and a restart")
   expect_value("y", null, "a delete, and a restart")
   expect_value("z", null, "a refused entry")
+  hint [[Does `sync` return tombstones too? Does each server regularly ask all others, and merge
+    their entries by version, whatever the term?]]
   local entries = tell("n2", "sync", { digest = "" }).entries
   check(#entries == 2, "n1 has two entries, but its response to sync has %s.", #entries)
   on(sent("sync", "n3"), function(message)
@@ -302,3 +363,8 @@ rule("A replica durably keeps the highest version, and refuses an old leader.", 
   expect_value("w", "missed", "anti-entropy")
   expect_value("x", "newest", "anti-entropy")
 end)
+
+return {
+  KNOWN = KNOWN, accept_heartbeats = accept_heartbeats, boot = boot, elect = elect, sent = sent,
+  tell = tell,
+}

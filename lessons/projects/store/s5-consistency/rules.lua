@@ -1,37 +1,39 @@
 -- squall runs n1, and plays its clients and the other replicas.
 
-local KNOWN = {
-  vote = true, heartbeat = true, replicate = true, sync = true,
-  get = true, repair = true, write = true,
-}
-
-local function sent(name, dest)
-  return { path = "/internal/" .. name, dest = dest }
+local store = include "s4"
+for _, name in ipairs { "get", "repair", "write" } do store.KNOWN[name] = true end
+-- Stepping down was optional.
+for _, size in ipairs { 3, 5 } do
+  exclude(("Of %d servers, a leader needs a majority for its heartbeats."):format(size))
 end
 
+-- These rules test code that the starter provides.
+if not from_scratch then
+  exclude "A replica stores any key and value, and compares versions as numbers."
+  exclude "A replica durably keeps the highest version, and refuses an old leader."
+end
+
+local sent = store.sent
+
 local function tell(name, body)
-  body.sender = "n2"
-  local status, response = call("POST", "/internal/" .. name, body)
-  if status == 404 then skip("n1 does not handle /internal/" .. name .. ".") end
-  check(status == 200, "n1 responded to the message %s with status %s.", name, status)
-  return response
+  return store.tell("n2", name, body)
 end
 
 local function boot(size, role)
-  local members = "n1=" .. address()
-  for number = 2, size do members = ("%s,n%d=%s"):format(members, number, peer("n" .. number)) end
-  start { env = { NODE_ID = "n1", MEMBERS = members } }
-  on({ path = function(path) return path and not KNOWN[path:match("^/internal/(.*)") or ""] end },
-    function(message) skip("n1 sent the unknown message " .. message.path .. ".") end)
-  on(sent("replicate"), function() fail("A read made n1 replicate a new entry.") end)
+  local others, needed = store.boot(size)
+  on(sent("replicate"), function(message)
+    hint "A read must not act as a new write. Do you write the entry back with `repair`?"
+    highlight(message)
+    fail("n1 sent `replicate`, although it had no write to perform as the leader.")
+  end)
   if role ~= "leader" then return end
   tell("heartbeat", { term = 5 })
-  on(sent("vote"), function(message) reply(message, 200, { granted = true, entries = list {} }) end)
-  check(receive(sent("heartbeat"), 4), "n1 did not become the leader.")
-  -- Heartbeats are acknowledged without a step, since they would crowd out the others.
-  local function accept(message) reply(message, 200, { ok = true }, true) end
-  on(sent("heartbeat"), accept)
-  for _, message in ipairs(receive_all(sent("heartbeat"), 0)) do accept(message) end
+  store.accept_heartbeats(others, #others)
+  store.elect(others, needed, 5)
+end
+
+local function strong_read(key)
+  return request("GET", "/key/" .. key .. "?consistency=strong")
 end
 
 -- A copy is { value, term, sequence number }, and its value is null in a tombstone.
@@ -56,14 +58,17 @@ local function read(key, copies, deaf)
     end)
     on({ path = "/internal/repair", dest = server, body = { entry = { key = key } } }, function(it)
       local repair = it.body.entry
-      check(matches(repair, known[show(repair.version)] or false),
-        "n1 wrote back %s, an entry that no replica had.", repair)
+      if not matches(repair, known[show(repair.version)] or false) then
+        hint "Do you write the newest entry back unchanged, with the version that it has?"
+        highlight(it)
+        fail("n1 wrote back %s, an entry that no replica had.", show(repair))
+      end
       if server == deaf then return note(server .. " does not respond to the repair") end
       versions[server] = repair.version
       reply(it, 200, { ok = true })
     end)
   end
-  return request("GET", "/key/" .. key .. "?consistency=strong"), versions
+  return strong_read(key), versions
 end
 
 -- Each case has the newest copy, and then the copies of a bare majority.
@@ -72,6 +77,9 @@ local CASES = {
     { NEW, OLD, NEW }, { NEW, NEW, OLD }, { NEW, NEW, NEW }, { NEW, ABSENT, NEW },
     { NEW, NEW, ABSENT }, { NEXT_TERM, NEW, NEXT_TERM }, { NEXT_TERM, NEXT_TERM, DELETED },
     { DELETED, NEW, DELETED }, { DELETED, DELETED, NEW }, { ABSENT, ABSENT, ABSENT },
+    -- Equal values do not prove agreement: the third server may have a version between the two.
+    { NEW, NEW, { "new", 2, 8 } }, { DELETED, DELETED, ABSENT }, { DELETED, ABSENT, DELETED },
+    { NEXT_TERM, { "old", 2, 2 ^ 31 - 1 }, NEXT_TERM }, { NEXT_TERM, NEXT_TERM, { "old", 2, 1 } },
   },
   [5] = {
     { NEW, OLD, NEW, OLD }, { NEW, OLD, OLD, NEW }, { NEW, NEW, NEW, OLD }, { NEW, NEW, OLD, NEW },
@@ -89,13 +97,19 @@ for _, pair in ipairs(edge_pairs()) do
   table.insert(CASES[3], { copy(math.max(unpack(pair))), copy(pair[1]), copy(pair[2]) })
 end
 
+local NEWEST_HINT = [[Does every server, even the leader, continue as soon as a majority has
+  responded? Does it return the highest version, by term and then by sequence number, even if that
+  is a tombstone or an empty value?]]
+
 for _, setup in ipairs { { 3, "leader" }, { 5, "follower" } } do
   local size, role = unpack(setup)
   local subject = ("On a %s among %d servers, a strong read "):format(role, size)
 
   rule(subject .. "returns the newest entry of a majority, and writes it back.", function()
+    hint(NEWEST_HINT)
     boot(size, role)
     for number, case in ipairs(CASES[size]) do
+      hint(NEWEST_HINT)
       local key = "k" .. number
       local newest = entry(key, case[1])
       local pending, versions = read(key, { unpack(case, 2) })
@@ -105,6 +119,8 @@ for _, setup in ipairs { { 3, "leader" }, { 5, "follower" } } do
         and equal(response.body.value, newest.value),
         "The newest entry is %s, but a strong read returned %s with the value %s.",
         newest, response.status, response.body.value)
+      hint [[Unless all responses have the same version, do you write the newest entry back, even a
+        tombstone, and wait until a majority has it?]]
       versions.n1 = tell("get", { key = key }).version
       for server, version in pairs(versions) do
         check(equal(version, newest.version),
@@ -115,22 +131,66 @@ for _, setup in ipairs { { 3, "leader" }, { 5, "follower" } } do
   end)
 
   rule(subject .. "fails without a majority.", function()
+    hint [[Does a strong read return 503 if fewer than a majority of all servers respond, even on
+      the leader?]]
     boot(size, role)
     local function expect_refusal(event, pending)
       local response = check(receive(pending, 2.5), "A strong read hung when %s.", event)
       check(response.status == 503, "A strong read returned %s when %s.", response.status, event)
     end
     expect_refusal("no majority responded", (read("x", size == 3 and { NEW } or { NEW, NEW })))
-    local pending = {}
-    for index, newest in ipairs { NEW, DELETED } do
-      local copies = size == 3 and { newest, OLD } or { OLD, newest, OLD }
-      pending[index] = read("k" .. index, copies, "n" .. #copies)
+    hint [[Do you wait for the write-back, and return 503 if it misses a majority? The next read of
+      that entry must then write it back again.]]
+    for _ = 1, is_virtual and 2 or 1 do
+      local pending = {}
+      for index, newest in ipairs { NEW, DELETED } do
+        local copies = size == 3 and { newest, OLD } or { OLD, newest, OLD }
+        pending[index] = read("k" .. index, copies, "n" .. #copies)
+      end
+      for _, it in ipairs(pending) do expect_refusal("its write-back missed a majority", it) end
     end
-    for _, it in ipairs(pending) do expect_refusal("its write-back missed a majority", it) end
   end)
 end
 
+rule("A strong read is correct while other reads and writes are in progress.", function()
+  hint [[Does each strong read ask a majority itself? A response to an earlier read may predate an
+    acknowledged write.]]
+  boot(3)
+  local function expect_value(pending, copy)
+    check(matches(receive(pending), { status = 200, body = { value = copy[1] } }),
+      "A strong read did not return %s, which a majority had when it began.", show(copy[1]))
+  end
+  local function await_get(key)
+    return check(receive(sent("get", "n2", { key = key })), "n1 did not ask n2 for its entry.")
+  end
+  tell("repair", { entry = entry("x", OLD) })
+  local first = strong_read("x")
+  local delayed = await_get("x")
+  note("n2's response is delayed, and n2 and n3 store a new value")
+  local second = read("x", { OLD, NEW })
+  sleep(0.1)
+  reply(delayed, 200, entry("x", OLD))
+  expect_value(second, NEW)
+  receive(first)
+  note("n2 and n3 store another value")
+  expect_value(read("x", { NEW, NEXT_TERM }), NEXT_TERM)
+
+  hint [[The local replica can change while a read waits. Do you return the entry that a majority
+    has, or look at the replica again?]]
+  tell("repair", { entry = entry("y", NEW) })
+  local pending = strong_read("y")
+  reply(await_get("y"), 200, entry("y", OLD))
+  local repair = receive(sent("repair", "n2", { entry = { key = "y" } }))
+  check(repair, "n1 did not write the newest entry back to n2.")
+  local newer = { sender = "n3", entry = entry("y", NEXT_TERM) }
+  receive(request("POST", "/internal/replicate", newer), 0.3)
+  reply(repair, 200, { ok = true })
+  check(not matches(receive(pending), { status = 200, body = { value = NEXT_TERM[1] } }),
+    "A strong read returned an entry without knowing that a majority had it.")
+end)
+
 rule("An eventual read returns the local value, and needs no other server.", function()
+  hint "Is a read local unless it asks for `strong`? Does `repair` keep the highest version?"
   boot(3)
   tell("repair", { entry = entry("x", NEW) })
   tell("repair", { entry = entry("x", OLD) })
@@ -142,6 +202,8 @@ rule("An eventual read returns the local value, and needs no other server.", fun
 end)
 
 rule("A follower forwards a write to the leader once, and relays the reply.", function()
+  hint [[Does a follower forward every write unchanged, wait 1.5 s, and relay the reply whatever its
+    status? What does it return while it knows no leader?]]
   boot(3)
   local term = 0
   local function forward(method, value)
@@ -165,6 +227,8 @@ rule("A follower forwards a write to the leader once, and relays the reply.", fu
     reply(message, 200, wanted)
     check(matches(receive(pending), wanted), "n1 did not relay the leader's reply, %s.", wanted)
   end
+  hint [[After 1.5 s of silence, the leader may still execute the write. Do you return 504, and
+    never send a forwarded write a second time or to a further server?]]
   check(matches(receive((forward("PUT", "c")), 2.2), { status = 504 }),
     "A forwarded write timed out, but the client did not receive 504.")
   tell("heartbeat", { term = term + 10 })
