@@ -1,28 +1,6 @@
 -- The invariants use only client requests, so they apply to any design.
 
-local function is_client(name)
-  return name:match("^c%d") ~= nil
-end
-
--- Calls `handler(body, node)` for each client request of this type. If it returns a function, that
--- is called with the body and the sender of a successful response.
-local function on_request(kind, handler)
-  local pending = {}
-  on_receive({ body = { type = kind }, src = is_client }, function(request)
-    local id = request.src .. " " .. tostring(request.body.msg_id)
-    pending[id] = pending[id] or handler(request.body, request.dest)
-  end)
-  on_send({ body = { type = kind .. "_ok" } }, function(response)
-    local id = response.dest .. " " .. tostring(response.body.in_reply_to)
-    local finish = pending[id]
-    pending[id] = nil
-    if finish then finish(response.body, response.src) end
-  end)
-end
-
-local FENCING = "A report is valid only with the token of the job's current lease."
-
-invariant(FENCING, function()
+invariant("A report is valid only with the token of the job's current lease.", function()
   hint [[Do heartbeat, complete and fail each check that the job is still taken, and that the token
     matches? Can your queue forget that a lease has ended?]]
   local latest, leases = {}, {}
@@ -47,5 +25,3 @@ invariant(FENCING, function()
     end)
   end
 end)
-
-return { on_request = on_request, FENCING = FENCING }

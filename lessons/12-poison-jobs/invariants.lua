@@ -1,4 +1,4 @@
-local on_request = include("11").on_request
+include "11"
 
 local BACKOFFS, TOLERANCE = { 0.25, 0.5 }, 0.02
 

@@ -1,9 +1,5 @@
 -- The invariants assume nothing about the layout of the data in a service.
 
-local shared = include "11"
-local on_request = shared.on_request
-exclude(shared.FENCING)
-
 -- Go encodes an empty map or slice as null.
 local function table_of(value)
   return type(value) == "table" and value or {}

@@ -1,9 +1,5 @@
 -- Lesson 16 includes this script, and uses the table that it returns.
 
-local shared = include "11"
-local on_request = shared.on_request
-exclude(shared.FENCING)
-
 -- Calls `handler(key, what, is_stale)` when a write or delete is acknowledged. A value is stale if
 -- every change that produces it was acknowledged before this one began.
 local function on_acknowledgement(handler)

@@ -1,9 +1,5 @@
 -- The invariants use only client requests, so any node may be a room's sequencer.
 
-local shared = include "11"
-local on_request = shared.on_request
-exclude(shared.FENCING)
-
 invariant("On every node, history returns at most `limit` messages.", function()
   hint "Does limit still apply when a request is forwarded, or is served from a local copy?"
   local function check_limit(request, response, node)

@@ -1,10 +1,6 @@
 -- The workload's checker ignores the responses that a fault may have affected. These invariants
 -- state what a node knows even during a partition.
 
-local shared = include "11"
-local on_request = shared.on_request
-exclude(shared.FENCING)
-
 local SPREAD_SECONDS, ONLINE_SECONDS, OFFLINE_SECONDS = 2, 4, 8
 
 -- Calls `handler(node, user, is_shown, since)` for each user, with every response to `online`.

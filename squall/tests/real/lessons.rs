@@ -155,3 +155,50 @@ fn a_debugging_exercise_is_found_by_its_hunt_and_earns_no_stars() {
         shell.run("learn start 1 --debug").assert_code(64).stderr.contains("is for lessons 7,")
     );
 }
+
+#[test]
+fn the_last_lines_name_the_cause_with_its_file_and_line() {
+    let shell = Shell::new();
+    shell.run("learn start 1 --lang python").assert_code(0);
+    for (code, cause) in [("for line in []", "SyntaxError"), ("print(FOREVER)", "NameError")] {
+        fs::write(shell.path("01-echo/node.py"), format!("#!/usr/bin/env python3\n{code}\n"))
+            .unwrap();
+        let report = shell.run("learn check 1").stdout;
+        let error = format!("Error at node.py:2: {cause}");
+        assert!(report.lines().rev().take(10).any(|line| line.contains(&error)), "{report}");
+    }
+}
+
+#[test]
+fn ctrl_c_keeps_the_stars_that_were_shown_and_blames_nobody() {
+    let shell = Shell::new();
+    shell.run("learn start 1 --lang python").assert_code(0);
+    fs::write(shell.path("01-echo/node.py"), shell.run("learn solution 1 --anyway").stdout)
+        .unwrap();
+    let watching = RunningCommand::start(&shell, "learn watch 1");
+    wait_until("two stars", || shell.read("out").contains("★★ "));
+    watching.signal("INT");
+    let report = watching.finish(120).output.stdout;
+    assert!(report.contains("Lesson complete") && !report.contains("Hint"), "{report}");
+    let progress = shell.read("squall-progress.txt");
+    assert!(progress.contains("01-echo 2") || progress.contains("01-echo 3"), "{progress}");
+}
+
+/// Clients cannot tell, because they read only from a key's owner.
+#[test]
+fn an_invariant_finds_backups_that_store_nothing_and_its_run_replays() {
+    let shell = Shell::new();
+    shell.run("learn start 39 --lang python").assert_code(0);
+    let solution = shell.run("learn solution 39 --anyway").stdout;
+    let forgetful = solution.replace(r#"in msg["changes"]:"#, "in []:");
+    fs::write(shell.path("39-scaling/node.py"), forgetful).unwrap();
+    let test = "test store --bin 39-scaling/node.py --node-count 3 --time-limit 2 --seed 1";
+    shell.run(test).assert_code(0);
+    shell.run(&format!("{test} --invariants 39:2")).assert_code(1);
+    fs::write(shell.path("squall-progress.txt"), "").unwrap();
+    let replay = shell.run("replay latest");
+    replay
+        .assert_code(1)
+        .assert_stdout_contains("backup")
+        .assert_last_line("The test found a violation.");
+}

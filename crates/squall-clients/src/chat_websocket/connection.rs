@@ -6,6 +6,8 @@ use squall_machines::Stream;
 use squall_node::Refusal;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+use tokio_tungstenite::tungstenite::http::HeaderValue;
 
 use crate::{Target, parse_stored_value, request_type, to_plain_text, unavailable_error};
 
@@ -25,8 +27,13 @@ impl Connection {
     pub(super) async fn open(target: &Target) -> Result<Self, Refusal> {
         let (node, port) = target.node_address();
         let url = format!("ws://{}:{port}/ws", target.machines.nodes()[node].ip);
+        let mut request = url.into_client_request().map_err(unavailable_error)?;
+        // With a random key, no two runs would share a snapshot of the servers.
+        request
+            .headers_mut()
+            .insert("sec-websocket-key", HeaderValue::from_static("c3F1YWxsIHRlc3Qga2V5IQ=="));
         let stream = target.connect((node, port)).await?;
-        let opened = tokio_tungstenite::client_async(url, stream).await;
+        let opened = tokio_tungstenite::client_async(request, stream).await;
         let (socket, _) =
             opened.map_err(|error| unavailable_error(format!("no WebSocket at /ws: {error}")))?;
         Ok(Self { socket, user: None })

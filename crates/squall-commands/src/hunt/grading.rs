@@ -38,7 +38,9 @@ pub fn try_find_violation(
     stop::install_handler();
     let outcome = match request.test.cluster.clone() {
         Some(cluster) if cluster.is_simulated => {
-            simulated::search(&request, &request.server_hunt())?
+            let mut hunt = request.server_hunt();
+            hunt.is_brief = true;
+            simulated::search(&request, &hunt)?
         }
         Some(cluster) => Err(cluster.real_time_reason.unwrap_or_default()),
         None => {

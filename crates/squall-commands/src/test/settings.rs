@@ -310,12 +310,11 @@ fn parse_workload_options(
     if has_random_turns && (!args.bin.is_empty() || args.cluster.is_some()) && !args.round_robin {
         options.push(("random_clients", true.into()));
     }
-    match args.outage.as_deref() {
-        Some(kind) if OUTAGE_KINDS.contains(&kind) => options.push(("outage", kind.into())),
-        Some(kind) => {
+    if let Some(kind) = args.outage.as_deref() {
+        if !OUTAGE_KINDS.contains(&kind) {
             return Err(Failure::usage(unknown_name_message("outage kind", kind, OUTAGE_KINDS)));
         }
-        None => {}
+        options.push(("outage", kind.into()));
     }
     Ok(options)
 }

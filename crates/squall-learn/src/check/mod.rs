@@ -94,6 +94,7 @@ impl Grader<'_> {
             let mut skipped = SkippedTests::default();
             let outcome = self.test_star(&subject, (at, seed), &mut skipped, &ticker);
             drop(ticker);
+            skipped.add_invariants(rules::take_skipped_invariants());
             // A test that was cut short has no verdict.
             if is_outdated() || stop::is_requested() {
                 return self.report_interruption(&earned);

@@ -26,6 +26,11 @@ impl SkippedTests {
         self.rules.is_empty() && self.search.is_none() && !self.power_loss
     }
 
+    pub(super) fn add_invariants(&mut self, skipped: Vec<SkippedRule>) {
+        self.rules_count += skipped.len();
+        self.rules.extend(skipped);
+    }
+
     pub(super) fn to_json(&self) -> Value {
         let rule = |it: &SkippedRule| json!({ "test": "rule", "rule": it.title, "why": it.why });
         let search = self.search.iter().map(|why| json!({ "test": "search", "why": why }));

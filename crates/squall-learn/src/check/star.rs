@@ -6,6 +6,7 @@ use squall_commands::test::DecidingRun;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
+use squall_world::ClockKind;
 
 use crate::course::{LessonMetadata, Star};
 use crate::status_line::StatusTicker;
@@ -24,6 +25,10 @@ impl Star {
         let main = DecidingRun::find(&self.test_args(&self.flags, facts, program)?, seed)?;
         if main.judged.word == RunVerdict::Held {
             for (flags, index) in self.also.iter().zip(1..).take_while(|_| !stop::is_requested()) {
+                // The result then says that the search was skipped.
+                if main.plan.clock == ClockKind::Wall && lasts_minutes(flags) {
+                    continue;
+                }
                 ticker.begin_run(index, 1 + self.also.len());
                 let flags = format!("{invariants_flag} {flags}");
                 let further = DecidingRun::find(&self.test_args(&flags, facts, program)?, seed)?;
@@ -62,6 +67,11 @@ impl Star {
         let head = ["-w", workload, "--bin", &program[0]].into_iter();
         head.chain(flags).chain(["--"]).chain(args).map(str::to_owned).collect()
     }
+}
+
+fn lasts_minutes(flags: &str) -> bool {
+    let seconds = flags.split_whitespace().skip_while(|word| *word != "--time-limit").nth(1);
+    seconds.and_then(|it| it.parse::<u32>().ok()).is_some_and(|seconds| seconds >= 120)
 }
 
 /// Parses the arguments of `squall test`: `words`, and then a line of flags.

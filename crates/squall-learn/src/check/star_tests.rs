@@ -35,10 +35,12 @@ impl StarOutcome {
     /// Returns the outcome of a run that did not hold.
     fn from_failure(run: DecidingRun) -> Self {
         let findings = || run.judged.findings.iter().map(|(finding, _)| finding);
-        // Load can make a request or the setup time out, but cannot make a node exit.
-        let has_own_error = findings().any(|it| it.code == EXIT_FINDING)
-            || !run.judged.exits.is_empty()
-            || find_first_exception(&run).is_some_and(|(_, it)| it.is_programming_error());
+        // Load can make a request or the setup time out, and a node may exit because of that.
+        let has_exited =
+            findings().any(|it| it.code == EXIT_FINDING) || !run.judged.exits.is_empty();
+        let has_own_error = find_first_exception(&run).map_or(has_exited, |(_, it)| {
+            it.is_programming_error() || has_exited && !it.error.to_lowercase().contains("timeout")
+        });
         let is_doubtful = !has_own_error
             && (run.plan.clock == ClockKind::Wall || findings().any(|it| it.code == SETUP_FINDING));
         let load = is_doubtful.then(machine_load::describe_if_busy).flatten();

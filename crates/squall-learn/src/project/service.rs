@@ -18,7 +18,7 @@ use crate::check::{SkippedTests, parse_test_args};
 use crate::course::{ClusterRun, Lesson, Session};
 use crate::from_scratch::ExerciseCommands;
 use crate::location::LessonLocation;
-use crate::rules::TestedProgram;
+use crate::rules::{TestedProgram, invariants_flag};
 use crate::status_line::StatusTicker;
 use crate::tools::{self, NPM, VENV_PYTHON};
 
@@ -131,7 +131,10 @@ impl Service {
         for (index, run) in runs.iter().enumerate() {
             ticker.begin_run(index, runs.len());
             let name = format!("star{}-run{}", star + 1, index + 1);
-            let mut decisive = match self.simulate(run, &name)? {
+            // As in a lesson, the first run shows the effect of a mistake on the clients.
+            let invariants =
+                if index > 0 { invariants_flag(self.lesson, star + 1) } else { String::new() };
+            let mut decisive = match self.simulate(run, &name, &invariants)? {
                 Some(decisive) => decisive,
                 None => match self.run_in_real_time(run, &name, skipped)? {
                     Ok(decisive) => decisive,
@@ -150,15 +153,20 @@ impl Service {
     }
 
     /// Performs a run in virtual time, unless the servers need real time.
-    fn simulate(&self, run: &ClusterRun, name: &str) -> Result<Option<DecidingRun>, Failure> {
+    fn simulate(
+        &self,
+        run: &ClusterRun,
+        name: &str,
+        more_flags: &str,
+    ) -> Result<Option<DecidingRun>, Failure> {
         if self.real_time_reason.get().is_some() {
             return Ok(None);
         }
         let faults = format_faults_key(&run.faults);
         let file = self.write_cluster_file(name, run.cluster.as_deref(), &faults)?;
+        let flags = format!("{} {more_flags}", self.flags_for_run(run));
         let words = ["--cluster", &file, "--clock", "virtual"];
-        let result =
-            DecidingRun::find_in_simulation(&parse_test_args(&words, &self.flags_for_run(run))?)?;
+        let result = DecidingRun::find_in_simulation(&parse_test_args(&words, &flags)?)?;
         Ok(result.map_err(|why| self.real_time_reason.set(why)).ok())
     }
 

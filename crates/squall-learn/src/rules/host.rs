@@ -249,9 +249,10 @@ impl ProgramHost {
     }
 
     fn receive(&mut self, deadline: Duration) -> Result<Option<Json>> {
+        let interval = POLL_INTERVAL * if self.subject.uses_virtual_time() { 100 } else { 5 };
         while let Some(http) = &mut self.http {
             let left = deadline.saturating_sub(http.network.now());
-            let event = http.receive(left.min(5 * POLL_INTERVAL));
+            let event = http.receive(left.min(interval));
             self.check_running()?;
             if event.is_some() || left.is_zero() {
                 return Ok(event);

@@ -1,9 +1,13 @@
 //! A lesson's `invariants.lua`, which watches the messages of every run in a star's search.
 
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 use mlua::{Function, Lua, Table, Value};
 use squall_world::monitor::{BROKEN_RULE, Monitor, MonitorEvent, Probe};
 use squall_world::{Finding, Plan};
 
+use super::SkippedRule;
 use super::script::{self, Script};
 use super::values::{to_json, to_lua};
 use crate::course::{Lesson, is_overridden};
@@ -30,6 +34,19 @@ pub fn create_monitor(name: &str, plan: &Plan) -> Result<Box<dyn Monitor>, Strin
     }
 }
 
+/// The runs of a search create their monitors on many threads.
+fn skipped_titles() -> MutexGuard<'static, BTreeSet<String>> {
+    static TITLES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    TITLES.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns the invariants that could not read a program's messages since the previous call.
+pub(crate) fn take_skipped_invariants() -> Vec<SkippedRule> {
+    let why = "A message does not have the form that the lesson describes.";
+    let titles = std::mem::take(&mut *skipped_titles());
+    titles.into_iter().map(|title| SkippedRule { title, why: why.to_owned() }).collect()
+}
+
 struct LuaMonitor {
     lua: Lua,
     dispatch: Function,
@@ -44,7 +61,8 @@ impl LuaMonitor {
             .set("arguments", to_lua(&lua, plan.knobs.get("args").unwrap_or(&[0; 0].into()))?)?;
         let start: Function = lua.unpack(script::run(&lua, PRELUDE)?)?;
         script::run(&lua, (FILE, source))?;
-        Ok(Self { dispatch: start.call((star, is_overridden()))?, lua })
+        let report_skipped = lua.create_function(|_, title| Ok(skipped_titles().insert(title)))?;
+        Ok(Self { dispatch: start.call((star, is_overridden(), report_skipped))?, lua })
     }
 
     fn dispatch(

@@ -31,7 +31,7 @@ use squall_world::{ClockKind, Plan, StandaloneError};
 
 use self::host::ProgramHost;
 pub use self::invariants::create_monitor;
-pub(crate) use self::invariants::invariants_flag;
+pub(crate) use self::invariants::{invariants_flag, take_skipped_invariants};
 use self::transcript::Transcript;
 use crate::exceptions::{Exception, parse_first_exception};
 use crate::machine_load;

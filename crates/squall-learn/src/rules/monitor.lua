@@ -17,6 +17,24 @@ function on_kill(handler) watch("kill", nil, handler) end
 
 function on_end(handler) watch("end", nil, handler) end
 
+local function is_client(name)
+  return name:match("^c%d") ~= nil
+end
+
+function on_request(kind, handler)
+  local pending = {}
+  on_receive({ body = { type = kind }, src = is_client }, function(request)
+    local id = request.src .. " " .. tostring(request.body.msg_id)
+    pending[id] = pending[id] or handler(request.body, request.dest)
+  end)
+  on_send({ body = { type = kind .. "_ok" } }, function(response)
+    local id = response.dest .. " " .. tostring(response.body.in_reply_to)
+    local finish = pending[id]
+    pending[id] = nil
+    if finish then finish(response.body, response.src) end
+  end)
+end
+
 function now() return time_ns / 1e9 end
 
 function blame(node) culprit = node end
@@ -41,7 +59,7 @@ local function actor_of(kind, subject)
 end
 
 -- Starts the invariants up to a star, and returns the function that checks an event.
-return function(star, is_author)
+return function(star, is_author, report_skipped)
   for _, each in ipairs(rules) do
     rules.current = each
     if each.star <= star then each.body() end
@@ -58,6 +76,8 @@ return function(star, is_author)
         local text = type(problem) == "table" and problem.failure
         if is_author and not is_ok and type(problem) ~= "table" then
           text = "The invariant itself failed: " .. tostring(problem)
+        elseif not is_ok and type(problem) ~= "table" then
+          report_skipped(current.title)
         end
         if text then
           local node = tostring(culprit or actor_of(kind, subject))

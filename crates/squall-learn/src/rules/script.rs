@@ -26,3 +26,27 @@ pub(super) fn new_interpreter(file: &'static str) -> Result<Lua> {
 pub(super) fn run(lua: &Lua, (name, code): Script<'_>) -> Result<Value> {
     lua.load(code).set_name(format!("={name}")).call(())
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::course::{lessons, sessions};
+
+    #[test]
+    fn every_rule_and_invariant_begins_with_its_own_hint() {
+        for lesson in lessons().chain(sessions()) {
+            for code in ["rules.lua", "invariants.lua"].iter().filter_map(|it| lesson.file(it)) {
+                let starts = ["\nrule(\"", " rule(\"", "\ninvariant(\""];
+                for definition in starts.iter().flat_map(|start| code.split(start).skip(1)) {
+                    let head = definition.split("\n\n").next().unwrap_or_default();
+                    // A definition may also reuse the body of another.
+                    let body = head.split_once("function()\n").map(|(_, body)| body.trim_start());
+                    assert!(
+                        body.is_none_or(|it| it.starts_with("hint")),
+                        "{}: {head}",
+                        lesson.name
+                    );
+                }
+            }
+        }
+    }
+}

@@ -35,8 +35,10 @@ pub(super) fn to_lua(lua: &Lua, json: &Json) -> Result<Value> {
         Json::Number(number) => Value::Number(number.as_f64().unwrap_or(f64::NAN)),
         Json::String(text) => Value::String(lua.create_string(text)?),
         Json::Array(items) => {
-            let items = items.iter().map(|item| to_lua(lua, item)).collect::<Result<Vec<_>>>()?;
-            Value::Table(mark_as_list(lua, lua.create_sequence_from(items)?)?)
+            // Rust can hold only 8,000 references to Lua values at once.
+            let list = lua.create_table_with_capacity(items.len(), 0)?;
+            items.iter().try_for_each(|item| list.raw_push(to_lua(lua, item)?))?;
+            Value::Table(mark_as_list(lua, list)?)
         }
         Json::Object(fields) => {
             let table = lua.create_table()?;

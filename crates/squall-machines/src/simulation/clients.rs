@@ -62,7 +62,7 @@ impl End {
                         writer.write_all(&bytes).await?;
                         unacknowledged += bytes.len();
                     }
-                    Segment::Window { .. } => {}
+                    Segment::Window { .. } | Segment::Probe => {}
                     _ => break,
                 }
                 if unacknowledged >= CHUNK_BYTES {

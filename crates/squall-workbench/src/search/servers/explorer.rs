@@ -38,6 +38,7 @@ const EPISODES_MAX: usize = 4;
 const GOAL_TRIES_MAX: u64 = 8;
 /// Long outages may cost this much, plus one part in [`OUTAGE_ONE_IN`] of all work.
 const OUTAGE_ALLOWANCE: u64 = 30_000;
+const BRIEF_OUTAGE_ALLOWANCE: u64 = 6_000;
 const OUTAGE_ONE_IN: u64 = 5;
 /// The limits on distinct signals, and on the log lines among them. Further ones are ignored.
 const SIGNALS_MAX: usize = 4_096;
@@ -189,8 +190,9 @@ impl<'h> Explorer<'h> {
         episode.outages(is_first)?;
         let plan = episode.finish();
         let cost = 1 + self.idle_cost.unwrap_or(0) * plan.phases.main_ms / 1_000;
-        let fits = self.outage_cost + cost <= OUTAGE_ALLOWANCE + self.total_cost / OUTAGE_ONE_IN;
-        (is_first || fits).then(|| {
+        let allowance = if self.hunt.is_brief { BRIEF_OUTAGE_ALLOWANCE } else { OUTAGE_ALLOWANCE };
+        let fits = self.outage_cost + cost <= allowance + self.total_cost / OUTAGE_ONE_IN;
+        (fits || is_first && !self.hunt.is_brief).then(|| {
             self.outage_cost += cost;
             Candidate { is_outage: true, ..Candidate::new(plan, None) }
         })

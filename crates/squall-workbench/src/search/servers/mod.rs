@@ -82,6 +82,8 @@ pub struct ServerHunt {
     pub has_fixed_recovery: bool,
     /// Whether every run has one schedule of the usual length, even in virtual time.
     pub has_fixed_length: bool,
+    /// Whether the hunt must end within seconds, so that long outages suit only quiet servers.
+    pub is_brief: bool,
 }
 
 impl ServerRun {
