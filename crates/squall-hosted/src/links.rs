@@ -58,6 +58,7 @@ pub(crate) fn spawn_acceptor(switch: &Arc<MessageRouter>, listener: TcpListener)
             let Ok(output) = stream.try_clone() else { continue };
             let ((back, lines), switch) = (sync_channel(BACKLOG_MAX), Arc::clone(&switch));
             stream.set_nodelay(true).ok();
+            squall_web::enable_keep_alive(&stream);
             thread::spawn(move || write_lines(output, lines));
             thread::spawn(move || route_lines(&switch, stream, Some(&back)));
         }

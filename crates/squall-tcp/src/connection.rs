@@ -42,6 +42,7 @@ impl Connection {
     pub(crate) fn new(stream: TcpStream) -> Self {
         // Nagle's algorithm would delay small responses. Failing to disable it is harmless.
         stream.set_nodelay(true).ok();
+        crate::os::enable_keep_alive(&stream);
         Self { stream, tls: None, input: Vec::new(), consumed: 0, output: Vec::new(), written: 0 }
     }
 

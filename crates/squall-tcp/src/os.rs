@@ -1,10 +1,12 @@
 //! Operating system services: listening sockets, the open-file limit and the wall clock.
 
 use std::io;
-use std::time::SystemTime;
+use std::os::fd::AsFd;
+use std::time::{Duration, SystemTime};
 
 use mio::net::TcpListener;
 use mio::{Interest, Poll, Token};
+use rustix::net::sockopt;
 use rustix::process::{Resource, getrlimit};
 
 use crate::options::ServeError;
@@ -14,6 +16,9 @@ use crate::resolver::resolve;
 const CLIENTS_MAX: usize = 10_000;
 /// File descriptors reserved for the disk and for other members.
 const RESERVED_FILES: usize = 256;
+const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(60);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+const KEEP_ALIVE_PROBES: u32 = 3;
 
 /// Binds a listener to `HOST:PORT` and registers it with `poll`.
 pub(crate) fn listen(poll: &Poll, at: &str, token: Token) -> Result<TcpListener, ServeError> {
@@ -22,6 +27,15 @@ pub(crate) fn listen(poll: &Poll, at: &str, token: Token) -> Result<TcpListener,
     let mut listener = TcpListener::bind(address).map_err(refused)?;
     poll.registry().register(&mut listener, token, Interest::READABLE)?;
     Ok(listener)
+}
+
+/// Makes an idle connection fail 90 s after its peer's machine has vanished. Errors are ignored,
+/// since the next read reports a connection that is already broken.
+pub(crate) fn enable_keep_alive(socket: &dyn AsFd) {
+    sockopt::set_tcp_keepidle(socket, KEEP_ALIVE_IDLE).ok();
+    sockopt::set_tcp_keepintvl(socket, KEEP_ALIVE_INTERVAL).ok();
+    sockopt::set_tcp_keepcnt(socket, KEEP_ALIVE_PROBES).ok();
+    sockopt::set_socket_keepalive(socket, true).ok();
 }
 
 /// Raises the open-file limit as far as possible, and returns the number of clients that it allows.

@@ -28,6 +28,7 @@ mod warnings;
 
 mod access;
 
+mod keep_alive;
 mod linger;
 mod server;
 
@@ -36,6 +37,7 @@ pub use body::{Json, Limits};
 pub use cross_site::{add_security_headers, is_allowed_host, is_same_origin, misdirected_response};
 pub use error::Error;
 pub use index::route_index;
+pub use keep_alive::enable_keep_alive;
 pub use query::Query;
 pub use server::{
     ServerHandle, start, start_api, start_api_with_public, start_monitoring, start_raw,

@@ -240,6 +240,7 @@ async fn serve(
             // Nagle's algorithm can delay small responses by 40 ms. If the connection is already
             // broken, a later call reports it.
             stream.set_nodelay(true).ok();
+            crate::enable_keep_alive(&stream);
             match tls {
                 None => serve_mode.serve_connection(stream, ends).await,
                 // Drop clients that stay silent or fail the TLS handshake.

@@ -19,6 +19,7 @@ impl Transport {
     /// Performs the handshake, if there is a certificate.
     pub(crate) async fn accept(stream: TcpStream, tls: Option<&Tls>) -> io::Result<Self> {
         stream.set_nodelay(true).ok();
+        squall_web::enable_keep_alive(&stream);
         Ok(match tls {
             None => Self::Plain(stream),
             // Boxing keeps the future small for connections without TLS.

@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock};
 use std::time;
 
 use serde_json::Value;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 
@@ -24,6 +25,8 @@ const CONNECTIONS_MAX: usize = 10_000;
 const READ_TIMEOUT: time::Duration = time::Duration::from_secs(30);
 /// The pause after a failure to accept, which usually means that no file descriptor is free.
 const ACCEPT_DELAY: time::Duration = time::Duration::from_millis(50);
+const KEEP_ALIVE_IDLE: time::Duration = time::Duration::from_secs(60);
+const KEEP_ALIVE_INTERVAL: time::Duration = time::Duration::from_secs(10);
 
 /// Returns a random epoch for [`Server::new`].
 #[must_use]
@@ -60,6 +63,10 @@ where
             continue;
         };
         stream.set_nodelay(true).ok();
+        // A client whose machine has vanished must not keep its slot.
+        let keep_alive =
+            TcpKeepalive::new().with_time(KEEP_ALIVE_IDLE).with_interval(KEEP_ALIVE_INTERVAL);
+        SockRef::from(&stream).set_tcp_keepalive(&keep_alive.with_retries(3)).ok();
         let connection = serve(stream);
         tokio::spawn(async move {
             connection.await;

@@ -295,9 +295,7 @@ impl Runtime<'_> {
                     connection.consume(used);
                 }
                 DecodeStep::Look { used } => {
-                    let mut bytes = Vec::new();
-                    self.protocol.encode_view(client.actor, &self.driver.get().view(), &mut bytes);
-                    client.queue_response(&bytes, connection);
+                    client.queue_response(&self.encode_status(client.actor), connection);
                     connection.consume(used);
                 }
                 DecodeStep::Close { bytes } => {
@@ -312,6 +310,16 @@ impl Runtime<'_> {
         }
         self.inbound.readable_clients.insert(token);
         Ok(())
+    }
+
+    /// Returns the response to a request for the status of the member.
+    fn encode_status(&self, client: ActorId) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        let mut view = self.driver.get().view();
+        view.set("connected_clients", self.inbound.by_actor.len() as u64);
+        view.set("maxclients", self.inbound.max_clients as u64);
+        self.protocol.encode_view(client, &view, &mut bytes);
+        bytes
     }
 
     /// Drops the input of a client whose connection is being closed.
