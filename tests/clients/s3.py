@@ -240,6 +240,16 @@ def presign(query):
     return request.url
 
 
+def test_a_signed_header_may_move_into_the_query():
+    album = {"x-amz-meta-album": "summer"}
+    request = AWSRequest("PUT", f"{URL}/test/signed", headers=album, params=album)
+    S3SigV4QueryAuth(Credentials(KEY, SECRET), "s3", "us-east-1").add_auth(request)
+    assert upload(request.url.replace("summer", "winter")) == 403
+    assert upload(request.url, ("x-amz-meta-album", "winter")) == 403
+    assert upload(request.url) == 200
+    assert s3.head_object(**B, Key="signed")["Metadata"] == {"album": "summer"}
+
+
 def test_presigned_uploads_store_what_is_signed():
     file, png = {**B, "Key": "signed"}, ("Content-Type", "image/png")
     html, owner = ("Content-Type", "text/html"), ("x-amz-meta-owner", "ann")

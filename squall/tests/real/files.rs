@@ -104,6 +104,18 @@ fn a_file_outlives_the_member_that_received_it() {
         download.is_some()
     });
     assert_eq!(download.unwrap(), format!("read demo/{file} (its MD5 matches)"));
+
+    // A rescue accepts a directory with only shards, unless they are another cluster's.
+    wait_until("the shards have an owner", || cluster.shell.path("files/n1/shards/INDEX").exists());
+    (1..3).for_each(|at| cluster.kill(at));
+    let shell = &cluster.shell;
+    std::fs::create_dir(shell.path("saved")).unwrap();
+    std::fs::rename(shell.path("files/n1/shards"), shell.path("saved/shards")).unwrap();
+    shell.run("backup whole --data saved --data files/n0 --data files/n2").assert_code(0);
+    std::fs::write(shell.path("saved/shards/INDEX"), "1 1\n").unwrap();
+    assert!(
+        shell.run("backup mixed --data saved --data files/n2").stderr.contains("another cluster")
+    );
 }
 
 #[test]

@@ -17,7 +17,8 @@ pub(super) const FILES: Topic = Topic {
              stores objects below 3 KiB with their metadata, and larger ones in separate files, \
              so its speed changes sharply there. Objects up to 256 KiB use `wrk` with 32 \
              connections for 3 s, and the largest four `curl` processes, all with presigned URLs. \
-             Results are medians of 3 alternating rounds.",
+             `wrk` reads 100 objects in turn, so squall serves those of 2 and 4 KiB mostly from \
+             its cache. Results are medians of 3 alternating rounds.",
     rows: &[
         row("`PUT` throughput, 2 KiB", PARITY, |effort| {
             versus_garage(effort, "put-2", "requests/s")

@@ -1,8 +1,10 @@
 //! Authentication: Signature Version 4, in a header, a presigned URL or a form. Version 2 is
 //! accepted in presigned URLs and forms only, because boto3 still generates those by default.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::sync::Mutex;
 
 use data_encoding::{BASE64, HEXLOWER};
 use jiff::civil::DateTime;
@@ -10,7 +12,7 @@ use jiff::tz::Offset;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
 use ring::hmac;
-use squall_cluster::Failure;
+use squall_cluster::{Failure, lock};
 use subtle::ConstantTimeEq;
 
 use super::access::{Caller, FULL_ACCESS};
@@ -34,6 +36,8 @@ pub(super) const RESERVED_IN_PATH: &AsciiSet = &RESERVED.remove(b'/');
 pub(crate) struct Credentials {
     keys: BTreeMap<String, AccessKey>,
     pub(super) are_default: bool,
+    /// The last credential with its key. A client uses the same one all day.
+    latest_signing_key: Mutex<Option<(String, hmac::Key)>>,
 }
 
 impl std::fmt::Debug for Credentials {
@@ -113,7 +117,7 @@ impl Credentials {
             let key = AccessKey { secret: secret.to_owned(), grant: FULL_ACCESS.clone() };
             keys.insert(name.to_owned(), key);
         }
-        Ok(Self { keys, are_default: lines.is_empty() })
+        Ok(Self { keys, are_default: lines.is_empty(), latest_signing_key: Mutex::default() })
     }
 
     /// Returns the sender of a request. A wrong signature is an error, even for a public file.
@@ -229,11 +233,10 @@ impl Credentials {
             return Err(malformed("The credential's date is not that of the request"));
         }
         let AccessKey { secret, grant } = self.find_key(access_key)?;
-        let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
-        let first = key(format!("AWS4{secret}").as_bytes());
-        let key = scope
-            .split('/')
-            .fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()));
+        let mut latest = lock(&self.latest_signing_key);
+        latest.take_if(|(known, _)| known != credential);
+        let derive = || (credential.to_owned(), derive_signing_key(secret, scope));
+        let key = latest.get_or_insert_with(derive).1.clone();
         let signer =
             SignatureVerifier { key, context: format!("{time}\n{scope}"), previous: String::new() };
         Ok((Caller::Key(grant), signer))
@@ -312,6 +315,12 @@ impl Credentials {
 
 const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
+fn derive_signing_key(secret: &str, scope: &str) -> hmac::Key {
+    let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
+    let first = key(format!("AWS4{secret}").as_bytes());
+    scope.split('/').fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()))
+}
+
 fn age_seconds(time: &str) -> Result<i64, Error> {
     let time =
         DateTime::strptime("%Y%m%dT%H%M%SZ", time).and_then(|time| Offset::UTC.to_timestamp(time));
@@ -321,17 +330,19 @@ fn age_seconds(time: &str) -> Result<i64, Error> {
 }
 
 fn canonical_request(call: &S3Request<'_>, names: &str, payload: &str) -> Vec<u8> {
-    let encoded = |text| utf8_percent_encode(text, RESERVED).to_string();
+    let encoded = |text| Cow::from(utf8_percent_encode(text, RESERVED));
     let query = call.query.iter().filter(|(name, _)| name != "X-Amz-Signature");
     let mut query: Vec<_> = query.map(|(name, value)| (encoded(name), encoded(value))).collect();
     query.sort();
-    let query: Vec<_> = query.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let query: Vec<_> = query.iter().map(|(name, value)| [name, "=", value].concat()).collect();
     let path = utf8_percent_encode(&call.decoded, RESERVED_IN_PATH);
     let mut text = format!("{}\n{path}\n{}\n", call.head.method, query.join("&")).into_bytes();
     for name in names.split(';') {
-        let values = call.head.headers.get_all(name).iter().map(|value| {
-            let words =
-                value.as_bytes().split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+        let sent = call.head.headers.get_all(name).iter().map(|value| value.as_bytes());
+        // Some SDKs sign a header, and then move it into the query, which is signed as well.
+        let moved = (!call.head.headers.contains_key(name)).then(|| call.amz_header(name));
+        let values = sent.chain(moved.flatten().map(str::as_bytes)).map(|value| {
+            let words = value.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
             words.collect::<Vec<_>>().join(&b' ')
         });
         text.extend(

@@ -8,13 +8,13 @@ use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::Response;
 use squall_shards::index::{self, Object, Query, Rejection};
-use squall_shards::{ExtentId, Layout};
+use squall_shards::{Bytes, ExtentId, Layout};
 
 use super::error::Error;
 use super::request::{S3Request, STORED_HEADERS, unquote_etag};
 use super::streaming::DownloadStream;
 use super::xml::Xml;
-use super::{Reply, Server, checksum};
+use super::{Reply, Server, checksum, hot_files};
 
 pub(super) type LocatedObject = (Object, Vec<(ExtentId, Layout)>);
 
@@ -36,7 +36,7 @@ pub(super) fn is_unmodified(
     prefix: &str,
     object: &Object,
 ) -> Result<bool, Error> {
-    let header = |name| call.amz_header(&format!("{prefix}{name}"));
+    let header = |name| call.amz_header(&[prefix, name].concat());
     let has_tag = |name| {
         header(name)
             .map(|tags| tags.split(',').map(unquote_etag).any(|it| it == "*" || it == object.etag))
@@ -104,8 +104,11 @@ pub(super) async fn get_object(server: &Server, call: &S3Request<'_>) -> Reply {
     {
         set(name, value);
     }
-    for name in STORED_HEADERS {
-        call.parameter(&format!("response-{name}")).into_iter().for_each(|value| set(name, value));
+    for (name, value) in &call.query {
+        if let Some(name) = name.strip_prefix("response-").filter(|it| STORED_HEADERS.contains(it))
+        {
+            set(name, value);
+        }
     }
     set("etag", &format!("\"{}\"", object.etag));
     set("last-modified", &httpdate::fmt_http_date(last_modified(&object)));
@@ -135,6 +138,13 @@ async fn stream_body(
     range: Range<u64>,
 ) -> Result<Body, Error> {
     let is_small = range.end - range.start <= server.store.config().small_bytes as u64;
+    let is_cacheable = range == (0..object.size())
+        && range.end <= hot_files::FILE_BYTES_MAX
+        && object.blobs.len() == 1;
+    let extent = layouts.first().map(|(extent, _)| *extent).filter(|_| is_cacheable);
+    if let Some(contents) = extent.and_then(|extent| server.hot_files.get(extent)) {
+        return Ok(contents.into());
+    }
     let mut download = server.store.download(&object, layouts, range);
     if !is_small {
         return Ok(DownloadStream::new(download, Arc::clone(&server.downloads))
@@ -144,6 +154,10 @@ async fn stream_body(
     let mut whole = Vec::new();
     while let Some(bytes) = download.next().await? {
         whole.extend_from_slice(&bytes);
+    }
+    let whole = Bytes::from(whole);
+    if let Some(extent) = extent {
+        server.hot_files.insert(extent, whole.clone());
     }
     Ok(whole.into())
 }

@@ -11,6 +11,7 @@ mod cors;
 mod error;
 mod form;
 mod get;
+mod hot_files;
 mod json;
 mod keys;
 mod lifecycle;
@@ -72,6 +73,7 @@ pub(crate) struct Server {
     uploads: Semaphore,
     open_uploads: Semaphore,
     downloads: Arc<Semaphore>,
+    hot_files: hot_files::HotFiles,
 }
 
 type Reply = Result<Response, Error>;
@@ -99,6 +101,7 @@ impl Server {
             uploads,
             open_uploads,
             downloads,
+            hot_files: hot_files::HotFiles::new(),
         }
     }
 }

@@ -134,6 +134,9 @@ impl<'h> S3Request<'h> {
 
     /// Returns a header that may also be in the query. The query wins, because it is signed.
     pub(super) fn amz_header(&self, name: &str) -> Option<&str> {
+        if !self.query.iter().any(|(known, _)| known.eq_ignore_ascii_case(name)) {
+            return self.header(name);
+        }
         let in_query = self.query_headers().find(|(known, _)| known == name);
         in_query.map(|(_, value)| value).or_else(|| self.header(name))
     }
@@ -178,13 +181,12 @@ impl<'h> S3Request<'h> {
     pub(super) fn check_supported(&self) -> Result<(), Error> {
         for (name, value) in &self.query {
             let lower = name.to_ascii_lowercase();
-            let is_known =
-                SUBRESOURCES.into_iter().chain(PARAMETERS.split(' ')).any(|known| known == name)
-                    || is_standard_header(&lower)
-                    || lower.starts_with("x-amz-")
-                        && !UNSUPPORTED_HEADERS.iter().any(|it| lower.starts_with(it))
-                    || name.starts_with("response-")
-                    || name == "versionId" && value == "null";
+            let is_known = lower.starts_with("x-amz-")
+                && !UNSUPPORTED_HEADERS.iter().any(|it| lower.starts_with(it))
+                || SUBRESOURCES.into_iter().chain(PARAMETERS.split(' ')).any(|known| known == name)
+                || is_standard_header(&lower)
+                || name.starts_with("response-")
+                || name == "versionId" && value == "null";
             if !is_known {
                 return Err(Error::not_implemented(&format!("The parameter {name}")));
             }

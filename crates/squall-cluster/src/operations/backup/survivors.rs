@@ -1,7 +1,7 @@
 //! Takes a snapshot backup from the directories of stopped members, which need not be a majority.
 
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use squall_node::{ActorId, DiskError};
 use squall_replica::control::archive::{self, ArchiveItem};
@@ -47,7 +47,17 @@ pub fn save_survivors(
     skips_lost: bool,
     path: &Path,
 ) -> Result<(&'static str, u64), Failure> {
-    let mut members = open_survivors(directories, skips_lost)?;
+    let with_log: Vec<_> = directories.iter().filter(|it| !has_only_shards(it)).cloned().collect();
+    if with_log.is_empty() && !directories.is_empty() {
+        return Err(Failure::data(
+            "shards cannot be read without an index: add the whole directory of a member",
+        ));
+    }
+    let mut members = open_survivors(&with_log, skips_lost)?;
+    let cluster = members[0].files.cluster_id().map_err(|it| members[0].to_read_failure(&it))?;
+    for directory in directories.iter().filter(|it| !with_log.contains(it)) {
+        check_shard_owner(directory, cluster, skips_lost)?;
+    }
     let system = find_system(systems, &members[0].files.system)?;
     let rescue = rescuers.iter().find(|(name, _)| *name == system.name).map(|(_, rescue)| rescue);
     if system.restore.is_some() && rescue.is_none() {
@@ -80,6 +90,36 @@ pub fn save_survivors(
         )?;
     }
     Ok((system.name, file.finish().map_err(unwritable)?))
+}
+
+/// Returns whether a directory has a member's shards, but none of the files that identify it.
+fn has_only_shards(directory: &Path) -> bool {
+    let mut names =
+        fs::read_dir(directory).into_iter().flatten().flatten().map(|it| it.file_name());
+    directory.join("shards").is_dir()
+        && !names.any(|it| it.to_string_lossy().starts_with("member."))
+}
+
+/// Another cluster's shards can have the same names, and would pass their checksums.
+fn check_shard_owner(directory: &Path, cluster: u64, trusts_unknown: bool) -> Result<(), Failure> {
+    let owner = fs::read_to_string(directory.join("shards/INDEX")).unwrap_or_default();
+    let directory = directory.display();
+    match owner.split(' ').next().and_then(|it| it.parse::<u64>().ok()) {
+        Some(owner) if owner == cluster => {}
+        Some(_) => {
+            return Err(Failure::data(format!("{directory} has the shards of another cluster")));
+        }
+        None if !trusts_unknown => {
+            return Err(Failure::data(format!(
+                "{directory} lacks shards/INDEX, which names its cluster; if you are sure that \
+                 it is this one, pass --skip-lost"
+            )));
+        }
+        None => print_stderr(&format!(
+            "warning: {directory} does not record which cluster its shards belong to"
+        )),
+    }
+    Ok(())
 }
 
 struct Survivor<'s> {
