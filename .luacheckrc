@@ -19,7 +19,8 @@ local prelude = {
   "receive_all", "reply", "request", "restart", "send", "sleep", "start",
 }
 local monitor = {
-  "blame", "invariant", "is_node", "now", "on_end", "on_kill", "on_receive", "on_send", "probe",
+  "blame", "invariant", "is_node", "now", "on_end", "on_kill", "on_receive", "on_request",
+  "on_send", "probe",
 }
 local generators = {
   "edge_integers", "edge_pairs", "edge_texts", "edge_values", "lose_replies", "retry_ages",
@@ -72,3 +73,4 @@ files["lessons/32-byzantine-faults"] = { read_globals = { "host.send" } }
 
 -- The sandbox removes `string.dump` and guards `table.insert` before any script runs.
 files["systems/raft-kv/src/script/sandbox.lua"] = { globals = { "string.dump", "table.insert" } }
+files["systems/raft-kv/src/script/guards.lua"] = { globals = { "string", "table" } }

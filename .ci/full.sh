@@ -251,3 +251,13 @@ step_flaky_tests() {
   use_release_build
   python3 -B benches/flaky/hunt.py "$squall"
 }
+
+# Hunts on squall's own systems, with failing disks too. HUNT_SECONDS makes each hunt longer.
+step_own_hunts() {
+  local file faults=partition,kill,power,kill-between-writes,stall,stall-sync,disk-error,disk-full
+  use_release_build
+  for file in crates/squall-learn/clusters/squall/*.toml tests/servers/files/cluster.toml; do
+    "$squall" hunt --cluster "$file" --clock virtual --nemesis "$faults" --seed 1 \
+      --budget "${HUNT_SECONDS:-15}" --store "$scratch/own-hunts"
+  done
+}

@@ -8,7 +8,7 @@ use squall_terminal::exit::INTERNAL;
 
 /// Reports a bug in squall: prints a one-line summary, writes the details to a file and exits with
 /// code 70. A panic in a node is reported as part of its run instead, and a panic while drawing
-/// only loses that diagram.
+/// only loses that diagram. A panic in a Lua script is reported, but fails only that script.
 pub(crate) fn report_panic(info: &PanicHookInfo<'_>) {
     if squall_world::is_in_node() || squall_workbench::is_drawing() {
         return;
@@ -30,5 +30,7 @@ pub(crate) fn report_panic(info: &PanicHookInfo<'_>) {
     let mut err = std::io::stderr().lock();
     writeln!(err, "squall: this is a bug in squall, not in your node: {what}; {place}").ok();
     drop(err);
-    std::process::exit(i32::from(INTERNAL));
+    if !squall_raft_kv::script::is_script_thread() {
+        std::process::exit(i32::from(INTERNAL));
+    }
 }

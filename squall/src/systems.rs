@@ -44,6 +44,13 @@ pub(crate) struct RunCommand {
     args: RunArgs,
 }
 
+pub(crate) const ENVIRONMENT_HELP: &str = "\
+Environment variables of the queue (see docs/queue.md):
+  MAX_JOB_BYTES                    Largest beanstalkd job [default: 65535]
+  MAX_PENDING, MAX_BYTES           Limits on the number and total size of tasks
+  LEASE_MS, REQUIRE_LEASE          Duration and enforcement of leases
+  BACKOFF_BASE_MS, BACKOFF_MAX_MS  Delays between attempts";
+
 impl RunCommand {
     pub(crate) fn run(&self) -> Result<u8, Failure> {
         let args = &self.args;

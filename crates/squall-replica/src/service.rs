@@ -53,6 +53,12 @@ pub trait Service {
     /// leader is then logged directly after it, before a later request can undo its effect.
     fn expected_topics(_state: &Self::State, _request: &Self::Message, _topics: &mut Vec<u64>) {}
 
+    /// Returns the topics and the timeout in ms of a logged command that blocks. With them, blocked
+    /// commands are served oldest first across members, rather than only within each.
+    fn awaited_topics(_command: &<Self::State as State>::Command) -> Option<(Vec<u64>, u64)> {
+        None
+    }
+
     /// Returns whether a request may shrink the state. Only such requests are accepted when a
     /// majority has only reserve disk space left, or the memory limit is reached.
     fn may_free_space(_request: &Self::Message) -> bool {

@@ -87,6 +87,7 @@ pub(crate) enum CliCommand {
     /// Start a system that serves real clients.
     #[command(
         after_help = squall_cluster::EXAMPLES,
+        after_long_help = [crate::systems::ENVIRONMENT_HELP, squall_cluster::EXAMPLES].join("\n\n"),
         mut_arg("system", crate::systems::add_systems_to_help)
     )]
     Run(Box<crate::systems::RunCommand>),

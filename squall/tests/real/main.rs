@@ -77,3 +77,4 @@ mod timers;
 mod traces;
 mod tutorial;
 mod virtual_time;
+mod workers;

@@ -438,3 +438,18 @@ fn members_accept_only_peers_with_a_trusted_certificate() {
     let _third = start(2, "own");
     wait_until("two are a majority", adds);
 }
+
+#[test]
+fn the_largest_beanstalkd_job_can_be_raised() {
+    let queue = QueueCluster::start("--no-workers", &[("MAX_JOB_BYTES", "4194304")]);
+    let mut client = TcpStream::connect(format!("127.0.0.1:{}", queue.beanstalk[0])).unwrap();
+    let mut replies = BufReader::new(client.try_clone().unwrap()).lines();
+    for (size, expected) in [(4_194_305, "JOB_TOO_BIG"), (4_194_304, "INSERTED")] {
+        let request = format!("put 0 0 60 {size}\r\n{}\r\n", "x".repeat(size));
+        client.write_all(request.as_bytes()).unwrap();
+        let reply = replies.next().unwrap().unwrap();
+        assert!(reply.starts_with(expected), "{reply}");
+    }
+    client.write_all(b"reserve\r\n").unwrap();
+    assert_eq!(replies.nth(1).unwrap().unwrap().len(), 4_194_304);
+}

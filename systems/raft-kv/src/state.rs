@@ -111,6 +111,13 @@ impl Service for Kv {
         state.expected_topics(request, topics);
     }
 
+    fn awaited_topics(command: &Command) -> Option<(Vec<u64>, u64)> {
+        let Ok(StateOperation::Wait { topics, wait_ms, .. }) = Self::ask(command) else {
+            return None;
+        };
+        Some((topics, wait_ms))
+    }
+
     fn answer_in_advance(request: &Command) -> Option<Command> {
         let is_certain = matches!(
             request,

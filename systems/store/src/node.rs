@@ -48,6 +48,10 @@ impl Service for ShardRouter {
         Kv::may_free_space(request)
     }
 
+    fn awaited_topics(command: &Command) -> Option<(Vec<u64>, u64)> {
+        Kv::awaited_topics(command)
+    }
+
     fn expected_topics(state: &Store, request: &Command, topics: &mut Vec<u64>) {
         Kv::expected_topics(state, request, topics);
     }

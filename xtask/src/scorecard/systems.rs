@@ -1,6 +1,6 @@
 //! Compares the replicated systems with Redis, beanstalkd and chat servers.
 
-use super::benchmark::{Benchmark, absolute, run_program};
+use super::benchmark::{Benchmark, absolute, ratio, run_program, run_script};
 use super::topics::{Topic, row};
 use super::{Effort, Figure, Target};
 use crate::Error;
@@ -82,6 +82,39 @@ const fn seconds(effort: Effort) -> &'static str {
         Effort::Quick => "1",
         Effort::Full => "2",
     }
+}
+
+pub(super) const SCRIPTS: Topic = Topic {
+    name: "scripts",
+    title: "Lua scripts",
+    method: "One `raft-kv` member runs beside one Redis, and both sync before they reply. A script \
+             makes 50,000 calls of one command, each with another key or member. The cost is the \
+             client's waiting time per call: the median of 7 alternating rounds, averaged over \
+             the commands.",
+    rows: &[
+        row("`redis.call` of `GET` and `HGET`", Target::at_most(2.0, "x"), |effort| {
+            call_cost(effort, &["get", "hget"])
+        }),
+        row("`redis.call` of `SET` and `DEL`", Target::at_most(2.0, "x"), |effort| {
+            call_cost(effort, &["set", "del"])
+        }),
+        row("`redis.call` of `HSET` and `HDEL`", Target::at_most(2.0, "x"), |effort| {
+            call_cost(effort, &["hset", "hdel"])
+        }),
+        row("`redis.call` of `ZADD` and `ZREM`", Target::at_most(2.0, "x"), |effort| {
+            call_cost(effort, &["zadd", "zrem"])
+        }),
+    ],
+};
+
+static CALLS: Benchmark = Benchmark::new(|_| run_script("scripts.py", "7"));
+
+fn call_cost(effort: Effort, commands: &[&str]) -> Result<Figure, Error> {
+    let mean = |server: &str| {
+        let costs = commands.iter().map(|it| CALLS.number(effort, &format!("/{it}/{server}")));
+        costs.sum::<Result<f64, _>>().map(|sum| sum / commands.len() as f64)
+    };
+    Ok(ratio(mean("squall")?, mean("peer")?, "Redis", "ns"))
 }
 
 pub(super) const QUEUE: Topic = Topic {

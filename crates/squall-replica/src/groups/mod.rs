@@ -686,6 +686,13 @@ impl<S: ShardedService> Node for Groups<S> {
             let keys: usize = counts.iter().sum();
             out.set("keys", keys as u64);
             let states = (0..self.layout.groups).filter_map(|group| self.local_state(group, false));
+            out.set("used_memory", states.map(crate::State::bytes).sum::<usize>() as u64);
+            let blocked = self.replicas.values().map(|replica| replica.node().blocked_count());
+            out.set("blocked_clients", blocked.sum::<u64>());
+            if let Some(limit) = &self.memory_limit {
+                limit.show(out);
+            }
+            let states = (0..self.layout.groups).filter_map(|group| self.local_state(group, false));
             let expiring: usize = states.map(S::expiring_keys_count).sum();
             out.set("keyspace", format!("0,{keys},{expiring}"));
             let counts: Vec<_> = counts.iter().map(|count| format!("{count}")).collect();

@@ -62,6 +62,9 @@ impl<S: Service> Group<S> {
             for record in &records {
                 let response_bytes = self.state.large_responses.bytes;
                 let outcome = self.apply_record(ctx, index, record)?;
+                if let Record::Command(command) = record {
+                    self.track_rival(ctx, command, &outcome);
+                }
                 if let Some(from) = senders.next().flatten() {
                     self.reply_with_outcome(ctx, from, outcome);
                 }

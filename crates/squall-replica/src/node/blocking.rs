@@ -6,6 +6,7 @@
 //! succeed. After a leader change it is sent again; the response is cached under the request's ID,
 //! so the command takes effect only once.
 
+mod fairness;
 mod promptness;
 
 use alloc::vec::Vec;
@@ -13,6 +14,7 @@ use alloc::vec::Vec;
 use squall_collections::{SortedMap, SortedSet, sort};
 use squall_node::{ActorId, Ctx, Duration, Instant, PeerHint, Position, Refusal, Sender, code};
 
+use self::fairness::Rivals;
 use super::forwarding::{PendingRequest, retryable_refusal};
 use super::{Group, Options, Replicated};
 use crate::message::Message;
@@ -50,6 +52,7 @@ pub(super) struct BlockingRequests<S: Service> {
     /// Running counts of touches and of requests.
     touch_count: u64,
     request_count: u64,
+    rivals: Rivals,
 }
 
 /// The requests that wait on a topic.
@@ -80,6 +83,8 @@ struct BlockingRequest<S: Service> {
     was_early: bool,
     /// Whether this was the only command woken by a touch.
     was_woken_alone: bool,
+    /// Whether it has left a change to a rival since its last attempt.
+    has_yielded: bool,
     /// Whether a copy of the command may still be in flight.
     may_be_in_flight: bool,
     is_last_attempt: bool,
@@ -112,12 +117,13 @@ impl<S: Service> BlockingRequests<S> {
             query_count: 0,
             touch_count: 0,
             request_count: 0,
+            rivals: Rivals::new(),
         }
     }
 
     /// Returns when the next request is due.
     pub(super) fn next_due(&self) -> Option<Instant> {
-        self.due.first().map(|&(due, _)| due)
+        self.due.first().map(|&(due, _)| due).into_iter().chain(self.rivals.next_due()).min()
     }
 
     /// Returns whether `from` identifies a blocking request on this member.
@@ -172,14 +178,14 @@ impl<S: Service> BlockingRequests<S> {
     }
 
     /// Wakes all queries and the first command that wait on `topic`.
-    fn wake_topic(&mut self, topic: u64) {
+    fn wake_topic(&mut self, topic: u64, now: Instant) {
         self.touch_count += 1;
         let Some(touched) = self.topics.get_mut(&topic) else { return };
         touched.last_touch = self.touch_count;
         let queries = core::mem::take(&mut touched.queries);
         self.woken_queries.extend(&queries);
         queries.into_iter().for_each(|number| self.wake(number));
-        self.wake_next_command(topic);
+        self.give_turn(topic, now);
     }
 
     fn wake_next_command(&mut self, topic: u64) {
@@ -270,6 +276,10 @@ impl<S: Service> BlockingRequests<S> {
 }
 
 impl<S: Service> Replicated<S> {
+    pub(crate) fn blocked_count(&self) -> u64 {
+        self.group.as_ref().map_or(0, |group| group.blocking.requests.len() as u64)
+    }
+
     /// Removes blocking requests for the caller to answer, each with whether it may have taken
     /// effect. Unless `all` is set, requests with an attempt in progress stay.
     pub(crate) fn take_blocked_requests(&mut self, all: bool) -> Vec<(Sender, S::Message, bool)> {
@@ -327,6 +337,7 @@ impl<S: Service> Group<S> {
             has_reached_read_index: false,
             was_early: false,
             was_woken_alone: false,
+            has_yielded: false,
             may_be_in_flight: false,
             is_last_attempt: false,
             is_disconnected: client_close.is_some_and(|hint| hint != PeerHint::Refused),
@@ -377,7 +388,7 @@ impl<S: Service> Group<S> {
         self.clock.mark_state_changed();
         self.raft.broadcast_commit(ctx);
         if !self.blocking.requests.is_empty() {
-            topics.into_iter().for_each(|topic| self.blocking.wake_topic(topic));
+            topics.into_iter().for_each(|topic| self.blocking.wake_topic(topic, ctx.now()));
         }
     }
 
@@ -387,6 +398,7 @@ impl<S: Service> Group<S> {
         ctx: &mut Ctx<'_, Replicated<S>>,
         options: &Options,
     ) {
+        self.blocking.end_unused_turns(ctx.now());
         if self.blocking.requests.is_empty() {
             return;
         }
@@ -519,7 +531,10 @@ impl<S: Service> Group<S> {
             return NextAction::RequestReadIndex;
         }
         wait.was_early |= is_early;
+        let has_yielded = core::mem::take(&mut wait.has_yielded);
         match (wait.was_early && is_over, is_early) {
+            // The rival may have left, so that the element is still there.
+            (true, false) if has_yielded => NextAction::Attempt,
             // The request has timed out, but a copy may be in flight. A final attempt keeps it from
             // taking effect later.
             (true, _) if wait.may_be_in_flight => NextAction::Attempt,
@@ -565,6 +580,7 @@ impl<S: Service> Clone for BlockingRequests<S> {
             query_count,
             touch_count,
             request_count,
+            rivals: self.rivals.clone(),
         }
     }
 }

@@ -7,7 +7,7 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use core::sync::atomic::{AtomicUsize, Ordering};
 
-use squall_node::{Duration, Instant};
+use squall_node::{Duration, Instant, View};
 use squall_raft::Index;
 
 use super::Group;
@@ -35,6 +35,10 @@ pub(crate) struct MemoryLimit {
 impl MemoryLimit {
     pub(crate) fn new(bytes: usize) -> Self {
         Self { bytes, used: Arc::default(), response_bytes: Arc::default() }
+    }
+
+    pub(crate) fn show(&self, out: &mut View) {
+        out.set("maxmemory", self.bytes as u64);
     }
 
     pub(crate) fn has_room_for(&self, bytes: usize) -> bool {

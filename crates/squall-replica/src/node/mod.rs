@@ -467,6 +467,11 @@ impl<S: Service> Node for Replicated<S> {
         group.state.state.show(&group.name, out);
         if self.options.is_once {
             group.state.state.show_statistics(out);
+            out.set("used_memory", group.state.state.bytes() as u64);
+            out.set("blocked_clients", self.blocked_count());
+            if let Some(limit) = &self.memory_limit {
+                limit.show(out);
+            }
         }
     }
 }

@@ -68,14 +68,28 @@ fn describe_operation(f: &str, value: &squall_history::Value) -> Option<String> 
     })
 }
 
+/// Reads the size of the largest beanstalkd job.
+fn read_job_size() -> Result<u32, Failure> {
+    /// A job must fit in a log entry, and in a page of a listing.
+    const JOB_BYTES_MAX: u32 = 4 << 20;
+    let Some(text) = env::var_os("MAX_JOB_BYTES") else { return Ok(Limits::default().job_bytes) };
+    let text = text.to_string_lossy();
+    text.trim().parse().ok().filter(|bytes| (1..=JOB_BYTES_MAX).contains(bytes)).ok_or_else(|| {
+        Failure::configuration(format!(
+            "MAX_JOB_BYTES={text}: expected a number from 1 to {JOB_BYTES_MAX}"
+        ))
+    })
+}
+
 /// Runs a member.
 fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let settings = Settings::read(|name| env::var(name).ok()).map_err(Failure::configuration)?;
     let http = Http { address: start.doors[0], settings, entry: start.entry };
+    let job_bytes = read_job_size()?;
     let mut options = start.options;
     let beanstalk = start.doors.get(1).map(|address| {
         options.clients = *address;
-        Limits { waiting: settings.waiting_max, bytes: settings.bytes_max, ..Limits::default() }
+        Limits { waiting: settings.waiting_max, bytes: settings.bytes_max, job_bytes }
     });
     serve_with(options, beanstalk, http, stop::flag(), ready).map_err(serve_failure)
 }

@@ -9,7 +9,7 @@ mod request;
 
 use std::sync::LazyLock;
 
-use squall_node::{Refusal, hash_bytes};
+use squall_node::Refusal;
 
 pub(crate) use self::keys::KeyPositions;
 pub use self::keys::command_keys;
@@ -190,15 +190,20 @@ pub(crate) fn all_commands() -> impl Iterator<Item = &'static CommandSpec> {
 
 /// Looks up a command by its name in lowercase.
 pub(crate) fn find_command(name: &[u8]) -> Option<&'static CommandSpec> {
-    static BY_HASH: LazyLock<Vec<(u64, &CommandSpec)>> = LazyLock::new(|| {
-        let mut index: Vec<_> =
-            all_commands().map(|it| (hash_bytes(it.name.as_bytes()), it)).collect();
-        index.sort_unstable_by_key(|(hash, _)| *hash);
-        assert!(index.is_sorted_by(|a, b| a.0 < b.0), "each command has one entry");
-        index
+    static BUCKETS: LazyLock<Vec<Vec<&CommandSpec>>> = LazyLock::new(|| {
+        let mut buckets = vec![Vec::<&CommandSpec>::new(); 1 << u8::BITS];
+        for command in all_commands() {
+            let bucket = &mut buckets[bucket_of(command.name.as_bytes())];
+            assert!(bucket.iter().all(|it| it.name != command.name), "each command has one entry");
+            bucket.push(command);
+        }
+        buckets
     });
-    let position = BY_HASH.binary_search_by_key(&hash_bytes(name), |(hash, _)| *hash).ok()?;
-    Some(BY_HASH[position].1).filter(|command| command.name.as_bytes() == name)
+    BUCKETS[bucket_of(name)].iter().copied().find(|command| command.name.as_bytes() == name)
+}
+
+fn bucket_of(name: &[u8]) -> usize {
+    name.iter().fold(0_u8, |hash, byte| hash.wrapping_mul(31).wrapping_add(*byte)).into()
 }
 
 /// Splits a call into its command and its arguments.

@@ -4,7 +4,8 @@
 use squall_node::binary::Reader;
 use squall_node::{Refusal, WireError};
 
-use super::{Change, Query, Reply, Transaction};
+use super::transaction::read_command;
+use super::{Change, Query, Reply};
 use crate::commands::{BlockCondition, split_call};
 use crate::message::Command;
 
@@ -119,21 +120,39 @@ impl Command {
         }
         self.call_args().and_then(split_call).map_or(0, |(command, _)| command.level)
     }
+}
 
-    #[cfg(feature = "doors")]
-    pub(crate) fn from_effects(reply: Vec<u8>, words: Vec<Self>) -> Self {
-        let name = if words.iter().any(|command| command.feature_level() > 1) {
-            EFFECTS_LEVEL_3
-        } else {
-            EFFECTS
-        };
-        let mut writes = Vec::new();
-        Transaction { watched: Vec::new(), words }.encode(&mut writes);
-        Self::Change(Change::Call(vec![name.into(), reply, writes]))
+/// The writes of a script, encoded as the commands of a transaction.
+#[cfg(feature = "doors")]
+#[derive(Default)]
+pub(crate) struct ScriptWrites {
+    pub(crate) encoded: Vec<u8>,
+    count: u64,
+    needs_level_3: bool,
+}
+
+#[cfg(feature = "doors")]
+impl ScriptWrites {
+    pub(crate) fn push(&mut self, command: &Command) {
+        super::transaction::put_command(&mut self.encoded, command);
+        self.count += 1;
+        self.needs_level_3 |= command.feature_level() > 1;
+    }
+
+    pub(crate) fn into_effects(self, reply: Vec<u8>) -> Command {
+        let name = if self.needs_level_3 { EFFECTS_LEVEL_3 } else { EFFECTS };
+        // The transaction watches no keys.
+        let writes = [&0_u64.to_le_bytes(), &self.count.to_le_bytes(), &self.encoded[..]].concat();
+        Command::Change(Change::Call(vec![name.into(), reply, writes]))
     }
 }
 
-/// Decodes the writes of [`EFFECTS`].
-pub(crate) fn decode_writes(encoded: &[u8]) -> Result<Vec<Command>, WireError> {
-    Transaction::decode(&mut Reader::new(encoded)).map(|transaction| transaction.words)
+/// Passes each write of [`EFFECTS`] to `apply`.
+pub(crate) fn for_each_write(
+    encoded: &[u8],
+    apply: &mut dyn FnMut(&Command),
+) -> Result<(), WireError> {
+    let mut from = Reader::new(encoded);
+    let _watched_count = from.u64()?;
+    (0..from.u64()?).try_for_each(|_| read_command(&mut from).map(|write| apply(&write)))
 }

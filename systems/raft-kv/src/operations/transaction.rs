@@ -20,15 +20,18 @@ pub struct Transaction {
 /// effect.
 pub type Results = Vec<Result<Command, Refusal>>;
 
-fn put_command(out: &mut Vec<u8>, command: &Command) {
+pub(super) fn put_command(out: &mut Vec<u8>, command: &Command) {
     put_bytes(out, command.name().as_bytes());
-    let mut body = Vec::new();
-    command.encode(&mut body);
-    put_bytes(out, &body);
+    put_bytes(out, &[]);
+    let start = out.len();
+    command.encode(out);
+    let length = u32::try_from(out.len() - start).expect("a command is far below 4 GiB");
+    out[start - size_of::<u32>()..start].copy_from_slice(&length.to_le_bytes());
 }
 
-fn read_command(from: &mut Reader<'_>) -> Result<Command, WireError> {
-    let (name, body) = (from.text()?, from.bytes()?);
+pub(super) fn read_command(from: &mut Reader<'_>) -> Result<Command, WireError> {
+    let name = String::from_utf8_lossy(from.bytes()?);
+    let body = from.bytes()?;
     if ["exec", "results"].contains(&&*name) {
         return Err(WireError::Malformed("transactions cannot be nested".to_owned()));
     }

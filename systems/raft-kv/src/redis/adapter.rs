@@ -284,7 +284,7 @@ impl Protocol for Redis {
         text.push_str(concat!("squall_version:", env!("CARGO_PKG_VERSION"), "\r\n"));
         // Every member accepts writes, so each reports itself as a primary.
         text.push_str("# Replication\r\nrole:master\r\nconnected_slaves:0\r\n");
-        text.push_str("# Memory\r\nmaxmemory_policy:noeviction\r\n");
+        text.push_str(&usage_sections(node));
         text.push_str("# Persistence\r\nloading:0\r\n# Cluster\r\n");
         text.push_str(&format!("cluster_enabled:{}\r\n", u8::from(client.is_in_cluster)));
         text.push_str(&keyspace_section(node));
@@ -292,7 +292,10 @@ impl Protocol for Redis {
             return write_reply(out, Reply::Bulk(text.as_bytes()), client.is_resp3);
         }
         text.push_str("# Raft\r\n");
-        for (name, field) in node.fields.iter().filter(|(name, _)| name != KEYSPACE_FIELD) {
+        let is_shown = |name: &str| {
+            name == KEYSPACE_FIELD || CLIENT_FIELDS.contains(&name) || MEMORY_FIELDS.contains(&name)
+        };
+        for (name, field) in node.fields.iter().filter(|(name, _)| !is_shown(name)) {
             let value = match field {
                 Field::Int(n) => n.to_string(),
                 Field::Count(n) => n.to_string(),
@@ -304,6 +307,24 @@ impl Protocol for Redis {
         }
         write_reply(out, Reply::Bulk(text.as_bytes()), client.is_resp3);
     }
+}
+
+/// The fields of a member's view that have the same name in `INFO`.
+const CLIENT_FIELDS: [&str; 3] = ["connected_clients", "maxclients", "blocked_clients"];
+const MEMORY_FIELDS: [&str; 2] = ["used_memory", "maxmemory"];
+
+/// Returns the sections of `INFO` about clients and memory.
+fn usage_sections(node: &View) -> String {
+    let count = |wanted: &str| match node.fields.iter().find(|(name, _)| name == wanted) {
+        Some((_, Field::Count(count))) => *count,
+        _ => 0,
+    };
+    let clients = CLIENT_FIELDS.map(|name| format!("{name}:{}\r\n", count(name))).concat();
+    let memory = MEMORY_FIELDS.map(|name| {
+        let mebibytes = count(name) as f64 / f64::from(1 << 20);
+        format!("{name}:{}\r\n{name}_human:{mebibytes:.2}M\r\n", count(name))
+    });
+    format!("# Clients\r\n{clients}# Memory\r\n{}maxmemory_policy:noeviction\r\n", memory.concat())
 }
 
 /// Returns the section of `INFO` that counts the keys in the member's replicas.

@@ -1,6 +1,6 @@
 //! Translation of `EVAL`, `EVALSHA` and `SCRIPT`, and of the commands that scripts call.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use squall_node::Refusal;
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
@@ -10,7 +10,7 @@ use crate::commands::{CommandSpec, Context, KeyPositions, ParseResult, Request, 
 use crate::message::Command;
 use crate::operations::Change;
 use crate::operations::level1::{REPEATED_SCRIPT, SCRIPT};
-use crate::script::{self, Job, SCRIPT_BYTES_MAX};
+use crate::script::{self, Deadline, Job, SCRIPT_BYTES_MAX};
 
 pub(crate) const COMMANDS: &[CommandSpec] =
     &[eval_spec("eval"), eval_spec("eval_ro"), eval_spec("evalsha"), eval_spec("evalsha_ro")];
@@ -169,17 +169,14 @@ pub(super) fn script_command_reply(verb: &str, args: &[&[u8]], is_resp3: bool) -
     let mut out = Vec::new();
     let mut write = |reply: Reply<'_>| write_reply(&mut out, reply, is_resp3);
     match (verb, args) {
-        ("load", [source]) => {
-            let job = Job { source, keys: &[], args: &[], is_resp3, is_compile_only: true };
-            match check_size(source).map(|()| script::run(job, &mut |_| Vec::new()).0) {
-                Ok(Ok(reply)) if reply.starts_with(b"-") => return reply,
-                Ok(Ok(_)) => write(Reply::Bulk(script::load(source).as_bytes())),
-                Ok(Err(limit)) => {
-                    write(Reply::Error(&format!("ERR the script exceeds a limit: {limit}")));
-                }
-                Err(text) => write(Reply::Error(&text)),
+        ("load", [source]) => match check_size(source).map(|()| compile(source.to_vec())) {
+            Ok(Ok(reply)) if reply.starts_with(b"-") => return reply,
+            Ok(Ok(_)) => write(Reply::Bulk(script::load(source).as_bytes())),
+            Ok(Err(limit)) => {
+                write(Reply::Error(&format!("ERR the script exceeds a limit: {limit}")));
             }
-        }
+            Err(text) => write(Reply::Error(&text)),
+        },
         ("exists", [_, ..]) => {
             write(Reply::Array(args.len()));
             args.iter()
@@ -196,6 +193,17 @@ pub(super) fn script_command_reply(verb: &str, args: &[&[u8]], is_resp3: bool) -
         _ => write(Reply::Error("ERR unknown subcommand for 'script'")),
     }
     out
+}
+
+/// Checks a script's syntax. If that takes long, an error is reported only when the script runs.
+fn compile(source: Vec<u8>) -> script::Outcome {
+    const WAIT_MAX: Duration = Duration::from_millis(200);
+    let outcome = script::spawn_background(move || {
+        let job =
+            Job { source: &source, keys: &[], args: &[], is_resp3: false, is_compile_only: true };
+        script::run(job, &mut |_, _| {}, Deadline::after(script::CPU_TIME_MAX))
+    });
+    outcome.recv_timeout(WAIT_MAX).unwrap_or(Ok(Vec::new()))
 }
 
 /// Returns the reply to `TIME`.
@@ -216,7 +224,8 @@ pub(crate) fn translate_for_script(
 ) -> Result<Command, Vec<u8>> {
     let parts: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
     let (name, args) = parts.split_first().ok_or_else(Vec::new)?;
-    let name = String::from_utf8_lossy(name).to_ascii_lowercase();
+    let mut buffer = [0; super::INLINE_NAME_BYTES];
+    let name = super::lowercase(name, &mut buffer);
     let reply = |reply: Reply<'_>| {
         let mut out = Vec::new();
         write_reply(&mut out, reply, false);

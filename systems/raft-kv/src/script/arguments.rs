@@ -29,7 +29,10 @@ pub(super) fn create_function<R: IntoLuaMulti + 'static>(
     lua: &Lua,
     body: fn(&LibraryCall<'_>) -> Result<R>,
 ) -> Result<Function> {
-    lua.create_function(move |lua, arguments| body(&LibraryCall { lua, arguments }))
+    lua.create_function(move |lua, arguments| {
+        super::lua::check_time(lua)?;
+        body(&LibraryCall { lua, arguments })
+    })
 }
 
 impl LibraryCall<'_> {

@@ -4,6 +4,8 @@ mod decode;
 
 use mlua::{Error, Function, Lua, LuaString, Result, Table, Value};
 
+use super::lua::check_time;
+
 /// Maximum nesting depth of an encoded value, and its maximum size. Beyond them, it is an error.
 const DEPTH_MAX: usize = 128;
 const BYTES_MAX: usize = 32 << 20;
@@ -13,11 +15,14 @@ const SPARSE_LEN_MAX: i64 = 10;
 pub(super) fn create_library(lua: &Lua) -> Result<Table> {
     let format: Function = lua.globals().get::<Table>("string")?.get("format")?;
     let encode = move |lua: &Lua, value: Value| {
-        let mut encoder = Encoder { format: &format, out: Vec::new() };
+        check_time(lua)?;
+        let mut encoder = Encoder { lua, format: &format, out: Vec::new() };
         encoder.encode_value(&value, 0)?;
         lua.create_string(encoder.out)
     };
-    let decode = |lua: &Lua, text: LuaString| decode::decode(lua, &text.as_bytes());
+    let decode = |lua: &Lua, text: LuaString| {
+        check_time(lua).and_then(|()| decode::decode(lua, &text.as_bytes()))
+    };
     let library = lua.create_table()?;
     library.raw_set("encode", lua.create_function(encode)?)?;
     library.raw_set("decode", lua.create_function(decode)?)?;
@@ -27,6 +32,7 @@ pub(super) fn create_library(lua: &Lua) -> Result<Table> {
 
 /// Writes JSON. Unlike `serde_json`, it passes on strings that are not UTF-8.
 struct Encoder<'e> {
+    lua: &'e Lua,
     /// Lua's `string.format`.
     format: &'e Function,
     out: Vec<u8>,
@@ -78,6 +84,7 @@ impl Encoder<'_> {
 
     /// Writes an array if all keys are positive integers, and otherwise an object.
     fn encode_table(&mut self, table: &Table, depth: usize) -> Result<()> {
+        check_time(self.lua)?;
         let (mut count, mut length) = (0, Some(0));
         table.for_each(|key: Value, _: Value| {
             count += 1;

@@ -1,13 +1,19 @@
 //! Recognizes the scripts that release or extend a lock, by running them on every state that their
 //! key can be in. Older members have commands for these two, so locks work during an upgrade.
 
-use super::{Job, run};
+use std::time::Duration;
+
+use super::{Deadline, Job, run, spawn_background};
 use crate::message::Command;
 use crate::operations::{Change, Expiry};
 use crate::store::parse_ttl_ms;
 
 /// Longer scripts are not recognized.
 const SCRIPT_BYTES_MAX: usize = 4 << 10;
+/// How long the member waits for all trials, and the CPU time of one. Slower scripts are not
+/// recognized.
+const WAIT_MAX: Duration = Duration::from_millis(500);
+const TRIAL_TIME: Duration = Duration::from_millis(30);
 /// The key, the client's token and another token in a trial.
 const TRIAL_KEY: &[u8] = b"\x01key";
 const TRIAL_TOKEN: &[u8] = b"\x01token";
@@ -44,7 +50,7 @@ enum ProbeEffect {
 fn probe_script(job: Job<'_>, stored: Option<&[u8]>, left: i64) -> Option<ProbeEffect> {
     let mut effect = Some(ProbeEffect::Unchanged);
     let number = |number: i64| format!(":{number}\r\n").into_bytes();
-    let (reply, _) = run(job, &mut |words| {
+    let mut execute = |words: &[Vec<u8>]| {
         let is_first = effect == Some(ProbeEffect::Unchanged) && words.get(1) == job.keys.first();
         let time = words.get(2).and_then(|time| String::from_utf8_lossy(time).parse().ok());
         effect = match (&*words[0].to_ascii_lowercase(), stored, time) {
@@ -60,7 +66,8 @@ fn probe_script(job: Job<'_>, stored: Option<&[u8]>, left: i64) -> Option<ProbeE
             _ => None,
         };
         number(1)
-    });
+    };
+    let reply = run(job, &mut |words, out| out.extend(execute(words)), Deadline::after(TRIAL_TIME));
     effect.filter(|effect| reply == Ok(number((*effect != ProbeEffect::Unchanged).into())))
 }
 
@@ -97,8 +104,10 @@ fn infer_action_for_key(
 /// recognized.
 #[must_use]
 pub fn infer_lock_action(script: &[u8], third: Option<&[u8]>) -> Option<LockAction> {
-    let found = infer_action_for_key(script, [TRIAL_KEY, TRIAL_TOKEN, OTHER_TOKEN], third)
-        .filter(|_| script.len() <= SCRIPT_BYTES_MAX)?;
+    if script.len() > SCRIPT_BYTES_MAX {
+        return None;
+    }
+    let found = infer_action_for_key(script, [TRIAL_KEY, TRIAL_TOKEN, OTHER_TOKEN], third)?;
     // The script might treat a key or a token specially if it equals one of its string literals.
     let mut literals = script.split(|byte| b"'\"".contains(byte)).skip(1).step_by(2);
     let is_general = literals.all(|it| {
@@ -116,7 +125,10 @@ pub fn infer_lock_action(script: &[u8], third: Option<&[u8]>) -> Option<LockActi
 pub(crate) fn to_lock_command(job: Job<'_>) -> Option<Command> {
     let ([key], [token, rest @ ..]) = (job.keys, job.args) else { return None };
     let (key, expected) = (key.clone(), token.clone());
-    match infer_lock_action(job.source, rest.get(1).map(Vec::as_slice))? {
+    let source = job.source.to_vec();
+    let third = rest.get(1).cloned();
+    let action = spawn_background(move || infer_lock_action(&source, third.as_deref()));
+    match action.recv_timeout(WAIT_MAX).ok()?? {
         LockAction::Release => Some(Command::DelIfEq { key, expected }),
         LockAction::Extend { adds, only_volatile } => {
             let Expiry::After { ms, unix_ms } = parse_ttl_ms(rest.first()?).ok()? else {

@@ -1,27 +1,30 @@
 //! The sandboxed Lua 5.1 interpreter.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::io::Write;
 use std::rc::Rc;
 
 use mlua::chunk::ChunkMode;
 use mlua::{
-    Error, Function, HookTriggers, Lua, LuaOptions, LuaString, Result, StdLib, Table, Value,
-    Variadic, VmState,
+    Error, Function, HookTriggers, Lua, LuaOptions, LuaString, MultiValue, RegistryKey, Result,
+    StdLib, Table, Value, VmState,
 };
 use squall_collections::SortedMap;
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::cache::sha1_hex;
-use super::{CommandExecutor, Job, Outcome, json, msgpack, replies, structs};
+use super::patterns::{Match, MatchGuard};
+use super::{CommandExecutor, Deadline, Job, Outcome, bit, json, msgpack, replies, structs};
 
-/// A script is stopped after this many instructions, which are counted in steps.
-const INSTRUCTIONS_MAX: u32 = 5_000_000;
-const INSTRUCTIONS_STEP: u32 = 1_000;
+/// The time is checked after this many instructions.
+const INSTRUCTIONS_STEP: u32 = 2_000;
 /// A script is stopped once the interpreter has allocated this much.
-const MEMORY_BYTES_MAX: usize = 128 << 20;
+pub(super) const MEMORY_BYTES_MAX: usize = 256 << 20;
 /// The interpreter is replaced if it holds more memory or more compiled scripts after a run.
-const IDLE_BYTES_MAX: usize = 16 << 20;
+pub(super) const IDLE_BYTES_MAX: usize = 16 << 20;
 const COMPILED_MAX: usize = 256;
+/// The total size of this many arguments is not worth checking before they are copied.
+const FEW_ARGUMENTS: usize = 4;
 const CHUNK_NAME: &str = "@user_script";
 /// Lua's error for a failed allocation.
 const OUT_OF_MEMORY: &str = "not enough memory";
@@ -29,9 +32,10 @@ const OUT_OF_MEMORY: &str = "not enough memory";
 /// The state of the current run.
 #[derive(Default)]
 struct RunState {
-    instructions: Cell<u32>,
-    is_out_of_memory: Cell<bool>,
-    is_reply_too_long: Cell<bool>,
+    deadline: Cell<Option<Deadline>>,
+    /// The first limit that has been exceeded.
+    exceeded: RefCell<Option<String>>,
+    matches: RefCell<MatchGuard>,
     /// The line of the script at which an error was raised.
     line: Cell<Option<usize>>,
 }
@@ -40,23 +44,49 @@ impl RunState {
     /// Returns the limit that has been exceeded, if any, given the latest error.
     fn exceeded_limit(&self, error: &Value) -> Option<String> {
         if error_message(error) == OUT_OF_MEMORY {
-            self.is_out_of_memory.set(true);
+            self.exceed(format!("{} MiB of memory", MEMORY_BYTES_MAX >> 20));
         }
-        if self.is_reply_too_long.get() {
-            return Some("the size of its writes and its reply".to_owned());
-        }
-        if self.instructions.get() > INSTRUCTIONS_MAX {
-            return Some(format!("{INSTRUCTIONS_MAX} instructions"));
-        }
-        self.is_out_of_memory.get().then(|| format!("{} MiB of memory", MEMORY_BYTES_MAX >> 20))
+        self.exceeded.borrow().clone()
+    }
+
+    /// Returns the error that stops the script.
+    fn exceed(&self, limit: String) -> Error {
+        Error::runtime(self.exceeded.borrow_mut().get_or_insert(limit))
+    }
+
+    fn check_time(&self) -> Result<()> {
+        self.deadline.get().map_or(Ok(()), |it| it.check()).map_err(|limit| self.exceed(limit))
+    }
+
+    fn check_match(&self, call: Match) -> Result<()> {
+        let time_max = self.deadline.get().map(|it| it.match_time_max()).unwrap_or_default();
+        let limit = self.matches.borrow_mut().find_exceeded_limit(call, time_max);
+        limit.map_or_else(|| self.check_time(), |limit| Err(self.exceed(limit)))
     }
 }
 
-pub(super) struct Interpreter {
+/// Fails if the script's time is up. For library functions, which execute no instructions.
+pub(super) fn check_time(lua: &Lua) -> Result<()> {
+    lua.app_data_ref::<Rc<RunState>>().map_or(Ok(()), |run| run.check_time())
+}
+
+/// Runs a script on this thread.
+pub(crate) fn run(job: Job<'_>, commands: CommandExecutor<'_>, deadline: Deadline) -> Outcome {
+    thread_local! {
+        static INTERPRETER: RefCell<Interpreter> = RefCell::new(Interpreter::new());
+    }
+    deadline.check()?;
+    INTERPRETER.with_borrow_mut(|interpreter| interpreter.run(job, commands, deadline))
+}
+
+struct Interpreter {
     lua: Lua,
     /// The function that `sandbox.lua` returns.
     start: Function,
-    compiled: SortedMap<Vec<u8>, Function>,
+    /// `string.format`
+    format: Function,
+    /// A `Function` would take one of the 8,000 references that a call's arguments need.
+    compiled: SortedMap<Vec<u8>, RegistryKey>,
     run: Rc<RunState>,
 }
 
@@ -79,40 +109,6 @@ fn error_message(error: &Value) -> String {
     }
 }
 
-/// Returns the library `bit`, which works on signed 32-bit integers.
-#[expect(clippy::cast_possible_truncation, reason = "operands are taken modulo 2^32")]
-fn create_bit_library(lua: &Lua) -> Result<Table> {
-    type BinaryOp = fn(i32, i32) -> i32;
-    let bits = |number: f64| number.round_ties_even() as i64 as i32;
-    let operations: [(&str, BinaryOp); 8] = [
-        ("band", |a, b| a & b),
-        ("bor", |a, b| a | b),
-        ("bxor", |a, b| a ^ b),
-        ("lshift", |a, b| a << (b & 31)),
-        ("rshift", |a, b| (a.cast_unsigned() >> (b & 31)).cast_signed()),
-        ("arshift", |a, b| a >> (b & 31)),
-        ("rol", |a, b| a.rotate_left(b.cast_unsigned())),
-        ("ror", |a, b| a.rotate_right(b.cast_unsigned())),
-    ];
-    let library = lua.create_table()?;
-    for (name, operation) in operations {
-        let apply =
-            move |_: &Lua, all: Variadic<f64>| Ok(all.iter().copied().map(bits).reduce(operation));
-        library.raw_set(name, lua.create_function(apply)?)?;
-    }
-    library.raw_set("tobit", lua.create_function(move |_, number| Ok(bits(number)))?)?;
-    library.raw_set("bnot", lua.create_function(move |_, number| Ok(!bits(number)))?)?;
-    library.raw_set("bswap", lua.create_function(move |_, it| Ok(bits(it).swap_bytes()))?)?;
-    // A negative width selects upper case.
-    let tohex = move |_: &Lua, (number, width): (f64, Option<f64>)| {
-        let (width, digits) = (width.map_or(8, bits), format!("{:08x}", bits(number)));
-        let digits = &digits[8 - width.unsigned_abs().min(8) as usize..];
-        Ok(if width < 0 { digits.to_uppercase() } else { digits.to_owned() })
-    };
-    library.raw_set("tohex", lua.create_function(tohex)?)?;
-    Ok(library)
-}
-
 /// Returns the functions that `sandbox.lua` builds on.
 fn create_host_functions(lua: &Lua, run: &Rc<RunState>) -> Result<Table> {
     let (host, limits, position) = (lua.create_table()?, Rc::clone(run), Rc::clone(run));
@@ -124,16 +120,50 @@ fn create_host_functions(lua: &Lua, run: &Rc<RunState>) -> Result<Table> {
         position.line.set((0..8).find_map(|level| lua.inspect_stack(level, line).flatten()));
         Ok(error)
     };
-    let sha1hex = |_: &Lua, text: LuaString| Ok(sha1_hex(&text.as_bytes()));
+    let sha1hex = |lua: &Lua, text: LuaString| check_time(lua).map(|()| sha1_hex(&text.as_bytes()));
     host.raw_set("is_exhausted", lua.create_function(is_exhausted)?)?;
+    let guard = Rc::clone(run);
+    host.raw_set(
+        "check_match",
+        lua.create_function(move |_, (kind, subject, pattern, number, replacement)| {
+            guard.check_match(Match { kind, subject, pattern, number, replacement })
+        })?,
+    )?;
     host.raw_set("locate", lua.create_function(locate)?)?;
     host.raw_set("describe", lua.create_function(|_, error: Value| Ok(error_message(&error)))?)?;
     host.raw_set("sha1hex", lua.create_function(sha1hex)?)?;
     host.raw_set("cjson", json::create_library(lua)?)?;
     host.raw_set("cmsgpack", msgpack::create_library(lua)?)?;
     host.raw_set("struct", structs::create_library(lua)?)?;
-    host.raw_set("bit", create_bit_library(lua)?)?;
+    host.raw_set("bit", bit::create_library(lua)?)?;
     Ok(host)
+}
+
+/// Copies a command into reusable buffers. Returns the error reply's text if it is invalid.
+fn copy_arguments(
+    args: &MultiValue,
+    words: &mut Vec<Vec<u8>>,
+    format: &Function,
+) -> Result<Option<&'static str>> {
+    if args.is_empty() {
+        return Ok(Some("ERR Please specify at least one argument for this redis lib call"));
+    }
+    words.resize(words.len().max(args.len()), Vec::new());
+    for (arg, word) in args.iter().zip(words.iter_mut()) {
+        word.clear();
+        word.shrink_to(1 << 10);
+        match arg {
+            Value::String(text) => word.extend_from_slice(&text.as_bytes()),
+            Value::Integer(number) if number.unsigned_abs() < 1 << 53 => write!(word, "{number}")?,
+            Value::Integer(_) | Value::Number(_) => {
+                word.extend_from_slice(&format.call::<LuaString>(("%.17g", arg))?.as_bytes());
+            }
+            _ => {
+                return Ok(Some("ERR Lua redis lib command arguments must be strings or integers"));
+            }
+        }
+    }
+    Ok(None)
 }
 
 fn error_reply(text: &str) -> Vec<u8> {
@@ -143,36 +173,38 @@ fn error_reply(text: &str) -> Vec<u8> {
 }
 
 impl Interpreter {
-    pub(super) fn new() -> Self {
+    fn new() -> Self {
         Self::try_new().expect("the sandbox is valid Lua")
     }
 
     fn try_new() -> Result<Self> {
         let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, LuaOptions::new())?;
         let run = Rc::<RunState>::default();
+        lua.set_app_data(Rc::clone(&run));
+        let host = create_host_functions(&lua, &run)?;
+        lua.load(include_str!("guards.lua")).set_name("=sandbox").call::<()>(&host)?;
         let sandbox = lua.load(include_str!("sandbox.lua")).set_name("=sandbox");
-        let (start, counted) = (sandbox.call(create_host_functions(&lua, &run)?)?, Rc::clone(&run));
+        let (start, counted) = (sandbox.call(host)?, Rc::clone(&run));
         lua.set_hook(HookTriggers::new().every_nth_instruction(INSTRUCTIONS_STEP), move |_, _| {
-            counted.instructions.set(counted.instructions.get().saturating_add(INSTRUCTIONS_STEP));
-            match counted.instructions.get() {
-                ..=INSTRUCTIONS_MAX => Ok(VmState::Continue),
-                _ => Err(Error::runtime("too many instructions")),
-            }
+            counted.check_time().map(|()| VmState::Continue)
         })?;
         lua.set_memory_limit(MEMORY_BYTES_MAX)?;
-        Ok(Self { lua, start, compiled: SortedMap::new(), run })
+        // Lua 5.1 could collect a chunk's name while it parses the chunk.
+        lua.set_named_registry_value("chunk name", CHUNK_NAME)?;
+        let format = lua.globals().get::<Table>("string")?.get("format")?;
+        Ok(Self { lua, start, format, compiled: SortedMap::new(), run })
     }
 
-    pub(super) fn run(&mut self, job: Job<'_>, commands: CommandExecutor<'_>) -> Outcome {
-        self.run.instructions.set(0);
-        self.run.is_out_of_memory.set(false);
-        self.run.is_reply_too_long.set(false);
+    fn run(&mut self, job: Job<'_>, commands: CommandExecutor<'_>, deadline: Deadline) -> Outcome {
+        self.run.deadline.set(Some(deadline));
+        self.run.exceeded.take();
         self.run.line.set(None);
         let outcome = match self.try_run(job, commands) {
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(error)) => self.error_outcome(job, &error),
             Err(error) => self.error_outcome(job, &Value::Error(Box::new(error))),
         };
+        self.run.matches.borrow_mut().subject = None;
         if self.lua.used_memory() > IDLE_BYTES_MAX || self.compiled.len() > COMPILED_MAX {
             *self = Self::new();
         }
@@ -193,7 +225,9 @@ impl Interpreter {
                     let text = format!("ERR Error compiling script (new function): {message}");
                     return Ok(Ok(error_reply(&text)));
                 }
-                script => self.compiled.insert(job.source.to_vec(), script?),
+                script => {
+                    self.compiled.insert(job.source.to_vec(), lua.create_registry_value(script?)?)
+                }
             };
         }
         if job.is_compile_only {
@@ -205,19 +239,34 @@ impl Interpreter {
             all.iter().try_for_each(|it| list.raw_push(lua.create_string(it)?)).map(|()| list)
         };
         let (script, keys, args) = (&self.compiled[job.source], list(job.keys)?, list(job.args)?);
+        let mut words = Vec::new();
         let (is_ok, value): (bool, Value) = lua.scope(|scope| {
-            let execute = scope.create_function_mut(|lua, words: Table| {
-                let words =
-                    words.sequence_values::<LuaString>().map(|it| Ok(it?.as_bytes().to_vec()));
-                replies::to_lua(lua, &mut &commands(words.collect::<Result<_>>()?)[..])
+            let execute = scope.create_function_mut(|lua, args: MultiValue| {
+                self.run.check_time()?;
+                let mut result = std::mem::take(&mut reply);
+                let bytes = args.iter().filter_map(Value::as_string).map(|it| it.as_bytes().len());
+                // One string can be passed thousands of times.
+                if args.len() > FEW_ARGUMENTS && bytes.sum::<usize>() > REQUEST_BYTES_MAX {
+                    return Err(self.run.exceed(super::TOO_MUCH_OUTPUT.to_owned()));
+                }
+                match copy_arguments(&args, &mut words, &self.format)? {
+                    None => commands(&words[..args.len()], &mut result),
+                    Some(text) => result = error_reply(text),
+                }
+                let values = (replies::to_lua(lua, &mut &result[..])?, result.starts_with(b"-"));
+                result.clear();
+                reply = result;
+                Ok(values)
             })?;
             self.start.call((script, keys, args, execute))
         })?;
         if !is_ok {
             return Ok(Err(value));
         }
-        let converted = replies::write_lua_value(&value, job.is_resp3, 0, &mut reply);
-        self.run.is_reply_too_long.set(reply.len() > REQUEST_BYTES_MAX);
+        let converted = replies::write_lua_value(lua, &value, job.is_resp3, 0, &mut reply);
+        if reply.len() > REQUEST_BYTES_MAX {
+            return Err(self.run.exceed(super::TOO_MUCH_OUTPUT.to_owned()));
+        }
         converted.map(|()| Ok(reply))
     }
 

@@ -1,30 +1,39 @@
 //! Lua scripts: `EVAL`, `EVALSHA` and `SCRIPT`.
 //!
 //! Only the leader runs a script. It does so on a copy of its state, and logs the script's writes
-//! and its reply as one entry. Limits on instructions and memory apply inside the interpreter,
-//! which runs in a [separate process](isolate) so that it can be stopped inside a library function.
+//! and its reply as one entry. The interpreter runs beside that copy, on a
+//! [thread of its own](isolate), so a command costs no context switch.
 
 mod arguments;
 mod background;
+mod bit;
 mod cache;
+mod deadline;
 mod json;
 mod locks;
 mod lua;
 mod msgpack;
+mod patterns;
 mod replies;
 mod structs;
 mod worker;
 
+pub use self::background::is_script_thread;
 pub(crate) use self::background::spawn_background;
 pub(crate) use self::cache::flush;
 pub use self::cache::{load, lookup};
+pub(crate) use self::deadline::{CPU_TIME_MAX, Deadline};
 pub(crate) use self::locks::to_lock_command;
 pub use self::locks::{LockAction, infer_lock_action};
+pub(crate) use self::lua::run;
+pub(crate) use self::worker::is_isolated;
 pub use self::worker::{isolate, worker_main};
-pub(crate) use self::worker::{run, try_run_inline};
 
 /// Maximum size of a script. Longer ones are refused.
 pub(crate) const SCRIPT_BYTES_MAX: usize = 1 << 20;
+
+/// The limit on the size of a log entry, as errors name it.
+pub(crate) const TOO_MUCH_OUTPUT: &str = "the size of its writes and its reply (12 MiB)";
 
 /// One run of a script.
 #[derive(Clone, Copy, Debug)]
@@ -38,15 +47,12 @@ pub(crate) struct Job<'j> {
     pub(crate) is_compile_only: bool,
 }
 
-/// Executes a command for a script, and returns the reply in RESP2.
-pub(crate) type CommandExecutor<'c> = &'c mut dyn FnMut(Vec<Vec<u8>>) -> Vec<u8>;
+/// Executes a command for a script, and appends the reply in RESP2.
+pub(crate) type CommandExecutor<'c> = &'c mut dyn FnMut(&[Vec<u8>], &mut Vec<u8>);
 
 /// The encoded reply for the client, which may be an error. `Err` names a limit that the script has
 /// exceeded, in which case its writes are discarded.
 pub(crate) type Outcome = Result<Vec<u8>, String>;
-
-/// Runs a script, and returns its outcome and its duration, or `None` if it gave up.
-pub(crate) type Runner = fn(Job<'_>, CommandExecutor<'_>) -> Option<(Outcome, std::time::Duration)>;
 
 // Former names, which released programs still use.
 #[doc(hidden)]

@@ -104,6 +104,7 @@ impl Encoder<'_> {
 
     /// Writes an array if the keys are exactly 1 to n, and otherwise a map.
     fn encode_table(&mut self, table: &Table, depth: usize) -> Result<()> {
+        super::lua::check_time(self.call.lua)?;
         let (mut count, mut last) = (0, Some(0));
         table.for_each(|key: Value, _: Value| {
             count += 1;

@@ -16,11 +16,11 @@ pub(super) fn to_lua(lua: &Lua, bytes: &mut &[u8]) -> Result<Value> {
     let (kind, line) = (bytes[0], &bytes[1..end - 1]);
     *bytes = &bytes[end + 1..];
     if let b'+' | b'-' = kind {
-        let table = lua.create_table()?;
+        let table = lua.create_table_with_capacity(0, 1)?;
         table.raw_set(if kind == b'+' { "ok" } else { "err" }, lua.create_string(line)?)?;
         return Ok(Value::Table(table));
     }
-    let number: i64 = String::from_utf8_lossy(line).parse().map_err(|_| invalid())?;
+    let number: i64 = crate::store::parse_i64(line).ok_or_else(invalid)?;
     Ok(match (kind, usize::try_from(number)) {
         (b':', _) => Value::Number(number as f64),
         (_, Err(_)) => Value::Boolean(false),
@@ -30,8 +30,8 @@ pub(super) fn to_lua(lua: &Lua, bytes: &mut &[u8]) -> Result<Value> {
             Value::String(lua.create_string(&value[..length])?)
         }
         (_, Ok(count)) => {
-            let table = lua.create_table()?;
-            (0..count).try_for_each(|_| table.raw_push(to_lua(lua, bytes)?))?;
+            let table = lua.create_table_with_capacity(count, 0)?;
+            (1..=count).try_for_each(|at| table.raw_seti(at, to_lua(lua, bytes)?))?;
             Value::Table(table)
         }
     })
@@ -40,6 +40,7 @@ pub(super) fn to_lua(lua: &Lua, bytes: &mut &[u8]) -> Result<Value> {
 /// Appends a script's result as a reply. `is_resp3` selects RESP3.
 #[expect(clippy::cast_possible_truncation, reason = "Redis drops the fraction too")]
 pub(super) fn write_lua_value(
+    lua: &Lua,
     value: &Value,
     is_resp3: bool,
     depth: usize,
@@ -54,7 +55,7 @@ pub(super) fn write_lua_value(
         Value::Table(_) if depth == DEPTH_MAX => {
             return Err(Error::runtime("reached lua stack limit"));
         }
-        Value::Table(table) => write_lua_table(table, is_resp3, depth + 1, out)?,
+        Value::Table(table) => write_lua_table(lua, table, is_resp3, depth + 1, out)?,
         _ => write(Reply::Null),
     }
     if out.len() > REQUEST_BYTES_MAX {
@@ -65,7 +66,14 @@ pub(super) fn write_lua_value(
 }
 
 /// Appends a table, which is an array unless it has a field that names another type of reply.
-fn write_lua_table(table: &Table, is_resp3: bool, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+fn write_lua_table(
+    lua: &Lua,
+    table: &Table,
+    is_resp3: bool,
+    depth: usize,
+    out: &mut Vec<u8>,
+) -> Result<()> {
+    super::lua::check_time(lua)?;
     let field = |name| table.raw_get::<Value>(name).unwrap_or(Value::Nil);
     let text = |name| field(name).as_string().map(LuaString::to_string_lossy);
     let double = field("double");
@@ -86,17 +94,19 @@ fn write_lua_table(table: &Table, is_resp3: bool, depth: usize, out: &mut Vec<u8
     } else if let Value::Table(map) = field("map") {
         write_reply(out, Reply::Map(map.pairs::<Value, Value>().count()), is_resp3);
         map.for_each(|key: Value, value: Value| {
-            [key, value].iter().try_for_each(|it| write_lua_value(it, is_resp3, depth, out))
+            [key, value].iter().try_for_each(|it| write_lua_value(lua, it, is_resp3, depth, out))
         })?;
     } else if let Value::Table(set) = field("set") {
         let kind = if is_resp3 { '~' } else { '*' };
         out.extend(format!("{kind}{}\r\n", set.pairs::<Value, Value>().count()).bytes());
-        set.for_each(|member: Value, _: Value| write_lua_value(&member, is_resp3, depth, out))?;
+        set.for_each(|member: Value, _: Value| {
+            write_lua_value(lua, &member, is_resp3, depth, out)
+        })?;
     } else {
         // An array ends at its first nil.
         let elements = || table.sequence_values::<Value>();
         write_reply(out, Reply::Array(elements().count()), is_resp3);
-        elements().try_for_each(|element| write_lua_value(&element?, is_resp3, depth, out))?;
+        elements().try_for_each(|element| write_lua_value(lua, &element?, is_resp3, depth, out))?;
     }
     Ok(())
 }

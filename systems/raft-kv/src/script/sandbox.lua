@@ -1,29 +1,13 @@
 -- Builds the environment of scripts, and returns the function that runs one.
 -- The interpreter is reused, so nothing that a script can reach may be writable.
 local host = ...
-local error, pcall, rawget, rawset, select, type = error, pcall, rawget, rawset, select, type
-local format = string.format
+local error, pcall, rawget, rawset, type = error, pcall, rawget, rawset, type
 
--- Executes a command for the current script.
+-- Executes a command for the current script. Returns its reply, and whether that is an error.
 local execute
 
-local function command(...)
-  local args, count = { ... }, select('#', ...)
-  if count == 0 then
-    return { err = 'ERR Please specify at least one argument for this redis lib call' }
-  end
-  for i = 1, count do
-    if type(args[i]) == 'number' then
-      args[i] = format('%.17g', args[i])
-    elseif type(args[i]) ~= 'string' then
-      return { err = 'ERR Lua redis lib command arguments must be strings or integers' }
-    end
-  end
-  return execute(args)
-end
-
 local redis = {
-  pcall = command,
+  pcall = function(...) return (execute(...)) end,
   sha1hex = host.sha1hex,
   log = function() end,
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
@@ -37,8 +21,8 @@ local redis = {
 }
 
 function redis.call(...)
-  local reply = command(...)
-  if type(reply) == 'table' and reply.err then error(reply) end
+  local reply, is_error = execute(...)
+  if is_error then error(reply) end
   return reply
 end
 
@@ -98,7 +82,7 @@ table.insert = writing(table.insert)
 local globals = {
   pcall = guarded_pcall,
   rawset = writing(rawset),
-  -- The handler runs after the stack has unwound, where the instruction limit applies to it.
+  -- The handler runs after the stack has unwound, where the time limit applies to it.
   xpcall = function(body, handler)
     return (function(ok, ...)
       if ok then return true, ... end

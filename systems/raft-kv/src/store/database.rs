@@ -95,6 +95,12 @@ impl Database {
         self.row(key).map(pair::row_value)
     }
 
+    /// Returns whether a key exists, or has expired but has not been removed yet.
+    #[cfg(feature = "doors")]
+    pub(super) fn is_stored(&self, key: &[u8]) -> bool {
+        self.deadlines.is_expired(key) || self.row(key).is_some()
+    }
+
     pub(super) fn row(&self, key: &[u8]) -> Option<&Row> {
         if self.deadlines.is_expired(key) {
             return None;
@@ -105,7 +111,8 @@ impl Database {
     /// Returns the value of a string key, if it exists. Fails if the key holds another type.
     pub(super) fn string_value(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
         match self.value(key) {
-            Some(_) if self.collections.contains_key(key) => Err(wrong_type_error()),
+            // The key of a collection has an empty value.
+            Some([]) if self.collections.contains_key(key) => Err(wrong_type_error()),
             value => Ok(value),
         }
     }

@@ -245,7 +245,7 @@ impl State for Store {
 
     #[cfg(feature = "doors")]
     fn evaluate(&self, at: ApplyContext, command: &mut Command) -> squall_replica::Evaluation {
-        self.evaluate_scripts(at, command)
+        self.clone().evaluate_scripts(at, command)
     }
 
     #[cfg(feature = "doors")]

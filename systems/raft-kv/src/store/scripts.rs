@@ -1,7 +1,10 @@
 //! Evaluates requests on the leader: turns scripts into their effects, and enforces the
 //! [limits](super::limits) that must not leave a request half applied.
 
-use squall_node::{Duration, Wire};
+use std::sync::Mutex;
+use std::sync::mpsc::TryRecvError;
+
+use squall_node::{Duration, Refusal};
 use squall_replica::{ApplyContext, Evaluation, Progress};
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
@@ -12,15 +15,15 @@ use super::{Store, VALUE_BYTES_MAX, is_removal_only};
 use crate::commands::{Context, command_keys, split_call};
 use crate::message::Command;
 use crate::operations::databases::SELECT;
-use crate::operations::level1::{REPEATED_SCRIPT, SCRIPT};
+use crate::operations::level1::{REPEATED_SCRIPT, SCRIPT, ScriptWrites};
 use crate::operations::{Change, Query};
 use crate::redis::{Script, Subscribers, translate_for_script, write_result};
-use crate::script::{Runner, run, spawn_background, try_run_inline};
+use crate::script::{CPU_TIME_MAX, Deadline, TOO_MUCH_OUTPUT, is_isolated, run, spawn_background};
 use crate::slots::slot;
 
 impl Store {
-    /// Replaces each script in a command with its effects. If that takes long, it starts over on
-    /// another thread.
+    /// Replaces each script in a command with its effects. If that takes long, it continues in the
+    /// background.
     pub(super) fn begin_script_evaluation(
         &self,
         at: ApplyContext,
@@ -38,162 +41,185 @@ impl Store {
             copy.fit_count(command, true);
             return Progress::Done(Evaluation { may_free_space: true, ..Evaluation::default() });
         }
-        if !command.has_command_matching(&|word| word.as_call(SCRIPT).is_some()) {
-            return Progress::Done(self.evaluate_scripts(at, command));
+        if !is_isolated() || !command.has_command_matching(&|word| word.as_call(SCRIPT).is_some()) {
+            return Progress::Done(self.clone().evaluate_scripts(at, command));
         }
-        let mut evaluated = command.clone();
-        let inline = self.try_evaluate_scripts(at, &mut evaluated, try_run_inline, INLINE_TIME_MAX);
-        if let Some(evaluation) = inline {
-            *command = evaluated;
-            return Progress::Done(evaluation);
-        }
-        let (store, mut command, subscribers) =
-            (self.clone(), command.clone(), Subscribers::current());
-        Progress::Running(Box::new(spawn_background(move || {
+        let is_transaction = is_transaction(command);
+        let copy = self.clone();
+        let mut request = std::mem::replace(command, Command::Done(false));
+        let subscribers = Subscribers::current();
+        let result = spawn_background(move || {
             subscribers.set_current();
-            let evaluation = store.evaluate_scripts(at, &mut command);
-            (command, evaluation)
-        })))
+            let evaluation = copy.evaluate_scripts(at, &mut request);
+            (request, evaluation)
+        });
+        let deadline = Deadline::after(CPU_TIME_MAX);
+        if let Ok((effects, evaluation)) = result.recv_timeout(INLINE_TIME_MAX) {
+            *command = effects;
+            return Progress::Done(Evaluation { took: elapsed(&deadline), ..evaluation });
+        }
+        let result = Mutex::new(result);
+        Progress::Running(Box::new(move || {
+            let limit = match result.lock().ok()?.try_recv() {
+                Ok(done) => return Some(done),
+                // Instructions on huge strings can keep the thread from noticing its deadline.
+                Err(TryRecvError::Empty) => deadline.check_wall_time().err()?,
+                Err(TryRecvError::Disconnected) => "the interpreter's threads or stack".to_owned(),
+            };
+            Some(limit_error(is_transaction, &limit))
+        }))
     }
 
-    /// Replaces each script in a command with its effects.
-    pub(super) fn evaluate_scripts(&self, at: ApplyContext, command: &mut Command) -> Evaluation {
-        let runner: Runner = |job, commands| Some(run(job, commands));
-        let evaluation = self.try_evaluate_scripts(at, command, runner, Duration(u64::MAX));
-        evaluation.expect("this runner never gives up")
-    }
-
-    /// Gives up if the runner does, or if a script would start after `patience`. If any script
+    /// Replaces each script in a command with its effects on this copy of the store. If any script
     /// exceeds a limit, the whole command is replaced with an error.
-    fn try_evaluate_scripts(
-        &self,
+    pub(super) fn evaluate_scripts(
+        mut self,
         at: ApplyContext,
         command: &mut Command,
-        runner: Runner,
-        patience: Duration,
-    ) -> Option<Evaluation> {
-        let mut copy = self.clone();
-        copy.begin_entry(at);
-        let is_transaction = matches!(command.split_database().1, Command::Exec(_));
+    ) -> Evaluation {
+        let bytes_before = self.data_bytes();
+        self.begin_entry(at);
+        match self.replace_scripts(command) {
+            Ok(may_free_space) => {
+                let growth = self.data_bytes().saturating_sub(bytes_before);
+                Evaluation { growth, may_free_space, ..Evaluation::default() }
+            }
+            Err(limit) => {
+                let (error, evaluation) = limit_error(is_transaction(command), &limit);
+                *command = error;
+                evaluation
+            }
+        }
+    }
+
+    /// Returns whether a full store accepts the command, or else the limit that it exceeds.
+    fn replace_scripts(&mut self, command: &mut Command) -> Result<bool, String> {
+        let is_transaction = is_transaction(command);
         let sources: Vec<Vec<u8>> = command.repeated_script_sources();
-        let words = match &mut *command {
+        let words = match command {
             Command::Exec(transaction) => &mut transaction.words[..],
             command => std::slice::from_mut(command),
         };
-        let mut budget = ScriptBudget { elapsed: Duration::ZERO, bytes_left: REQUEST_BYTES_MAX };
-        let (mut may_free_space, mut exceeded) = (true, None);
+        let mut deadline = None;
+        let mut bytes_left = REQUEST_BYTES_MAX;
+        let mut may_free_space = true;
         for word in words {
             let repeated = || Script::decode_repeated(word.as_call(REPEATED_SCRIPT)?, &sources);
             if let Some(script) = word.as_call(SCRIPT).and_then(Script::decode).or_else(repeated) {
-                if budget.elapsed > patience {
-                    return None;
-                }
-                match copy.run_script(&script, &mut budget, runner)? {
-                    Ok((reply, writes)) => {
-                        may_free_space &= writes.iter().all(is_removal_only);
-                        *word = Command::from_effects(reply, writes);
-                    }
-                    Err(limit) => {
-                        exceeded = Some(limit);
-                        break;
-                    }
-                }
+                let deadline = *deadline.get_or_insert_with(|| Deadline::after(CPU_TIME_MAX));
+                let (reply, effects) = self.run_script(&script, bytes_left, deadline)?;
+                bytes_left -= effects.writes.encoded.len() + reply.len();
+                may_free_space &= effects.removes_first.unwrap_or(true);
+                *word = effects.writes.into_effects(reply);
             } else {
                 may_free_space &= is_removal_only(word);
                 // Later scripts must see the write. The log entry produces its result.
-                copy.fit_count(word, !is_transaction);
-                let limit = Limit::exceeded_in(&copy.execute_nested(word));
-                if let Some(limit) = limit.filter(|_| is_transaction) {
-                    exceeded = Some(limit.to_owned());
-                    break;
-                }
+                self.fit_count(word, !is_transaction);
+                let limit = Limit::exceeded_in(&self.execute_nested(word));
+                limit.filter(|_| is_transaction).map_or(Ok(()), Err)?;
             }
         }
-        if let Some(limit) = exceeded {
-            let text = match is_transaction {
-                true => "EXECABORT the transaction had no effect, because it exceeded a limit",
-                false => "ERR the script had no effect, because it exceeded a limit",
-            };
-            let text = format!("{text}: {limit}");
-            *command = Command::from_effects(error_reply(&text), Vec::new());
-            return Some(Evaluation { took: budget.elapsed, growth: 0, may_free_space: true });
-        }
-        let growth = copy.data_bytes().saturating_sub(self.data_bytes());
-        Some(Evaluation { took: budget.elapsed, growth, may_free_space })
+        Ok(may_free_space)
     }
 
-    /// Returns a script's reply and its writes. Otherwise, returns the limit that it exceeded,
-    /// and this copy of the store must be discarded.
+    /// Returns a script's reply and its effects, which fit in `bytes_max`. Otherwise, returns the
+    /// limit that it exceeded, and this copy of the store must be discarded.
     fn run_script(
         &mut self,
         script: &Script<'_>,
-        budget: &mut ScriptBudget,
-        runner: Runner,
-    ) -> Option<Result<ScriptEffects, String>> {
-        let (mut writes, mut bytes, mut exceeded) = (Vec::new(), 0, None);
-        let (data_bytes, selected) = (self.data_bytes(), self.selected);
-        let is_too_much = |store: &Self, bytes: usize| {
-            bytes > budget.bytes_left || store.data_bytes() > data_bytes + TRANSACTION_GROWTH_MAX
-        };
-        let mut commands = |words: Vec<Vec<u8>>| {
+        bytes_max: usize,
+        deadline: Deadline,
+    ) -> Result<(Vec<u8>, ScriptEffects), String> {
+        let mut effects =
+            ScriptEffects { bytes_before: self.data_bytes(), bytes_max, ..Default::default() };
+        let selected = self.selected;
+        let mut commands = |words: &[Vec<u8>], reply: &mut Vec<u8>| {
             if words.iter().any(|word| word.len() > VALUE_BYTES_MAX) {
-                exceeded = Some(VALUE_TOO_LARGE);
-                return error_reply("ERR the value is too large");
+                effects.exceeded.get_or_insert(VALUE_TOO_LARGE);
             }
-            let mut command = match translate_command(script, &words, self.selected) {
-                Ok(_) if is_too_much(self, bytes) => return error_reply("ERR too many writes"),
-                Ok(command) => command,
-                Err(reply) => return reply,
-            };
-            if self.others.is_empty() && self.selected == 0 {
-                command.replace_flushdb_with_flushall();
+            if effects.exceeded.is_some() {
+                return reply.extend(error_reply("ERR the script has exceeded a limit"));
             }
-            let is_redundant = command.selected_database(SELECT) == Some(self.selected);
-            self.fit_count(&mut command, false);
-            let (result, mut reply) = (self.execute_nested(&command), Vec::new());
-            exceeded = exceeded.or(Limit::exceeded_in(&result));
-            write_result(&mut reply, &result);
-            if !is_redundant && (!is_read(&command) || command.selected_database(SELECT).is_some())
-            {
-                let mut encoded = Vec::new();
-                command.encode(&mut encoded);
-                bytes += encoded.len() + WRITE_OVERHEAD_BYTES;
-                writes.push(command);
+            match translate_command(script, words, self.selected) {
+                Ok(command) => write_result(reply, &self.execute_for_script(command, &mut effects)),
+                Err(error) => reply.extend(error),
             }
-            reply
         };
-        let (outcome, took) = match budget.elapsed < TRANSACTION_TIME_MAX {
-            true => runner(script.job, &mut commands)?,
-            false => (Err("the time of its transaction".to_owned()), Default::default()),
-        };
-        let outcome = exceeded.map_or(outcome, |limit| Err(limit.to_owned()));
-        let outcome = outcome.and_then(|reply| match is_too_much(self, bytes + reply.len()) {
-            true => Err("the size of its writes and its reply".to_owned()),
-            false => Ok(reply),
-        });
+        let outcome = run(script.job, &mut commands, deadline);
         self.selected = selected;
-        budget.elapsed = Duration(budget.elapsed.0 + u64::try_from(took.as_nanos()).unwrap_or(0));
-        Some(outcome.map(|reply| {
-            budget.bytes_left -= bytes + reply.len();
-            (reply, writes)
-        }))
+        let reply = effects.exceeded.map_or(outcome, |limit| Err(limit.to_owned()))?;
+        if effects.writes.encoded.len() + reply.len() > bytes_max {
+            return Err(TOO_MUCH_OUTPUT.to_owned());
+        }
+        Ok((reply, effects))
+    }
+
+    fn execute_for_script(
+        &mut self,
+        mut command: Command,
+        effects: &mut ScriptEffects,
+    ) -> Result<Command, Refusal> {
+        if self.others.is_empty() && self.selected == 0 {
+            command.replace_flushdb_with_flushall();
+        }
+        // Job libraries delete several keys for each job, most of which never existed.
+        if let Command::Del(keys) = &mut command
+            && keys.len() > 1
+        {
+            keys.retain(|key| self.database(self.selected).is_some_and(|it| it.is_stored(key)));
+        }
+        let is_logged = match command.selected_database(SELECT) {
+            Some(number) => number != self.selected,
+            None => !is_read(&command),
+        };
+        self.fit_count(&mut command, false);
+        if is_logged && effects.removes_first.is_none() && !is_removal_only(&command) {
+            effects.removes_first = Some(self.data_bytes() < effects.bytes_before);
+        }
+        let result = self.execute_nested(&command);
+        effects.exceeded = Limit::exceeded_in(&result);
+        if is_logged {
+            effects.writes.push(&command);
+            if effects.writes.encoded.len() > effects.bytes_max {
+                effects.exceeded = Some(TOO_MUCH_OUTPUT);
+            } else if self.data_bytes() > effects.bytes_before + TRANSACTION_GROWTH_MAX {
+                effects.exceeded = Some("256 MiB of added data");
+            }
+        }
+        result
     }
 }
 
-/// A script's reply and its writes.
-type ScriptEffects = (Vec<u8>, Vec<Command>);
+/// How long the member's own thread waits for a script. It is far below the election timeout.
+const INLINE_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(30);
 
-/// A transaction whose scripts take longer starts over in the background.
-const INLINE_TIME_MAX: Duration = Duration::from_millis(30);
-/// A transaction fails if one of its scripts would start after this long.
-const TRANSACTION_TIME_MAX: Duration = Duration::from_secs(5);
-/// The size of a write in the log, apart from its arguments.
-const WRITE_OVERHEAD_BYTES: usize = 16;
+#[derive(Default)]
+struct ScriptEffects {
+    writes: ScriptWrites,
+    /// The space for the writes and the reply in the log entry.
+    bytes_max: usize,
+    /// The size of the data before the script.
+    bytes_before: usize,
+    /// Whether the script removed data before it added any, once it has added some. As in Redis, a
+    /// full store accepts such a script, so that workers can drain their queue.
+    removes_first: Option<bool>,
+    exceeded: Option<&'static str>,
+}
 
-/// The time that a command's scripts have taken, and the space that remains in its log entry.
-struct ScriptBudget {
-    elapsed: Duration,
-    bytes_left: usize,
+fn is_transaction(command: &Command) -> bool {
+    matches!(command.split_database().1, Command::Exec(_))
+}
+
+fn elapsed(deadline: &Deadline) -> Duration {
+    Duration(u64::try_from(deadline.elapsed().as_nanos()).unwrap_or(0))
+}
+
+/// Returns the entry that replaces a command which has exceeded a limit.
+fn limit_error(is_transaction: bool, limit: &str) -> (Command, Evaluation) {
+    let subject = if is_transaction { "EXECABORT the transaction" } else { "ERR the script" };
+    let text = format!("{subject} had no effect, because it exceeded a limit: {limit}");
+    let evaluation = Evaluation { may_free_space: true, ..Evaluation::default() };
+    (ScriptWrites::default().into_effects(error_reply(&text)), evaluation)
 }
 
 fn error_reply(text: &str) -> Vec<u8> {
@@ -229,9 +255,9 @@ fn translate_command(
         Command::Ask(Query::DbSize | Query::Keys(_) | Query::Scan { .. })
             | Command::Change(Change::FlushAll)
     );
-    let own = script.job.keys.first().map(|key| slot(key));
+    let own = || script.job.keys.first().map(|key| slot(key));
     let is_foreign =
-        || is_on_all_keys || command_keys(words).iter().any(|key| Some(slot(key)) != own);
+        || is_on_all_keys || command_keys(words).iter().any(|key| Some(slot(key)) != own());
     if script.is_readonly && !is_read(&command) {
         Err(error_reply("ERR Write commands are not allowed from read-only scripts."))
     } else if script.is_in_cluster && is_foreign() {

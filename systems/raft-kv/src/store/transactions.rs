@@ -8,7 +8,9 @@ use super::{Store, command_error, not_a_request_error};
 use crate::commands::{Args, CommandSpec, Handler, KeyPositions, split_call};
 use crate::message::Command;
 use crate::operations::databases::START_IN_DATABASE;
-use crate::operations::level1::{EFFECTS, EFFECTS_LEVEL_3, REPEATED_SCRIPT, SCRIPT, decode_writes};
+use crate::operations::level1::{
+    EFFECTS, EFFECTS_LEVEL_3, REPEATED_SCRIPT, SCRIPT, for_each_write,
+};
 use crate::operations::{Change, Query, Reply, Transaction};
 
 /// A transaction that adds more data than this is rolled back. The limit is the same on every
@@ -143,11 +145,10 @@ impl Store {
         let ([reply, writes], selected) = (args, self.selected) else {
             return Err(not_a_request_error());
         };
-        for write in decode_writes(writes).map_err(|_| not_a_request_error())? {
-            // The script has already seen the result, which is the same on every member.
-            self.execute_nested(&write).ok();
-        }
+        // The script has already seen each result, which is the same on every member.
+        let decoded = for_each_write(writes, &mut |write| drop(self.execute_nested(write)));
         self.selected = selected;
+        decoded.map_err(|_| not_a_request_error())?;
         Ok(Reply::from_encoded(reply.clone()))
     }
 }

@@ -85,3 +85,20 @@ fn a_loaded_script_is_found_by_its_hash() {
     assert_eq!(load(b"return 71"), hash);
     assert_eq!(lookup(hash.to_uppercase().as_bytes()), Some(b"return 71".to_vec()));
 }
+
+/// A trial has a short time limit. Without the guards, these would hang or crash.
+#[test]
+fn neither_error_handlers_nor_library_functions_escape_the_time_limit() {
+    for script in [
+        "while true do pcall(function() while true do end end) end",
+        "while true do xpcall(error, function() while true do end end) end",
+        "while true do string.rep('', 2^31 - 1) end",
+        "while true do pcall(table.insert, {}, -2^31, 1) end",
+        "local t = setmetatable({}, { __index = table.maxn }) for i = 1, 1e4 do t[i] = i end \
+         string.gsub(('x'):rep(1e5), '.', t)",
+        "return unpack({}, -2, 2^31 - 1)",
+        "local t, s = {}, ('x'):rep(1e6) for i = 1, 1e5 do t[i] = s end table.sort(t)",
+    ] {
+        assert_eq!(infer_lock_action(script.as_bytes(), None), None, "{script}");
+    }
+}

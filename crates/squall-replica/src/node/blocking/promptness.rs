@@ -24,7 +24,7 @@ impl<S: Service> Group<S> {
         topics
     }
 
-    /// Logs an attempt of the first command that waits on each topic.
+    /// Logs an attempt of the first command that waits on each topic, if it is this member's.
     pub(in crate::node) fn attempt_blocked_commands(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
@@ -32,7 +32,11 @@ impl<S: Service> Group<S> {
         options: &Options,
     ) {
         if !topics.is_empty() {
-            topics.into_iter().for_each(|topic| self.blocking.wake_next_command(topic));
+            for topic in topics {
+                if self.blocking.older_rival(topic, ctx.now()).is_none() {
+                    self.blocking.wake_next_command(topic);
+                }
+            }
             self.serve_blocking_requests(ctx, options);
         }
     }

@@ -88,7 +88,9 @@ impl Database {
             return Ok(head);
         }
         // An expired key may not have been removed yet.
-        self.remove(key);
+        if self.deadlines.is_expired(key) {
+            self.remove(key);
+        }
         Ok(self.collections.create(kind))
     }
 
