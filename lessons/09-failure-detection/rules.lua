@@ -14,17 +14,18 @@ end
 local EPOCH, DAY = 1767225600, 86400
 local has_replied = false
 
--- Also sets back every time of day by `lag` seconds, whatever its unit.
-local function mirror(value, lag)
+-- Also sets back every time of day by `lag` seconds, whatever its unit. `other` is n2 by default.
+local function mirror(value, lag, other)
+  other = other or "n2"
   if type(value) == "table" then
     local image = is_list(value) and list {} or {}
-    for key, part in pairs(value) do image[mirror(key, 0)] = mirror(part, lag) end
+    for key, part in pairs(value) do image[mirror(key, 0, other)] = mirror(part, lag, other) end
     return image
   end
   for _, unit in ipairs(type(value) == "number" and { 1, 1e3, 1e6, 1e9 } or {}) do
     if math.abs(value / unit - EPOCH) < DAY then return value - lag * unit end
   end
-  return value == "n1" and "n2" or value == "n2" and "n1" or value
+  return value == "n1" and other or value == other and "n1" or value
 end
 
 -- Lets n1 talk to n2 for a while, and returns the view of n1 as a set. n3 is silent.
@@ -70,4 +71,30 @@ rule("A node measures timeouts on its own clock.", function()
   if not view_after(15, 0).n2 or has_replied then skip("The node does not use heartbeats.") end
   restart()
   check(view_after(15, 3600).n2, "n1 declared n2 dead, because the clock of n2 is an hour behind.")
+end)
+
+rule("A dead node stays dead, however long it is silent.", function()
+  hint [[Peers may keep passing on a dead node's last counter. If your node forgets that counter,
+    can it still tell that the next copy is old?]]
+  if not is_virtual then skip("The node runs in real time.") end
+  start()
+  local CRASH_SECOND, was_dead, in_flight = 10, false, {}
+  -- Messages are delayed, so n2 repeats what n1 knew a second or two ago.
+  for second = 1, 620 do
+    local arriving = in_flight
+    in_flight = receive_all({}, 1)
+    for _, message in ipairs(arriving) do
+      if message.body.in_reply_to then return end -- probes would time out
+      if message.dest == "n2" or message.dest == "n3" and second <= CRASH_SECOND then
+        send(message.dest, mirror(message.body, 0, message.dest))
+      end
+    end
+    if second >= CRASH_SECOND + 10 then
+      local view = view_after(0, 0)
+      check(not (was_dead and view.n2 and view.n3),
+        "n3 crashed %s seconds ago. n1 declared it dead, but now lists it again.",
+        second - CRASH_SECOND)
+      was_dead = was_dead or not view.n3
+    end
+  end
 end)

@@ -211,3 +211,27 @@ rule("An isolated leader has no shortcut for any request.", function()
     check(not result(), "n1 returned a result, but no follower responded to a later message.")
   end
 end)
+
+rule("A request cannot share the confirmation of an earlier one.", function()
+  hint [[Another leader may be elected between two requests, even identical ones. Were the messages
+    that confirm a request sent after that request arrived?]]
+  lead(3)
+  local bodies = {
+    READ, { type = "read", key = 9 }, { type = "write", key = 0, value = 2 },
+    { type = "cas", key = 0, from = 4, to = 3 },
+  }
+  for _, first in ipairs(is_virtual and bodies or { READ }) do
+    for _, second in ipairs(bodies) do
+      submit(first)
+      local earlier = receive_all(appends_to("n2"), 0.12)
+      local result = submit(second)
+      highlight()
+      sleep(0.01)
+      for _, message in ipairs(earlier) do reply(message, follow(message)) end
+      check(not serve({}, 0.05, result),
+        "n1 answered a %s, but n2 has responded only to messages that preceded it.", second.type)
+      if not serve(peers, 2, result) then return end
+      serve(peers, 0.15)
+    end
+  end
+end)

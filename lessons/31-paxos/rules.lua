@@ -237,6 +237,15 @@ rule("A proposer adopts the reported value with the highest ballot.", function()
     check_choice(key, value, {}, {})
     key = key + 1
   end
+  hint [[Only the highest accepted ballot matters. Does the choice depend on how many acceptors
+    report a value, or on the order of their promises?]]
+  -- Every combination of three reports. The two lower ballots have the same value.
+  local choices = { 22, 99, 101 }
+  for code = 0, 63, is_virtual and 1 or 16 do
+    local ballots = {}
+    for index = 1, 3 do ballots[index] = choices[math.floor(code / 4 ^ (index - 1)) % 4 + 1] end
+    check_choice(key + code, 7, ballots, { [22] = 12, [99] = 12, [101] = 3 })
+  end
 end)
 
 rule("A proposer sends only one value in each ballot.", function()

@@ -406,6 +406,19 @@ rule("A retried write or delete takes effect only once.", function()
   expect_value(1, 8, "A late copy of c2's request 9 must not undo its request 10.")
 end)
 
+rule("A request that changed nothing has no effect when it is retried.", function()
+  hint [[What did c1's request do the first time, and what did its copy do? Should the key's state
+    at the time make a difference?]]
+  begin("hash", { "n2", "n2", "n2" })
+  local bodies = { { type = "delete", key = 0 }, { type = "write", key = 0, value = 1 } }
+  for seq, body in ipairs(bodies) do
+    serve(body, "c1", seq)
+    write(0, seq)
+    serve(body, "c1", seq)
+    expect_value(0, seq, "c1's retry must not undo another client's write.")
+  end
+end)
+
 for_both_schemes("The duplicate table moves with a shard.", { "n2", "n2", "n3" }, function()
   hint [[A retry can reach another group than the original did. What does each group know about this
     client before and after the move?]]
@@ -677,6 +690,42 @@ rule("Every key keeps its value through many moves and late messages.", function
       compare_with_model("new requests")
       deliver_late_messages()
       reconfigure()
+    end
+  end
+end)
+
+rule("A group that is many configurations behind loses no transfer.", function()
+  hint [[Which move does each transfer above belong to? What does n3 conclude from each response,
+    and does that still hold when n2 has caught up?]]
+  local count = is_virtual and 12 or 2
+  begin("range", { "n3" }, { 0 })
+  -- Each configuration splits two keys off n3's range, and gives them to n2 as shards 1 and 2.
+  local function key_of(number, shard) return 100 - 2 * number + shard end
+  local function offer_key(number, shard)
+    local key = key_of(number, shard)
+    return offer(number, shard, { { key, key } }, { ["c" .. key] = 1 })
+  end
+  local moves, is_acknowledged = {}, {}
+  for number = 2, count + 1 do
+    for shard = 1, 2 do table.insert(moves, random(#moves + 1), { number, shard }) end
+  end
+  for _, move in ipairs(moves) do
+    is_acknowledged[key_of(unpack(move))] = offer_key(unpack(move))
+  end
+  for number = 2, count + 1 do
+    starts = { 0, key_of(number, 1), key_of(number, 2), unpack(starts, 2) }
+    publish { "n3", "n2", "n2", unpack(configs[#configs].owners, 2) }
+    for shard = 1, 2 do
+      check(is_acknowledged[key_of(number, shard)] or offer_key(number, shard),
+        "n2 did not acknowledge shard %s of configuration %s.", shard, number)
+    end
+    for shard = 1, 2 do
+      local key = key_of(number, shard)
+      check(forward({ type = "read", key = key }).type == "result",
+        "n2 acknowledged all shards of configuration %s, but does not serve key %s.", number, key)
+      expect_value(key, key, "It arrived with shard " .. shard .. ".")
+      write(key, 0, "c" .. key, 1)
+      expect_value(key, key, "n3 had already executed the retried write.")
     end
   end
 end)

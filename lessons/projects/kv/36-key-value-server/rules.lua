@@ -316,7 +316,8 @@ end)
 
 rule("Every acknowledged change survives repeated restarts.", function()
   hint [[Is every change logged, including deletions and increments, and nothing else? Does recovery
-    replay the whole file once, as bytes, and keep it for the next restart?]]
+    replay the whole file once, as bytes, and keep it for the next restart? Does it mistake an empty
+    key or value for a missing one?]]
   local client, wanted = boot(), {}
   local function set(key, value)
     expect(client, { "SET", key, value }, OK)
