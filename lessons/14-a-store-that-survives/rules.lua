@@ -53,10 +53,11 @@ end)
 
 rule("A crash during recovery loses nothing.", function()
   hint [[Does your node rewrite its only copy of the data at startup? Truncate only the torn line,
-    or write a new file and rename it.]]
+    or write a new file and rename it. What if a crash has left a part of that file behind?]]
   start { nodes = { "n1" } }
   for step = 1, 30 do change(step % 10, step) end
   crash_during_recovery()
+  restart()
   restart_and_verify()
 end)
 

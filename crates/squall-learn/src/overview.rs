@@ -151,14 +151,18 @@ pub(crate) fn next_lesson<'l>(listed: &[&'l Lesson], progress: &Progress) -> Opt
 
 /// Summarizes the remaining work and gives the command for the next lesson.
 fn format_next_steps(listed: &[&Lesson], progress: &Progress) -> String {
-    let left: Vec<_> = listed.iter().copied().filter(|lesson| !progress.is_done(lesson)).collect();
-    let done = listed.len() - left.len();
+    // A path may list a lesson under several chapters.
+    let mut left = listed.to_vec();
+    left.sort_by_key(|lesson| lesson.name);
+    left.dedup_by_key(|lesson| lesson.name);
+    let total = left.len();
+    left.retain(|lesson| !progress.is_done(lesson));
+    let done = total - left.len();
     let Some(first) = next_lesson(listed, progress) else {
-        return format!("\n  All {} lessons are complete.\n", listed.len());
+        return format!("\n  All {total} lessons are complete.\n");
     };
     format!(
-        "\n  {done} of {} done, about {} hours left\n\n  next  squall learn {}\n",
-        listed.len(),
+        "\n  {done} of {total} done, about {} hours left\n\n  next  squall learn {}\n",
         hours(&left),
         first.label()
     )

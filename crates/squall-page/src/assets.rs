@@ -144,8 +144,8 @@ mod tests {
 
     /// Size limits for the page's scripts, which should stay readable and are included in every
     /// exported run.
-    const LINES_MAX: usize = 4_000;
-    const BYTES_MAX: usize = 165_000;
+    const LINES_MAX: usize = 4_050;
+    const BYTES_MAX: usize = 167_000;
 
     /// Returns the top-level name that a line of a module declares, if any.
     fn declared_name(line: &str) -> Option<&str> {

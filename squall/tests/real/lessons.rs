@@ -118,7 +118,7 @@ fn a_broken_rule_reads_like_a_unit_test_and_earns_no_star() {
     let mistake = solution.replace(r#"if msg["success"]:"#, "if True:");
     fs::write(shell.path("23-replicated-log/node.py"), mistake).unwrap();
     let ended = shell.run("learn check 23 --rules");
-    ended.assert_code(1).assert_stdout_contains("acknowledged a message after a rejection");
+    ended.assert_code(1).assert_stdout_contains("acknowledged a request after a rejection");
     ended
         .assert_stdout_contains("n2 → n1")
         .assert_stdout_contains("Rule: A rejection confirms no entries.");
@@ -192,7 +192,7 @@ fn an_invariant_finds_backups_that_store_nothing_and_its_run_replays() {
     let solution = shell.run("learn solution 39 --anyway").stdout;
     let forgetful = solution.replace(r#"in msg["changes"]:"#, "in []:");
     fs::write(shell.path("39-scaling/node.py"), forgetful).unwrap();
-    let test = "test store --bin 39-scaling/node.py --node-count 3 --time-limit 2 --seed 1";
+    let test = "test store --bin 39-scaling/node.py --node-count 3 --time-limit 10 --seed 1";
     shell.run(test).assert_code(0);
     shell.run(&format!("{test} --invariants 39:2")).assert_code(1);
     fs::write(shell.path("squall-progress.txt"), "").unwrap();

@@ -17,12 +17,13 @@ use squall_machines::{Change, LaunchSpec};
 use squall_terminal::out::shell_quote;
 use squall_terminal::stop;
 use squall_workbench::process_spec;
-use squall_world::{ClockKind, DataSnapshot, ProcessSpec, StandaloneError, StandaloneProcess};
+use squall_world::{ClockKind, ProcessSpec, StandaloneError, StandaloneProcess};
 use tempfile::TempDir;
 
 use super::TestedProgram;
 use super::http::HttpHarness;
 use super::network::Network;
+use super::recovery::Recovery;
 use super::tcp::{Listener, Socket};
 use super::transcript::Transcript;
 use super::values::{to_json, to_lua};
@@ -42,12 +43,14 @@ pub(super) struct ProgramHost {
     /// It is removed after the program has stopped.
     dir: TempDir,
     incarnations: u32,
-    /// The node's files before the write that is to be torn.
-    snapshot: Option<DataSnapshot>,
+    /// The start-up whose write is to be torn.
+    recovery: Option<Recovery>,
     started_at: Instant,
     /// The virtual time while no process runs.
     downtime: Duration,
     pub(super) transcript: Transcript,
+    /// Whether the rule is still waiting for the first process to open its port.
+    pub(super) is_starting: bool,
     /// The reason why the program became unusable, if it did.
     pub(super) error: Option<StandaloneError>,
 }
@@ -63,10 +66,11 @@ impl ProgramHost {
             dir,
             process: None,
             incarnations: 0,
-            snapshot: None,
+            recovery: None,
             started_at: Instant::now(),
             downtime: Duration::ZERO,
             transcript: Transcript::default(),
+            is_starting: false,
             error: None,
         })
     }
@@ -122,7 +126,11 @@ impl ProgramHost {
     ) -> Result<ProcessSpec> {
         let mut spec = match &self.subject {
             TestedProgram::Node(plan) => {
-                let spec = process_spec(plan, name, self.dir.path()).map_err(Error::runtime)?;
+                let mut plan = plan.as_ref().clone();
+                if self.recovery.is_some() {
+                    plan.knobs.insert("file_hooks".to_owned(), true.into());
+                }
+                let spec = process_spec(&plan, name, self.dir.path()).map_err(Error::runtime)?;
                 spec.ok_or_else(|| Error::runtime("there is no program"))?
             }
             TestedProgram::Service(launcher, _) => {
@@ -177,6 +185,7 @@ impl ProgramHost {
             self.process = Some(started.map_err(|error| self.record_failure(error))?);
         }
         self.incarnations += 1;
+        self.is_starting = self.incarnations == 1;
         let deadline = self.now() + START_TIMEOUT;
         while listens && self.http.is_some() && self.connect_tcp()?.is_none() {
             if self.now() > deadline {
@@ -185,6 +194,7 @@ impl ProgramHost {
             }
             self.network()?.wait(POLL_INTERVAL, std::future::pending::<()>());
         }
+        self.is_starting = false;
         Ok(())
     }
 
@@ -303,11 +313,11 @@ pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Res
         Ok(())
     })?;
     define_function(private, "snapshot", |_, host, name: String| {
-        host.snapshot = DataSnapshot::take(&host.data_dir(&name)?).ok();
+        host.recovery = Recovery::observe(host.data_dir(&name)?).ok();
         Ok(())
     })?;
     define_function(private, "tear", |_, host, ()| {
-        Ok(host.snapshot.take().is_some_and(|snapshot| snapshot.tear_write(1).unwrap_or(false)))
+        Ok(host.recovery.take().is_some_and(|recovery| recovery.tear().unwrap_or(false)))
     })?;
     define_function(private, "kill", |_, host, ()| {
         host.kill();

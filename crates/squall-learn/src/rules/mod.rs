@@ -9,6 +9,7 @@ mod host;
 mod http;
 mod invariants;
 mod network;
+mod recovery;
 mod script;
 mod tcp;
 mod transcript;
@@ -50,6 +51,7 @@ const REAL_TIME_ATTEMPTS: usize = 3;
 const THREADS: usize = 3;
 /// Maximum number of lines that are shown of the program's log.
 const LOG_LINES_MAX: usize = 6;
+const START_HINT: &str = "Does your program listen on the port in PORT, and keep running?";
 
 /// The program under test.
 #[derive(Clone, Debug)]
@@ -254,7 +256,11 @@ impl Rules<'_> {
         Ok(Some(AttemptOutcome::Failed(Violation {
             title,
             text,
-            hint: rules[index].get("hint")?,
+            hint: if host.is_starting {
+                Some(START_HINT.into())
+            } else {
+                rules[index].get("hint")?
+            },
             exception,
             transcript: host.transcript.clone(),
             log,

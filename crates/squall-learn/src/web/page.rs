@@ -165,14 +165,16 @@ fn render_language_menu(here: Option<&Lesson>) -> Markup {
 
 fn render_sidebar(progress: &Progress, here: Option<&Lesson>, site: Site<'_>) -> Markup {
     let sections = sections(progress);
-    let listed = || sections.iter().flat_map(|section| &section.lessons);
-    let done = listed().filter(|lesson| progress.is_done(lesson)).count();
+    let mut listed: Vec<_> = sections.iter().flat_map(|section| &section.lessons).collect();
+    listed.sort_by_key(|lesson| lesson.name);
+    listed.dedup_by_key(|lesson| lesson.name);
+    let done = listed.iter().filter(|lesson| progress.is_done(lesson)).count();
     html! {
         h2 {
             @if let Some(path) = selected_learning_path(progress) { "Path: " (path.name) }
             @else { "All lessons" }
         }
-        @if site.is_served() { p { (done) " of " (listed().count()) " done" } }
+        @if site.is_served() { p { (done) " of " (listed.len()) " done" } }
         @for section in &sections {
             h3 { (section.title) }
             ul { @for lesson in &section.lessons {
