@@ -184,7 +184,9 @@ impl Database {
 
     /// Records a change to a collection that blocked clients may be waiting for.
     pub(super) fn mark_key_ready(&mut self, key: &[u8], kind: ValueType) {
-        if matches!(kind, ValueType::List | ValueType::SortedSet | ValueType::Stream) {
+        if matches!(kind, ValueType::List | ValueType::SortedSet | ValueType::Stream)
+            && self.touched.last().is_none_or(|last| **last != *key)
+        {
             self.touched.push(key.into());
         }
     }
@@ -207,17 +209,20 @@ impl Database {
     /// Removes a key without notifying watchers or subscribers. Returns whether it was stored.
     pub(super) fn remove_without_notifying(&mut self, key: &[u8]) -> bool {
         self.deadlines.apply_expiry(key, Expiry::Never);
-        self.drop_collection(key);
         let Some(old) = self.pairs.remove(&KeyValuePair::new(key, &[])) else { return false };
+        // The key of a collection has an empty value.
+        if pair::row_value(&old).is_empty() {
+            self.drop_collection(key);
+        }
         self.text_bytes -= pair::encoded_size(&old) + ENTRY_BYTES;
         true
     }
 
     fn drop_collection(&mut self, key: &[u8]) {
-        if !self.collections.metadata.is_empty() {
+        if self.collections.stream_count > 0 {
             self.wake_stream_groups(key);
-            self.collections.delete_collection(key);
         }
+        self.collections.delete_collection(key);
     }
 
     /// Notifies the watchers and subscribers of a key.

@@ -38,9 +38,10 @@ impl CollectionSizes {
         if added == removed {
             return;
         }
-        match self.get(number) + added - removed {
-            0 => drop(self.by_id.remove(&number)),
-            bytes => drop(self.by_id.insert(number, bytes)),
+        match self.by_id.get_mut(&number) {
+            Some(bytes) if *bytes + added > removed => *bytes = *bytes + added - removed,
+            Some(_) => drop(self.by_id.remove(&number)),
+            None => drop(self.by_id.insert(number, added - removed)),
         }
         self.total = self.total + added - removed;
     }

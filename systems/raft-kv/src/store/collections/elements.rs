@@ -91,11 +91,9 @@ impl Collections {
     }
 
     pub(in crate::store) fn put_metadata(&mut self, key: &[u8], head: CollectionMeta) {
-        if self.stream_count > 0 {
-            self.stream_count -= self.metadata(key).map_or(0, CollectionMeta::stream_count);
-        }
+        let old = self.metadata.insert(key.into(), head);
+        self.stream_count -= old.map_or(0, |(_, old)| old.stream_count());
         self.stream_count += head.stream_count();
-        self.metadata.insert(key.into(), head);
     }
 
     /// Detaches the collection from `key`, so that it can be moved to another key.

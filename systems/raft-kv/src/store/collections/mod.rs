@@ -20,6 +20,7 @@ mod scan;
 use squall_node::Refusal;
 
 use super::calls::{CallResult, SYNTAX_ERROR, exactly, parse_integer, split};
+use super::pair::new_row;
 use super::{Database, command_error};
 use crate::commands::{Args, CommandSpec};
 use crate::operations::{Expiry, Reply};
@@ -131,8 +132,10 @@ impl Database {
             self.remove(key);
             return;
         }
-        if self.value(key).is_none() {
+        if self.deadlines.is_expired(key) {
             self.set(key, &[], Expiry::Never);
+        } else if self.value(key).is_none() {
+            self.put_row(new_row(key, &[]));
         }
         self.notify_key_changed(key);
         self.mark_key_ready(key, head.kind);

@@ -256,8 +256,9 @@ impl Database {
     ) -> usize {
         let mut gone = 0;
         for member in members {
-            let Some(score) = self.score(head, member) else { continue };
-            self.collections.remove(head, &member_index_key(member));
+            let removed = self.collections.remove(head, &member_index_key(member));
+            let bytes = removed.and_then(|bytes| (*bytes).try_into().ok());
+            let Some(score) = bytes.map(Score::from_bytes) else { continue };
             self.collections.remove(head, &score_index_key(member, score));
             gone += 1;
         }
