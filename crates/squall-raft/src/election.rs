@@ -1,6 +1,6 @@
 //! Leader election, including pre-vote (R §5.2, §5.4.1; D §4.2.3, §9.6).
 
-use squall_node::{ActorId as NodeId, Instant, Quorum};
+use squall_node::{ActorId as NodeId, Duration, Instant, Quorum};
 
 use crate::cx::{Cx, Timer};
 use crate::entry::{EntryId, Term};
@@ -8,14 +8,27 @@ use crate::message::Body;
 use crate::raft::{Raft, Role};
 use crate::rules::Rule;
 
+/// The time that members get to apply each MiB of an entry beyond the first, and its upper limit.
+const GRACE_PERIOD_PER_MIB: Duration = Duration::from_millis(250);
+const GRACE_PERIOD_MAX: Duration = Duration::from_secs(3);
+
 impl Raft {
+    /// Suspends failure detection after a large entry was appended. A host applies an entry in one
+    /// step, and meanwhile neither sends nor answers heartbeats. Only liveness depends on this.
+    pub(crate) fn extend_grace_period(&mut self, cx: &mut dyn Cx, entry_bytes: usize) {
+        if let mib @ 2.. = entry_bytes as u64 >> 20 {
+            let length = GRACE_PERIOD_PER_MIB.saturating_mul(mib - 1).min(GRACE_PERIOD_MAX);
+            self.grace_period_end = self.grace_period_end.max(cx.now() + length);
+        }
+    }
+
     /// Resets the election timer to a random duration between one and two election timeouts, so
     /// that two members rarely become candidates at the same time (R §5.2).
     pub(crate) fn reset_election_timer(&mut self, cx: &mut dyn Cx) {
         let election = self.config.election;
         let more = cx.random().below(election.0);
         let more = if self.is_rule_enabled(Rule::DrawPatience) { more } else { 0 };
-        self.election_timeout = election + squall_node::Duration(more);
+        self.election_timeout = election + Duration(more);
         self.election_reset_at = cx.now();
         cx.arm(self.election_timeout, Timer::Election);
     }
@@ -24,7 +37,7 @@ impl Raft {
     /// for.
     pub fn campaign_if_sole_voter(&mut self, cx: &mut dyn Cx) {
         if self.recovery.is_none() && self.other_voters().next().is_none() && self.can_campaign() {
-            self.election_timeout = squall_node::Duration::ZERO;
+            self.election_timeout = Duration::ZERO;
             cx.arm(self.election_timeout, Timer::Election);
         }
     }
@@ -37,12 +50,14 @@ impl Raft {
         }
         let silence = cx.now().since(self.election_reset_at);
         if matches!(self.role, Role::Follower) && silence < self.election_timeout {
-            cx.arm(squall_node::Duration(self.election_timeout.0 - silence.0), Timer::Election);
+            cx.arm(Duration(self.election_timeout.0 - silence.0), Timer::Election);
             return;
         }
         self.reset_election_timer(cx);
         if self.recovery.is_some() {
             self.request_terms(cx);
+        } else if cx.now() < self.grace_period_end {
+            // The leader may be applying a large entry.
         } else if self.snapshots.has_pending_after(self.log.last())
             && self.is_rule_enabled(Rule::InstallFirst)
         {

@@ -241,7 +241,8 @@ impl Raft {
             node == me || leader.followers.get(&node).is_some_and(|it| it.missed_quorum_checks == 0)
         };
         let has_majority = self.quorum_members().quorum_value(is_active) == Some(true);
-        if !has_majority && self.is_rule_enabled(Rule::CountFollowers) {
+        let may_be_applying = cx.now() < self.grace_period_end;
+        if !has_majority && !may_be_applying && self.is_rule_enabled(Rule::CountFollowers) {
             cx.mark("raft: a leader without a majority steps down");
             self.become_follower(cx, self.term, None);
             return;
@@ -366,6 +367,7 @@ impl Raft {
         if !Rule::CountOwnDurable.is_enabled(self.config.without) {
             leader.durable_index = id.index;
         }
+        self.extend_grace_period(cx, size);
         cx.tell_when_durable();
         Ok(id)
     }

@@ -110,7 +110,9 @@ impl TestHost {
             }
             Some("flood") => {
                 let count: usize = words.next().and_then(|n| n.parse().ok()).expect("how many");
-                (0..count).try_for_each(|_| raft.propose(ctx, &[b'x'; 1 << 20]).map(drop))
+                let mib: usize = words.next().map_or(1, |n| n.parse().expect("a size in MiB"));
+                let command = vec![b'x'; mib << 20];
+                (0..count).try_for_each(|_| raft.propose(ctx, &command).map(drop))
             }
             Some("read") => raft.read(ctx, words.next().and_then(|n| n.parse().ok()).unwrap_or(0)),
             Some("transfer") => raft.transfer_leadership(ctx, words.next().map(actor_id)),

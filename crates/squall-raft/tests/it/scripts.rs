@@ -9,7 +9,7 @@
 //! due                               fire the election timers that are already due
 //! empty n1 n2 after=2 of=1 commit=4   n1 sends an empty append after 2@1, as other Rafts may
 //! gone n1 n2                        notify n1 that its connection to n2 has broken
-//! flood n1 70                       propose 70 commands of 1 MiB each
+//! flood n1 70 [4]                   propose 70 commands of 1 MiB each, or of 4
 //! propose n1 x y · read n1 7 · transfer n1 [n2] · snapshot n1 [half]
 //! change n1 n1/n2/n4 [n5]           set the voters and learners
 //! deliver [from=n1] [to=n2] [what=append] [count=1]    deliver messages and those they cause
@@ -80,6 +80,24 @@ fn disabling_its_rule_changes_each_script() {
         .map(|known| known.name)
         .collect();
     assert!(unseen.is_empty(), "no script shows {unseen:?}");
+}
+
+#[test]
+fn members_that_apply_a_large_entry_cause_no_election() {
+    let silence = |mib: u32, wait_ms: u32| {
+        let script = format!(
+            "group 3\nstand n1\ndeliver\nflood n1 1 {mib}\ndeliver what=append\nwait {wait_ms}\n\
+             count n1\ncount n1\ndue\n---\n"
+        );
+        let mut runner = Runner::new(None);
+        goldenscript::generate(&mut runner, &script).unwrap();
+        let status = goldenscript::generate(&mut runner, "status\n---\n").unwrap();
+        let has_leader = status.lines().any(|it| it.starts_with("n1") && it.contains("leader"));
+        (has_leader, status.contains("candidate"))
+    };
+    assert_eq!(silence(12, 1_000), (true, false));
+    assert_eq!(silence(12, 3_000), (false, true));
+    assert_eq!(silence(1, 1_000), (false, true));
 }
 
 /// Returns the output of a script with `rule` disabled, or `None` if the script fails.

@@ -45,6 +45,9 @@ pub(super) struct Evaluator<S: Service> {
     /// The time spent on evaluations in this slice.
     pub(super) busy_time: Duration,
     running: Option<RunningEvaluation<S>>,
+    /// The entry of the last background evaluation, until it is applied. Later evaluations wait for
+    /// it, because applying it to a fork would delay its replication and the heartbeats.
+    slow_entry: Option<EntryId>,
     queue: VecDeque<QueuedRequest<S>>,
     /// The number of queued and running requests of each client, by hash of its name.
     clients: SortedMap<u64, usize>,
@@ -79,6 +82,7 @@ impl<S: Service> Evaluator<S> {
             last_large: EntryId { term: Term(0), index: Index(0) },
             busy_time: Duration::ZERO,
             running: None,
+            slow_entry: None,
             queue: VecDeque::new(),
             clients: SortedMap::new(),
             is_draining: false,
@@ -89,6 +93,7 @@ impl<S: Service> Evaluator<S> {
     /// Drops the fork once the state has caught up with it.
     pub(super) fn on_applied(&mut self, index: Index) {
         self.fork.take_if(|(last, _)| last.index <= index);
+        self.slow_entry.take_if(|entry| entry.index <= index);
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -108,7 +113,9 @@ impl<S: Service> Evaluator<S> {
 
     /// Returns whether the leader must queue a command.
     pub(super) fn must_wait(&self, command: &Command<S>) -> bool {
-        let is_busy = self.busy_time >= TIME_SLICE || !self.queue.is_empty() && !self.is_draining;
+        let is_busy = self.slow_entry.is_some()
+            || self.busy_time >= TIME_SLICE
+            || !self.queue.is_empty() && !self.is_draining;
         self.running.is_some() || is_busy && S::State::needs_evaluation(command)
     }
 
@@ -164,6 +171,8 @@ impl<S: Service> Group<S> {
     ) {
         (self.evaluator.busy_time, self.evaluator.is_timer_set) = (Duration::ZERO, false);
         self.poll_evaluation(ctx);
+        let term = self.log_end().term;
+        self.evaluator.slow_entry.take_if(|entry| !self.raft.is_leader() || entry.term != term);
         self.evaluator.is_draining = true;
         for _ in 0..SLICE_REQUESTS_MAX {
             if self.evaluator.is_running() || self.evaluator.busy_time >= TIME_SLICE {
@@ -172,8 +181,13 @@ impl<S: Service> Group<S> {
             let Some(QueuedRequest { request, timeout }) = self.evaluator.queue.pop_front() else {
                 break;
             };
+            let has_expired = ctx.now().since(request.received_at) >= wait_max;
+            if self.evaluator.slow_entry.is_some() && !has_expired {
+                self.evaluator.queue.push_front(QueuedRequest { request, timeout });
+                break;
+            }
             self.evaluator.untrack_request(&request);
-            if ctx.now().since(request.received_at) >= wait_max {
+            if has_expired {
                 self.respond(ctx, request.from, Err(retryable_refusal(NO_RESPONSE)));
             } else {
                 self.handle_request(ctx, request, timeout);
@@ -201,6 +215,8 @@ impl<S: Service> Group<S> {
                 Proposal { command: Some(command), time_ms, evaluation },
                 timeout,
             );
+            self.propose_batch(ctx);
+            self.evaluator.slow_entry = Some(self.log_end()).filter(|end| end.index > self.applied);
         } else {
             self.evaluator.running = Some(running);
         }
