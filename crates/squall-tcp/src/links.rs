@@ -60,6 +60,10 @@ pub(crate) struct Link {
     /// The start of the current outage; `is_reported` records whether it has been reported.
     lost_since: Option<Instant>,
     is_reported: bool,
+    /// Whether the peer has rejected this member during the current outage.
+    is_rejected: bool,
+    /// That first rejection, until it is reported.
+    unreported_rejection: Option<String>,
     /// Why the last connection failed.
     reason: String,
     security: Option<TlsConfig>,
@@ -98,6 +102,8 @@ impl Link {
             up_since: Instant(0),
             lost_since: Some(Instant(0)),
             is_reported: false,
+            is_rejected: false,
+            unreported_rejection: None,
             reason: String::new(),
             security: None,
         }
@@ -123,15 +129,21 @@ impl Link {
     pub(crate) fn poll_reachability(&mut self, now: Instant) -> Option<Reachability> {
         let has_lasted = now.since(self.up_since) >= ACCEPTED_AFTER;
         if matches!(self.state, State::Up(_)) && has_lasted {
+            self.is_rejected = false;
+            self.unreported_rejection = None;
             let since = self.lost_since.take()?;
             let was_reported = std::mem::take(&mut self.is_reported);
             return was_reported.then(|| Reachability::Restored(now.since(since)));
         }
         let since = *self.lost_since.get_or_insert(now);
-        if self.is_reported || now.since(since) < LOST_AFTER {
+        if now.since(since) < LOST_AFTER {
             return None;
         }
-        self.is_reported = true;
+        let was_reported = std::mem::replace(&mut self.is_reported, true);
+        // A rejection needs an operator, so it is reported even if the outage began otherwise.
+        if was_reported || self.unreported_rejection.is_some() {
+            return self.unreported_rejection.take().map(Reachability::Lost);
+        }
         let reason = match &self.state {
             _ if !self.reason.is_empty() => &self.reason,
             State::Resolving => "its address is still being resolved",
@@ -284,9 +296,19 @@ impl Link {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => error.to_string(),
             _ => "it closed the connection".to_owned(),
         };
-        self.reason = refusal.map_or_else(closed, |why| format!("it rejected this member: {why}"));
+        match refusal {
+            Some(why) => self.record_rejection(format!("it rejected this member: {why}")),
+            None => self.reason = closed(),
+        }
         self.back_off(now);
         Some(PeerHint::Disconnected)
+    }
+
+    fn record_rejection(&mut self, reason: String) {
+        if !std::mem::replace(&mut self.is_rejected, true) {
+            self.unreported_rejection = Some(reason.clone());
+        }
+        self.reason = reason;
     }
 
     /// Queues a message. Returns `false` if it was dropped because the link is down or full.
@@ -404,6 +426,17 @@ mod tests {
             Some(Reachability::Lost(reason))
         );
         assert_eq!(link.poll_reachability(Instant(0) + LOST_AFTER.saturating_mul(2)), None);
+    }
+
+    #[test]
+    fn a_rejection_is_reported_once_even_if_the_member_was_already_unreachable() {
+        let mut link = link();
+        let now = Instant(0) + LOST_AFTER;
+        assert!(link.poll_reachability(now).is_some());
+        link.record_rejection("old data".to_owned());
+        assert_eq!(link.poll_reachability(now), Some(Reachability::Lost("old data".to_owned())));
+        link.record_rejection("old data".to_owned());
+        assert_eq!(link.poll_reachability(now), None);
     }
 
     /// A backlog of responses must not delay a leader's heartbeats.
