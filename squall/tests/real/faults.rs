@@ -400,23 +400,32 @@ fn member_reports_that_its_files_were_used_elsewhere() {
     let mut stage = FaultyCluster::new();
     (0..MEMBER_COUNT).for_each(|at| drop(stage.cluster.call(at, &[b"SET", b"k", b"v"])));
     let at = (stage.leader() + 1) % MEMBER_COUNT;
+    wait_until("all links are up", || stage.proxies.values().all(TcpProxy::has_connections));
+    // If the original wrote anything more, the others would reject the copy as outdated instead.
+    stage.signal(at, "STOP");
     let copy = stage.cluster.shell.path(&format!("copy/n{at}"));
     fs::create_dir_all(&copy).unwrap();
     for file in fs::read_dir(stage.cluster.data_dir(at)).unwrap() {
         let file = file.unwrap();
         fs::copy(file.path(), copy.join(file.file_name())).unwrap();
     }
-    let is_refused = |line: &str| line.contains("it rejected this member");
     let line = stage.cluster.command_line(at, "--data copy");
     let own = [&stage.cluster.members[at].peers, &stage.cluster.members[at].clients];
     let line = own.into_iter().fold(line, |line, address| {
         line.replace(&address.to_string(), &format!("127.0.0.1:{}", free_port()))
     });
     let mut command = stage.cluster.shell.command(&line);
-    let mut other = command.stderr(Stdio::null()).spawn().unwrap();
-    wait_until("the first one is refused", || stage.cluster.read_log(at).lines().any(is_refused));
+    let mut other = command.spawn().unwrap();
+    wait_until("both peers have dropped the original for the copy", || {
+        assert_eq!(other.try_wait().unwrap(), None, "the copy has exited");
+        stage.proxies.iter().all(|(&(from, _), proxy)| from != at || !proxy.has_connections())
+    });
     other.kill().unwrap();
     other.wait().unwrap();
+    stage.signal(at, "CONT");
+    wait_until("both peers reject the original", || {
+        stage.cluster.read_log(at).matches("it rejected this member").count() >= 2
+    });
     let answer = stage.call_once(at, &[b"GET", b"k"]);
     let RedisReply::Error(text) = answer else { panic!("{answer:?}") };
     assert!(text.starts_with("CLUSTERDOWN"), "{text}");

@@ -3,7 +3,7 @@
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -21,6 +21,8 @@ pub(crate) struct TcpProxy {
 struct ProxyState {
     is_cut: AtomicBool,
     is_stopped: AtomicBool,
+    /// The number of threads that forward data, two for each connection.
+    forwarders: AtomicUsize,
 }
 
 impl TcpProxy {
@@ -39,6 +41,10 @@ impl TcpProxy {
             }
         });
         Self { address, shared }
+    }
+
+    pub(crate) fn has_connections(&self) -> bool {
+        self.shared.forwarders.load(Ordering::Relaxed) > 0
     }
 
     pub(crate) fn set_cut(&self, is_cut: bool) {
@@ -60,7 +66,11 @@ fn proxy_connection(from: TcpStream, to: SocketAddr, shared: &Arc<ProxyState>) {
     let ends = [(from.try_clone(), to.try_clone()), (Ok(to), Ok(from))];
     for (from, to) in ends {
         let (from, to, shared) = (from.unwrap(), to.unwrap(), Arc::clone(shared));
-        thread::spawn(move || forward_bytes(from, to, &shared));
+        shared.forwarders.fetch_add(1, Ordering::Relaxed);
+        thread::spawn(move || {
+            forward_bytes(from, to, &shared);
+            shared.forwarders.fetch_sub(1, Ordering::Relaxed);
+        });
     }
 }
 
