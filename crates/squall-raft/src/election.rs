@@ -8,16 +8,16 @@ use crate::message::Body;
 use crate::raft::{Raft, Role};
 use crate::rules::Rule;
 
-/// The time that members get to apply each MiB of an entry beyond the first, and its upper limit.
-const GRACE_PERIOD_PER_MIB: Duration = Duration::from_millis(250);
+/// The time that members get to apply each MiB of an entry that exceeds one, and its upper limit.
+const GRACE_PERIOD_PER_MIB: Duration = Duration::from_secs(1);
 const GRACE_PERIOD_MAX: Duration = Duration::from_secs(3);
 
 impl Raft {
     /// Suspends failure detection after a large entry was appended. A host applies an entry in one
     /// step, and meanwhile neither sends nor answers heartbeats. Only liveness depends on this.
     pub(crate) fn extend_grace_period(&mut self, cx: &mut dyn Cx, entry_bytes: usize) {
-        if let mib @ 2.. = entry_bytes as u64 >> 20 {
-            let length = GRACE_PERIOD_PER_MIB.saturating_mul(mib - 1).min(GRACE_PERIOD_MAX);
+        if let mib @ 2.. = entry_bytes.div_ceil(1 << 20) {
+            let length = GRACE_PERIOD_PER_MIB.saturating_mul(mib as u64).min(GRACE_PERIOD_MAX);
             self.grace_period_end = self.grace_period_end.max(cx.now() + length);
         }
     }
