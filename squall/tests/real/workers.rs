@@ -74,6 +74,14 @@ fn a_full_store_accepts_a_script_only_if_it_removes_before_it_adds() {
     };
     assert!(matches!(reserve_from(b"empty"), RedisReply::Error(it) if it.starts_with("OOM")));
     assert_eq!(reserve_from(b"jobs"), RedisReply::Number(1));
+    let mut claim = |from: &[u8], to: &[u8]| {
+        let source = b"redis.call('RPOPLPUSH', KEYS[1], KEYS[2]) \
+                       return redis.call('SETNX', 'lock', ARGV[1]:rep(3))";
+        client.call(&[b"EVAL", source, b"2", from, to, &job]).unwrap()
+    };
+    assert!(matches!(claim(b"empty", b"taken"), RedisReply::Error(it) if it.starts_with("OOM")));
+    assert!(matches!(claim(b"jobs", b"jobs"), RedisReply::Error(it) if it.starts_with("OOM")));
+    assert_eq!(claim(b"jobs", b"taken"), RedisReply::Number(1));
 }
 
 #[test]

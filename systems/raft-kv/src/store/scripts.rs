@@ -177,6 +177,9 @@ impl Store {
             effects.removes_first = Some(self.data_bytes() < effects.bytes_before);
         }
         let result = self.execute_nested(&command);
+        if effects.removes_first.is_none() && has_moved_element(&command, &result) {
+            effects.removes_first = Some(true);
+        }
         effects.exceeded = Limit::exceeded_in(&result);
         if is_logged {
             effects.writes.push(&command);
@@ -200,10 +203,21 @@ struct ScriptEffects {
     bytes_max: usize,
     /// The size of the data before the script.
     bytes_before: usize,
-    /// Whether the script removed data before it added any, once it has added some. As in Redis, a
-    /// full store accepts such a script, so that workers can drain their queue.
+    /// Whether the script removed or moved data before it added any, once that is known. A full
+    /// store accepts such a script, so that workers can drain their queue.
     removes_first: Option<bool>,
     exceeded: Option<&'static str>,
+}
+
+/// Returns whether a command moved an element to another list, which is how BullMQ claims a job.
+fn has_moved_element(command: &Command, result: &Result<Command, Refusal>) -> bool {
+    let Some([from, to, ..]) = command.as_call("rpoplpush").or_else(|| command.as_call("lmove"))
+    else {
+        return false;
+    };
+    let mut reply = Vec::new();
+    write_result(&mut reply, result);
+    from != to && matches!(reply[..], [b'$', b'0'..=b'9', ..])
 }
 
 fn is_transaction(command: &Command) -> bool {
