@@ -86,7 +86,9 @@ pub(super) fn compile(command: &mut TestCommand, dir: &Path) -> Result<(), Failu
         let directory = Some(command.directory.join(directory)).filter(|it| it.is_dir());
         build.variables = go_test_variables(directory.as_ref().unwrap_or(&command.directory))?;
         for (_, flags) in build.variables.iter_mut().filter(|(name, _)| name == "GOFLAGS") {
-            flags.push_str(&format!(" -failfast '-exec={}'", recorder.display()));
+            // In older versions of Go, vet cannot read the files that an overlay adds.
+            flags.push_str(&format!(" -vet=off -failfast '-exec={}'", recorder.display()));
+            *flags = without_needless_quotes(flags);
         }
         build.variables.push(("GOTMPDIR".to_owned(), dir.display().to_string()));
         let defaults = GO_DEFAULTS.into_iter().filter(|(name, _)| std::env::var_os(name).is_none());
@@ -144,6 +146,14 @@ fn read_invocations(dir: &Path) -> Result<Vec<String>, Failure> {
         commands.push(format!("cd {directory} && env {}", quoted.join(" ")));
     }
     Ok(commands)
+}
+
+/// Unquotes the flags that contain no space, because Go 1.19 rejects quotes in `GOFLAGS`.
+fn without_needless_quotes(flags: &str) -> String {
+    let words = flags.split(' ').map(|word| {
+        word.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\'')).unwrap_or(word)
+    });
+    words.collect::<Vec<_>>().join(" ")
 }
 
 /// Go extends `PATH`, whose original value must stay that of the plan.
