@@ -142,6 +142,10 @@ class Upgrade:
     def use(self, member: Member, feature: Feature, is_available: bool) -> None:
         key = f"{feature.name}-{len(self.attempts)}"
         refusal = ask(self.cluster, member, partial(feature.attempt, key=key))
+        # A leader of the two oldest releases stops a transaction's scripts after 100 ms, which its
+        # dev build can exceed. The current version does not have this error.
+        if refusal and refusal.endswith("the time of its transaction"):
+            return
         if is_available:
             require(refusal is None, f"{member.name} refused {feature.name}: {refusal}")
         else:
