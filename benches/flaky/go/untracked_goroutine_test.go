@@ -46,6 +46,7 @@ func TestAllComponentsBecomeReady(t *testing.T) {
 	}
 	stores := []string{"index", "journal", "snapshots"}
 	for _, name := range stores {
+		name := name // Before Go 1.22, all iterations share one variable.
 		start(func() {
 			if err := os.Mkdir(filepath.Join(directory, name), 0o700); err != nil {
 				t.Error(err)
