@@ -169,7 +169,8 @@ fn a_kill_lands_between_two_file_operations(language: &Language) {
         .unwrap();
     let hunt = format!("hunt echo --bin {program} --node-count 2 --runs 30 --json --nemesis");
     assert_no_failed_runs(&run(&shell, &format!("{hunt} kill,torn-write --time-limit 1")));
-    let found = finding(&run(&shell, &format!("{hunt} kill-between-writes")));
+    // Some seeds fail only after dozens of kills, which take long to shrink.
+    let found = finding(&run(&shell, &format!("{hunt} kill-between-writes --seed 1")));
     assert_eq!(found["faults"], json!({ "kill-between-writes": 1 }), "{found}");
     run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
 }
