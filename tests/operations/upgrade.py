@@ -143,8 +143,9 @@ class Upgrade:
         key = f"{feature.name}-{len(self.attempts)}"
         refusal = ask(self.cluster, member, partial(feature.attempt, key=key))
         # A leader of the two oldest releases stops a transaction's scripts after 100 ms, which its
-        # dev build can exceed. The current version does not have this error.
-        if refusal and refusal.endswith("the time of its transaction"):
+        # dev build can exceed. Once the level has been raised, no such member is left.
+        is_too_slow = refusal and refusal.endswith("the time of its transaction")
+        if is_too_slow and is_available and stored_level(member.data) < self.new.level:
             return
         if is_available:
             require(refusal is None, f"{member.name} refused {feature.name}: {refusal}")
