@@ -17,7 +17,9 @@ fn a_vote_that_is_not_saved_is_found_and_shrunk() {
     let report = Trial::new("lin-kv", || Member::new(Some(Bug::VoteNotSaved))).hunt(RUNS);
     println!("{report}");
     let finding = report.finding.expect("the hunt finds the bug");
-    assert_eq!(finding.run.word, RunVerdict::Broken, "{finding}");
+    // Two leaders in one term overwrite committed entries. Either a client notices that first, or
+    // a follower panics because its log has become shorter than its commit index.
+    assert!(matches!(finding.run.word, RunVerdict::Broken | RunVerdict::NodeError), "{finding}");
     assert!(finding.operation_count() <= 10 && finding.fault_count() <= 10, "{finding}");
 
     Trial::new("lin-kv", || Member::new(None)).assert_replay_held(finding.dir.unwrap());
