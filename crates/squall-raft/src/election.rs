@@ -10,7 +10,7 @@ use crate::rules::Rule;
 
 /// The time that members get to apply each MiB of an entry that exceeds one, and its upper limit.
 const GRACE_PERIOD_PER_MIB: Duration = Duration::from_secs(1);
-const GRACE_PERIOD_MAX: Duration = Duration::from_secs(3);
+pub(crate) const GRACE_PERIOD_MAX: Duration = Duration::from_secs(3);
 
 impl Raft {
     /// Suspends failure detection after a large entry was appended. A host applies an entry in one

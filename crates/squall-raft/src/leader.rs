@@ -9,6 +9,7 @@ use squall_node::{ActorId as NodeId, Bytes, DiskError, Position};
 
 use crate::config::Config;
 use crate::cx::{Cx, Timer};
+use crate::election::GRACE_PERIOD_MAX;
 use crate::entry::{Entry, EntryId, EntryKind, Index, Term};
 use crate::message::{Append, AppendOutcome, Body};
 use crate::raft::{ProposalId, Raft, RejectReason, Role};
@@ -237,12 +238,17 @@ impl Raft {
     pub(crate) fn check_quorum(&mut self, cx: &mut dyn Cx) {
         let me = self.me;
         let Role::Leader(leader) = &self.role else { return };
-        let is_active = |node: NodeId| {
-            node == me || leader.followers.get(&node).is_some_and(|it| it.missed_quorum_checks == 0)
-        };
-        let has_majority = self.quorum_members().quorum_value(is_active) == Some(true);
+        // An isolated leader must step down even if large writes keep extending its grace period.
         let may_be_applying = cx.now() < self.grace_period_end;
-        if !has_majority && !may_be_applying && self.is_rule_enabled(Rule::CountFollowers) {
+        let is_responsive = |follower: &FollowerProgress| {
+            let missed = u64::from(follower.missed_quorum_checks);
+            let silence = self.config.lonely.saturating_mul(missed);
+            missed == 0 || may_be_applying && silence <= GRACE_PERIOD_MAX
+        };
+        let is_active =
+            |node: NodeId| node == me || leader.followers.get(&node).is_some_and(is_responsive);
+        let has_majority = self.quorum_members().quorum_value(is_active) == Some(true);
+        if !has_majority && self.is_rule_enabled(Rule::CountFollowers) {
             cx.mark("raft: a leader without a majority steps down");
             self.become_follower(cx, self.term, None);
             return;

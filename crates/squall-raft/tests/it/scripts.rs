@@ -100,6 +100,19 @@ fn members_that_apply_a_large_entry_cause_no_election() {
     assert_eq!(silence(1, 1_000), (false, true));
 }
 
+#[test]
+fn an_isolated_leader_steps_down_despite_large_writes() {
+    let leads_after = |checks: usize| {
+        let writes = "flood n1 1 2\nwait 500\ncount n1\n".repeat(checks);
+        let script = format!("group 3\nstand n1\ndeliver\ncut n1\n{writes}---\n");
+        let mut runner = Runner::new(None);
+        goldenscript::generate(&mut runner, &script).unwrap();
+        !goldenscript::generate(&mut runner, "status n1\n---\n").unwrap().contains("follower")
+    };
+    assert!(leads_after(7));
+    assert!(!leads_after(8));
+}
+
 /// Returns the output of a script with `rule` disabled, or `None` if the script fails.
 fn run_without_rule(rule: Rule, text: &str) -> Option<String> {
     let run = || goldenscript::generate(&mut Runner::new(Some(rule)), text).ok();
