@@ -61,6 +61,8 @@ pub(crate) struct CommandSpec {
     pub(crate) frees_space: bool,
     /// Whether a call stores a result that can be as large as its source keys.
     pub(crate) copies: bool,
+    /// Whether a call moves an element from its first key to its second, and replies with it.
+    pub(crate) moves_element: bool,
     /// Whether a call stores nothing but its arguments, and replies with a number or a status.
     pub(crate) is_plain_write: bool,
     pub(crate) blocks: Option<BlockingFn>,
@@ -82,6 +84,7 @@ impl CommandSpec {
             is_write: false,
             frees_space: false,
             copies: false,
+            moves_element: false,
             is_plain_write: false,
             blocks: None,
             level: 0,
@@ -143,6 +146,10 @@ impl CommandSpec {
 
     pub(crate) const fn mark_copies_data(self) -> Self {
         Self { copies: true, ..self }
+    }
+
+    pub(crate) const fn mark_moves_element(self) -> Self {
+        Self { moves_element: true, frees_space: true, keys: KeyPositions::TWO, ..self }
     }
 
     pub(crate) const fn mark_plain_write(self) -> Self {

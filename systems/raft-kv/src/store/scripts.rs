@@ -211,8 +211,8 @@ struct ScriptEffects {
 
 /// Returns whether a command moved an element to another list, which is how BullMQ claims a job.
 fn has_moved_element(command: &Command, result: &Result<Command, Refusal>) -> bool {
-    let Some([from, to, ..]) = command.as_call("rpoplpush").or_else(|| command.as_call("lmove"))
-    else {
+    let Command::Change(Change::Call(words)) = command else { return false };
+    let Some((_, [from, to, ..])) = split_call(words).filter(|(spec, _)| spec.moves_element) else {
         return false;
     };
     let mut reply = Vec::new();

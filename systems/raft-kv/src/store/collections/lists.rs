@@ -7,7 +7,7 @@ use squall_collections::SortedSet;
 use squall_node::Refusal;
 
 use super::{CollectionMeta, index_range};
-use crate::commands::{Args, CommandSpec, KeyPositions};
+use crate::commands::{Args, CommandSpec};
 use crate::operations::Reply;
 use crate::store::calls::{
     CallResult, SYNTAX_ERROR, count_reply, exactly, list_reply, parse_at_least, parse_integer,
@@ -19,9 +19,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::query("lindex", 3, Database::lindex),
     CommandSpec::update("linsert", 5, Database::linsert),
     CommandSpec::query("llen", 2, Database::llen),
-    CommandSpec::update("lmove", 5, Database::lmove)
-        .with_keys(KeyPositions::TWO)
-        .mark_frees_space(),
+    CommandSpec::update("lmove", 5, Database::lmove).mark_moves_element(),
     CommandSpec::update("lpop", -2, Database::lpop).mark_frees_space(),
     CommandSpec::query("lpos", -3, Database::lpos),
     CommandSpec::update("lpush", -3, Database::lpush).mark_plain_write(),
@@ -31,9 +29,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::update("lset", 4, Database::lset).mark_plain_write(),
     CommandSpec::update("ltrim", 4, Database::ltrim).mark_frees_space().mark_plain_write(),
     CommandSpec::update("rpop", -2, Database::lpop).mark_frees_space(),
-    CommandSpec::update("rpoplpush", 3, Database::rpoplpush)
-        .with_keys(KeyPositions::TWO)
-        .mark_frees_space(),
+    CommandSpec::update("rpoplpush", 3, Database::rpoplpush).mark_moves_element(),
     CommandSpec::update("rpush", -3, Database::lpush).mark_plain_write(),
     CommandSpec::update("rpushx", -3, Database::lpush).mark_plain_write(),
 ];
