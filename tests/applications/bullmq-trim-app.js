@@ -24,14 +24,12 @@ async function awaitCompleted(queue, count) {
 
 async function main() {
   const queue = new Queue(NAME, options).on("error", fail);
+  const worker = new Worker(NAME, async () => "sent", { ...options, concurrency: 100 });
+  worker.on("error", fail);
   for (let start = 0; start < JOBS; start += BATCH_JOBS) {
     const length = Math.min(BATCH_JOBS, JOBS - start);
     await queue.addBulk(Array.from({ length }, () => ({ name: "send", data: {} })));
   }
-  // A worker fills all its slots before it renews any lock. On a busy machine, the first lock would
-  // expire if each of those claims had to wait behind a batch.
-  const worker = new Worker(NAME, async () => "sent", { ...options, concurrency: 100 });
-  worker.on("error", fail);
   await awaitCompleted(queue, JOBS);
 
   const begin = Date.now();

@@ -1,6 +1,6 @@
 //! Lua scripts on real members: their limits, and their writes across a change of leader.
 
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
@@ -106,6 +106,24 @@ fn a_closed_connection_does_not_block_behind_a_slow_script() {
     let mut replies = String::new();
     worker.read_to_string(&mut replies).unwrap();
     assert!(replies.contains("done") && replies.ends_with("*-1\r\n"), "{replies}");
+}
+
+#[test]
+fn a_script_does_not_wait_for_the_end_of_another_clients_pipeline() {
+    let cluster = Cluster::new_started(1);
+    eval(&cluster, 0, "return 1");
+    let mut producer = TcpStream::connect(cluster.members[0].clients).unwrap();
+    producer.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    let slow = "local n = redis.call('incr', 'n') \
+                if redis.call('exists', 'stop') == 0 then for i = 1, 1e7 do end end return n";
+    producer.write_all(format!("EVAL \"{slow}\" 0\r\n").repeat(100).as_bytes()).unwrap();
+    let mut replies = BufReader::new(producer).lines().map(Result::unwrap);
+    assert_eq!(replies.next().unwrap(), ":1");
+    let done = eval(&cluster, 0, "redis.call('set', 'stop', 1) return redis.call('get', 'n') + 0");
+    assert!(matches!(done, RedisReply::Number(..100)), "{done:?}");
+    for n in 2..=100 {
+        assert_eq!(replies.next().unwrap(), format!(":{n}"));
+    }
 }
 
 #[test]

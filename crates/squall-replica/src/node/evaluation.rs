@@ -6,14 +6,14 @@
 //!
 //! Evaluations must not delay heartbeats, or the followers would elect a new leader. They therefore
 //! take turns with other inputs, and a slow one continues in the background while all writes wait.
+//! Waiting clients are served round-robin, so that a long pipeline does not delay the others.
 
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
 
-use squall_collections::SortedMap;
 use squall_node::{Ctx, Duration, Refusal, Sender, hash_text};
 use squall_raft::{EntryId, EntryKind, Index, Term};
 
+use super::fair_queue::FairQueue;
 use super::forwarding::{NO_RESPONSE, PendingRequest, retryable_refusal};
 use super::writes::Proposal;
 use super::{APPLY_BYTES, Group, ReplicaTimer, Replicated};
@@ -25,9 +25,10 @@ use crate::state::{ApplyContext, Evaluation, Progress, State};
 /// Maximum number of unapplied entries. With more, evaluations are refused.
 const BACKLOG_MAX: u64 = 200_000;
 /// Once evaluations have taken this long, further ones wait until other inputs have been handled.
-const TIME_SLICE: Duration = Duration::from_millis(10);
-/// The pause between two slices, and between two checks of a background evaluation.
-const SLICE_PAUSE: Duration = Duration::from_micros(100);
+/// Beside a pipeline of scripts, a write waits for one slice at each stage of its replication.
+const TIME_SLICE: Duration = Duration::from_millis(2);
+/// The pause between two checks of a background evaluation or its entry.
+const POLL_INTERVAL: Duration = Duration::from_micros(100);
 /// Maximum number of requests that wait for their turn. Further ones are refused.
 const QUEUED_MAX: usize = 100_000;
 /// Maximum number of queued requests that are served in one slice.
@@ -48,9 +49,8 @@ pub(super) struct Evaluator<S: Service> {
     /// The entry of the last background evaluation, until it is applied. Later evaluations wait for
     /// it, because applying it to a fork would delay its replication and the heartbeats.
     slow_entry: Option<EntryId>,
-    queue: VecDeque<QueuedRequest<S>>,
-    /// The number of queued and running requests of each client, by hash of its name.
-    clients: SortedMap<u64, usize>,
+    /// The waiting requests, by [`client_hash`].
+    queue: FairQueue<QueuedRequest<S>>,
     /// Whether the request that is being served comes from the queue.
     is_draining: bool,
     is_timer_set: bool,
@@ -83,8 +83,7 @@ impl<S: Service> Evaluator<S> {
             busy_time: Duration::ZERO,
             running: None,
             slow_entry: None,
-            queue: VecDeque::new(),
-            clients: SortedMap::new(),
+            queue: FairQueue::new(),
             is_draining: false,
             is_timer_set: false,
         }
@@ -96,8 +95,8 @@ impl<S: Service> Evaluator<S> {
         self.slow_entry.take_if(|entry| entry.index <= index);
     }
 
-    pub(super) fn is_idle(&self) -> bool {
-        self.clients.is_empty()
+    pub(super) const fn is_idle(&self) -> bool {
+        self.queue.is_empty() && !self.is_running()
     }
 
     pub(super) const fn is_running(&self) -> bool {
@@ -106,9 +105,12 @@ impl<S: Service> Evaluator<S> {
 
     /// Returns whether a request would overtake an earlier one from the same client.
     pub(super) fn has_earlier_request(&self, pending: &PendingRequest<S>) -> bool {
-        !self.clients.is_empty()
-            && !self.is_draining
-            && self.clients.contains_key(&client_hash(pending))
+        if self.is_idle() || self.is_draining {
+            return false;
+        }
+        let client = client_hash(pending);
+        self.queue.contains_client(client)
+            || self.running.as_ref().is_some_and(|it| client_hash(&it.request.request) == client)
     }
 
     /// Returns whether the leader must queue a command.
@@ -121,28 +123,17 @@ impl<S: Service> Evaluator<S> {
 
     pub(super) fn senders(&self) -> impl Iterator<Item = Sender> {
         let running = self.running.iter().map(|running| &running.request);
-        running.chain(&self.queue).map(|request| request.request.from)
+        running.chain(self.queue.iter()).map(|request| request.request.from)
     }
 
     pub(super) fn queued_requests(&mut self) -> impl Iterator<Item = &mut PendingRequest<S>> {
         self.queue.iter_mut().map(|queued| &mut queued.request)
     }
 
-    fn track_request(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, pending: &PendingRequest<S>) {
-        *self.clients.entry(client_hash(pending)).or_default() += 1;
-        self.set_timer(ctx);
-    }
-
-    fn untrack_request(&mut self, pending: &PendingRequest<S>) {
-        let client = client_hash(pending);
-        if let Some(count @ 2..) = self.clients.remove(&client) {
-            self.clients.insert(client, count - 1);
-        }
-    }
-
     fn set_timer(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         if !core::mem::replace(&mut self.is_timer_set, true) {
-            ctx.arm(SLICE_PAUSE, ReplicaTimer::Piece);
+            let is_blocked = self.is_running() || self.slow_entry.is_some();
+            ctx.arm(if is_blocked { POLL_INTERVAL } else { Duration::ZERO }, ReplicaTimer::Piece);
         }
     }
 }
@@ -159,8 +150,8 @@ impl<S: Service> Group<S> {
             let refusal = retryable_refusal("too many requests are pending: try again later");
             return self.respond(ctx, request.from, Err(refusal));
         }
-        self.evaluator.track_request(ctx, &request);
-        self.evaluator.queue.push_back(QueuedRequest { request, timeout });
+        self.evaluator.set_timer(ctx);
+        self.evaluator.queue.push_back(client_hash(&request), QueuedRequest { request, timeout });
     }
 
     /// Starts a new slice. A request that has waited for `wait_max` is refused.
@@ -173,28 +164,24 @@ impl<S: Service> Group<S> {
         self.poll_evaluation(ctx);
         let term = self.log_end().term;
         self.evaluator.slow_entry.take_if(|entry| !self.raft.is_leader() || entry.term != term);
+        let now = ctx.now();
+        let has_expired = |request: &PendingRequest<S>| now.since(request.received_at) >= wait_max;
         self.evaluator.is_draining = true;
         for _ in 0..SLICE_REQUESTS_MAX {
             if self.evaluator.is_running() || self.evaluator.busy_time >= TIME_SLICE {
                 break;
             }
-            let Some(QueuedRequest { request, timeout }) = self.evaluator.queue.pop_front() else {
-                break;
-            };
-            let has_expired = ctx.now().since(request.received_at) >= wait_max;
-            if self.evaluator.slow_entry.is_some() && !has_expired {
-                self.evaluator.queue.push_front(QueuedRequest { request, timeout });
-                break;
-            }
-            self.evaluator.untrack_request(&request);
-            if has_expired {
+            let may_start = self.evaluator.slow_entry.is_none();
+            let next = self.evaluator.queue.pop_if(|it| may_start || has_expired(&it.request));
+            let Some(QueuedRequest { request, timeout }) = next else { break };
+            if has_expired(&request) {
                 self.respond(ctx, request.from, Err(retryable_refusal(NO_RESPONSE)));
             } else {
                 self.handle_request(ctx, request, timeout);
             }
         }
         self.evaluator.is_draining = false;
-        if !self.evaluator.clients.is_empty() {
+        if !self.evaluator.is_idle() {
             self.evaluator.set_timer(ctx);
         }
     }
@@ -204,11 +191,10 @@ impl<S: Service> Group<S> {
     fn poll_evaluation(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let Some(mut running) = self.evaluator.running.take() else { return };
         if !self.raft.is_leader() || self.log_end() != running.after {
-            self.evaluator.queue.push_front(running.request);
+            self.evaluator.queue.push_front(client_hash(&running.request.request), running.request);
         } else if let Some((command, evaluation)) = (running.poll)() {
             let RunningEvaluation { request: QueuedRequest { request, timeout }, time_ms, .. } =
                 running;
-            self.evaluator.untrack_request(&request);
             self.propose(
                 ctx,
                 request,
@@ -270,7 +256,7 @@ impl<S: Service> Group<S> {
                 );
             }
             Ok(Progress::Running(poll)) => {
-                self.evaluator.track_request(ctx, &pending);
+                self.evaluator.set_timer(ctx);
                 let (request, after) =
                     (QueuedRequest { request: pending, timeout }, self.log_end());
                 self.evaluator.running = Some(RunningEvaluation { request, poll, after, time_ms });

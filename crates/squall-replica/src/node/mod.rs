@@ -10,6 +10,7 @@ mod contact;
 mod digests;
 mod disk_space;
 mod evaluation;
+mod fair_queue;
 mod forwarding;
 mod memory;
 mod options;

@@ -230,7 +230,7 @@ impl Protocol for Redis {
     }
 
     fn takes(&self, client: &Dialect) -> RequestReadiness {
-        let waits = client.transaction.is_blocked() || client.pipeline.is_draining();
+        let waits = client.transaction.is_blocked() || client.pipeline.is_paused();
         if waits { RequestReadiness::Later } else { RequestReadiness::Next }
     }
 

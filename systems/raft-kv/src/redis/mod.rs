@@ -242,6 +242,7 @@ impl Dialect {
             followup = Some(Followup::Fallback(command.clone().in_database(self.database)));
         }
         self.pipeline.prepare_request(!is_read, followup);
+        self.pipeline.measure_script(&command);
         self.pipeline.publishes[0] = command.has_publish();
         command.in_database(self.database)
     }

@@ -3,6 +3,12 @@
 use squall_collections::SortedMap;
 
 use crate::message::Command;
+use crate::operations::level1::SCRIPT;
+
+/// Once a connection's unanswered scripts reach this size, its next request waits. Even `EVALSHA`
+/// is forwarded with its source, and a backlog on the link to the leader would delay every client
+/// of this member.
+const SCRIPT_BYTES_MAX: usize = 1 << 20;
 
 /// Replies to the commands of a transaction that need no node, such as `PING`, by position.
 pub(super) type LocalReplies = Vec<(usize, Vec<u8>)>;
@@ -18,29 +24,48 @@ pub(super) enum Followup {
     Resolve,
 }
 
+/// The request that was just decoded, and has no number yet.
+#[derive(Clone, Debug, Default)]
+struct DecodedRequest {
+    is_write: bool,
+    followup: Option<Followup>,
+    script_size: Option<usize>,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pipeline {
     pending_count: usize,
     /// Whether new requests are held back until all outstanding ones are answered.
     is_draining: bool,
-    /// For the request that was just decoded: whether it is a write, and its follow-up.
-    next: (bool, Option<Followup>),
+    next: DecodedRequest,
     last_write: u64,
     /// Whether the request that was just decoded, and the last one that was sent, are `PUBLISH`.
     pub(super) publishes: [bool; 2],
     followups: SortedMap<u64, Followup>,
+    /// The size of each unanswered script by request number, and their sum.
+    script_sizes: SortedMap<u64, usize>,
+    script_bytes: usize,
 }
 
 impl Pipeline {
     /// Describes the request that was just decoded.
     pub(super) fn prepare_request(&mut self, is_write: bool, followup: Option<Followup>) {
-        self.next = (is_write, followup);
+        self.next = DecodedRequest { is_write, followup, script_size: None };
+    }
+
+    /// Counts the request that was just prepared toward [`SCRIPT_BYTES_MAX`], if it is a script.
+    pub(super) fn measure_script(&mut self, command: &Command) {
+        self.next.script_size = command.as_call(SCRIPT).map(|it| it.iter().map(Vec::len).sum());
     }
 
     pub(super) fn record_request(&mut self, number: u64) {
         self.pending_count += 1;
         self.publishes = [false, self.publishes[0]];
-        let (is_write, followup) = std::mem::take(&mut self.next);
+        let DecodedRequest { is_write, followup, script_size } = std::mem::take(&mut self.next);
+        if let Some(size) = script_size {
+            self.script_sizes.insert(number, size);
+            self.script_bytes += size;
+        }
         if is_write {
             self.last_write = number;
         }
@@ -50,6 +75,7 @@ impl Pipeline {
     pub(super) fn record_response(&mut self, number: u64) -> Option<Followup> {
         self.pending_count = self.pending_count.saturating_sub(1);
         self.is_draining &= self.pending_count > 0;
+        self.script_bytes -= self.script_sizes.remove(&number).unwrap_or(0);
         let followup = self.followups.remove(&number)?;
         // A retried read could see a write that was sent after it.
         let is_overtaken = matches!(followup, Followup::Fallback(_)) && self.last_write > number;
@@ -66,7 +92,8 @@ impl Pipeline {
         self.pending_count == 0
     }
 
-    pub(super) const fn is_draining(&self) -> bool {
-        self.is_draining && self.pending_count > 0
+    /// Returns whether the next request must wait for responses.
+    pub(super) const fn is_paused(&self) -> bool {
+        self.is_draining && self.pending_count > 0 || self.script_bytes >= SCRIPT_BYTES_MAX
     }
 }

@@ -5,7 +5,7 @@ use squall_node::{Refusal, code};
 use squall_raft_kv::message::{Command, Dialect, Redis};
 use squall_raft_kv::state::Kv;
 use squall_replica::{Message, Service};
-use squall_tcp::{DecodeStep, Protocol};
+use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
 
 /// Sends the lines in order on one connection, and returns the result of each.
 fn send_lines(lines: &[&str]) -> Vec<String> {
@@ -24,6 +24,22 @@ fn assert_replies(lines: &[(&str, &str)]) {
     for (heard, (line, expected)) in send_lines(&asked).iter().zip(lines) {
         assert!(heard.starts_with(expected), "{line}: {heard:?}, not {expected:?}");
     }
+}
+
+#[test]
+fn a_connection_pauses_while_a_mebibyte_of_its_scripts_is_unanswered() {
+    let source = format!("return 1 --{}", "x".repeat(300_000));
+    let request = format!("EVALSHA {} 0\r\n", squall_raft_kv::script::load(source.as_bytes()));
+    let mut client = Dialect::default();
+    for number in 1..=4 {
+        assert_eq!(Redis.takes(&client), RequestReadiness::Next);
+        assert!(matches!(Redis.decode(&mut client, request.as_bytes()), DecodeStep::Ask { .. }));
+        Redis.asked(&mut client, number);
+    }
+    assert_eq!(Redis.takes(&client), RequestReadiness::Later);
+    let refusal = Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: "no leader".into() };
+    Redis.answer(&mut client, 2, Err(refusal), &mut Vec::new());
+    assert_eq!(Redis.takes(&client), RequestReadiness::Next);
 }
 
 #[test]
