@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
+use squall_harness::quick_or_thorough;
 
 use crate::shell::{BROKEN, CommandOutput, Shell};
 
@@ -43,7 +44,7 @@ fn a_finding_is_shrunk_explained_and_replays_with_the_same_hash() {
 #[test]
 fn the_result_is_the_same_for_any_number_of_jobs_and_shards() {
     let shell = Shell::new();
-    let hunt = format!("{SYNOD} --runs 300 --seed 3 --json");
+    let hunt = format!("{SYNOD} --runs {} --seed 3 --json", quick_or_thorough(24, 300));
     let whole = shell.run(&format!("{hunt} --jobs 1 {WITHOUT_DURABLE_ACCEPT}"));
     let expected = without_paths(whole.assert_code(1));
     assert!(whole.verdict()["schedules"]["tried"].as_u64() > Some(1), "{whole:?}");
@@ -113,8 +114,9 @@ fn the_next_hunt_tries_a_saved_finding_first_unless_it_must_be_deterministic() {
 #[test]
 fn correct_nodes_of_every_workload_raise_no_alarm() {
     let shell = Shell::new();
+    let runs = quick_or_thorough(3, 6);
     for workload in squall_workbench::workloads::WORKLOADS {
-        let ended = shell.run(&format!("hunt {} --runs 6 --json", workload.name));
+        let ended = shell.run(&format!("hunt {} --runs {runs} --json", workload.name));
         ended.assert_code(0);
     }
 }

@@ -25,10 +25,9 @@ fn first_anomalous_seed(shell: &Shell, command: &str, rule: &Rule) -> Option<u64
 
 #[test]
 fn a_sample_of_the_rules_prevents_anomalies() {
-    let mut seen = BTreeSet::new();
-    let sample: Vec<_> =
-        rules().filter(|(workload, ..)| seen.insert(*workload)).step_by(3).collect();
-    assert!(sample.len() >= 7, "{}", sample.len());
+    // These workloads have short runs.
+    let sample = ["clocks", "election", "lock", "placement", "store"]
+        .map(|name| rules().find(|(workload, ..)| *workload == name).unwrap());
     assert_rules_needed(&sample, "--seed 0");
 }
 

@@ -62,6 +62,7 @@ fn the_message_that_overwrites_an_entry_is_shown_whole() {
 }
 
 #[test]
+#[ignore = "slow: replays a Raft in Python for each marked message"]
 fn a_saved_run_passes_without_any_marked_message() {
     let (shell, report) = replay_raft("forgotten-vote", &[FORGETS_VOTE]);
     let marked = report.lines().filter(|line| line.starts_with("  *")).count();

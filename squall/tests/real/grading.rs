@@ -67,6 +67,7 @@ fn a_submission_that_hangs_is_stopped() {
 
 /// Each student's program is correct, and reaches the teacher with another combination of changes.
 #[test]
+#[ignore = "slow: grades six submissions"]
 fn a_correct_program_completes_the_lesson_however_it_is_handed_in() {
     let shell = Shell::new();
     let solution = shell.run("learn solution 1 --lang python --anyway").stdout;

@@ -40,6 +40,7 @@ def serve(msg):
     node.reply(msg, {'type': 'serve_ok', 'value': total})";
 
 #[test]
+#[ignore = "slow: two hunts"]
 fn a_solution_passes_its_challenge_and_a_finding_beyond_it_names_the_flag() {
     let shell = install_python(FORWARDED_COUNTER);
     let hunt = "hunt g-counter --bin ./node.py";

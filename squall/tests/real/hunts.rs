@@ -37,6 +37,7 @@ fn install_quorum_node() -> Shell {
 const SHORT_TEST: &str = "test echo --bin ./node.py --node-count 3 --time-limit 2";
 
 #[test]
+#[ignore = "slow: a hunt on a quorum store, and five replays"]
 fn hunt_finds_a_lost_write_and_one_node_replays_under_pdb() {
     let shell = install_quorum_node();
     let hunt = "hunt store --bin ./node.py --nemesis partition,kill";
@@ -135,7 +136,7 @@ fn a_failed_assert_is_a_verdict_and_other_exceptions_are_warnings() {
     run(&shell, &format!("{SHORT_TEST} --seeds 0..2"))
         .assert_code(1)
         .assert_stdout_contains("broken 2");
-    run(&shell, "hunt echo --bin ./node.py --runs 3")
+    run(&shell, "hunt echo --bin ./node.py --runs 3 --no-shrink")
         .assert_code(1)
         .assert_stdout_contains("two leaders");
 

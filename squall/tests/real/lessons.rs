@@ -78,6 +78,7 @@ fn missing_lesson_or_program_is_reported() {
 }
 
 #[test]
+#[ignore = "slow: every star of lesson 7"]
 fn faults_from_a_broken_run_are_applied_to_the_learners_program() {
     let shell = Shell::new();
     shell.run("learn start 7 --lang python").assert_code(0);

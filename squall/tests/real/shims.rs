@@ -60,11 +60,12 @@ fn assert_virtual_time_advances(program: &str) {
         "ping-pong",
     )
     .assert_code(0);
-    let ids = "test unique-ids --node-count 1 --rate 5000 --concurrency 20";
-    let length = quick_or_thorough(0.04, 0.2);
+    // The rate determines the cost, because each trial run lasts two seconds.
+    let rate = quick_or_thorough(500, 5_000);
+    let ids = "test unique-ids --node-count 1 --time-limit 0.2 --concurrency 20";
     run_program_in_mode(
         &shell,
-        &format!("{ids} --time-limit {length} --seed 1 --clock virtual"),
+        &format!("{ids} --rate {rate} --seed 1 --clock virtual"),
         program,
         "timestamps",
     )

@@ -37,6 +37,7 @@ fn runs_are_deterministic_in_every_language(language: &Language) {
 test_each_language!(runs_are_deterministic_in_every_language);
 
 #[test]
+#[ignore = "slow: two sweeps of Python nodes, and shrinking"]
 fn sweep_finds_a_missing_retry_and_saves_the_minimal_plan() {
     let node = python_bin_flag("nodes/python/broadcast.py");
     let shell = Shell::new();

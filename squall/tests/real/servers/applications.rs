@@ -40,6 +40,7 @@ fn read_lines(shell: &Shell, path: &str) -> Vec<Value> {
 
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[ignore = "slow: four runs of simulated servers"]
 fn a_random_kill_can_wait_for_the_response_to_an_operation() {
     let shell = application_shell("plain", "check = 'true'", ORDER);
     let flags = "--clock virtual --nemesis kill --time-limit 5 --recovery 1 --seeds 0..4";

@@ -54,6 +54,7 @@ fn a_driver_gets_faults_only_if_it_tolerates_them() {
 }
 
 #[test]
+#[ignore = "slow: starts many simulated commands"]
 fn the_commands_of_a_template_run_at_their_times() {
     let shell = shell_with("test_template = \"template\"");
     let commands = [

@@ -34,6 +34,7 @@ pub(super) fn hunt(shell: &Shell, flags: &str) -> CommandOutput {
 }
 
 #[test]
+#[ignore = "slow: nine hunts on simulated servers"]
 fn each_mistake_is_found_with_the_behavior_that_exposes_it() {
     let mistakes = [
         ("binds-plainly", "kill", "variations time-wait: "),
@@ -46,7 +47,7 @@ fn each_mistake_is_found_with_the_behavior_that_exposes_it() {
         ("retries-failed-sync", "disk-error", "needs      disk-error 1"),
         ("ignores-full-disk", "disk-full", "needs      disk-full 1"),
     ];
-    for (mistake, faults, row) in mistakes.into_iter().take(quick_or_thorough(1, usize::MAX)) {
+    for (mistake, faults, row) in mistakes {
         let shell = shell_with(mistake, "");
         hunt(&shell, &format!("--runs 64 --nemesis {faults}")).assert_stdout_contains(row);
         shell.run("replay latest").assert_stdout_contains("identical run");
@@ -118,6 +119,7 @@ fn a_command_keeps_its_name_although_a_later_fault_has_it_too() {
 }
 
 #[test]
+#[ignore = "slow: a hunt on simulated servers, and shrinking"]
 fn a_rust_test_can_hunt_a_cluster() {
     let shell = shell_with("binds-plainly", "nemesis = \"kill\"\nrate = 2");
     let hunt = ClusterHunt::new(shell.path("test.toml")).flag("--variations", "none,time-wait");

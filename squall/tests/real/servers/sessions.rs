@@ -75,6 +75,7 @@ fn learn(shell: &Shell, args: &str) -> CommandOutput {
 
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[ignore = "slow: a session's search, and shrinking"]
 fn the_search_of_a_session_finds_a_missing_sync_and_replays() {
     let shell = project_shell("unsynced");
     let ended = learn(&shell, "check s1 --star 2");

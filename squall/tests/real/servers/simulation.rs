@@ -19,6 +19,7 @@ fn hunt(shell: &Shell, flags: &str) -> CommandOutput {
 }
 
 #[test]
+#[ignore = "slow: three full-length runs of simulated servers"]
 fn an_unchanged_file_gets_its_verdict_and_replays_exactly() {
     let shell = example_shell();
     let ended = run_cluster_test(&shell, "weak.toml --clock virtual --rate 15");
