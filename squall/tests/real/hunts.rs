@@ -136,7 +136,7 @@ fn a_failed_assert_is_a_verdict_and_other_exceptions_are_warnings() {
     run(&shell, &format!("{SHORT_TEST} --seeds 0..2"))
         .assert_code(1)
         .assert_stdout_contains("broken 2");
-    run(&shell, "hunt echo --bin ./node.py --runs 3 --no-shrink")
+    run(&shell, "hunt echo --bin ./node.py --runs 3")
         .assert_code(1)
         .assert_stdout_contains("two leaders");
 

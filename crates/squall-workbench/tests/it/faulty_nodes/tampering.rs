@@ -198,22 +198,22 @@ fn run_forgeries(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
 }
 
 #[test]
-fn one_forgery_of_each_field_is_caught_in_a_sample_of_the_workloads() {
-    assert_forgeries_detected(1, 3);
+fn one_forgery_of_each_field_is_caught_in_every_workload() {
+    assert_forgeries_detected(1);
 }
 
 #[test]
 #[ignore = "slow: up to six runs for every field"]
 fn a_forged_field_in_one_response_is_caught_in_every_workload() {
-    assert_forgeries_detected(usize::MAX, 1);
+    assert_forgeries_detected(usize::MAX);
 }
 
-/// Tries at most `forgeries_max` forgeries of each field, in one of every `stride` workloads.
-fn assert_forgeries_detected(forgeries_max: usize, stride: usize) {
+/// Tries at most `forgeries_max` forgeries of each field.
+fn assert_forgeries_detected(forgeries_max: usize) {
     let mut missed = Vec::new();
     let mut known = Vec::new();
     println!("| workload | fields | tampered with | forgeries | caught |\n|---|---|---|---|---|");
-    for workload in WORKLOADS.iter().step_by(stride) {
+    for workload in WORKLOADS {
         let tally = run_forgeries(workload, forgeries_max);
         let unseen =
             documented_fields(workload).into_iter().filter(|it| !tally.fields.contains_key(it));
@@ -228,6 +228,6 @@ fn assert_forgeries_detected(forgeries_max: usize, stride: usize) {
     assert!(missed.is_empty(), "\n{}", missed.join("\n"));
     for (workload, field, ..) in EXEMPT_FIELDS {
         let exists = known.iter().any(|it| [it.0, "*"].contains(workload) && it.1 == *field);
-        assert!(exists || stride > 1, "the exception for {workload} {field} is unused");
+        assert!(exists, "the exception for {workload} {field} is unused");
     }
 }
