@@ -33,6 +33,7 @@ impl Caller<'_> {
                 None => format!("= error {error}"),
             },
             Err(Stop::Block) => "waits".into(),
+            Err(Stop::Yield) => "is delayed".into(),
             Err(Stop::NoReturn) => "does not return".into(),
             Err(Stop::Unsupported(_)) => "is unsupported".into(),
         };

@@ -16,6 +16,8 @@ pub(crate) enum Stop {
     Error(i32),
     /// Its thread must wait, and then attempt it again.
     Block,
+    /// Its thread has been delayed before it had an effect, and attempts it afresh.
+    Yield,
     /// It does not return to its caller, as `exit` and `execve` do not.
     NoReturn,
     /// It cannot be simulated. The text completes "the program".

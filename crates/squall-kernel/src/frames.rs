@@ -108,7 +108,8 @@ wire! {
         hosts: String,
         /// The real directory that appears as [`DATA_DIR`](crate::DATA_DIR).
         data_dir: Vec<u8>,
-        /// The real directory that receives new entries of `/tmp` and `/dev/shm`.
+        /// The real directory that holds the upper tree of the view, as
+        /// [`UPPER_DIR`](crate::UPPER_DIR).
         temp_dir: Vec<u8>,
         /// While this directory exists, the data is copied into it before each change.
         checkpoint_dir: Option<Vec<u8>>,
@@ -129,6 +130,15 @@ wire! {
         mounts: Vec<Mount>,
         /// Whether to send a [`Frame::FileRead`] for the installed files that programs open.
         reports_files: bool,
+        /// The real directory that programs see as `/`. If it is empty, they see the real root.
+        root: Vec<u8>,
+        /// Whether all changes go to the upper tree. Otherwise only new entries of `/tmp` do.
+        is_copy_on_write: bool,
+        /// Whether other machines use the same upper tree; see [`Frame::ViewChanged`].
+        shares_view: bool,
+        /// Whether calls on changed files outside `/tmp` take no time and get no delays, as in the
+        /// runs of plans from before the view.
+        has_free_changes: bool,
     }
 }
 
@@ -255,6 +265,8 @@ wire! {
         restarts_clock: bool,
         /// Replaces the two hours of `tcp_keepalive_time`.
         keep_alive_seconds: Option<u64>,
+        /// Whether directories are listed in an order that depends on the seed, instead of by name.
+        shuffles_directories: bool,
     }
 }
 
@@ -415,6 +427,16 @@ wire! {
         Delayed { delay: PinnedDelay, at: u64, what: String },
         /// A program on such a machine has read the wall clock.
         WallClockRead { at: u64 },
+        /// A machine has changed a file in the upper tree, which now has this number and time.
+        /// squall passes the frame on to the other machines.
+        ViewChanged { path: Vec<u8>, inode: u64, modified: u64 },
+        /// The machine has halted, because its files exceed a limit. `what` follows "the program".
+        OverQuota { what: String },
+        /// The two operations of the preceding [`Frame::CrashPoint`] are the same.
+        RepeatedOperation,
+        /// On a machine that runs alone, a program has found no server at a port or a Unix socket,
+        /// or there has been one. Each such frame is sent once.
+        Endpoint { name: String, is_served: bool },
     }
 }
 

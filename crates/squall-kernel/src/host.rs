@@ -38,6 +38,11 @@ pub trait Host {
     /// Describes why the program cannot be loaded.
     fn load(&mut self, program: &Program) -> Result<Vec<u8>, &'static str>;
 
+    /// Returns the path of the dynamic linker that the ELF file with a real descriptor asks for.
+    fn dynamic_linker(&mut self, _fd: u64) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Kills a process and waits until it is gone. Called only in the [`INIT`](crate::INIT)
     /// process.
     fn reap(&mut self, process: u32);
@@ -82,6 +87,8 @@ pub struct Stat {
     pub modified: u64,
     /// The time of the last access, if a program has set it. Reading a file does not.
     pub accessed: Option<u64>,
+    /// The bytes that a real file occupies. Programs do not see them.
+    pub allocated: u64,
 }
 
 impl Stat {
@@ -104,4 +111,6 @@ pub struct Program {
     pub env: Vec<Vec<u8>>,
     /// The bytes behind `AT_RANDOM`.
     pub random: [u8; 16],
+    /// A real descriptor of the file that [`Host::dynamic_linker`] has named.
+    pub linker_fd: Option<u64>,
 }

@@ -117,6 +117,11 @@ impl Kernel {
         }
         self.follow_wall_clock(turn.wall_offset);
         self.clock.begin_turn(turn.time, turn.time + TURN_NS, turn.wall_offset);
+
+        // Other programs may have changed the files that this machine writes to directly.
+        if !self.config.is_copy_on_write {
+            self.disk.view.clear_cache();
+        }
         for frame in turn.frames {
             match frame {
                 Frame::Segment { end, segment } => self.receive_segment(end, segment),
@@ -146,6 +151,9 @@ impl Kernel {
                 Frame::RestoreInode { real, inode, modified } => {
                     self.disk.restore_inode(real, inode, modified);
                 }
+                Frame::ViewChanged { path, inode, modified } => {
+                    self.receive_view_change(path, inode, modified);
+                }
                 _ => {}
             }
         }
@@ -153,6 +161,7 @@ impl Kernel {
 
     /// Returns the frames of this turn, and the time at which the machine needs the next.
     pub fn end_turn(&mut self) -> Turn {
+        self.report_view_changes();
         self.outbox.append(&mut self.observations);
         Turn {
             time: self.next_deadline(),

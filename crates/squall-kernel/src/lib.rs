@@ -53,6 +53,9 @@ mod time;
 mod variations;
 
 pub use self::calls::{Args, Call};
+pub use self::disk::view::{
+    LOWER_LINK, PRIVATE_BYTES_MAX, PRIVATE_FILES_MAX, TEMP_DIRS, UPPER_DIR, WHITEOUTS_DIR,
+};
 pub use self::frames::{
     Command, Config, CopiedFile, DelayPlan, DiskEvent, DiskFailure, Frame, Mount, NEVER,
     PinnedDelay, Relocation, Segment, StallPoint, TURN_NS, Turn, Variations,

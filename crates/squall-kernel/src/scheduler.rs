@@ -82,7 +82,7 @@ pub(crate) enum Wait {
     FifoPeer,
     /// An asynchronous request has completed.
     Completions,
-    /// A listening Unix socket has room for another connection.
+    /// A Unix socket has room for another connection or datagram.
     Backlog,
 }
 
@@ -91,6 +91,8 @@ pub(crate) enum Wait {
 pub(crate) struct Attempt {
     pub(crate) call: Option<(Call, Args)>,
     pub(crate) is_retry: bool,
+    /// Whether the thread has had its chance of a delay before the call.
+    pub(crate) has_yielded: bool,
     /// Whether a signal handler with `SA_RESTART` repeats the call.
     pub(crate) is_restartable: bool,
     /// Whether every signal handler does.
@@ -116,6 +118,7 @@ impl Kernel {
 
     /// Runs the model until the real process `process` has something to do.
     pub fn run(&mut self, host: &mut dyn Host, process: u32) -> Next {
+        Caller::without_thread(self, host, process).apply_view_changes();
         loop {
             Caller::without_thread(self, host, process).close_real_files();
             if let Some(chore) = self.chores.pop_front() {
@@ -276,6 +279,7 @@ impl Caller<'_> {
                 Ok(result) => Some(result.cast_signed()),
                 Err(Stop::Error(error)) => Some(-i64::from(error)),
                 Err(Stop::NoReturn) => None,
+                Err(Stop::Yield) => return None,
                 Err(Stop::Block) if is_interruptible && thread.signals.has_deliverable() => {
                     is_interrupted = true;
                     Some(-i64::from(EINTR))

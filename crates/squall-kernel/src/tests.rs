@@ -4,7 +4,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::net::SocketAddrV4;
 
-use crate::abi::{EAGAIN, ECONNRESET, EINPROGRESS, EINTR, ENETUNREACH, MILLISECOND, O_NONBLOCK};
+use crate::abi::{
+    EAGAIN, ECONNRESET, EINPROGRESS, EINTR, ENETUNREACH, ENOENT, MILLISECOND, O_NONBLOCK,
+};
 use crate::memory::words;
 use crate::{Arg, Call, Command, Config, Frame, Host, INIT, Kernel, NEVER, Next, Program, Resume};
 use crate::{Segment, Stat, Turn};
@@ -14,7 +16,7 @@ const A: u64 = 0x100;
 const B: u64 = 0x200;
 const PEER: [u8; 4] = [198, 18, 0, 12];
 
-/// A process with plain memory, in which every path is an executable.
+/// A process with plain memory, in which `/a` is a program and any other path a directory.
 struct FakeHost(Vec<u8>);
 
 impl Host for FakeHost {
@@ -32,13 +34,21 @@ impl Host for FakeHost {
     fn call(&mut self, call: Call, args: &mut [Arg<'_>]) -> i64 {
         match (call, args) {
             (Call::Read, [_, Arg::Out(head), _]) => head[..4].copy_from_slice(b"\x7fELF"),
+            (Call::Statat, [_, Arg::In(path), Arg::Out(stat), _]) => {
+                if path.starts_with(b"/upper") {
+                    return error(ENOENT);
+                }
+                stat[0] = u8::from(*path == b"/a\0");
+                return 0;
+            }
             _ => return 0,
         }
         4
     }
 
-    fn decode_stat(&self, _: &[u8]) -> Stat {
-        Stat { mode: 0o100_755, ..Stat::default() }
+    fn decode_stat(&self, bytes: &[u8]) -> Stat {
+        let is_program = bytes[0] == 1;
+        Stat { mode: if is_program { 0o100_755 } else { 0o40755 }, ..Stat::default() }
     }
 
     fn encode_stat(&self, _: &Stat) -> Vec<u8> {

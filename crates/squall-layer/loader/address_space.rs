@@ -4,7 +4,7 @@ use core::ops::Range;
 
 use squall_kernel::Args;
 
-use super::arch::{self, MMAP, MREMAP, MUNMAP, call};
+use super::arch::{MMAP, MREMAP, MUNMAP, call};
 use super::state::Local;
 
 pub(super) const PAGE_BYTES: u64 = 4_096;
@@ -43,7 +43,8 @@ static BREAK_END: Local = Local::new(BREAK.start);
 /// Removes all of the program's memory.
 pub(super) fn clear() {
     for range in [0..LOADER.start, LOADER.end..HEAP.start] {
-        call(MUNMAP, [range.start, range.end - range.start]);
+        // SAFETY: these ranges hold only the program.
+        unsafe { call(MUNMAP, [range.start, range.end - range.start]) };
     }
     NEXT_MAPPING.set(MAPPINGS.start);
     BREAK_END.set(BREAK.start);
@@ -61,7 +62,10 @@ pub(super) fn set_cursors([next_mapping, break_end]: [u64; 2]) {
 
 pub(super) fn map_exactly(range: Range<u64>, protection: u64, flags: u64) -> Result<(), i64> {
     let (length, flags) = (range.end - range.start, flags | MAP_FIXED_NOREPLACE);
-    match call(MMAP, [range.start, length, protection, flags, u64::MAX, 0]) {
+    assert!(flags & MAP_FIXED == 0, "no mapping is replaced");
+
+    // SAFETY: the call fails if the range is in use.
+    match unsafe { call(MMAP, [range.start, length, protection, flags, u64::MAX, 0]) } {
         error @ ..0 => Err(error),
         _ => Ok(()),
     }
@@ -78,8 +82,10 @@ pub(super) fn refuse_reserved() -> ! {
 
 /// Does what `mmap` does.
 pub(super) fn map([hint, length, protection, flags, fd, offset]: Args) -> i64 {
-    let at =
-        |address, more| arch::raw(MMAP, [address, length, protection, flags | more, fd, offset]);
+    let at = |address, more| {
+        // SAFETY: only `MAP_FIXED` replaces a mapping, and its range is checked below.
+        unsafe { call(MMAP, [address, length, protection, flags | more, fd, offset]) }
+    };
     let is_free = |start: u64| {
         let overlaps = |range: Range<u64>| start < range.end && range.start < start + length;
         !overlaps(LOADER) && !overlaps(BREAK) && !overlaps(STACK.start..u64::MAX)
@@ -123,13 +129,18 @@ pub(super) fn map([hint, length, protection, flags, fd, offset]: Args) -> i64 {
 pub(super) fn remap([old, old_length, length, flags, target, _]: Args) -> i64 {
     if is_reserved(old, old_length) || flags & MREMAP_FIXED != 0 && is_reserved(target, length) {
         refuse_reserved();
-    } else if flags != MREMAP_MAYMOVE {
-        return call(MREMAP, [old, old_length, length, flags, target]);
     }
-    match call(MREMAP, [old, old_length, length, 0]) {
+
+    // SAFETY: the old range is the program's, and so is any target.
+    let remap_to =
+        |flags, target| unsafe { call(MREMAP, [old, old_length, length, flags, target]) };
+    if flags != MREMAP_MAYMOVE {
+        return remap_to(flags, target);
+    }
+    match remap_to(0, 0) {
         ENOMEM => match map([0, length, 0, MAP_PRIVATE | MAP_ANONYMOUS, u64::MAX, 0]) {
             error @ ..0 => error,
-            new => call(MREMAP, [old, old_length, length, flags | MREMAP_FIXED, new as u64]),
+            new => remap_to(flags | MREMAP_FIXED, new as u64),
         },
         result => {
             let end = old + length.next_multiple_of(PAGE_BYTES);
@@ -146,7 +157,8 @@ pub(super) fn move_break(wanted: u64) -> i64 {
     if BREAK.contains(&wanted) {
         let [old, new] = [BREAK_END.get(), wanted].map(|end| end.next_multiple_of(PAGE_BYTES));
         if new < old {
-            call(MUNMAP, [new, old - new]);
+            // SAFETY: the `brk` heap belongs to the program.
+            unsafe { call(MUNMAP, [new, old - new]) };
         }
         if new <= old || map_exactly(old..new, READ_WRITE, MAP_PRIVATE | MAP_ANONYMOUS).is_ok() {
             BREAK_END.set(wanted);

@@ -6,17 +6,18 @@ use squall_kernel::{Arg, Call, Host, Program, Stat};
 
 use super::arch::{self, SignalFrame};
 use super::state::{Local, Machine};
-use super::{address_space, processes, program, traps};
+use super::{address_space, processes, program, system, traps};
 
+const EFAULT: i64 = -14;
 const ENOSYS: i64 = -38;
 
 /// The device that holds the files of `memfd_create`.
 static MEMORY_DEVICE: Local = Local::new(0);
 
 pub(super) fn find_memory_device() {
-    let fd = arch::call(arch::MEMFD_CREATE, [c"probe".as_ptr() as u64, 0]) as u64;
+    let fd = system::create_memory_file(c"probe") as u64;
     MEMORY_DEVICE.set(stat_of(fd).0.device);
-    arch::call(arch::CLOSE, [fd]);
+    arch::plain_call(arch::CLOSE, [fd]);
 }
 
 /// The model identifies a private file by its inode number alone, which a file in memory could
@@ -28,9 +29,7 @@ fn distinguish_memory_file(mut stat: Stat) -> Stat {
 
 /// Returns a real descriptor's attributes as the model sees them, and its real inode number.
 pub(super) fn stat_of(fd: u64) -> (Stat, u64) {
-    let mut bytes = [0; 256];
-    arch::call(arch::FSTAT, [fd, bytes.as_mut_ptr() as u64]);
-    let stat = arch::decode_stat(&bytes);
+    let stat = arch::decode_stat(&system::stat(fd));
     (distinguish_memory_file(stat), stat.inode)
 }
 
@@ -46,11 +45,15 @@ impl Host for RealProcess<'_> {
     }
 
     fn write(&mut self, address: u64, bytes: &[u8]) -> bool {
-        !address_space::is_reserved(address, bytes.len() as u64)
-            && arch::write_memory(address, bytes)
+        arch::write_memory(address, bytes)
     }
 
     fn call(&mut self, call: Call, args: &mut [Arg<'_>]) -> i64 {
+        let is_reserved_buffer = matches!(
+            args,
+            [_, Arg::Value(address), Arg::Value(length), ..]
+                if address_space::is_reserved(*address, *length)
+        );
         let mut values = [0; 6];
         for (value, arg) in values.iter_mut().zip(args) {
             *value = match arg {
@@ -66,7 +69,13 @@ impl Host for RealProcess<'_> {
             Call::Munmap | Call::Mprotect if address_space::is_reserved(values[0], values[1]) => {
                 address_space::refuse_reserved()
             }
-            _ => arch::number_of(call).map_or(ENOSYS, |number| arch::raw(number, values)),
+            Call::Read | Call::Pread if is_reserved_buffer => EFAULT,
+            _ => match arch::number_of(call) {
+                // SAFETY: the model passes its own buffers with their lengths. Other addresses are
+                // the program's, which could overwrite the loader without a call.
+                Some(number) => unsafe { arch::call(number, values) },
+                None => ENOSYS,
+            },
         }
     }
 
@@ -94,6 +103,10 @@ impl Host for RealProcess<'_> {
         let (entry, stack) = program::load(program, self.machine)?;
         traps::forget_running_thread();
         Ok(self.frame.first_context(entry, stack))
+    }
+
+    fn dynamic_linker(&mut self, fd: u64) -> Option<Vec<u8>> {
+        program::dynamic_linker(fd)
     }
 
     fn credentials(&self) -> [u32; 2] {

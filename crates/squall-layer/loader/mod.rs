@@ -35,6 +35,7 @@ mod program;
 mod snapshot;
 mod spin;
 mod state;
+mod system;
 mod transport;
 mod traps;
 mod vdso;

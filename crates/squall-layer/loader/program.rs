@@ -8,9 +8,9 @@ use squall_kernel::Program;
 use super::address_space::{
     self, MAP_ANONYMOUS, MAP_FIXED, MAP_NORESERVE, MAP_PRIVATE, PAGE_BYTES, READ_WRITE, STACK,
 };
-use super::arch::{self, CLOSE, OPEN, PRCTL, PREAD, call};
+use super::arch;
 use super::state::Machine;
-use super::vdso;
+use super::{system, vdso};
 
 const ET_DYN: u64 = 3;
 const PT_LOAD: u64 = 1;
@@ -44,8 +44,7 @@ struct Image {
     entry: u64,
     /// The address and the number of its program headers.
     headers: [u64; 2],
-    /// The path of its dynamic linker, with a final zero byte.
-    interpreter: Option<Vec<u8>>,
+    needs_linker: bool,
 }
 
 /// A program header.
@@ -65,8 +64,8 @@ fn field(bytes: &[u8], at: usize, size: usize) -> u64 {
 
 fn read_at(fd: u64, offset: u64, length: u64) -> Result<Vec<u8>, &'static str> {
     let mut bytes = vec![0; length.min(1 << 20) as usize];
-    let count = call(PREAD, [fd, bytes.as_mut_ptr() as u64, bytes.len() as u64, offset]);
-    if count as u64 == length { Ok(bytes) } else { Err(NOT_LOADABLE) }
+    let is_complete = bytes.len() as u64 == length && system::read_exact_at(fd, &mut bytes, offset);
+    if is_complete { Ok(bytes) } else { Err(NOT_LOADABLE) }
 }
 
 fn map(args: [u64; 6]) -> Result<u64, &'static str> {
@@ -101,14 +100,29 @@ impl Segment {
     }
 }
 
-fn map_image(fd: u64) -> Result<Image, &'static str> {
+/// Returns the ELF header and the program headers.
+fn read_headers(fd: u64) -> Result<(Vec<u8>, Vec<Segment>), &'static str> {
     let header = read_at(fd, 0, HEADER_BYTES)?;
     if !header.starts_with(b"\x7fELF\x02") || field(&header, 18, 2) != arch::ELF_MACHINE {
         return Err(NOT_LOADABLE);
     }
     let (table, count) = (field(&header, 32, 8), field(&header, 56, 2));
     let segments = read_at(fd, table, count * SEGMENT_BYTES)?;
-    let segments: Vec<_> = segments.chunks(SEGMENT_BYTES as usize).map(Segment::parse).collect();
+    Ok((header, segments.chunks(SEGMENT_BYTES as usize).map(Segment::parse).collect()))
+}
+
+/// Returns the path of the dynamic linker that an executable asks for.
+pub(super) fn dynamic_linker(fd: u64) -> Option<Vec<u8>> {
+    let (_, segments) = read_headers(fd).ok()?;
+    let segment = segments.iter().find(|segment| segment.kind == PT_INTERP)?;
+    let path = read_at(fd, segment.offset, segment.file_bytes).ok()?;
+    path.split(|byte| *byte == 0).next().map(<[u8]>::to_vec)
+}
+
+fn map_image(fd: u64) -> Result<Image, &'static str> {
+    let (header, segments) = read_headers(fd)?;
+    let table = field(&header, 32, 8);
+    let count = segments.len() as u64;
     let loaded = || segments.iter().filter(|segment| segment.kind == PT_LOAD);
     let mut image = Image::default();
     if field(&header, 16, 2) == ET_DYN {
@@ -124,8 +138,7 @@ fn map_image(fd: u64) -> Result<Image, &'static str> {
             image.headers = [image.base + segment.address + table - segment.offset, count];
         }
     }
-    let interpreter = segments.iter().find(|segment| segment.kind == PT_INTERP);
-    image.interpreter = interpreter.map(|it| read_at(fd, it.offset, it.file_bytes)).transpose()?;
+    image.needs_linker = segments.iter().any(|segment| segment.kind == PT_INTERP);
     Ok(image)
 }
 
@@ -134,12 +147,9 @@ pub(super) fn load(program: &Program, machine: &Machine) -> Result<(u64, u64), &
     address_space::clear();
     let image = map_image(program.fd)?;
     let mut linker = Image { entry: image.entry, ..Image::default() };
-    if let Some(path) = &image.interpreter {
-        let path = [path, &[0][..]].concat();
-        let fd = u64::try_from(call(OPEN, [path.as_ptr() as u64, 0]))
-            .map_err(|_| "started a program whose dynamic linker is missing")?;
+    if image.needs_linker {
+        let fd = program.linker_fd.ok_or("started a program whose dynamic linker is missing")?;
         linker = map_image(fd)?;
-        call(CLOSE, [fd]);
     }
     let mut auxiliary = vec![
         [AT_SYSINFO_EHDR, vdso::address()],
@@ -151,9 +161,7 @@ pub(super) fn load(program: &Program, machine: &Machine) -> Result<(u64, u64), &
         [AT_SECURE, 0],
     ];
     auxiliary.extend(machine.auxiliary.iter().filter(|entry| INHERITED.contains(&entry[0])));
-    let name =
-        [program.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default(), &[0]].concat();
-    call(PRCTL, [arch::PR_SET_NAME, name.as_ptr() as u64]);
+    system::set_process_name(program.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
     Ok((linker.entry, build_stack(program, auxiliary)?))
 }
 

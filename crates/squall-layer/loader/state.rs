@@ -33,6 +33,8 @@ pub(super) struct Machine {
 pub(super) struct Local(AtomicU64);
 
 static SHARED: AtomicPtr<Shared> = AtomicPtr::new(core::ptr::null_mut());
+/// Whether this process is inside [`with_shared`].
+static IS_BORROWED: Local = Local::new(0);
 /// This process's id in the model.
 pub(super) static PROCESS: Local = Local::new(INIT as u64);
 
@@ -71,9 +73,25 @@ pub(super) unsafe fn adopt(shared: *mut Shared) {
     SHARED.store(shared, Ordering::Relaxed);
 }
 
-/// Lends the shared state to `work`, which must neither call this again nor pass the baton on.
+/// Lends the shared state to `work`, which must not pass the baton on.
+///
+/// # Panics
+/// Panics if `work` calls this again.
 pub(super) fn with_shared<T>(work: impl FnOnce(&mut Shared) -> T) -> T {
+    assert!(IS_BORROWED.get() == 0, "the shared state is borrowed only once");
+    IS_BORROWED.set(1);
+
     // SAFETY: `initialize` runs first, and the box is never freed. Only the process that holds the
-    // baton runs, and the handlers that can interrupt the loader do not call this.
-    work(unsafe { &mut *SHARED.load(Ordering::Relaxed) })
+    // baton runs, and it has no other reference.
+    let result = work(unsafe { &mut *SHARED.load(Ordering::Relaxed) });
+    IS_BORROWED.set(0);
+    result
+}
+
+/// Lets [`with_shared`] be called while an outer call is in progress.
+///
+/// # Safety
+/// The outer call must never continue.
+pub(super) unsafe fn abandon_borrow() {
+    IS_BORROWED.set(0);
 }

@@ -1,14 +1,13 @@
 //! Exchanges turns with squall on the loader's own stdin and stdout.
 
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
 
 use squall_kernel::{Frame, Kernel, Stdio, Turn};
 
-use super::arch::{self, CLOSE, GETCWD, OPEN, READ, WRITE, call};
-use super::state::{Shared, with_shared};
-use super::{FAILED, processes};
+use super::arch::{self, CLOSE, plain_call};
+use super::state::{self, Shared, with_shared};
+use super::{FAILED, processes, system};
 
 const EINTR: i64 = -4;
 /// `O_WRONLY` and `O_APPEND`.
@@ -31,9 +30,7 @@ pub(super) fn begin(mut args: Vec<Vec<u8>>, env: Vec<Vec<u8>>) {
         if args.len() < 2 {
             return shared.receive_turn();
         }
-        let mut cwd = vec![0; 4_096];
-        let length = call(GETCWD, [cwd.as_mut_ptr() as u64, cwd.len() as u64]);
-        cwd.truncate(length.max(1) as usize - 1);
+        let cwd = system::current_dir();
         let stdio = shared.transport.stdio.insert(Stdio::default());
         match stdio.start(args.split_off(1), env, cwd) {
             Some(turn) => shared.kernel.begin_turn(turn),
@@ -44,7 +41,8 @@ pub(super) fn begin(mut args: Vec<Vec<u8>>, env: Vec<Vec<u8>>) {
 
 /// Reports that the machine cannot go on, and ends the process. `what` completes "the program".
 pub(crate) fn die(what: &str) -> ! {
-    // The state that was interrupted is never used again, so it may be inconsistent.
+    // SAFETY: this function does not return. The state may be inconsistent, but is not used.
+    unsafe { state::abandon_borrow() };
     with_shared(|shared| {
         let mut kernel = Kernel::default();
         kernel.halt(String::from(what));
@@ -55,7 +53,7 @@ pub(crate) fn die(what: &str) -> ! {
 
 fn write_all(fd: u64, mut bytes: &[u8]) {
     while !bytes.is_empty() {
-        match call(WRITE, [fd, bytes.as_ptr() as u64, bytes.len() as u64]) {
+        match system::write(fd, bytes) {
             EINTR => {}
             ..=0 => arch::exit(FAILED),
             count => bytes = &bytes[count as usize..],
@@ -90,11 +88,10 @@ impl Transport {
         };
         let output = stdio.write(turn);
         if !output.journal.is_empty() {
-            let path = [stdio.journal_path(), &[0]].concat();
             // A node that is replayed alone has no journal.
-            if let Ok(fd) = u64::try_from(call(OPEN, [path.as_ptr() as u64, APPEND_FLAGS])) {
+            if let Ok(fd) = u64::try_from(system::open(stdio.journal_path(), APPEND_FLAGS)) {
                 write_all(fd, &output.journal);
-                call(CLOSE, [fd]);
+                plain_call(CLOSE, [fd]);
             }
         }
         write_all(2, &output.stderr);
@@ -107,14 +104,7 @@ impl Transport {
     /// Reads more input. Returns `false` at its end.
     fn fill(&mut self) -> bool {
         self.input.reserve(CHUNK_BYTES);
-        let room = self.input.spare_capacity_mut();
-        match call(READ, [0, room.as_mut_ptr() as u64, room.len() as u64]) {
-            EINTR => {}
-            ..=0 => return false,
-            // SAFETY: the kernel has written this many bytes into the spare capacity.
-            count => unsafe { self.input.set_len(self.input.len() + count as usize) },
-        }
-        true
+        matches!(system::read_more(0, &mut self.input), EINTR | 1..)
     }
 
     fn read_turn(&mut self) -> Turn {

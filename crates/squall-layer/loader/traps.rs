@@ -46,12 +46,14 @@ struct SignalInfo {
 /// Installs the handlers, and starts to trap system calls.
 pub(super) fn install() -> Result<(), &'static str> {
     let (stack, no_signals) = ([(&raw mut STACK) as u64, 0, STACK_BYTES as u64], [0_u64]);
-    call(SIGALTSTACK, [stack.as_ptr() as u64, 0]);
+    // SAFETY: only the handlers use that stack.
+    unsafe { call(SIGALTSTACK, [stack.as_ptr() as u64, 0]) };
     for signal in [SIGILL, SIGTRAP, SIGBUS, SIGFPE, SIGSEGV, SIGVTALRM, SIGSYS] {
         set_action(signal.into(), handle as *const () as u64);
     }
     set_action(SIGPIPE, SIG_IGN);
-    call(arch::SIGPROCMASK, [2, no_signals.as_ptr() as u64, 0, 8]);
+    // SAFETY: the call only reads the set.
+    unsafe { call(arch::SIGPROCMASK, [2, no_signals.as_ptr() as u64, 0, 8]) };
     with_shared(|shared| arch::trap_instructions(&shared.machine))?;
     if trap_calls() {
         return Ok(());
@@ -61,24 +63,29 @@ pub(super) fn install() -> Result<(), &'static str> {
 
 fn set_action(signal: u64, handler: u64) {
     let action = [handler, HANDLER_FLAGS, arch::restorer(), 0];
-    call(SIGACTION, [signal, action.as_ptr() as u64, 0, 8]);
+    // SAFETY: the call only reads the action, whose handler is `handle` or a constant.
+    unsafe { call(SIGACTION, [signal, action.as_ptr() as u64, 0, 8]) };
 }
 
 /// Lets a signal kill the process, without a core dump.
 pub(super) fn restore_default_action(signal: u64) {
-    call(PRCTL, [PR_SET_DUMPABLE, 0]);
+    // SAFETY: this option takes no address.
+    unsafe { call(PRCTL, [PR_SET_DUMPABLE, 0]) };
     set_action(signal, 0);
 }
 
 fn trap_calls() -> bool {
     let gate = arch::gate();
-    call(PRCTL, [PR_SET_SYSCALL_USER_DISPATCH, 1, gate.start, gate.end - gate.start, 0]) == 0
+    let args = [PR_SET_SYSCALL_USER_DISPATCH, 1, gate.start, gate.end - gate.start, 0];
+    // SAFETY: the kernel only compares addresses with this range.
+    unsafe { call(PRCTL, args) == 0 }
 }
 
 /// Restores what a process does not inherit.
 pub(super) fn begin_in_child() {
     let period = [0, spin::TICK_US, 0, spin::TICK_US];
-    call(SETITIMER, [ITIMER_VIRTUAL, period.as_ptr() as u64, 0]);
+    // SAFETY: the call only reads the period.
+    unsafe { call(SETITIMER, [ITIMER_VIRTUAL, period.as_ptr() as u64, 0]) };
     forget_running_thread();
     if !trap_calls() {
         die("started a process whose system calls cannot be trapped");
@@ -123,7 +130,8 @@ fn handle_call(frame: &mut SignalFrame) {
             let what = format!("made the unsupported system call {name}");
             return serve(frame, |shared| shared.kernel.halt(what));
         }
-        Route::Real(args) => arch::raw(number, args),
+        // SAFETY: the addresses are the program's, which could overwrite the loader without a call.
+        Route::Real(args) => unsafe { call(number, args) },
         Route::Break => address_space::move_break(args[0]),
         Route::Constant(result) => result,
     };

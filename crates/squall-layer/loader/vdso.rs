@@ -94,6 +94,9 @@ pub(super) fn address() -> u64 {
         0,
     ]);
     let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).chain(names).collect();
-    arch::write_memory(base, &bytes);
+    assert!(bytes.len() as u64 <= IMAGE_BYTES, "the image fits");
+
+    // SAFETY: no reference to the image exists, and the bytes fit.
+    unsafe { core::ptr::copy_nonoverlapping(bytes.as_ptr(), base as *mut u8, bytes.len()) };
     base
 }

@@ -41,7 +41,13 @@ pub fn executable() -> Result<&'static Path, &'static str> {
         if IMAGE.is_empty() {
             return Err(env!("LOADER_PROBLEM").to_owned());
         }
-        let failed = |error| format!("cannot be started: {error}");
+        let failed = |error| match address_space_limit() {
+            Some(bytes) => format!(
+                "cannot reserve its address space, which ulimit -v limits to {} MiB",
+                bytes >> 20
+            ),
+            None => format!("cannot be started: {error}"),
+        };
         let (file, path) = unpack().map_err(failed)?;
         let reply = Machine::start_at(&path, &[]).and_then(|mut it| it.exchange(&Turn::default()));
         match reply.map_err(failed)?.frames.pop() {
@@ -50,6 +56,10 @@ pub fn executable() -> Result<&'static Path, &'static str> {
         }
     });
     loader.as_ref().map(|(_, path)| path.as_path()).map_err(String::as_str)
+}
+
+fn address_space_limit() -> Option<u64> {
+    rustix::process::getrlimit(rustix::process::Resource::As).current
 }
 
 /// Puts the loader into a file that exists only in memory, and as long as this process.

@@ -9,6 +9,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use rustix::io::Errno;
+use rustix::process::{Pid, WaitOptions, waitpgid};
 use squall_kernel::{Frame, Relocation, Turn};
 
 /// How often a long turn is interrupted, to ask whether to go on waiting.
@@ -138,5 +140,9 @@ impl Drop for Machine {
         }
         self.init.kill().ok();
         self.init.wait().ok();
+
+        // If this process adopts orphans, the others are now its children.
+        let group = Pid::from_child(&self.init);
+        while let Ok(_) | Err(Errno::INTR) = waitpgid(group, WaitOptions::empty()) {}
     }
 }

@@ -21,6 +21,7 @@ use crate::net::listener::Listener;
 use crate::net::socket::Socket;
 use crate::net::stream::Stream;
 use crate::readiness::epoll::Epoll;
+use crate::scheduler::Wait;
 
 /// The limit on a process's descriptors. Further ones fail with `EMFILE`.
 pub(crate) const DESCRIPTORS_MAX: u32 = 16_384;
@@ -127,6 +128,7 @@ impl Kernel {
             Object::Inotify(_) => self.close_inotify(id),
             Object::Stream(stream) => self.close_stream(&stream, file.socket.as_ref()),
             Object::Listener(listener) => self.close_listener(listener),
+            Object::Datagrams(_) => self.wake_all(&Wait::Backlog),
             _ => {}
         }
     }
@@ -187,8 +189,8 @@ impl Caller<'_> {
     /// Drops a descriptor's reference, and the process's locks on its file.
     fn release(&mut self, id: FileId) {
         if let Object::Real(real) = &self.kernel.file(id).object {
-            let fd = real.fd;
-            self.is_free = !real.is_private();
+            let (fd, area) = (real.fd, real.area);
+            self.is_free = self.kernel.is_free(area);
             self.unlock_on_close(fd);
         }
         self.kernel.release(id);

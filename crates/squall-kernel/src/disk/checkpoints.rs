@@ -4,9 +4,9 @@
 use alloc::format;
 use alloc::vec;
 
-use super::paths::Area;
-use super::status::NAME_OFFSET;
-use crate::abi::{AT_FDCWD, EEXIST, O_CREAT, O_DIRECTORY, O_WRONLY, S_IFDIR, S_IFMT};
+use super::status::entry_name;
+use super::view::Area;
+use crate::abi::{AT_FDCWD, EEXIST, O_CREAT, O_WRONLY, S_IFDIR, S_IFMT};
 use crate::calls::{Caller, Outcome, Stop};
 use crate::memory::c_string;
 use crate::{Arg, Call};
@@ -30,20 +30,10 @@ impl Caller<'_> {
         }
     }
 
-    fn call_at(&mut self, call: Call, path: &[u8], [a, b]: [u64; 2]) -> Outcome {
-        self.real(
-            call,
-            &mut [Arg::Value(AT_FDCWD), Arg::In(&c_string(path)), Arg::Value(a), Arg::Value(b)],
-        )
-    }
-
     fn copy_tree(&mut self, from: &[u8], to: &[u8]) -> Outcome {
         self.call_at(Call::Mkdirat, to, [0o700, 0])?;
-        let directory = self.call_at(Call::Openat, from, [O_DIRECTORY, 0])?;
-        let entries = self.list_directory(directory);
-        self.forward(Call::Close, [directory])?;
-        for entry in entries? {
-            let name = entry[NAME_OFFSET..].split(|byte| *byte == 0).next().unwrap_or_default();
+        for entry in self.list_location(from)? {
+            let name = entry_name(&entry);
             let [from, to] = [from, to].map(|parent| [parent, b"/", name].concat());
             match self.stat_real(AT_FDCWD, &c_string(&from), 0)? {
                 _ if name == b"." || name == b".." => 0,

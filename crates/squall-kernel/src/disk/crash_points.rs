@@ -90,6 +90,7 @@ impl Caller<'_> {
         // Some servers sync every file as they start, which changes nothing.
         let is_repeated_sync =
             matches!(kind, Operation::Sync) && state.previous_operation.starts_with(verb);
+        let is_repetition = state.previous_operation == masked;
         let point = match &*core::mem::replace(&mut state.previous_operation, masked.clone()) {
             "" => masked,
             previous => format!("{previous}, then {masked}"),
@@ -109,6 +110,7 @@ impl Caller<'_> {
             && reported.insert(point.clone())
         {
             self.kernel.observations.push(Frame::CrashPoint { point, exposure });
+            self.kernel.observations.extend(is_repetition.then_some(Frame::RepeatedOperation));
         }
     }
 }

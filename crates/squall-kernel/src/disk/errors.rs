@@ -1,6 +1,6 @@
 //! A disk that is full, or that fails.
 
-use super::paths::Area;
+use super::view::Area;
 use crate::abi::{EIO, ENOSPC};
 use crate::calls::{Caller, Outcome, fail};
 use crate::descriptors::{FileId, Object};

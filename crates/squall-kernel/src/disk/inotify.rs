@@ -3,7 +3,7 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use super::paths::Path;
+use super::paths::{LastLink, Path};
 use super::{InodeKey, RealFile};
 use crate::abi::{
     AT_FDCWD, AT_SYMLINK_NOFOLLOW, EEXIST, EINVAL, ENOSPC, ENOTDIR, O_CLOEXEC, O_NONBLOCK,
@@ -86,8 +86,9 @@ impl Kernel {
             }
             _ => integers(&[u32::MAX, IN_Q_OVERFLOW, 0, 0]),
         };
-        // Linux merges an event with an identical one before it.
-        if events.back() != Some(&event) {
+        // Linux merges an event with the one before it if only their cookies differ.
+        let is_alike = |last: &Vec<u8>| last[..8] == event[..8] && last[12..] == event[12..];
+        if !events.back().is_some_and(is_alike) {
             events.push_back(event);
             self.notify(watch.file, READABLE);
         }
@@ -133,9 +134,9 @@ impl Caller<'_> {
         let mask = mask as u32;
         let number = self.kernel.inotify(file)?.last_watch + 1;
         require(mask != 0, EINVAL)?;
-        let path = self.load_path(AT_FDCWD, path)?;
-        let flags = if mask & IN_DONT_FOLLOW == 0 { 0 } else { AT_SYMLINK_NOFOLLOW };
-        let stat = self.stat_real(path.dir, &path.real, flags)?;
+        let last = if mask & IN_DONT_FOLLOW == 0 { LastLink::Follow } else { LastLink::Stop };
+        let path = self.load_path(AT_FDCWD, path, last)?;
+        let stat = self.stat_real(AT_FDCWD, &path.real(), AT_SYMLINK_NOFOLLOW)?;
         require(mask & IN_ONLYDIR == 0 || directory_flag(&stat) != 0, ENOTDIR)?;
         let watches = &mut self.kernel.disk.watches;
         if let Some(old) = watches.iter_mut().find(|it| (it.file, it.inode) == (file, stat.key())) {
@@ -173,14 +174,13 @@ impl Caller<'_> {
     /// Returns the real attributes of a directory entry, but only if there are any watches.
     pub(super) fn stat_if_watching(&mut self, path: &Path) -> Option<Stat> {
         self.kernel.disk.watches.first()?;
-        self.stat_real(path.dir, &path.real, AT_SYMLINK_NOFOLLOW).ok()
+        self.stat_real(AT_FDCWD, &c_string(&path.entry.real), AT_SYMLINK_NOFOLLOW).ok()
     }
 
     /// Reports an event to the watches of the directory that contains `path`.
     fn publish_to_parent(&mut self, path: &[u8], mask: u32, cookie: u32) {
         let Some(end) = path.iter().rposition(|byte| *byte == b'/') else { return };
-        let real = self.translate(&path[..end]).map_or(path[..=end].to_vec(), |(_, real)| real);
-        if let Ok(parent) = self.stat_real(AT_FDCWD, &c_string(&real), 0) {
+        if let Some(parent) = self.find(&path[..end]).ok().and_then(|it| it.stat) {
             self.kernel.publish_event(parent.key(), mask, cookie, &path[end + 1..]);
         }
     }
@@ -227,9 +227,7 @@ impl Caller<'_> {
     }
 
     pub(super) fn publish_rename(&mut self, from: &Path, to: &Path, replaced: Option<Stat>) {
-        // The path as it was written may have led through the entry that has moved.
-        let target = self.resolve(AT_FDCWD, &to.absolute).ok();
-        let Some(moved) = target.and_then(|it| self.stat_if_watching(&it)) else { return };
+        let Some(moved) = self.stat_if_watching(to) else { return };
         // A rename between two names of one file does nothing.
         if replaced.is_some_and(|replaced| replaced.key() == moved.key()) {
             return;

@@ -1,7 +1,7 @@
 //! Real files. The real kernel stores them, and the model hides what would differ between runs.
 //!
-//! The data directory and new entries of `/tmp` are *private*: they live in directories of the run,
-//! and get inode numbers, times and a listing order from the model. All other files are *installed*
+//! The data directory and the upper tree of the [`view`] are *private*: they live in directories
+//! of the run, and get inode numbers and times from the model. All other files are *installed*
 //! ones, which are assumed not to change.
 
 pub(crate) mod asynchronous;
@@ -12,11 +12,13 @@ pub(crate) mod fifo;
 pub(crate) mod inotify;
 pub(crate) mod locks;
 mod names;
+mod open;
 mod open_files;
-mod paths;
+pub(crate) mod paths;
 mod snapshots;
 mod status;
 mod system_files;
+pub(crate) mod view;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -25,7 +27,7 @@ use self::crash_points::{CrashPoints, Operation};
 use self::fifo::Fifo;
 use self::inotify::{IN_CLOSE_NOWRITE, IN_CLOSE_WRITE, Watch};
 use self::locks::{Lock, LockOwner};
-use self::paths::Area;
+use self::view::{Area, View};
 use crate::abi::{O_ACCMODE, O_DIRECT, O_SYNC};
 use crate::calls::Caller;
 use crate::descriptors::{FileId, Object};
@@ -34,6 +36,10 @@ use crate::{Call, DiskEvent, DiskFailure, Frame};
 
 /// The flags of a file that the model implements. On the real file, they would only cost time.
 pub(crate) const MODELED_FLAGS: u64 = O_SYNC | O_DIRECT;
+
+/// The inode numbers in the data directory are below this. In the view, each machine has a range of
+/// this size.
+const VIEW_INODES: u64 = 1 << 32;
 
 /// A file's real device and inode numbers. They differ between runs, so they are only compared for
 /// equality.
@@ -48,17 +54,12 @@ pub(crate) struct Disk {
     last_change: u64,
     pub(crate) crash_points: CrashPoints,
     pub(crate) failure: Option<DiskFailure>,
-    /// The first installed file that a program has opened for writing, created or removed.
-    changed_installed_file: Option<Vec<u8>>,
     pub(crate) stalls_syncs: bool,
     /// The files whose real descriptors have yet to be closed, each with its flags.
     closing: Vec<(RealFile, u64)>,
-    /// The paths among the installed files at which Unix sockets have been bound.
-    socket_paths: Vec<Vec<u8>>,
+    pub(crate) view: View,
     locks: Vec<Lock>,
     fifos: Vec<Fifo>,
-    /// Whether a program has tried to create a named pipe among the installed files.
-    has_installed_fifos: bool,
     watches: Vec<Watch>,
     /// The number that has connected the two inotify events of the last rename.
     last_cookie: u32,
@@ -73,12 +74,13 @@ struct Inode {
 
 pub(crate) struct RealFile {
     pub(crate) fd: u64,
-    /// The absolute path that the program used.
+    /// Its path in the view.
     path: Vec<u8>,
-    area: Area,
-    /// The real inode number, if the file is private.
+    pub(crate) area: Area,
+    is_directory: bool,
+    /// The real inode number if the file is private, and otherwise the one that programs see.
     inode: u64,
-    /// The entries of a private directory that have not been read yet, once reading has begun.
+    /// The entries of a directory that have not been read yet, once reading has begun.
     listing: Option<VecDeque<Vec<u8>>>,
     /// The last `flock` operation, which a restored machine repeats, or 0.
     flock: u64,
@@ -87,8 +89,8 @@ pub(crate) struct RealFile {
 }
 
 impl RealFile {
-    pub(crate) fn is_private(&self) -> bool {
-        self.area != Area::Installed
+    pub(crate) const fn is_private(&self) -> bool {
+        self.area.is_private()
     }
 }
 
@@ -99,22 +101,29 @@ impl Disk {
         self.failure = None;
         self.stalls_syncs = false;
         assert!(self.locks.is_empty(), "locks end with their owners");
-        self.inodes.retain(|_, _| !loses_power);
+        if loses_power {
+            self.inodes.retain(|_, inode| inode.number >= VIEW_INODES);
+            self.view.clear_cache();
+        }
     }
 
     pub(crate) fn restore_inode(&mut self, real: u64, number: u64, modified: u64) {
         self.inodes.insert(real, Inode { number, modified, accessed: None });
     }
-
-    fn inode(&mut self, real: u64) -> &mut Inode {
-        self.inodes.entry(real).or_insert_with(|| {
-            self.last_inode += 1;
-            Inode { number: self.last_inode + 1, modified: self.last_change, accessed: None }
-        })
-    }
 }
 
 impl Kernel {
+    /// Returns the model's attributes of a private file.
+    fn inode(&mut self, real: u64, area: Area) -> &mut Inode {
+        let Disk { inodes, last_inode, last_change, .. } = &mut self.disk;
+        let range = if area == Area::Data { 0 } else { u64::from(self.config.index) + 1 };
+        inodes.entry(real).or_insert_with(|| {
+            *last_inode += 1;
+            let number = range * VIEW_INODES + *last_inode + 1;
+            Inode { number, modified: *last_change, accessed: None }
+        })
+    }
+
     fn report_disk(&mut self, area: Area, event: impl FnOnce() -> DiskEvent) {
         if area == Area::Data && self.config.reports_disk {
             self.outbox.push(Frame::Disk { event: event() });
@@ -139,15 +148,16 @@ impl Kernel {
         self.disk.closing.push((real, flags));
     }
 
-    fn touch(&mut self, real_inode: u64) {
+    fn touch(&mut self, path: &[u8], area: Area, real_inode: u64) {
         self.disk.last_change = self.clock.wall();
-        self.set_modified(real_inode, self.clock.wall());
+        self.set_modified(path, area, real_inode, self.clock.wall());
     }
 
-    fn set_modified(&mut self, real_inode: u64, modified: u64) {
-        let inode = self.disk.inode(real_inode);
+    fn set_modified(&mut self, path: &[u8], area: Area, real_inode: u64, modified: u64) {
+        let inode = self.inode(real_inode, area);
         inode.modified = modified;
         let inode = inode.number;
+        self.publish_change(path, area, real_inode);
         self.report_data(DiskEvent::Touch { inode, modified });
     }
 }

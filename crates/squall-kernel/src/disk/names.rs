@@ -1,113 +1,68 @@
-//! The calls that open a path or change a directory.
+//! The calls that create, remove and rename entries.
 
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-use super::inotify::IN_OPEN;
-use super::paths::{Area, Path, below};
-use super::{MODELED_FLAGS, Operation, RealFile};
+use super::Operation;
+use super::paths::{LastLink, Path, below, parent_of};
+use super::status::lower_inode_number;
+use super::view::{Area, Contents, REMOVED_DIR};
 use crate::abi::{
-    AT_FDCWD, AT_SYMLINK_NOFOLLOW, ENOENT, EOPNOTSUPP, EXDEV, O_ACCMODE, O_CREAT, O_DIRECTORY,
-    O_EXCL, O_NONBLOCK, O_PATH, O_TMPFILE, O_TRUNC, O_WRONLY, S_IFIFO, S_IFMT, S_IFREG, S_IFSOCK,
+    AT_FDCWD, AT_REMOVEDIR, AT_SYMLINK_NOFOLLOW, EACCES, EBUSY, EEXIST, EINVAL, EISDIR, ENOENT,
+    ENOTDIR, ENOTEMPTY, EXDEV, S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IFSOCK,
 };
-use crate::calls::{Caller, Outcome, require};
+use crate::calls::{Caller, Outcome, Stop, fail, require};
+use crate::delays::Step;
 use crate::descriptors::Object;
 use crate::memory::c_string;
-use crate::{Arg, Args, Call, DiskEvent};
+use crate::{Arg, Args, Call, DATA_DIR, DiskEvent, SDK_DIR, Stat};
 
 const RENAME_EXCHANGE: u64 = 2;
+const AT_SYMLINK_FOLLOW: u64 = 0x400;
 
 impl Caller<'_> {
-    pub(crate) fn openat(&mut self, [dir, path, flags, mode, ..]: Args) -> Outcome {
-        // Only the opening of a named pipe waits.
-        if self.thread().attempt.is_retry {
-            return self.await_fifo_peer();
+    /// Lets the thread be delayed before its first change at a path. The calls by which it has
+    /// examined that path were free, so no delay could follow them.
+    pub(super) fn delay_before_change(&mut self, path: &Path, call: Call) -> Outcome<()> {
+        let was_examined_freely = matches!(path.entry.area, Area::Lower | Area::Merged);
+        if !was_examined_freely || self.kernel.config.has_free_changes {
+            return Ok(());
         }
-        let path = self.load_path(dir, path)?;
-        match self.open_system_file(&path, flags)? {
-            Some(fd) => Ok(fd),
-            None => self.open_path(&path, flags, mode),
+        let has_yielded = core::mem::replace(&mut self.thread().attempt.has_yielded, true);
+        if !has_yielded && self.kernel.delays_at(Step::Before(call)) {
+            return Err(Stop::Yield);
         }
+        Ok(())
     }
 
-    pub(crate) fn open_path(&mut self, path: &Path, flags: u64, mode: u64) -> Outcome {
-        // Programs fall back to a file with a name, whose changes can be followed.
-        require(flags & O_TMPFILE == 0, EOPNOTSUPP)?;
-        self.free_descriptor(0)?;
-        let is_private = path.area != Area::Installed;
-        // Runtimes read thousands of installed files, which need no closer look.
-        let is_inspected =
-            is_private || flags & O_CREAT != 0 || self.kernel.disk.has_installed_fifos;
-        let existing = is_inspected.then(|| self.stat_real(path.dir, &path.real, 0).ok()).flatten();
-        if let Some(stat) = existing.filter(|stat| stat.mode & S_IFMT == S_IFIFO)
-            && flags & (O_PATH | O_DIRECTORY) == 0
-            && flags & (O_CREAT | O_EXCL) != O_CREAT | O_EXCL
-        {
-            let seen = self.stat_path(path, 0)?;
-            return self.open_fifo(stat.key(), seen, flags);
-        }
-        let is_new = flags & O_CREAT != 0 && existing.is_none();
-        let truncates = !is_new && flags & O_TRUNC != 0 && flags & O_ACCMODE != 0;
-        if is_new {
-            self.require_space(path.area)?;
-        }
-        self.save_checkpoint(path.area, is_new || truncates);
-        let real = self.call_on_path(Call::Openat, path, [flags & !MODELED_FLAGS, mode])?;
-        if is_new {
-            self.record_creation(path, Vec::new())?;
-        }
-        if flags & O_ACCMODE != 0
-            && !is_private
-            && self.stat_real_fd(real)?.mode & S_IFMT == S_IFREG
-        {
-            self.record_installed_change(path);
-        }
-        if flags & (O_ACCMODE | O_DIRECTORY) == 0 {
-            self.report_file_read(path, false);
-        }
-        let inode = if is_private { self.stat_real_fd(real)?.inode } else { 0 };
-        let fd = self.install_real(real, path, flags, inode)?;
-        self.publish_for_descriptor(fd, IN_OPEN);
-        if truncates {
-            self.record_resize(fd, 0)?;
-        }
-        Ok(fd)
-    }
-
-    pub(super) fn install_real(&mut self, fd: u64, path: &Path, flags: u64, inode: u64) -> Outcome {
-        let real = RealFile {
-            fd,
-            path: path.absolute.clone(),
-            area: path.area,
-            inode,
-            listing: None,
-            flock: 0,
-            has_sync_error: false,
+    /// Makes `path` name the real location at which its entry can be created.
+    pub(super) fn prepare_new_entry(&mut self, path: &mut Path) -> Outcome<()> {
+        let exists = match path.entry.area {
+            Area::System => self.stat_path(path).is_ok(),
+            _ => path.entry.stat.is_some(),
         };
-        let file = self.kernel.create_file(Object::Real(real), flags);
-        self.kernel.report_disk(path.area, || DiskEvent::Open { path: path.in_data(), file });
-        self.install(file, flags)
+        require(!exists, EEXIST)?;
+
+        self.charge_quota(0, 1)?;
+        self.prepare_location(path)
     }
 
-    fn record_installed_change(&mut self, path: &Path) {
-        if path.area == Area::Installed {
-            self.kernel.disk.changed_installed_file.get_or_insert_with(|| path.absolute.clone());
-        }
-    }
-
-    fn record_creation(&mut self, path: &Path, target: Vec<u8>) -> Outcome {
+    pub(super) fn record_creation(&mut self, path: &Path, target: Vec<u8>) -> Outcome {
         self.publish_creation(path);
-        self.record_installed_change(path);
-        if path.area == Area::Installed {
+        let area = path.entry.area;
+        if !area.is_private() {
             return Ok(0);
         }
-        let stat = self.stat_real(path.dir, &path.real, AT_SYMLINK_NOFOLLOW)?;
+
         // The real kernel may have reused the number of a deleted file.
+        let stat = self.stat_real(AT_FDCWD, &c_string(&path.entry.real), AT_SYMLINK_NOFOLLOW)?;
         self.kernel.disk.inodes.remove(&stat.inode);
-        let inode = self.kernel.disk.inode(stat.inode).number;
+        let inode = self.kernel.inode(stat.inode, area).number;
+
         let event = || DiskEvent::Create { path: path.in_data(), mode: stat.mode, target };
         self.record_name_change(path, (Operation::Name, "creating"), event)?;
-        self.kernel.report_disk(path.area, || DiskEvent::Number { path: path.in_data(), inode });
-        self.kernel.touch(stat.inode);
+        self.kernel.report_disk(area, || DiskEvent::Number { path: path.in_data(), inode });
+        self.kernel.touch(&path.absolute, area, stat.inode);
         Ok(0)
     }
 
@@ -117,129 +72,295 @@ impl Caller<'_> {
         (kind, verb): (Operation, &str),
         event: impl FnOnce() -> DiskEvent,
     ) -> Outcome {
-        self.record_installed_change(path);
-        let end = path.absolute.iter().rposition(|byte| *byte == b'/').unwrap_or(0);
-        if let Some((Area::Data | Area::Temp, parent)) = self.translate(&path.absolute[..end]) {
-            let inode = self.stat_real(AT_FDCWD, &c_string(&parent), 0)?.inode;
-            // The data directory is the only entry that no call has created.
-            if &path.absolute[..end] == crate::DATA_DIR.as_bytes() {
-                let inode = self.kernel.disk.inode(inode).number;
-                self.kernel.report_data(DiskEvent::Number { path: Vec::new(), inode });
-            }
-            self.kernel.touch(inode);
-        }
-        self.kernel.report_disk(path.area, event);
+        self.touch_parent(&path.absolute)?;
+        self.kernel.report_disk(path.entry.area, event);
         self.count_operation(kind, verb, &path.absolute);
+        self.is_free = match path.entry.area {
+            Area::Merged => self.kernel.is_free(Area::Upper),
+            area => self.kernel.is_free(area),
+        };
         Ok(0)
     }
 
+    fn touch_parent(&mut self, path: &[u8]) -> Outcome<()> {
+        let directory = parent_of(path);
+        let parent = self.find(directory)?;
+        let Some(stat) = parent.stat.filter(|_| parent.area.is_private()) else { return Ok(()) };
+
+        // The data directory is the only entry that no call has created.
+        if directory == DATA_DIR.as_bytes() {
+            let inode = self.kernel.inode(stat.inode, Area::Data).number;
+            self.kernel.report_data(DiskEvent::Number { path: Vec::new(), inode });
+        }
+        self.kernel.touch(directory, parent.area, stat.inode);
+        Ok(())
+    }
+
     /// Makes a real call that changes a directory.
-    fn change_name<const N: usize>(&mut self, call: Call, path: &Path, rest: [u64; N]) -> Outcome {
-        self.save_checkpoint(path.area, true);
+    fn change_name(&mut self, call: Call, path: &Path, rest: [u64; 2]) -> Outcome {
+        self.save_checkpoint(path.entry.area, true);
         self.call_on_path(call, path, rest)
     }
 
     pub(crate) fn mkdirat(&mut self, [dir, path, mode, ..]: Args) -> Outcome {
-        let path = self.load_path(dir, path)?;
-        require(path.absolute != crate::SDK_DIR.as_bytes(), crate::abi::EEXIST)?;
-        self.change_name(Call::Mkdirat, &path, [mode])?;
+        let mut path = self.load_path(dir, path, LastLink::Keep)?;
+        require(path.absolute != SDK_DIR.as_bytes(), EEXIST)?;
+        if path.entry.stat.is_none() {
+            self.delay_before_change(&path, Call::Mkdirat)?;
+        }
+        self.prepare_new_entry(&mut path)?;
+        self.change_name(Call::Mkdirat, &path, [mode, 0])?;
         self.record_creation(&path, Vec::new())
     }
 
     pub(crate) fn mknodat(&mut self, [dir, path, mode, ..]: Args) -> Outcome {
-        let path = self.load_path(dir, path)?;
-        self.make_node(&path, mode as u32)
+        let mut path = self.load_path(dir, path, LastLink::Keep)?;
+        self.make_node(&mut path, mode as u32)
     }
 
-    pub(crate) fn make_node(&mut self, path: &Path, mode: u32) -> Outcome {
-        if mode & S_IFMT == S_IFSOCK && path.area == Area::Installed {
-            let path = self.privatize_socket(path)?;
-            require(path.area == Area::Temp, EOPNOTSUPP)?;
-            return self.make_node(&path, mode);
+    pub(crate) fn make_node(&mut self, path: &mut Path, mode: u32) -> Outcome {
+        let config = &self.kernel.config;
+        let is_shared = config.shares_view || !config.is_copy_on_write;
+        let is_outside = matches!(path.entry.area, Area::Lower | Area::Upper);
+
+        if mode & S_IFMT == S_IFSOCK && is_shared && is_outside && path.entry.stat.is_none() {
+            let parent = self.find(parent_of(&path.absolute))?;
+            require(self.is_writable(&parent), EACCES)?;
+            self.create_temp_dir()?;
+            path.entry = Rc::new(self.kernel.privatize_socket(&path.absolute));
+        } else {
+            self.prepare_new_entry(path)?;
         }
-        self.kernel.disk.has_installed_fifos |=
-            mode & S_IFMT == S_IFIFO && path.area == Area::Installed;
         self.change_name(Call::Mknodat, path, [mode.into(), 0])?;
         self.record_creation(path, Vec::new())
     }
 
     pub(crate) fn symlinkat(&mut self, [target, dir, path, ..]: Args) -> Outcome {
-        let (target, path) = (self.load_string(target)?, self.load_path(dir, path)?);
-        let target = self.translate(&target).map_or(target, |(_, real)| real);
-        self.save_checkpoint(path.area, true);
-        let args = [Arg::In(&c_string(&target)), Arg::Value(path.dir), Arg::In(&path.real)];
-        self.real(Call::Symlinkat, &mut { args })?;
+        let target = self.load_string(target)?;
+        let mut path = self.load_path(dir, path, LastLink::Keep)?;
+        self.delay_before_change(&path, Call::Symlinkat)?;
+        self.prepare_new_entry(&mut path)?;
+        require(!path.has_final_slash(), ENOENT)?;
+
+        self.save_checkpoint(path.entry.area, true);
+        self.create_real_link(&target, &path.entry.real)?;
         self.record_creation(&path, target)
     }
 
     pub(crate) fn unlinkat(&mut self, [dir, path, flags, ..]: Args) -> Outcome {
-        let path = self.load_path(dir, path)?;
-        require(!self.is_foreign_socket(&path), ENOENT)?;
+        let mut path = self.load_path(dir, path, LastLink::Keep)?;
+        let removes_directory = flags & AT_REMOVEDIR != 0;
+        let is_directory = path.entry.kind() == S_IFDIR;
+
+        // A lower file may be copied without its contents, so its removal must not fail.
+        require(flags & !AT_REMOVEDIR == 0, EINVAL)?;
+        match path.last_name() {
+            b"" | b"." | b".." if !removes_directory => return fail(EISDIR),
+            b"" => return fail(EBUSY),
+            b"." => return fail(EINVAL),
+            b".." => return fail(ENOTEMPTY),
+            _ if path.entry.area == Area::System => return self.stat_path(&path).and(fail(EACCES)),
+            _ => require(path.entry.stat.is_some(), ENOENT)?,
+        }
+        if path.entry.area == Area::Lower && !is_directory {
+            require(!path.has_final_slash(), ENOTDIR)?;
+            let parent = self.find(parent_of(&path.absolute))?;
+            require(self.is_writable(&parent), EACCES)?;
+            require(!removes_directory, ENOTDIR)?;
+        }
+
+        let contents =
+            if self.is_open_lower_file(&path) { Contents::Keep } else { Contents::Discard };
+        self.copy_up(&mut path, contents)?;
+        if removes_directory {
+            self.detach_if_empty(&path.entry)?;
+        }
         let removed = self.stat_if_watching(&path);
-        self.change_name(Call::Unlinkat, &path, [flags])?;
+        self.change_name(Call::Unlinkat, &path, [flags, 0])?;
+
+        self.forget_entry(&path);
+        self.add_whiteout(&path.absolute)?;
         if let Some(removed) = removed {
             self.publish_removal(&path, &removed);
+        }
+        if is_directory {
+            self.move_open_paths(&path.absolute, REMOVED_DIR, Moved::default());
         }
         let event = || DiskEvent::Remove { path: path.in_data() };
         self.record_name_change(&path, (Operation::Name, "removing"), event)
     }
 
-    /// Makes a real call on two paths. The data directory is a file system of its own.
-    fn call_on_paths(&mut self, call: Call, args: Args) -> Outcome<[Path; 2]> {
-        let [from, to] = [self.load_path(args[0], args[1])?, self.load_path(args[2], args[3])?];
-        let is_same_disk = (from.area == Area::Data) == (to.area == Area::Data);
-        require(is_same_disk || !self.kernel.config.reports_disk, EXDEV)?;
-        self.save_checkpoint(to.area, true);
-        let [a, b] = [&from, &to].map(|path| (Arg::Value(path.dir), Arg::In(&path.real)));
-        self.real(call, &mut [a.0, a.1, b.0, b.1, Arg::Value(args[4])])?;
-        Ok([from, to])
+    fn is_open_lower_file(&self, path: &Path) -> bool {
+        let stat = path.entry.stat.filter(|_| path.entry.area == Area::Lower);
+        stat.is_some_and(|stat| !self.open_lower_files(lower_inode_number(&stat)).is_empty())
     }
 
-    pub(crate) fn linkat(&mut self, args: Args) -> Outcome {
-        let [from, to] = self.call_on_paths(Call::Linkat, args)?;
+    /// Empties the cache if it may hold an entry that has changed.
+    fn forget_entry(&mut self, path: &Path) {
+        if matches!(path.entry.kind(), S_IFDIR | S_IFLNK) {
+            self.kernel.disk.view.clear_cache();
+        }
+    }
+
+    /// Fails unless an entry can get a name in the directory of another.
+    fn require_same_device(&self, from: &Path, to: &Path) -> Outcome<()> {
+        let [from, to] = [from, to].map(|path| self.kernel.device_of(path.entry.area));
+        require(from == to, EXDEV)
+    }
+
+    /// Makes a real call on two paths.
+    fn call_on_paths(&mut self, call: Call, from: &Path, to: &Path, flags: u64) -> Outcome {
+        self.save_checkpoint(to.entry.area, true);
+        let (from, to) = (from.real(), to.real());
+        let directory = || Arg::Value(AT_FDCWD);
+        let args = [directory(), Arg::In(&from), directory(), Arg::In(&to), Arg::Value(flags)];
+        self.real(call, &mut { args })
+    }
+
+    pub(crate) fn linkat(&mut self, [from_dir, from, to_dir, to, flags, _]: Args) -> Outcome {
+        let last = if flags & AT_SYMLINK_FOLLOW == 0 { LastLink::Stop } else { LastLink::Follow };
+        let mut from = self.load_path(from_dir, from, last)?;
+        self.stat_path(&from)?;
+        let mut to = self.load_path(to_dir, to, LastLink::Keep)?;
+        self.delay_before_change(&to, Call::Linkat)?;
+
+        self.prepare_new_entry(&mut to)?;
+        self.require_same_device(&from, &to)?;
+        self.copy_up(&mut from, Contents::Keep)?;
+        self.call_on_paths(Call::Linkat, &from, &to, 0)?;
+
+        self.forget_entry(&from);
         self.publish_creation(&to);
+        let inode = from.entry.stat.map_or(0, |stat| stat.inode);
+        self.kernel.publish_change(&to.absolute, to.entry.area, inode);
         let event = || DiskEvent::Link { from: from.in_data(), to: to.in_data() };
         self.record_name_change(&to, (Operation::Name, "linking"), event)
     }
 
-    pub(crate) fn renameat2(&mut self, args: Args) -> Outcome {
-        let exchanges = args[4] & RENAME_EXCHANGE != 0;
-        let target = self.load_path(args[2], args[3])?;
-        let replaced = self.stat_if_watching(&target).filter(|_| !exchanges);
-        let source = self.load_path(args[0], args[1])?;
-        let moved = self.stat_if_watching(&source).map(|stat| stat.inode);
-        let [from, to] = self.call_on_paths(Call::Renameat2, args)?;
-        self.publish_rename(&from, &to, replaced);
-        if exchanges {
-            self.publish_rename(&to, &from, None);
+    pub(crate) fn renameat2(&mut self, [from_dir, from, to_dir, to, flags, _]: Args) -> Outcome {
+        let exchanges = flags & RENAME_EXCHANGE != 0;
+        let mut from = self.load_path(from_dir, from, LastLink::Keep)?;
+        let mut to = self.load_path(to_dir, to, LastLink::Keep)?;
+        self.require_same_device(&from, &to)?;
+        for path in [&from, &to] {
+            require(!matches!(path.last_name(), b"" | b"." | b".."), EBUSY)?;
         }
-        let files = self.kernel.files.open.values_mut().filter_map(|file| match &mut file.object {
-            // A deleted file that is still open keeps its name in inotify events.
-            Object::Real(real)
-                if real.is_private()
-                    && real.path == from.absolute
-                    && moved.is_some_and(|inode| inode != real.inode) =>
-            {
-                None
-            }
-            Object::Real(real) => Some(&mut real.path),
-            _ => None,
-        });
-        for path in files.chain(self.kernel.processes.values_mut().map(|it| &mut it.cwd)) {
-            if let Some(rest) = below(path, &from.absolute) {
-                *path = [&to.absolute, rest].concat();
-            } else if let Some(rest) = below(path, &to.absolute).filter(|_| exchanges) {
-                *path = [&from.absolute, rest].concat();
-            }
+
+        let replaced = self.stat_if_watching(&to);
+        let replaces_directory = to.entry.kind() == S_IFDIR && !exchanges;
+        self.prepare_rename(&mut from, &mut to, flags)?;
+        let replaced = self.stat_if_watching(&to).or(replaced).filter(|_| !exchanges);
+        self.call_on_paths(Call::Renameat2, &from, &to, flags)?;
+        if from.absolute == to.absolute {
+            return Ok(0);
         }
-        let event = || DiskEvent::Rename { from: from.in_data(), to: to.in_data(), exchanges };
-        self.record_name_change(&to, (Operation::Rename, "renaming a file to"), event)
+
+        self.forget_entry(&from);
+        self.forget_entry(&to);
+        self.add_whiteout(&from.absolute)?;
+        if replaces_directory {
+            self.move_open_paths(&to.absolute, REMOVED_DIR, Moved::default());
+        }
+        self.record_rename(&from, &to, replaced, exchanges)
     }
 
-    pub(crate) fn truncate(&mut self, [path, length, ..]: Args) -> Outcome {
-        let path = self.load_path(AT_FDCWD, path)?;
-        let fd = self.open_path(&path, O_WRONLY | O_NONBLOCK, 0)?;
-        let result = self.ftruncate([fd, length, 0, 0, 0, 0]);
-        self.remove_descriptor(fd as u32).and(result)
+    /// Brings both entries of a rename into the upper tree.
+    fn prepare_rename(&mut self, from: &mut Path, to: &mut Path, flags: u64) -> Outcome<()> {
+        self.copy_up(from, Contents::Keep)?;
+
+        // The data directory has no lower tree.
+        for (source, target) in [(&*from, &*to), (&*to, &*from)] {
+            let is_moved = source.absolute == from.absolute || flags & RENAME_EXCHANGE != 0;
+            let enters_data = target.entry.area == Area::Data && source.entry.area != Area::Data;
+            if is_moved && enters_data && source.entry.kind() == S_IFDIR {
+                self.copy_up_tree(&source.absolute)?;
+            }
+        }
+
+        // A file that is simply replaced needs no copy.
+        let is_replaced = flags == 0 && to.entry.kind() == S_IFREG && from.entry.kind() != S_IFDIR;
+        if to.entry.stat.is_none() || is_replaced && !self.is_open_lower_file(to) {
+            return self.prepare_location(to);
+        }
+        self.copy_up(to, Contents::Keep)?;
+        if flags == 0 && from.entry.kind() == S_IFDIR {
+            self.detach_if_empty(&to.entry)?;
+        }
+        Ok(())
+    }
+
+    fn record_rename(
+        &mut self,
+        from: &Path,
+        to: &Path,
+        replaced: Option<Stat>,
+        exchanges: bool,
+    ) -> Outcome {
+        self.publish_rename(from, to, replaced);
+        let moved = Moved::of(from, to);
+        self.kernel.publish_change(&to.absolute, to.entry.area, moved.inode.unwrap_or(0));
+
+        if exchanges {
+            self.publish_rename(to, from, None);
+            let other = Moved::of(to, from);
+            self.kernel.publish_change(&from.absolute, from.entry.area, other.inode.unwrap_or(0));
+
+            // No path can be resolved to one with a zero byte.
+            self.move_open_paths(&to.absolute, b"\0", other);
+            self.move_open_paths(&from.absolute, &to.absolute, moved);
+            self.move_open_paths(b"\0", &from.absolute, Moved::default());
+        } else {
+            self.move_open_paths(&from.absolute, &to.absolute, moved);
+        }
+
+        if parent_of(&from.absolute) != parent_of(&to.absolute) {
+            self.touch_parent(&from.absolute)?;
+        }
+        let event = || DiskEvent::Rename { from: from.in_data(), to: to.in_data(), exchanges };
+        self.record_name_change(to, (Operation::Rename, "renaming a file to"), event)
+    }
+
+    /// Updates the open files and the working directories at or below a path that has moved.
+    fn move_open_paths(&mut self, from: &[u8], to: &[u8], moved: Moved) {
+        for file in self.kernel.files.open.values_mut() {
+            let Object::Real(real) = &mut file.object else { continue };
+            let Some(rest) = below(&real.path, from) else { continue };
+
+            // A deleted file that is still open keeps its name in inotify events.
+            let is_other_file = moved.inode.is_some_and(|inode| inode != real.inode);
+            if rest.is_empty() && real.area.is_private() && is_other_file
+                || to == REMOVED_DIR && !real.is_directory
+            {
+                continue;
+            }
+            real.path = [to, rest].concat();
+            real.area = moved.area.unwrap_or(real.area);
+        }
+        for process in self.kernel.processes.values_mut() {
+            if let Some(rest) = below(&process.cwd, from) {
+                process.cwd = [to, rest].concat();
+            }
+        }
+    }
+}
+
+/// An entry that has been renamed.
+#[derive(Clone, Copy, Default)]
+struct Moved {
+    /// Its real inode number.
+    inode: Option<u64>,
+    /// Its new area, if it has entered or left the data directory.
+    area: Option<Area>,
+}
+
+impl Moved {
+    fn of(from: &Path, to: &Path) -> Self {
+        let area = match (from.entry.area, to.entry.area) {
+            (Area::Data, Area::Data) => None,
+            (Area::Data, _) => Some(Area::Upper),
+            (_, Area::Data) => Some(Area::Data),
+            _ => None,
+        };
+        Self { inode: from.entry.stat.map(|stat| stat.inode), area }
     }
 }

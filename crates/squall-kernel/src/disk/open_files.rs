@@ -1,9 +1,8 @@
 //! The calls on a real file that is open.
 
-use alloc::vec::Vec;
-
 use super::inotify::{IN_ACCESS, IN_MODIFY};
-use super::paths::Area;
+use super::paths::Path;
+use super::view::Area;
 use super::{Operation, RealFile};
 use crate::abi::{
     EAGAIN, EBADF, EINVAL, EOPNOTSUPP, ESPIPE, MILLISECOND, O_APPEND, O_CLOEXEC, O_DIRECT, O_DSYNC,
@@ -29,9 +28,14 @@ const FALLOC_FL_ZERO_RANGE_KEEP_SIZE: u64 = 0x11;
 impl Caller<'_> {
     pub(super) fn real_file(&mut self, fd: u64) -> Outcome<&mut RealFile> {
         let id = self.lookup(fd)?;
-        let Object::Real(real) = &mut self.kernel.file(id).object else { return fail(EINVAL) };
-        self.is_free = !real.is_private();
-        Ok(real)
+        let Object::Real(RealFile { area, .. }) = self.kernel.file(id).object else {
+            return fail(EINVAL);
+        };
+        self.is_free = self.kernel.is_free(area);
+        match &mut self.kernel.file(id).object {
+            Object::Real(real) => Ok(real),
+            _ => unreachable!("the file has not changed"),
+        }
     }
 
     pub(crate) fn real_fd(&mut self, fd: u64) -> Outcome {
@@ -106,6 +110,9 @@ impl Caller<'_> {
                 self.require_space(area)?;
             }
         }
+        if area.is_private() {
+            self.charge_quota(buffers.len(), 0)?;
+        }
         let mut bytes = self.gather(buffers, 0, u64::MAX)?;
         self.save_checkpoint(area, true);
         let call = if offset.is_some() { Call::Pwrite } else { Call::Write };
@@ -135,9 +142,9 @@ impl Caller<'_> {
         let real = self.real_file(fd)?;
         if real.is_private() {
             let (inode, path) = (real.inode, real.path.clone());
-            let is_data = real.area == Area::Data;
-            self.kernel.touch(inode);
-            self.kernel.disk.set_dirty(inode, is_data);
+            let area = real.area;
+            self.kernel.touch(&path, area, inode);
+            self.kernel.disk.set_dirty(inode, area == Area::Data);
             self.count_operation(Operation::Write, verb, &path);
         }
         Ok(0)
@@ -247,7 +254,11 @@ impl Caller<'_> {
     }
 
     pub(crate) fn flock(&mut self, [fd, operation, ..]: Args) -> Outcome {
-        let Ok(real) = self.real_fd(fd) else { return self.lookup(fd).map(|_| 0) };
+        // A lock on a lower file would affect parallel runs and real programs.
+        if self.real_fd(fd).is_err() || !self.copy_up_open_file(fd)? {
+            return self.lookup(fd).map(|_| 0);
+        }
+        let real = self.real_fd(fd)?;
         let outcome = match operation & LOCK_NB {
             0 => self.wait_for_lock(real, operation),
             _ => self.forward(Call::Flock, [real, operation]),
@@ -271,8 +282,7 @@ impl Caller<'_> {
 
     pub(crate) fn memfd_create(&mut self, [name, flags, ..]: Args) -> Outcome {
         let real = self.forward(Call::MemfdCreate, [name, flags])?;
-        let (dir, real_path, absolute) = (0, Vec::new(), b"/memfd".to_vec());
-        let path = super::paths::Path { dir, real: real_path, absolute, area: Area::Temp };
+        let path = Path::unnamed(b"/memfd", Area::Temp);
         let inode = self.stat_real_fd(real)?.inode;
         self.install_real(real, &path, O_RDWR | ((flags & MFD_CLOEXEC) * O_CLOEXEC), inode)
     }

@@ -1,38 +1,51 @@
-//! Translates a program's paths into real ones.
+//! Resolves a program's paths in the view, one name at a time.
 
+use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use super::system_files::is_system_path;
+use super::view::{Area, Entry, REMOVED_DIR, child};
 use crate::abi::{
-    AT_FDCWD, AT_SYMLINK_NOFOLLOW, EEXIST, ENOENT, ENOTDIR, ERANGE, S_IFMT, S_IFSOCK,
+    AT_FDCWD, AT_SYMLINK_NOFOLLOW, EISDIR, ELOOP, ENAMETOOLONG, ENOENT, ENOTDIR, ERANGE, S_IFDIR,
+    S_IFLNK, S_IFMT, X_OK,
 };
 use crate::calls::{Caller, Outcome, fail, require};
 use crate::descriptors::Object;
 use crate::memory::c_string;
 use crate::{Arg, Args, Call, DATA_DIR, Frame, Mount};
 
-/// The directories whose new entries are private.
-const TEMP_DIRS: [&[u8]; 3] = [b"/tmp", b"/var/tmp", b"/dev/shm"];
-/// The JVM's directories in them, which it searches for the files of other processes.
-const ALWAYS_PRIVATE: &[u8] = b"/hsperfdata_";
+/// Linux's limits on the length of a path, and on the symbolic links in it.
 const PATH_BYTES_MAX: usize = 4_096;
-const W_OK: u64 = 2;
+const LINKS_MAX: u32 = 40;
 
+/// What to do if the last name of a path is a symbolic link.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Area {
-    Installed,
-    Data,
-    Temp,
+pub(crate) enum LastLink {
+    Follow,
+    /// Follow it in order to create a file, which its target's final slash would forbid.
+    FollowToCreate,
+    /// Follow it only if the path ends with a slash.
+    Stop,
+    /// Never follow it, because the call creates, removes or renames that name.
+    Keep,
 }
 
 pub(crate) struct Path {
-    /// The real directory that `real` is relative to.
-    pub(super) dir: u64,
-    /// The real path, with a final zero byte.
-    pub(super) real: Vec<u8>,
-    /// The path as the program sees it, without `.` and `..`. The root is empty.
+    /// The path as the program sees it, without `.`, `..` and symbolic links. The root is empty.
     pub(crate) absolute: Vec<u8>,
-    pub(super) area: Area,
+    /// The path as the program has written it, preceded by its directory if it was relative.
+    written: Vec<u8>,
+    pub(super) entry: Rc<Entry>,
+}
+
+/// The end of one pass over a path.
+enum Pass {
+    Found(Vec<u8>, Rc<Entry>),
+    /// The path that remains after a symbolic link.
+    Link(Vec<u8>),
+    /// The path that remains after `..`.
+    Parent(Vec<u8>),
 }
 
 /// Returns the rest of `path` if it is `directory` or lies below it.
@@ -40,222 +53,272 @@ pub(super) fn below<'p>(path: &'p [u8], directory: &[u8]) -> Option<&'p [u8]> {
     path.strip_prefix(directory).filter(|rest| rest.first().is_none_or(|byte| *byte == b'/'))
 }
 
-fn join(base: &[u8], path: &[u8]) -> Vec<u8> {
-    let mut joined = if path.starts_with(b"/") { Vec::new() } else { base.to_vec() };
+/// Returns an absolute path without its last name.
+pub(super) fn parent_of(path: &[u8]) -> &[u8] {
+    &path[..path.iter().rposition(|byte| *byte == b'/').unwrap_or(0)]
+}
+
+fn trim_slashes(path: &[u8]) -> &[u8] {
+    &path[..path.iter().rposition(|byte| *byte != b'/').map_or(0, |at| at + 1)]
+}
+
+/// Removes `.` and `..` from an absolute path, without regard to symbolic links.
+fn normalize(path: &[u8]) -> Vec<u8> {
+    let mut normal = Vec::new();
     for name in path.split(|byte| *byte == b'/') {
         match name {
             b"" | b"." => {}
-            b".." => joined.truncate(joined.iter().rposition(|it| *it == b'/').unwrap_or(0)),
-            _ => joined.extend([b"/", name].concat()),
+            b".." => normal.truncate(parent_of(&normal).len()),
+            _ => normal.extend([b"/", name].concat()),
         }
     }
-    joined
+    normal
 }
 
-/// Returns whether a path starts in the data directory, and no `..` ever leads out of it.
-fn stays_in_data(path: &[u8]) -> bool {
-    let step = |depth: u32, name: &[u8]| match name {
-        b"" | b"." => Some(depth),
-        b".." => depth.checked_sub(1),
-        _ => Some(depth + 1),
-    };
-    let rest = below(path, DATA_DIR.as_bytes());
-    rest.and_then(|rest| rest.split(|byte| *byte == b'/').try_fold(0, step)).is_some()
+impl LastLink {
+    pub(super) const fn from_flags(flags: u64) -> Self {
+        if flags & AT_SYMLINK_NOFOLLOW == 0 { Self::Follow } else { Self::Stop }
+    }
 }
 
 impl Path {
+    /// Returns a path for a file that has no entry.
+    pub(super) fn unnamed(absolute: &[u8], area: Area) -> Self {
+        let entry = Rc::new(Entry::missing(area, Vec::new()));
+        Self { absolute: absolute.to_vec(), written: Vec::new(), entry }
+    }
+
     /// Returns the path within the data directory.
     pub(super) fn in_data(&self) -> Vec<u8> {
         self.absolute.get(DATA_DIR.len() + 1..).unwrap_or_default().to_vec()
     }
+
+    /// Returns whether the path demands a directory, because it ends with a slash.
+    pub(super) fn has_final_slash(&self) -> bool {
+        self.written.ends_with(b"/")
+    }
+
+    /// Returns the last name as it was written, which may be `.` or `..`.
+    pub(super) fn last_name(&self) -> &[u8] {
+        trim_slashes(&self.written).rsplit(|byte| *byte == b'/').next().unwrap_or_default()
+    }
+
+    /// Returns the real path for a call, with the final slash and a zero byte.
+    pub(super) fn real(&self) -> Vec<u8> {
+        let end: &[u8] = if self.has_final_slash() { b"/\0" } else { b"\0" };
+        [&self.entry.real, end].concat()
+    }
 }
 
 impl Caller<'_> {
-    pub(super) fn load_path(&mut self, dir: u64, address: u64) -> Outcome<Path> {
+    pub(super) fn load_path(&mut self, dir: u64, address: u64, last: LastLink) -> Outcome<Path> {
         let path = self.load_string(address)?;
-        self.resolve(dir, &path)
+        self.resolve(dir, &path, last)
     }
 
-    pub(crate) fn resolve(&mut self, dir: u64, path: &[u8]) -> Outcome<Path> {
+    /// Finds the entry of a path. It may be missing, but its directory exists.
+    pub(crate) fn resolve(&mut self, dir: u64, path: &[u8], last: LastLink) -> Outcome<Path> {
         require(!path.is_empty(), ENOENT)?;
+        require(path.len() < PATH_BYTES_MAX, ENAMETOOLONG)?;
         if path.ends_with(b"/docker.sock") {
             self.kernel.report_missing(crate::kernel::DOCKER);
         }
-        let (dir, base) = match path.starts_with(b"/") || dir as i32 == AT_FDCWD as i32 {
-            true => (AT_FDCWD, self.process().cwd.clone()),
+
+        let written = self.prepend_directory(dir, path)?;
+        let mut area = Area::Lower;
+        let found = self.walk(&written, last, &mut area);
+        self.is_free = self.kernel.is_free(area);
+        found.map(|(absolute, entry)| Path { absolute, written, entry })
+    }
+
+    /// Returns the entry at a path that has been resolved before.
+    pub(super) fn find(&mut self, absolute: &[u8]) -> Outcome<Rc<Entry>> {
+        self.walk(absolute, LastLink::Keep, &mut Area::Lower).map(|(_, entry)| entry)
+    }
+
+    fn prepend_directory(&mut self, dir: u64, path: &[u8]) -> Outcome<Vec<u8>> {
+        if path.starts_with(b"/") {
+            return Ok(path.to_vec());
+        }
+        let base = match dir as i32 == AT_FDCWD as i32 {
+            true => &self.process().cwd,
             false => match &self.file_of(dir)?.object {
-                Object::Real(real) => (real.fd, real.path.clone()),
+                Object::Real(real) if real.is_directory => &real.path,
                 _ => return fail(ENOTDIR),
             },
         };
-        let absolute = self.follow_system_link(join(&base, path))?;
-        let written =
-            if path.starts_with(b"/") { path.to_vec() } else { [&base, &b"/"[..], path].concat() };
-        let (area, real) = match self.translate(&absolute) {
-            // The real kernel then checks the directory before each `..`.
-            _ if stays_in_data(&written) => self.translate(&written).ok_or(ENOENT)?,
-            // A relative path that leaves a mount leads to the real neighbors of its source.
-            _ if self.is_mounted(&base)
-                && path.starts_with(b"..")
-                && !self.kernel.disk.socket_paths.contains(&absolute) =>
-            {
-                (Area::Installed, path.to_vec())
-            }
-            // A final slash demands a directory.
-            Some((area, real)) => (area, [real, vec![b'/'; path.ends_with(b"/").into()]].concat()),
-            // The real parent of a private directory is not the one that the program sees.
-            None if self.translate(&base).is_some_and(|(area, _)| area != Area::Installed)
-                && !path.starts_with(b"/")
-                || below(path, DATA_DIR.as_bytes()).is_some()
-                || absolute != join(&base, path) =>
-            {
-                (Area::Installed, [b"/.", &absolute[..]].concat())
-            }
-            None => (Area::Installed, path.to_vec()),
+        let base_length = base.len();
+        let written = child(base, path);
+
+        // A relative path that leaves a mount leads to the real neighbors of its source.
+        let is_left = |mount: &&Mount| {
+            below(&written[..base_length], &mount.target).is_some()
+                && below(&normalize(&written), &mount.target).is_none()
         };
-        self.is_free = area == Area::Installed;
-        Ok(Path { dir, real: c_string(&real), absolute, area })
+        let mut mounts = self.kernel.config.mounts.iter().filter(|_| path.starts_with(b".."));
+        Ok(match mounts.find(is_left).filter(|_| self.kernel.config.root.is_empty()) {
+            Some(mount) => [&mount.source, &written[mount.target.len()..]].concat(),
+            None => written,
+        })
     }
 
-    /// Returns the area and the real location of a path, if it is private or mounted.
-    pub(super) fn translate(&mut self, path: &[u8]) -> Option<(Area, Vec<u8>)> {
-        if let Some(rest) = below(path, DATA_DIR.as_bytes()) {
-            return Some((Area::Data, [&self.kernel.config.data_dir, rest].concat()));
+    /// Resolves an absolute path. `area` receives that of the last entry, even if the walk fails.
+    fn walk(
+        &mut self,
+        path: &[u8],
+        last: LastLink,
+        area: &mut Area,
+    ) -> Outcome<(Vec<u8>, Rc<Entry>)> {
+        let mut pass = self.walk_once(path, last, area)?;
+        let mut links = 0;
+        loop {
+            let rest = match pass {
+                Pass::Found(absolute, entry) => return Ok((absolute, entry)),
+                Pass::Parent(rest) => rest,
+                Pass::Link(rest) => {
+                    links += 1;
+                    require(links <= LINKS_MAX, ELOOP)?;
+                    rest
+                }
+            };
+            pass = self.walk_once(&rest, last, area)?;
         }
-        if let Some(number) = self.kernel.disk.socket_paths.iter().position(|it| it == path) {
-            let name = alloc::format!("/.socket-{}-{number}", self.kernel.config.index);
-            return Some(self.temporary_path(name.as_bytes()));
+    }
+
+    /// Follows a path to its end, or to its first symbolic link or `..`.
+    fn walk_once(&mut self, path: &[u8], last: LastLink, area: &mut Area) -> Outcome<Pass> {
+        let names = trim_slashes(path);
+        let demands_directory = names.len() < path.len() && last != LastLink::Keep;
+
+        // Most paths are in a directory that has been seen before.
+        let known = self.kernel.disk.view.cached(parent_of(names));
+        let (mut absolute, mut entry) = match known.filter(|it| it.kind() == S_IFDIR) {
+            Some(directory) => (parent_of(names).to_vec(), directory),
+            None => (Vec::new(), self.look_up_root()?),
+        };
+        *area = entry.area;
+
+        let mut end = absolute.len();
+        for name in names[end..].split(|byte| *byte == b'/').skip(1) {
+            end += name.len() + 1;
+            let rest = &path[end..];
+            require(entry.stat.is_some(), ENOENT)?;
+            require(entry.kind() == S_IFDIR, ENOTDIR)?;
+            match name {
+                b"" | b"." => continue,
+                b".." => return Ok(Pass::Parent([parent_of(&absolute), rest].concat())),
+                _ => absolute = child(&absolute, name),
+            }
+
+            if is_system_path(&absolute) {
+                *area = Area::System;
+                return self.enter_system_path(&[&absolute, rest].concat());
+            }
+            entry = self.look_up(&entry, &absolute)?;
+            *area = entry.area;
+
+            let follows = end < names.len()
+                || demands_directory
+                || matches!(last, LastLink::Follow | LastLink::FollowToCreate);
+            if entry.kind() == S_IFLNK && follows {
+                let creates = end == names.len() && last == LastLink::FollowToCreate;
+                require(!creates || !entry.target.ends_with(b"/"), EISDIR)?;
+                return Ok(Pass::Link(match entry.target.starts_with(b"/") {
+                    true => [&entry.target, rest].concat(),
+                    false => [&child(parent_of(&absolute), &entry.target), rest].concat(),
+                }));
+            }
         }
-        if let Some(real) = self.translate_mounted(path) {
-            return Some((Area::Installed, real));
+        require(!demands_directory || matches!(entry.kind(), 0 | S_IFDIR), ENOTDIR)?;
+        Ok(Pass::Found(absolute, entry))
+    }
+
+    /// The model provides or hides most system files, so their paths are not looked up.
+    fn enter_system_path(&mut self, path: &[u8]) -> Outcome<Pass> {
+        let absolute = self.follow_system_link(normalize(path))?;
+        if !is_system_path(&absolute) {
+            return Ok(Pass::Link(absolute));
         }
-        let rest = TEMP_DIRS.iter().find_map(|dir| below(path, dir)).filter(|it| it.len() > 1)?;
-        let inner = rest[1..].iter().position(|it| *it == b'/').map_or(0, |at| rest.len() - at - 1);
-        let entry = c_string(&path[..path.len() - inner]);
-        let args = [
-            Arg::Value(AT_FDCWD),
-            Arg::In(&entry),
-            Arg::Out(&mut [0; 256]),
-            Arg::Value(AT_SYMLINK_NOFOLLOW),
-        ];
-        if !rest.starts_with(ALWAYS_PRIVATE) && self.real(Call::Statat, &mut { args }).is_ok() {
-            return None;
-        }
-        Some(self.temporary_path(rest))
+        let entry = Rc::new(Entry::missing(Area::System, absolute.clone()));
+        Ok(Pass::Found(absolute, entry))
     }
 
-    fn temporary_path(&mut self, rest: &[u8]) -> (Area, Vec<u8>) {
-        let root = self.kernel.config.temp_dir.clone();
-        let args = [Arg::Value(AT_FDCWD), Arg::In(&c_string(&root)), Arg::Value(0o700)];
-        self.real(Call::Mkdirat, &mut { args }).ok();
-        (Area::Temp, [&root, rest].concat())
-    }
-
-    /// Returns whether a path is a socket of a program outside the simulation, which is hidden.
-    pub(super) fn is_foreign_socket(&mut self, path: &Path) -> bool {
-        path.area == Area::Installed
-            && self
-                .stat_real(path.dir, &path.real, AT_SYMLINK_NOFOLLOW)
-                .is_ok_and(|stat| stat.mode & S_IFMT == S_IFSOCK)
-    }
-
-    /// Makes the path of a new socket private. Many servers put a control socket in the home
-    /// directory or in `/run`, where it would outlast the run and collide with parallel ones.
-    pub(super) fn privatize_socket(&mut self, path: &Path) -> Outcome<Path> {
-        let exists = self.stat_real(path.dir, &path.real, AT_SYMLINK_NOFOLLOW).is_ok();
-        require(!exists || self.is_foreign_socket(path), EEXIST)?;
-        let end = path.absolute.iter().rposition(|byte| *byte == b'/').unwrap_or(0);
-        let parent = self.resolve(AT_FDCWD, &path.absolute[..=end])?;
-        self.call_on_path(Call::Faccessat, &parent, [W_OK])?;
-        self.kernel.disk.socket_paths.push(path.absolute.clone());
-        self.resolve(AT_FDCWD, &path.absolute)
-    }
-
-    fn is_mounted(&self, path: &[u8]) -> bool {
-        self.kernel.config.mounts.iter().any(|mount| below(path, &mount.target).is_some())
-    }
-
-    fn translate_mounted(&mut self, path: &[u8]) -> Option<Vec<u8>> {
-        let mounts = &self.kernel.config.mounts;
-        let inside = |it: &Mount| Some([&it.source, below(path, &it.target)?].concat());
-        if let Some(real) = mounts.iter().find_map(inside) {
-            return Some(real);
-        }
-        // `realpath` visits the directories above a mount, which need not exist on this computer.
-        let is_above =
-            !path.is_empty() && mounts.iter().any(|it| below(&it.target, path).is_some());
-        (is_above && self.stat_real(AT_FDCWD, &c_string(path), 0).is_err()).then(|| b"/".to_vec())
-    }
-
-    /// Tells squall that the run depends on an installed file.
+    /// Tells squall that the run depends on a real file, under the name that the program has used.
     pub(crate) fn report_file_read(&mut self, path: &Path, is_program: bool) {
-        if self.kernel.config.reports_files && path.area == Area::Installed {
-            self.kernel
-                .observations
-                .push(Frame::FileRead { path: path.absolute.clone(), is_program });
+        let Some(lower) = path.entry.lower.as_ref().filter(|_| self.kernel.config.reports_files)
+        else {
+            return;
+        };
+        if path.entry.kind() != S_IFDIR {
+            let has_dots = path.written.windows(2).any(|pair| pair == b"..");
+            let is_misleading = has_dots || *lower != path.absolute;
+            let path = if is_misleading { lower.clone() } else { normalize(&path.written) };
+            self.kernel.observations.push(Frame::FileRead { path, is_program });
         }
-    }
-
-    /// Returns how the program sees a real path.
-    pub(super) fn translate_back(&self, real: Vec<u8>) -> Vec<u8> {
-        let config = &self.kernel.config;
-        let private = [(&config.data_dir, DATA_DIR.as_bytes()), (&config.temp_dir, TEMP_DIRS[0])];
-        let mounts = config.mounts.iter().map(|it| (&it.source, &it.target[..]));
-        let seen = private
-            .into_iter()
-            .chain(mounts)
-            .find_map(|(dir, seen)| Some([seen, below(&real, dir)?].concat()));
-        seen.unwrap_or(real)
     }
 
     /// Makes a real call whose first arguments are a directory and a path.
-    pub(crate) fn call_on_path<const N: usize>(
-        &mut self,
-        call: Call,
-        path: &Path,
-        rest: [u64; N],
-    ) -> Outcome {
-        let mut args = vec![Arg::Value(path.dir), Arg::In(&path.real)];
-        args.extend(rest.map(Arg::Value));
-        self.real(call, &mut args)
+    pub(crate) fn call_on_path(&mut self, call: Call, path: &Path, [a, b]: [u64; 2]) -> Outcome {
+        let real = path.real();
+        self.real(call, &mut [Arg::Value(AT_FDCWD), Arg::In(&real), Arg::Value(a), Arg::Value(b)])
     }
 
-    pub(super) fn read_real_link(&mut self, dir: u64, path: &[u8]) -> Outcome<Vec<u8>> {
-        let (mut target, room) = (vec![0; PATH_BYTES_MAX], PATH_BYTES_MAX as u64);
-        let args = [Arg::Value(dir), Arg::In(path), Arg::Out(&mut target), Arg::Value(room)];
+    /// Makes such a call on a real path.
+    pub(super) fn call_at(&mut self, call: Call, real: &[u8], [a, b]: [u64; 2]) -> Outcome {
+        let real = c_string(real);
+        self.real(call, &mut [Arg::Value(AT_FDCWD), Arg::In(&real), Arg::Value(a), Arg::Value(b)])
+    }
+
+    pub(super) fn read_real_link(&mut self, dir: u64, real: &[u8]) -> Outcome<Vec<u8>> {
+        let real = c_string(real);
+        let mut target = vec![0; PATH_BYTES_MAX];
+        let room = Arg::Value(PATH_BYTES_MAX as u64);
+        let args = [Arg::Value(dir), Arg::In(&real), Arg::Out(&mut target), room];
         let length = self.real(Call::Readlinkat, &mut { args })?;
-        target.truncate(length as usize);
-        Ok(self.translate_back(target))
+        Ok(target[..length as usize].to_vec())
     }
 
-    /// Returns the path of a real descriptor, with all symbolic links resolved.
-    pub(crate) fn path_of_real_fd(&mut self, fd: u64) -> Outcome<Vec<u8>> {
-        self.read_real_link(AT_FDCWD, alloc::format!("/proc/self/fd/{fd}\0").as_bytes())
+    /// Returns the path of an open file.
+    pub(crate) fn path_of(&mut self, fd: u64) -> Outcome<Vec<u8>> {
+        self.real_file(fd).map(|file| file.path.clone())
     }
 
     pub(crate) fn chdir(&mut self, [path, ..]: Args) -> Outcome {
-        let path = self.load_path(AT_FDCWD, path)?;
+        let path = self.load_path(AT_FDCWD, path, LastLink::Follow)?;
         self.change_directory(&path)
     }
 
-    pub(crate) fn change_directory(&mut self, path: &Path) -> Outcome {
-        self.real(Call::Chdir, &mut [Arg::In(&path.real)])?;
-        self.update_cwd()
-    }
-
     pub(crate) fn fchdir(&mut self, [fd, ..]: Args) -> Outcome {
-        let fd = self.real_fd(fd)?;
-        self.forward(Call::Fchdir, [fd])?;
-        self.update_cwd()
+        let path = self.resolve(fd, b".", LastLink::Follow)?;
+        self.change_directory(&path)
     }
 
-    fn update_cwd(&mut self) -> Outcome {
-        self.process().cwd = join(b"", &self.read_real_link(AT_FDCWD, b"/proc/self/cwd\0")?);
+    /// Enters the first directory of a command, which squall may have given by its real path.
+    pub(crate) fn enter_first_directory(&mut self, cwd: &[u8]) -> Outcome {
+        let mut path = self.resolve(AT_FDCWD, cwd, LastLink::Follow)?;
+        let data_dir = self.kernel.config.data_dir.clone();
+        if let Ok((data_dir, _)) = self.walk(&data_dir, LastLink::Follow, &mut Area::Lower)
+            && let Some(rest) = below(&path.absolute, &data_dir).filter(|_| !data_dir.is_empty())
+        {
+            let seen = [DATA_DIR.as_bytes(), rest].concat();
+            path = self.resolve(AT_FDCWD, &seen, LastLink::Follow)?;
+        }
+        self.change_directory(&path)
+    }
+
+    /// All real paths are absolute, so the real process need not change its directory.
+    fn change_directory(&mut self, path: &Path) -> Outcome {
+        require(self.stat_path(path)?.mode & S_IFMT == S_IFDIR, ENOTDIR)?;
+        if path.entry.area != Area::System {
+            self.call_on_path(Call::Faccessat, path, [X_OK, 0])?;
+        }
+        self.process().cwd = self.kernel.mounted_path(path.absolute.clone());
         Ok(0)
     }
 
     pub(crate) fn getcwd(&mut self, [out, room, ..]: Args) -> Outcome {
         let cwd = &self.process().cwd;
+        require(cwd != REMOVED_DIR, ENOENT)?;
         let cwd = c_string(if cwd.is_empty() { b"/" } else { cwd });
         require(cwd.len() as u64 <= room, ERANGE)?;
         self.is_free = true;

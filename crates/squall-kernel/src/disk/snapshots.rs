@@ -2,7 +2,6 @@
 //! references to real files need attention.
 
 use alloc::collections::BTreeMap;
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -10,7 +9,6 @@ use super::InodeKey;
 use super::paths::below;
 use crate::descriptors::Object;
 use crate::kernel::Kernel;
-use crate::memory::number;
 use crate::processes::futex::FutexKey;
 use crate::processes::mappings::Backing;
 use crate::scheduler::Wait;
@@ -25,11 +23,11 @@ impl Relocation {
 }
 
 impl Kernel {
-    /// Returns why a snapshot would lack a part of the machine's state. It completes "the program".
+    /// Returns `None`: the changes to all files are now part of a snapshot.
     #[must_use]
+    #[deprecated = "no state of the model prevents a snapshot"]
     pub fn snapshot_obstacle(&self) -> Option<String> {
-        let path = String::from_utf8_lossy(self.disk.changed_installed_file.as_ref()?);
-        Some(format!("writes to {path}, which is outside {{dir}}"))
+        None
     }
 
     /// Returns the real descriptors, each with its last `flock` operation, or 0.
@@ -50,6 +48,7 @@ impl Kernel {
                 *path = new;
             }
         }
+        self.disk.view.clear_cache();
         let copies: BTreeMap<u64, &CopiedFile> =
             relocation.files.iter().map(|file| (file.old_inode, file)).collect();
         let new_inode = |old: u64| copies.get(&old).map(|copy| copy.inode);
@@ -60,16 +59,19 @@ impl Kernel {
             let Object::Real(real) = &mut file.object else { continue };
             if real.is_private() {
                 real.inode = new_inode(real.inode).unwrap_or(0);
-                for entry in real.listing.iter_mut().flatten() {
-                    let inode = new_inode(number(entry)).unwrap_or(0);
-                    entry[..8].copy_from_slice(&inode.to_le_bytes());
-                }
             }
         }
         for key in self.inode_keys() {
             if let Some(copy) = copies.get(&key[1]).filter(|copy| copy.old_device == key[0]) {
                 *key = [copy.device, copy.inode];
             }
+        }
+    }
+
+    /// Moves the locks, watches and named pipes of a file to its copy.
+    pub(super) fn replace_inode_key(&mut self, old: InodeKey, new: InodeKey) {
+        for key in self.inode_keys().filter(|key| **key == old) {
+            *key = new;
         }
     }
 

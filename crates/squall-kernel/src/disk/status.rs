@@ -1,23 +1,27 @@
-//! The calls that read or set the attributes of files, and that list directories.
+//! The calls that read or set the attributes of files.
 
-use alloc::collections::VecDeque;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use super::Inode;
 use super::inotify::IN_ATTRIB;
-use super::paths::{Area, Path};
+use super::paths::{LastLink, Path};
+use super::view::{Area, Contents};
 use crate::abi::{
-    AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW, EINVAL, ENOENT, ENOTDIR, EPERM, S_IFCHR, S_IFDIR,
-    S_IFIFO, S_IFMT, S_IFSOCK, SECOND,
+    AT_EMPTY_PATH, AT_FDCWD, EINVAL, ENOENT, EPERM, EROFS, S_IFCHR, S_IFDIR, S_IFIFO, S_IFLNK,
+    S_IFMT, S_IFSOCK, SECOND,
 };
-use crate::calls::{Caller, Outcome, require};
+use crate::calls::{Caller, Outcome, Stop, require};
 use crate::descriptors::Object;
+use crate::kernel::{Kernel, Random};
 use crate::memory::{number, padded, words};
 use crate::{Arg, Args, Call, Stat};
 
-/// The device numbers of private files, and of objects that are not files.
-const PRIVATE_DEVICE: u64 = 0xfd01;
+/// The device numbers of the view, of objects that are not files, and of a data directory that can
+/// lose power.
+const VIEW_DEVICE: u64 = 0xfd01;
 const OBJECT_DEVICE: u64 = 0xfd02;
+const DATA_DEVICE: u64 = 0xfd03;
 /// The device that `/dev/urandom` stands for.
 const URANDOM: u64 = 0x109;
 const BLOCK_BYTES: u64 = 4_096;
@@ -29,6 +33,35 @@ const UTIME_NOW: u64 = (1 << 30) - 1;
 const UTIME_OMIT: u64 = (1 << 30) - 2;
 /// The offset of the name in `struct linux_dirent64`.
 pub(super) const NAME_OFFSET: usize = 19;
+
+/// Returns the name in a `struct linux_dirent64`.
+pub(super) fn entry_name(entry: &[u8]) -> &[u8] {
+    entry[NAME_OFFSET..].split(|byte| *byte == 0).next().unwrap_or_default()
+}
+
+pub(super) fn sort_entries(entries: &mut [Vec<u8>], key: fn(&[u8]) -> &[u8]) {
+    entries.sort_by(|a, b| key(a).cmp(key(b)));
+}
+
+/// Returns the inode number that programs see for a lower file. The view is one device, so the
+/// number includes a hash of the real one. It stays below 2^53, which JavaScript needs.
+pub(super) fn lower_inode_number(stat: &Stat) -> u64 {
+    const DEVICE_BITS: u64 = 0xffff << 36;
+    const LOWER_BIT: u64 = 1 << 52;
+    (stat.inode ^ Random::new(stat.device).next() & DEVICE_BITS) | LOWER_BIT
+}
+
+impl Kernel {
+    /// Returns the device that programs see. Entries can be renamed and linked within one.
+    pub(super) const fn device_of(&self, area: Area) -> u64 {
+        match area {
+            Area::System => OBJECT_DEVICE,
+            // A power loss could not follow a file that came from outside.
+            Area::Data if self.config.reports_disk => DATA_DEVICE,
+            _ => VIEW_DEVICE,
+        }
+    }
+}
 
 impl Caller<'_> {
     pub(super) fn stat_real(&mut self, dir: u64, path: &[u8], flags: u64) -> Outcome<Stat> {
@@ -46,28 +79,25 @@ impl Caller<'_> {
     fn scrub(&mut self, stat: Stat, area: Area) -> Stat {
         let is_directory = stat.mode & S_IFMT == S_IFDIR;
         let (size, links) = if is_directory { (BLOCK_BYTES, 1) } else { (stat.size, stat.links) };
-        if area == Area::Installed {
-            return Stat { size, links, ..stat };
+        let device = self.kernel.device_of(area);
+        if !area.is_private() {
+            return Stat { device, inode: lower_inode_number(&stat), size, links, ..stat };
         }
-        let inode = *self.kernel.disk.inode(stat.inode);
-        Stat {
-            device: PRIVATE_DEVICE,
-            inode: inode.number,
-            modified: inode.modified,
-            accessed: inode.accessed,
-            size,
-            links,
-            ..stat
-        }
+
+        let Inode { number, modified, accessed } = *self.kernel.inode(stat.inode, area);
+        Stat { device, inode: number, modified, accessed, size, links, ..stat }
     }
 
-    pub(crate) fn stat_path(&mut self, path: &Path, flags: u64) -> Outcome<Stat> {
-        if let Some(stat) = self.stat_system_file(path)? {
-            return Ok(stat);
-        }
-        let stat = self.stat_real(path.dir, &path.real, flags & AT_SYMLINK_NOFOLLOW)?;
-        require(stat.mode & S_IFMT != S_IFSOCK || path.area != Area::Installed, ENOENT)?;
-        Ok(self.scrub(stat, path.area))
+    pub(crate) fn stat_path(&mut self, path: &Path) -> Outcome<Stat> {
+        let stat = match path.entry.area {
+            Area::System => match self.stat_system_file(path)? {
+                Some(stat) => return Ok(stat),
+                None => self.stat_real(AT_FDCWD, &path.real(), 0)?,
+            },
+            _ => path.entry.stat.ok_or(ENOENT)?,
+        };
+        require(stat.mode & S_IFMT != S_IFSOCK || path.entry.area.is_private(), ENOENT)?;
+        Ok(self.scrub(stat, path.entry.area))
     }
 
     pub(super) fn stat_fd(&mut self, fd: u64) -> Outcome<Stat> {
@@ -102,16 +132,21 @@ impl Caller<'_> {
             }
             path.push(b'.');
         }
-        let path = self.resolve(dir, &path)?;
-        let stat = self.stat_path(&path, flags)?;
+        let path = self.resolve(dir, &path, LastLink::from_flags(flags))?;
+        let stat = self.stat_path(&path)?;
         self.store(out, &self.host.encode_stat(&stat))
     }
 
     pub(crate) fn faccessat(&mut self, [dir, path, mode, ..]: Args) -> Outcome {
-        let path = self.load_path(dir, path)?;
-        match self.stat_system_file(&path)? {
-            Some(_) => Ok(0),
-            None => self.call_on_path(Call::Faccessat, &path, [mode]),
+        let path = self.load_path(dir, path, LastLink::Follow)?;
+        if path.entry.area != Area::System {
+            require(path.entry.stat.is_some(), ENOENT)?;
+        } else if self.stat_system_file(&path)?.is_some() {
+            return Ok(0);
+        }
+        match self.call_on_path(Call::Faccessat, &path, [mode, 0]) {
+            Err(Stop::Error(EROFS)) if self.kernel.config.is_copy_on_write => Ok(0),
+            result => result,
         }
     }
 
@@ -121,9 +156,9 @@ impl Caller<'_> {
         let mut target = match self.read_system_link(&name)? {
             Some(target) => target,
             None => {
-                let path = self.resolve(dir, &name)?;
-                require(self.stat_system_file(&path)?.is_none(), EINVAL)?;
-                self.read_real_link(path.dir, &path.real)?
+                let path = self.resolve(dir, &name, LastLink::Stop)?;
+                require(self.stat_path(&path)?.mode & S_IFMT == S_IFLNK, EINVAL)?;
+                path.entry.target.clone()
             }
         };
         target.truncate(room as u32 as usize);
@@ -131,8 +166,8 @@ impl Caller<'_> {
     }
 
     pub(crate) fn statfs(&mut self, [path, out, ..]: Args) -> Outcome {
-        let path = self.load_path(AT_FDCWD, path)?;
-        self.stat_path(&path, 0)?;
+        let path = self.load_path(AT_FDCWD, path, LastLink::Follow)?;
+        self.stat_path(&path)?;
         self.store(out, &padded(&words(&FILE_SYSTEM), 120))
     }
 
@@ -142,9 +177,36 @@ impl Caller<'_> {
     }
 
     pub(crate) fn fchmodat(&mut self, [dir, path, mode, ..]: Args) -> Outcome {
-        let path = self.load_path(dir, path)?;
-        self.call_on_path(Call::Fchmodat, &path, [mode])
-            .inspect(|_| self.publish_new_attributes(&path))
+        let mut path = self.load_path(dir, path, LastLink::Follow)?;
+        self.copy_up(&mut path, Contents::Keep)?;
+        self.call_on_path(Call::Fchmodat, &path, [mode, 0])?;
+
+        let stat = path.entry.stat.ok_or(ENOENT)?;
+        self.record_new_mode(&path.absolute, path.entry.area, &stat);
+        self.publish_new_attributes(&path);
+        Ok(0)
+    }
+
+    pub(crate) fn fchmod(&mut self, [fd, mode, ..]: Args) -> Outcome {
+        if self.real_fd(fd).is_err() || !self.copy_up_open_file(fd)? {
+            return self.lookup(fd).map(|_| 0);
+        }
+        let file = self.real_file(fd)?;
+        let (real, area, path) = (file.fd, file.area, file.path.clone());
+        self.forward(Call::Fchmod, [real, mode])?;
+
+        let stat = self.stat_real_fd(real)?;
+        self.record_new_mode(&path, area, &stat);
+        self.publish_for_descriptor(fd, IN_ATTRIB);
+        Ok(0)
+    }
+
+    fn record_new_mode(&mut self, path: &[u8], area: Area, stat: &Stat) {
+        if stat.mode & S_IFMT == S_IFDIR {
+            self.kernel.disk.view.clear_cache();
+        }
+        self.kernel.publish_change(path, area, stat.inode);
+        self.is_free = self.kernel.is_free(area);
     }
 
     /// A program is unprivileged even if squall is not, so it cannot give a file away.
@@ -153,25 +215,22 @@ impl Caller<'_> {
         require(pairs.all(|(new, own)| [own, UNCHANGED].contains(&(new as u32))), EPERM)
     }
 
+    /// The only owner that can be set is the present one, so no file changes.
     pub(crate) fn fchownat(&mut self, [dir, path, user, group, flags, _]: Args) -> Outcome {
-        let path = self.load_path(dir, path)?;
-        self.stat_path(&path, flags)?;
+        let path = self.load_path(dir, path, LastLink::from_flags(flags))?;
+        self.stat_path(&path)?;
         self.check_new_owner([user, group])?;
-        self.call_on_path(Call::Fchownat, &path, [UNCHANGED.into(), UNCHANGED.into(), flags])
-            .inspect(|_| self.publish_new_attributes(&path))
-    }
-
-    pub(crate) fn fchmod(&mut self, [fd, mode, ..]: Args) -> Outcome {
-        let Ok(real) = self.real_fd(fd) else { return self.lookup(fd).map(|_| 0) };
-        self.forward(Call::Fchmod, [real, mode])
-            .inspect(|_| self.publish_for_descriptor(fd, IN_ATTRIB))
+        self.publish_new_attributes(&path);
+        Ok(0)
     }
 
     pub(crate) fn fchown(&mut self, [fd, user, group, ..]: Args) -> Outcome {
-        let Ok(real) = self.real_fd(fd) else { return self.lookup(fd).map(|_| 0) };
+        if self.real_fd(fd).is_err() {
+            return self.lookup(fd).map(|_| 0);
+        }
         self.check_new_owner([user, group])?;
-        self.forward(Call::Fchown, [real, UNCHANGED.into(), UNCHANGED.into()])
-            .inspect(|_| self.publish_for_descriptor(fd, IN_ATTRIB))
+        self.publish_for_descriptor(fd, IN_ATTRIB);
+        Ok(0)
     }
 
     /// Only private files get the new times.
@@ -186,19 +245,26 @@ impl Caller<'_> {
         };
         let accessed = decode(times[0], times[1])?;
         let modified = decode(times[2], times[3])?;
-        let (area, real_inode) = if path == 0 {
+
+        let (path, area, real_inode) = if path == 0 {
+            self.copy_up_open_file(dir)?;
             self.publish_for_descriptor(dir, IN_ATTRIB);
-            self.real_file(dir).map(|real| (real.area, real.inode))?
+            self.real_file(dir).map(|real| (real.path.clone(), real.area, real.inode))?
         } else {
-            let path = self.load_path(dir, path)?;
+            let mut path = self.load_path(dir, path, LastLink::from_flags(flags))?;
+            if path.entry.area == Area::System {
+                return self.stat_path(&path).map(|_| 0);
+            }
+            self.copy_up(&mut path, Contents::Keep)?;
             self.publish_new_attributes(&path);
-            (path.area, self.stat_real(path.dir, &path.real, flags)?.inode)
+            (path.absolute, path.entry.area, path.entry.stat.ok_or(ENOENT)?.inode)
         };
-        if area != Area::Installed {
-            let inode = self.kernel.disk.inode(real_inode);
+
+        if area.is_private() {
+            let inode = self.kernel.inode(real_inode, area);
             inode.accessed = accessed.or(inode.accessed).or(Some(inode.modified));
             let modified = modified.unwrap_or(inode.modified);
-            self.kernel.set_modified(real_inode, modified);
+            self.kernel.set_modified(&path, area, real_inode, modified);
         }
         Ok(0)
     }
@@ -218,34 +284,9 @@ impl Caller<'_> {
                 entries.push(padded(&entry[..NAME_OFFSET + name], entry.len()));
             }
             if count == 0 {
-                entries.sort_by(|a: &Vec<u8>, b| a[NAME_OFFSET..].cmp(&b[NAME_OFFSET..]));
+                sort_entries(&mut entries, entry_name);
                 return Ok(entries);
             }
         }
-    }
-
-    pub(crate) fn getdents(&mut self, [fd, out, room, ..]: Args) -> Outcome {
-        let real = self.real_file(fd).map_err(|_| ENOTDIR)?;
-        let (real_fd, is_private) = (real.fd, real.is_private());
-        let mut listing = match real.listing.take() {
-            Some(listing) => listing,
-            // The real order differs between two checkouts of a project.
-            None if is_private || !self.kernel.config.is_generator_3 => {
-                VecDeque::from(self.list_directory(real_fd)?)
-            }
-            None => return self.forward(Call::Getdents, [real_fd, out, room]),
-        };
-        let mut bytes = Vec::new();
-        while listing.front().is_some_and(|it| bytes.len() + it.len() <= room as u32 as usize) {
-            let entry = listing.pop_front().unwrap_or_default();
-            let real = number(&entry);
-            let inode = if is_private { self.kernel.disk.inode(real).number } else { real };
-            bytes.extend(words(&[inode, 1]));
-            bytes.extend(&entry[16..]);
-        }
-        let is_too_small = bytes.is_empty() && !listing.is_empty();
-        self.real_file(fd)?.listing = Some(listing);
-        require(!is_too_small, EINVAL)?;
-        self.store(out, &bytes).map(|_| bytes.len() as u64)
     }
 }

@@ -6,6 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::paths::{Path, below};
+use super::view::Area;
 use crate::abi::{EACCES, ENOENT, ENXIO, O_ACCMODE, S_IFDIR, S_IFREG};
 use crate::calls::{Caller, Outcome, fail, require};
 use crate::descriptors::Object;
@@ -14,7 +15,10 @@ use crate::memory::c_string;
 use crate::net::listener::BACKLOG_MAX;
 use crate::{Arg, Call, SDK_DIR, SDK_STREAMS, Stat};
 
-const HIDDEN: [&[u8]; 4] = [b"/proc", b"/sys", b"/var/run/nscd", b"/run/systemd"];
+const HIDDEN: [&[u8]; 6] =
+    [b"/proc", b"/sys", b"/dev/fd", b"/run/nscd", b"/var/run/nscd", b"/run/systemd"];
+/// The files in `/etc` that the model provides.
+const CONFIGURATION: [&[u8]; 4] = [b"hosts", b"hostname", b"resolv.conf", b"nsswitch.conf"];
 /// The C library finds the first thread's stack here.
 const MAPS: &[u8] = b"/proc/self/maps";
 const DIRECTORIES: [&[u8]; 4] = [b"/proc", b"/proc/self", b"/sys", SDK_DIR.as_bytes()];
@@ -22,6 +26,15 @@ const RANDOM_DEVICES: [&[u8]; 2] = [b"/dev/random", b"/dev/urandom"];
 const STANDARD_STREAMS: [&[u8]; 3] = [b"/dev/stdin", b"/dev/stdout", b"/dev/stderr"];
 /// The memory that every process appears to use, in pages.
 const RESIDENT_PAGES: u64 = 8_192;
+
+/// Returns whether a path is outside the view: a device, or a file that is provided or hidden.
+pub(super) fn is_system_path(path: &[u8]) -> bool {
+    if let Some(name) = path.strip_prefix(b"/etc/") {
+        return CONFIGURATION.contains(&name);
+    }
+    let is_device = path.starts_with(b"/dev/") && below(path, b"/dev/shm").is_none();
+    is_device || HIDDEN.iter().any(|dir| below(path, dir).is_some())
+}
 
 /// Returns the descriptor that a path stands for.
 fn descriptor_of(path: &[u8]) -> Option<u64> {
@@ -49,6 +62,7 @@ impl Caller<'_> {
         };
         let id = self.lookup(fd).map_err(|_| ENOENT)?;
         Ok(Some(match &self.kernel.file(id).object {
+            Object::Real(real) if real.path.is_empty() => b"/".to_vec(),
             Object::Real(real) if real.path != b"/memfd" => real.path.clone(),
             _ => format!("pipe:[{id}]").into(),
         }))
@@ -149,9 +163,8 @@ impl Caller<'_> {
             &mut [Arg::Value(fd), Arg::In(contents.as_bytes()), length, Arg::Value(0)],
         )?;
         // As a private file, it gets a time from the model.
-        let (area, inode) = (super::Area::Temp, self.stat_real_fd(fd)?.inode);
+        let inode = self.stat_real_fd(fd)?.inode;
         self.kernel.disk.inodes.remove(&inode);
-        let path = Path { dir: 0, real: Vec::new(), absolute: name.to_vec(), area };
-        self.install_real(fd, &path, flags, inode).map(Some)
+        self.install_real(fd, &Path::unnamed(name, Area::Temp), flags, inode).map(Some)
     }
 }

@@ -1,5 +1,7 @@
 //! The life of a stream: connecting, the segments that arrive, and closing.
 
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{Ipv4Addr, SocketAddrV4};
 
@@ -15,7 +17,7 @@ use crate::descriptors::{FileId, Object};
 use crate::kernel::Kernel;
 use crate::kernel::{INTERNET, OUTSIDE_ROUTE};
 use crate::scheduler::Wait;
-use crate::{Args, Segment};
+use crate::{Args, Frame, Segment};
 
 /// Linux's default size of a receive buffer. Unread bytes beyond it count as still with the sender,
 /// so a reset discards them.
@@ -83,7 +85,11 @@ impl Kernel {
             Segment::Vanish | Segment::Probe => return,
             Segment::Stalled { is_probe } => return self.begin_stall(id, is_probe),
             Segment::Acknowledged => return self.end_stall(id),
-            _ if stream.state == State::Connecting => return self.abort(id, ECONNREFUSED),
+            _ if stream.state == State::Connecting => {
+                let peer = self.socket(id).peer.clone();
+                self.report_endpoint(&peer, false);
+                return self.abort(id, ECONNREFUSED);
+            }
             // Once both ends have finished, the connection is already gone.
             _ if stream.has_finished && stream.is_write_shut => return self.abort(id, 0),
             _ if stream.has_finished => return self.abort(id, EPIPE),
@@ -94,6 +100,24 @@ impl Kernel {
         };
         self.restart_keep_alive(id);
         self.notify(id, events);
+    }
+
+    /// See [`Frame::Endpoint`].
+    pub(super) fn report_endpoint(&mut self, address: &Address, is_served: bool) {
+        const REPORTED_MAX: usize = 1_024;
+
+        let name = match address {
+            _ if self.delays.is_none() => return,
+            Address::Inet(address) => format!("port {}", address.port()),
+            Address::Unix(path) => String::from_utf8_lossy(path).into_owned(),
+            _ => return,
+        };
+        let frame = Frame::Endpoint { name, is_served };
+        let reported = &mut self.network.reported_endpoints;
+        if reported.len() < REPORTED_MAX && !reported.contains(&frame) {
+            reported.push(frame.clone());
+            self.observations.push(frame);
+        }
     }
 
     /// Closes a stream in both directions. Its next call fails with `error`, unless that is 0.
@@ -189,7 +213,7 @@ impl Caller<'_> {
     pub(super) fn require_own_peer(&self, dest: SocketAddrV4) -> Outcome<()> {
         const DNS_PORT: u16 = 53;
         if self.kernel.is_standalone() && dest.port() != DNS_PORT {
-            return unsupported(alloc::format!("uses a socket to reach {dest}, outside the node"));
+            return unsupported(format!("uses a socket to reach {dest}, outside the node"));
         }
         Ok(())
     }
@@ -240,7 +264,9 @@ impl Caller<'_> {
     }
 
     fn connect_unix(&mut self, id: FileId, address: &Address) -> Outcome {
-        let name = self.find_unix_name(address)?;
+        let name = self.find_unix_name(address);
+        self.kernel.report_endpoint(address, name.is_ok());
+        let name = name?;
         let (end, src) = (self.kernel.new_end(), self.kernel.socket(id).local.clone());
         let listener = self.kernel.find_listener(&name).ok_or(ECONNREFUSED)?;
         if self.kernel.is_backlog_full(listener) {

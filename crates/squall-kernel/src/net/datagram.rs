@@ -1,4 +1,4 @@
-//! UDP, and the replies of netlink.
+//! UDP, the replies of netlink, and the queue that Unix datagram sockets also use.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -8,17 +8,19 @@ use super::messages::Received;
 use super::socket::{Address, Socket};
 use crate::Frame;
 use crate::abi::{
-    AF_NETLINK, ANY_EVENT, ECONNREFUSED, EDESTADDRREQ, EMSGSIZE, ENOTCONN, MSG_PEEK, MSG_TRUNC,
-    READABLE, WRITABLE,
+    AF_NETLINK, AF_UNIX, ANY_EVENT, ECONNREFUSED, EDESTADDRREQ, EMSGSIZE, ENOTCONN, MSG_PEEK,
+    MSG_TRUNC, READABLE, WRITABLE,
 };
 use crate::calls::{Caller, Outcome, fail, require, unsupported};
 use crate::descriptors::{FileId, Object};
 use crate::kernel::Kernel;
 use crate::memory::Buffers;
 use crate::readiness::when;
+use crate::scheduler::Wait;
 
 const PAYLOAD_BYTES_MAX: u64 = 65_507;
-/// The limit on the datagrams that wait in a socket. Further ones are dropped.
+/// The limit on the datagrams that wait in a socket. Further ones are dropped, or on a Unix
+/// socket make their sender wait.
 const QUEUE_MAX: usize = 1_024;
 
 #[derive(Default)]
@@ -32,13 +34,17 @@ impl Datagrams {
         WRITABLE | when(self.is_shut || !self.queue.is_empty(), READABLE)
     }
 
+    pub(super) fn is_full(&self) -> bool {
+        self.queue.len() >= QUEUE_MAX
+    }
+
     pub(crate) fn next_length(&self) -> usize {
         self.queue.front().map_or(0, |(_, bytes)| bytes.len())
     }
 }
 
 impl Kernel {
-    fn datagrams(&mut self, id: FileId) -> Outcome<&mut Datagrams> {
+    pub(super) fn datagrams(&mut self, id: FileId) -> Outcome<&mut Datagrams> {
         match &mut self.file(id).object {
             Object::Datagrams(datagrams) => Ok(datagrams),
             _ => fail(ENOTCONN),
@@ -74,7 +80,10 @@ impl Kernel {
 
 impl Caller<'_> {
     pub(super) fn connect_datagrams(&mut self, id: FileId, mut address: Address) -> Outcome {
-        if let Address::Inet(dest) = address {
+        if let Address::Unix(_) = address {
+            address = self.find_unix_name(&address)?;
+            self.kernel.find_unix_receiver(&address).ok_or(ECONNREFUSED)?;
+        } else if let Address::Inet(dest) = address {
             let (src, dest) = self.route(id, dest)?;
             (self.kernel.socket(id).local, address) = (Address::Inet(src), Address::Inet(dest));
         } else if let Socket { local: Address::Inet(local), bound_ip, .. } = self.kernel.socket(id)
@@ -99,6 +108,9 @@ impl Caller<'_> {
         buffers: &Buffers,
         to: Option<[u64; 2]>,
     ) -> Outcome {
+        if self.kernel.socket(id).family == AF_UNIX {
+            return self.write_unix_datagram(id, buffers, 0, to);
+        }
         let dest =
             to.map(|[address, length]| self.load_address(id, address, length)).transpose()?;
         require(buffers.len() <= PAYLOAD_BYTES_MAX, EMSGSIZE)?;
@@ -143,6 +155,7 @@ impl Caller<'_> {
             None if *is_shut => (Address::Unspecified, Vec::new()),
             None => return self.wait_for_file(id, READABLE, flags),
         };
+        self.kernel.wake_all(&Wait::Backlog);
         let (length, copied) = (bytes.len() as u64, self.scatter(buffers, 0, &bytes)?);
         let count = if flags & MSG_TRUNC == 0 { copied } else { length };
         Ok(Received { count, src, is_truncated: copied < length, files: Vec::new() })

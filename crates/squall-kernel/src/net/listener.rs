@@ -114,6 +114,7 @@ impl Caller<'_> {
         if self.kernel.socket(id).is_inet() {
             let address = self.kernel.bind_if_unbound(id)?;
             require(!self.kernel.is_in_use(id, address), EADDRINUSE)?;
+            self.kernel.report_endpoint(&Address::Inet(address), true);
         }
         require(self.kernel.socket(id).local != Address::Unix(Vec::new()), EINVAL)?;
         self.kernel.file(id).object =

@@ -3,11 +3,9 @@
 use alloc::vec::Vec;
 
 use super::socket::Address;
-use super::stream::State;
 use crate::Args;
 use crate::abi::{
-    AF_UNIX, EAGAIN, ECONNREFUSED, ENOTCONN, EOPNOTSUPP, EPIPE, MSG_DONTWAIT, MSG_ERRQUEUE,
-    MSG_OOB, MSG_TRUNC, SOCK_DGRAM,
+    AF_UNIX, EAGAIN, ENOTCONN, EOPNOTSUPP, EPIPE, MSG_DONTWAIT, MSG_ERRQUEUE, MSG_OOB, MSG_TRUNC,
 };
 use crate::calls::{Caller, Outcome, fail, require, unsupported};
 use crate::descriptors::{FileId, Object};
@@ -52,11 +50,13 @@ impl Caller<'_> {
             return unsupported("sent urgent data");
         }
         require(flags & MSG_FASTOPEN == 0, EOPNOTSUPP)?;
-        let is_datagram = self.kernel.socket(id).kind == SOCK_DGRAM;
+        let is_unix = self.kernel.socket(id).family == AF_UNIX;
         match &self.kernel.file(id).object {
+            Object::Datagrams(_) if !files.is_empty() => {
+                unsupported("passed descriptors to a named datagram socket")
+            }
+            Object::Datagrams(_) if is_unix => self.write_unix_datagram(id, buffers, flags, to),
             Object::Datagrams(_) => self.write_datagram(id, buffers, to),
-            // No daemon such as syslog runs on the machine.
-            Object::Stream(it) if is_datagram && it.state == State::Idle => fail(ECONNREFUSED),
             Object::Stream(_) => self.write_stream(id, buffers, flags, files),
             _ => self.fail_write(EPIPE, flags),
         }

@@ -18,11 +18,13 @@ pub(crate) mod socket;
 pub(crate) mod stream;
 mod time_wait;
 mod timeouts;
+mod unix_datagram;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::Ipv4Addr;
 
+use crate::Frame;
 use crate::descriptors::FileId;
 use crate::kernel::Kernel;
 
@@ -38,6 +40,8 @@ pub(crate) struct Network {
     deferred: Vec<listener::ConnectionRequest>,
     /// The number of ephemeral ports that have been tried.
     ports_tried: u32,
+    /// Each [`Frame::Endpoint`] that has been sent.
+    reported_endpoints: Vec<Frame>,
     /// The latest socket in `TIME_WAIT` for each local address.
     pub(crate) time_wait: Vec<time_wait::ClosedSocket>,
 }

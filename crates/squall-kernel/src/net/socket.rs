@@ -16,6 +16,7 @@ use crate::abi::{
 };
 use crate::calls::{Caller, Outcome, Stop, fail, require, unsupported};
 use crate::descriptors::{FileId, Object};
+use crate::disk::paths::LastLink;
 use crate::kernel::Kernel;
 use crate::memory::{c_string, integers, number, padded};
 
@@ -183,9 +184,8 @@ impl Caller<'_> {
             (AF_INET | AF_INET6, SOCK_STREAM, 0 | IPPROTO_TCP) => (stream(Kind::Tcp), any),
             (AF_INET | AF_INET6, SOCK_DGRAM, 0 | IPPROTO_UDP) => (datagrams(), any),
             (AF_UNIX, SOCK_STREAM, _) => (stream(Kind::Unix), Address::Unix(Vec::new())),
-            (AF_UNIX, SOCK_DGRAM | SOCK_SEQPACKET, _) => {
-                (stream(Kind::Packets), Address::Unix(Vec::new()))
-            }
+            (AF_UNIX, SOCK_SEQPACKET, _) => (stream(Kind::Packets), Address::Unix(Vec::new())),
+            (AF_UNIX, SOCK_DGRAM, _) => (datagrams(), Address::Unix(Vec::new())),
             (AF_NETLINK, _, 0) => (datagrams(), Address::Netlink(self.pid)),
             // Go and the C library probe for MPTCP and for auditing, and do without.
             (AF_INET | AF_INET6, SOCK_STREAM, _) | (AF_NETLINK, ..) => {
@@ -305,7 +305,9 @@ impl Caller<'_> {
             }
             address => address,
         };
-        let Socket { local, kind, .. } = self.kernel.socket(id).clone();
+        let local = self.kernel.socket(id).local.clone();
+        let is_stream = matches!(self.kernel.file(id).object, Object::Stream(_));
+        let is_datagram_pair = is_stream && self.kernel.socket(id).kind == SOCK_DGRAM;
         self.kernel.socket(id).local = match (address, local) {
             (Address::Inet(new), Address::Inet(old)) if old.port() == 0 => {
                 require(self.kernel.is_local(*new.ip()), EADDRNOTAVAIL)?;
@@ -314,9 +316,8 @@ impl Caller<'_> {
                 self.kernel.socket(id).bound_ip = *new.ip();
                 Address::Inet(self.kernel.bind_if_unbound(id)?)
             }
-            // A client of journald binds without a name, and gets no reply.
-            (Address::Unix(name), _) if kind == SOCK_DGRAM && !name.is_empty() => {
-                return unsupported("receives datagrams on a Unix socket");
+            (Address::Unix(name), _) if is_datagram_pair && !name.is_empty() => {
+                return unsupported("gave a name to one of a pair of datagram sockets");
             }
             (Address::Unix(new), Address::Unix(old)) if old.is_empty() => self.bind_unix(new)?,
             (Address::Netlink(_), local) => local,
@@ -333,11 +334,12 @@ impl Caller<'_> {
             return Ok(Address::Unix(name.into()));
         } else if name.first().is_none_or(|byte| *byte == 0) {
             let address = Address::Unix(name);
-            return require(self.kernel.find_listener(&address).is_none(), EADDRINUSE)
-                .map(|()| address);
+            let is_free = self.kernel.find_listener(&address).is_none()
+                && self.kernel.find_unix_receiver(&address).is_none();
+            return require(is_free, EADDRINUSE).map(|()| address);
         }
-        let path = self.resolve(AT_FDCWD, &name)?;
-        match self.make_node(&path, S_IFSOCK | 0o777) {
+        let mut path = self.resolve(AT_FDCWD, &name, LastLink::Keep)?;
+        match self.make_node(&mut path, S_IFSOCK | 0o777) {
             Err(Stop::Error(EEXIST)) => fail(EADDRINUSE),
             other => other.map(|_| Address::Unix(path.absolute)),
         }
@@ -347,8 +349,8 @@ impl Caller<'_> {
     pub(super) fn find_unix_name(&mut self, address: &Address) -> Outcome<Address> {
         match address {
             Address::Unix(name) if name.first().is_some_and(|byte| *byte != 0) => {
-                let path = self.resolve(AT_FDCWD, name)?;
-                self.stat_path(&path, 0).map(|_| Address::Unix(path.absolute))
+                let path = self.resolve(AT_FDCWD, name, LastLink::Follow)?;
+                self.stat_path(&path).map(|_| Address::Unix(path.absolute))
             }
             _ => Ok(address.clone()),
         }

@@ -5,10 +5,11 @@ use alloc::vec::Vec;
 
 use super::{Process, Thread};
 use crate::abi::{
-    AT_EMPTY_PATH, AT_FDCWD, E2BIG, EACCES, ELOOP, ENOEXEC, O_RDWR, O_WRONLY, S_IFMT, S_IFREG,
+    AT_EMPTY_PATH, AT_FDCWD, E2BIG, EACCES, ELOOP, ENOEXEC, O_RDWR, O_WRONLY, S_IFMT, S_IFREG, X_OK,
 };
 use crate::calls::{Caller, Outcome, Stop, fail, require, unsupported};
 use crate::descriptors::Object;
+use crate::disk::paths::{LastLink, Path};
 use crate::kernel::{INIT, Kernel};
 use crate::memory::integers;
 use crate::scheduler::{Attempt, Chore, Wait};
@@ -19,7 +20,6 @@ const INTERPRETERS_MAX: usize = 5;
 const HEAD_BYTES: usize = 256;
 /// The limit on the arguments and on the environment, each. Beyond it, `execve` fails.
 const STRINGS_BYTES_MAX: usize = 1 << 20;
-const X_OK: u64 = 1;
 /// The status of a command that cannot be started, as a shell would give it.
 const NOT_STARTED: u32 = 127 << 8;
 
@@ -62,11 +62,10 @@ impl Caller<'_> {
     }
 
     fn start_command(&mut self, Command { args, env, cwd, stdin, .. }: Command) -> Outcome {
-        let directory = self.resolve(AT_FDCWD, &cwd)?;
-        self.change_directory(&directory)?;
+        self.enter_first_directory(&cwd)?;
         if stdin.is_none() {
-            let null = self.resolve(AT_FDCWD, b"/dev/null")?;
-            self.open_path(&null, O_RDWR, 0)?;
+            let null = self.resolve(AT_FDCWD, b"/dev/null", LastLink::Follow)?;
+            self.open_path(null, O_RDWR, 0)?;
         }
         self.execute(args.first().cloned().unwrap_or_default(), args, env)
     }
@@ -80,11 +79,8 @@ impl Caller<'_> {
 
     pub(crate) fn execveat(&mut self, [dir, path, args, env, flags, _]: Args) -> Outcome {
         let path = match self.load_string(path)? {
-            path if path.is_empty() && flags & AT_EMPTY_PATH != 0 => {
-                let real = self.real_fd(dir)?;
-                self.path_of_real_fd(real)?
-            }
-            path => self.resolve(dir, &path)?.absolute,
+            path if path.is_empty() && flags & AT_EMPTY_PATH != 0 => self.path_of(dir)?,
+            path => self.resolve(dir, &path, LastLink::Stop)?.absolute,
         };
         let args = self.load_strings(args)?;
         let env = self.load_strings(env)?;
@@ -106,11 +102,13 @@ impl Caller<'_> {
 
     fn execute(&mut self, mut path: Vec<u8>, mut args: Vec<Vec<u8>>, env: Vec<Vec<u8>>) -> Outcome {
         for _ in 0..INTERPRETERS_MAX {
-            let (fd, head) = self.open_executable(&path)?;
+            let file = self.resolve(AT_FDCWD, &path, LastLink::Follow)?;
+            let (fd, head) = self.open_executable(&file)?;
             if head.starts_with(b"\x7fELF") {
-                let mut program = Program { fd, path, args, env, random: [0; 16] };
+                let linker_fd = self.open_dynamic_linker(fd);
+                let mut program = Program { fd, path, args, env, random: [0; 16], linker_fd };
                 self.kernel.entropy.fill(&mut program.random);
-                return self.replace_program(program);
+                return self.replace_program(program, self.kernel.mounted_path(file.absolute));
             }
             self.forward(Call::Close, [fd])?;
             let mut words = parse_shebang(&head).ok_or(ENOEXEC)?;
@@ -122,26 +120,36 @@ impl Caller<'_> {
     }
 
     /// Returns a real descriptor for a file that may be executed, and its first bytes.
-    fn open_executable(&mut self, path: &[u8]) -> Outcome<(u64, Vec<u8>)> {
-        let path = self.resolve(AT_FDCWD, path)?;
-        self.call_on_path(Call::Faccessat, &path, [X_OK, 0])?;
-        require(self.stat_path(&path, 0)?.mode & S_IFMT == S_IFREG, EACCES)?;
-        self.report_file_read(&path, true);
-        let (fd, mut head) = (self.call_on_path(Call::Openat, &path, [0, 0])?, vec![0; HEAD_BYTES]);
+    fn open_executable(&mut self, path: &Path) -> Outcome<(u64, Vec<u8>)> {
+        require(self.stat_path(path)?.mode & S_IFMT == S_IFREG, EACCES)?;
+        self.call_on_path(Call::Faccessat, path, [X_OK, 0])?;
+        self.report_file_read(path, true);
+        let fd = self.call_on_path(Call::Openat, path, [0, 0])?;
+
+        let mut head = vec![0; HEAD_BYTES];
         let args = [Arg::Value(fd), Arg::Out(&mut head), Arg::Value(HEAD_BYTES as u64)];
         let count = self.real(Call::Read, &mut { args })?;
         head.truncate(count as usize);
         Ok((fd, head))
     }
 
-    fn replace_program(&mut self, program: Program) -> Outcome {
+    /// Opens the dynamic linker of an ELF file in the view, whose root may have another one.
+    fn open_dynamic_linker(&mut self, fd: u64) -> Option<u64> {
+        let name = self.host.dynamic_linker(fd)?;
+        let path = self.resolve(AT_FDCWD, &name, LastLink::Follow).ok()?;
+        self.call_on_path(Call::Openat, &path, [0, 0]).ok()
+    }
+
+    fn replace_program(&mut self, program: Program, executable: Vec<u8>) -> Outcome {
         self.release_robust_futexes(&self.kernel.robust_lists(self.pid));
         self.forget_mappings(&(0..u64::MAX));
         self.process().io_contexts.clear();
         self.kernel.delete_posix_timers(self.pid);
         let scheduling = self.thread().scheduling;
-        let (executable, loaded) = (self.path_of_real_fd(program.fd)?, self.host.load(&program));
-        self.forward(Call::Close, [program.fd])?;
+        let loaded = self.host.load(&program);
+        for fd in [program.fd].into_iter().chain(program.linker_fd) {
+            self.forward(Call::Close, [fd])?;
+        }
         let context = loaded.or_else(unsupported)?;
         let closing = self.process().descriptors.iter().filter(|(_, it)| it.closes_on_exec);
         for fd in closing.map(|(fd, _)| *fd).collect::<Vec<_>>() {

@@ -72,6 +72,9 @@ impl Caller<'_> {
         let mut real = fd;
         if has_file {
             self.lookup(fd)?;
+            if flags & MAP_SHARED != 0 {
+                self.copy_up_for_mapping(fd)?;
+            }
             real = self.real_fd(fd).map_err(|_| ENODEV)?;
         }
         self.is_free = true;
@@ -93,6 +96,10 @@ impl Caller<'_> {
             mapping.backing = Backing::File(stat.key());
             let object = &self.kernel.file(id).object;
             mapping.file = matches!(object, Object::Real(real) if real.is_private()).then_some(id);
+            if is_writable && mapping.file.is_some() {
+                // Its pages can fill without a call, so the next change measures the files.
+                self.anticipate_growth(length);
+            }
             mapping.data_file = (is_writable && self.kernel.data_path(id).is_some()).then_some(id);
         }
         self.add_mappings([mapping].into());

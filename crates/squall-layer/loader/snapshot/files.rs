@@ -10,8 +10,9 @@ use core::ops::Range;
 
 use squall_kernel::{CopiedFile, Relocation, Stat};
 
-use super::super::arch::{DUP2, FCHMOD, FCNTL, FLOCK, FTRUNCATE, LSEEK, MEMFD_CREATE, call};
+use super::super::arch::{DUP2, FCHMOD, FLOCK, FTRUNCATE, LSEEK, plain_call};
 use super::super::host::stat_of;
+use super::super::system;
 use super::Result;
 use super::image_file::{Descriptor, Extent, ImageFile, checked, copy_range, read_link};
 
@@ -19,8 +20,6 @@ use super::image_file::{Descriptor, Extent, ImageFile, checked, copy_range, read
 pub(super) const DELETED: &[u8] = b" (deleted)";
 pub(super) const O_RDWR: u64 = 2;
 const O_NOFOLLOW: u64 = 0x2_0000;
-const F_DUPFD: u64 = 0;
-const F_GETFL: u64 = 3;
 const SEEK_CUR: u64 = 1;
 const SEEK_DATA: u64 = 3;
 const SEEK_HOLE: u64 = 4;
@@ -75,8 +74,8 @@ impl SavedFiles {
             } else if is_unnamed {
                 files.unnamed_file(&name).save(fd, stat, image)?;
             }
-            let offset = call(LSEEK, [fd, 0, SEEK_CUR]).max(0) as u64;
-            let flags = checked(FCNTL, [fd, F_GETFL])?;
+            let offset = plain_call(LSEEK, [fd, 0, SEEK_CUR]).max(0) as u64;
+            let flags = checked(system::status_flags(fd))?;
             files.open.push(OpenFile { fd, name, flags, offset, flock });
         }
         Ok(files)
@@ -93,7 +92,7 @@ impl SavedFiles {
     /// Opens all files under their old numbers. Returns the new number of `image`.
     pub(super) fn restore(&mut self, image: u64, relocation: &mut Relocation) -> Result<u64> {
         let first_free = self.open.iter().map(|file| file.fd + 1).max().unwrap_or(0);
-        let move_aside = |file: Descriptor| checked(FCNTL, [file.0, F_DUPFD, first_free]);
+        let move_aside = |file: Descriptor| checked(system::duplicate(file.0, first_free));
         let image = move_aside(Descriptor(image))?;
         for file in &mut self.unnamed {
             file.copy = Some(Descriptor(move_aside(file.restore(image, relocation)?)?));
@@ -103,12 +102,12 @@ impl SavedFiles {
             if opened.0 == *fd {
                 opened.leak();
             } else {
-                checked(DUP2, [opened.0, *fd])?;
+                checked(plain_call(DUP2, [opened.0, *fd]))?;
             }
             // Devices have no offset.
-            call(LSEEK, [*fd, *offset]);
+            plain_call(LSEEK, [*fd, *offset]);
             if *flock != 0 {
-                checked(FLOCK, [*fd, *flock])?;
+                checked(plain_call(FLOCK, [*fd, *flock]))?;
             }
         }
         Ok(image)
@@ -137,8 +136,8 @@ impl UnnamedFile {
         self.saved.push(0..u64::MAX);
         let file = Descriptor::open(&link_to(fd), 0)?;
         let mut end = 0;
-        while let Ok(start) = u64::try_from(call(LSEEK, [file.0, end, SEEK_DATA])) {
-            end = checked(LSEEK, [file.0, start, SEEK_HOLE])?;
+        while let Ok(start) = u64::try_from(plain_call(LSEEK, [file.0, end, SEEK_DATA])) {
+            end = checked(plain_call(LSEEK, [file.0, start, SEEK_HOLE]))?;
             self.extents.push(image.append_file(file.0, start, end - start)?);
         }
         Ok(())
@@ -152,14 +151,14 @@ impl UnnamedFile {
             return Descriptor::open(&copy.path, O_RDWR)
                 .or_else(|_| Descriptor::open(&copy.path, 0));
         }
-        let file = Descriptor(checked(MEMFD_CREATE, [c"restored".as_ptr() as u64, 0])?);
+        let file = Descriptor(checked(system::create_memory_file(c"restored"))?);
         let mapped_bytes = self.saved.iter().map(|range| range.end).max().unwrap_or(0);
-        checked(FTRUNCATE, [file.0, self.stat.map_or(mapped_bytes, |stat| stat.size)])?;
+        checked(plain_call(FTRUNCATE, [file.0, self.stat.map_or(mapped_bytes, |stat| stat.size)]))?;
         for extent in &self.extents {
             copy_range([image, extent.position], [file.0, extent.start], extent.length)?;
         }
         if let Some(old) = self.stat {
-            checked(FCHMOD, [file.0, old.mode.into()])?;
+            checked(plain_call(FCHMOD, [file.0, old.mode.into()]))?;
             let (new, _) = stat_of(file.0);
             let mut copy = CopiedFile::default();
             copy.old_device = old.device;

@@ -1,20 +1,19 @@
 //! The file that holds a snapshot, and the real calls that the other parts share.
 
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use alloc::{format, vec};
 
 use super::super::address_space::{HEAP, PAGE_BYTES};
-use super::super::arch::{CLOSE, LSEEK, OPEN, PREAD, PWRITE, READLINK, SENDFILE, call};
-use super::super::heap;
+use super::super::arch::{CLOSE, LSEEK, plain_call};
 use super::super::state::{self, Shared};
+use super::super::{heap, system};
 use super::Result;
 
 /// The limit on a machine's snapshot. A larger machine is booted for each run.
 const IMAGE_BYTES_MAX: u64 = 1 << 30;
 /// `O_WRONLY`, `O_CREAT` and `O_EXCL`.
 const CREATE_FLAGS: u64 = 0xc1;
-const PATH_BYTES_MAX: usize = 4_096;
 /// The header holds the position and the length of the heap, and the address of [`Shared`].
 const HEADER_BYTES: u64 = 24;
 const EFAULT: i64 = -14;
@@ -36,29 +35,23 @@ pub(super) struct ImageFile {
     length: u64,
 }
 
-/// Makes a real call that is expected to succeed.
-pub(super) fn checked<const N: usize>(number: u64, args: [u64; N]) -> Result<u64> {
-    match call(number, args) {
-        error @ ..0 => Err(format!("cannot be copied: call {number} failed with error {}", -error)),
-        result => Ok(result as u64),
-    }
+/// Returns the result of a real call that is expected to succeed.
+pub(super) fn checked(result: i64) -> Result<u64> {
+    u64::try_from(result).map_err(|_| describe_error(result))
 }
 
-pub(super) fn c_string(path: &[u8]) -> Vec<u8> {
-    [path, &[0]].concat()
+fn describe_error(result: i64) -> String {
+    format!("cannot be copied: a system call failed with error {}", -result)
 }
 
 pub(super) fn read_link(path: &[u8]) -> Result<Vec<u8>> {
-    let mut target = vec![0; PATH_BYTES_MAX];
-    let path = c_string(path);
-    let args = [path.as_ptr() as u64, target.as_mut_ptr() as u64, target.len() as u64];
-    Ok(target[..checked(READLINK, args)? as usize].to_vec())
+    system::read_link(path).map_err(describe_error)
 }
 
 /// Copies bytes between two files, each given as a descriptor and an offset.
-pub(super) fn copy_range([from, mut offset]: [u64; 2], to: [u64; 2], length: u64) -> Result {
-    checked(LSEEK, to)?;
-    match checked(SENDFILE, [to[0], from, (&raw mut offset) as u64, length])? == length {
+pub(super) fn copy_range([from, offset]: [u64; 2], to: [u64; 2], length: u64) -> Result {
+    checked(plain_call(LSEEK, to))?;
+    match checked(system::send_file(to[0], from, offset, length))? == length {
         true => Ok(()),
         false => Err("cannot be copied: the disk is full".into()),
     }
@@ -69,11 +62,15 @@ pub(super) fn copy_range([from, mut offset]: [u64; 2], to: [u64; 2], length: u64
 /// # Safety
 /// No allocation may be in use.
 pub(super) unsafe fn read_heap(fd: u64) -> bool {
-    let mut header = [0_u64; 3];
-    call(PREAD, [fd, header.as_mut_ptr() as u64, HEADER_BYTES, 0]);
-    let [position, length, shared] = header;
-    let is_complete =
-        length > 0 && call(PREAD, [fd, HEAP.start, length, position]) as u64 == length;
+    let mut header = [[0; 8]; 3];
+    let has_header = system::read_exact_at(fd, header.as_flattened_mut(), 0);
+    let [position, length, shared] = header.map(u64::from_le_bytes);
+    if !has_header || !(1..=HEAP.end - HEAP.start).contains(&length) {
+        return false;
+    }
+
+    // SAFETY: the range lies within the heap, which is not in use.
+    let is_complete = unsafe { system::read_exact_into(fd, HEAP.start, length, position) };
     if is_complete {
         // SAFETY: the same loader has saved the state at this address.
         unsafe { state::adopt(shared as *mut Shared) };
@@ -83,7 +80,7 @@ pub(super) unsafe fn read_heap(fd: u64) -> bool {
 
 impl Descriptor {
     pub(super) fn open(path: &[u8], flags: u64) -> Result<Self> {
-        match call(OPEN, [c_string(path).as_ptr() as u64, flags, 0o600]) {
+        match system::open(path, flags) {
             ..0 => Err(format!("uses {}, which cannot be opened", String::from_utf8_lossy(path))),
             fd => Ok(Self(fd as u64)),
         }
@@ -97,7 +94,7 @@ impl Descriptor {
 
 impl Drop for Descriptor {
     fn drop(&mut self) {
-        call(CLOSE, [self.0]);
+        plain_call(CLOSE, [self.0]);
     }
 }
 
@@ -120,8 +117,8 @@ impl ImageFile {
         let extent = self.reserve(address, length)?;
         let mut done = 0;
         while done < length {
-            let args = [self.file.0, address + done, length - done, extent.position + done];
-            match call(PWRITE, args) {
+            let position = extent.position + done;
+            match system::write_memory_at(self.file.0, address + done, length - done, position) {
                 EFAULT => break,
                 ..=0 => return Err("cannot be copied: the disk is full".into()),
                 count => done += count as u64,
@@ -141,6 +138,10 @@ impl ImageFile {
         let shared = core::hint::black_box(core::ptr::from_mut(shared)) as u64;
         let Extent { position, length, .. } = self.append_memory(HEAP.start, heap::used_bytes())?;
         let header = [position, length, shared];
-        checked(PWRITE, [self.file.0, header.as_ptr() as u64, HEADER_BYTES, 0]).map(drop)
+        let address = header.as_ptr() as u64;
+        match checked(system::write_memory_at(self.file.0, address, HEADER_BYTES, 0))? {
+            HEADER_BYTES => Ok(()),
+            _ => Err("cannot be copied: the disk is full".into()),
+        }
     }
 }

@@ -11,16 +11,15 @@ use super::super::address_space::{
     PAGE_BYTES, READ_WRITE,
 };
 use super::super::arch::{
-    self, CHDIR, MADV_WIPEONFORK, MADVISE, MINCORE, MMAP, MPROTECT, PRCTL, PREAD, READ, UMASK, call,
+    MADV_WIPEONFORK, MADVISE, MINCORE, MMAP, MPROTECT, UMASK, call, plain_call,
 };
 use super::super::state::PROCESS;
-use super::super::vdso;
+use super::super::{system, vdso};
 use super::Result;
 use super::files::{DELETED, FileName, O_RDWR, SavedFiles};
-use super::image_file::{Descriptor, Extent, ImageFile, c_string, checked, read_link};
+use super::image_file::{Descriptor, Extent, ImageFile, checked};
 
 const PROT_READ: u64 = 1;
-const PR_GET_NAME: u64 = 16;
 const MADV_POPULATE_WRITE: u64 = 23;
 /// The bits of an entry in `pagemap`: present or swapped out, and backed by a file.
 const PAGE_EXISTS: u64 = 3 << 62;
@@ -33,7 +32,6 @@ const SEARCHED_BYTES_MAX: u64 = 256 << 30;
 pub(super) struct SavedProcess {
     pub(super) id: u32,
     name: [u8; 16],
-    cwd: Vec<u8>,
     umask: u64,
     cursors: [u64; 2],
     regions: Vec<Region>,
@@ -64,13 +62,11 @@ impl SavedProcess {
         for region in &mut regions {
             region.save(&page_map, files, image)?;
         }
-        let mut name = [0; 16];
-        call(PRCTL, [PR_GET_NAME, name.as_mut_ptr() as u64]);
-        let umask = call(UMASK, [0]) as u64;
-        call(UMASK, [umask]);
-        let cwd = read_link(b"/proc/self/cwd")?;
+        let name = system::process_name();
+        let umask = plain_call(UMASK, [0]) as u64;
+        plain_call(UMASK, [umask]);
         let cursors = address_space::cursors();
-        Ok(Self { id: PROCESS.get() as u32, name, cwd, umask, cursors, regions })
+        Ok(Self { id: PROCESS.get() as u32, name, umask, cursors, regions })
     }
 
     /// Turns the calling process, which has no program yet, into this one.
@@ -81,10 +77,9 @@ impl SavedProcess {
         for region in &self.regions {
             region.restore(image, files, moved)?;
         }
-        call(PRCTL, [arch::PR_SET_NAME, self.name.as_ptr() as u64]);
-        call(UMASK, [self.umask]);
-        let cwd = c_string(moved.new_path(&self.cwd).as_ref().unwrap_or(&self.cwd));
-        checked(CHDIR, [cwd.as_ptr() as u64]).map(drop)
+        system::set_process_name(&self.name);
+        plain_call(UMASK, [self.umask]);
+        Ok(())
     }
 }
 
@@ -94,7 +89,7 @@ fn read_regions() -> Result<Vec<Region>> {
     let mut buffer = vec![0; 16 << 10];
     let mut line = Vec::new();
     loop {
-        let count = checked(READ, [file.0, buffer.as_mut_ptr() as u64, buffer.len() as u64])?;
+        let count = checked(system::read(file.0, &mut buffer))?;
         if count == 0 {
             return Ok(regions);
         }
@@ -177,10 +172,12 @@ impl Region {
 
     fn private_pages(&self, page_map: &Descriptor) -> Result<Vec<Range<u64>>> {
         self.select_pages(&|address, selected| {
-            let mut entries = [0_u64; BATCH_PAGES];
-            let length = 8 * selected.len() as u64;
-            checked(PREAD, [page_map.0, entries.as_mut_ptr() as u64, length, address / 512])?;
+            let entries = &mut [[0; 8]; BATCH_PAGES][..selected.len()];
+            if !system::read_exact_at(page_map.0, entries.as_flattened_mut(), address / 512) {
+                return Err("cannot be copied: its page map is incomplete".into());
+            }
             for (is_selected, entry) in selected.iter_mut().zip(entries) {
+                let entry = u64::from_le_bytes(*entry);
                 *is_selected = u8::from(entry & PAGE_EXISTS != 0 && entry & PAGE_HAS_FILE == 0);
             }
             Ok(())
@@ -195,7 +192,9 @@ impl Region {
         }
         self.select_pages(&|address, selected| {
             let length = selected.len() as u64 * PAGE_BYTES;
-            checked(MINCORE, [address, length, selected.as_mut_ptr() as u64]).map(drop)
+            // SAFETY: the call writes one byte for each page.
+            checked(unsafe { call(MINCORE, [address, length, selected.as_mut_ptr() as u64]) })
+                .map(drop)
         })
     }
 
@@ -230,7 +229,9 @@ impl Region {
     }
 
     fn protect(&self, protection: u64) -> Result {
-        checked(MPROTECT, [self.addresses.start, self.length(), protection]).map(drop)
+        // SAFETY: only the program's regions are saved.
+        checked(unsafe { call(MPROTECT, [self.addresses.start, self.length(), protection]) })
+            .map(drop)
     }
 
     fn restore(&self, image: u64, files: &SavedFiles, relocation: &Relocation) -> Result {
@@ -242,14 +243,22 @@ impl Region {
         };
         let protection = if self.extents.is_empty() { self.protection } else { READ_WRITE };
         let start = self.addresses.start;
-        checked(MMAP, [start, self.length(), protection, flags | MAP_FIXED, fd, offset])?;
-        for extent in &self.extents {
-            // This only saves a fault for each page, and older kernels lack it.
-            call(MADVISE, [extent.start, extent.length, MADV_POPULATE_WRITE]);
-            checked(PREAD, [image, extent.start, extent.length, extent.position])?;
-        }
-        if self.wipes_on_fork {
-            checked(MADVISE, [start, self.length(), MADV_WIPEONFORK])?;
+        let length = self.length();
+        assert!(!address_space::is_reserved(start, length), "only the program's regions are saved");
+
+        // SAFETY: the region belongs to the program, and holds all its extents.
+        unsafe {
+            checked(call(MMAP, [start, length, protection, flags | MAP_FIXED, fd, offset]))?;
+            for extent in &self.extents {
+                // This only saves a fault for each page, and older kernels lack it.
+                call(MADVISE, [extent.start, extent.length, MADV_POPULATE_WRITE]);
+                if !system::read_exact_into(image, extent.start, extent.length, extent.position) {
+                    return Err("cannot be restored: its snapshot is incomplete".into());
+                }
+            }
+            if self.wipes_on_fork {
+                checked(call(MADVISE, [start, length, MADV_WIPEONFORK]))?;
+            }
         }
         if protection == self.protection { Ok(()) } else { self.protect(self.protection) }
     }

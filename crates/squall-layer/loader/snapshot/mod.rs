@@ -88,7 +88,6 @@ fn save(shared: &mut Shared, frame: &mut SignalFrame) -> Result<Option<u32>> {
     traps::save_running_thread(shared, frame);
     let Shared { kernel, machine, snapshot, .. } = shared;
     if let (None, Some(Frame::Save { path })) = (&snapshot.image, &snapshot.request) {
-        kernel.snapshot_obstacle().map_or(Ok(()), Err)?;
         let image = snapshot.image.insert(ImageFile::create(path)?);
         snapshot.files = SavedFiles::save(&kernel.real_descriptors(), image)?;
     }

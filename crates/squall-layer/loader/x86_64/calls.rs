@@ -5,19 +5,32 @@ use squall_kernel::{Args, Call};
 use super::as_seen;
 use super::table::{CALLS, Handling, Refusal, Task};
 
+/// The number of a call whose arguments are never addresses, so that it is safe to make.
+#[derive(Clone, Copy)]
+pub(crate) struct PlainCall(pub(super) u64);
+
 /// Defines the numbers of the calls that the loader makes itself.
 macro_rules! numbers {
     ($($name:ident = $number:literal),*) => { $(pub(crate) const $name: u64 = $number;)* };
 }
 
+macro_rules! plain_calls {
+    ($($name:ident = $number:literal),*) => {
+        $(pub(crate) const $name: PlainCall = PlainCall($number);)*
+    };
+}
+
 numbers! {
-    READ = 0, WRITE = 1, OPEN = 2, CLOSE = 3, MMAP = 9, MUNMAP = 11, SIGACTION = 13,
-    SIGPROCMASK = 14, PREAD = 17, SCHED_YIELD = 24, MREMAP = 25, SETITIMER = 38, GETPID = 39,
-    CLONE = 56, WAIT4 = 61, KILL = 62, GETCWD = 79, GETPPID = 110, SIGALTSTACK = 131, PRCTL = 157,
-    ARCH_PRCTL = 158, FUTEX = 202, EXIT_GROUP = 231, GETEUID = 107, GETEGID = 108, PRLIMIT = 302,
-    FSTAT = 5, LSEEK = 8, MPROTECT = 10, PWRITE = 18, MINCORE = 27, MADVISE = 28, DUP2 = 33,
-    SENDFILE = 40, FCNTL = 72, FLOCK = 73, FTRUNCATE = 77, CHDIR = 80, READLINK = 89, FCHMOD = 91,
-    UMASK = 95, MEMFD_CREATE = 319
+    READ = 0, WRITE = 1, OPEN = 2, MMAP = 9, MUNMAP = 11, SIGACTION = 13, SIGPROCMASK = 14,
+    PREAD = 17, SCHED_YIELD = 24, MREMAP = 25, SETITIMER = 38, CLONE = 56, WAIT4 = 61, GETCWD = 79,
+    SIGALTSTACK = 131, PRCTL = 157, ARCH_PRCTL = 158, FUTEX = 202, PRLIMIT = 302, FSTAT = 5,
+    MPROTECT = 10, PWRITE = 18, MINCORE = 27, MADVISE = 28, SENDFILE = 40, FCNTL = 72,
+    READLINK = 89, MEMFD_CREATE = 319
+}
+
+plain_calls! {
+    CLOSE = 3, LSEEK = 8, DUP2 = 33, GETPID = 39, KILL = 62, FLOCK = 73, FTRUNCATE = 77,
+    FCHMOD = 91, UMASK = 95, GETEUID = 107, GETEGID = 108, GETPPID = 110, EXIT_GROUP = 231
 }
 
 const MADV_DONTNEED: u64 = 4;
@@ -76,7 +89,8 @@ pub(crate) fn route(number: u64, args: Args) -> Route {
         Handling::Loader(Task::SignalReturn) => Route::SignalReturn,
         Handling::Loader(Task::Break) => Route::Break,
         Handling::Loader(Task::Identity) => {
-            Route::Constant(as_seen(super::raw(number, args) as u32).into())
+            // The calls that return a user or a group have no arguments.
+            Route::Constant(as_seen(super::plain_call(PlainCall(number), []) as u32).into())
         }
         Handling::Loader(Task::ThreadPointer) => match args[0] {
             ARCH_SET_FS | ARCH_GET_FS => Route::Real(args),

@@ -20,10 +20,10 @@ const CLOCK_MONOTONIC: u64 = 1;
 pub(crate) fn trap_instructions(machine: &Machine) -> Result<(), &'static str> {
     if machine.auxiliary_value(AT_HWCAP2) & HWCAP2_FSGSBASE == 0 {
         return Err("needs the FSGSBASE instructions, which this CPU or kernel lacks");
-    } else if call(PRCTL, [PR_SET_TSC, PR_TSC_SIGSEGV]) != 0 {
+    } else if !trap_time_stamps() {
         return Err("needs rdtsc to be trapped, which this kernel or container forbids");
     }
-    call(ARCH_PRCTL, [ARCH_SET_CPUID, 0]);
+    allow_cpuid(false);
     Ok(())
 }
 
@@ -54,11 +54,11 @@ pub(crate) fn emulate_instruction(frame: &mut SignalFrame, code: i32) -> bool {
 
 /// Returns what `cpuid` does, without the number of the core, `rdrand`, `rdseed` and `rdpid`.
 fn identify_cpu(leaf: u32, subleaf: u32) -> [u32; 4] {
-    call(ARCH_PRCTL, [ARCH_SET_CPUID, 1]);
+    allow_cpuid(true);
     #[allow(unused_unsafe, reason = "older compilers consider it unsafe")]
     // SAFETY: every x86-64 CPU has the instruction.
     let result = unsafe { __cpuid_count(leaf, subleaf) };
-    call(ARCH_PRCTL, [ARCH_SET_CPUID, 0]);
+    allow_cpuid(false);
     let [a, b, c, d] = [result.eax, result.ebx, result.ecx, result.edx];
     match leaf {
         1 => [a, b & 0x00ff_ffff, c & !(1 << 30), d],
@@ -67,4 +67,14 @@ fn identify_cpu(leaf: u32, subleaf: u32) -> [u32; 4] {
         0x8000_001e => [0, b & !0xff, c & !0xff, d],
         _ => [a, b, c, d],
     }
+}
+
+fn trap_time_stamps() -> bool {
+    // SAFETY: this option takes no address.
+    unsafe { call(PRCTL, [PR_SET_TSC, PR_TSC_SIGSEGV]) == 0 }
+}
+
+fn allow_cpuid(is_allowed: bool) {
+    // SAFETY: this option takes no address.
+    unsafe { call(ARCH_PRCTL, [ARCH_SET_CPUID, is_allowed.into()]) };
 }

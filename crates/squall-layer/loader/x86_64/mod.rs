@@ -21,7 +21,6 @@ pub(super) const NAME: &str = "x86_64";
 pub(super) const ELF_MACHINE: u64 = 62;
 /// `struct epoll_event` is packed here.
 pub(super) const EPOLL_EVENT_BYTES: usize = 12;
-pub(super) const PR_SET_NAME: u64 = 15;
 const NOBODY: u32 = 65_534;
 const SECOND: u64 = 1_000_000_000;
 
@@ -60,23 +59,25 @@ unsafe extern "C" {
     fn copy_failed();
 }
 
-/// Makes a real system call.
+/// Makes a real system call. `system.rs` has safe forms of most that the loader needs.
 ///
-/// This function and the two for memory can break the loader, as `/proc/self/mem` can break any
-/// program. They are not `unsafe`, because their arguments mostly come from the program, which can
-/// overwrite the loader anyway. Callers pass their own buffers with their true lengths.
-pub(super) fn raw(number: u64, args: Args) -> i64 {
-    // SAFETY: the gate follows the C calling convention, and the kernel checks all addresses.
+/// # Safety
+/// The call must not write to, unmap or protect memory to which a reference exists, unless the
+/// caller holds that reference exclusively and passes the memory's true length.
+pub(super) unsafe fn call<const N: usize>(number: u64, args: [u64; N]) -> i64 {
+    let args: Args = core::array::from_fn(|index| args.get(index).copied().unwrap_or(0));
+    // SAFETY: the gate follows the C calling convention, and the caller vouches for the effects.
     unsafe { gate_start(number, &args) }
 }
 
-pub(super) fn call<const N: usize>(number: u64, args: [u64; N]) -> i64 {
-    raw(number, core::array::from_fn(|index| args.get(index).copied().unwrap_or(0)))
+pub(super) fn plain_call<const N: usize>(PlainCall(number): PlainCall, args: [u64; N]) -> i64 {
+    // SAFETY: such a call does not access memory.
+    unsafe { call(number, args) }
 }
 
 pub(super) fn exit(code: u64) -> ! {
     loop {
-        call(EXIT_GROUP, [code]);
+        plain_call(EXIT_GROUP, [code]);
     }
 }
 
@@ -101,9 +102,13 @@ pub(super) fn read_memory(address: u64, buffer: &mut [u8]) -> bool {
     unsafe { copy_memory(buffer.as_mut_ptr() as u64, address, buffer.len()) }
 }
 
+/// Writes to the program's memory. Returns `false` if an address is bad, or one of the loader's.
 pub(super) fn write_memory(address: u64, bytes: &[u8]) -> bool {
-    // SAFETY: the target is memory of the program, to which no Rust reference exists, and a bad
-    // address makes the copy return `false`.
+    if super::address_space::is_reserved(address, bytes.len() as u64) {
+        return false;
+    }
+    // SAFETY: no Rust reference to the program's memory exists, and a bad address makes the copy
+    // return `false`.
     unsafe { copy_memory(address, bytes.as_ptr() as u64, bytes.len()) }
 }
 
@@ -113,7 +118,7 @@ const fn as_seen(id: u32) -> u32 {
 }
 
 pub(super) fn credentials() -> [u32; 2] {
-    [GETEUID, GETEGID].map(|number| as_seen(call(number, []) as u32))
+    [GETEUID, GETEGID].map(|number| as_seen(plain_call(number, []) as u32))
 }
 
 fn to_bytes(words: &[u64]) -> Vec<u8> {
@@ -129,6 +134,7 @@ pub(super) fn decode_stat(bytes: &[u8]) -> Stat {
     [stat.device, stat.inode, stat.links] = [words[0], words[1], words[2]];
     [stat.represented_device, stat.size] = [words[5], words[6]];
     (stat.mode, stat.owner) = (words[3] as u32, [(words[3] >> 32) as u32, words[4] as u32]);
+    stat.allocated = words[8].saturating_mul(512);
     stat.modified = words[11].wrapping_mul(SECOND).wrapping_add(words[12]);
     stat
 }

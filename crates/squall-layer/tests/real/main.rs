@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod manual;
+mod view;
 
 use std::fs;
 use std::os::unix::ffi::OsStringExt;
@@ -25,6 +26,10 @@ struct Ending {
 }
 
 fn simulate(seed: u64, args: &[&str]) -> Ending {
+    simulate_with(seed, args, DATA_DIR, &|_| {})
+}
+
+fn simulate_with(seed: u64, args: &[&str], cwd: &str, configure: &dyn Fn(&mut Config)) -> Ending {
     let dir = tempfile::tempdir().unwrap();
     let bytes = |path: PathBuf| path.into_os_string().into_vec();
     let (root, mut config, mut command) =
@@ -33,7 +38,8 @@ fn simulate(seed: u64, args: &[&str]) -> Ending {
     (config.data_dir, config.temp_dir) = (bytes(root.join("data")), bytes(root.join("tmp")));
     (config.seed, config.preempt_one_in, config.ip) = (seed, 4, 0xc612_000b);
     command.args = args.iter().map(|arg| Vec::from(*arg)).collect();
-    (command.env, command.cwd) = (vec!["PATH=/usr/bin:/bin".into()], DATA_DIR.into());
+    (command.env, command.cwd) = (vec!["PATH=/usr/bin:/bin".into()], cwd.into());
+    configure(&mut config);
     let (mut machine, mut turn, mut output) =
         (Machine::start().unwrap(), Turn::default(), Vec::new());
     turn.frames = vec![Frame::Configure { config }, Frame::Spawn { command }];
@@ -104,6 +110,11 @@ fn streams_behave_as_on_the_real_kernel() {
 #[test]
 fn datagrams_behave_as_on_the_real_kernel() {
     compare_with_real_kernel("Datagrams");
+}
+
+#[test]
+fn unix_datagrams_behave_as_on_the_real_kernel() {
+    compare_with_real_kernel("UnixDatagrams");
 }
 
 #[test]

@@ -166,6 +166,34 @@ class Datagrams(Calls):
         """Another process could take a port that is closed."""
 
 
+class UnixDatagrams(Calls):
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.prefix = f"{seed}-"
+        self.sent = 0
+
+    def name(self):
+        print(name := self.prefix + self.random.choice("abc"), end=" ")
+        return name
+
+    def do_socket(self):
+        self.add(file := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        if self.random.random() < 0.7:
+            file.bind(self.name())
+
+    def do_sendto(self):
+        # Linux queues only ten datagrams by default.
+        if self.sent < 10:
+            count = self.pick(socket.socket).sendto(self.data(), self.name())
+            self.sent += 1
+            return count
+        return None
+
+    def do_recvmsg(self):
+        data, _, flags, sender = self.pick(socket.socket).recvmsg(self.random.choice([4, 1000]))
+        return data, flags, sender and os.path.basename(sender)
+
+
 class Readiness(Calls):
     def __init__(self, seed):
         super().__init__(seed)
