@@ -11,6 +11,22 @@ use crate::out::{escape_for_display, print_stderr};
 pub struct Failure {
     code: u8,
     text: String,
+    cause: Cause,
+    /// A version of the message on one line, if the message has several.
+    summary: Option<Box<str>>,
+}
+
+/// What a caller needs to know about a [`Failure`] in order to try something else.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cause {
+    /// Nothing more is known.
+    #[default]
+    Other,
+    /// A program did something that cannot be simulated. It may work in real time.
+    NotSimulated,
+    /// A program exceeded a limit of the simulation, without which it could do harm.
+    OverLimit,
 }
 
 /// Invalid command-line usage.
@@ -29,39 +45,65 @@ const CONFIGURATION: u8 = 78;
 pub const INTERRUPTED: u8 = 130;
 
 impl Failure {
+    const fn new(code: u8, text: String) -> Self {
+        Self { code, text, cause: Cause::Other, summary: None }
+    }
+
     /// Conflicting or invalid arguments (exit code 64).
     pub fn usage(text: impl Into<String>) -> Self {
-        Self { code: USAGE, text: text.into() }
+        Self::new(USAGE, text.into())
     }
 
     /// A file is corrupt or has a newer format (exit code 65).
     pub fn data(text: impl Into<String>) -> Self {
-        Self { code: DATA, text: text.into() }
+        Self::new(DATA, text.into())
     }
 
     /// An input does not exist (exit code 66).
     pub fn no_input(text: impl Into<String>) -> Self {
-        Self { code: NO_INPUT, text: text.into() }
+        Self::new(NO_INPUT, text.into())
     }
 
     /// A node cannot be started (exit code 69).
     pub fn environment(text: impl Into<String>) -> Self {
-        Self { code: ENVIRONMENT, text: text.into() }
+        Self::new(ENVIRONMENT, text.into())
     }
 
     /// A file or directory cannot be created (exit code 73).
     pub fn cannot_create(text: impl Into<String>) -> Self {
-        Self { code: CANNOT_CREATE, text: text.into() }
+        Self::new(CANNOT_CREATE, text.into())
     }
 
     /// A read or write failed (exit code 74).
     pub fn input_output(text: impl Into<String>) -> Self {
-        Self { code: INPUT_OUTPUT, text: text.into() }
+        Self::new(INPUT_OUTPUT, text.into())
     }
 
     /// The configuration is invalid (exit code 78).
     pub fn configuration(text: impl Into<String>) -> Self {
-        Self { code: CONFIGURATION, text: text.into() }
+        Self::new(CONFIGURATION, text.into())
+    }
+
+    /// Sets the cause.
+    #[must_use]
+    pub fn with_cause(self, cause: Cause) -> Self {
+        Self { cause, ..self }
+    }
+
+    /// Sets the version of the message that leaves out details, such as the lines of a log.
+    #[must_use]
+    pub fn with_summary(self, summary: String) -> Self {
+        Self { summary: Some(summary.into()), ..self }
+    }
+
+    /// Returns the cause.
+    pub const fn cause(&self) -> Cause {
+        self.cause
+    }
+
+    /// Returns the message without details.
+    pub fn summary(&self) -> &str {
+        self.summary.as_deref().unwrap_or(&self.text)
     }
 
     /// Returns the message.
@@ -81,7 +123,7 @@ impl Failure {
 
     /// Returns the last line of `--json` output, which reports the error with an `unknown` verdict.
     pub fn json_line(&self) -> String {
-        let Self { code, text } = self;
+        let Self { code, text, .. } = self;
         let verdict = "unknown";
         json!({ "v": 1, "type": "verdict", "verdict": verdict, "exit": code, "error": text })
             .to_string()

@@ -66,6 +66,7 @@ pub mod exception;
 pub mod faults;
 pub mod monitor;
 pub mod real;
+pub mod schedule;
 
 mod clock;
 mod journal;
@@ -76,9 +77,9 @@ pub use edit::{Edit, MessageDelay, MessageSelector, TimedMessageRef};
 pub use envelope::{Envelope, SYMBOLS_MAX, Symbol};
 pub use host::{
     DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX,
-    OWN_TIME, ProbeResult, ProcessHost, ProcessPool, ProcessSpec, Processes, SHIM_VARIABLE,
+    OWN_TIME, ProbeResult, ProcessHost, ProcessPool, ProcessSpec, Processes, Reaper, SHIM_VARIABLE,
     SpawnError, SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
-    interrupt_programs_on,
+    interrupt_programs_on, remove_tree,
 };
 pub use host::{
     DriverHost, Factory, Finding, Host, HostInput, InProcess, LifecycleChange, Line, Notice, Op,

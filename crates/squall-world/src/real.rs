@@ -33,6 +33,10 @@ pub const TEST_ERROR: &str = "SQ27";
 pub const DRIVER_UNFINISHED: &str = "SQ28";
 /// The mark that counts the successful runs of drivers. It exists if the file has any.
 pub const DRIVER_RUNS: &str = "runs of drivers";
+/// The mark that counts the tests that drivers have skipped. It exists if there were any.
+pub const SKIPPED_TESTS: &str = "tests that drivers skipped";
+/// The knob that names the `first_` command of a template. Without it, the seed chooses one.
+pub const FIRST_COMMAND_KNOB: &str = "first_command";
 /// The knob that lists the SDK assertions whose failures are ignored. A plan without it predates
 /// the SDKs' variables, which would change its hash.
 pub const SDK_KNOB: &str = "ignored_assertions";
@@ -82,7 +86,7 @@ pub const DISK_FULL_FAULT: &str = "disk-full";
 pub fn is_reserved_mark(name: &str) -> bool {
     [PACKETS, AFFECTED, CHECK_RUNS, READ_BACKS, ASSERTIONS, FINAL_WRITES, STALL_MS, WRITE_DELAY_MS]
         .contains(&name)
-        || name == DRIVER_RUNS
+        || [DRIVER_RUNS, SKIPPED_TESTS].contains(&name)
         || name.starts_with(IDLE_FAULT_PREFIX)
 }
 

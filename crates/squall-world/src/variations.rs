@@ -39,6 +39,8 @@ pub enum Variation {
     UnorderedMetadata,
     /// The wall clock passes midnight right after one of its readings.
     Midnight,
+    /// Directories are listed in any order, instead of by name.
+    DirectoryOrder,
 }
 
 impl Variation {
@@ -55,6 +57,7 @@ impl Variation {
         Self::ClockRestart,
         Self::PartialWriteback,
         Self::UnorderedMetadata,
+        Self::DirectoryOrder,
     ];
 
     /// The variations of a test command that runs on its own.
@@ -66,6 +69,7 @@ impl Variation {
         Self::ShortWrites,
         Self::TimeWait,
         Self::SlowSyncs,
+        Self::DirectoryOrder,
     ];
 
     /// Returns its name in plans, flags and reports.
@@ -89,6 +93,7 @@ impl Variation {
             Self::PartialWriteback => "a power loss keeps some unsynced writes",
             Self::UnorderedMetadata => "a name can reach the disk before earlier changes",
             Self::Midnight => "the second and the date change between two clock readings",
+            Self::DirectoryOrder => "a directory is not listed in the order of its names",
         }
     }
 
@@ -146,6 +151,8 @@ pub struct Signal {
     pub text: String,
     /// For a crash point, the number of recent operations that a power loss could reorder.
     pub exposure: u64,
+    /// For a crash point, whether its two operations are the same, such as two writes to one file.
+    pub is_repetition: bool,
 }
 
 /// The kinds of [`Signal`].

@@ -12,8 +12,9 @@ use super::{Fault, shuffled};
 pub(super) const TORN_WRITE: Fault = Fault {
     name: "torn-write",
     help: "kills a node in the middle of a write to its disk, and restarts it",
-    words: &["kind", "nodes", "power", "revives", "waits"],
+    words: &["kind", "nodes", "power", "revives", "waits", "after"],
     draw: |random, nodes| json!({ "kind": "one", "nodes": draw_one(random, nodes), "power": true }),
+    load: KILL_BETWEEN_WRITES.load,
     ..KILL
 };
 

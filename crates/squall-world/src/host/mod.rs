@@ -22,9 +22,9 @@ use squall_node::{
 pub use self::in_process::{DriverHost, Factory, InProcess, is_in_node};
 pub use self::process::{
     DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX,
-    OWN_TIME, ProbeResult, ProcessHost, ProcessPool, ProcessSpec, Processes, SHIM_VARIABLE,
+    OWN_TIME, ProbeResult, ProcessHost, ProcessPool, ProcessSpec, Processes, Reaper, SHIM_VARIABLE,
     SpawnError, SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
-    interrupt_programs_on,
+    interrupt_programs_on, remove_tree,
 };
 use crate::Envelope;
 use crate::faults::Skew;

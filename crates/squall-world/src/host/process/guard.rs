@@ -19,7 +19,7 @@ use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, BufRead, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -27,8 +27,8 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 
-use super::linux;
 use super::mark::{RUN_VARIABLE, RunMarker};
+use super::{linux, orphans};
 
 /// Maximum number of sweeps. The search is repeated because a process may spawn others during a
 /// sweep.
@@ -43,7 +43,8 @@ const GUARD_PAUSES_MAX: u32 = 1_000;
 /// squall's handle to the guard process.
 #[derive(Debug)]
 pub struct Guard {
-    child: Child,
+    /// It is `None` only while the guard is dropped.
+    child: Option<Child>,
     pipe: Option<ChildStdin>,
 }
 
@@ -64,7 +65,7 @@ impl Guard {
             .process_group(0)
             .spawn()?;
         let pipe = child.stdin.take();
-        Ok(Self { child, pipe })
+        Ok(Self { child: Some(child), pipe })
     }
 
     /// Makes the guard also remove a directory. Pass only a directory that was created for this run
@@ -104,10 +105,19 @@ impl Guard {
         self.send_command(b"end\n");
         self.pipe = None;
         for _ in 0..GUARD_PAUSES_MAX {
-            match self.child.try_wait() {
-                Ok(None) => std::thread::sleep(SWEEP_PAUSE),
-                Ok(Some(_)) | Err(_) => return,
+            match self.child.as_mut().map(Child::try_wait) {
+                Some(Ok(None)) => std::thread::sleep(SWEEP_PAUSE),
+                _ => return,
             }
+        }
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        self.pipe = None;
+        if let Some(child) = self.child.take() {
+            orphans::detach(child);
         }
     }
 }
@@ -179,12 +189,35 @@ impl GuardedDir {
             if Self::device_and_inode(&self.path) != Some(self.identity) {
                 return;
             }
-            if fs::remove_dir_all(&self.path).is_ok() {
+            if remove_tree(&self.path).is_ok() {
                 return;
             }
             std::thread::sleep(SWEEP_PAUSE);
         }
     }
+}
+
+/// Removes a directory with its contents, even if programs have made parts of it read-only.
+///
+/// # Errors
+/// Fails if anything is left.
+pub fn remove_tree(top: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(top) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+        result => return result,
+    }
+
+    let mut directories = vec![top.to_owned()];
+    while let Some(directory) = directories.pop() {
+        fs::set_permissions(&directory, fs::Permissions::from_mode(0o700))?;
+        for entry in fs::read_dir(&directory)? {
+            let entry = entry?;
+            if entry.file_type()?.is_dir() {
+                directories.push(entry.path());
+            }
+        }
+    }
+    fs::remove_dir_all(top)
 }
 
 /// Kills every process that has this run's mark, and returns how many of them were outside
@@ -206,6 +239,7 @@ pub(super) fn kill_marked_processes(run: &str, groups: &[Pid]) -> usize {
         }
         std::thread::sleep(SWEEP_PAUSE);
     }
+    orphans::reap_orphans();
     strays.len()
 }
 

@@ -22,6 +22,10 @@ const WINDOW: Duration = Duration::from_millis(100);
 const TRACED_BYTES_MAX: usize = 500;
 /// Maximum number of exceptions reported per node.
 const EXCEPTIONS_MAX: u32 = 1_000;
+/// The code of the finding for an exception, and the start of its description. Saved runs have
+/// both.
+const EXCEPTION_CODE: &str = "SQ12";
+const EXCEPTION_PREFIX: &str = "the node printed an exception: ";
 /// Maximum buffered length of a stderr line that spans several reads. The full line is in the log.
 const STDERR_LINE_BYTES_MAX: usize = 4 << 10;
 
@@ -161,12 +165,20 @@ impl Stderr {
     }
 }
 
+impl Finding {
+    /// Returns the class and the message of an exception that a node has printed and survived.
+    #[must_use]
+    pub fn exception(&self) -> Option<&str> {
+        self.what.strip_prefix(EXCEPTION_PREFIX).filter(|_| self.code == EXCEPTION_CODE)
+    }
+}
+
 fn exception_finding(exception: Exception, node_info: &NodeInfo) -> Output {
     if let Some(Finding { code, raw, what, help, .. }) = exception.to_failed_assertion("") {
         return node_info.finding(code, raw, what, &help);
     }
     let Exception { text, message } = exception;
-    let what = format!("the node printed an exception: {text}");
+    let what = format!("{EXCEPTION_PREFIX}{text}");
     let (raw, help) = if message.is_empty() {
         let help = "fix the handler that failed: the node's log in the node-logs directory gives \
              the line";
@@ -174,7 +186,7 @@ fn exception_finding(exception: Exception, node_info: &NodeInfo) -> Output {
     } else {
         (format!("message {message}"), "compare the fields that this line reads with the message")
     };
-    node_info.finding("SQ12", raw, what, help)
+    node_info.finding(EXCEPTION_CODE, raw, what, help)
 }
 
 impl fmt::Debug for Log {

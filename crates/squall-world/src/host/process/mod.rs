@@ -53,6 +53,7 @@ mod turns;
 mod guard;
 mod linux;
 mod mark;
+mod orphans;
 
 use std::any::Any;
 use std::fmt;
@@ -80,11 +81,12 @@ use super::{Host, HostInput, LifecycleChange, Output, Outputs, Progress};
 use crate::clock::LoopWaker;
 use crate::faults::Skew;
 
-pub use self::guard::{Guard, guard_main};
+pub use self::guard::{Guard, guard_main, remove_tree};
 pub use self::interrupt::interrupt_programs_on;
 pub use self::lines::LINE_BYTES_MAX;
 pub use self::log::LOG_BYTES_MAX;
 pub use self::mark::SpawnMode;
+pub use self::orphans::Reaper;
 pub use self::pool::ProcessPool;
 pub use self::probe::ProbeResult;
 pub use self::race::DATA_RACE;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 
 use super::child::{Process, ReadBuffers, ReadStatus, Stdout, lock};
-use super::linux;
+use super::{linux, orphans};
 use crate::host::Output;
 
 /// Maximum number of reads after a process has exited; enough for more than a pipe can hold.
@@ -75,7 +75,10 @@ impl TerminationState {
         let (mut waited, mut pause) = (Duration::ZERO, POLL_INTERVAL_MIN);
         loop {
             match self.child.try_wait() {
-                Ok(Some(status)) => return Some(status),
+                Ok(Some(status)) => {
+                    orphans::reap_orphans();
+                    return Some(status);
+                }
                 Ok(None) if waited < timeout => {
                     std::thread::sleep(pause);
                     waited += pause;

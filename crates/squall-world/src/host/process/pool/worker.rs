@@ -214,5 +214,6 @@ impl Drop for Worker {
     fn drop(&mut self) {
         kill_process_group(self.process_group(), Signal::KILL).ok();
         self.child.wait().ok();
+        super::super::orphans::reap_orphans();
     }
 }
