@@ -66,8 +66,8 @@ pub use self::machines::Machines;
 pub use self::protocol::{LaunchSpec, Status};
 pub use self::sdk_files::SdkChunk;
 pub use self::simulation::{
-    Activity, ActivityKind, CrashPoint, Environment, FileOperation, NodeDisk, Simulation,
-    SimulationConfig, Snapshots, Transfer,
+    Activity, ActivityKind, ChangeKind, ChangedFiles, CrashPoint, Environment, FileAction,
+    FileChange, FileOperation, NodeDisk, Simulation, SimulationConfig, Snapshots, Transfer,
 };
 pub use squall_kernel::{DiskFailure, StallPoint};
 

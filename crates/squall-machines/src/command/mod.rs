@@ -3,12 +3,12 @@
 mod real_time;
 mod simulated;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use serde::{Deserialize, Serialize};
-use squall_world::variations::Variation;
+pub use squall_world::schedule::{Delay, Schedule};
 
-use crate::{Environment, Status};
+use crate::{ChangedFiles, Environment, Status};
 
 /// Of a longer output, only the end is kept.
 const OUTPUT_BYTES_MAX: usize = 16 << 20;
@@ -31,40 +31,6 @@ pub struct TestCommand {
     pub scratch_dir: PathBuf,
 }
 
-/// All the choices of a simulated run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Schedule {
-    /// The seed of the thread switches, the random bytes and the variations.
-    pub seed: u64,
-    /// The variations that apply.
-    pub variations: Vec<Variation>,
-    /// The delays of [`Variation::ThreadDelays`]. By default, they are drawn from the seed.
-    pub delays: Option<Vec<Delay>>,
-    /// Whether those delays are placed by counting all steps, instead of those at the same site.
-    /// That suits an edit which changes a function, but adds no step.
-    pub counts_steps: bool,
-    /// The time of [`Variation::Midnight`], in ns since the start of the run.
-    pub midnight_ns: u64,
-}
-
-/// A period in which one thread gets no CPU.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Delay {
-    site: u64,
-    visit: u64,
-    step: u64,
-    /// Its length.
-    pub ms: u16,
-    /// Its start in the run that reported it.
-    pub at_ms: u64,
-    /// The thread, and its last step.
-    pub what: String,
-}
-
 /// The way in which a run ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -80,6 +46,8 @@ pub enum Ending {
     Cancelled,
     /// It did something that cannot be simulated. The text follows "the command".
     Unsupported(String),
+    /// Its files have exceeded a limit of the simulation. The text follows "the command".
+    OverQuota(String),
 }
 
 /// The result of a run.
@@ -102,17 +70,26 @@ pub struct CommandRun {
     pub clock_readings_ns: Vec<u64>,
     /// The unsupported features that it requested.
     pub missing_features: Vec<String>,
-}
-
-impl Delay {
-    /// Returns whether two delays follow the same step.
-    #[must_use]
-    pub const fn has_step_of(&self, other: &Self) -> bool {
-        self.site == other.site && self.visit == other.visit
-    }
+    /// The real paths of the installed files that it read, each with whether it was executed. Needs
+    /// [`Environment::reports_files`].
+    pub files_read: BTreeMap<PathBuf, bool>,
+    /// The ports and Unix sockets at which it has looked for a server, each with whether there ever
+    /// was one.
+    pub endpoints: BTreeMap<String, bool>,
+    /// Its private view of the files, if it was simulated.
+    pub changed_files: Option<ChangedFiles>,
 }
 
 impl CommandRun {
+    /// Returns the endpoints without a server, apart from those that the C library tries by itself.
+    pub fn unserved_endpoints(&self) -> impl Iterator<Item = &str> {
+        const OPTIONAL: [&str; 4] = ["/nscd/", "/systemd/", "/sss/", "/dev/log"];
+
+        let unserved = self.endpoints.iter().filter(|(_, is_served)| !**is_served);
+        let names = unserved.map(|(name, _)| name.as_str());
+        names.filter(|name| !OPTIONAL.iter().any(|part| name.contains(part)))
+    }
+
     /// Returns those of the missing features that are services outside the simulation.
     pub fn missing_services(&self) -> impl Iterator<Item = &str> {
         let features = self.missing_features.iter().map(String::as_str);

@@ -1,6 +1,8 @@
 //! A run on the system-call layer. Its machine has no peers, so it needs no runtime.
 
+use std::ffi::OsString;
 use std::io;
+use std::os::unix::ffi::OsStringExt;
 use std::path::Path;
 
 use squall_kernel::{
@@ -8,11 +10,10 @@ use squall_kernel::{
 };
 use squall_node::{Random, hash_bytes, mix};
 use squall_world::variations::Variation;
-use tempfile::TempDir;
 
 use super::{CommandRun, Delay, Ending, OUTPUT_BYTES_MAX, Schedule, SdkSink, TestCommand};
-use crate::simulation::{EPOCH_NS, LiveMachine, decode_status, draw_settings};
-use crate::{LaunchSpec, sdk_files, switch};
+use crate::simulation::{EPOCH_NS, LiveMachine, PrivateDir, decode_status, draw_settings};
+use crate::{ChangedFiles, LaunchSpec, sdk_files, switch};
 
 const DAY_NS: u64 = 86_400_000_000_000;
 /// Each run draws how rarely the first visit to a site is delayed, and for at most how many ms.
@@ -21,39 +22,38 @@ const INTENSITIES: [(u64, u64); 8] =
 /// Further readings of the wall clock are not listed.
 const CLOCK_READINGS_MAX: usize = 1_024;
 
-impl Schedule {
-    fn delay_plan(&self) -> DelayPlan {
-        let mut plan = DelayPlan::default();
-        if !self.variations.contains(&Variation::ThreadDelays) {
-            return plan;
-        }
-        let Some(delays) = &self.delays else {
-            plan.seed = mix(self.seed);
-            let intensity = Random::new(plan.seed).pick(&INTENSITIES);
-            (plan.one_in, plan.ms_max) = intensity.copied().unwrap_or_default();
-            return plan;
-        };
-        for delay in delays {
-            let mut pinned = PinnedDelay::default();
-            pinned.site = delay.site;
-            pinned.visit = delay.visit;
-            pinned.step = delay.step;
-            pinned.ms = delay.ms.into();
-            plan.pinned.push(pinned);
-        }
-        plan.counts_steps = self.counts_steps;
-        plan.pinned.sort_unstable_by_key(|it| {
-            if self.counts_steps { (it.step, 0) } else { (it.site, it.visit) }
-        });
-        plan
+fn delay_plan(schedule: &Schedule) -> DelayPlan {
+    let mut plan = DelayPlan::default();
+    if !schedule.variations.contains(&Variation::ThreadDelays) {
+        return plan;
     }
+    let Some(delays) = &schedule.delays else {
+        plan.seed = mix(schedule.seed);
+        let intensity = Random::new(plan.seed).pick(&INTENSITIES);
+        (plan.one_in, plan.ms_max) = intensity.copied().unwrap_or_default();
+        return plan;
+    };
 
-    /// Returns the wall clock at the start. Many tests seed their random numbers from it.
-    fn wall_offset(&self) -> u64 {
-        match self.variations.contains(&Variation::Midnight) {
-            true => EPOCH_NS + DAY_NS - self.midnight_ns % DAY_NS,
-            false => EPOCH_NS + mix(!self.seed) % (DAY_NS / 2),
-        }
+    for delay in delays {
+        let mut pinned = PinnedDelay::default();
+        pinned.site = delay.site;
+        pinned.visit = delay.visit;
+        pinned.step = delay.step;
+        pinned.ms = delay.ms.into();
+        plan.pinned.push(pinned);
+    }
+    plan.counts_steps = schedule.counts_steps;
+    plan.pinned.sort_unstable_by_key(|it| {
+        if schedule.counts_steps { (it.step, 0) } else { (it.site, it.visit) }
+    });
+    plan
+}
+
+/// Returns the wall clock at the start. Many tests seed their random numbers from it.
+fn wall_offset(schedule: &Schedule) -> u64 {
+    match schedule.variations.contains(&Variation::Midnight) {
+        true => EPOCH_NS + DAY_NS - schedule.midnight_ns % DAY_NS,
+        false => EPOCH_NS + mix(!schedule.seed) % (DAY_NS / 2),
     }
 }
 
@@ -68,8 +68,8 @@ impl TestCommand {
         is_cancelled: &dyn Fn() -> bool,
         sdk: SdkSink<'_>,
     ) -> io::Result<CommandRun> {
-        let files = TempDir::new_in(&self.scratch_dir)?;
-        let mut machine = LiveMachine::start(&files.path().canonicalize()?, self.config(schedule))?;
+        let files = PrivateDir::create(&self.scratch_dir)?;
+        let mut machine = LiveMachine::start(files.path(), self.config(schedule))?;
         let mut run = CommandRun::default();
         let mut turn = self.first_turn(schedule);
         while run.ending == Ending::Cancelled && !is_cancelled() {
@@ -94,6 +94,11 @@ impl TestCommand {
             turn.time = run.duration_ms.saturating_mul(TURN_NS);
             turn.frames.clear();
         }
+
+        for (path, is_program) in std::mem::take(&mut run.files_read) {
+            run.files_read.insert(self.environment.real_path(path), is_program);
+        }
+        run.changed_files = Some(ChangedFiles::new(files, &self.environment));
         Ok(run)
     }
 
@@ -117,10 +122,10 @@ impl TestCommand {
         let mut variations = draw_settings(&schedule.variations, &mut Random::new(schedule.seed)).0;
         variations.seed = schedule.seed;
         let mut turn = Turn::default();
-        turn.wall_offset = schedule.wall_offset();
+        turn.wall_offset = wall_offset(schedule);
         turn.frames = vec![
             Frame::Vary { variations },
-            Frame::RunAlone { delays: schedule.delay_plan() },
+            Frame::RunAlone { delays: delay_plan(schedule) },
             Frame::Spawn { command: self.environment.command(&launch) },
         ];
         turn
@@ -146,12 +151,26 @@ impl CommandRun {
                 self.add_to_hash(status.into());
                 self.ending = Ending::Exited(decode_status(status));
             }
-            Frame::Unsupported { what } => self.ending = Ending::Unsupported(what),
+            Frame::OverQuota { what } => self.ending = Ending::OverQuota(what),
+            Frame::Unsupported { what } if !matches!(self.ending, Ending::OverQuota(_)) => {
+                self.ending = Ending::Unsupported(what);
+            }
+            Frame::FileRead { path, is_program } => {
+                *self.files_read.entry(OsString::from_vec(path).into()).or_default() |= is_program;
+            }
+            Frame::Endpoint { name, is_served } => {
+                *self.endpoints.entry(name).or_default() |= is_served;
+            }
             Frame::Missing { feature } => self.missing_features.push(feature),
             Frame::Delayed { delay: PinnedDelay { site, visit, step, ms, .. }, at, what } => {
-                let ms = u16::try_from(ms).unwrap_or(u16::MAX);
-                let list = if ms == 0 { &mut self.steps } else { &mut self.delays };
-                list.push(Delay { site, visit, step, ms, at_ms: at / TURN_NS, what });
+                let mut delay = Delay::default();
+                delay.site = site;
+                delay.visit = visit;
+                delay.step = step;
+                delay.ms = u16::try_from(ms).unwrap_or(u16::MAX);
+                delay.at_ms = at / TURN_NS;
+                delay.what = what;
+                if ms == 0 { self.steps.push(delay) } else { self.delays.push(delay) }
             }
             Frame::WallClockRead { at } if self.clock_readings_ns.len() < CLOCK_READINGS_MAX => {
                 self.clock_readings_ns.push(at);

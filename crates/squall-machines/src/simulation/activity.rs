@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::Serialize;
 use squall_kernel::{DiskEvent, Frame, SDK_STREAMS, Segment};
 
 use super::{Simulation, State};
@@ -24,6 +25,29 @@ pub struct Activity {
     pub node: usize,
     /// The details.
     pub kind: ActivityKind,
+    /// For an [`ActivityKind::FileOperation`], what it did and to which file.
+    pub file: Option<(FileAction, String)>,
+}
+
+/// The kinds of file operation in an [`Activity`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum FileAction {
+    /// It created the file.
+    Create,
+    /// It wrote to the file, and may have synced that write.
+    Write,
+    /// It synced the file.
+    Sync,
+    /// A sync of the file failed.
+    FailedSync,
+    /// It changed the file's length.
+    Resize,
+    /// It gave a file this name.
+    Rename,
+    /// It removed the file.
+    Remove,
 }
 
 /// The kinds of [`Activity`].
@@ -145,7 +169,7 @@ impl Recorder {
             self.bytes += bytes.len();
         }
         let kind = if self.bytes > RECORDED_BYTES_MAX { ActivityKind::Truncated } else { kind };
-        self.list.push(Activity { at_ms, node, kind });
+        self.list.push(Activity { at_ms, node, kind, file: None });
     }
 
     fn add_log(&mut self, at_ms: u64, node: usize, bytes: &[u8]) {
@@ -167,7 +191,8 @@ impl Recorder {
     fn add_disk_event(&mut self, at_ms: u64, node: usize, event: &DiskEvent) {
         let name = |file: &u64| self.paths.get(&(node, *file)).map_or("a file", String::as_str);
         let mut written = Vec::new();
-        let text = match event {
+        let mut suffix = String::new();
+        let (action, verb, path) = match event {
             DiskEvent::Open { path, file } => {
                 return drop(self.paths.insert((node, *file), display(path)));
             }
@@ -179,26 +204,39 @@ impl Recorder {
                         path.clone_from(&to);
                     }
                 }
-                format!("rename {from} to {to}")
+                (FileAction::Rename, format!("rename {from} to"), to)
             }
-            DiskEvent::Create { path, .. } => format!("create {}", display(path)),
-            DiskEvent::Remove { path } => format!("remove {}", display(path)),
+            DiskEvent::Create { path, .. } => (FileAction::Create, "create".into(), display(path)),
+            DiskEvent::Remove { path } => (FileAction::Remove, "remove".into(), display(path)),
             DiskEvent::Resize { file, length } => {
-                format!("resize {} to {length} bytes", name(file))
+                suffix = format!(" to {length} bytes");
+                (FileAction::Resize, "resize".into(), name(file).into())
             }
             DiskEvent::Sync { file } | DiskEvent::SyncPages { file, .. } => {
-                format!("sync {}", name(file))
+                (FileAction::Sync, "sync".into(), name(file).into())
             }
-            DiskEvent::SyncFailed { file } => format!("fail to sync {}", name(file)),
+            DiskEvent::SyncFailed { file } => {
+                (FileAction::FailedSync, "fail to sync".into(), name(file).into())
+            }
             DiskEvent::Write { file, bytes, is_synced, .. } => {
                 written = head(bytes, WRITE_BYTES_MAX);
-                format!("write {}{}", if *is_synced { "and sync " } else { "" }, name(file))
+                let verb = if *is_synced { "write and sync" } else { "write" };
+                (FileAction::Write, verb.into(), name(file).into())
             }
             _ => return,
         };
+
         // Creating a database alone could fill the recording.
         if self.is_under_load {
-            self.add(at_ms, node, ActivityKind::FileOperation(text, written));
+            let index = self.list.len();
+            self.add(
+                at_ms,
+                node,
+                ActivityKind::FileOperation(format!("{verb} {path}{suffix}"), written),
+            );
+            if let Some(added) = self.list.get_mut(index) {
+                added.file = Some((action, path));
+            }
         }
     }
 }

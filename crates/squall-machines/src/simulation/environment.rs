@@ -34,6 +34,12 @@ pub struct Environment {
     pub snapshots: Option<Snapshots>,
     /// When to take snapshots, in µs since the start of the load. One is always taken before it.
     pub snapshot_times_us: Vec<u64>,
+    /// The real directory that programs see as `/`, such as an unpacked container image. The
+    /// default is the root of this computer. No run changes it, or any mount.
+    pub root: Option<PathBuf>,
+    /// Whether calls on changed files outside `/tmp` and the data directory take no time and get no
+    /// delays. Plans from before the private view need that.
+    pub has_free_changes: bool,
 }
 
 impl Environment {
@@ -52,6 +58,9 @@ impl Environment {
     }
 
     pub(crate) fn configure(&self, config: &mut Config) {
+        config.is_copy_on_write = true;
+        config.has_free_changes = self.has_free_changes;
+        config.root = self.root.clone().unwrap_or_default().into_os_string().into_vec();
         config.reports_files = self.reports_files;
         config.logs_calls = self.call_log.as_ref().is_some_and(|(node, _)| *node == config.name);
         for (source, target) in &self.mounts {
@@ -87,16 +96,23 @@ impl Environment {
 
     pub(super) fn seen_path(&self, real: &Path) -> PathBuf {
         let real = real.canonicalize().unwrap_or_else(|_| real.to_owned());
-        let mut mounts = self.mounts.iter();
-        let seen =
-            mounts.find_map(|(source, target)| Some(target.join(real.strip_prefix(source).ok()?)));
+        let seen = self.all_mounts().find_map(|(source, target)| rebase(&real, source, target));
         seen.unwrap_or(real)
     }
 
-    pub(super) fn real_path(&self, seen: PathBuf) -> PathBuf {
-        let mut mounts = self.mounts.iter();
-        let real =
-            mounts.find_map(|(source, target)| Some(source.join(seen.strip_prefix(target).ok()?)));
+    pub(crate) fn real_path(&self, seen: PathBuf) -> PathBuf {
+        let real = self.all_mounts().find_map(|(source, target)| rebase(&seen, target, source));
         real.unwrap_or(seen)
     }
+
+    /// Returns the mounts, followed by the root.
+    fn all_mounts(&self) -> impl Iterator<Item = (&Path, &Path)> {
+        let mounts = self.mounts.iter().map(|(source, target)| (&**source, &**target));
+        mounts.chain(self.root.as_deref().map(|root| (root, Path::new("/"))))
+    }
+}
+
+/// Moves a path from below one directory to below another.
+fn rebase(path: &Path, from: &Path, to: &Path) -> Option<PathBuf> {
+    Some(to.join(path.strip_prefix(from).ok()?))
 }

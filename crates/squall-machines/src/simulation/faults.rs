@@ -117,12 +117,18 @@ impl Simulation {
 
     /// See [`Machines::cut_power`](crate::Machines::cut_power).
     pub(crate) async fn cut_power(&self, node: usize, tear: Option<u64>) -> bool {
+        self.cut_power_after(node, tear, 1).await
+    }
+
+    /// Like [`Machines::cut_power`](crate::Machines::cut_power), but a `tear` affects the last of
+    /// the node's next `writes` writes.
+    pub async fn cut_power_after(&self, node: usize, tear: Option<u64>, writes: u64) -> bool {
         let mut has_torn = false;
         if self.state().network.dark.contains(&node) {
             // Nothing runs that could write.
         } else if tear.is_some() {
             self.interrupt_writes(node);
-            let request = CrashPoint::After(1, FileOperation::Write).into_frame();
+            let request = CrashPoint::After(writes, FileOperation::Write).into_frame();
             has_torn = self.await_stop(node, request, TEAR_WAIT).await.is_some();
         } else {
             self.await_stop(node, Frame::StallSyncs, SYNC_WAIT).await;

@@ -11,6 +11,7 @@ use std::{fs, io};
 
 use squall_kernel::{Config, Frame, Turn};
 
+use super::changed_files::VIEW_DIR;
 use super::mirror::Mirror;
 use crate::{Damage, PowerLoss, damage};
 
@@ -56,7 +57,7 @@ impl LiveMachine {
         let dir = data_dir(root, config.index as usize);
         fs::create_dir(&dir)?;
         config.data_dir = dir.clone().into_os_string().into_vec();
-        config.temp_dir = root.join("tmp").into_os_string().into_vec();
+        config.temp_dir = root.join(VIEW_DIR).into_os_string().into_vec();
         let mirror = config.reports_disk.then(|| Mirror::new(dir.clone()));
         let is_recorded = config.reports_files;
         let mut process = squall_layer::Machine::start()?;

@@ -15,13 +15,11 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::stat::Mode;
 use nix::unistd::{Whence, lseek, mkfifo};
-use squall_kernel::{DiskEvent, Frame, Relocation};
+use squall_kernel::{DiskEvent, Frame};
 
 use crate::disk::tree::Tree;
 use crate::{PowerLoss, Writeback};
 
-/// The limit on the symbolic links in a path. A longer chain cannot be followed.
-const LINKS_MAX: u32 = 8;
 /// The tree tells threads apart only because FUSE reports a synchronous write as two requests.
 const THREAD: u32 = 0;
 const PAGE_BYTES: u64 = 4_096;
@@ -64,41 +62,23 @@ impl Mirror {
     }
 
     /// Returns the mirror of a copy of the files.
-    pub(super) fn relocated(&self, dir: PathBuf, relocation: &Relocation) -> Self {
-        let mut copy = Self { dir, ..self.clone() };
-        for link in copy.tree.inodes.values_mut().filter(|it| it.kind == FileType::Symlink) {
-            if let Some(target) = relocation.new_path(&link.contents.read(0, u64::MAX)) {
-                link.contents.replace(&target);
-                link.contents.sync();
-            }
-        }
-        copy
+    pub(super) fn relocated(&self, dir: PathBuf) -> Self {
+        Self { dir, ..self.clone() }
     }
 
     pub(super) fn apply(&mut self, event: &DiskEvent) {
         self.is_lost |= self.try_apply(event).is_none();
     }
 
-    /// Returns the inode at a path, following symbolic links within the directory.
-    fn find(&mut self, path: &Path, links: u32) -> Option<INodeNo> {
-        let Some((parent, name)) = path.parent().zip(path.file_name()) else {
-            return Some(INodeNo::ROOT);
-        };
-        let directory = self.find(parent, links)?;
-        let ino = self.tree.lookup(directory, name).ok()?;
-        let inode = self.tree.inode_mut(ino).ok()?;
-        if inode.kind != FileType::Symlink {
-            return Some(ino);
-        }
-        let target = parent.join(OsStr::from_bytes(&inode.contents.read(0, u64::MAX)));
-        let target =
-            if target.is_absolute() { target.strip_prefix(&self.dir).ok()? } else { &target };
-        self.find(target, links.checked_sub(1)?)
+    /// Returns the inode at a path. The machine has already followed any symbolic links in it.
+    fn find(&mut self, path: &Path) -> Option<INodeNo> {
+        path.iter()
+            .try_fold(INodeNo::ROOT, |directory, name| self.tree.lookup(directory, name).ok())
     }
 
     fn entry<'p>(&mut self, path: &'p [u8]) -> Option<(INodeNo, &'p OsStr)> {
         let path = Path::new(OsStr::from_bytes(path));
-        Some((self.find(path.parent()?, LINKS_MAX)?, path.file_name()?))
+        Some((self.find(path.parent()?)?, path.file_name()?))
     }
 
     fn try_apply(&mut self, event: &DiskEvent) -> Option<()> {
@@ -117,7 +97,7 @@ impl Mirror {
                 self.has_writes = true;
             }
             DiskEvent::Open { path, file } => {
-                let ino = self.find(Path::new(OsStr::from_bytes(path)), LINKS_MAX)?;
+                let ino = self.find(Path::new(OsStr::from_bytes(path)))?;
                 self.open.insert(*file, ino);
             }
             DiskEvent::Close { file } => self.open.remove(file).map(|ino| self.forget(ino))?,

@@ -5,6 +5,7 @@
 //! stands still, and the order of all events depends only on the seed.
 
 mod activity;
+mod changed_files;
 mod clients;
 mod commands;
 mod environment;
@@ -27,19 +28,21 @@ use std::net::SocketAddrV4;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::rc::{Rc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use squall_kernel::{Config, Frame, MISSING_SERVICES, NEVER, SDK_STREAMS, TURN_NS, Turn};
 use squall_node::{Random, draw_key, hash_bytes};
 use squall_world::variations::{Signal, SignalKind};
-use tempfile::TempDir;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout_at};
 
 use self::activity::Recorder;
-pub use self::activity::{Activity, ActivityKind, Transfer};
+pub use self::activity::{Activity, ActivityKind, FileAction, Transfer};
+pub(crate) use self::changed_files::PrivateDir;
+pub use self::changed_files::{ChangeKind, ChangedFiles, FileChange};
 use self::commands::Running;
 pub(crate) use self::commands::decode_status;
 pub use self::environment::Environment;
@@ -93,7 +96,7 @@ pub struct Simulation {
     /// Wakes the task that gives the turns.
     has_input: Rc<Notify>,
     /// It is removed after the machines have stopped.
-    files: TempDir,
+    files: Arc<PrivateDir>,
 }
 
 struct State {
@@ -116,6 +119,10 @@ struct State {
     last_end: u64,
     digest: u64,
     failure: Option<String>,
+    /// Whether that failure is a limit on the files.
+    is_over_quota: bool,
+    /// The paths that the guest has changed, while [`Simulation::track_guest_changes`] is on.
+    guest_changes: Option<BTreeSet<PathBuf>>,
     missing_features: BTreeSet<String>,
     environment: Environment,
     /// The installed files that have been read, each with whether it was executed.
@@ -127,6 +134,8 @@ struct Machine {
     name: String,
     /// The frames for its next turn.
     inbox: Vec<Frame>,
+    /// The latest change of another machine to each file. These alone cause no turn.
+    view_changes: BTreeMap<Vec<u8>, (u64, u64)>,
     /// When it needs a turn even without input, in ms.
     deadline: u64,
     wall_offset: u64,
@@ -145,6 +154,24 @@ pub(crate) struct Identity {
     pub(crate) name: String,
     pub(crate) ip: std::net::Ipv4Addr,
     pub(crate) can_lose_power: bool,
+}
+
+impl Machine {
+    const fn new(name: String) -> Self {
+        Self {
+            name,
+            inbox: Vec::new(),
+            view_changes: BTreeMap::new(),
+            deadline: 0,
+            wall_offset: EPOCH_NS,
+            has_read_clock: false,
+            commands: BTreeMap::new(),
+            last_command: 0,
+            stalled: None,
+            power_losses: 0,
+            stopped_after: None,
+        }
+    }
 }
 
 impl std::fmt::Debug for Simulation {
@@ -188,8 +215,8 @@ impl Simulation {
         exits: UnboundedSender<Exit>,
     ) -> io::Result<Rc<Self>> {
         Self::check().map_err(io::Error::other)?;
-        let files = TempDir::with_prefix_in("squall-", scratch_dir)?;
-        let root = files.path().canonicalize()?;
+        let files = PrivateDir::create(&scratch_dir)?;
+        let root = files.path().to_owned();
         let schedule = Random::new(draw_key(seed, DOMAIN, u64::MAX, 0)).pick(&SCHEDULES).copied();
         let environment = environment.unwrap_or_else(Environment::inherit);
         let mut machines = Vec::new();
@@ -200,20 +227,10 @@ impl Simulation {
             (config.name, config.ip, config.hosts) = (name.clone(), ip.to_bits(), hosts.to_owned());
             (config.preempt_one_in, config.stall_one_in) = schedule.unwrap_or_default();
             (config.stall_max_ms, config.reports_disk) = (STALL_MS_MAX, *can_lose_power);
+            config.shares_view = true;
             environment.configure(&mut config);
             configs.push(config);
-            machines.push(Machine {
-                name: name.clone(),
-                inbox: Vec::new(),
-                deadline: 0,
-                wall_offset: EPOCH_NS,
-                has_read_clock: false,
-                commands: BTreeMap::new(),
-                last_command: 0,
-                stalled: None,
-                power_losses: 0,
-                stopped_after: None,
-            });
+            machines.push(Machine::new(name.clone()));
         }
         let network = Network::new(identities.iter().map(|it| it.ip).collect(), links);
         let call_log = environment.call_log.as_ref().map(|(_, path)| File::create(path));
@@ -233,6 +250,8 @@ impl Simulation {
             last_end: 0,
             digest: 0,
             failure: None,
+            is_over_quota: false,
+            guest_changes: None,
             missing_features: BTreeSet::new(),
             environment,
             files_read: BTreeMap::new(),
@@ -360,6 +379,25 @@ impl Simulation {
         self.state.borrow().failure.clone()
     }
 
+    /// Returns whether [`Simulation::failure`] is a limit on the files, which real time would lack.
+    #[must_use]
+    pub fn is_over_quota(&self) -> bool {
+        self.state.borrow().is_over_quota
+    }
+
+    /// Begins to note the files that the guest changes; see [`FileChange::is_tracked`].
+    pub fn track_guest_changes(&self) {
+        self.state.borrow_mut().guest_changes.get_or_insert_default();
+    }
+
+    /// Returns the machines' private view of the files, in a simulation without snapshots.
+    #[must_use]
+    pub fn changed_files(&self) -> ChangedFiles {
+        let state = self.state.borrow();
+        let files = ChangedFiles::new(Arc::clone(&self.files), &state.environment);
+        files.with_tracked_paths(state.guest_changes.clone().unwrap_or_default())
+    }
+
     /// Returns the features that programs have asked for in vain, such as IPv6.
     #[must_use]
     pub fn missing_features(&self) -> Vec<String> {
@@ -419,6 +457,9 @@ impl State {
         let (machine, mut turn) = (&mut self.machines[index], Turn::default());
         (turn.time, turn.wall_offset) = (self.now * TURN_NS, machine.wall_offset);
         turn.frames = std::mem::take(&mut machine.inbox);
+        for (path, (inode, modified)) in std::mem::take(&mut machine.view_changes) {
+            turn.frames.push(Frame::ViewChanged { path, inode, modified });
+        }
         let Some(Reply::Turn(reply)) = self.execute(index, Request::Turn(turn)) else { return };
         let machine = &mut self.machines[index];
         machine.deadline = if reply.time == NEVER { NEVER } else { reply.time.div_ceil(TURN_NS) };
@@ -478,6 +519,7 @@ impl State {
             Frame::CrashPoint { point, exposure } => {
                 self.signals.add(self.now, index, point, SignalKind::CrashPoint, exposure);
             }
+            Frame::RepeatedOperation => self.signals.mark_repetition(),
             Frame::ClockSite { site } => {
                 self.signals.add(self.now, index, format!("{site:08x}"), SignalKind::ClockSite, 0);
             }
@@ -486,6 +528,10 @@ impl State {
             Frame::ClockRead => machine.has_read_clock = true,
             Frame::Missing { feature } => drop(self.missing_features.insert(feature)),
             Frame::Unsupported { what } => self.fail(index, &what),
+            Frame::OverQuota { what } => self.fail_at_quota(index, &what),
+            Frame::ViewChanged { path, inode, modified } => {
+                self.share_view_change(index, path, (inode, modified));
+            }
             Frame::FileRead { path, is_program } => {
                 *self.files_read.entry(path).or_default() |= is_program;
             }
@@ -500,9 +546,36 @@ impl State {
         self.digest = draw_key(self.digest, DOMAIN, index as u64, hash_bytes(bytes));
     }
 
+    /// Passes the new inode number and time of a file on to the other machines.
+    fn share_view_change(&mut self, author: usize, path: Vec<u8>, inode: (u64, u64)) {
+        for (index, machine) in self.machines.iter_mut().enumerate() {
+            if index != author {
+                machine.view_changes.insert(path.clone(), inode);
+            }
+        }
+        let is_guest = author + 1 == self.machines.len();
+        if let Some(paths) = self.guest_changes.as_mut().filter(|_| is_guest) {
+            paths.insert(OsString::from_vec(path).into());
+        }
+    }
+
     fn fail(&mut self, index: usize, what: &str) {
-        let is_guest = index + 1 == self.machines.len();
-        let name = if is_guest { "an adapter or a command" } else { &self.machines[index].name };
+        let name = self.name_in_errors(index);
         self.failure.get_or_insert_with(|| format!("{name} {what}, which cannot be simulated"));
+    }
+
+    fn fail_at_quota(&mut self, index: usize, what: &str) {
+        if self.failure.is_none() {
+            let name = self.name_in_errors(index);
+            self.failure = Some(format!("{name} {what}, which is the limit of a simulated run"));
+            self.is_over_quota = true;
+        }
+    }
+
+    fn name_in_errors(&self, index: usize) -> String {
+        match index + 1 == self.machines.len() {
+            true => "an adapter or a command".to_owned(),
+            false => self.machines[index].name.clone(),
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use squall_kernel::{DiskEvent, Frame, Relocation};
+use squall_kernel::{DiskEvent, Frame};
 
 use crate::PowerLoss;
 
@@ -15,7 +15,7 @@ impl Mirror {
         Self
     }
 
-    pub(super) fn relocated(&self, _: PathBuf, _: &Relocation) -> Self {
+    pub(super) fn relocated(&self, _: PathBuf) -> Self {
         Self
     }
 

@@ -17,6 +17,8 @@ pub(super) struct Signals {
     pub(super) list: Vec<Signal>,
     /// The hashes of the texts since the last reseed. Without one, nothing is collected.
     seen: Option<BTreeSet<u64>>,
+    /// Whether the latest signal was new, and so is the last of `list`.
+    has_kept_latest: bool,
 }
 
 impl Signals {
@@ -42,6 +44,7 @@ impl Signals {
         kind: SignalKind,
         exposure: u64,
     ) {
+        self.has_kept_latest = false;
         if let Some(seen) = self.seen.as_mut().filter(|seen| seen.len() < SIGNALS_MAX)
             && seen.insert(hash_bytes(text.as_bytes()))
         {
@@ -52,6 +55,14 @@ impl Signals {
             signal.kind = kind;
             signal.exposure = exposure;
             self.list.push(signal);
+            self.has_kept_latest = true;
+        }
+    }
+
+    /// Notes that the latest crash point has the same operation twice.
+    pub(super) fn mark_repetition(&mut self) {
+        if let Some(signal) = self.list.last_mut().filter(|_| self.has_kept_latest) {
+            signal.is_repetition = true;
         }
     }
 }

@@ -157,5 +157,6 @@ pub(crate) fn draw_settings(variations: &[Variation], random: &mut Random) -> (V
     settings.shuffles_after_pause = has(Variation::ResumeOrder);
     settings.keep_alive_seconds = Some(KEEP_ALIVE_SECONDS);
     settings.restarts_clock = has(Variation::ClockRestart);
+    settings.shuffles_directories = has(Variation::DirectoryOrder);
     (settings, jitter_ms_max)
 }

@@ -1,17 +1,16 @@
 //! A copy in memory of the machines' private files, with their holes, links and permissions.
 
 use std::borrow::Cow;
-use std::ffi::OsStr;
 use std::fs::{self, File, Metadata, Permissions};
 use std::io;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::sys::stat::{Mode, SFlag, mknod};
 use nix::unistd::{Whence, lseek};
-use squall_kernel::{CopiedFile, Relocation};
+use squall_kernel::CopiedFile;
 
 /// The unit in which files are read. A block of zeros, as in a preallocated log, takes no memory.
 static ZERO_BLOCK: [u8; 128 << 10] = [0; 128 << 10];
@@ -36,7 +35,7 @@ enum Contents {
     Directory,
     File(Vec<Block>),
     HardLink(PathBuf),
-    Symlink(Vec<u8>),
+    Symlink(PathBuf),
     Special(SFlag),
 }
 
@@ -71,7 +70,7 @@ impl Archive {
         {
             Contents::HardLink(first.path.clone())
         } else if metadata.is_symlink() {
-            Contents::Symlink(fs::read_link(path)?.into_os_string().into_vec())
+            Contents::Symlink(fs::read_link(path)?)
         } else if metadata.is_file() {
             Contents::File(self.read_blocks(&File::open(path)?, metadata.len(), limit)?)
         } else if metadata.file_type().is_fifo() {
@@ -110,11 +109,7 @@ impl Archive {
     }
 
     /// Creates the files below an empty directory.
-    pub(super) fn write(
-        &self,
-        root: &Path,
-        relocation: &Relocation,
-    ) -> io::Result<Vec<CopiedFile>> {
+    pub(super) fn write(&self, root: &Path) -> io::Result<Vec<CopiedFile>> {
         for Entry { path, metadata, contents } in &self.entries {
             let path = root.join(path);
             match contents {
@@ -125,10 +120,7 @@ impl Archive {
                     blocks.iter().try_for_each(|(at, bytes)| file.write_all_at(bytes, *at))?;
                 }
                 Contents::HardLink(first) => fs::hard_link(root.join(first), path)?,
-                Contents::Symlink(target) => {
-                    let moved = relocation.new_path(target);
-                    symlink(OsStr::from_bytes(moved.as_ref().unwrap_or(target)), path)?;
-                }
+                Contents::Symlink(target) => symlink(target, path)?,
                 Contents::Special(kind) => mknod(&path, *kind, Mode::empty(), 0)?,
             }
         }

@@ -85,14 +85,14 @@ impl Image {
         let mounts = self.machines[0].config.mounts.iter().zip(&configs[0].mounts);
         let mounts = mounts.filter(|(old, new)| old != new);
         relocation.directories.extend(mounts.map(|(old, new)| moved(&old.source, &new.source)));
-        relocation.files = self.files.write(root, &relocation)?;
+        relocation.files = self.files.write(root)?;
         let restore = |(index, saved): (usize, &SavedMachine)| {
             let path = self.dir.path().join(index.to_string());
             let dir = data_dir(root, index);
             Ok(LiveMachine {
                 is_recorded: false,
                 process: squall_layer::Machine::restore(&path, relocation.clone())?,
-                mirror: saved.mirror.as_ref().map(|it| it.relocated(dir.clone(), &relocation)),
+                mirror: saved.mirror.as_ref().map(|it| it.relocated(dir.clone())),
                 dir,
                 has_new_inodes: saved.has_new_inodes,
             })
