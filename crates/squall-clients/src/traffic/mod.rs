@@ -4,6 +4,7 @@
 //! its size, and decoding resumes with the next burst.
 
 mod http;
+mod kinds;
 mod postgres;
 mod redis;
 mod sql;
@@ -15,12 +16,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use squall_machines::Transfer;
 
+pub use self::kinds::{CallKind, Outcome};
 pub use self::text::{describe_payload, mask_secrets};
 
 /// A message that is still incomplete at this size is shown only by its size.
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
-/// The limit on a connection's unanswered requests. Further ones get no result.
-const PENDING_MAX: usize = 1_024;
+/// A shift between requests and responses shows within this many calls. Later ones are trusted.
+const DOUBTFUL_MAX: usize = 64;
 /// Later traffic is ignored. This many calls fill a run's `activity.jsonl` anyway.
 const CALLS_MAX: usize = 400_000;
 
@@ -36,6 +38,8 @@ pub struct Call {
     pub connection: u64,
     /// The index of the first call of its transaction, or else its own.
     pub transaction: usize,
+    /// Its purpose.
+    pub kind: CallKind,
     /// The request.
     pub request: Message,
     /// The response, if one was sent.
@@ -54,6 +58,8 @@ pub struct Message {
     pub text: Option<String>,
     /// Its size, if it was not decoded.
     pub bytes: usize,
+    /// The meaning of a response.
+    pub outcome: Outcome,
 }
 
 /// The result of decoding the start of a buffer.
@@ -64,8 +70,21 @@ enum Decoded {
     Used(usize, Option<String>),
     /// The message is known, and the rest of the burst belongs to it.
     Head(String),
-    /// This many bytes say that the oldest request, if it is unanswered, will stay so.
-    Skipped(usize),
+    /// This many bytes have completed the response to the oldest request.
+    Result(usize, String, Outcome),
+    /// This many bytes are an error that undoes the latest response.
+    LateError(usize, String),
+    /// This many bytes are an error that belongs to no request.
+    Unasked(usize, String),
+}
+
+/// The call to which a message belongs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    NewRequest,
+    OldestRequest,
+    LatestResponse,
+    NoRequest,
 }
 
 trait Protocol {
@@ -73,7 +92,11 @@ trait Protocol {
     /// `request` is the text of the oldest unanswered request.
     fn response(&mut self, bytes: &[u8], request: &str) -> Decoded;
     /// Forgets the exchange in progress, part of which is not decoded.
-    fn skip_burst(&mut self) {}
+    fn skip_burst(&mut self, _is_request: bool) {}
+    /// Returns whether the server has reported an open transaction, if it reports that.
+    fn is_in_transaction(&self) -> Option<bool> {
+        None
+    }
 }
 
 #[derive(Default)]
@@ -95,6 +118,10 @@ struct Connection {
     /// The stream of responses, and that of requests.
     directions: [Direction; 2],
     pending: VecDeque<usize>,
+    last_answered: Option<usize>,
+    /// The first calls that were answered after a request that was not decoded, if there was one.
+    /// That may have been a pipeline, to which their responses really belong.
+    doubtful: Option<Vec<usize>>,
     transaction: Option<usize>,
 }
 
@@ -149,31 +176,40 @@ impl Decoder {
         let mut rest = &buffer[..];
         while rest.len() + missing > 0 {
             let bytes = rest.len() + missing;
-            let (used, text) = match connection.decode(rest, is_request, &self.calls) {
+            let mut target = if is_request { Target::NewRequest } else { Target::OldestRequest };
+            let (used, text, outcome) = match connection.decode(rest, is_request, &self.calls) {
                 Decoded::Incomplete if missing == 0 && bytes < MESSAGE_BYTES_MAX => break,
-                Decoded::Incomplete | Decoded::Invalid => (None, None),
-                Decoded::Head(text) => (None, Some(text)),
-                Decoded::Used(used, text) => (Some(used), text),
-                Decoded::Skipped(used) => {
-                    connection.pending.pop_front();
-                    (Some(used), None)
+                Decoded::Incomplete | Decoded::Invalid => (None, None, Outcome::Done),
+                Decoded::Head(text) => (None, Some(text), Outcome::Done),
+                Decoded::Used(used, text) => (Some(used), text, Outcome::Done),
+                Decoded::Result(used, text, outcome) => (Some(used), Some(text), outcome),
+                Decoded::LateError(used, text) => {
+                    target = Target::LatestResponse;
+                    (Some(used), Some(text), Outcome::Error)
+                }
+                Decoded::Unasked(used, text) => {
+                    target = Target::NoRequest;
+                    (Some(used), Some(text), Outcome::Error)
                 }
             };
             rest = &rest[used.unwrap_or(rest.len())..];
-            if used.is_some() && text.is_none() {
-                continue;
+
+            if used.is_none() || text.is_some() {
+                let text = if self.is_verbatim { used.and(text) } else { text.map(text::bound) };
+                let request = Message { sent: mark, arrived: None, text, bytes, outcome };
+                let call = Call { from, to: transfer.to, request, ..Call::default() };
+                let index = connection.add_message(call, target, &mut self.calls);
+                let direction = &mut connection.directions[side];
+                direction.in_flight.push_back((index, direction.sent_bytes));
+                direction.skips_for = used.is_none().then_some(index);
             }
-            let text = if self.is_verbatim { used.and(text) } else { text.map(text::bound) };
-            let request = Message { sent: mark, arrived: None, text, bytes };
-            let call = Call { from, to: transfer.to, request, ..Call::default() };
-            let index = connection.add_message(call, is_request, &mut self.calls);
-            let direction = &mut connection.directions[side];
-            direction.in_flight.push_back((index, direction.sent_bytes));
-            if used.is_none() {
-                direction.skips_for = Some(index);
-                if let Some(protocol) = &mut connection.protocol {
-                    protocol.skip_burst();
+            if let Some(protocol) = &mut connection.protocol {
+                if used.is_none() {
+                    protocol.skip_burst(is_request);
                 }
+                connection.transaction.take_if(|_| protocol.is_in_transaction() == Some(false));
+            }
+            if used.is_none() {
                 break;
             }
         }
@@ -222,31 +258,64 @@ impl Connection {
         }
     }
 
+    /// Shows the doubtful responses only by their sizes, if a message suggests that they are
+    /// shifted.
+    fn review_doubtful_calls(&mut self, message: &Message, target: Target, calls: &mut [Call]) {
+        if target == Target::NewRequest {
+            if message.text.is_none() {
+                self.doubtful.get_or_insert_default();
+            }
+        } else if message.text.is_none() {
+            for index in self.doubtful.iter_mut().flat_map(std::mem::take) {
+                if let Some(response) = &mut calls[index].response {
+                    (response.text, response.outcome) = (None, Outcome::Done);
+                }
+            }
+        }
+    }
+
     /// Adds the message in `call` as a new call, or as a response. Returns the call's index.
-    fn add_message(&mut self, mut call: Call, is_request: bool, calls: &mut Vec<Call>) -> usize {
-        if !is_request && let Some(index) = self.pending.pop_front() {
+    fn add_message(&mut self, mut call: Call, target: Target, calls: &mut Vec<Call>) -> usize {
+        let reports_transactions =
+            self.protocol.as_ref().and_then(|it| it.is_in_transaction()).is_some();
+        self.review_doubtful_calls(&call.request, target, calls);
+        let answered = match target {
+            Target::OldestRequest => self.pending.pop_front(),
+            Target::LatestResponse => self.last_answered,
+            Target::NewRequest | Target::NoRequest => None,
+        };
+        if let Some(index) = answered {
             // The bytes that were not decoded may answer further requests.
             if call.request.text.is_none() {
                 self.pending.clear();
             }
+            if reports_transactions {
+                calls[index].transaction = *self.transaction.get_or_insert(index);
+            }
             calls[index].response = Some(call.request);
+            self.last_answered = Some(index);
+            if let Some(doubtful) = self.doubtful.as_mut().filter(|it| it.len() < DOUBTFUL_MAX) {
+                doubtful.push(index);
+            }
             return index;
         }
+
         let index = calls.len();
-        let text = call.request.text.as_deref().unwrap_or_default().to_ascii_uppercase();
-        let verb = text.split([' ', ';']).next().unwrap_or_default();
-        if ["BEGIN", "START", "MULTI", "WATCH"].contains(&verb) {
+        let text = call.request.text.as_deref().unwrap_or_default();
+        let verb = text.split(' ').next().unwrap_or_default().to_ascii_uppercase();
+        call.kind = if target == Target::NoRequest { CallKind::Other } else { CallKind::of(text) };
+        call.connection = self.number;
+
+        // Redis does not report its transactions.
+        if !reports_transactions && ["MULTI", "WATCH"].contains(&verb.as_str()) {
             self.transaction.get_or_insert(index);
         }
-        call.connection = self.number;
         call.transaction = self.transaction.unwrap_or(index);
-        let ends = ["COMMIT", "END", "ROLLBACK", "ABORT", "EXEC", "DISCARD", "UNWATCH"];
-        let last = text.trim_end_matches(';').rsplit(';').next().unwrap_or_default().trim();
-        let is_savepoint = last.contains(" TO ");
-        if !is_savepoint && last.split(' ').next().is_some_and(|verb| ends.contains(&verb)) {
+        if !reports_transactions && ["EXEC", "DISCARD", "UNWATCH"].contains(&verb.as_str()) {
             self.transaction = None;
         }
-        if is_request && self.pending.len() < PENDING_MAX {
+
+        if target == Target::NewRequest {
             self.pending.push_back(index);
         }
         calls.push(call);

@@ -5,7 +5,7 @@ use redis_protocol::resp3::types::{OwnedFrame as Frame3, Resp3Frame};
 use redis_protocol::{resp2, resp3};
 
 use super::text::{MASK, describe_or_size, find_secret_name};
-use super::{Decoded, Protocol};
+use super::{Decoded, Outcome, Protocol};
 
 /// The parser is recursive, so it is not given more aggregates than this at once.
 const AGGREGATES_MAX: usize = 48;
@@ -52,12 +52,18 @@ impl Protocol for Redis {
         let is_secret = request.ends_with(MASK)
             || find_secret_name(request).is_some()
             || self.has_secret && may_be_secret;
-        match decode(bytes) {
-            Decoded::Used(used, _) if is_secret && !b"+:".contains(&bytes[0]) => {
-                Decoded::Used(used, Some(MASK.to_owned()))
-            }
-            decoded => decoded,
-        }
+        let (used, text) = match decode(bytes) {
+            Decoded::Used(used, Some(text)) => (used, text),
+            other => return other,
+        };
+        let outcome = match &bytes[..used] {
+            [b'-' | b'!', ..] => Outcome::Error,
+            b"$-1\r\n" | b"*-1\r\n" | b"_\r\n" => Outcome::Null,
+            b"+QUEUED\r\n" => Outcome::Queued,
+            _ => Outcome::Done,
+        };
+        let is_masked = is_secret && !b"+:".contains(&bytes[0]);
+        Decoded::Result(used, if is_masked { MASK.to_owned() } else { text }, outcome)
     }
 }
 

@@ -71,8 +71,9 @@ fn decode_owned(bursts: &[Vec<u8>]) -> Vec<String> {
 #[test]
 fn statements_have_their_parameters_and_keep_their_results_after_an_error() {
     let calls = decode_owned(&postgres_session("UPDATE t SET name = $2\n WHERE id = $1"));
-    let statement = "UPDATE t SET name = 'hunter2' WHERE id = 5 => ";
-    assert_eq!(calls, [&format!("{statement}ERROR: deadlock"), statement, "COMMIT => ROLLBACK"]);
+    let results = ["ERROR: deadlock", "not run, because an earlier statement failed"];
+    let updates = results.map(|it| format!("UPDATE t SET name = 'hunter2' WHERE id = 5 => {it}"));
+    assert_eq!(calls, [&updates[0], &updates[1], "COMMIT => ROLLBACK"]);
 }
 
 #[test]

@@ -73,6 +73,9 @@ pub(super) struct Operation {
     pub(super) request: String,
     /// The moment, `ok`, `fail` or `info`, and the description.
     pub(super) completion: Option<(Moment, String, String)>,
+    /// The lines of a request with another name that has decided its result, and of the response.
+    /// For example, a `poll` ends with `commit_offsets`.
+    pub(super) deciding_messages: Vec<u64>,
 }
 
 pub(super) struct Fault {
@@ -134,6 +137,26 @@ struct Reader {
 
 fn text<'a>(part: Option<&'a Cow<'_, str>>) -> &'a str {
     part.map_or("", |it| it)
+}
+
+/// Returns a client's last request and what it has received since, if the completion of its
+/// operation names that request.
+fn find_deciding_messages(messages: &SortedMap<u64, Message>, completion: &Line<'_>) -> Vec<u64> {
+    let fields = completion.fields.and_then(|it| serde_json::from_str::<Value>(it.get()).ok());
+    let name = fields.as_ref().and_then(|fields| fields["request"].as_str());
+    let Some(name) = name.filter(|name| Some(*name) != completion.f.as_deref()) else {
+        return Vec::new();
+    };
+
+    let mut lines = Vec::new();
+    for (&line, Message { key, received, .. }) in messages.iter().rev() {
+        if key.from == completion.a {
+            lines.push(line);
+            return if key.name == name { lines } else { Vec::new() };
+        }
+        lines.extend((key.to == completion.a && received.is_some()).then_some(line));
+    }
+    Vec::new()
 }
 
 impl Events {
@@ -348,10 +371,13 @@ impl Reader {
         }
         if stage != "invoke" {
             let pending = self.pending.remove(&process);
-            let operation = pending.and_then(|index| events.operations.get_mut(&index));
-            return operation
-                .into_iter()
-                .for_each(|it| it.completion = Some((at, stage.to_owned(), words.clone())));
+            if let Some(operation) = pending.and_then(|index| events.operations.get_mut(&index)) {
+                operation.completion = Some((at, stage.to_owned(), words));
+                if operation.is_proof {
+                    operation.deciding_messages = find_deciding_messages(&events.messages, line);
+                }
+            }
+            return;
         }
         let operation = Operation {
             client: if process < 0 { "you".to_owned() } else { format!("client {process}") },
@@ -361,6 +387,7 @@ impl Reader {
             invoked: at,
             request: words,
             completion: None,
+            deciding_messages: Vec::new(),
         };
         self.pending.insert(process, index);
         self.inputs.insert(line.a.to_string(), (at, Some(Origin { operation: index, hops: 0 })));

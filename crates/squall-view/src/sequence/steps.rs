@@ -90,6 +90,7 @@ pub(super) fn select(events: &Events, mut exchanges: Vec<Exchange<'_>>) -> Event
         placed.iter().map(|it| it.1.t).chain(operations.iter().map(|it| it.invoked.t)).min();
     placed.extend(fault_steps(events, first.unwrap_or(0)));
     placed.extend(operation_steps(&operations, &placed.iter().map(|it| it.0).collect()));
+    placed.extend(operations.iter().flat_map(|it| deciding_steps(events, it)));
     sort::by_key(&mut placed, |(line, step)| (step.t, *line));
     let mut steps: Vec<SequenceStep> = placed.into_iter().map(|(_, step)| step).collect();
     let mut marks = SortedMap::new();
@@ -191,6 +192,19 @@ fn operation_steps(operations: &[&Operation], others: &SortedSet<u64>) -> Vec<Pl
         }
     }
     steps
+}
+
+/// Returns the steps for [`Operation::deciding_messages`], under the names that the node knows.
+fn deciding_steps(events: &Events, operation: &Operation) -> Vec<Placed> {
+    let Operation { client, node, deciding_messages, .. } = operation;
+    let messages = deciding_messages.iter().filter_map(|line| events.messages.get(line));
+    let to_step = |message: &Message| {
+        let [from, to] = if message.key.to == *node { [client, node] } else { [node, client] };
+        let text = format!("{} {}", message.key.name, message.fields);
+        let text = truncate(&text, TEXT_CHARS_MAX);
+        step(message.sent, StepKind::Message, format!("{from} → {to}"), text.trim_end())
+    };
+    messages.map(to_step).collect()
 }
 
 /// Returns the faults, except those that ended before `first_us` if there are too many.

@@ -29,6 +29,48 @@ pub(super) enum Kind {
     Unknown,
 }
 
+/// What a call is for. The decoder in `squall-clients` defines these.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Purpose {
+    Greeting,
+    Housekeeping,
+    End,
+    Dequeue,
+    Read,
+    Script,
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+/// How a call has ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Outcome {
+    NoRows,
+    Null,
+    Queued,
+    Error,
+    NotRun,
+    #[default]
+    #[serde(other)]
+    Done,
+}
+
+/// What a file operation did.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Action {
+    Create,
+    Write,
+    Sync,
+    FailedSync,
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Activity {
@@ -38,6 +80,9 @@ pub(super) struct Activity {
     pub(super) node: String,
     pub(super) text: String,
     pub(super) data: String,
+    pub(super) action: Action,
+    pub(super) path: String,
+    pub(super) purpose: Purpose,
     pub(super) to: String,
     pub(super) connection: u64,
     pub(super) transaction: u64,
@@ -52,6 +97,8 @@ pub(super) struct Activity {
 pub(super) struct Response {
     pub(super) ms: i64,
     pub(super) text: String,
+    #[serde(default)]
+    pub(super) outcome: Outcome,
     pub(super) arrived_ms: Option<i64>,
 }
 
@@ -79,6 +126,10 @@ pub(super) fn is_generated_id(word: &str) -> bool {
 }
 
 impl Activity {
+    pub(super) fn outcome(&self) -> Option<Outcome> {
+        self.response.as_ref().map(|response| response.outcome)
+    }
+
     pub(super) fn words(&self) -> impl Iterator<Item = &str> {
         let result = self.response.as_ref().map_or("", |response| &response.text);
         [&self.text, &self.data, result].into_iter().flat_map(words)
@@ -87,10 +138,7 @@ impl Activity {
     /// Returns the words that can identify its cause. A result counts only if the call takes a job
     /// from a queue, because other reads return the rows of earlier requests.
     fn own_words(&self) -> impl Iterator<Item = &str> {
-        let verb = self.text.split(' ').next().unwrap_or_default().to_ascii_uppercase();
-        let takes_job = ["POP", "LMOVE", "XREADGROUP"].iter().any(|part| verb.contains(part))
-            || self.text.contains("SKIP LOCKED");
-        let response = self.response.iter().filter(move |_| takes_job);
+        let response = self.response.iter().filter(|_| self.purpose == Purpose::Dequeue);
         words(&self.text).chain(response.flat_map(|it| words(&it.text)))
     }
 

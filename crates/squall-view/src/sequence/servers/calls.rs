@@ -4,7 +4,7 @@ use squall_collections::SortedMap;
 
 use super::super::StepKind;
 use super::abbreviation::abbreviate;
-use super::activity::{Activity, Kind, is_id, words};
+use super::activity::{Activity, Kind, Outcome, Purpose, is_id, words};
 use super::{ESSENTIAL, STEPS, Story, format_ms};
 
 const CALL_CHARS_MAX: usize = 130;
@@ -17,35 +17,16 @@ const FOLLOW_UP_MS: i64 = 100;
 /// The number of undecoded messages that are shown, and of repetitions of a call.
 const UNDECODED_MAX: usize = 3;
 const REPETITIONS_MAX: usize = 3;
-/// The calls with which clients manage their connections and transactions.
-const HOUSEKEEPING: [&str; 14] = [
-    "",
-    ";",
-    "BEGIN",
-    "CLIENT",
-    "DEALLOCATE",
-    "EXEC",
-    "HELLO",
-    "INFO",
-    "MULTI",
-    "PING",
-    "RELEASE",
-    "REPLCONF",
-    "SAVEPOINT",
-    "SHOW",
-];
 
+/// Returns whether a call can explain nothing. That includes one that the server has ignored.
 fn is_housekeeping(call: &Activity) -> bool {
-    let text = call.text.to_uppercase();
-    let has_failed =
-        call.response.as_ref().is_some_and(|it| it.text.starts_with("ERR") || it.text == "nil");
-    let is_probe =
-        text.starts_with("SELECT ") && (!text.contains(['(', 'F']) || text.contains("PG_CATALOG"));
-    let verb = text.split(' ').next().unwrap_or_default();
-    (!has_failed || verb == "CLIENT")
-        && !text.contains("SERIALIZABLE")
-        && !text.contains("REPEATABLE")
-        && (is_probe || HOUSEKEEPING.contains(&verb))
+    match (call.purpose, call.outcome()) {
+        (Purpose::Greeting, _) | (_, Some(Outcome::NotRun)) => true,
+        (Purpose::Housekeeping, outcome) => {
+            !matches!(outcome, Some(Outcome::Error | Outcome::Null))
+        }
+        _ => false,
+    }
 }
 
 impl Story<'_> {
@@ -77,12 +58,12 @@ impl Story<'_> {
         let Some(Activity { ms, node, text, .. }) = self.failure else { return };
         self.add(ESSENTIAL, (*ms, usize::MAX), StepKind::Finding, node.clone(), text);
         let is_shown = |call: &Activity| {
-            let is_empty = call.response.as_ref().is_some_and(|it| it.text == "no rows");
+            let is_empty = call.outcome() == Some(Outcome::NoRows);
             call.kind == Kind::Call
                 && (0..=*ms).contains(&call.ms)
                 && !is_housekeeping(call)
                 && !is_empty
-                && !["COMMIT", "ROLLBACK"].contains(&call.text.as_str())
+                && (call.purpose != Purpose::End || call.outcome() == Some(Outcome::Error))
         };
         let calls = self.activity.iter().enumerate().rev().filter(|(_, call)| is_shown(call));
         for (index, call) in calls.take(if self.requests.is_empty() { STEPS } else { 0 }) {
@@ -103,13 +84,13 @@ impl Story<'_> {
             Some(_)
                 if call.ms >= super::to_ms(self.events.end)
                     && !words(&call.text).any(is_id)
-                    && call.text.starts_with("SELECT") =>
+                    && call.purpose == Purpose::Read =>
             {
                 None
             }
             Some(index) if self.requests.iter().any(|(shown, _)| *shown == index) => {
                 // A lookup of a request's own ID involves no other request.
-                let is_empty = call.response.as_ref().is_some_and(|it| it.text == "no rows");
+                let is_empty = call.outcome() == Some(Outcome::NoRows);
                 let is_private = is_empty && self.requests.len() > 1 && !self.is_proof(index);
                 let is_shared = has_argument();
                 (is_shared || !is_private)
@@ -131,7 +112,7 @@ impl Story<'_> {
     }
 
     fn add_call(&mut self, score: u32, order: usize, call: &Activity) {
-        let request = match call.text.starts_with("EVAL ") {
+        let request = match call.purpose == Purpose::Script {
             true => abbreviate(&call.text.replace("redis.call", ""), &self.ids, 2 * CALL_CHARS_MAX),
             false => abbreviate(&call.text, &self.ids, CALL_CHARS_MAX),
         };
@@ -160,7 +141,10 @@ impl Story<'_> {
                 if self.requests.first().is_some_and(|(_, it)| call.ms < super::to_ms(it.invoked)) {
                     return;
                 }
-            } else if !["", "QUEUED", &call.text].contains(&result.as_str()) {
+            } else if response.outcome != Outcome::Queued
+                && !result.is_empty()
+                && result != call.text
+            {
                 text.push_str(&format!(" ⇒ {result}"));
             }
         } else if call.arrived_ms.is_some() && call.kind == Kind::Call {

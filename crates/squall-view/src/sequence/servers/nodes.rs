@@ -7,7 +7,7 @@ use super::super::StepKind;
 use super::super::logs::is_complaint;
 use super::super::steps::is_crash;
 use super::abbreviation::{abbreviate, strip_timestamp};
-use super::activity::{Activity, Kind, words};
+use super::activity::{Action, Activity, Kind, words};
 use super::{ESSENTIAL, FAULTS_MAX, REQUESTS_MAX, Story, format_ms, to_ms};
 
 /// The numbers of discarded changes, and of missed steps, that are shown for a crash.
@@ -103,9 +103,8 @@ impl Story<'_> {
             let is_serving = self.is_during_request(first.ms)
                 && self.requests.iter().any(|(_, it)| it.node == first.node);
             // A write implies that its file was created.
-            let is_implied = first.text.strip_prefix("create").is_some_and(|name| {
-                groups.peek().is_some_and(|next| next[0].1.text.ends_with(name))
-            });
+            let is_implied = first.action == Action::Create
+                && groups.peek().is_some_and(|next| next[0].1.path == first.path);
             if is_implied || !is_interrupted && !is_serving {
                 continue;
             }
@@ -113,11 +112,11 @@ impl Story<'_> {
             let is_its_sync = |next: &Activity| {
                 next.node == first.node
                     && next.ms <= first.ms + INTERRUPTED_MS
-                    && next.text != text
-                    && next.text == text.replacen("write", "sync", 1)
+                    && (first.action, next.action) == (Action::Write, Action::Sync)
+                    && next.path == first.path
             };
             if groups.next_if(|next| is_its_sync(next[0].1)).is_some() {
-                text = text.replacen("write", "write and sync", 1);
+                text = format!("write and sync {}", first.path);
             }
             let data = self.describe_data(group, &mut written_ids);
             // The operation may belong to any of the other requests.
@@ -126,8 +125,9 @@ impl Story<'_> {
                 continue;
             }
             text.extend((!data.is_empty()).then(|| format!(": {data}")));
-            let is_informative =
-                !data.is_empty() || !text.contains("sync ") && !text.starts_with("write");
+            let is_routine =
+                matches!(first.action, Action::Write | Action::Sync | Action::FailedSync);
+            let is_informative = !data.is_empty() || !is_routine;
             let score = 20
                 + 20 * u32::from(is_informative)
                 + 5 * u32::from(is_serving)

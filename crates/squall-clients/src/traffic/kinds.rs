@@ -1,0 +1,112 @@
+//! What a call is for, and how it ended. A story selects calls by these, and not by their wording.
+
+/// The verbs with which clients manage their connections and transactions.
+const HOUSEKEEPING: [&str; 13] = [
+    "",
+    ";",
+    "BEGIN",
+    "DEALLOCATE",
+    "EXEC",
+    "HELLO",
+    "INFO",
+    "MULTI",
+    "PING",
+    "RELEASE",
+    "REPLCONF",
+    "SAVEPOINT",
+    "SHOW",
+];
+
+/// The purpose of a [`Call`](super::Call).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CallKind {
+    /// It describes the client to the server, which may refuse that without harm.
+    Greeting,
+    /// It manages a connection, or begins a transaction with the default isolation.
+    Housekeeping,
+    /// It commits or rolls back a transaction.
+    End,
+    /// It takes a job from a queue.
+    Dequeue,
+    /// It is any other `SELECT`.
+    Read,
+    /// It runs a script that it carries.
+    Script,
+    /// It is none of these.
+    #[default]
+    Other,
+}
+
+/// The result of a [`Call`](super::Call).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outcome {
+    /// It is none of the others, or was not decoded.
+    #[default]
+    Done,
+    /// The statement has found or changed no row.
+    NoRows,
+    /// Redis has returned no value, as for a missing key or an aborted transaction.
+    Null,
+    /// The command has only been added to a transaction.
+    Queued,
+    /// The server has returned an error.
+    Error,
+    /// The server has ignored it, because of an earlier error.
+    NotRun,
+}
+
+impl CallKind {
+    /// Classifies an SQL statement or a Redis command.
+    pub(super) fn of(request: &str) -> Self {
+        let text = request.to_ascii_uppercase();
+        let verb = text.split(' ').next().unwrap_or_default();
+        let is_probe = text.starts_with("SELECT ")
+            && (!text.contains(['(', 'F']) || text.contains("PG_CATALOG"));
+        let sets_isolation = text.contains("SERIALIZABLE") || text.contains("REPEATABLE");
+        let takes_job = ["POP", "LMOVE", "XREADGROUP"].iter().any(|part| verb.contains(part))
+            || text.contains("SKIP LOCKED");
+
+        match verb {
+            "CLIENT" => Self::Greeting,
+            _ if (is_probe || HOUSEKEEPING.contains(&verb)) && !sets_isolation => {
+                Self::Housekeeping
+            }
+            _ if ["COMMIT", "ROLLBACK"].contains(&text.trim_end_matches(';')) => Self::End,
+            _ if takes_job => Self::Dequeue,
+            "SELECT" => Self::Read,
+            "EVAL" => Self::Script,
+            _ => Self::Other,
+        }
+    }
+
+    /// Returns its name in `activity.jsonl`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Greeting => "greeting",
+            Self::Housekeeping => "housekeeping",
+            Self::End => "end",
+            Self::Dequeue => "dequeue",
+            Self::Read => "read",
+            Self::Script => "script",
+            Self::Other => "other",
+        }
+    }
+}
+
+impl Outcome {
+    /// Returns its name in `activity.jsonl`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Done => "done",
+            Self::NoRows => "no-rows",
+            Self::Null => "null",
+            Self::Queued => "queued",
+            Self::Error => "error",
+            Self::NotRun => "not-run",
+        }
+    }
+}
