@@ -45,7 +45,7 @@ impl ActivityLog<'_> {
             {
                 continue;
             }
-            let mut lines = self.describe(&activity.kind, &mut partial_lines[activity.node]);
+            let mut lines = self.describe(activity, &mut partial_lines[activity.node]);
             while let Some(call) = calls.next_if(|call| call.request.sent <= index) {
                 lines.push(self.describe_call(&call));
             }
@@ -76,19 +76,23 @@ impl ActivityLog<'_> {
         let text = |it: &Message| it.text.clone().unwrap_or(format!("({} bytes)", it.bytes));
         let arrival = |it: &Message| it.arrived.map(|index| self.time_of(index));
         let response = call.response.as_ref().map(|it| {
-            json!({ "text": text(it), "ms": self.time_of(it.sent), "arrived_ms": arrival(it) })
+            json!({
+                "text": text(it), "outcome": it.outcome.name(), "ms": self.time_of(it.sent),
+                "arrived_ms": arrival(it),
+            })
         });
         json!({
             "kind": if call.request.text.is_some() { "call" } else { "data" },
             "to": self.name(call.to), "connection": call.connection,
             "transaction": call.transaction, "text": text(&call.request),
+            "purpose": call.kind.name(),
             "arrived_ms": arrival(&call.request), "response": response,
         })
     }
 
-    fn describe(&self, kind: &ActivityKind, partial_line: &mut Vec<u8>) -> Vec<Value> {
+    fn describe(&self, activity: &Activity, partial_line: &mut Vec<u8>) -> Vec<Value> {
         let line = |kind: &str, text: &str| json!({ "kind": kind, "text": text });
-        vec![match kind {
+        vec![match &activity.kind {
             ActivityKind::Logged(bytes) => {
                 return split_lines(partial_line, bytes).iter().map(|it| line("log", it)).collect();
             }
@@ -97,7 +101,10 @@ impl ActivityLog<'_> {
                 let data = describe_payload(bytes)
                     .filter(|_| !is_secret)
                     .unwrap_or_else(|| self.arguments_in(bytes));
-                json!({ "kind": "file", "text": text, "data": data })
+                let (action, path) = activity.file.clone().unzip();
+                json!({
+                    "kind": "file", "text": text, "data": data, "action": action, "path": path,
+                })
             }
             ActivityKind::Killed(true) => line("crash", "loses power"),
             ActivityKind::Killed(false) => line("crash", "is killed"),

@@ -22,6 +22,8 @@ pub struct CommandOutput {
     pub bytes: Vec<u8>,
     /// Its exit code, or the reason why it has none.
     pub exit: Result<u8, String>,
+    /// The time of the run's last request in ms, if that came before the command's time.
+    pub run_ended_ms: Option<u64>,
 }
 
 impl Connector {
@@ -52,6 +54,7 @@ impl Connector {
             () = interruption() => Err("the command was interrupted".to_owned()),
         };
         let failure = self.machines.simulation().and_then(|it| it.failure());
-        Ok(CommandOutput { bytes: std::fs::read(log)?, exit: failure.map_or(exit, Err) })
+        let exit = failure.map_or(exit, Err);
+        Ok(CommandOutput { bytes: std::fs::read(log)?, exit, run_ended_ms: None })
     }
 }

@@ -67,7 +67,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 pub use self::activity::ACTIVITY_FILE;
 pub use self::antithesis::{FailedAssertion, SdkRecords};
-pub use self::drivers::{TestOutput, runner_variables};
+pub use self::drivers::{TestCounts, TestOutput, runner_variables};
 use self::faults::leader::LeaderTracker;
 pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
@@ -78,8 +78,9 @@ use self::runtime::{Launch, Observations, RuntimeCommand, RuntimeConfig, Startup
 use self::simulated::RemoteClock;
 pub use self::simulated::SimulatedServers;
 pub use squall_machines::{
-    Backend, Clock, Environment, HttpMessage, NodeDisk, Simulation, Snapshots, Status, Unavailable,
-    command, docker_version, holder_main, published_address,
+    Backend, ChangeKind, ChangedFiles, Clock, Environment, FileChange, HttpMessage, NodeDisk,
+    Simulation, Snapshots, Status, Unavailable, command, docker_version, holder_main,
+    published_address,
 };
 
 /// The start of each line of an error that names a feature which a server was refused.
@@ -307,7 +308,7 @@ fn add_observations(report: &mut Report, observations: Observations) -> Result<(
     report.findings.extend(findings.into_iter().map(|finding| (report.lines, finding)));
     report.marks.extend(marks);
     report.hash = digest.map_or(report.hash, |digest| mix(report.hash ^ digest));
-    failure.map_or(Ok(()), |why| Err(Failure::environment(why)))
+    failure.map_or(Ok(()), Err)
 }
 
 /// Checks that a file still has everything that a plan refers to.

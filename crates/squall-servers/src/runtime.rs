@@ -29,7 +29,7 @@ use crate::host::Mailbox;
 use crate::logs::tail;
 use crate::read_back::Written;
 use crate::sessions::{Connector, Sessions};
-use crate::simulated::{LOGS_DIR, SQUALL_DIR};
+use crate::simulated::{LOGS_DIR, SQUALL_DIR, simulation_failure};
 use crate::{ClusterFile, ClusterKnob, new_finding, startup, status};
 
 /// The pause between two searches for traffic that bypasses the proxies.
@@ -120,7 +120,7 @@ pub(crate) struct Observations {
     pub(crate) findings: Vec<Finding>,
     pub(crate) marks: Vec<(String, u64)>,
     /// The reason why a simulation has stopped.
-    pub(crate) failure: Option<String>,
+    pub(crate) failure: Option<Failure>,
     /// A simulation's digest after the final checks.
     pub(crate) digest: Option<u64>,
 }
@@ -285,7 +285,8 @@ impl Cluster {
         let stall_ms =
             u64::try_from(stall.get().as_millis()).ok().filter(|_| stall.get() >= STALL_THRESHOLD);
         observations.marks.extend(stall_ms.map(|ms| (real::STALL_MS.to_owned(), ms)));
-        observations.failure = self.connector.machines.simulation().and_then(|it| it.failure());
+        observations.failure =
+            self.connector.machines.simulation().and_then(|it| simulation_failure(it));
         observations.digest = self.connector.machines.simulation().map(|it| it.digest());
         observations
     }

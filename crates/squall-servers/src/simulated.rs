@@ -7,12 +7,12 @@ use std::rc::Rc;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
-use squall_machines::{Activity, Environment, Simulation};
-use squall_terminal::exit::Failure;
+use squall_machines::{Activity, ChangedFiles, Environment, Simulation};
+use squall_terminal::exit::{Cause, Failure};
 use squall_workload::Workload;
 use squall_world::monitor::{self, INVARIANTS_KNOB};
 use squall_world::variations::Signal;
-use squall_world::{Plan, Report, World};
+use squall_world::{End, Plan, Report, World};
 
 use crate::activity::{ActivityLog, find_arguments};
 use crate::invariants::find_violation;
@@ -74,11 +74,16 @@ impl SimulatedServers {
             (progress.has_output || progress.now_ms < at_ms).then_some(progress)
         });
         self.servers.attach_with_pacer(&mut world, Some(pacer));
-        world.run();
+        let has_ended = world.run().end == End::Done;
         let runtime = self.runtime.borrow();
+        let now_ms = runtime.block_on(async { runtime.simulation.now_ms() }) - runtime.origin_ms;
+        let run_ended_ms = Some(now_ms).filter(|now_ms| has_ended && *now_ms < at_ms);
+
         // The time may lie after the last request.
         while runtime.advance(at_ms).has_output && !squall_terminal::stop::is_requested() {}
-        runtime.block_on(runtime.connector.inspect(command, node))
+        runtime.simulation.track_guest_changes();
+        let output = runtime.block_on(runtime.connector.inspect(command, node))?;
+        Ok(CommandOutput { run_ended_ms, ..output })
     }
 
     /// See [`Servers::record_fault_targets`].
@@ -103,6 +108,13 @@ impl SimulatedServers {
     #[must_use]
     pub fn turns(&self) -> u64 {
         self.runtime.borrow().simulation.turns()
+    }
+
+    /// Returns a function for use after [`SimulatedServers::finish`], which returns the run's view
+    /// of the files. The changes of the final check are tracked in it.
+    pub fn defer_changed_files(&self) -> impl FnOnce() -> ChangedFiles + use<> {
+        let simulation = Rc::clone(&self.runtime.borrow().simulation);
+        move || simulation.changed_files()
     }
 
     /// Like [`Servers::finish_with_history`]. Returns [`Simulation::files_read`].
@@ -143,6 +155,12 @@ impl SimulatedServers {
         }
         Ok(runtime.simulation.files_read())
     }
+}
+
+/// Returns the reason why a simulation has stopped, if it has.
+pub(crate) fn simulation_failure(simulation: &Simulation) -> Option<Failure> {
+    let cause = if simulation.is_over_quota() { Cause::OverLimit } else { Cause::NotSimulated };
+    Some(Failure::environment(simulation.failure()?).with_cause(cause))
 }
 
 fn prepare(

@@ -36,7 +36,8 @@ use crate::probes::Readiness;
 use crate::queues::JobQueues;
 use crate::runtime::{Cluster, RuntimeConfig, finding_output, is_expected_exit};
 use crate::sessions::{Connector, PORT_POLL_INTERVAL, Sessions};
-use crate::{new_finding, record_capabilities};
+use crate::simulated::simulation_failure;
+use crate::{MISSING_FEATURE, new_finding, record_capabilities};
 
 /// Maximum number of characters shown from a line of a log.
 const LINE_CHARS_MAX: usize = 240;
@@ -128,10 +129,11 @@ pub(crate) async fn start(
 
 fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Machines) -> Failure {
     let simulation = machines.simulation();
-    if let Some(why) = simulation.and_then(|it| it.failure()) {
-        return Failure::environment(why);
+    if let Some(failure) = simulation.and_then(|it| simulation_failure(it)) {
+        return failure;
     }
     let mut text = setting.file.format_error(&problem.error);
+    let mut summary = text.lines().next().unwrap_or_default().to_owned();
     if let Some(log) = problem.log {
         machines
             .nodes()
@@ -149,13 +151,16 @@ fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Ma
     }
     text.extend(setting.file.guessed_servers_warning().map(|guess| format!("\n{guess}")));
     if let Some(missing) = simulation.map(|it| it.missing_features()) {
-        text.extend(missing.iter().map(|it| format!("\n{} {it}", crate::MISSING_FEATURE)));
+        for feature in missing {
+            text.push_str(&format!("\n{MISSING_FEATURE} {feature}"));
+            summary.push_str(&format!("; {MISSING_FEATURE} {feature}"));
+        }
     } else if setting.plan.events.iter().any(|event| event.what == CLOCK_SKEW) {
         text.push_str(
             "\nclock-skew loads libfaketime into the servers, which hangs some, such as Redis",
         );
     }
-    Failure::environment(text)
+    Failure::environment(text).with_summary(summary)
 }
 
 impl Startup<'_> {

@@ -78,6 +78,9 @@ impl Connector {
         history: &str,
     ) -> (u64, Option<Finding>) {
         self.wait_for_internal_ports().await;
+        if let Some(simulation) = self.machines.simulation() {
+            simulation.track_guest_changes();
+        }
         let (limit, begun) = (self.config.timeout("init_timeout_ms"), Instant::now());
         let (attempts, failure) =
             self.run_until_settled(check, history, [limit, limit * SETTLE_FACTOR_MAX]).await;

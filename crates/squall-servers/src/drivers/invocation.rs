@@ -9,7 +9,7 @@ use squall_machines::{LaunchSpec, Status};
 use squall_world::Finding;
 use squall_world::real::{DRIVER_FAILED, TEST_ERROR};
 
-use super::{Drivers, TestOutput};
+use super::{Drivers, TestCounts, TestOutput};
 use crate::file::{Driver, Role};
 use crate::logs::{MARKER_PREFIX, read_file_range};
 use crate::sessions::Connector;
@@ -53,7 +53,7 @@ impl Drivers {
         let output = String::from_utf8_lossy(&output);
         let output = TestOutput::new(&output);
         if result.is_ok() && !output.has_run_nothing() {
-            return self.successes.update(|count| count + 1);
+            return self.count_success(driver, output.counts().unwrap_or_default());
         }
         let status = result.err().unwrap_or(Status::Code(0));
         let mut finding = self.describe_failure(driver, &status, output, &log);
@@ -67,6 +67,17 @@ impl Drivers {
             simulation.record_failure(simulation.now_ms(), machines.client_machine(), text);
         }
         self.failure.replace(Some(finding));
+    }
+
+    /// A run that has skipped all its tests does not count.
+    fn count_success(&self, driver: &Driver, counts: TestCounts) {
+        let mut skipped_tests = self.skipped_tests.borrow_mut();
+        let most = skipped_tests.entry(driver.name.clone()).or_default();
+        *most = counts.skipped.max(*most);
+
+        if !counts.has_only_skips() {
+            self.successes.update(|count| count + 1);
+        }
     }
 
     fn prepare_launch(&self, driver: &Driver, log: &Path) -> Result<LaunchSpec, Error> {

@@ -6,6 +6,7 @@ mod invocation;
 mod output;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -13,13 +14,13 @@ use squall_machines::{Change, LaunchSpec};
 use squall_node::{Random, draw_key};
 use squall_terminal::stop;
 use squall_world::Finding;
-use squall_world::real::{DRIVER_RUNS, DRIVER_UNFINISHED};
+use squall_world::real::{DRIVER_RUNS, DRIVER_UNFINISHED, FIRST_COMMAND_KNOB, SKIPPED_TESTS};
 use tokio::sync::RwLock;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
 pub use self::invocation::runner_variables;
-pub use self::output::TestOutput;
+pub use self::output::{TestCounts, TestOutput};
 use crate::file::{Driver, Role};
 use crate::new_finding;
 use crate::runtime::Observations;
@@ -48,6 +49,8 @@ pub(crate) struct Drivers {
     /// Whether squall is killing the commands, whose exits then mean nothing.
     is_killing: Cell<bool>,
     successes: Cell<u64>,
+    /// The most tests that one run of each driver has skipped.
+    skipped_tests: RefCell<BTreeMap<String, u64>>,
     /// The first failure. No command starts after it.
     failure: RefCell<Option<Finding>>,
 }
@@ -64,12 +67,12 @@ impl Drivers {
             has_load_ended: Cell::new(false),
             is_killing: Cell::new(false),
             successes: Cell::new(0),
+            skipped_tests: RefCell::default(),
             failure: RefCell::default(),
         });
         this.run_helper(&format!("{INSTALL_STOP_FAULTS} && : > stop-faults.done")).await;
-        let mut random = Random::new(this.connector.config.boot_seed());
-        if let Some(first) = random.pick(&this.with_roles(&[Role::First])) {
-            this.run_to_end(first).await;
+        if let Some(first) = this.choose_first_command() {
+            this.run_to_end(&first).await;
         }
         this.successes.set(0);
         this.run_helper("rm stop-faults.done").await;
@@ -128,6 +131,16 @@ impl Drivers {
     pub(crate) fn report(&self, seen: &mut Observations) {
         seen.findings.extend(self.failure.borrow().clone());
         seen.marks.push((DRIVER_RUNS.to_owned(), self.successes.get()));
+        let skipped = self.skipped_tests.borrow().values().sum();
+        seen.marks.extend((skipped > 0).then(|| (SKIPPED_TESTS.to_owned(), skipped)));
+    }
+
+    fn choose_first_command(&self) -> Option<Driver> {
+        let config = &self.connector.config;
+        let commands = self.with_roles(&[Role::First]);
+        let planned = config.plan.text_knob(FIRST_COMMAND_KNOB);
+        let named = commands.iter().find(|command| Some(command.name.as_str()) == planned);
+        named.or_else(|| Random::new(config.boot_seed()).pick(&commands)).cloned()
     }
 
     fn with_roles(&self, roles: &[Role]) -> Vec<Driver> {

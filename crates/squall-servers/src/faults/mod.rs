@@ -153,8 +153,13 @@ impl Nemesis {
             faults::find(what).is_some_and(Fault::tears_writes).then(|| self.damage_seed(id, node));
         let (machines, logs) = (Rc::clone(&self.connector.machines), Rc::clone(&self.logs));
         let effects = self.effects.clone();
+        let writes = self.latest_fault.as_ref().and_then(|it| it.words.get("after")?.as_u64());
         self.connector.queues.push(node, async move {
-            effects.record(id, machines.cut_power(node, tear).await);
+            let has_effect = match machines.simulation().zip(writes) {
+                Some((simulation, writes)) => simulation.cut_power_after(node, tear, writes).await,
+                None => machines.cut_power(node, tear).await,
+            };
+            effects.record(id, has_effect);
             logs.append_marker(node, "killed by a power loss");
             // The fault waits for a sync, so this may be well after its start.
             logs.add_line_to_trace(node, "[squall] the power fails now");

@@ -263,6 +263,13 @@ impl ClusterFile {
         self.drivers.list.iter().find(|it| !it.tolerates_faults).map(|it| it.name.as_str())
     }
 
+    /// Returns the names of the test template's `first_` commands.
+    #[must_use]
+    pub fn first_commands(&self) -> Vec<String> {
+        let commands = self.drivers.list.iter().filter(|it| it.role == Role::First);
+        commands.map(|it| it.name.clone()).collect()
+    }
+
     /// Returns whether the client can pass a request's id on, as a mapping or an adapter can.
     #[must_use]
     pub const fn supports_retries(&self) -> bool {

@@ -244,7 +244,8 @@ pub(crate) const TODO_MARKERS_RULE: Rule = Rule {
 
 fn check_todo_markers(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (path, text) in tree.files() {
+    // The recorded output of other programs, such as TAP, may have these words.
+    for (path, text) in tree.files().filter(|(path, _)| !path.contains("/recordings/")) {
         for (number, line) in text.lines().enumerate() {
             for word in [concat!("TO", "DO"), concat!("FIX", "ME")] {
                 if find_word(line, word).next().is_some() {
