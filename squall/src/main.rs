@@ -49,6 +49,16 @@ fn main() -> ExitCode {
         Some(CliCommand::Doctor(args)) => args.json,
         _ => false,
     };
+    let runs_programs = matches!(
+        cli.verb,
+        Some(
+            CliCommand::Simulate(_)
+                | CliCommand::Hunt(_)
+                | CliCommand::Learn(_)
+                | CliCommand::Replay(_)
+        )
+    );
+    let _reaper = runs_programs.then(squall_world::Reaper::install);
     let done = match cli.verb {
         None => out::print_stdout(cli::WELCOME).map(|()| 0),
         Some(CliCommand::Simulate(Simulate::Test(args))) => test::run(&args),

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use squall_workbench::{CheckedRun, check_saved_run, write_results};
+use squall_workbench::{RunVerdict, check_saved_run, write_results};
 use squall_world::Plan;
 
 use crate::cli::AnalyzeArgs;
-use crate::runs;
+use crate::runs::{self, SavedRun};
 use crate::test::{ReportData, now, report};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{Painter, print_report, print_stdout};
@@ -15,7 +15,12 @@ use squall_terminal::out::{Painter, print_report, print_stdout};
 /// Rechecks a saved run and reports whether its verdict has changed.
 pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
     let run = args.named.as_ref().unwrap_or(&args.run);
-    let dir = runs::find(Path::new(&args.store), run)?;
+    let dir = match runs::load(&args.store, run)? {
+        SavedRun::Command(location, plan) => {
+            return crate::command::analyze(&location, *plan, args);
+        }
+        SavedRun::Cluster(location) => location.path,
+    };
     let plan = read_plan(&dir, run)?;
     let before = saved_verdict(&dir);
     let begun = now();
@@ -44,7 +49,7 @@ pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
     } else {
         print_report(&report::format_report(
             &data,
-            &format_comparison(&checked, before.as_deref()),
+            &format_comparison(checked.word, before.as_deref()),
         ))?;
     }
     Ok(checked.word.exit_code())
@@ -63,14 +68,14 @@ fn read_plan(dir: &Path, run: &str) -> Result<Plan, Failure> {
 }
 
 /// Returns the verdict recorded in the run's saved results.
-fn saved_verdict(dir: &Path) -> Option<String> {
+pub(crate) fn saved_verdict(dir: &Path) -> Option<String> {
     let text = fs::read_to_string(dir.join("results.json")).ok()?;
     let results: serde_json::Value = serde_json::from_str(&text).ok()?;
     results["verdict"].as_str().map(str::to_owned)
 }
 
-fn format_comparison(checked: &CheckedRun, before: Option<&str>) -> String {
-    let (paint, verdict) = (Painter::stdout(), checked.word.as_str());
+pub(crate) fn format_comparison(verdict: RunVerdict, before: Option<&str>) -> String {
+    let (paint, verdict) = (Painter::stdout(), verdict.as_str());
     match before {
         Some(before) if before == verdict => {
             format!("  {} the same verdict as before\n", paint.success("✓"))

@@ -24,12 +24,15 @@ pub mod serve;
 pub mod test;
 pub mod view;
 
+mod changed_files;
 mod closing_line;
 mod command;
 mod deprecated;
+mod envelope;
 mod minimal_plan;
 mod run_description;
 mod saved;
+mod search_limits;
 mod servers;
 mod shards;
 mod simulation;

@@ -9,8 +9,10 @@ use std::time::Duration;
 use squall_workbench::{RunVerdict, workloads};
 use squall_world::ClockKind;
 
+use crate::cli::modes::Verb;
 use crate::cli::{PlayArgs, TestArgs};
 use crate::replay;
+use crate::runs::{self, SavedRun};
 use crate::servers::simulation::ReopenedServers;
 use crate::simulation::{InteractiveRun, LiveRun};
 use crate::test::{TestRequest, random_seed};
@@ -86,13 +88,9 @@ pub fn start_source(args: PlayArgs) -> Result<SourceHandle, Failure> {
     if let Some(run) = saved_run(&args.test) {
         return reopen(&args.test, run);
     }
+    args.test.check_mode_and_warn(Verb::Play)?;
     let (test, slow_test) = args.into_test_args();
     let mut request = TestRequest::from_args(&test)?;
-    if request.seeds.is_some() {
-        return Err(Failure::usage(
-            "--seeds applies only to squall test; squall play shows a single run",
-        ));
-    }
     if request.cluster.is_none() {
         let timing = request.select_clock(&test.clock, RunPurpose::Test)?;
         request.timing = timing.confirm_by_trial(&request.settings)?;
@@ -134,7 +132,13 @@ fn reopen(args: &TestArgs, run: &str) -> Result<SourceHandle, Failure> {
             shell_quote(&word)
         )));
     }
-    let (file, dir) = replay::find_plan_file(&args.store, run)?;
+    let SavedRun::Cluster(location) = runs::load(&args.store, run)? else {
+        let run = shell_quote(run);
+        return Err(Failure::usage(format!(
+            "a run of --command has no nodes or faults to change; to see it, run: squall view {run}"
+        )));
+    };
+    let (file, dir) = location.require_plan(run)?;
     let plan = replay::prepare_plan(args.bin.first().map(String::as_str), &file, dir.is_some())?;
     if plan.clock != ClockKind::Virtual {
         let run = shell_quote(run);

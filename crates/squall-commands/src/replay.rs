@@ -21,12 +21,13 @@ use squall_workbench::{
 use squall_world::{ClockKind, Plan};
 
 use self::inputs::ChangedInputs;
+pub(crate) use self::inputs::list as list_names;
 pub(crate) use self::relocate::repository_root;
 use crate::cli::ReplayArgs;
 use crate::closing_line::closing_line;
 use crate::command::CommandPlan;
 use crate::minimal_plan::MinimalPlan;
-use crate::runs;
+use crate::runs::{self, SavedRun};
 use crate::servers::simulation::{Recording, log_system_calls};
 use crate::test::{
     LogOptions, ReportData, check_nodes_fit_in_memory, execute_plan, find_program, now, report,
@@ -41,10 +42,10 @@ use squall_terminal::stop;
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
 /// time.
 pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
-    let (plan_file, dir) = find_plan_file(&args.store, &args.run)?;
-    if let Some(plan) = CommandPlan::read(&plan_file)? {
-        return crate::command::replay(&plan, args);
-    }
+    let (plan_file, dir) = match runs::load(&args.store, &args.run)? {
+        SavedRun::Command(_, plan) => return crate::command::replay(&plan, args),
+        SavedRun::Cluster(location) => location.require_plan(&args.run)?,
+    };
     let mut plan = Arc::new(prepare_plan(args.bin.as_deref(), &plan_file, dir.is_some())?);
     relocate::select_cluster_file(Arc::make_mut(&mut plan), args, &plan_file)?;
     if let Some((command, at)) = args.exec.as_ref().zip(args.at.as_ref()) {
@@ -541,26 +542,6 @@ impl PreviousRun {
             plan: header.map(|header| header.plan),
         })
     }
-}
-
-/// Returns the plan file to replay, and the directory of its run if it has one.
-pub(crate) fn find_plan_file(
-    store: &str,
-    run: &str,
-) -> Result<(PathBuf, Option<PathBuf>), Failure> {
-    let dir = runs::find(Path::new(store), run)?;
-    if dir.is_file() {
-        let is_of_run = dir.file_name().is_some_and(|name| name == "plan.json");
-        let parent = dir.parent().filter(|_| is_of_run).map(Path::to_owned);
-        return Ok((dir, parent));
-    }
-    let plan = dir.join("plan.json");
-    if plan.is_file() {
-        return Ok((plan, Some(dir)));
-    }
-    let text =
-        format!("run {run} not found: expected the directory of a run, a plan file, latest, or -1");
-    Err(Failure::no_input(text))
 }
 
 // Former names, which released programs still use.

@@ -6,6 +6,11 @@ use std::time::SystemTime;
 
 use squall_terminal::exit::Failure;
 
+use crate::command::CommandPlan;
+
+/// A directory with a plan and one of these files is that of a run.
+const RUN_FILES: [&str; 3] = ["trace.jsonl", "results.json", "output.log"];
+
 /// The directory of a saved run, sweep or benchmark.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RunEntry {
@@ -14,6 +19,56 @@ pub(crate) struct RunEntry {
     pub(crate) name: String,
     pub(crate) workload: String,
     pub(crate) path: PathBuf,
+}
+
+/// A saved run or a plan file, by its kind.
+pub(crate) enum SavedRun {
+    /// It tests nodes or servers, or is not a run at all.
+    Cluster(Location),
+    /// It tests a `--command`.
+    Command(Location, Box<CommandPlan>),
+}
+
+/// The files of a saved run.
+pub(crate) struct Location {
+    /// The directory or the file that the user has named.
+    pub(crate) path: PathBuf,
+    /// It need not exist.
+    pub(crate) plan_file: PathBuf,
+    /// `None` for a plan without a run.
+    pub(crate) dir: Option<PathBuf>,
+}
+
+/// Finds a saved run or a plan file, and tells its kind. Every command opens one in this way.
+pub(crate) fn load(store: &str, run: &str) -> Result<SavedRun, Failure> {
+    let path = find(Path::new(store), run)?;
+    let (plan_file, dir) = if path.is_file() {
+        // A committed plan may be called `plan.json` too.
+        let is_of_run = path.file_name().is_some_and(|name| name == "plan.json")
+            && RUN_FILES.iter().any(|name| path.with_file_name(name).is_file());
+        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        (path.clone(), is_of_run.then(|| parent.unwrap_or(Path::new(".")).to_owned()))
+    } else {
+        (path.join("plan.json"), Some(path.clone()))
+    };
+
+    let location = Location { path, plan_file, dir };
+    Ok(match CommandPlan::read(&location.plan_file)? {
+        Some(plan) => SavedRun::Command(location, Box::new(plan)),
+        None => SavedRun::Cluster(location),
+    })
+}
+
+impl Location {
+    /// Fails unless the plan exists. `run` is the user's name for it.
+    pub(crate) fn require_plan(self, run: &str) -> Result<(PathBuf, Option<PathBuf>), Failure> {
+        if self.plan_file.is_file() {
+            return Ok((self.plan_file, self.dir));
+        }
+        Err(Failure::no_input(format!(
+            "run {run} not found: expected the directory of a run, a plan file, latest, or -1"
+        )))
+    }
 }
 
 /// Resolves `run` to the directory of a saved run, or to a file.

@@ -6,7 +6,8 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::cli::ViewArgs;
-use crate::runs;
+use crate::command::SavedCommand;
+use crate::runs::{self, SavedRun};
 use crate::saved::LoadedRun;
 use squall_page::{Port, SourceHandle, assets, serve};
 use squall_terminal::exit::Failure;
@@ -24,21 +25,30 @@ pub fn export_html(dir: &Path, command: &str, intro: Value) -> Result<String, Fa
 
 /// Serves a run until the user stops the program, or exports it to a file.
 pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
-    let dir = runs::find(Path::new(&args.store), &args.run)?;
+    let dir = match runs::load(&args.store, &args.run)? {
+        SavedRun::Cluster(location) => location.path,
+        SavedRun::Command(location, plan) => {
+            let run = SavedCommand::load(&location, *plan)?;
+            return match &args.out {
+                Some(file) => export(file, &run.to_html()),
+                None => run.print().map(|()| 0),
+            };
+        }
+    };
     if let Some(file) = &args.out {
-        let whole = assets::bundle_html(&LoadedRun::load(&dir)?.export_json())?;
-        fs::write(file, &whole)
-            .map_err(|error| Failure::cannot_create(format!("{}: {error}", file.display())))?;
-        let size = squall_history::format_thousands(whole.len() as u64 / 1_000);
-        return print_stdout(&format!(
-            "wrote {} ({size} kB), which opens in any browser",
-            file.display()
-        ))
-        .map(|()| 0);
+        return export(file, &assets::bundle_html(&LoadedRun::load(&dir)?.export_json())?);
     }
     let source = SourceHandle::start(move || LoadedRun::load(&dir))?;
     let address = serve(args.page.map_or(Port::Usual, Port::Exactly), source)?;
     browser::announce(&address, "the run", args.no_open)?;
     stop::wait();
+    Ok(0)
+}
+
+fn export(file: &Path, page: &str) -> Result<u8, Failure> {
+    fs::write(file, page)
+        .map_err(|error| Failure::cannot_create(format!("{}: {error}", file.display())))?;
+    let size = squall_history::format_thousands((page.len() as u64).div_ceil(1_000));
+    print_stdout(&format!("wrote {} ({size} kB), which opens in any browser", file.display()))?;
     Ok(0)
 }

@@ -78,7 +78,7 @@ pub use search::sweep::{
     SeedResult, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice, sweep_shard,
     sweep_with_exceptions,
 };
-pub use search::{hunt, servers as server_hunt};
+pub use search::{command as command_hunt, hunt, servers as server_hunt};
 pub use squall_node::mix;
 pub use squall_view::is_drawing;
 pub use squall_workload::Body;

@@ -54,7 +54,7 @@ pub(crate) enum CliCommand {
     /// Search many short runs for a bug, then shrink and explain it.
     #[command(
         after_help = hunt::EXAMPLES,
-        after_long_help = [hunt::AFTER, hunt::EXAMPLES].join("\n\n"),
+        after_long_help = hunt::after_long_help(),
         allow_negative_numbers = true,
         mut_args = hunt::adapt_for_hunt
     )]

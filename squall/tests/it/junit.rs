@@ -44,3 +44,25 @@ fn unwritable_report_fails_before_the_run_starts() {
     shell.run("test echo --nodes n1,n1 --junit out.xml").assert_code(64);
     shell.run("test echo --seeds 0..2 --double --junit out.xml").assert_code(64);
 }
+
+#[test]
+fn a_test_that_cannot_run_leaves_an_error() {
+    let shell = Shell::new();
+    for line in
+        ["test echo --nodes n1,n1", "hunt echo --bin ./missing", "hunt --cluster missing.toml"]
+    {
+        fs::write(shell.path("out.xml"), "<testsuites/>").unwrap();
+        shell.run(&format!("{line} --junit out.xml"));
+        assert!(shell.read("out.xml").contains("<error type=\"unknown\""), "{line}");
+    }
+}
+
+#[test]
+fn cases_with_random_seeds_have_stable_names() {
+    let shell = Shell::new();
+    shell.run("test echo --time-limit 2 --test-count 2 --junit out.xml").assert_code(0);
+    let xml = shell.read("out.xml");
+    assert!(xml.contains("name=\"test\"") && xml.contains("name=\"test 2\""), "{xml}");
+    shell.run("hunt echo --budget 0.1 --junit out.xml").assert_code(0);
+    assert!(shell.read("out.xml").contains("name=\"hunt\""));
+}

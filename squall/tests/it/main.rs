@@ -28,6 +28,7 @@ mod plays;
 mod replays;
 mod reports;
 mod rules;
+mod runner_output;
 mod saved_runs;
 mod sessions;
 mod shards;

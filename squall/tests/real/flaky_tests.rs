@@ -8,7 +8,7 @@ use crate::shell::{CommandOutput, Shell};
 const RACE: &str = "(: > $TMPDIR/ready) & sleep 0.02\ntest -e $TMPDIR/ready || \
                     { echo '--- FAIL: TestReady (0.02s)'; exit 1; }";
 
-fn run(shell: &Shell, line: &str, command: &str) -> CommandOutput {
+pub(crate) fn run(shell: &Shell, line: &str, command: &str) -> CommandOutput {
     let output = shell.command(line).args(["--command", command]).output().unwrap();
     CommandOutput::from_output(command, output)
 }
@@ -66,7 +66,13 @@ fn a_command_that_cannot_be_tested_never_passes() {
         ("hunt", "./plain", 69, "not executable"),
         ("hunt", "exit 3", 1, "every time, also outside"),
         ("hunt", "test ! -d /squall-data", 2, "one outside the simulation did not"),
-        ("hunt --jobs 1", "mkdir leftover", 2, "an earlier run"),
+        ("hunt --runs 2", "echo '1 failed in 0.01s' | cat", 2, "but the command exited with 0"),
+        ("hunt", "echo 's  [100%]'", 2, "skipped all its tests"),
+        ("hunt", "echo '0 errors in 0.2s'; false", 1, "every time"),
+        ("hunt", "bash -c ': < /dev/tcp/127.0.0.1/9'", 2, "no server at port 9"),
+        ("hunt", ": > written; exit 3", 1, "was not run outside"),
+        ("hunt", "echo '3 skipped in 0.01s'", 2, "skipped all its tests"),
+        ("hunt", "mkfifo $TMPDIR/f; cat $TMPDIR/f", 2, "No simulated run has ended"),
         ("hunt", "echo 'Ran 0 tests in 0s'", 2, "ran no tests"),
         ("hunt --budget 0.2", "while :; do :; done", 2, "within the budget"),
         ("hunt", "cat ./docker.sock", 69, "access to Docker"),
@@ -83,10 +89,76 @@ fn a_command_that_cannot_be_tested_never_passes() {
 }
 
 #[test]
-#[ignore = "slow: waits for its whole budget"]
-fn a_run_that_hangs_until_the_budget_ends_is_not_a_pass() {
-    let ended = run(&Shell::new(), "hunt --clock wall --budget 20", "mkdir once || sleep 999");
-    ended.assert_code(2);
+fn a_run_in_real_time_that_hangs_is_not_a_pass() {
+    let line = "test --clock wall --time-limit 0.2";
+    run(&Shell::new(), line, "sleep 999").assert_code(1).assert_stdout_contains("--time-limit");
+}
+
+#[test]
+fn the_end_of_the_budget_lets_a_run_in_real_time_finish() {
+    let shell = Shell::new();
+    let script = "mkdir lock || exit; sleep 0.3; rmdir lock";
+    run(&shell, "hunt --clock wall --budget 0.05", script)
+        .assert_code(0)
+        .assert_stdout_contains("1 run in");
+    assert!(!shell.path("lock").exists());
+}
+
+#[test]
+fn a_pass_says_how_many_tests_were_skipped() {
+    run(&Shell::new(), "hunt --runs 2", "echo '2 passed, 3 skipped in 0.01s'")
+        .assert_code(0)
+        .assert_stdout_contains("2 passed, 3 skipped");
+}
+
+#[test]
+fn a_pass_on_another_runtime_is_not_a_fix() {
+    let (shell, tools) = (Shell::new(), Shell::new());
+    let runtime = tools.path("runtime");
+    fs::write(&runtime, "exit 1").unwrap();
+    fs::write(shell.path("test.sh"), format!("sh {}", runtime.display())).unwrap();
+    run(&shell, "test", "sh test.sh").assert_code(1);
+
+    fs::write(&runtime, "exit 0 # a later release").unwrap();
+    shell.run("replay").assert_code(2).assert_stdout_contains("/runtime");
+    fs::write(shell.path("test.sh"), "true").unwrap();
+    shell.run("replay").assert_code(0).assert_stdout_contains("differs    test.sh");
+}
+
+#[test]
+fn view_and_analyze_read_the_run_of_a_command() {
+    let shell = Shell::new();
+    run(&shell, "test", "echo '<b>bold</b>'; false").assert_code(1);
+    shell.run("analyze").assert_code(1).assert_stdout_contains("the same verdict as before");
+    shell.run("view").assert_code(0).assert_stdout_contains("<b>bold</b>");
+    shell.run("view --out run.html").assert_code(0);
+    assert!(
+        shell.read("run.html").contains("&lt;b&gt;bold") && !shell.read("run.html").contains("<b>")
+    );
+    assert!(shell.run("play latest --no-page").assert_code(64).stderr.contains("squall view"));
+}
+
+#[test]
+fn a_flag_without_effect_gets_a_warning() {
+    let ended = run(&Shell::new(), "test --stall 3 --jobs 2", "true");
+    assert_eq!(ended.assert_code(0).stderr.matches("has no effect").count(), 2);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn go_reports_its_skips_and_keeps_the_commands_flags() {
+    let shell = Shell::new();
+    fs::write(shell.path("go.mod"), "module app\n\ngo 1.19\n").unwrap();
+    let source = "//go:build slow\n\npackage app\n\nimport \"testing\"\n\n\
+                  func TestDb(t *testing.T) { t.Skip() }\n";
+    fs::write(shell.path("app_test.go"), source).unwrap();
+    fs::write(shell.path("cover.out"), "earlier").unwrap();
+
+    let ended = run(&shell, "hunt --runs 2", "GOFLAGS=-tags=slow go test -coverprofile=cover.out");
+    ended.assert_code(2).assert_stdout_contains("1 skipped");
+    assert!(ended.stderr.contains("-coverprofile has no effect"));
+    assert_eq!(shell.read("cover.out"), "earlier");
+    run(&shell, "test --clock wall", "go test -tags slow").assert_code(2);
 }
 
 #[test]

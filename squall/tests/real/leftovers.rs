@@ -106,3 +106,30 @@ fn ctrl_c_ends_a_sweep_with_the_seeds_so_far() {
     let held = verdict["schedules"]["held"].as_u64();
     assert_eq!(held, Some(rows.lines().count() as u64), "{verdict}");
 }
+
+/// The wrapper stands in for the first process of a container, which inherits all orphans.
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn squall_reaps_the_processes_that_it_has_killed() {
+    const WRAPPER: &str = "import ctypes, os, subprocess, sys
+ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)
+subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL)
+count = 0
+try:
+    while os.wait():
+        count += 1
+except ChildProcessError:
+    print(count)";
+    let shell = Shell::new();
+    let children = command_with_children("--time-limit 1 --recovery 0");
+    let mut hunt = shell.command("hunt --runs 20 --command");
+    hunt.arg("sleep 9 & sleep 1");
+    for squall in [shell.command(&children), hunt] {
+        let mut wrapper = std::process::Command::new("python3");
+        wrapper.args(["-c", WRAPPER]).arg(squall.get_program()).args(squall.get_args());
+        let output = wrapper.current_dir(shell.path("")).output().unwrap();
+        let orphans: u64 = String::from_utf8(output.stdout).unwrap().trim().parse().unwrap();
+        // A guard may outlive squall.
+        assert!(orphans <= 2, "{squall:?}: {orphans}");
+    }
+}

@@ -57,6 +57,8 @@ mod no_library;
 mod operations;
 mod pipelines;
 mod plays;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod private_view;
 mod process;
 #[cfg(target_os = "linux")]
 mod proxy;

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use squall_workbench::{RunPurpose, RunVerdict, Store, metric_values};
 use squall_world::{ClockKind, Plan, SERVICE_TIME_KNOB};
 
+use crate::cli::modes::Verb;
 use crate::cli::{BenchArgs, VariedFlag, test_args_with_values};
 use crate::test::{TestRequest, execute_plan, parse_millionths, random_seed, run_dir_name};
 use squall_terminal::exit::{Failure, INTERRUPTED};
@@ -53,7 +54,7 @@ struct Bench {
 
 /// Runs every combination. `typed` is the whole command line.
 pub fn run(args: &BenchArgs, typed: &[OsString]) -> Result<u8, Failure> {
-    reject_multi_run_flags(args)?;
+    args.test.check_mode_and_warn(Verb::Bench)?;
     let varied =
         args.vary.iter().map(|text| VariedFlag::parse(text)).collect::<Result<Vec<_>, _>>()?;
     // Validate all combinations before running the first one.
@@ -84,27 +85,6 @@ pub fn run(args: &BenchArgs, typed: &[OsString]) -> Result<u8, Failure> {
     }
     done?;
     Ok(bench.exit_code())
-}
-
-/// Rejects the `squall test` flags that request or report multiple runs.
-fn reject_multi_run_flags(args: &BenchArgs) -> Result<(), Failure> {
-    let test = &args.test;
-    let many = [
-        ("--seeds", test.seeds.is_some()),
-        ("--test-count", test.test_count != "1"),
-        ("--double", test.double),
-    ];
-    if let Some((flag, _)) = many.into_iter().find(|(_, is_given)| *is_given) {
-        let text =
-            format!("{flag} applies only to squall test; to compare seeds, use --vary seed=1,2,3");
-        return Err(Failure::usage(text));
-    }
-    if test.junit.is_some() {
-        return Err(Failure::usage(
-            "--junit applies only to squall test; use --json to get one line per combination",
-        ));
-    }
-    Ok(())
 }
 
 /// Returns the Cartesian product of the flags' values. The last flag varies fastest.

@@ -24,14 +24,6 @@ with --clock virtual or --service-time. The worst verdict determines the exit co
 /// Help heading for `--vary`.
 const VARY_HEADING: &str = "Combinations";
 
-/// Hides the flags that request or report multiple runs of a test, which do not apply here.
-pub(super) fn hide_multi_run_flag(arg: Arg) -> Arg {
-    let is_many =
-        ["seeds", "shard", "jobs", "test_count", "double", "no_shrink", "junit", "command"]
-            .contains(&arg.get_id().as_str());
-    arg.hide(is_many)
-}
-
 #[derive(Debug, Args)]
 pub struct BenchArgs {
     /// Run the test with each of these values for a flag. Repeat the flag to run all combinations.

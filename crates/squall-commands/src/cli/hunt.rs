@@ -1,11 +1,11 @@
 //! Arguments of `squall hunt`.
 
 use clap::builder::Resettable;
-use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, Parser};
+use clap::{Arg, Args, Parser};
 use squall_terminal::exit::Failure;
 
 use super::TestArgs;
+use super::modes::{ExplicitArgs, Verb};
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -31,21 +31,16 @@ Exit codes:
   64   usage error
   130  interrupted";
 
-/// The flags of `squall test` that do not apply to a hunt, by id.
-pub(crate) const UNSUPPORTED_FLAGS: &[(&str, &str)] = &[
-    ("keep_ports", "--keep-ports"),
-    ("outage", "--outage"),
-    ("test_count", "--test-count"),
-    ("double", "--double"),
-    ("availability", "--availability"),
-    ("asserts", "--assert"),
-];
+/// Returns the text at the end of `--help`.
+#[must_use]
+pub fn after_long_help() -> String {
+    [&Verb::Hunt.help_on_subjects(), AFTER, EXAMPLES].join("\n\n")
+}
 
 /// Adapts the help of the flags that a hunt shares with `squall test`.
 pub fn adapt_for_hunt(arg: Arg) -> Arg {
     let varied = |arg: Arg, help: &'static str| arg.help(help).hide_default_value(true);
     match arg.get_id().as_str() {
-        id if UNSUPPORTED_FLAGS.iter().any(|(refused, _)| *refused == id) => arg.hide(true),
         "node_count" => varied(arg, "Number of nodes [default: 3 to 5]"),
         "rate" => varied(arg, "Total requests per second [default: varies]"),
         "time_limit" => varied(arg, "Length of each run, in seconds [default: varies]"),
@@ -62,20 +57,21 @@ pub fn adapt_for_hunt(arg: Arg) -> Arg {
         "seeds" => varied(arg, "Like --runs, but perform the runs numbered A to B-1"),
         "shard" => varied(arg, "Perform only part I of N of the --runs, for squall merge")
             .requires(Resettable::Reset),
-        "jobs" => varied(arg, "Number of runs in parallel [default: number of cores]"),
+        "jobs" => {
+            varied(arg, "Number of runs in parallel [default: number of cores; 1 in real time]")
+        }
         "cluster" => arg.help(
             "Hunt on the real servers that this TOML or Docker Compose file describes, with varied \
              schedules in place of its own",
         ),
         "no_shrink" => arg.help("Report a finding without shrinking it"),
-        _ => arg,
+        _ => Verb::Hunt.adapt_help(arg),
     }
 }
 
 #[derive(Clone, Debug, Args)]
 #[non_exhaustive]
 pub struct HuntArgs {
-    // This field comes first, because parsing the others removes their arguments from the matches.
     #[command(flatten)]
     pub(crate) given: ExplicitArgs,
     /// How long to search, in seconds or with a unit, such as 10m [default: 60, or 180 with
@@ -87,15 +83,15 @@ pub struct HuntArgs {
     #[arg(long, value_name = "N", help_heading = "Search", conflicts_with = "seeds")]
     pub(crate) runs: Option<String>,
     /// Disable most checks that Maelstrom lacks, such as those of committed offsets and progress.
-    #[arg(long, help_heading = "Checks", conflicts_with = "cluster")]
+    #[arg(long, help_heading = "Checks")]
     pub(crate) maelstrom_checks: bool,
     /// Change the behaviors of Linux that simulated servers get besides the faults: NAME adds one,
     /// no-NAME removes one, and none removes all [default: all but split-small-reads].
     ///
-    /// The names are jitter, split-reads, split-small-reads, short-writes, time-wait,
-    /// thread-delays, slow-syncs, resume-order, clock-restart, partial-writeback and
-    /// unordered-metadata. A --command has midnight, but neither jitter nor the last four.
-    #[arg(long, value_name = "LIST", help_heading = "Search", requires = "unmodified")]
+    /// Servers and a --command have thread-delays, split-reads, split-small-reads, short-writes,
+    /// time-wait, slow-syncs and directory-order. Servers also have jitter, resume-order,
+    /// clock-restart, partial-writeback and unordered-metadata. A --command also has midnight.
+    #[arg(long, value_name = "LIST", help_heading = "Search")]
     pub(crate) variations: Option<String>,
     #[command(flatten)]
     pub test: TestArgs,
@@ -109,41 +105,16 @@ struct HuntCommand {
 }
 
 impl HuntArgs {
+    /// Returns the flags of `squall test`, which then know about those of the hunt too.
+    pub(crate) fn test_args(&self) -> TestArgs {
+        let (given, variations) = (self.given.clone(), self.variations.clone());
+        TestArgs { given, variations, is_hunt: true, ..self.test.clone() }
+    }
+
     /// Parses the words that follow `squall hunt`.
     pub(crate) fn from_words(words: &[String]) -> Result<Self, Failure> {
         HuntCommand::try_parse_from(["hunt".to_owned()].iter().chain(words))
             .map(|command| command.args)
             .map_err(|error| Failure::usage(format!("{}: {error}", words.join(" "))))
-    }
-}
-
-/// The ids of the arguments that are on the command line.
-#[derive(Clone, Debug)]
-pub(crate) struct ExplicitArgs(Vec<String>);
-
-impl ExplicitArgs {
-    pub(crate) fn contains(&self, id: &str) -> bool {
-        self.0.iter().any(|given| given == id)
-    }
-}
-
-impl FromArgMatches for ExplicitArgs {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let is_given = |id: &&str| matches.value_source(id) == Some(ValueSource::CommandLine);
-        Ok(Self(matches.ids().map(clap::Id::as_str).filter(is_given).map(str::to_owned).collect()))
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        Self::from_arg_matches(matches).map(|given| *self = given)
-    }
-}
-
-impl Args for ExplicitArgs {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
     }
 }

@@ -11,6 +11,7 @@ pub mod doctor;
 mod errors;
 pub mod hunt;
 pub mod merge;
+pub(crate) mod modes;
 mod play;
 pub mod replay;
 pub mod serve;
@@ -51,7 +52,8 @@ pub enum Verb {
     /// Run a cluster under faults, and check what its clients observed.
     #[command(
         after_help = test::EXAMPLES,
-        after_long_help = [test::AFTER_HELP, test::EXAMPLES].join("\n\n"),
+        after_long_help =
+            [&modes::Verb::Test.help_on_subjects(), test::AFTER_HELP, test::EXAMPLES].join("\n\n"),
         allow_negative_numbers = true
     )]
     Test(Box<TestArgs>),
@@ -60,7 +62,7 @@ pub enum Verb {
         after_help = bench::EXAMPLES,
         after_long_help = [bench::AFTER_HELP, bench::EXAMPLES].join("\n\n"),
         allow_negative_numbers = true,
-        mut_args = bench::hide_multi_run_flag
+        mut_args = |arg| modes::Verb::Bench.adapt_help(arg)
     )]
     Bench(Box<BenchArgs>),
     /// Watch a cluster in a browser, and inject faults yourself.

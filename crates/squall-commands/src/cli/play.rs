@@ -2,7 +2,8 @@
 
 use clap::{Arg, Args};
 
-use super::{TestArgs, bench};
+use super::TestArgs;
+use super::modes::Verb;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -29,22 +30,17 @@ const INTERACTIVE_DEFAULTS: &[(&str, &str, &str)] = &[
         "Mean latency of messages between nodes, in ms [default: 10; in real time: 100]",
     ),
 ];
-/// Flags that do not apply to an interactive run.
-const HIDDEN_FLAGS: &[&str] = &["json", "log_net_send", "log_net_recv", "asserts", "availability"];
 /// Placeholder for a latency that is long enough to make messages visible.
 const VISIBLE_LATENCY: &str = "visible";
 
 /// Adapts a `squall test` flag for interactive use: hides it if it does not apply, or changes its
 /// default.
 pub(super) fn adapt_for_interactive(arg: Arg) -> Arg {
-    let arg = bench::hide_multi_run_flag(arg);
+    let arg = Verb::Play.adapt_help(arg);
     let id = arg.get_id().as_str().to_owned();
     match INTERACTIVE_DEFAULTS.iter().find(|(name, ..)| *name == id) {
         Some((_, value, help)) => arg.default_value(*value).hide_default_value(true).help(*help),
-        None => {
-            let is_hidden = arg.is_hide_set() || HIDDEN_FLAGS.contains(&id.as_str());
-            arg.hide(is_hidden)
-        }
+        None => arg,
     }
 }
 

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::ArgPredicate::IsPresent;
 
+use super::modes::ExplicitArgs;
+
 /// The value of a flag that was not given, and that the cluster file may therefore set.
 pub(crate) const FROM_FILE: &str = "from the file";
 
@@ -39,6 +41,8 @@ Exit codes:
 #[derive(Clone, Debug, Args)]
 #[command(next_line_help = false)]
 pub struct TestArgs {
+    #[command(flatten)]
+    pub(crate) given: ExplicitArgs,
     /// Workload to run, as with -w; any further arguments are passed to the nodes.
     #[arg(value_name = "WORKLOAD")]
     pub(crate) words: Vec<String>,
@@ -102,42 +106,27 @@ pub struct TestArgs {
     /// Test the real servers that this TOML or Docker Compose file describes. The defaults become
     /// 30 s and 50 requests per second, and there are more faults, such as power and
     /// kill-leader. For examples, see squall new cluster.
-    #[arg(
-        long,
-        value_name = "FILE",
-        help_heading = "Real servers",
-        conflicts_with_all = [
-            "bin", "implementation", "node_count", "node", "nodes", "nodes_file", "node_cwd",
-            "law_breaker", "lww_replicas", "double", "log_stderr"
-        ]
-    )]
-    #[arg(group = "unmodified")]
+    #[arg(long, value_name = "FILE", help_heading = "Real servers")]
     pub(crate) cluster: Option<PathBuf>,
     /// Run this shell command, such as 'go test' or 'pytest', under simulated thread schedules and
     /// delays. It fails if its exit code is not 0, or if it exceeds --time-limit [default: 660].
-    #[arg(long, value_name = "COMMAND", help_heading = "Existing tests", group = "unmodified")]
-    #[arg(conflicts_with_all = [
-        "workload", "bin", "implementation", "node_count", "node", "nodes", "nodes_file", "rate",
-        "concurrency", "latency", "nemesis", "nemesis_interval", "outage", "seeds", "shard",
-        "test_count", "double", "asserts", "availability", "recovery", "init_timeout",
-        "rpc_timeout", "retries", "client", "network", "log_syscalls", "node_cwd"
-    ])]
+    #[arg(long, value_name = "COMMAND", help_heading = "Existing tests")]
     pub(crate) command: Option<String>,
     /// Do not report the Antithesis assertion with this message. Repeat the flag for several.
-    #[arg(long, value_name = "MESSAGE", help_heading = "Existing tests", requires = "unmodified")]
+    #[arg(long, value_name = "MESSAGE", help_heading = "Existing tests")]
     pub(crate) ignore_assertion: Vec<String>,
     /// Built-in client to use instead of the file's, such as etcd, postgres or redis.
-    #[arg(long, value_name = "NAME", help_heading = "Real servers", requires = "cluster")]
+    #[arg(long, value_name = "NAME", help_heading = "Real servers")]
     pub(crate) client: Option<String>,
     /// Network back end: auto, namespaces, compose or proxies [default: auto].
-    #[arg(long, value_name = "KIND", help_heading = "Real servers", requires = "cluster")]
+    #[arg(long, value_name = "KIND", help_heading = "Real servers")]
     pub(crate) network: Option<String>,
     /// In squall play with proxies, let other programs connect: the nodes get consecutive ports
     /// that start at their port, if those are free. The run then has no verdict.
-    #[arg(long, help_heading = "Real servers", requires = "cluster")]
+    #[arg(long, help_heading = "Real servers")]
     pub(crate) keep_ports: bool,
     /// With --clock virtual, write this node's system calls to NODE-syscalls.log in the store.
-    #[arg(long, value_name = "NODE", help_heading = "Real servers", requires = "cluster")]
+    #[arg(long, value_name = "NODE", help_heading = "Real servers")]
     pub(crate) log_syscalls: Option<String>,
     /// The value of `--variations`, which only a hunt has.
     #[arg(skip)]
@@ -176,7 +165,7 @@ pub struct TestArgs {
     pub(crate) pipeline: Option<String>,
     /// Time that each request occupies a node, in ms. Other messages queue up meanwhile, and
     /// responses take no time [default: 0].
-    #[arg(long, value_name = "MS", help_heading = "Load", conflicts_with = "cluster")]
+    #[arg(long, value_name = "MS", help_heading = "Load")]
     pub(crate) service_time: Option<String>,
     /// Topology that assigns each node its neighbors: line grid tree tree2 tree3 tree4 total.
     #[arg(long, default_value = "grid", value_name = "SHAPE", help_heading = "Load")]
@@ -210,16 +199,11 @@ pub struct TestArgs {
     pub(crate) outage: Option<String>,
     /// Make the first N nodes Byzantine: each runs twice under one identity, and partitions show
     /// the copies to different peers. Only the honest nodes are judged.
-    #[arg(
-        long,
-        value_name = "N",
-        help_heading = "Network and faults",
-        conflicts_with_all = ["outage", "cluster"]
-    )]
+    #[arg(long, value_name = "N", help_heading = "Network and faults", conflicts_with = "outage")]
     pub(crate) byzantine: Option<String>,
     /// Send each request to all nodes, and wait for this many matching replies [default for pbft:
     /// f + 1].
-    #[arg(long, value_name = "N", help_heading = "Network and faults", conflicts_with = "cluster")]
+    #[arg(long, value_name = "N", help_heading = "Network and faults")]
     pub(crate) matching_replies: Option<String>,
     /// Pick clients in round-robin order. By default, lin-kv picks the next client at random when
     /// testing a program.
@@ -238,7 +222,7 @@ pub struct TestArgs {
     pub(crate) seeds: Option<String>,
     /// Run only shard I of N equal parts of the seeds, counting from 0. squall merge combines them.
     #[arg(long, value_name = "I/N", help_heading = "Seeds", requires = "seeds")]
-    #[arg(conflicts_with_all = ["double", "cluster"])]
+    #[arg(conflicts_with = "double")]
     pub(crate) shard: Option<String>,
     /// Number of seeds to run in parallel [default: number of cores].
     #[arg(long, value_name = "J", help_heading = "Seeds")]

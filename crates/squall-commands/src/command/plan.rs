@@ -9,6 +9,7 @@ use squall_servers::Environment;
 use squall_servers::command::Schedule;
 use squall_terminal::exit::Failure;
 
+use super::inputs::Inputs;
 use crate::cli::TestArgs;
 use crate::replay::repository_root;
 use crate::servers::simulation::{Project, RecordedEnvironment};
@@ -28,6 +29,9 @@ pub(crate) struct CommandPlan {
     pub(super) failure: Option<String>,
     pub(super) hash: Option<String>,
     environment: RecordedEnvironment,
+    /// `None` in real time, and in the plans of older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) inputs: Option<Inputs>,
 }
 
 impl CommandPlan {
@@ -52,6 +56,7 @@ impl CommandPlan {
             failure: None,
             hash: None,
             environment: RecordedEnvironment::capture(Project::in_place(&directory)),
+            inputs: None,
             directory,
         })
     }

@@ -5,11 +5,14 @@ use std::path::Path;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
+use squall_workbench::command_hunt::{Executor, TestRun};
 
-use super::CommandPlan;
-use super::report::Report;
-use super::runner::{Run, Runner};
+use super::inputs::ChangedInputs;
+use super::report::{Report, Verb};
+use super::runner::{Details, Runner, check_environment};
+use super::{CommandPlan, without_real_time};
 use crate::cli::ReplayArgs;
+use crate::replay::list_names;
 
 /// Reports how the run compares with the saved one, and returns the exit code.
 pub(crate) fn replay(saved: &CommandPlan, args: &ReplayArgs) -> Result<u8, Failure> {
@@ -19,50 +22,93 @@ pub(crate) fn replay(saved: &CommandPlan, args: &ReplayArgs) -> Result<u8, Failu
     }
     let store = Path::new(&args.store);
     stop::install_handler();
+
     let mut plan = saved.clone();
-    let changed = plan.adopt_variables().join(", ");
+    let variables = plan.adopt_variables().join(", ");
     let mut runner = Runner::new(plan, store, saved.hash.is_some())?;
+    let mut report = Report::new(Verb::Replay, saved.schedule.seed, runner.is_repeatable(), saved);
     let mut run = reproduce(&runner, saved)?;
-    let mut warning = None;
-    if run.hash() != saved.hash && !changed.is_empty() {
-        warning = Some(format!("these variables differ from the saved run: {changed}"));
-        if run.failure().is_none() && saved.failure.is_some() {
+    if !is_identical(&run, saved) && !variables.is_empty() {
+        if run.failure.is_none() && saved.failure.is_some() {
             runner.restore_variables(saved);
             run = reproduce(&runner, saved)?;
-            warning = Some(format!(
-                "the command passed with the current {changed}, so this run has the saved variables"
+            report.warnings.push(format!(
+                "the command passed with the current {variables}, so this run has the saved \
+                 variables"
             ));
+        } else {
+            report.warnings.push(format!("these variables differ from the saved run: {variables}"));
         }
     }
-    let is_same_failure = run.failure() == saved.failure;
-    if !is_same_failure {
-        run.check_environment()?;
+    if !fails_alike(&run, saved) {
+        check_environment(&run)?;
     }
-    let mut report = Report::new(&runner, "replay", saved.schedule.seed);
+
     report.tally.count(&run);
-    report.warnings.extend(warning);
-    report.is_identical = runner.is_simulated.then(|| run.hash() == saved.hash);
-    match report.is_identical {
-        _ if run.verdict() == RunVerdict::Unknown => "",
-        Some(true) => "This is the identical run.",
-        Some(false) if saved.failure.is_none() => "The run differs from the saved one.",
-        Some(false) if is_same_failure => "The run has changed, but fails in the same way.",
-        _ if is_same_failure || saved.failure.is_none() => "",
-        _ => "The saved failure did not recur. Any change can shift the timing, so hunt again.",
-    }
-    .clone_into(&mut report.conclusion);
-    report.set_run(run);
+    report.is_identical = runner.is_repeatable().then(|| is_identical(&run, saved));
+    let changes = saved.inputs.as_ref().filter(|_| !is_identical(&run, saved));
+    let changes = changes.map(|inputs| inputs.find_changes(&saved.directory));
+    let (verdict, conclusion) = compare(&run, saved, report.is_identical, changes.as_ref());
+    report.changed_inputs = changes.map(|it| [it.own, it.foreign].concat()).unwrap_or_default();
+    report.set_run(run, runner);
+    (report.verdict, report.conclusion) = (verdict, conclusion);
     report.save_and_print(store, args.json, None)
 }
 
+/// Returns the verdict of a replay, and the last paragraph of its report.
+fn compare(
+    run: &TestRun,
+    saved: &CommandPlan,
+    is_identical: Option<bool>,
+    changes: Option<&ChangedInputs>,
+) -> (RunVerdict, String) {
+    let has_stopped_failing = run.verdict == RunVerdict::Held && saved.failure.is_some();
+    if let Some(changes) = changes.filter(|it| has_stopped_failing && it.own.is_empty()) {
+        let cause = match changes.foreign.len() {
+            0 => "A library, the compiler, the CPU or squall itself may differ".to_owned(),
+            1 => format!("Only {} has changed", list_names(&changes.foreign)),
+            _ => format!("Only {} have changed", list_names(&changes.foreign)),
+        };
+        let text = format!(
+            "The command passed, but the project's files that it used are the same. {cause}. \
+             That can shift the timing, so this run does not show that the bug is fixed. Hunt \
+             again."
+        );
+        return (RunVerdict::Unknown, text);
+    }
+
+    let text = match is_identical {
+        _ if matches!(run.verdict, RunVerdict::Unknown | RunVerdict::NotExercised) => "",
+        Some(true) => "This is the identical run.",
+        Some(false) if saved.failure.is_none() => "The run differs from the saved one.",
+        Some(false) if fails_alike(run, saved) => "The run has changed, but fails in the same way.",
+        _ if fails_alike(run, saved) || saved.failure.is_none() => "",
+        _ => "The saved failure did not recur. Any change can shift the timing, so hunt again.",
+    };
+    (run.verdict, text.to_owned())
+}
+
+fn is_identical(run: &TestRun, saved: &CommandPlan) -> bool {
+    Details::of(run).hash() == saved.hash
+}
+
+/// Another version of squall may have described the identical run in other words.
+fn fails_alike(run: &TestRun, saved: &CommandPlan) -> bool {
+    run.failure == saved.failure || saved.hash.is_some() && is_identical(run, saved)
+}
+
 /// Tries both ways of placing the saved delays.
-fn reproduce(runner: &Runner, saved: &CommandPlan) -> Result<Run, Failure> {
+fn reproduce(runner: &Runner, saved: &CommandPlan) -> Result<TestRun, Failure> {
+    let run = |schedule| runner.run(schedule, &|| false).map_err(without_real_time);
     let mut schedule = saved.schedule.clone();
-    let first = runner.run(schedule.clone(), None)?;
-    if first.failure() == saved.failure || schedule.delays.as_ref().is_none_or(Vec::is_empty) {
+    let first = run(schedule.clone())?;
+    if fails_alike(&first, saved) || schedule.delays.as_ref().is_none_or(Vec::is_empty) {
         return Ok(first);
     }
+
     schedule.counts_steps = !schedule.counts_steps;
-    let second = runner.run(schedule, None)?;
-    Ok(if second.failure() == saved.failure { second } else { first })
+    let second = run(schedule)?;
+    let is_closer =
+        fails_alike(&second, saved) || first.failure.is_none() && second.failure.is_some();
+    Ok(if is_closer { second } else { first })
 }

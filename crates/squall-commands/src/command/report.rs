@@ -1,105 +1,167 @@
 //! Saves the deciding run of a command, and reports it as text, JSON or JUnit XML.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use serde_json::json;
-use squall_terminal::exit::{Failure, INTERRUPTED};
+use serde_json::{Value, json};
+use squall_servers::command::Ending;
+use squall_servers::{Status, TestCounts};
+use squall_terminal::exit::Failure;
 use squall_terminal::out::{
     Painter, escape_for_display, format_thousands, pluralize, print_report, print_stdout,
     shell_quote, write_paragraph,
 };
 use squall_terminal::stop;
+use squall_workbench::command_hunt::{Strategy, TestRun};
 use squall_workbench::{RunVerdict, Store};
 
-use super::runner::{EXCERPT_LINES, Run, Runner};
+use super::inputs::Inputs;
+use super::runner::{Details, EXCERPT_LINES, Runner};
+use super::saved::{self, OUTPUT_FILE};
 use super::{CommandPlan, WORKLOAD};
+use crate::changed_files::{BACKUP_FILE, CHANGES_FILE, Changes, Delivery};
+use crate::envelope::{Envelope, exit_code};
 use crate::hunt::{write_command_row, write_row};
-use crate::test::{JunitReport, TestCase, run_dir_name};
+use crate::replay::list_names;
+use crate::test::{JunitReport, run_dir_name};
 
-const OUTPUT_FILE: &str = "output.log";
 /// A hunt that passes with fewer runs says so.
 const THOROUGH_RUNS: u64 = 100;
 /// More delays than this are only counted.
 const DELAYS_MAX: usize = 4;
+const HIDDEN_FAILURE: &str = "The output shows a failed test, but the command exited with 0. A \
+    pipe has the status of its last program, so remove anything like | tee from the command.";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verb {
+    Test,
+    Hunt,
+    Replay,
+    Analyze,
+}
 
 /// The sums of some runs.
 #[derive(Default)]
 pub(super) struct Tally {
     pub(super) runs: u64,
-    pub(super) failed_runs: u64,
+    failed_runs: u64,
+    untested_runs: u64,
+    /// Whether a run has exited with 0, although its output shows a failed test.
+    has_hidden_failure: bool,
+    /// The number of runs of each strategy, and the strategy of the first that failed.
+    strategies: BTreeMap<String, u64>,
+    finding_strategy: Option<&'static str>,
+    /// The tests of the first run whose output counts them.
+    counts: Option<TestCounts>,
     /// The number of runs that have met each goal.
     goals: BTreeMap<String, u64>,
     missing_services: BTreeSet<String>,
-    /// The real time of the slowest run that has ended.
-    longest: Duration,
 }
 
 pub(super) struct Report {
-    plan: CommandPlan,
-    verb: &'static str,
-    seed: u64,
+    pub(super) plan: CommandPlan,
+    verb: Verb,
+    pub(super) seed: u64,
     is_simulated: bool,
     begun: Instant,
     /// The run that decides the verdict, unless a hunt has passed.
-    run: Option<Run>,
+    pub(super) run: Option<TestRun>,
+    /// It keeps the files of that run in existence.
+    runner: Option<Runner>,
     pub(super) tally: Tally,
     pub(super) verdict: RunVerdict,
     /// Whether shrinking has tried to remove each part of the schedule.
     pub(super) is_minimal: bool,
-    /// Whether a replay has the saved hash.
+    /// Whether a replay has the saved hash, and if not, which of its inputs differ.
     pub(super) is_identical: Option<bool>,
+    pub(super) changed_inputs: Vec<String>,
+    /// The files that the run has changed only in its own view, and those that became real.
+    private_changes: Vec<String>,
+    delivery: Delivery,
     pub(super) warnings: Vec<String>,
     /// Replaces the usual last paragraph.
     pub(super) conclusion: String,
 }
 
-impl Tally {
-    /// Returns whether a run that was cancelled would probably never have ended.
-    pub(super) fn is_stuck(&self, run: &Run) -> bool {
-        run.real_time > 5 * self.longest + Duration::from_secs(1)
-    }
+/// Reads the value of [`Tally::counts_json`].
+pub(super) fn parse_counts(json: &Value) -> Option<TestCounts> {
+    let mut counts = TestCounts::default();
+    counts.passed = json["passed"].as_u64()?;
+    counts.failed = json["failed"].as_u64()?;
+    counts.skipped = json["skipped"].as_u64()?;
+    Some(counts)
+}
 
-    pub(super) fn count(&mut self, run: &Run) {
-        if run.verdict() != RunVerdict::Unknown {
-            self.runs += 1;
-            self.longest = self.longest.max(run.real_time);
-        }
-        self.failed_runs += u64::from(run.failure().is_some());
-        self.missing_services.extend(run.result.missing_services().map(str::to_owned));
-        for (name, count) in &run.assertions.goals {
+impl Tally {
+    pub(super) fn count(&mut self, run: &TestRun) {
+        let details = Details::of(run);
+        self.runs += u64::from(run.verdict != RunVerdict::Unknown);
+        self.failed_runs += u64::from(run.failure.is_some());
+        self.untested_runs += u64::from(run.verdict == RunVerdict::NotExercised);
+        self.has_hidden_failure |= run.verdict == RunVerdict::Held && details.shows_failed_test;
+        self.counts = self.counts.or(details.counts);
+        self.missing_services.extend(details.result.missing_services().map(str::to_owned));
+        for (name, count) in &details.assertions.goals {
             *self.goals.entry(name.clone()).or_default() += u64::from(*count > 0);
         }
+    }
+
+    pub(super) fn count_with_strategy(&mut self, run: &TestRun, strategy: Strategy) {
+        self.count(run);
+        let has_ended = run.verdict != RunVerdict::Unknown;
+        *self.strategies.entry(strategy.name().to_owned()).or_default() += u64::from(has_ended);
+        if run.failure.is_some() {
+            self.finding_strategy.get_or_insert(strategy.name());
+        }
+    }
+
+    pub(super) fn counts_json(&self) -> Value {
+        let Some(TestCounts { passed, failed, skipped, .. }) = self.counts else {
+            return Value::Null;
+        };
+        json!({ "passed": passed, "failed": failed, "skipped": skipped })
     }
 }
 
 impl Report {
-    pub(super) fn new(runner: &Runner, verb: &'static str, seed: u64) -> Self {
+    pub(super) fn new(verb: Verb, seed: u64, is_simulated: bool, plan: &CommandPlan) -> Self {
         Self {
-            plan: runner.plan.clone(),
+            plan: plan.clone(),
             verb,
             seed,
-            is_simulated: runner.is_simulated,
+            is_simulated,
             begun: Instant::now(),
             run: None,
+            runner: None,
             tally: Tally::default(),
             verdict: RunVerdict::Held,
             is_minimal: false,
             is_identical: None,
+            changed_inputs: Vec::new(),
+            private_changes: Vec::new(),
+            delivery: Delivery::default(),
             warnings: Vec::new(),
             conclusion: String::new(),
         }
     }
 
-    pub(super) fn set_run(&mut self, run: Run) {
-        self.verdict = run.verdict();
-        self.plan.failure = run.failure();
-        self.plan.hash = run.hash();
+    pub(super) fn set_run(&mut self, run: TestRun, runner: Runner) {
+        let details = Details::of(&run);
+        self.verdict = run.verdict;
+        self.tally.counts = details.counts;
+
+        self.plan = runner.plan.clone();
+        self.plan.failure.clone_from(&run.failure);
+        self.plan.hash = details.hash();
         self.plan.schedule = run.schedule.clone();
         self.plan.schedule.variations.retain(|_| self.is_simulated);
+        let record =
+            || Inputs::record(&runner.plan.directory, &details.result.files_read, &runner.programs);
+        self.plan.inputs = self.is_simulated.then(record);
+
         self.run = Some(run);
+        self.runner = Some(runner);
     }
 
     /// Returns the exit code.
@@ -109,44 +171,67 @@ impl Report {
         is_json: bool,
         junit: Option<JunitReport>,
     ) -> Result<u8, Failure> {
-        if stop::is_requested() && self.verdict == RunVerdict::Held {
+        if self.verdict == RunVerdict::Held && self.tally.has_hidden_failure {
+            self.verdict = RunVerdict::Unknown;
+            HIDDEN_FAILURE.clone_into(&mut self.conclusion);
+        } else if self.verdict == RunVerdict::Held && stop::is_requested() {
             self.verdict = RunVerdict::Unknown;
         }
-        let dir = self.run.as_ref().map(|run| self.save(run, store)).transpose()?;
-        let path = dir.as_ref().map(|dir| shell_quote(&dir.to_string_lossy()).into_owned());
-        if let Some(mut junit) = junit {
-            junit.add(TestCase {
-                seed: self.seed,
-                verdict: self.verdict,
-                reason: Some(self.plan.failure.clone().unwrap_or(self.conclusion().to_owned())),
-                repro_instructions: path
-                    .as_ref()
-                    .map(|it| format!("squall replay {it}"))
-                    .unwrap_or_default(),
-                seconds: Some(self.begun.elapsed().as_secs_f64()),
-            });
-            junit.write(WORKLOAD, self.verdict)?;
+        let dir = self.save(store)?;
+
+        if let Some(junit) = junit {
+            let reason = self.plan.failure.clone().or_else(|| Some(self.conclusion().to_owned()));
+            let took = Some(self.begun.elapsed());
+            self.envelope().write_junit(junit, self.verdict, reason, dir.as_deref(), took)?;
         }
-        let exit = if stop::is_requested() { INTERRUPTED } else { self.verdict.exit_code() };
         match is_json {
-            true => print_stdout(&self.to_json(dir.as_deref(), exit))?,
-            false => print_report(self.to_text(path.as_deref()).trim_end())?,
+            true => print_stdout(&self.to_json(dir.as_deref(), json!({})))?,
+            false => print_report(&self.to_text(dir.as_deref()))?,
         }
-        Ok(exit)
+        Ok(exit_code(self.verdict))
     }
 
-    fn save(&self, run: &Run, store: &Path) -> Result<PathBuf, Failure> {
-        let saved = Store::new(store).create_run(WORKLOAD, &run_dir_name())?;
-        fs::write(saved.path.join(OUTPUT_FILE), &run.result.output)
-            .and_then(|()| {
-                fs::write(saved.path.join("plan.json"), format!("{:#}\n", json!(self.plan)))
-            })
-            .inspect_err(|_| saved.abandon())?;
-        // `latest` stays the finding, so that it can be replayed after each edit.
-        if self.verb != "replay" {
-            saved.mark_latest()?;
+    /// Saves the deciding run, if there is one. The one run of a test also delivers its files.
+    fn save(&mut self, store: &Path) -> Result<Option<PathBuf>, Failure> {
+        let Some(run) = &self.run else { return Ok(None) };
+        let result = &Details::of(run).result;
+        let mut changes = result.changed_files.clone().map(Changes::list);
+        if let Some((changes, runner)) = changes.as_mut().zip(self.runner.as_ref()) {
+            changes.adjust_for_command(&self.plan.command, &runner.store_stand_in);
         }
-        Ok(saved.path)
+
+        let dir = Store::new(store).create_run(WORKLOAD, &run_dir_name())?;
+        saved::write(&dir, self, run)
+            .and_then(|()| changes.as_ref().map_or(Ok(()), |changes| changes.save(&dir.path)))
+            .inspect_err(|_| dir.abandon())?;
+        // `latest` stays the finding, so that it can be replayed after each edit.
+        if self.verb != Verb::Replay {
+            dir.mark_latest()?;
+        }
+
+        if let Some(changes) = changes {
+            // A command that was cut short may not have restored what it had changed. A shell
+            // reports a signal that has killed its child as 128 plus its number.
+            let has_ended = matches!(result.ending, Ending::Exited(Status::Code(..129 | 160..)));
+            if self.verb == Verb::Test && has_ended {
+                self.delivery = changes.deliver(&|_| true, Some(&dir.path));
+                self.warnings.append(&mut self.delivery.errors);
+            }
+            let delivered = BTreeSet::from_iter(self.delivery.files.iter().cloned());
+            self.private_changes = changes.lasting_paths();
+            self.private_changes.retain(|path| !delivered.contains(path));
+        }
+        Ok(Some(dir.path))
+    }
+
+    fn envelope(&self) -> Envelope<'static> {
+        let verb = match self.verb {
+            Verb::Test => "test",
+            Verb::Hunt => "hunt",
+            Verb::Replay => "replay",
+            Verb::Analyze => "analyze",
+        };
+        Envelope { verb, workload: WORKLOAD, seed: self.seed }
     }
 
     fn conclusion(&self) -> &str {
@@ -159,6 +244,10 @@ impl Report {
             RunVerdict::Held if self.run.is_none() => {
                 "This is not a proof: a longer hunt may still find a failure."
             }
+            RunVerdict::NotExercised if self.tally.counts.is_some_and(|it| it.skipped > 0) => {
+                "The command skipped all its tests. If they need a server, such as a database, \
+                 start it within the command."
+            }
             RunVerdict::NotExercised => "The command ran no tests. Check its filter.",
             RunVerdict::Unknown => {
                 "No run ended within the budget. Select fewer tests, or raise --budget."
@@ -167,34 +256,39 @@ impl Report {
         }
     }
 
-    fn to_json(&self, dir: Option<&Path>, exit: u8) -> String {
-        let Tally { runs, failed_runs, goals, missing_services, .. } = &self.tally;
-        let seed = format!("0x{:x}", self.seed);
-        let mut lines = vec![json!({
-            "v": 1, "type": "start", "squall": env!("CARGO_PKG_VERSION"), "verb": self.verb,
-            "workload": WORKLOAD, "seed": seed, "command": self.plan.command,
-        })];
-        if let Some(run) = self.run.as_ref().filter(|run| run.failure().is_some()) {
-            lines.push(json!({
-                "v": 1, "type": "counterexample", "seed": seed, "verdict": self.verdict.as_str(),
+    /// `more` has further fields for the last line.
+    pub(super) fn to_json(&self, dir: Option<&Path>, mut more: Value) -> String {
+        let (envelope, tally) = (self.envelope(), &self.tally);
+        let mut lines = vec![envelope.start_line(json!({ "command": self.plan.command }))];
+        if let Some(run) = self.run.as_ref().filter(|run| run.failure.is_some()) {
+            let details = Details::of(run);
+            let assertions = Vec::from_iter(details.assertions.failures.iter().map(|it| &it.name));
+            let fields = json!({
                 "why": self.plan.failure, "run": dir, "hash": self.plan.hash,
-                "tests": run.output().failed_tests(),
-                "assertions": Vec::from_iter(run.assertions.failures.iter().map(|it| &it.name)),
-                "variations": self.plan.schedule.variations, "delays": run.result.delays.len(),
-            }));
+                "tests": details.output().failed_tests(), "assertions": assertions,
+                "variations": self.plan.schedule.variations, "delays": run.delays.len(),
+                "strategy": tally.finding_strategy,
+            });
+            lines.push(envelope.counterexample_line(self.verdict, fields));
         }
-        lines.push(json!({
-            "v": 1, "type": "verdict", "verb": self.verb, "verdict": self.verdict.as_str(),
-            "exit": exit, "workload": WORKLOAD, "seed": seed, "hash": self.plan.hash,
-            "clock": if self.is_simulated { "virtual" } else { "wall" }, "same": self.is_identical,
-            "schedules": { "tried": runs, "broken": failed_runs }, "goals": goals,
-            "warnings": self.warnings,
-            "missing": missing_services, "note": self.conclusion(), "runs": Vec::from_iter(dir),
-        }));
-        Vec::from_iter(lines.iter().map(ToString::to_string)).join("\n")
+
+        let mut fields = json!({
+            "hash": self.plan.hash, "clock": if self.is_simulated { "virtual" } else { "wall" },
+            "same": self.is_identical, "changed": self.changed_inputs,
+            "schedules": { "tried": tally.runs, "broken": tally.failed_runs },
+            "strategies": tally.strategies, "test_counts": tally.counts_json(),
+            "goals": tally.goals, "warnings": self.warnings, "missing": tally.missing_services,
+            "delivered": self.delivery.files, "note": self.conclusion(),
+            "runs": Vec::from_iter(dir),
+        });
+        if let (Some(fields), Some(more)) = (fields.as_object_mut(), more.as_object_mut()) {
+            fields.append(more);
+        }
+        lines.push(envelope.verdict_line(self.verdict, fields));
+        lines.join("\n")
     }
 
-    fn to_text(&self, dir: Option<&str>) -> String {
+    pub(super) fn to_text(&self, dir: Option<&Path>) -> String {
         let paint = Painter::stdout();
         let mark = match self.verdict {
             RunVerdict::Held if self.run.is_none() => paint.success("✓ no failure found"),
@@ -202,43 +296,60 @@ impl Report {
         };
         let command = paint.bold(&escape_for_display(&self.plan.command));
         let clock = match self.is_simulated {
-            true if self.verb == "replay" => "virtual time".to_owned(),
+            true if self.verb == Verb::Replay => "virtual time".to_owned(),
             true => format!("virtual time  {}", paint.bold(&format!("seed 0x{:x}", self.seed))),
             false => "real time".to_owned(),
         };
         let mut out = format!("{mark}  {command}  {clock}\n\n");
-        if let Some(run) = self.run.as_ref().filter(|_| self.verdict != RunVerdict::Held) {
+
+        if let Some(run) = self.run.as_ref().filter(|run| run.verdict != RunVerdict::Held) {
             write_failure(run, &mut out);
         }
         self.write_rows(&mut out);
         if let Some(dir) = dir {
-            write_command_row("output", &format!("{dir}/{OUTPUT_FILE}"), &mut out);
-            write_command_row("again", &format!("squall replay {dir}"), &mut out);
+            self.write_files(dir, &mut out);
         }
         out.push('\n');
         write_paragraph(0, self.conclusion(), &mut out);
-        out
+        out.trim_end().to_owned()
     }
 
     fn write_rows(&self, out: &mut String) {
-        let Tally { runs, failed_runs, goals, missing_services, .. } = &self.tally;
+        let Tally { runs, failed_runs, counts, goals, missing_services, .. } = &self.tally;
         if let Some(run) = self.run.as_ref().filter(|_| self.is_simulated) {
             self.write_schedule(run, out);
         }
-        if self.verb == "hunt" {
+        if let Some(text) = counts.and_then(describe_counts) {
+            write_row("tests", &text, out);
+        }
+        if self.verb == Verb::Hunt {
             let seconds = self.begun.elapsed().as_secs_f64();
             let failed = format_thousands(*failed_runs);
             let text =
                 format!("{} in {seconds:.1} s, of which {failed} failed", pluralize(*runs, "run"));
             write_row("tried", &text, out);
         }
+        if !self.changed_inputs.is_empty() {
+            write_row("differs", &list_names(&self.changed_inputs), out);
+        }
         for (name, _) in goals.iter().filter(|(_, runs)| **runs == 0) {
             write_row("never true", &format!("sometimes {}", escape_for_display(name)), out);
         }
+
         let undecided = self.run.iter().filter(|_| self.verdict == RunVerdict::Unknown);
-        let features = undecided.flat_map(|run| &run.result.missing_features);
+        let features = undecided.flat_map(|run| &Details::of(run).result.missing_features);
         for feature in BTreeSet::from_iter(features.chain(missing_services)) {
             write_row("warning", &format!("the command was refused {feature}"), out);
+        }
+        let undecided = self.run.iter().filter(|_| self.verdict == RunVerdict::Unknown);
+        let endpoints = undecided.flat_map(|run| Details::of(run).result.unserved_endpoints());
+        let endpoints = Vec::from_iter(endpoints.map(str::to_owned));
+        if !endpoints.is_empty() {
+            write_row("warning", &format!("it found no server at {}", list_names(&endpoints)), out);
+        }
+        if self.tally.untested_runs > 0 && self.verdict == RunVerdict::Held {
+            let runs = pluralize(self.tally.untested_runs, "run");
+            write_row("warning", &format!("{runs} skipped all tests, or found none"), out);
         }
         for warning in &self.warnings {
             write_row("warning", &escape_for_display(warning), out);
@@ -248,14 +359,33 @@ impl Report {
         }
     }
 
-    fn write_schedule(&self, run: &Run, out: &mut String) {
+    fn write_files(&self, dir: &Path, out: &mut String) {
+        let quoted = shell_quote(&dir.to_string_lossy()).into_owned();
+        if !self.delivery.files.is_empty() {
+            write_row("wrote", &list_names(&self.delivery.files), out);
+        }
+        if self.delivery.has_backup {
+            write_command_row("originals", &format!("{quoted}/{BACKUP_FILE}"), out);
+        }
+        if !self.private_changes.is_empty() {
+            let names = list_names(&self.private_changes);
+            write_row("changed", &format!("{names}, but only in the run's private view"), out);
+        }
+        if dir.join(CHANGES_FILE).exists() {
+            write_command_row("files", &format!("{quoted}/{CHANGES_FILE}"), out);
+        }
+        write_command_row("output", &format!("{quoted}/{OUTPUT_FILE}"), out);
+        write_command_row("again", &format!("squall replay {quoted}"), out);
+    }
+
+    fn write_schedule(&self, run: &TestRun, out: &mut String) {
         let variations = run.schedule.variations.iter();
         let mut rows = match self.is_minimal {
             _ if variations.len() == 0 => vec!["none but the order of threads".to_owned()],
             true => variations.map(|it| format!("{}: {}", it.name(), it.effect())).collect(),
             false => vec![Vec::from_iter(variations.map(|it| it.name())).join(", ")],
         };
-        let delays = &run.result.delays;
+        let delays = &run.delays;
         if delays.len() > DELAYS_MAX {
             let longest = delays.iter().map(|it| it.ms).max().unwrap_or(0);
             rows.push(format!("{} of up to {longest} ms", pluralize(delays.len() as u64, "delay")));
@@ -272,16 +402,24 @@ impl Report {
     }
 }
 
-fn write_failure(run: &Run, out: &mut String) {
-    let paint = Painter::stdout();
+/// Returns `None` if there were no tests.
+fn describe_counts(counts: TestCounts) -> Option<String> {
+    let parts = [(counts.failed, "failed"), (counts.passed, "passed"), (counts.skipped, "skipped")];
+    let parts = parts.iter().filter(|(count, _)| *count > 0);
+    let parts = parts.map(|(count, word)| format!("{} {word}", format_thousands(*count)));
+    Some(Vec::from_iter(parts).join(", ")).filter(|text| !text.is_empty())
+}
+
+fn write_failure(run: &TestRun, out: &mut String) {
+    let (paint, details) = (Painter::stdout(), Details::of(run));
     let mut titles =
-        Vec::from_iter(run.assertions.failures.iter().map(|it| it.description.clone()));
-    titles.extend(run.failure().filter(|_| titles.is_empty()));
+        Vec::from_iter(details.assertions.failures.iter().map(|it| it.description.clone()));
+    titles.extend(run.failure.clone().filter(|_| titles.is_empty()));
     for title in titles {
         let title = paint.bold(&escape_for_display(&title));
         out.push_str(&format!("  {} {title}\n", paint.failure("!")));
     }
-    for line in run.output().excerpt(EXCERPT_LINES) {
+    for line in details.output().excerpt(EXCERPT_LINES) {
         out.push_str(&format!("      {}\n", escape_for_display(&line)));
     }
     out.push('\n');

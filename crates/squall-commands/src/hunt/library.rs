@@ -8,7 +8,7 @@ use squall_workbench::RunVerdict;
 use super::request::HuntRequest;
 use super::simulated;
 use crate::cli::hunt::HuntArgs;
-use crate::servers::simulation::{Scratch, explain_obstacle};
+use crate::servers::simulation::{Obstacle, Scratch};
 
 const DEFAULT_RUNS: u64 = 32;
 
@@ -63,7 +63,7 @@ impl ClusterHunt {
         request.shows_progress = false;
         let _scratch = Scratch::shared_outside_squall()?;
         let outcome = simulated::search(&request, &request.server_hunt())?;
-        let outcome = outcome.map_err(|why| explain_obstacle(&why))?;
+        let outcome = outcome.map_err(Obstacle::into_failure)?;
         let verdict = outcome.verdict();
         Ok(ClusterHuntReport { verdict, text: outcome.to_text(verdict, None) })
     }

@@ -35,7 +35,7 @@ use self::request::HuntRequest;
 pub(crate) use self::shard::{SHARD_FILE, merge};
 use self::tally::HuntTally;
 use crate::cli::hunt::HuntArgs;
-use crate::servers::simulation;
+use crate::cli::modes::Verb;
 use crate::test::{JunitReport, run_dir_name};
 
 /// The interval between updates of the progress line.
@@ -46,19 +46,21 @@ const STRESS_AFTER: Duration = Duration::from_secs(20);
 
 /// Searches for a violation, reports the result, and returns the exit code.
 pub fn run(args: &HuntArgs) -> Result<u8, Failure> {
-    if let Some(command) = &args.test.command {
-        return crate::command::run(command, &args.test, Some(args));
+    let test = args.test_args();
+    let junit = JunitReport::from_args(&test, "hunt")?;
+    test.check_mode_and_warn(Verb::Hunt)?;
+    if let Some(command) = &test.command {
+        return crate::command::run(command, &test, Some(args), junit);
     }
-    match hunt(args) {
+    match hunt(args, junit) {
         // The program was still being built, so there is nothing to report.
         Err(_) if stop::is_requested() => Ok(INTERRUPTED),
         result => result,
     }
 }
 
-fn hunt(args: &HuntArgs) -> Result<u8, Failure> {
+fn hunt(args: &HuntArgs, junit: Option<JunitReport>) -> Result<u8, Failure> {
     let mut request = HuntRequest::from_args(args)?;
-    let junit = request.test.junit.as_deref().map(JunitReport::create).transpose()?;
     // A run directory that cannot be created would lose the finding.
     Store::new(&request.test.store)
         .create_run(request.test.settings.workload.name, &run_dir_name())?
@@ -89,29 +91,28 @@ fn search_servers(args: &HuntArgs, request: &mut HuntRequest) -> Result<HuntOutc
     let cluster = request.test.cluster.clone().expect("the hunt has a cluster file");
     let mut reason = cluster.real_time_reason.clone().filter(|_| args.test.network.is_none());
     if cluster.is_simulated {
-        match simulated::search(request, &request.server_hunt())? {
+        let obstacle = match simulated::search(request, &request.server_hunt())? {
             Ok(outcome) => return Ok(outcome),
-            Err(why) if args.test.clock == "virtual" => {
-                return Err(simulation::explain_obstacle(&why));
-            }
-            Err(why) => reason = Some(why),
+            Err(obstacle) => obstacle,
+        };
+        if args.test.clock == "virtual" || !obstacle.allows_real_time() {
+            return Err(obstacle.into_failure());
         }
+        reason = Some(obstacle.summary().to_owned());
+        let why = obstacle.into_text();
+
         ProcessPool::unpin_thread();
         let mut args = args.clone();
         "wall".clone_into(&mut args.test.clock);
         // The faults that were asked for may exist only in virtual time.
-        let why = reason.as_deref().unwrap_or_default();
         *request = HuntRequest::from_args(&args).map_err(|failure| {
             Failure::environment(format!("{why}; in real time: {}", failure.into_text()))
         })?;
+        request.check_real_time_allowed(&why)?;
     }
     request.check_real_time_allowed(reason.as_deref().unwrap_or("--clock wall, or --network"))?;
     if let Some(why) = &reason {
-        // A server's log may follow the first line, and then the features that it was refused.
-        let first = why.lines().next().unwrap_or_default().trim_end_matches("; its log ends with:");
-        let missing = why.lines().filter(|line| line.starts_with(squall_servers::MISSING_FEATURE));
-        let why = Vec::from_iter([first].into_iter().chain(missing)).join("; ");
-        print_stderr(&format!("squall: using real time: {}", escape_for_display(&why)));
+        print_stderr(&format!("squall: using real time: {}", escape_for_display(why)));
     }
     if args.variations.is_some() {
         print_stderr("squall: --variations has no effect in real time");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use squall_history::wrap_text;
-use squall_terminal::exit::{Failure, INTERRUPTED};
+use squall_terminal::exit::Failure;
 use squall_terminal::out::{
     COLUMNS, Painter, escape_for_display, format_thousands, pluralize, print_report, print_stdout,
     shell_quote,
@@ -25,8 +25,9 @@ use super::finding::{FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use super::request::HuntRequest;
 use super::tally::HuntTally;
 use crate::closing_line::closing_line;
+use crate::envelope::{Envelope, exit_code};
 use crate::test::report::{self, MARGIN, ReportData};
-use crate::test::{JunitReport, Shard, TestCase};
+use crate::test::{JunitReport, Shard};
 
 /// The subject and the extent of a hunt.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -47,6 +48,9 @@ pub(super) struct HuntScope {
     /// The faults of real servers that are not tried, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) left_out: Vec<(String, String)>,
+    /// The `first_` commands of a test template, in the order in which the first runs try them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) first_commands: Vec<String>,
     /// See [`HuntRequest::chosen_flags`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) chosen_flags: Vec<String>,
@@ -68,6 +72,7 @@ impl HuntScope {
 
     pub(super) fn for_servers(request: &HuntRequest, plan: &Plan, faults: &[String]) -> Self {
         let cluster = report::describe_cluster(plan);
+        let servers = request.test.cluster.iter();
         Self {
             workload: request.test.settings.workload.name.to_owned(),
             subject: cluster.split_once(", ").map_or(&*cluster, |(_, rest)| rest).to_owned(),
@@ -77,11 +82,16 @@ impl HuntScope {
             has_servers: plan.has_servers(),
             lacks_restarts: false,
             ignored_files: Vec::new(),
-            left_out: request.test.cluster.iter().flat_map(|it| it.left_out.clone()).collect(),
+            left_out: servers.clone().flat_map(|it| it.left_out.clone()).collect(),
+            first_commands: servers.flat_map(|it| it.hunt.first_commands.clone()).collect(),
             chosen_flags: request.chosen_flags.clone(),
             asked: request.budget.is_none().then(|| request.runs.end - request.runs.start),
             shard: request.shard,
         }
+    }
+
+    fn envelope(&self) -> Envelope<'_> {
+        Envelope { verb: "hunt", workload: &self.workload, seed: self.seed }
     }
 }
 
@@ -100,11 +110,7 @@ pub(super) struct HuntOutcome {
 
 /// Returns the first line of `--json` output.
 pub(super) fn json_start_line(scope: &HuntScope) -> String {
-    json!({
-        "v": 1, "type": "start", "squall": env!("CARGO_PKG_VERSION"), "verb": "hunt",
-        "workload": scope.workload, "seed": format!("0x{:x}", scope.seed), "faults": scope.faults,
-    })
-    .to_string()
+    scope.envelope().start_line(json!({ "faults": scope.faults }))
 }
 
 impl HuntOutcome {
@@ -141,55 +147,41 @@ impl HuntOutcome {
         took: Option<Duration>,
     ) -> Result<u8, Failure> {
         let verdict = self.verdict();
-        if let Some(mut junit) = junit {
-            let reason =
-                self.finding.as_ref().and_then(|finding| finding.checked.explain_verdict());
-            let again = self
-                .finding
-                .as_ref()
-                .map(|it| format!("squall replay {}", shell_quote_path(&it.dir)));
-            let (seed, seconds) = (self.scope.seed, took.map(|took| took.as_secs_f64()));
-            junit.add(TestCase {
-                seed,
-                verdict,
-                reason,
-                repro_instructions: again.unwrap_or_default(),
-                seconds,
-            });
-            junit.write(&self.scope.workload, verdict)?;
+        if let Some(junit) = junit {
+            let finding = self.finding.as_ref();
+            let reason = finding.and_then(|finding| finding.checked.explain_verdict());
+            let dir = finding.map(|finding| &*finding.dir);
+            self.scope.envelope().write_junit(junit, verdict, reason, dir, took)?;
         }
-        let exit = if stop::is_requested() { INTERRUPTED } else { verdict.exit_code() };
         if is_json {
-            print_stdout(&self.to_json(verdict, exit))?;
+            print_stdout(&self.to_json(verdict))?;
         } else {
             print_report(&self.to_text(verdict, took))?;
         }
-        Ok(exit)
+        Ok(exit_code(verdict))
     }
 
-    fn to_json(&self, result: RunVerdict, exit: u8) -> String {
+    fn to_json(&self, result: RunVerdict) -> String {
         let (scope, tally) = (&self.scope, &self.tally);
         let counterexample = |finding: &SavedFinding| {
             let SavedFinding { dir, plan, checked, metadata } = finding;
-            let line = json!({
-                "v": 1, "type": "counterexample", "seed": format!("0x{:x}", scope.seed),
-                "verdict": checked.word.as_str(), "why": checked.explain_verdict(), "run": dir,
+            let fields = json!({
+                "why": checked.explain_verdict(), "run": dir, "strategy": tally.finding_strategy,
                 "hash": format!("{:016x}", checked.hash), "origin": metadata.origin,
                 "operations": metadata.size.operations, "faults": metadata.size.faults,
                 "original": metadata.original, "sequence": metadata.sequence,
                 "repeats": metadata.repeats, "caveats": finding.caveats(),
                 "variations": plan.variations(),
             });
-            format!("{line}\n")
+            scope.envelope().counterexample_line(checked.word, fields) + "\n"
         };
         let mut schedules = tally.verdicts.clone();
         schedules.insert("tried".to_owned(), tally.runs);
         schedules.extend(scope.asked.map(|count| ("asked".to_owned(), count)));
         let untried = self.untried_faults();
         let explained = untried.iter().filter(|(_, why)| !why.is_empty());
-        let verdict = json!({
-            "v": 1, "type": "verdict", "verb": "hunt", "verdict": result.as_str(), "exit": exit,
-            "workload": scope.workload, "seed": format!("0x{:x}", scope.seed),
+        let fields = json!({
+            "strategies": tally.strategies(), "skipped_tests": tally.skipped_tests,
             "schedules": schedules, "reactive": tally.reactive_runs, "node_counts": tally.sizes,
             "operations": tally.operations, "faults": tally.faults, "goals": tally.goals,
             "warnings": tally.warnings.to_json(), "slow_recoveries": tally.slow_recoveries,
@@ -202,6 +194,7 @@ impl HuntOutcome {
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
             "runs": Vec::from_iter(self.finding.iter().map(|finding| &finding.dir)),
         });
+        let verdict = scope.envelope().verdict_line(result, fields);
         format!("{}{verdict}", self.finding.as_ref().map(counterexample).unwrap_or_default())
     }
 
@@ -250,6 +243,9 @@ impl HuntOutcome {
             RunVerdict::NotExercised if self.tally.always_failing_functions().next().is_some() => {
                 out.push_str("Some requests never succeeded, so the guarantee was not tested.");
             }
+            RunVerdict::NotExercised if self.tally.skipped_tests > 0 => {
+                out.push_str("The drivers skipped all their tests, so nothing was tested.");
+            }
             RunVerdict::NotExercised => out
                 .push_str("No run gave a verdict. Hunt for longer, or use squall test to see why."),
         }
@@ -285,6 +281,9 @@ impl HuntOutcome {
             return;
         }
         write_row("verdicts", &format_counts(&tally.verdicts), out);
+        if tally.skipped_tests > 0 {
+            write_row("skipped", &pluralize(tally.skipped_tests, "test"), out);
+        }
         write_row("faults", &format_counts(&tally.faults), out);
         if !tally.variations.is_empty() {
             write_row("variations", &Vec::from_iter(tally.variations.clone()).join(", "), out);
@@ -326,9 +325,11 @@ impl HuntOutcome {
         if scope.has_servers {
             let idle = scope.faults.iter().filter(|name| !tried.contains(&name.as_str()));
             let idle = idle.map(|name| (&**name, "no effect, or the budget ended first"));
-            return idle
-                .chain(scope.left_out.iter().map(|(name, why)| (&**name, &**why)))
-                .collect();
+            let left_out = scope.left_out.iter().map(|(name, why)| (&**name, &**why));
+            let runs = usize::try_from(self.tally.runs).unwrap_or(usize::MAX);
+            let commands = scope.first_commands.iter().skip(runs);
+            let commands = commands.map(|name| (&**name, "the hunt had too few runs"));
+            return idle.chain(left_out).chain(commands).collect();
         }
         tried.extend(tried.contains(&POWER).then_some("kill"));
         let applies = |fault: &&Fault| match scope.has_program {

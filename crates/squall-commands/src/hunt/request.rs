@@ -12,16 +12,9 @@ use squall_workbench::server_hunt::ServerHunt;
 use squall_world::real::SDK_KNOB;
 
 use crate::cli::TestArgs;
-use crate::cli::hunt::{HuntArgs, UNSUPPORTED_FLAGS};
-use crate::test::{Shard, TestRequest, parse_integer, parse_seconds_as_ms, random_seed};
-
-const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
-const DEFAULT_SERVER_BUDGET: Duration = Duration::from_secs(180);
-/// In a hunt with a time budget, shrinking may take a quarter of that budget, or at least this
-/// long.
-const SHRINK_TIME_MIN: Duration = Duration::from_secs(15);
-/// An upper bound on run numbers, which no hunt reaches.
-const RUNS_MAX: u64 = 1 << 48;
+use crate::cli::hunt::HuntArgs;
+use crate::search_limits::{Extent, RUNS_MAX};
+use crate::test::{Shard, TestRequest};
 
 /// A parsed and validated hunt command.
 pub(super) struct HuntRequest {
@@ -45,55 +38,40 @@ pub(super) struct HuntRequest {
 
 impl HuntRequest {
     pub(super) fn from_args(args: &HuntArgs) -> Result<Self, Failure> {
-        let given = |id: &str| args.given.contains(id);
-        if let Some((_, flag)) = UNSUPPORTED_FLAGS.iter().find(|(id, _)| given(id)) {
-            return Err(Failure::usage(format!(
-                "{flag} applies to squall test, not to squall hunt"
-            )));
-        } else if args.test.workload.is_none() && args.test.words.is_empty() && !given("cluster") {
+        let TestArgs { workload, words, cluster, .. } = &args.test;
+        if workload.is_none() && words.is_empty() && cluster.is_none() {
             return Err(Failure::usage(
                 "name a workload, as in squall hunt lin-kv --bin ./node.py",
             ));
         }
-        let runs =
-            args.runs.as_deref().map(|it| parse_integer("--runs", it, 1..RUNS_MAX)).transpose()?;
-        let seeds = runs.map(|runs| format!("0..{runs}")).or_else(|| args.test.seeds.clone());
+        let extent = Extent::from_args(args)?;
+        let seeds =
+            extent.runs.map(|runs| format!("0..{runs}")).or_else(|| args.test.seeds.clone());
         if seeds.is_none() && args.test.shard.is_some() {
             return Err(Failure::usage("--shard needs --runs N, so that the shards can be merged"));
         }
-        let default_budget = if given("cluster") { DEFAULT_SERVER_BUDGET } else { DEFAULT_BUDGET };
         let default_nil_read = if args.maelstrom_checks { "any" } else { "initial" };
         let nil_read = args.test.nil_read.clone().or_else(|| Some(default_nil_read.to_owned()));
-        let mut test = TestRequest::from_args(&TestArgs {
-            seeds,
-            nil_read,
-            is_hunt: true,
-            variations: args.variations.clone(),
-            ..args.test.clone()
-        })?;
+        let mut test = TestRequest::from_args(&TestArgs { seeds, nil_read, ..args.test_args() })?;
         test.settings
             .options
             .extend(args.maelstrom_checks.then(|| (MAELSTROM_CHECKS_KNOB, true.into())));
-        let budget =
-            args.budget.as_deref().map(|it| parse_seconds_as_ms("--budget", it, 1)).transpose()?;
         let all_runs = test.seeds.clone().unwrap_or(0..RUNS_MAX);
         if all_runs.end > RUNS_MAX {
             return Err(Failure::usage(format!(
                 "--seeds: the limit for run numbers is {RUNS_MAX}"
             )));
         }
-        let budget =
-            test.seeds.is_none().then(|| budget.map_or(default_budget, Duration::from_millis));
         Ok(Self {
             fixed: fixed_settings(args, &test),
             chosen_flags: chosen_flags(args),
             shows_progress: true,
-            shrink_time: budget.map(|budget| SHRINK_TIME_MIN.max(budget / 4)),
-            seed: test.seed.unwrap_or_else(|| if test.seeds.is_some() { 0 } else { random_seed() }),
+            shrink_time: extent.shrink_time(),
+            seed: test.seed.unwrap_or_else(|| extent.default_seed()),
             runs: test.shard.map_or(all_runs.clone(), |shard| shard.seeds(&all_runs)),
             all_runs,
             shard: test.shard,
-            budget,
+            budget: extent.budget,
             started_at: Instant::now(),
             test,
         })

@@ -118,7 +118,7 @@ pub(super) fn search(request: &HuntRequest, hunt: &ServerHunt) -> Result<HuntOut
     let mut found = None;
     let limits = Limits::new(request.runs.clone(), request.deadline(), 1);
     hunt.search(&executor, &limits, stop::flag(), &mut |result| {
-        outcome.tally.add(&result.summary);
+        outcome.tally.add_server_run(&result);
         executor.state().label = format!("run {}", result.summary.number + 2);
         let checked = &result.run.checked;
         if checked.word == RunVerdict::Unknown && !stop::is_requested() {

@@ -16,20 +16,20 @@ use super::ProgressLine;
 use super::finding::{self, FindingOrigin, RunSize, SavedFinding, Shrinking};
 use super::report::{self, HuntOutcome, HuntScope};
 use super::request::HuntRequest;
-use crate::servers::simulation::{ENVIRONMENT_KNOB, Simulator};
+use crate::servers::simulation::{ENVIRONMENT_KNOB, Obstacle, Simulator};
 
 /// The number of runs with an unknown verdict that are saved. The rest are only counted.
 const UNDECIDED_MAX: usize = 3;
 
 /// Holds the history and the results of a failure that its saved run does not repeat.
 const UNREPEATED_DIR: &str = "first-run";
-const DIVERGENCE_HINT: &str = "Does a server change a file outside {dir}?";
+const DIVERGENCE_HINT: &str = "Does another program change a file that the servers read?";
 
 /// Searches in virtual time. Returns the reason instead if the servers turn out to need real time.
 pub(super) fn search(
     request: &HuntRequest,
     hunt: &ServerHunt,
-) -> Result<Result<HuntOutcome, String>, Failure> {
+) -> Result<Result<HuntOutcome, Obstacle>, Failure> {
     let simulator = Simulator::new(&request.test)?;
     let first = hunt.empty_plan(&simulator, request.runs.start);
     if let Some(why) = simulator.find_obstacle(first.clone()) {
@@ -48,8 +48,7 @@ pub(super) fn search(
     let runs = if found.is_some() { 0..0 } else { request.runs.clone() };
     let limits = Limits::new(runs, request.deadline(), request.test.jobs);
     let searched = hunt.search(&simulator, &limits, stop::flag(), &mut |result| {
-        outcome.tally.add(&result.summary);
-        outcome.tally.coverage = result.coverage;
+        outcome.tally.add_server_run(&result);
         if let Some(progress) = &mut progress {
             progress.show(&outcome.tally);
         }
@@ -62,7 +61,7 @@ pub(super) fn search(
     });
     drop(progress);
     if let Err(failure) = searched {
-        return Ok(Err(failure.into_text()));
+        return Ok(Err(failure.into()));
     } else if !has_warned {
         warn_about_boots(&simulator);
     }

@@ -4,11 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use squall_workbench::hunt::{DismissalReason, FunctionOutcomes, HuntRun};
-use squall_workbench::server_hunt::Coverage;
+use squall_workbench::server_hunt::{Coverage, SearchedRun};
+use squall_world::real::SKIPPED_TESTS;
 use squall_world::variations::Variation;
 
 use super::thoroughness::Thoroughness;
 use crate::test::Warnings;
+
+/// The faults of a run on nodes are scheduled in advance, or react to messages. A branch is a
+/// reactive run that begins like an earlier one.
+const NODE_STRATEGIES: [&str; 3] = ["scheduled", "reactive", "branch"];
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(super) struct HuntTally {
@@ -41,6 +46,14 @@ pub(super) struct HuntTally {
     pub(super) coverage: Coverage,
     #[serde(skip)]
     pub(super) variations: BTreeSet<String>,
+    /// The runs of each strategy of a hunt on servers, and the strategy of any hunt's finding.
+    #[serde(skip)]
+    server_strategies: BTreeMap<String, u64>,
+    #[serde(skip)]
+    pub(super) finding_strategy: Option<&'static str>,
+    /// The most tests that the drivers have skipped in one run.
+    #[serde(skip)]
+    pub(super) skipped_tests: u64,
 }
 
 impl HuntTally {
@@ -66,6 +79,34 @@ impl HuntTally {
             ..Self::default()
         });
         self.variations.extend(run.plan.variations().into_iter().map(Variation::name));
+        if run.finding.is_some() {
+            let index = if run.is_branch { 2 } else { usize::from(run.is_reactive) };
+            self.finding_strategy.get_or_insert(NODE_STRATEGIES[index]);
+        }
+    }
+
+    pub(super) fn add_server_run(&mut self, result: &SearchedRun) {
+        self.add(&result.summary);
+        self.coverage = result.coverage;
+
+        let strategy = result.strategy.name();
+        *self.server_strategies.entry(strategy.to_owned()).or_default() += 1;
+        self.finding_strategy =
+            self.finding_strategy.or(result.run.has_failed().then_some(strategy));
+
+        let skipped = result.run.checked.goals.get(SKIPPED_TESTS).copied().unwrap_or(0);
+        self.skipped_tests = self.skipped_tests.max(skipped);
+    }
+
+    /// Returns the number of runs of each strategy.
+    pub(super) fn strategies(&self) -> BTreeMap<String, u64> {
+        if !self.server_strategies.is_empty() {
+            return self.server_strategies.clone();
+        }
+        let branches = self.thoroughness.branches;
+        let scheduled = self.runs.saturating_sub(self.reactive_runs);
+        let counts = [scheduled, self.reactive_runs.saturating_sub(branches), branches];
+        NODE_STRATEGIES.map(str::to_owned).into_iter().zip(counts).collect()
     }
 
     /// Returns the functions that failed whenever they were called, each with its first error.

@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, Write};
 
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{escape_for_display, print_stdout};
+use squall_terminal::out::{escape_for_display, print_stderr, print_stdout};
 use squall_terminal::stop;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_world::{ClockKind, Plan};
@@ -29,6 +29,15 @@ pub(super) fn run(plan: &Plan, at: &str, node: Option<&str>, command: &str) -> R
         _ if stop::is_requested() => return Ok(INTERRUPTED),
         output => output?,
     };
+    if let Some(ms) = output.run_ended_ms {
+        print_stderr(&format!(
+            "squall: --at {} is after the end of the run at {}.{:03} s; the servers were idle from \
+             then on",
+            escape_for_display(at),
+            ms / 1_000,
+            ms % 1_000
+        ));
+    }
     if std::io::stdout().is_terminal() {
         for line in String::from_utf8_lossy(&output.bytes).lines() {
             print_stdout(&Vec::from_iter(line.split('\t').map(escape_for_display)).join("\t"))?;

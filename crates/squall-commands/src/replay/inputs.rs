@@ -26,7 +26,7 @@ pub(super) struct ChangedInputs {
     withheld: Vec<String>,
 }
 
-fn list(names: &[String]) -> String {
+pub(crate) fn list(names: &[String]) -> String {
     let shown = escape_for_display(&names[..names.len().min(NAMES_MAX)].join(", ")).to_string();
     match names.len().saturating_sub(NAMES_MAX) {
         0 => shown,
@@ -41,7 +41,7 @@ impl ChangedInputs {
         };
         let project = Project::of(plan);
         let environment = RecordedEnvironment::of(plan)?;
-        let mut names = recording.changed_files(&project);
+        let mut names = recording.files.changed_files(&project);
         // The project's own files come first.
         names.sort_by_key(|name| name.starts_with('/'));
         let variables = environment.changed_variables(&project);

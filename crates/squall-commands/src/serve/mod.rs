@@ -16,7 +16,7 @@
 mod files;
 mod listing;
 mod location;
-mod page;
+pub(crate) mod page;
 mod runs;
 mod zip;
 

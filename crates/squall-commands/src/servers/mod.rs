@@ -270,9 +270,6 @@ fn check_flags(path: &Path, args: &TestArgs) -> Result<(), Failure> {
     if args.clock == "virtual" && (extension == "yaml" || extension == "yml") {
         return Err(simulation::impossible(COMPOSE_OBSTACLE));
     }
-    if args.log_syscalls.is_some() && (args.is_hunt || args.is_interactive) {
-        return Err(Failure::usage("--log-syscalls requires squall test or squall replay"));
-    }
     Ok(())
 }
 
@@ -386,6 +383,7 @@ fn parse_with_file_defaults(
     hunt.finds_leader = file.can_find_leader();
     hunt.has_operations = !file.operations().is_empty();
     hunt.has_check = file.has_check();
+    hunt.first_commands = file.first_commands();
     Ok((settings, hunt))
 }
 

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use squall_history::{Event, Kind};
 use squall_servers::{Backend, ClusterKnob};
-use squall_terminal::out::format_thousands;
+use squall_terminal::out::{format_thousands, pluralize};
 use squall_workbench::{CheckedRun, POWER, RunVerdict, explain_idle_fault, fault_name, workloads};
 use squall_workload::operations::OPERATIONS;
 use squall_world::faults::{Fault, FaultAction};
-use squall_world::real::{AFFECTED, CHECK_FAILED, FOLLOWERS_KNOB, PACKETS, PROBE_LOST, STALL_MS};
+use squall_world::real::{
+    AFFECTED, CHECK_FAILED, FOLLOWERS_KNOB, PACKETS, PROBE_LOST, SKIPPED_TESTS, STALL_MS,
+};
 use squall_world::{ClockKind, End, Finding, Plan, node_id};
 
 pub(crate) use super::errors::error_rows as errors;
@@ -56,6 +58,9 @@ pub(crate) fn report_rows(plan: &Plan, checked: &CheckedRun) -> Vec<(&'static st
     if let Some(followers) = plan.knobs.get(FOLLOWERS_KNOB).and_then(serde_json::Value::as_array) {
         let names: Vec<_> = followers.iter().filter_map(serde_json::Value::as_str).collect();
         rows.push(("followers", format!("{} refused requests from the start", names.join(", "))));
+    }
+    if let Some(count) = checked.goals.get(SKIPPED_TESTS) {
+        rows.push(("skipped", pluralize(*count, "test")));
     }
     if let Some(ms) = checked.goals.get(STALL_MS) {
         rows.push((

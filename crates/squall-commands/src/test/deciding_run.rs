@@ -15,7 +15,7 @@ use super::{
 };
 use crate::cli::TestArgs;
 use crate::servers::simulation::find_obstacle;
-use squall_terminal::exit::{ENVIRONMENT, Failure};
+use squall_terminal::exit::{Cause, ENVIRONMENT, Failure};
 use squall_terminal::stop;
 
 /// The run that determines a test's verdict: the first seed that did not pass, or else the last
@@ -83,12 +83,13 @@ impl DecidingRun {
             scope.spawn(|| request.run_and_save(&|request| request.generate_plan(seed))).join()
         });
         Ok(match run.unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
+            Err(failure) if failure.cause() == Cause::OverLimit => return Err(failure),
             Err(failure) if failure.code() == ENVIRONMENT => Err(failure.into_text()),
             Err(failure) => return Err(failure),
             Ok(run) if run.judged.word == RunVerdict::Held => Ok(run),
             Ok(run) => {
                 let trial = |cluster| find_obstacle(cluster, request.generate_plan(seed));
-                request.cluster.as_ref().and_then(trial).map_or(Ok(run), Err)
+                request.cluster.as_ref().and_then(trial).map_or(Ok(run), |it| Err(it.into_text()))
             }
         })
     }

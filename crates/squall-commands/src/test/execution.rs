@@ -70,8 +70,7 @@ pub fn run_in_virtual_time(
     trace: Option<Box<dyn Write>>,
 ) -> Result<Report, Failure> {
     if plan.has_servers() {
-        return crate::servers::simulation::run(&mut Arc::clone(plan), trace, None)
-            .map(|(report, _)| report);
+        return crate::servers::simulation::run(&mut Arc::clone(plan), trace, None);
     }
     let is_repeatable = trace.is_none();
     let report = run_once(plan, trace)?;

@@ -9,6 +9,7 @@ use quick_xml::Writer;
 use quick_xml::events::BytesText;
 use squall_workbench::RunVerdict;
 
+use crate::cli::TestArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::escape_for_display;
 
@@ -29,19 +30,38 @@ pub(crate) struct TestCase {
 pub(crate) struct JunitReport {
     path: PathBuf,
     cases: Vec<TestCase>,
+    /// The name of the cases, if their seeds are random. CI servers track a case by its name.
+    stable_name: Option<&'static str>,
 }
 
 impl JunitReport {
-    /// Creates the file up front, so that errors are reported before anything runs and an aborted
-    /// test leaves no stale results.
+    /// Creates the file up front, so that errors are reported before anything runs. Until it is
+    /// written, it has one case with an error, which is what a test that cannot run leaves.
     pub(crate) fn create(path: &Path) -> Result<Self, Failure> {
-        match File::create(path) {
-            Ok(_) => Ok(Self { path: path.to_owned(), cases: Vec::new() }),
-            Err(error) => {
-                let text = format!("--junit: cannot create {}: {error}", path.display());
-                Err(Failure::cannot_create(text))
-            }
-        }
+        let unfinished = TestCase {
+            seed: 0,
+            verdict: RunVerdict::Unknown,
+            reason: Some("squall ended without a verdict".to_owned()),
+            repro_instructions: "the reason is in its standard error".to_owned(),
+            seconds: None,
+        };
+        let report =
+            Self { path: path.to_owned(), cases: vec![unfinished], stable_name: Some("start") };
+
+        let written = File::create(path)
+            .and_then(|file| report.write_document("squall", RunVerdict::Unknown, file));
+        written.map_err(|error| {
+            Failure::cannot_create(format!("--junit: cannot create {}: {error}", path.display()))
+        })?;
+        Ok(Self { cases: Vec::new(), stable_name: None, ..report })
+    }
+
+    /// Like [`JunitReport::create`], for the value of `--junit`, if there is one. Unless the runs
+    /// have fixed seeds, the cases are named after `verb`.
+    pub(crate) fn from_args(args: &TestArgs, verb: &'static str) -> Result<Option<Self>, Failure> {
+        let has_fixed_seeds = ["seed", "seeds", "runs"].iter().any(|id| args.given.contains(id));
+        let report = args.junit.as_deref().map(Self::create).transpose()?;
+        Ok(report.map(|it| Self { stable_name: (!has_fixed_seeds).then_some(verb), ..it }))
     }
 
     /// Discards the cases of a sweep that starts again.
@@ -61,6 +81,14 @@ impl JunitReport {
         let mut text = Vec::new();
         self.write_document(workload, verdict, &mut text).map_err(failed)?;
         fs::write(&self.path, text).map_err(failed)
+    }
+
+    fn case_name(&self, index: usize) -> String {
+        match self.stable_name {
+            None => format!("seed 0x{:x}", self.cases[index].seed),
+            Some(name) if index == 0 => name.to_owned(),
+            Some(name) => format!("{name} {}", index + 1),
+        }
     }
 
     fn write_document(
@@ -91,8 +119,10 @@ impl JunitReport {
             |xml| {
                 let suite = xml.create_element("testsuite").with_attributes(counts);
                 suite.write_inner_content(|xml| {
-                    let mut cases = self.cases.iter().zip(&outcomes);
-                    cases.try_for_each(|(case, outcome)| case.write(workload, *outcome, xml))
+                    for (index, (case, outcome)) in self.cases.iter().zip(&outcomes).enumerate() {
+                        case.write(workload, &self.case_name(index), *outcome, xml)?;
+                    }
+                    Ok(())
                 })?;
                 Ok(())
             },
@@ -137,15 +167,15 @@ impl TestCase {
     fn write<W: Write>(
         &self,
         workload: &str,
+        name: &str,
         outcome: JunitOutcome,
         xml: &mut Writer<W>,
     ) -> io::Result<()> {
-        let name = format!("seed 0x{:x}", self.seed);
         let class = format!("squall.{workload}");
         let seconds = self.seconds.map(|seconds| format!("{seconds:.3}"));
         let mut element = xml
             .create_element("testcase")
-            .with_attributes([("classname", class.as_str()), ("name", name.as_str())]);
+            .with_attributes([("classname", class.as_str()), ("name", name)]);
         if let Some(seconds) = &seconds {
             element = element.with_attribute(("time", seconds.as_str()));
         }

@@ -8,7 +8,7 @@ use squall_history::trace::{Kind, Line};
 
 use squall_terminal::out::{escape_for_display, print_stderr};
 
-/// Selects the output that a run prints to stderr while it is in progress.
+/// Selects what a run outputs besides its report and its directory.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LogOptions {
     /// Print the nodes' stderr output.
@@ -17,6 +17,8 @@ pub(crate) struct LogOptions {
     pub(crate) sent: bool,
     /// Print messages when they are received.
     pub(crate) received: bool,
+    /// Copy the files that the check of simulated servers writes to their real paths.
+    pub(crate) delivers_reports: bool,
 }
 
 /// A trace writer that also prints the messages to stderr.

@@ -49,6 +49,7 @@ pub(crate) use self::values::{parse_integer, parse_millionths};
 pub use self::values::{parse_seconds_as_ms, parse_seed_flag};
 pub(crate) use self::warnings::Warnings;
 use crate::cli::TestArgs;
+use crate::cli::modes::Verb;
 use crate::minimal_plan::MinimalPlan;
 pub(crate) use crate::shards::Shard;
 use squall_terminal::exit::{Failure, INTERRUPTED};
@@ -66,10 +67,12 @@ pub(crate) const INPUTS_DIR: &str = "node-inputs";
 
 /// Runs a single test, a series of tests or a sweep.
 pub fn run(args: &TestArgs) -> Result<u8, Failure> {
+    let junit = JunitReport::from_args(args, "test")?;
+    args.check_mode_and_warn(Verb::Test)?;
     if let Some(command) = &args.command {
-        return crate::command::run(command, args, None);
+        return crate::command::run(command, args, None, junit);
     }
-    match run_request(args, TestRequest::from_args(args)?) {
+    match run_request(args, TestRequest::from_args(args)?, junit) {
         // The servers were still starting, or the program was being built, so there is nothing to
         // report.
         Err(_) if stop::is_requested() => Ok(INTERRUPTED),
@@ -77,11 +80,14 @@ pub fn run(args: &TestArgs) -> Result<u8, Failure> {
     }
 }
 
-fn run_request(args: &TestArgs, mut request: TestRequest) -> Result<u8, Failure> {
+fn run_request(
+    args: &TestArgs,
+    mut request: TestRequest,
+    mut junit: Option<JunitReport>,
+) -> Result<u8, Failure> {
     for remark in args.upstream.warnings() {
         print_stderr(&format!("squall: {remark}"));
     }
-    let mut junit = request.junit.as_deref().map(JunitReport::create).transpose()?;
     if request.uses_default_workload {
         warn_about_default_workload(&request);
     }
@@ -95,9 +101,9 @@ fn run_request(args: &TestArgs, mut request: TestRequest) -> Result<u8, Failure>
         request.timing = request.select_clock(&args.clock, RunPurpose::Test)?;
     } else if request.is_simulated_cluster()
         && let Some(cluster) = &request.cluster
-        && let Some(why) = simulation::find_obstacle(cluster, request.generate_plan(0))
+        && let Some(obstacle) = simulation::find_obstacle(cluster, request.generate_plan(0))
     {
-        return Err(simulation::explain_obstacle(&why));
+        return Err(obstacle.into_failure());
     }
     if stop::is_requested() {
         return Ok(INTERRUPTED);
@@ -160,15 +166,16 @@ fn run_seed(
     if request.is_json {
         print_stdout(&report::json_start_line(&plan))?;
     }
-    let (checked, wall_time) = execute_plan(&mut plan, &run_dir, request.log_options)
-        .inspect_err(|_| run_dir.abandon())?;
+    let is_only = request.seeds.is_none() && request.test_count == 1;
+    let options = LogOptions { delivers_reports: is_only, ..request.log_options };
+    let (checked, wall_time) =
+        execute_plan(&mut plan, &run_dir, options).inspect_err(|_| run_dir.abandon())?;
     let rerun = request.timing.fallback_for_rerun(&request.settings, &plan, &checked.findings);
     if let Some(timing) = rerun.inspect_err(|_| run_dir.abandon())? {
         run_dir.abandon();
         request.timing = timing;
         return run_seed(request, seed, junit);
     }
-    let is_only = request.seeds.is_none() && request.test_count == 1;
     let next = CommandLine::current()
         .filter(|_| is_only)
         .and_then(|typed| Suggestion::after_run(&typed, request, &plan, &checked));
@@ -224,7 +231,8 @@ pub(crate) fn execute_plan(
     let trace = Some(MessageLogger::wrap(run_dir.create_trace()?, loud));
     let mut files_read = None;
     let report = if plan.has_servers() && plan.clock == ClockKind::Virtual {
-        let (report, files) = simulation::run(plan, trace, Some(&run_dir.node_log_dir()?))?;
+        let (report, files) =
+            simulation::run_and_save(plan, trace, run_dir, loud.delivers_reports)?;
         files_read = Some(files).filter(|_| !stop::is_requested());
         run_dir.write_plan(plan)?;
         report

@@ -27,6 +27,8 @@ use super::values::{
 };
 use crate::check;
 use crate::cli::TestArgs;
+use crate::cli::modes::Verb;
+use crate::search_limits::parse_jobs;
 use crate::servers::Cluster;
 use crate::shards::Shard;
 use squall_terminal::exit::Failure;
@@ -53,7 +55,6 @@ pub(crate) struct TestRequest {
     pub(crate) shrinks: bool,
     pub(crate) store: PathBuf,
     pub(crate) is_json: bool,
-    pub(crate) junit: Option<PathBuf>,
     pub(crate) log_options: LogOptions,
     /// A user's node that was found nearby but not selected with `--bin`.
     pub(crate) nearby_node: Option<DetectedNodeProgram>,
@@ -67,6 +68,7 @@ const SERVICE_TIME_US_MAX: u64 = 10_000_000;
 impl TestRequest {
     /// Parses and validates the arguments.
     pub(crate) fn from_args(args: &TestArgs) -> Result<Self, Failure> {
+        args.check_mode(if args.is_hunt { Verb::Hunt } else { Verb::Test })?;
         if args.command.is_some() {
             return Err(Failure::usage("--command requires squall hunt or squall test"));
         }
@@ -79,13 +81,7 @@ impl TestRequest {
             }
             None => (None, parse_settings(args)?),
         };
-        let cores = std::thread::available_parallelism().map_or(1, Into::into);
-        let jobs = match &args.jobs {
-            None => cores,
-            Some(text) => {
-                usize::try_from(parse_integer("--jobs", text, 1..1_025)?).unwrap_or(cores)
-            }
-        };
+        let jobs = parse_jobs(args.jobs.as_deref())?;
         let seeds = args.seeds.as_deref().map(parse_seed_range).transpose()?;
         let shard = args.shard.as_deref().zip(seeds.as_ref());
         let shard = shard.map(|(text, seeds)| Shard::parse(text, seeds)).transpose()?;
@@ -112,11 +108,11 @@ impl TestRequest {
             shrinks: !args.no_shrink,
             store: PathBuf::from(&args.store),
             is_json: args.json,
-            junit: args.junit.clone(),
             log_options: LogOptions {
                 stderr: args.log_stderr,
                 sent: args.log_net_send,
                 received: args.log_net_recv,
+                delivers_reports: false,
             },
         })
     }

@@ -79,6 +79,7 @@ pub(crate) struct Knobs {
     old_keys: bool,
     ignored_assertions: Vec<String>,
     warm_up_ms: Option<u32>,
+    first_command: Option<String>,
     environment: IgnoredAny,
     recording: IgnoredAny,
     loads: IgnoredAny,

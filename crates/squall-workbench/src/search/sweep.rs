@@ -15,7 +15,6 @@ use crate::run::determinism::{Divergence, double_run};
 use crate::run::run;
 use crate::search::pool::WorkerPool;
 use crate::verdict::check::{AssertionResult, check_run};
-use crate::verdict::requests::EXCEPTION;
 use crate::verdict::results::RunVerdict;
 
 /// Maximum number of distinct exceptions that are reported for one run.
@@ -236,8 +235,7 @@ fn run_seed(plan: Plan, is_doubled: bool) -> Result<(SeedResult, Vec<String>), R
 /// Returns the first few distinct exceptions that the nodes of a run raised and survived.
 pub(crate) fn distinct_exceptions<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<String> {
     let mut texts: Vec<String> = Vec::new();
-    for finding in findings.filter(|it| it.code == EXCEPTION) {
-        let text = finding.what.split_once(": ").map_or(&*finding.what, |(_, text)| text);
+    for text in findings.filter_map(Finding::exception) {
         if texts.len() < EXCEPTIONS_MAX && !texts.iter().any(|known| known == text) {
             texts.push(text.to_owned());
         }

@@ -237,7 +237,7 @@ pub(crate) fn remove_reported_exceptions(
     let refusals = findings.iter().chain(from_checks).filter(is_refusal);
     let refusals: Vec<String> = refusals.map(|(finding, _)| finding.what.clone()).collect();
     findings.retain(|(finding, _)| {
-        let exception = finding.what.split_once(": ").map_or("", |(_, exception)| exception);
+        let exception = finding.exception().unwrap_or_default();
         // Compare only the exception class, since the messages may contain different values.
         let class = exception.split(':').next().unwrap_or(exception);
         let is_reported = |refusal: &String| !class.is_empty() && refusal.contains(class);

@@ -35,6 +35,8 @@ fn the_exit_of_a_driver_decides_the_verdict() {
         ("test $PORT = 8000", "virtual", 0, "the drivers succeed"),
         ("echo 'FAILED a.py::test_b - oops'; exit 1", "virtual", 1, "a.py::test_b failed"),
         ("exit 4", "wall --network proxies", 1, "api ended with exit"),
+        ("echo '2 skipped in 0.01s'", "virtual", 2, "skipped all their tests"),
+        ("echo '1 passed, 2 skipped in 0.01s'", "virtual", 0, "2 tests"),
         ("./missing", "virtual", 2, "was not found"),
         ("sleep 999", "virtual", 2, "still running"),
         ("echo [ > $ANTITHESIS_SDK_LOCAL_OUTPUT", "virtual", 2, "malformed"),
@@ -84,4 +86,38 @@ fn the_commands_of_a_template_run_at_their_times() {
     hunt(&shell, "--runs 1 --ignore-assertion sum --json").assert_stdout_contains("reaches");
     fs::write(shell.path("template/first_b"), "").unwrap();
     assert!(hunt(&shell, "").assert_code(65).stderr.contains("first_b is not executable"));
+}
+
+#[test]
+fn every_first_command_is_tried_early_or_named() {
+    let shell = shell_with("test_template = \"template\"");
+    for name in ["a", "b", "c"] {
+        add_command(&shell, &format!("first_{name}"), &format!(": > {name}"));
+    }
+    add_command(&shell, "singleton_driver_a", "test ! -e c");
+    hunt(&shell, "--runs 2 --nemesis pause").assert_code(0).assert_stdout_contains("first_c");
+    hunt(&shell, "--runs 3 --nemesis pause --no-shrink").assert_code(1);
+    shell.run("replay").assert_code(1).assert_stdout_contains("identical run");
+}
+
+#[test]
+fn drivers_change_no_real_file_but_the_check_of_a_test_delivers_its_report() {
+    let shell = shell_with(
+        "setup = \"echo setup > notes.txt\"\n\
+         drivers.api.run = \"grep -q setup notes.txt && echo driver >> notes.txt\"\n\
+         check = \"wc -l < notes.txt > report.txt\"",
+    );
+    fs::write(shell.path("notes.txt"), "original").unwrap();
+    let ended = hunt(&shell, "--runs 4");
+    assert!(!ended.assert_code(0).stderr.contains("booting the servers for each run"));
+    assert!(!shell.path("report.txt").exists());
+
+    run_cluster_test(&shell, "test.toml --clock virtual --time-limit 1 --recovery 0")
+        .assert_code(0);
+    assert!(shell.read("report.txt").trim().parse::<u64>().unwrap() > 1);
+    assert_eq!(shell.read("notes.txt"), "original");
+    assert!(shell.read("store/latest/changed-files.txt").contains("notes.txt"));
+
+    let late = shell.run("replay --at 60 --exec true");
+    assert!(late.assert_code(0).stderr.contains("after the end of the run"), "{}", late.stderr);
 }

@@ -85,11 +85,11 @@ fn a_run_from_a_snapshot_equals_the_same_run_from_the_start() {
 }
 
 #[test]
-fn servers_that_write_outside_their_directory_are_booted_for_each_run() {
+fn servers_that_write_outside_their_directory_still_start_from_snapshots() {
     let shell = shell_with("none", "setup = \"echo ready > status.txt\"");
     let ended = hunt(&shell, "--runs 1 --nemesis none --rate 2");
-    let error = &ended.assert_code(0).stderr;
-    assert!(error.contains("booting the servers") && error.contains("status.txt"), "{error}");
+    assert!(!ended.assert_code(0).stderr.contains("booting the servers"), "{}", ended.stderr);
+    assert!(!shell.path("status.txt").exists());
 }
 
 #[test]

@@ -2,9 +2,10 @@
 
 use std::fs;
 
-use squall_harness::quick_or_thorough;
+use squall_harness::{quick_or_thorough, wait_until};
 
 use super::{example_shell, run_cluster_test, shell_with_set_servers, write_cluster_file};
+use crate::private_view::has_file_named;
 use crate::process::{RunningCommand, latest_results};
 use crate::shell::{CommandOutput, Shell};
 
@@ -140,19 +141,29 @@ fn a_server_that_fails_by_itself_shows_its_log_and_its_system_calls() {
 #[test]
 fn servers_that_differ_between_two_runs_are_not_called_deterministic() {
     let shell = example_shell();
-    let run = "run = \"echo x >> runs; wc -l < runs; exec python3 server.py\"";
+    let run = "run = \"cat counter; exec python3 server.py\"";
     write_cluster_file(&shell, &[(super::RUN_LINE, run)]);
-    assert!(simulate(&shell).assert_code(69).stderr.contains("two runs of one seed differed"));
+
+    // Another program keeps changing a file that the servers read.
+    let ended = std::thread::scope(|scope| {
+        let test = scope.spawn(|| simulate(&shell));
+        for count in (0_u64..).take_while(|_| !test.is_finished()) {
+            fs::write(shell.path("next"), count.to_string()).unwrap();
+            fs::rename(shell.path("next"), shell.path("counter")).unwrap();
+        }
+        test.join().unwrap()
+    });
+    assert!(ended.assert_code(69).stderr.contains("two runs of one seed differed"));
 }
 
 #[test]
 fn no_process_of_a_spinning_server_survives_squall() {
     for signal in ["INT", "KILL"] {
         let shell = example_shell();
-        let spin = "run = \"mkdir -p ready/1; echo > ready/1/spinning; while :; do :; done\"";
+        let spin = "run = \"echo > spinning; while :; do :; done\"";
         write_cluster_file(&shell, &[(super::RUN_LINE, spin)]);
         let running = RunningCommand::start(&shell, "test --cluster test.toml --clock virtual");
-        running.wait_for_file("ready", "spinning");
+        wait_until("the server to spin", || has_file_named(&shell.path(""), "spinning"));
         running.signal(signal);
         running.finish(60);
     }

@@ -35,6 +35,10 @@ pub(crate) struct RecordedEnvironment {
     pub(super) root: PathBuf,
     pub(super) file: PathBuf,
     variables: BTreeMap<String, Value>,
+    /// Whether calls on the files that a run has changed take time, and can be delayed. That is not
+    /// so in plans from before runs had a private view.
+    #[serde(default)]
+    delays_files: bool,
 }
 
 impl Value {
@@ -71,7 +75,7 @@ impl RecordedEnvironment {
             Some((name, value))
         };
         let variables = Environment::inherit().variables.into_iter().filter_map(record).collect();
-        Self { root, file, variables }
+        Self { root, file, variables, delays_files: true }
     }
 
     /// Returns a variable's value in this process, with paths as the servers see them.
@@ -129,6 +133,7 @@ impl RecordedEnvironment {
     pub(crate) fn apply(&mut self, project: &Project) -> Environment {
         self.root.clone_from(&project.recorded_root);
         let mut environment = Environment::default();
+        environment.has_free_changes = !self.delays_files;
         environment.mounts.extend(project.mount().map(|(new, old)| (new.into(), old.into())));
         for (name, recorded) in self.variables.clone() {
             environment.variables.push(match (self.current_value(&name, project), recorded) {

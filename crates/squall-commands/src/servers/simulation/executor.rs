@@ -11,7 +11,7 @@ use squall_workbench::check_run;
 use squall_workbench::server_hunt::{Executor, ServerRun};
 use squall_world::Plan;
 
-use super::{RunOptions, Scratch, find_obstacle_with, run_with};
+use super::{Obstacle, RunOptions, Scratch, find_obstacle_with, run_with};
 use crate::test::TestRequest;
 
 /// If this variable is set, every run is repeated without snapshots, and the two are compared.
@@ -33,7 +33,7 @@ impl<'r> Simulator<'r> {
     }
 
     /// Like [`find_obstacle`](super::find_obstacle), but also tests the snapshots.
-    pub(crate) fn find_obstacle(&self, plan: Plan) -> Option<String> {
+    pub(crate) fn find_obstacle(&self, plan: Plan) -> Option<Obstacle> {
         find_obstacle_with(self.request.cluster.as_ref()?, plan, Some(self))
     }
 
@@ -42,14 +42,6 @@ impl<'r> Simulator<'r> {
         let begun = Instant::now();
         let mut runs = vec![self.run(plan.clone(), &[])?];
         let is_slow = begun.elapsed() > SLOW_BOOT;
-        // A program may create a directory or a cache the first time that it runs on a computer.
-        if self.snapshots.enable() {
-            runs.push(self.run(plan.clone(), &[])?);
-            if self.snapshots.obstacle().is_some() && runs[0].checked.hash == runs[1].checked.hash {
-                return Ok(runs);
-            }
-            runs.remove(0);
-        }
         self.verify_branch(plan.clone(), runs[0].checked.hash);
         if !is_slow || self.snapshots.branches() == 0 || self.snapshots.obstacle().is_some() {
             runs.push(run_and_check(plan.clone(), RunOptions::default())?);

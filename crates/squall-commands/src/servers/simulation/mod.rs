@@ -2,6 +2,7 @@
 
 mod environment;
 mod executor;
+mod obstacle;
 mod project;
 mod recording;
 mod reopened;
@@ -12,12 +13,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use squall_servers::{ACTIVITY_FILE, CommandOutput, SimulatedServers, Simulation, Snapshots};
+use squall_servers::{
+    ACTIVITY_FILE, ChangeKind, CommandOutput, SimulatedServers, Simulation, Snapshots,
+};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_terminal::stop;
 use squall_terminal::suggestions::unknown_name_message;
-use squall_workbench::{Job, RunVerdict, WorkerPool, WorldBuilder, check_plan};
+use squall_workbench::{Job, RunVerdict, SavedRunDir, WorkerPool, WorldBuilder, check_plan};
 use squall_world::variations::Signal;
 use squall_world::{Bounds, ClockKind, Guard, Plan, ProcessPool, Report};
 use tempfile::TempDir;
@@ -25,16 +28,16 @@ use tempfile::TempDir;
 pub(crate) use self::environment::{ENVIRONMENT_KNOB, RecordedEnvironment};
 pub(crate) use self::executor::Simulator;
 use self::executor::run_and_check;
+pub(crate) use self::obstacle::{Obstacle, impossible};
 pub(crate) use self::project::Project;
-pub(crate) use self::recording::{RECORDING_KNOB, Recording};
+pub(crate) use self::recording::{Fingerprints, RECORDING_KNOB, Recording};
 pub(crate) use self::reopened::ReopenedServers;
 use super::Cluster;
+use crate::changed_files::Changes;
 use crate::test::spawn_cleanup_guard;
 
 /// The length of the load in a trial run.
 const TRIAL_MS: u64 = 500;
-const DIVERGENCE_REASON: &str = "two runs of one seed differed, so a server depends on something \
-    that is not simulated, such as a file outside {dir} that it changes";
 
 /// The directory for the files of simulations, and the guard that removes it if squall is killed.
 pub(crate) struct Scratch {
@@ -46,6 +49,8 @@ pub(crate) struct Scratch {
 struct RunOptions<'a> {
     trace: Option<Box<dyn Write>>,
     logs: Option<&'a Path>,
+    /// The directory that keeps the changed files, and whether those of the check are delivered.
+    saved_in: Option<(&'a Path, bool)>,
     call_log: Option<(String, PathBuf)>,
     snapshots: Option<Snapshots>,
     branch_times_us: &'a [u64],
@@ -99,7 +104,7 @@ impl Scratch {
 }
 
 /// Runs a plan, and records in it what the run has determined. Without `logs`, the servers' output
-/// is discarded. With them, the files that they read are returned, for [`Recording::add_to`].
+/// is discarded.
 ///
 /// # Errors
 /// Fails if the servers do not start, or do something that cannot be simulated.
@@ -107,8 +112,22 @@ pub(crate) fn run(
     plan: &mut Arc<Plan>,
     trace: Option<Box<dyn Write>>,
     logs: Option<&Path>,
+) -> Result<Report, Failure> {
+    Ok(run_with(plan, RunOptions { trace, logs, ..RunOptions::default() })?.report)
+}
+
+/// Like [`run`], but saves the logs and the changed files. Also returns the files that the servers
+/// read, for [`Recording::add_to`].
+pub(crate) fn run_and_save(
+    plan: &mut Arc<Plan>,
+    trace: Option<Box<dyn Write>>,
+    run_dir: &SavedRunDir,
+    delivers_reports: bool,
 ) -> Result<(Report, Vec<(PathBuf, bool)>), Failure> {
-    let ended = run_with(plan, RunOptions { trace, logs, ..RunOptions::default() })?;
+    let logs = run_dir.node_log_dir()?;
+    let saved_in = Some((&*run_dir.path, delivers_reports));
+    let options = RunOptions { trace, logs: Some(&logs), saved_in, ..RunOptions::default() };
+    let ended = run_with(plan, options)?;
     Ok((ended.report, ended.files))
 }
 
@@ -142,7 +161,14 @@ pub(crate) fn inspect(
     let unsaved = TempDir::new_in(&scratch.dir)?;
     let mut plan = Arc::new(plan);
     let servers = start(&mut plan, RunOptions::default(), unsaved.path())?;
-    servers.inspect(WorldBuilder::new(&plan, Bounds::WORKBENCH)?.world, at_ms, node, command)
+    let changed_files = servers.defer_changed_files();
+    let world = WorldBuilder::new(&plan, Bounds::WORKBENCH)?.world;
+    let output = servers.inspect(world, at_ms, node, command)?;
+
+    // The command may copy a file out of the cluster. The servers' changes stay private.
+    let changes = Changes::list(changed_files());
+    changes.deliver(&|it| it.is_tracked && it.kind == ChangeKind::Created, None).print("--exec");
+    Ok(output)
 }
 
 /// Returns the `activity.jsonl` of a plan's run without its faults.
@@ -182,8 +208,9 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
     let scratch = Scratch::shared()?;
     let unsaved = TempDir::new_in(&scratch.dir)?;
     let logs = options.logs.unwrap_or(unsaved.path()).canonicalize()?;
-    let trace = options.trace.take();
+    let (trace, saved_in) = (options.trace.take(), options.saved_in);
     let servers = start(plan, options, unsaved.path())?;
+    let changed_files = servers.defer_changed_files();
     let mut world = WorldBuilder::new(plan, Bounds::WORKBENCH)?.world;
     servers.attach_to_world(&mut world);
     if let Some(trace) = trace {
@@ -197,6 +224,15 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
     let load_started_ns = servers.load_started_ns();
     let mut files = servers.finish(&mut report, history)?;
     files.retain(|(path, _)| !path.starts_with(&logs));
+
+    if let Some((dir, delivers_reports)) = saved_in {
+        let mut changes = Changes::list(changed_files());
+        changes.move_into(&logs);
+        changes.save(dir)?;
+        if delivers_reports && !stop::is_requested() {
+            changes.deliver(&|change| change.is_tracked, Some(dir)).print("the check");
+        }
+    }
     Ok(EndedRun { report, files, signals, cost, load_started_ns })
 }
 
@@ -205,7 +241,7 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
 ///
 /// Also finds out when the servers begin to accept writes. A real run cannot probe for that without
 /// changing their data.
-pub(crate) fn find_obstacle(cluster: &Cluster, plan: Plan) -> Option<String> {
+pub(crate) fn find_obstacle(cluster: &Cluster, plan: Plan) -> Option<Obstacle> {
     find_obstacle_with(cluster, plan, None)
 }
 
@@ -213,7 +249,7 @@ fn find_obstacle_with(
     cluster: &Cluster,
     mut plan: Plan,
     simulator: Option<&Simulator<'_>>,
-) -> Option<String> {
+) -> Option<Obstacle> {
     plan.events.clear();
     plan.knobs.remove(squall_world::real::LEADER_FAULTS_KNOB);
     (plan.phases.main_ms, plan.phases.recovery_ms) = (plan.phases.main_ms.min(TRIAL_MS), 0);
@@ -228,7 +264,7 @@ fn find_obstacle_with(
     let runs = match runs {
         _ if stop::is_requested() => return None,
         Ok(runs) => runs,
-        Err(failure) => return Some(failure.into_text()),
+        Err(failure) => return Some(failure.into()),
     };
     let first = &runs.first()?.checked;
     if first.word == RunVerdict::NodeError
@@ -237,27 +273,13 @@ fn find_obstacle_with(
         let log: Vec<_> =
             crash.raw.lines().map(|it| format!("\n  {}", escape_for_display(it))).collect();
         let intro = if log.is_empty() { "" } else { "; its log ends with:" };
-        return Some(format!("a run without faults failed: {crash}{intro}{}", log.concat()));
+        let summary = format!("a run without faults failed: {crash}");
+        let failure = Failure::environment(format!("{summary}{intro}{}", log.concat()));
+        return Some(Obstacle::ServerFailure(failure.with_summary(summary)));
     }
     if let Some(delay_ms) = first.goals.get(squall_world::real::WRITE_DELAY_MS) {
         // Under other seeds, the servers may need somewhat longer.
         cluster.warm_up_ms.get_or_init(|| (first.last.0 / 1_000_000 + delay_ms) * 5 / 4);
     }
-    runs.iter().any(|run| run.checked.hash != first.hash).then(|| DIVERGENCE_REASON.to_owned())
-}
-
-/// Returns the error for `--clock virtual`, given why a simulated run has failed.
-pub(crate) fn explain_obstacle(why: &str) -> Failure {
-    if why == DIVERGENCE_REASON || why.ends_with("cannot be simulated") {
-        return impossible(why);
-    }
-    // Most servers that fail to start would do so on any kernel.
-    Failure::environment(format!(
-        "{why}\nto rule out the simulation as the cause, try --clock wall"
-    ))
-}
-
-/// Returns the error for `--clock virtual`, given the reason why that is not possible.
-pub(crate) fn impossible(why: &str) -> Failure {
-    Failure::environment(format!("--clock virtual is not possible: {why}"))
+    runs.iter().any(|run| run.checked.hash != first.hash).then_some(Obstacle::Divergence)
 }

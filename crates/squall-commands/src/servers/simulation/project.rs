@@ -54,6 +54,16 @@ impl Project {
         Self { root: root.into(), recorded_root: root.into(), file: PathBuf::new() }
     }
 
+    /// Returns the checkout that contains a command's directory, to which its names are relative.
+    pub(crate) fn around(directory: &Path) -> Self {
+        let root = repository_root(directory).unwrap_or(directory);
+        Self { file: directory.join("plan.json"), ..Self::in_place(root) }
+    }
+
+    pub(crate) fn root(&self) -> &Path {
+        &self.root
+    }
+
     /// Returns the project's directory and its recorded path, if it has moved.
     pub(super) fn mount(&self) -> Option<(&Path, &Path)> {
         can_mount(&self.root, &self.recorded_root).then_some((&self.root, &self.recorded_root))

@@ -33,9 +33,13 @@ pub(crate) struct Recording {
     plan: String,
     pub(crate) hash: String,
     pub(crate) verdict: String,
-    /// The fingerprints of the files. Paths in the project are relative to the cluster file.
-    files: BTreeMap<String, String>,
+    pub(crate) files: Fingerprints,
 }
+
+/// The programs and other files that a run has read, each with a short hash. Paths in the project
+/// are relative to the cluster file, or to the directory of a command.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Fingerprints(BTreeMap<String, String>);
 
 /// Returns a digest of what a plan does, which is the same in every checkout and shell.
 fn portable_digest(plan: &Plan) -> String {
@@ -79,35 +83,14 @@ fn is_library(path: &Path, project: &Project) -> bool {
     is_in(&PACKAGE_DIRS) || is_of_system && !path.starts_with(&project.root)
 }
 
-impl Recording {
-    pub(crate) fn of(plan: &Plan) -> Option<Self> {
-        Self::deserialize(plan.knobs.get(RECORDING_KNOB)?).ok()
-    }
-
-    /// Records a run in its plan. Each file comes with whether it was executed.
-    pub(crate) fn add_to(plan: &mut Plan, checked: &CheckedRun, mut read: Vec<(PathBuf, bool)>) {
-        let project = Project::of(plan);
-        read.retain(|(path, is_program)| *is_program || !is_library(path, &project));
+impl Fingerprints {
+    /// Each file comes with whether it was executed.
+    pub(crate) fn take(mut read: Vec<(PathBuf, bool)>, project: &Project) -> Self {
+        read.retain(|(path, is_program)| *is_program || !is_library(path, project));
         read.sort_by_key(|(path, is_program)| (!is_program, !path.starts_with(&project.root)));
         let paths = read.into_iter().map(|(path, _)| python_source(&path).unwrap_or(path));
         let entry = |path: PathBuf| Some((project.relative_name(&path)?, fingerprint(&path)?));
-        let paths = [project.file.clone()].into_iter().chain(paths);
-        let recording = Self {
-            plan: portable_digest(plan),
-            hash: format!("{:016x}", checked.hash),
-            verdict: checked.word.as_str().to_owned(),
-            files: paths.filter_map(entry).take(FILES_MAX).collect(),
-        };
-        plan.knobs.insert(RECORDING_KNOB.to_owned(), json!(recording));
-    }
-
-    pub(super) fn file_names(&self) -> impl Iterator<Item = &String> {
-        self.files.keys()
-    }
-
-    /// Returns whether the plan has been edited since it was run.
-    pub(crate) fn is_outdated(&self, plan: &Plan) -> bool {
-        self.plan != portable_digest(plan)
+        Self(paths.filter_map(entry).take(FILES_MAX).collect())
     }
 
     /// Returns the names of the files that have changed or are gone.
@@ -119,12 +102,40 @@ impl Recording {
             true => project.relative_name(&project.locate(name)),
             false => Some(name.clone()),
         };
-        self.files.iter().filter(differs).filter_map(|(name, _)| current_name(name)).collect()
+        self.0.iter().filter(differs).filter_map(|(name, _)| current_name(name)).collect()
+    }
+}
+
+impl Recording {
+    pub(crate) fn of(plan: &Plan) -> Option<Self> {
+        Self::deserialize(plan.knobs.get(RECORDING_KNOB)?).ok()
+    }
+
+    /// Records a run in its plan. Each file comes with whether it was executed.
+    pub(crate) fn add_to(plan: &mut Plan, checked: &CheckedRun, mut read: Vec<(PathBuf, bool)>) {
+        let project = Project::of(plan);
+        read.insert(0, (project.file.clone(), true));
+        let recording = Self {
+            plan: portable_digest(plan),
+            hash: format!("{:016x}", checked.hash),
+            verdict: checked.word.as_str().to_owned(),
+            files: Fingerprints::take(read, &project),
+        };
+        plan.knobs.insert(RECORDING_KNOB.to_owned(), json!(recording));
+    }
+
+    pub(super) fn file_names(&self) -> impl Iterator<Item = &String> {
+        self.files.0.keys()
+    }
+
+    /// Returns whether the plan has been edited since it was run.
+    pub(crate) fn is_outdated(&self, plan: &Plan) -> bool {
+        self.plan != portable_digest(plan)
     }
 
     /// Returns those of the variables that the project's text files mention.
     pub(crate) fn find_mentioned(&self, mut names: Vec<String>, project: &Project) -> Vec<String> {
-        let own = self.files.keys().filter(|name| !name.starts_with('/') && !names.is_empty());
+        let own = self.files.0.keys().filter(|name| !name.starts_with('/') && !names.is_empty());
         let texts = own.flat_map(|name| std::fs::read_to_string(project.locate(name)));
         let texts: Vec<String> = texts.collect();
         let is_word = |c: char| c.is_alphanumeric() || c == '_';

@@ -14,7 +14,7 @@ use super::load::{LEADING_REQUESTS, Load, TRAILING_REQUESTS};
 use super::schedules::targets;
 use crate::plan::manual::{LoadChange, ManualActions};
 use crate::plan::server_faults::{
-    KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, corruptible_nodes, family, on_servers,
+    KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, TORN_WRITE, corruptible_nodes, family, on_servers,
     set_leader_faults,
 };
 
@@ -27,6 +27,9 @@ const INHERITED_FAULT_US_MAX: u64 = 3_000 * MS;
 const TAIL_US_MIN: u64 = 300 * MS;
 /// The time for pending requests before a final restart, and the length of that restart.
 const RESTART_US: u64 = 200 * MS;
+/// The write that a power loss tears, counted from the start of its fault. The first one of a
+/// request often goes to a log.
+const TORN_WRITES: [u64; 6] = [1, 1, 2, 2, 3, 4];
 
 pub(super) struct Episode<'h> {
     pub(super) hunt: &'h ServerHunt,
@@ -51,7 +54,12 @@ impl ServerHunt {
         for &variation in &self.variations {
             let is_drastic =
                 variation.changes_timing() || variation == Variation::UnorderedMetadata;
-            if random.below(4) < if is_drastic { 2 } else { 3 } {
+            // The seed decides this one, so that it has no effect on the other draws.
+            let quarter = match variation {
+                Variation::DirectoryOrder => reseed.seed % 4,
+                _ => random.below(4),
+            };
+            if quarter < if is_drastic { 2 } else { 3 } {
                 reseed.variations.push(variation);
             }
         }
@@ -172,6 +180,9 @@ impl<'h> Episode<'h> {
         } else if kind == KILL_BETWEEN_WRITES {
             let loses_power = self.hunt.has_fault(POWER) && self.one_in(2);
             self.set("power", loses_power.into());
+        } else if kind == TORN_WRITE {
+            let writes = Random::new(self.plan.seed ^ self.now_us).pick(&TORN_WRITES).copied();
+            self.set("after", writes.into());
         }
     }
 

@@ -17,6 +17,7 @@ use squall_world::variations::{BOOT_KNOB, Boot, RESEEDS_KNOB, Signal, SignalKind
 use super::episode::{Episode, MS};
 use super::load::requests_before;
 use super::shapes::restarts;
+use super::strategy::{BLOCK_RUNS, Choice, Strategy};
 use super::{Executor, ServerHunt, ServerRun};
 use crate::plan::manual::ManualActions;
 use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER};
@@ -27,15 +28,11 @@ const DOMAIN: u64 = 0x6578_706c_6f72_6501;
 const RUNS_PER_BOOT: u64 = 128;
 /// Workers without a port, and replicas, get this long to start. A short run would miss them.
 const SETTLE_MS: u64 = 6_000;
-/// Each block of this many runs has every kind of run.
-pub(super) const BLOCK_RUNS: u64 = 8;
 /// The number of operation slots in every plan. A plan is extended only while half of them are
 /// left.
 const SLOTS: u64 = 3_000;
 /// Longer chains would cost more to check and to shrink than they gain.
 const EPISODES_MAX: usize = 4;
-/// The number of runs that continue from the moment at which an assertion has become true.
-const GOAL_TRIES_MAX: u64 = 8;
 /// Long outages may cost this much, plus one part in [`OUTAGE_ONE_IN`] of all work.
 const OUTAGE_ALLOWANCE: u64 = 30_000;
 const BRIEF_OUTAGE_ALLOWANCE: u64 = 6_000;
@@ -59,7 +56,7 @@ pub struct Coverage {
 pub(super) struct Candidate {
     pub(super) plan: Plan,
     pub(super) branch_times_us: Vec<u64>,
-    is_outage: bool,
+    pub(super) strategy: Strategy,
     is_new_crash_point: bool,
 }
 
@@ -91,9 +88,9 @@ struct SeenSignal {
 }
 
 impl Candidate {
-    fn new(plan: Plan, branch_time_us: Option<u64>) -> Self {
+    fn new(strategy: Strategy, plan: Plan, branch_time_us: Option<u64>) -> Self {
         let branch_times_us = branch_time_us.into_iter().collect();
-        Self { plan, branch_times_us, is_outage: false, is_new_crash_point: false }
+        Self { plan, branch_times_us, strategy, is_new_crash_point: false }
     }
 }
 
@@ -107,7 +104,7 @@ fn can_extend(plan: &Plan, at_us: u64) -> bool {
 impl ServerHunt {
     /// Returns a plan without faults or episodes, for a run with this number.
     pub fn empty_plan(&self, executor: &dyn Executor, number: u64) -> Plan {
-        let mut plan = executor.plan(self.seed_of_run(number));
+        let mut plan = self.base_plan(executor, number);
         plan.events.clear();
         if self.has_fixed_length && self.variations.is_empty() {
             return plan;
@@ -150,37 +147,55 @@ impl<'h> Explorer<'h> {
             self.parents.clear();
             self.signals.values_mut().for_each(|seen| seen.plan = None);
         }
-        let opening = usize::try_from(number).ok().and_then(|it| it.checked_sub(1));
-        let opening = opening.and_then(|index| self.hunt.faults.get(index));
-        let slot = number % BLOCK_RUNS;
-        let is_heavy = number % (3 * BLOCK_RUNS) == 2 * BLOCK_RUNS + 6;
-        let branch = match slot {
-            _ if opening.is_some() => None,
-            0 => self.branch_at(CrashPoint, u64::MAX, seed),
-            2 => self.branch_at(ClockSite, u64::MAX, seed),
-            3 => self.branch_at(Goal, GOAL_TRIES_MAX, seed),
-            4 => self.branch_at(CrashPoint, 2, seed).or_else(|| self.branch_at(ClockSite, 2, seed)),
-            5 => self.branch_at(ClockSite, 2, seed).or_else(|| self.branch_at(CrashPoint, 1, seed)),
-            6 if !is_heavy => self.branch_at(CrashPoint, 1, seed),
-            _ => None,
-        };
-        let extends = opening.is_none() && (3..6).contains(&slot);
-        if let Some(branch) = branch.or_else(|| extends.then(|| self.extend(number, seed))?) {
-            return branch;
+
+        // The first runs try the load alone, and then each fault.
+        let fault_index = usize::try_from(number).ok().and_then(|it| it.checked_sub(1));
+        let opening_fault = fault_index.and_then(|index| self.hunt.faults.get(index));
+        if number > 0 && opening_fault.is_none() {
+            // A branch has the `first_` command of its parent.
+            let can_branch = number >= self.hunt.first_commands.len() as u64;
+            let choices = Choice::for_run(number);
+            let mut choices = choices.filter(|it| can_branch || !it.strategy.is_branch());
+            if let Some(found) = choices.find_map(|it| self.try_choice(it, number, &empty, seed)) {
+                return found;
+            }
         }
-        let may_be_outage =
-            opening.is_none() && (slot == 7 || slot == 1 && number < 4 * BLOCK_RUNS);
-        if may_be_outage && let Some(outage) = self.outage(empty.clone(), seed) {
-            return outage;
-        }
+
         let mut episode = Episode::new(self.hunt, empty, 0, seed);
-        match opening {
-            _ if number == 0 => episode.opening_burst(),
-            Some(name) => episode.opening_fault(name),
-            None if is_heavy => episode.absence_under_load(),
-            None => episode.any_shape(),
+        let strategy = if number == 0 {
+            episode.opening_burst();
+            Strategy::OpeningBurst
+        } else if let Some(name) = opening_fault {
+            episode.opening_fault(name);
+            Strategy::OpeningFault
+        } else {
+            episode.any_shape();
+            Strategy::Fresh
+        };
+        Candidate::new(strategy, episode.finish(), None)
+    }
+
+    /// Returns `None` if a strategy has nothing to work on yet, or has used up its budget.
+    fn try_choice(
+        &mut self,
+        choice: Choice,
+        number: u64,
+        empty: &Plan,
+        seed: u64,
+    ) -> Option<Candidate> {
+        match choice.strategy {
+            Strategy::CrashPoint => self.branch_at(CrashPoint, choice, seed),
+            Strategy::ClockSite => self.branch_at(ClockSite, choice, seed),
+            Strategy::Goal => self.branch_at(Goal, choice, seed),
+            Strategy::Extension => self.extend(number, seed),
+            Strategy::Outage => self.outage(empty.clone(), seed),
+            Strategy::HeavyLoad => {
+                let mut episode = Episode::new(self.hunt, empty.clone(), 0, seed);
+                episode.absence_under_load();
+                Some(Candidate::new(Strategy::HeavyLoad, episode.finish(), None))
+            }
+            other => unreachable!("{other:?} is not part of a block"),
         }
-        Candidate::new(episode.finish(), None)
     }
 
     /// Returns a run with long faults, if its expected cost fits into their budget.
@@ -194,7 +209,7 @@ impl<'h> Explorer<'h> {
         let fits = self.outage_cost + cost <= allowance + self.total_cost / OUTAGE_ONE_IN;
         (fits || is_first && !self.hunt.is_brief).then(|| {
             self.outage_cost += cost;
-            Candidate { is_outage: true, ..Candidate::new(plan, None) }
+            Candidate::new(Strategy::Outage, plan, None)
         })
     }
 
@@ -206,7 +221,7 @@ impl<'h> Explorer<'h> {
             plan.knobs.insert(WARM_UP_KNOB.to_owned(), json!(empty.number_knob(WARM_UP_KNOB)));
             plan.knobs.insert(RESEEDS_KNOB.to_owned(), json!([reseed]));
         }
-        Candidate::new(plan, None)
+        Candidate::new(Strategy::FullLength, plan, None)
     }
 
     /// Continues an earlier run. Two blocks share a parent, so that its snapshot pays off.
@@ -216,11 +231,12 @@ impl<'h> Explorer<'h> {
         let start_us = parent.phases.main_ms * MS;
         let mut episode = Episode::new(self.hunt, Plan::clone(parent), start_us, seed);
         episode.any_shape();
-        Some(Candidate::new(episode.finish(), Some(start_us)))
+        Some(Candidate::new(Strategy::Extension, episode.finish(), Some(start_us)))
     }
 
-    /// Branches at the signal of a kind that has had the fewest tries, and fewer than `tries_max`.
-    fn branch_at(&mut self, kind: SignalKind, tries_max: u64, seed: u64) -> Option<Candidate> {
+    /// Branches at the signal of a kind that has had the fewest tries, within the limit.
+    fn branch_at(&mut self, kind: SignalKind, choice: Choice, seed: u64) -> Option<Candidate> {
+        let Choice { strategy, tries_max, .. } = choice;
         let has_fault = match kind {
             CrashPoint => self.hunt.has_fault(POWER) || self.hunt.has_fault(KILL_BETWEEN_WRITES),
             Goal => true,
@@ -255,7 +271,10 @@ impl<'h> Explorer<'h> {
         // The steps of a procedure follow each other closely, so they can share a snapshot.
         let shared_us = (kind == CrashPoint).then(|| start_us - start_us % (20 * MS));
         let is_new_crash_point = kind == CrashPoint && seen.tries == 1;
-        Some(Candidate { is_new_crash_point, ..Candidate::new(episode.finish(), shared_us) })
+        Some(Candidate {
+            is_new_crash_point,
+            ..Candidate::new(strategy, episode.finish(), shared_us)
+        })
     }
 
     pub(super) fn learn(&mut self, candidate: &Candidate, run: &ServerRun) {
@@ -263,7 +282,8 @@ impl<'h> Explorer<'h> {
         self.total_cost += run.cost;
         let plan = Arc::new(candidate.plan.clone());
         let is_sound = matches!(run.checked.word, RunVerdict::Held | RunVerdict::NotExercised);
-        let is_extensible = |at_us| is_sound && !candidate.is_outage && can_extend(&plan, at_us);
+        let is_outage = candidate.strategy == Strategy::Outage;
+        let is_extensible = |at_us| is_sound && !is_outage && can_extend(&plan, at_us);
         self.parents.extend(is_extensible(plan.phases.main_ms * MS).then(|| Arc::clone(&plan)));
         let start_us = plan.reseeds().last().map_or(0, |reseed| reseed.at_us);
         let length_ms = plan.phases.main_ms - start_us / MS + run.plan.phases.recovery_ms;

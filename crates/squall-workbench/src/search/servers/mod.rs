@@ -1,8 +1,9 @@
 //! The hunt on the servers of a cluster file. An [`Executor`] starts them.
 //!
 //! In virtual time, a plan is a chain of short *episodes* (`episode.rs`). Each run adds one to the
-//! booted cluster or to a part of an earlier run (`explorer.rs`), and the executor skips the shared
-//! part by means of snapshots. In real time, each run has one long schedule (`schedules.rs`).
+//! booted cluster or to a part of an earlier run (`explorer.rs`), in the shares of `strategy.rs`.
+//! The executor skips the shared part by means of snapshots. In real time, each run has one long
+//! schedule (`schedules.rs`).
 //!
 //! Nothing here knows a protocol or a product.
 
@@ -13,6 +14,7 @@ mod load;
 mod schedules;
 mod search;
 mod shapes;
+mod strategy;
 
 use std::sync::Arc;
 
@@ -22,6 +24,7 @@ use squall_world::variations::{Signal, Variation};
 
 pub use self::explorer::Coverage;
 pub use self::search::SearchedRun;
+pub use self::strategy::Strategy;
 use crate::plan::server_faults::CustomFaults;
 use crate::verdict::check::CheckedRun;
 use crate::verdict::results::RunVerdict;
@@ -84,6 +87,8 @@ pub struct ServerHunt {
     pub has_fixed_length: bool,
     /// Whether the hunt must end within seconds, so that long outages suit only quiet servers.
     pub is_brief: bool,
+    /// The names of the test template's `first_` commands, of which each run has one.
+    pub first_commands: Vec<String>,
 }
 
 impl ServerRun {

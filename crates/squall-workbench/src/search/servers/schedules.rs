@@ -11,6 +11,7 @@
 use squall_collections::sort;
 use squall_node::{Random, mix};
 use squall_world::faults::Family;
+use squall_world::real::FIRST_COMMAND_KNOB;
 use squall_world::{EventPlan, OpsPlan, Plan};
 
 use super::episode::needs_only_nodes;
@@ -33,9 +34,21 @@ impl ServerHunt {
         mix(self.seed.wrapping_add(run)) >> 32
     }
 
+    /// Returns the plan of `squall test` for a run. The first runs each have another `first_`
+    /// command.
+    pub(super) fn base_plan(&self, executor: &dyn Executor, run: u64) -> Plan {
+        let mut plan = executor.plan(self.seed_of_run(run));
+        if self.first_commands.len() > 1 {
+            let in_turn = usize::try_from(run).ok().and_then(|it| self.first_commands.get(it));
+            let name = in_turn.or_else(|| Random::new(!plan.seed).pick(&self.first_commands));
+            plan.knobs.insert(FIRST_COMMAND_KNOB.to_owned(), name.cloned().into());
+        }
+        plan
+    }
+
     /// Returns the plan of the run with this number.
     pub(super) fn full_length_plan(&self, executor: &dyn Executor, mut run: u64) -> Plan {
-        let mut plan = executor.plan(self.seed_of_run(run));
+        let mut plan = self.base_plan(executor, run);
         let kinds: Vec<_> = self.faults.iter().filter(|name| needs_only_nodes(name)).collect();
         let has_burst = self.has_operations && !self.has_fixed_rate;
         let openings = u64::from(has_burst) + u64::from(self.is_application());

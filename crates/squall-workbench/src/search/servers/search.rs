@@ -8,8 +8,9 @@ use squall_world::Plan;
 use squall_world::faults::Family;
 use squall_world::real::{CHECK_CRASHED, CHECK_FAILED, TEST_ERROR};
 
-use super::explorer::{BLOCK_RUNS, Candidate, Coverage, Explorer};
+use super::explorer::{Candidate, Coverage, Explorer};
 use super::shapes::restarts;
+use super::strategy::{BLOCK_RUNS, Strategy};
 use super::{Executor, ServerHunt, ServerRun};
 use crate::plan::server_faults::{LEADER_SUFFIX, POWER, TORN_WRITE, family};
 use crate::search::hunt::{DismissalReason, HuntRun, Limits};
@@ -35,6 +36,8 @@ pub struct SearchedRun {
     pub summary: HuntRun,
     /// The behaviors of all runs so far.
     pub coverage: Coverage,
+    /// The origin of its plan.
+    pub strategy: Strategy,
 }
 
 #[allow(clippy::disallowed_methods, reason = "a budget is real time")]
@@ -62,7 +65,7 @@ impl ServerRun {
 impl SearchedRun {
     fn new(number: u64, run: ServerRun) -> Self {
         let summary = HuntRun::from_checked(number, &run.plan, &run.checked);
-        Self { run, summary, coverage: Coverage::default() }
+        Self { run, summary, coverage: Coverage::default(), strategy: Strategy::FullLength }
     }
 }
 
@@ -134,7 +137,8 @@ impl ServerHunt {
                 let Some((index, result)) = finished else { return };
                 explorer.learn(&candidates[index], &result.run);
                 is_over |= result.run.ends_search() || is_late();
-                each(SearchedRun { coverage: explorer.coverage, ..result });
+                let strategy = candidates[index].strategy;
+                each(SearchedRun { coverage: explorer.coverage, strategy, ..result });
             })?;
             first = end;
         }

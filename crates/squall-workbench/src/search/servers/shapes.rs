@@ -8,6 +8,7 @@ use squall_world::variations::{Signal, Variation};
 use super::episode::{Episode, MS};
 use super::load::LEADING_REQUESTS;
 use crate::plan::server_faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, family};
+use crate::search::by_share;
 
 /// A fault of this length outlasts most election timeouts.
 const FAILOVER_US: u64 = 5_000 * MS;
@@ -16,6 +17,29 @@ const CRASH_US: u64 = 300 * MS;
 const OPENING_REQUESTS: u64 = 280;
 /// An outage affects at most this many nodes, one after another.
 const OUTAGES_MAX: usize = 3;
+
+/// The arrangements of a random episode.
+#[derive(Clone, Copy)]
+enum Shape {
+    /// Heavy load without a fault.
+    Burst,
+    Flip,
+    Nested,
+    Series,
+    /// The last requests finish in any order, because of the fault with this name.
+    ReorderedEnd(&'static str),
+}
+
+/// Each shape with its share of the random episodes. One that the hunt lacks the faults for is
+/// replaced by a series.
+const SHAPES: [(Shape, u64); 6] = [
+    (Shape::Burst, 1),
+    (Shape::Flip, 1),
+    (Shape::Nested, 5),
+    (Shape::Series, 7),
+    (Shape::ReorderedEnd(STALL_FAULT), 1),
+    (Shape::ReorderedEnd(STALL_SYNC_FAULT), 1),
+];
 
 fn family_of(name: &str) -> Family {
     family(name.trim_end_matches(LEADER_SUFFIX))
@@ -87,13 +111,13 @@ impl<'h> Episode<'h> {
 
     /// Adds a random shape.
     pub(super) fn any_shape(&mut self) {
-        let added = match self.random.below(16) {
-            0 => None,
-            1 => self.flip().or_else(|| self.series()),
-            2..7 => self.nested_faults(),
-            14 if self.reorder_last_requests(STALL_FAULT) => return,
-            15 if self.reorder_last_requests(STALL_SYNC_FAULT) => return,
-            _ => self.series(),
+        let total = SHAPES.iter().map(|(_, share)| share).sum();
+        let added = match by_share(&SHAPES, self.random.below(total)).unwrap_or(Shape::Series) {
+            Shape::Burst => None,
+            Shape::Flip => self.flip().or_else(|| self.series()),
+            Shape::Nested => self.nested_faults(),
+            Shape::ReorderedEnd(stall) if self.reorder_last_requests(stall) => return,
+            Shape::ReorderedEnd(_) | Shape::Series => self.series(),
         };
         if added.is_none() {
             self.set_load(10, 4);
@@ -210,7 +234,7 @@ impl<'h> Episode<'h> {
         let period = if point.exposure > 1 { 3 } else { 2 };
         let kills = self.hunt.has_fault(KILL_BETWEEN_WRITES) && (tries + 1).is_multiple_of(period);
         // Each of several writes to one file is the same crash point.
-        if point.text.split_once(", then ").is_some_and(|(first, second)| first == second) {
+        if point.is_repetition {
             let count = self.random.range(1..5);
             self.set("after", count.into());
         }

@@ -1,7 +1,9 @@
 //! The guarantee of a cluster file's drivers.
 
 use squall_check::{Outcome, Verdict};
-use squall_world::real::{DRIVER_FAILED, DRIVER_RUNS, DRIVER_UNFINISHED, TEST_ERROR};
+use squall_world::real::{
+    DRIVER_FAILED, DRIVER_RUNS, DRIVER_UNFINISHED, SKIPPED_TESTS, TEST_ERROR,
+};
 
 use super::outcome_from_reason;
 use crate::verdict::run_record::RunRecord;
@@ -19,7 +21,11 @@ pub(super) fn guarantee(run: &RunRecord) -> Option<(&'static str, Outcome)> {
             Outcome { verdict: Verdict::Broken, ..outcome_from_reason(None) }
         }
         Some(0) if undecided.is_none() => {
-            let reason = ("no driver has completed a test".to_owned(), "see node-logs");
+            let text = match run.goals.get(SKIPPED_TESTS) {
+                Some(count) => format!("the drivers skipped all their tests ({count})"),
+                None => "no driver has completed a test".to_owned(),
+            };
+            let reason = (text, "see node-logs");
             Outcome { verdict: Verdict::NotExercised, ..outcome_from_reason(Some(reason)) }
         }
         Some(_) => outcome,

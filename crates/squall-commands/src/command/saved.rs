@@ -1,0 +1,151 @@
+//! The directory of a command's run: writes it, and reads it for `squall view` and `squall
+//! analyze`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use maud::{DOCTYPE, PreEscaped, html};
+use serde_json::json;
+use squall_history::strip_colors;
+use squall_servers::SdkRecords;
+use squall_servers::command::CommandRun;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{print_report, print_stdout, shell_quote};
+use squall_workbench::command_hunt::TestRun;
+use squall_workbench::{RunVerdict, SavedRunDir};
+
+use super::CommandPlan;
+use super::report::{Report, Verb};
+use super::runner::Details;
+use crate::analyze::{format_comparison, saved_verdict};
+use crate::cli::AnalyzeArgs;
+use crate::runs::Location;
+use crate::serve::page::STYLE;
+
+pub(super) const OUTPUT_FILE: &str = "output.log";
+const RESULTS_FILE: &str = "results.json";
+
+/// The saved run of a command, judged again from its output.
+pub(crate) struct SavedCommand {
+    dir: PathBuf,
+    report: Report,
+    /// The output without colors.
+    output: String,
+    saved_verdict: Option<String>,
+}
+
+/// Writes the plan, the output and the verdict of a report's run.
+pub(super) fn write(dir: &SavedRunDir, report: &Report, run: &TestRun) -> std::io::Result<()> {
+    fs::write(dir.path.join(OUTPUT_FILE), &Details::of(run).result.output)?;
+    fs::write(dir.path.join("plan.json"), format!("{:#}\n", json!(report.plan)))?;
+    write_results(&dir.path, report)
+}
+
+fn write_results(dir: &Path, report: &Report) -> std::io::Result<()> {
+    let results = json!({
+        "verdict": report.verdict.as_str(), "note": report.conclusion, "seed": report.seed,
+        "tests": report.tally.counts_json(), "minimal": report.is_minimal,
+    });
+    fs::write(dir.join(RESULTS_FILE), format!("{results:#}\n"))
+}
+
+/// Judges a saved run again, and returns the exit code.
+pub(crate) fn analyze(
+    location: &Location,
+    plan: CommandPlan,
+    args: &AnalyzeArgs,
+) -> Result<u8, Failure> {
+    let SavedCommand { dir, report, saved_verdict, .. } = SavedCommand::load(location, plan)?;
+    if args.write {
+        write_results(&dir, &report)?;
+    }
+    if args.json {
+        print_stdout(&report.to_json(Some(&dir), json!({ "before": saved_verdict })))?;
+    } else {
+        let comparison = format_comparison(report.verdict, saved_verdict.as_deref());
+        print_report(format!("{}\n\n{comparison}", report.to_text(Some(&dir))).trim_end())?;
+    }
+    Ok(report.verdict.exit_code())
+}
+
+impl SavedCommand {
+    pub(crate) fn load(location: &Location, plan: CommandPlan) -> Result<Self, Failure> {
+        let read_output =
+            |dir: &PathBuf| Some((dir.clone(), fs::read(dir.join(OUTPUT_FILE)).ok()?));
+        let Some((dir, output)) = location.dir.as_ref().and_then(read_output) else {
+            let path = shell_quote(&location.path.to_string_lossy()).into_owned();
+            return Err(Failure::no_input(format!(
+                "{path} has the plan of a --command, but no run; to make one: squall replay {path}"
+            )));
+        };
+
+        // Older versions saved no results.
+        let results = fs::read(dir.join(RESULTS_FILE)).unwrap_or_default();
+        let results: serde_json::Value = serde_json::from_slice(&results).unwrap_or_default();
+        let mut result = CommandRun::default();
+        result.output = output;
+        let mut details = Details::new(result, SdkRecords::default());
+        details.counts = details.counts.or_else(|| super::report::parse_counts(&results["tests"]));
+
+        let saved_verdict = saved_verdict(&dir);
+        let verdict = match &plan.failure {
+            _ if saved_verdict.as_deref() == Some(RunVerdict::Unknown.as_str()) => {
+                RunVerdict::Unknown
+            }
+            Some(_) => RunVerdict::Broken,
+            None if details.has_tested_nothing() => RunVerdict::NotExercised,
+            None => RunVerdict::Held,
+        };
+        let output = details.text.clone();
+        let mut run = TestRun::new(plan.schedule.clone(), verdict);
+        run.failure.clone_from(&plan.failure);
+        run.delays = plan.schedule.delays.clone().unwrap_or_default();
+        run.details = Box::new(details);
+
+        let seed = results["seed"].as_u64().unwrap_or(plan.schedule.seed);
+        let mut report = Report::new(Verb::Analyze, seed, plan.hash.is_some(), &plan);
+        report.tally.count(&run);
+        report.verdict = verdict;
+        report.is_minimal = results["minimal"] == true;
+        results["note"].as_str().unwrap_or_default().clone_into(&mut report.conclusion);
+        report.run = Some(run);
+        Ok(Self { dir, report, output, saved_verdict })
+    }
+
+    /// Prints the report. There is nothing to animate.
+    pub(crate) fn print(&self) -> Result<(), Failure> {
+        let advice = "A run of --command has no messages to show. To get this report and the whole \
+                      output as a page, add --out FILE.";
+        let mut text = self.report.to_text(Some(&self.dir)) + "\n\n";
+        squall_terminal::out::write_paragraph(0, advice, &mut text);
+        print_report(text.trim_end())
+    }
+
+    /// Returns a page with the report and the whole output, which needs no other file.
+    pub(crate) fn to_html(&self) -> String {
+        const TEXT_STYLE: &str = "pre { padding: 1rem; overflow-x: auto; background: var(--card); \
+            border: 1px solid var(--line); border-radius: 8px; font-size: 0.85rem; }";
+
+        let command = &self.report.plan.command;
+        let page = html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    title { (command) " · squall" }
+                    style { (PreEscaped(STYLE)) (PreEscaped(TEXT_STYLE)) }
+                }
+                body {
+                    header { span.brand { "squall" } h1 { (command) } }
+                    main {
+                        pre { (strip_colors(&self.report.to_text(Some(&self.dir)))) }
+                        h2 { "Output" }
+                        pre { (if self.output.is_empty() { "(none)" } else { &self.output }) }
+                    }
+                }
+            }
+        };
+        page.into_string()
+    }
+}

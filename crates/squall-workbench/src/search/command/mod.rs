@@ -1,0 +1,129 @@
+//! The hunt on a test command, such as `pytest`. An [`Executor`] runs it.
+//!
+//! A run has no nodes, clients or history. Its only input is a [`Schedule`], and all that the hunt
+//! observes is whether it failed, and where its threads could have been delayed. `schedules.rs`
+//! chooses the runs, and `search.rs` confirms and shrinks a failure.
+
+mod schedules;
+mod search;
+
+use std::any::Any;
+use std::time::Duration;
+
+use squall_terminal::exit::Failure;
+use squall_world::schedule::{Delay, Schedule};
+use squall_world::variations::Variation;
+
+pub use self::schedules::Strategy;
+use crate::verdict::results::RunVerdict;
+
+/// Runs one command.
+pub trait Executor: Sync {
+    /// Makes a run. One that is cancelled has the verdict `unknown`.
+    ///
+    /// # Errors
+    /// Fails if the command cannot be run.
+    fn run(&self, schedule: Schedule, is_cancelled: &dyn Fn() -> bool) -> Result<TestRun, Failure>;
+
+    /// Returns whether runs are simulated. Otherwise they ignore their schedules and change the
+    /// real files, so the end of the budget does not cancel one.
+    fn is_repeatable(&self) -> bool;
+}
+
+/// One run of a command.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct TestRun {
+    /// Its input.
+    pub schedule: Schedule,
+    /// Its verdict.
+    pub verdict: RunVerdict,
+    /// A description of its failure. Runs that fail in the same way have the same one.
+    pub failure: Option<String>,
+    /// The delays that took effect.
+    pub delays: Vec<Delay>,
+    /// A sample of the steps at which a thread may have affected another, as delays of 0 ms.
+    pub steps: Vec<Delay>,
+    /// A sample of the times at which it read the wall clock, in ns.
+    pub clock_readings_ns: Vec<u64>,
+    /// Its length on its own clock.
+    pub duration_ms: u64,
+    /// Its length in real time.
+    pub real_time: Duration,
+    /// Whatever else the executor wants to know about it later.
+    pub details: Box<dyn Any + Send>,
+}
+
+/// The settings of a hunt on a command.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct CommandHunt {
+    /// The seed from which all runs are derived.
+    pub seed: u64,
+    /// The variations from which each run draws a subset.
+    pub variations: Vec<Variation>,
+    /// Whether to remove the parts of a schedule that its failure does not need.
+    pub shrinks: bool,
+    /// How long that may take, or `None` if only a number of runs limits it.
+    pub shrink_time: Option<Duration>,
+}
+
+/// What a hunt reports while it runs.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Progress<'r> {
+    /// A run has ended. Those of shrinking are not reported.
+    Run(&'r TestRun, Strategy),
+    /// A failure has been found, and is about to be shrunk.
+    Shrinking,
+}
+
+/// The result of a hunt.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct HuntResult {
+    /// What the hunt has shown.
+    pub conclusion: Conclusion,
+    /// The run that shows it, unless every run has passed.
+    pub run: Option<TestRun>,
+}
+
+/// The ways in which a hunt ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Conclusion {
+    /// No run has failed.
+    NoFailure,
+    /// The first run tested nothing, or did not end within the budget.
+    Untested,
+    /// One run took far longer than all others, and had not ended when the budget did.
+    Stuck,
+    /// Some runs fail, and others pass.
+    Flaky,
+    /// Some runs fail, and shrinking has tried to remove each part of the failing schedule.
+    Minimal,
+    /// No run has passed.
+    AlwaysFails,
+    /// In real time, every run after the first has failed.
+    OnlyFirstPasses,
+    /// The schedule of the failure passed when it was repeated.
+    NotReproduced,
+}
+
+impl TestRun {
+    /// Creates a run without a failure or any steps.
+    #[must_use]
+    pub fn new(schedule: Schedule, verdict: RunVerdict) -> Self {
+        Self {
+            schedule,
+            verdict,
+            failure: None,
+            delays: Vec::new(),
+            steps: Vec::new(),
+            clock_readings_ns: Vec::new(),
+            duration_ms: 0,
+            real_time: Duration::ZERO,
+            details: Box::new(()),
+        }
+    }
+}

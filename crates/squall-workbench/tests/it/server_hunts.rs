@@ -1,0 +1,75 @@
+//! The hunt on servers, with an executor that starts none.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use squall_terminal::exit::Failure;
+use squall_workbench::hunt::Limits;
+use squall_workbench::server_hunt::{Executor, ServerHunt, ServerRun, Strategy};
+use squall_workbench::{Settings, plan};
+use squall_world::Plan;
+use squall_world::real::FIRST_COMMAND_KNOB;
+use squall_world::variations::{Signal, SignalKind, Variation};
+
+use crate::fixture::{run_and_check, settings};
+
+/// Every run holds, and reports a crash point and a reading of the clock.
+struct Fake;
+
+impl Executor for Fake {
+    fn plan(&self, seed: u64) -> Plan {
+        plan(&Settings { time_limit_ms: 1_000, ..settings("echo") }, seed)
+    }
+
+    fn run(&self, plan: Plan, _: &[u64]) -> Result<ServerRun, Failure> {
+        let checked = run_and_check(&Arc::new(self.plan(0)));
+        let start_us = plan.reseeds().last().unwrap().at_us;
+        let mut run = ServerRun::new(Arc::new(plan), checked);
+        for kind in [SignalKind::CrashPoint, SignalKind::ClockSite] {
+            let mut signal = Signal::default();
+            (signal.kind, signal.text, signal.at_us) =
+                (kind, format!("{kind:?}"), start_us + 9_000);
+            run.signals.push(signal);
+        }
+        Ok(run)
+    }
+
+    fn is_repeatable(&self) -> bool {
+        true
+    }
+}
+
+fn search(first_commands: usize, jobs: usize) -> Vec<(Strategy, Arc<Plan>)> {
+    let mut hunt = ServerHunt::default();
+    hunt.faults = ["partition", "power", "stall"].map(str::to_owned).into();
+    hunt.variations = Variation::ALL.to_vec();
+    hunt.first_commands = (0..first_commands).map(|number| format!("first_{number}")).collect();
+    let mut runs = Vec::new();
+    let limits = Limits::new(0..48, None, jobs);
+    let each =
+        &mut |it: squall_workbench::server_hunt::SearchedRun| runs.push((it.strategy, it.run.plan));
+    hunt.search(&Fake, &limits, &AtomicBool::new(false), each).unwrap();
+    runs
+}
+
+#[test]
+fn every_strategy_has_its_turn_for_any_number_of_threads() {
+    use Strategy::*;
+    let runs = search(0, 1);
+    assert_eq!(runs, search(0, 3));
+
+    let strategies = Vec::from_iter(runs.iter().map(|(strategy, _)| *strategy));
+    assert_eq!(strategies[..5], [OpeningBurst, OpeningFault, OpeningFault, OpeningFault, Fresh]);
+    assert_eq!(
+        strategies[16..24],
+        [CrashPoint, Outage, ClockSite, Extension, Extension, Extension, HeavyLoad, Outage]
+    );
+    assert!(runs[16].1.events.last().unwrap().words["point"] == "CrashPoint");
+}
+
+#[test]
+fn the_first_runs_each_have_another_first_command() {
+    for (number, (_, plan)) in search(20, 2).iter().take(20).enumerate() {
+        assert_eq!(plan.text_knob(FIRST_COMMAND_KNOB), Some(&*format!("first_{number}")));
+    }
+}
