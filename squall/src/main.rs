@@ -49,16 +49,7 @@ fn main() -> ExitCode {
         Some(CliCommand::Doctor(args)) => args.json,
         _ => false,
     };
-    let runs_programs = matches!(
-        cli.verb,
-        Some(
-            CliCommand::Simulate(_)
-                | CliCommand::Hunt(_)
-                | CliCommand::Learn(_)
-                | CliCommand::Replay(_)
-        )
-    );
-    let _reaper = runs_programs.then(squall_world::Reaper::install);
+    let _reaper = cli.verb.as_ref().is_some_and(runs_programs).then(squall_world::Reaper::install);
     let done = match cli.verb {
         None => out::print_stdout(cli::WELCOME).map(|()| 0),
         Some(CliCommand::Simulate(Simulate::Test(args))) => test::run(&args),
@@ -100,6 +91,12 @@ fn main() -> ExitCode {
             failure.report()
         }
     }
+}
+
+/// Returns whether a command starts and kills the user's programs, which leaves orphans.
+const fn runs_programs(command: &CliCommand) -> bool {
+    use CliCommand::{Hunt, Learn, Replay, Simulate};
+    matches!(command, Simulate(_) | Hunt(_) | Learn(_) | Replay(_))
 }
 
 /// Runs a built-in node on stdin and stdout.

@@ -18,7 +18,7 @@ use crate::replay::list_names;
 /// The list of all changes, one per line.
 pub(crate) const CHANGE_LIST_FILE: &str = "changed-files.txt";
 /// The new versions of the files.
-pub(crate) const CHANGES_FILE: &str = "changed-files.zip";
+const CHANGES_FILE: &str = "changed-files.zip";
 /// The real files that a delivery has overwritten.
 pub(crate) const BACKUP_FILE: &str = "replaced-files.zip";
 /// A run keeps this many bytes of changed files. The list marks those that did not fit.
@@ -130,6 +130,8 @@ impl Changes {
         let mut delivery = Delivery::default();
         let mut chosen =
             Vec::from_iter(self.list.iter().filter(|it| !it.is_temporary && is_chosen(it)));
+        // Half of a commit would corrupt a repository.
+        chosen.retain(|change| !change.path.iter().any(|name| name == ".git"));
         chosen.retain(|change| {
             let objection = self.find_objection(change);
             let path = shown_path(&change.original);
@@ -161,13 +163,27 @@ impl Changes {
         delivery
     }
 
+    /// Returns whether a file such as `db-wal` is gone from beside `db`. A database that got only
+    /// its new main file would apply the old journal to it.
+    fn has_removed_companion(&self, path: &Path) -> bool {
+        ["-wal", "-journal"].iter().any(|suffix| {
+            let mut journal = path.as_os_str().to_owned();
+            journal.push(suffix);
+            let found = self.list.binary_search_by(|it| it.path.as_path().cmp(Path::new(&journal)));
+            found.is_ok_and(|index| self.list[index].kind == ChangeKind::Removed)
+        })
+    }
+
     /// Returns the reason why a real file must not be overwritten, if there is one.
     fn find_objection(&self, change: &FileChange) -> Option<&'static str> {
         let moves_original = |dir: &PathBuf| change.path.starts_with(dir);
         match change.kind {
             ChangeKind::Modified if change.is_outdated => Some("another program has changed it"),
             ChangeKind::Modified if self.renamed_dirs.iter().any(moves_original) => {
-                Some("the run has moved the original aside, but no real directory is renamed")
+                Some("the run renamed its directory, which squall does not do for real")
+            }
+            ChangeKind::Modified if self.has_removed_companion(&change.path) => {
+                Some("the run removed its journal, which squall does not do for real")
             }
             _ => None,
         }

@@ -64,15 +64,13 @@ fn a_command_that_cannot_be_tested_never_passes() {
         ("hunt", " ", 64, "is empty"),
         ("hunt", "./missing", 69, "was not found"),
         ("hunt", "./plain", 69, "not executable"),
-        ("hunt", "exit 3", 1, "every time, also outside"),
-        ("hunt", "test ! -d /squall-data", 2, "one outside the simulation did not"),
+        ("hunt", "exit 3", 1, "fails every time"),
         ("hunt --runs 2", "echo '1 failed in 0.01s' | cat", 2, "but the command exited with 0"),
         ("hunt", "echo 's  [100%]'", 2, "skipped all its tests"),
         ("hunt", "echo '0 errors in 0.2s'; false", 1, "every time"),
         ("hunt", "bash -c ': < /dev/tcp/127.0.0.1/9'", 2, "no server at port 9"),
-        ("hunt", ": > written; exit 3", 1, "was not run outside"),
         ("hunt", "echo '3 skipped in 0.01s'", 2, "skipped all its tests"),
-        ("hunt", "mkfifo $TMPDIR/f; cat $TMPDIR/f", 2, "No simulated run has ended"),
+        ("hunt", "mkfifo $TMPDIR/f; cat $TMPDIR/f", 2, "No simulated run finished"),
         ("hunt", "echo 'Ran 0 tests in 0s'", 2, "ran no tests"),
         ("hunt --budget 0.2", "while :; do :; done", 2, "within the budget"),
         ("hunt", "cat ./docker.sock", 69, "access to Docker"),
@@ -86,6 +84,18 @@ fn a_command_that_cannot_be_tested_never_passes() {
         let output = format!("{}{}", ended.assert_code(code).stdout, ended.stderr);
         assert!(output.replace('\n', " ").contains(text), "{command}: {output}");
     }
+}
+
+#[test]
+fn a_thread_that_is_slow_to_read_a_file_of_the_project_is_found() {
+    let shell = Shell::new();
+    let script = "import _thread, time
+done = []
+_thread.start_new_thread(lambda: done.append(open(__file__)), ())
+time.sleep(0.005)
+assert done";
+    fs::write(shell.path("test.py"), script).unwrap();
+    run(&shell, "hunt --runs 200 --no-shrink", "python3 -S test.py").assert_code(1);
 }
 
 #[test]
@@ -148,17 +158,22 @@ fn a_flag_without_effect_gets_a_warning() {
 #[ignore = "needs Go"]
 fn go_reports_its_skips_and_keeps_the_commands_flags() {
     let shell = Shell::new();
-    fs::write(shell.path("go.mod"), "module app\n\ngo 1.19\n").unwrap();
+    fs::create_dir(shell.path("app")).unwrap();
+    fs::write(shell.path("app/go.mod"), "module app\n\ngo 1.19\n").unwrap();
     let source = "//go:build slow\n\npackage app\n\nimport \"testing\"\n\n\
                   func TestDb(t *testing.T) { t.Skip() }\n";
-    fs::write(shell.path("app_test.go"), source).unwrap();
-    fs::write(shell.path("cover.out"), "earlier").unwrap();
+    fs::write(shell.path("app/app_test.go"), source).unwrap();
+    fs::write(shell.path("app/cover.out"), "earlier").unwrap();
 
-    let ended = run(&shell, "hunt --runs 2", "GOFLAGS=-tags=slow go test -coverprofile=cover.out");
+    let ended = run(
+        &shell,
+        "hunt --runs 2",
+        "cd app && GOFLAGS=-tags=slow go test -coverprofile=cover.out",
+    );
     ended.assert_code(2).assert_stdout_contains("1 skipped");
     assert!(ended.stderr.contains("-coverprofile has no effect"));
-    assert_eq!(shell.read("cover.out"), "earlier");
-    run(&shell, "test --clock wall", "go test -tags slow").assert_code(2);
+    assert_eq!(shell.read("app/cover.out"), "earlier");
+    run(&shell, "test --clock wall", "cd app && go test -tags slow").assert_code(2);
 }
 
 #[test]

@@ -89,6 +89,14 @@ pub(crate) fn has_file_named(dir: &Path, name: &str) -> bool {
 }
 
 #[test]
+fn a_command_that_stops_early_only_in_the_simulation_changes_nothing_outside_it() {
+    let shell = Shell::new();
+    add_files(&shell.path(""));
+    run(&shell, "hunt", "test ! -d /squall-data && rm notes.txt").assert_code(1);
+    assert_eq!(shell.read("notes.txt"), "original");
+}
+
+#[test]
 fn a_finding_keeps_the_files_that_it_changed() {
     let shell = Shell::new();
     add_files(&shell.path(""));
@@ -140,6 +148,11 @@ fn a_delivery_spares_other_links_and_what_a_killed_command_has_changed() {
     run(&shell, "test", "mv docs old; mkdir docs; : > docs/guide.txt").assert_code(0);
     let texts = ["work.txt", "notes.txt", "docs/guide.txt"].map(|name| shell.read(name));
     assert_eq!(texts, ["changed", "original", "original"]);
+
+    fs::write(shell.path("notes.txt-wal"), "").unwrap();
+    run(&shell, "test", ": > notes.txt; rm notes.txt-wal; mkdir .git; : > .git/index")
+        .assert_code(0);
+    assert!(shell.read("notes.txt") == "original" && !shell.path(".git").exists());
 
     run(&shell, "test --store out", "echo report > out/junit.xml").assert_code(0);
     assert_eq!(shell.read("out/junit.xml"), "report\n");

@@ -79,7 +79,7 @@ pub struct HuntArgs {
     #[arg(long, value_name = "S", help_heading = "Search", conflicts_with_all = ["runs", "seeds"])]
     pub(crate) budget: Option<String>,
     /// Perform this many runs, however long they take. The result is the same on every machine and
-    /// for any --jobs.
+    /// for any --jobs. Examining a failure takes further runs.
     #[arg(long, value_name = "N", help_heading = "Search", conflicts_with = "seeds")]
     pub(crate) runs: Option<String>,
     /// Disable most checks that Maelstrom lacks, such as those of committed offsets and progress.

@@ -2,8 +2,7 @@
 
 use std::time::Instant;
 
-use squall_servers::ChangedFiles;
-use squall_servers::command::{Ending, Schedule};
+use squall_servers::command::Ending;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, pluralize};
 use squall_terminal::stop;
@@ -88,51 +87,44 @@ fn find_repeated_build(run: &TestRun) -> Option<String> {
     })
 }
 
-/// Finds out, where that is harmless, whether the simulation is why no run has passed.
+/// Finds out whether the simulation is why no run has passed.
 fn explain_constant_failure(runner: &Runner, found: &TestRun) -> Result<Explanation, Failure> {
     check_environment(found)?;
-    let result = &Details::of(found).result;
+    let Details { result, assertions, .. } = Details::of(found);
 
-    // A run in real time has no private view, so it must neither change files nor be cut short.
     if !runner.is_repeatable() {
         return Ok((RunVerdict::Broken, "The command fails every time."));
     } else if !matches!(result.ending, Ending::Exited(_)) {
         return Ok((
             RunVerdict::Unknown,
-            "No simulated run has ended. If the command is only slow, raise --time-limit. If it \
-             ends outside the simulation, it may wait for a server on this computer; to repeat it \
-             in real time, add --clock wall.",
+            "No simulated run finished. If the command is only slow, raise --time-limit. If it \
+             finishes outside the simulation, it may wait for a server on this computer; to repeat \
+             it in real time, add --clock wall.",
         ));
     } else if result.unserved_endpoints().next().is_some() {
-        // With that server, it may go on to change files or a real database.
         return Ok((
             RunVerdict::Unknown,
-            "Every simulated run has failed, but the command may need a server on this computer, \
-             which the simulation lacks. Start it within the command. To repeat it in real time, \
-             where it changes the real files, add --clock wall.",
-        ));
-    } else if result.changed_files.as_ref().is_some_and(ChangedFiles::has_changed_lasting_files) {
-        let has_all_features = result.missing_features.is_empty();
-        return Ok((
-            if has_all_features { RunVerdict::Broken } else { RunVerdict::Unknown },
-            "The command fails in every simulated run. It changes files, so it was not run outside \
-             the simulation.",
+            "Every simulated run failed, but the command may need a server on this computer, which \
+             the simulation lacks. Start it within the command. To repeat the command in real \
+             time, where it changes the real files, add --clock wall.",
         ));
     }
 
+    // A confined run cannot report assertions, and fails if it writes to the project.
     let mut status = StatusLine::new();
-    status.set("every run has failed; running the command outside the simulation");
-    let real = runner.run_in_real_time(Schedule::default(), &|| false)?;
-    check_environment(&real)?;
-    Ok(match real.verdict {
-        RunVerdict::Broken => {
-            (RunVerdict::Broken, "The command fails every time, also outside the simulation.")
-        }
-        _ => (
+    status.set("every run failed; trying the command outside the simulation, with read-only files");
+    let real = assertions.failures.is_empty().then(|| runner.run_confined()).flatten();
+    Ok(match real.map(|real| real.verdict) {
+        Some(RunVerdict::Held) => (
             RunVerdict::Unknown,
-            "Every simulated run has failed, but one outside the simulation did not. The command \
-             may need something that the simulation lacks, such as a server on this computer. To \
-             repeat it in real time, add --clock wall.",
+            "Every simulated run failed, but one outside the simulation did not, so the command \
+             needs something that the simulation lacks. To repeat it in real time, where it \
+             changes the real files, add --clock wall.",
+        ),
+        _ => (
+            RunVerdict::Broken,
+            "The command fails every time in the simulation. If it passes when you run it \
+             yourself, it needs something that the simulation lacks; add --clock wall.",
         ),
     })
 }

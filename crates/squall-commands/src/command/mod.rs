@@ -4,6 +4,7 @@
 //! and the report of a run without nodes, clients or history.
 
 mod compile;
+mod confined;
 mod hunt;
 mod inputs;
 mod plan;
@@ -53,6 +54,9 @@ pub(crate) fn run(
     stop::install_handler();
 
     let attempt = |is_simulated: bool, jobs| {
+        if !is_simulated && args.variations.is_some() {
+            print_stderr("squall: --variations has no effect in real time");
+        }
         let runner = Runner::new(plan.clone(), store, is_simulated)?;
         match extent {
             Some(extent) => hunt::search(runner, &settings, extent, jobs),

@@ -20,7 +20,7 @@ use super::inputs::Inputs;
 use super::runner::{Details, EXCERPT_LINES, Runner};
 use super::saved::{self, OUTPUT_FILE};
 use super::{CommandPlan, WORKLOAD};
-use crate::changed_files::{BACKUP_FILE, CHANGES_FILE, Changes, Delivery};
+use crate::changed_files::{BACKUP_FILE, CHANGE_LIST_FILE, Changes, Delivery};
 use crate::envelope::{Envelope, exit_code};
 use crate::hunt::{write_command_row, write_row};
 use crate::replay::list_names;
@@ -239,7 +239,7 @@ impl Report {
             _ if stop::is_requested() => "It was interrupted.",
             _ if !self.conclusion.is_empty() => &self.conclusion,
             RunVerdict::Held if self.run.is_none() && self.tally.runs < THOROUGH_RUNS => {
-                "So few runs miss most rare failures. Select fewer tests, or raise --budget."
+                "So few runs miss most rare failures. Hunt for longer, or select fewer tests."
             }
             RunVerdict::Held if self.run.is_none() => {
                 "This is not a proof: a longer hunt may still find a failure."
@@ -248,7 +248,7 @@ impl Report {
                 "The command skipped all its tests. If they need a server, such as a database, \
                  start it within the command."
             }
-            RunVerdict::NotExercised => "The command ran no tests. Check its filter.",
+            RunVerdict::NotExercised => "The command ran no tests. Check its paths and its filter.",
             RunVerdict::Unknown => {
                 "No run ended within the budget. Select fewer tests, or raise --budget."
             }
@@ -302,7 +302,11 @@ impl Report {
         };
         let mut out = format!("{mark}  {command}  {clock}\n\n");
 
-        if let Some(run) = self.run.as_ref().filter(|run| run.verdict != RunVerdict::Held) {
+        let has_only_skips = self.verdict == RunVerdict::NotExercised
+            && self.tally.counts.is_some_and(TestCounts::has_only_skips);
+        if let Some(run) =
+            self.run.as_ref().filter(|it| it.verdict != RunVerdict::Held && !has_only_skips)
+        {
             write_failure(run, &mut out);
         }
         self.write_rows(&mut out);
@@ -355,7 +359,11 @@ impl Report {
             write_row("warning", &escape_for_display(warning), out);
         }
         if !self.is_simulated {
-            write_row("warning", "a run in real time cannot be replayed exactly", out);
+            write_row(
+                "warning",
+                "a run in real time cannot be replayed exactly, and changes the real files",
+                out,
+            );
         }
     }
 
@@ -369,10 +377,14 @@ impl Report {
         }
         if !self.private_changes.is_empty() {
             let names = list_names(&self.private_changes);
-            write_row("changed", &format!("{names}, but only in the run's private view"), out);
+            write_row(
+                "untouched",
+                &format!("{names}: changed only in the run's private view"),
+                out,
+            );
         }
-        if dir.join(CHANGES_FILE).exists() {
-            write_command_row("files", &format!("{quoted}/{CHANGES_FILE}"), out);
+        if dir.join(CHANGE_LIST_FILE).exists() {
+            write_command_row("changes", &format!("{quoted}/{CHANGE_LIST_FILE}"), out);
         }
         write_command_row("output", &format!("{quoted}/{OUTPUT_FILE}"), out);
         write_command_row("again", &format!("squall replay {quoted}"), out);

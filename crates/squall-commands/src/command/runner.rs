@@ -15,13 +15,15 @@ use squall_workbench::{RunVerdict, Store};
 use squall_world::ProcessPool;
 use tempfile::TempDir;
 
-use super::{CommandPlan, WORKLOAD, compile};
+use super::{CommandPlan, WORKLOAD, compile, confined};
 use crate::servers::simulation::Scratch;
 use crate::test::run_dir_name;
 
 /// The number of lines that are shown of an output.
 pub(super) const EXCERPT_LINES: usize = 14;
 
+/// A confined run is given up after this long.
+const CONFINED_MS_MAX: u64 = 30_000;
 /// The statuses of pytest and unittest if a file is missing, or if no test was selected.
 const NO_TESTS: [Status; 2] = [Status::Code(4), Status::Code(5)];
 
@@ -123,17 +125,17 @@ impl Runner {
         self.plan = saved.clone();
     }
 
-    /// Runs the original command. The schedule has no effect.
-    pub(super) fn run_in_real_time(
-        &self,
-        schedule: Schedule,
-        is_cancelled: &dyn Fn() -> bool,
-    ) -> Result<TestRun, Failure> {
-        let begun = Instant::now();
-        let details = self.execute(None, is_cancelled)?;
-        let mut run = details.judge(schedule, false)?;
-        run.real_time = begun.elapsed();
-        Ok(run)
+    /// Runs the command once on the real kernel, with read-only files and no network. Returns
+    /// `None` if this computer cannot confine it in that way.
+    pub(super) fn run_confined(&self) -> Option<TestRun> {
+        let mut command = self.original.clone();
+        command.script = confined::confine(&command.script, &self.store_stand_in);
+        command.time_limit_ms = command.time_limit_ms.min(CONFINED_MS_MAX);
+
+        let result = command.run_in_real_time(&stop::is_requested, &mut |_, _| {}).ok()?;
+        let details = Details::new(result, SdkRecords::default());
+        let has_started = details.text.lines().any(|line| line == confined::MARKER);
+        details.judge(Schedule::default(), false).ok().filter(|_| has_started)
     }
 
     /// Runs a simulated command under a schedule, or else the original one in real time.

@@ -51,10 +51,23 @@ impl Caller<'_> {
         {
             return Ok(fd);
         }
-        if may_write(flags) || flags & O_CREAT != 0 {
+        if may_write(flags) || flags & O_CREAT != 0 || self.may_race_to_read(&path) {
             self.delay_before_change(&path, Call::Openat)?;
         }
         self.open_path(path, flags, mode)
+    }
+
+    /// Returns whether a test's other threads could notice that this one is slow to read a file.
+    /// Libraries are left out, because loading them would take most of the delays.
+    fn may_race_to_read(&self, path: &Path) -> bool {
+        const LIBRARY_DIRS: [&[u8]; 6] =
+            [b"etc", b"lib", b"lib64", b"node_modules", b"site-packages", b"usr"];
+
+        let mut names = path.absolute.split(|byte| *byte == b'/');
+        self.kernel.delays.is_some()
+            && path.entry.kind() == S_IFREG
+            && !names.any(|name| LIBRARY_DIRS.contains(&name))
+            && self.kernel.threads.iter().any(|(id, it)| it.process == self.pid && *id != self.tid)
     }
 
     pub(crate) fn open_path(&mut self, mut path: Path, flags: u64, mode: u64) -> Outcome {

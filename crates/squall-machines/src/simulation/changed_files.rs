@@ -110,27 +110,6 @@ impl ChangedFiles {
         Self { tracked_paths, ..self }
     }
 
-    /// Returns whether the run has ever changed more than temporary files, even if it undid that.
-    #[must_use]
-    pub fn has_changed_lasting_files(&self) -> bool {
-        let mut directories = vec![PathBuf::from("/")];
-        while let Some(directory) = directories.pop() {
-            let is_temp_dir = is_temp_dir(&directory);
-            for name in sorted_names(&self.upper_path(&directory)) {
-                let path = directory.join(&name);
-                if TEMP_DIRS.iter().any(|dir| Path::new(dir).starts_with(&path)) {
-                    directories.push(path);
-                } else if name == Path::new(WHITEOUTS_DIR)
-                    || name != Path::new(LOWER_LINK)
-                        && (!is_temp_dir || self.original_of(&path).1.is_some())
-                {
-                    return true;
-                }
-            }
-        }
-        false
-    }
-
     /// Returns the differences in the order of their paths. A file that the run has changed and
     /// then restored is not among them.
     #[must_use]

@@ -168,3 +168,10 @@ fn no_process_of_a_spinning_server_survives_squall() {
         running.finish(60);
     }
 }
+
+#[test]
+#[ignore = "needs namespaces, unshare and ip"]
+fn a_command_that_fails_only_in_the_simulation_is_not_a_finding() {
+    let ended = crate::flaky_tests::run(&Shell::new(), "hunt", "test ! -d /squall-data");
+    ended.assert_code(2).assert_stdout_contains("one outside");
+}

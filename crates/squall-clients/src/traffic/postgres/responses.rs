@@ -38,7 +38,7 @@ impl Postgres {
         let is_secret = || find_secret_name(request).is_some();
         match Message::parse(&mut message.into()).ok()?? {
             Message::ParseComplete | Message::BindComplete | Message::CloseComplete => {
-                self.awaited.pop_front_if(|it| is_preparation(it))?;
+                self.awaited.pop_front().filter(is_preparation)?;
             }
             Message::ParameterDescription(body) => {
                 let Awaited::Describe(statement) = self.awaited.front()? else { return None };

@@ -6,8 +6,10 @@ mod javascript;
 mod python;
 mod rust;
 
-/// Each parser returns `None` unless the lines have its runner's summary.
-const PARSERS: [fn(&[&str]) -> Option<Summary>; 8] = [
+/// It returns `None` unless the lines are from its runner.
+type Parser = fn(&[&str]) -> Option<Summary>;
+
+const PARSERS: [Parser; 8] = [
     go::parse,
     rust::parse,
     python::parse_pytest,
