@@ -124,7 +124,8 @@ impl SavedCommand {
     /// Returns a page with the report and the whole output, which needs no other file.
     pub(crate) fn to_html(&self) -> String {
         const TEXT_STYLE: &str = "pre { padding: 1rem; overflow-x: auto; background: var(--card); \
-            border: 1px solid var(--line); border-radius: 8px; font-size: 0.85rem; }";
+            border: 1px solid var(--line); border-radius: 8px; font-size: 0.85rem; } \
+            h2 { margin-top: 1.5rem; }";
 
         let command = &self.report.plan.command;
         let page = html! {

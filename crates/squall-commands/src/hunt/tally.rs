@@ -46,11 +46,12 @@ pub(super) struct HuntTally {
     pub(super) coverage: Coverage,
     #[serde(skip)]
     pub(super) variations: BTreeSet<String>,
-    /// The runs of each strategy of a hunt on servers, and the strategy of any hunt's finding.
+    /// The runs of each strategy of a hunt on servers.
     #[serde(skip)]
     server_strategies: BTreeMap<String, u64>,
-    #[serde(skip)]
-    pub(super) finding_strategy: Option<&'static str>,
+    /// The strategy of the first run that failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) finding_strategy: Option<String>,
     /// The most tests that the drivers have skipped in one run.
     #[serde(skip)]
     pub(super) skipped_tests: u64,
@@ -81,7 +82,7 @@ impl HuntTally {
         self.variations.extend(run.plan.variations().into_iter().map(Variation::name));
         if run.finding.is_some() {
             let index = if run.is_branch { 2 } else { usize::from(run.is_reactive) };
-            self.finding_strategy.get_or_insert(NODE_STRATEGIES[index]);
+            self.finding_strategy.get_or_insert_with(|| NODE_STRATEGIES[index].to_owned());
         }
     }
 
@@ -91,8 +92,9 @@ impl HuntTally {
 
         let strategy = result.strategy.name();
         *self.server_strategies.entry(strategy.to_owned()).or_default() += 1;
-        self.finding_strategy =
-            self.finding_strategy.or(result.run.has_failed().then_some(strategy));
+        if result.run.has_failed() {
+            self.finding_strategy.get_or_insert_with(|| strategy.to_owned());
+        }
 
         let skipped = result.run.checked.goals.get(SKIPPED_TESTS).copied().unwrap_or(0);
         self.skipped_tests = self.skipped_tests.max(skipped);
@@ -118,6 +120,7 @@ impl HuntTally {
     /// Adds the runs that follow this tally's.
     pub(super) fn merge(&mut self, later: Self) {
         self.runs += later.runs;
+        self.finding_strategy = self.finding_strategy.take().or(later.finding_strategy);
         self.reactive_runs += later.reactive_runs;
         self.sizes.extend(later.sizes);
         self.operations += later.operations;
