@@ -76,6 +76,12 @@ pub struct Kernel {
     missing: Vec<&'static str>,
 }
 
+// `Send` is part of the released API.
+const _: () = {
+    const fn assert_send<T: Send>() {}
+    assert_send::<Kernel>();
+};
+
 /// A `SplitMix64` generator.
 #[derive(Default)]
 pub(crate) struct Random(u64);

@@ -1,6 +1,6 @@
 //! The calls that create, remove and rename entries.
 
-use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::Operation;
@@ -127,7 +127,7 @@ impl Caller<'_> {
             let parent = self.find(parent_of(&path.absolute))?;
             require(self.is_writable(&parent), EACCES)?;
             self.create_temp_dir()?;
-            path.entry = Rc::new(self.kernel.privatize_socket(&path.absolute));
+            path.entry = Arc::new(self.kernel.privatize_socket(&path.absolute));
         } else {
             self.prepare_new_entry(path)?;
         }

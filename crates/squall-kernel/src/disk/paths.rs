@@ -1,6 +1,6 @@
 //! Resolves a program's paths in the view, one name at a time.
 
-use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -36,12 +36,12 @@ pub(crate) struct Path {
     pub(crate) absolute: Vec<u8>,
     /// The path as the program has written it, preceded by its directory if it was relative.
     written: Vec<u8>,
-    pub(super) entry: Rc<Entry>,
+    pub(super) entry: Arc<Entry>,
 }
 
 /// The end of one pass over a path.
 enum Pass {
-    Found(Vec<u8>, Rc<Entry>),
+    Found(Vec<u8>, Arc<Entry>),
     /// The path that remains after a symbolic link.
     Link(Vec<u8>),
     /// The path that remains after `..`.
@@ -84,7 +84,7 @@ impl LastLink {
 impl Path {
     /// Returns a path for a file that has no entry.
     pub(super) fn unnamed(absolute: &[u8], area: Area) -> Self {
-        let entry = Rc::new(Entry::missing(area, Vec::new()));
+        let entry = Arc::new(Entry::missing(area, Vec::new()));
         Self { absolute: absolute.to_vec(), written: Vec::new(), entry }
     }
 
@@ -132,7 +132,7 @@ impl Caller<'_> {
     }
 
     /// Returns the entry at a path that has been resolved before.
-    pub(super) fn find(&mut self, absolute: &[u8]) -> Outcome<Rc<Entry>> {
+    pub(super) fn find(&mut self, absolute: &[u8]) -> Outcome<Arc<Entry>> {
         self.walk(absolute, LastLink::Keep, &mut Area::Lower).map(|(_, entry)| entry)
     }
 
@@ -168,7 +168,7 @@ impl Caller<'_> {
         path: &[u8],
         last: LastLink,
         area: &mut Area,
-    ) -> Outcome<(Vec<u8>, Rc<Entry>)> {
+    ) -> Outcome<(Vec<u8>, Arc<Entry>)> {
         let mut pass = self.walk_once(path, last, area)?;
         let mut links = 0;
         loop {
@@ -239,7 +239,7 @@ impl Caller<'_> {
         if !is_system_path(&absolute) {
             return Ok(Pass::Link(absolute));
         }
-        let entry = Rc::new(Entry::missing(Area::System, absolute.clone()));
+        let entry = Arc::new(Entry::missing(Area::System, absolute.clone()));
         Ok(Pass::Found(absolute, entry))
     }
 

@@ -1,6 +1,6 @@
 //! Prepares the upper tree for a change, and records the removal of lower entries.
 
-use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::{Area, Entry, LOWER_LINK, WHITEOUTS_DIR, child};
@@ -36,7 +36,7 @@ impl Caller<'_> {
             Area::Data => return Ok(()),
             Area::Lower if !self.kernel.config.is_copy_on_write => {
                 let real = self.kernel.lower_path(&path.absolute);
-                path.entry = Rc::new(Entry::missing(Area::Lower, real));
+                path.entry = Arc::new(Entry::missing(Area::Lower, real));
                 return Ok(());
             }
             _ => {}
@@ -45,7 +45,7 @@ impl Caller<'_> {
         self.copy_up_to(parent_of(&path.absolute), Contents::Keep)?;
         if path.entry.area == Area::Lower {
             let real = self.kernel.upper_path(&path.absolute);
-            path.entry = Rc::new(Entry::missing(Area::Upper, real));
+            path.entry = Arc::new(Entry::missing(Area::Upper, real));
         }
         Ok(())
     }
@@ -116,19 +116,19 @@ impl Caller<'_> {
     }
 
     /// Copies up the entry at a path without symbolic links, after the directories above it.
-    fn copy_up_to(&mut self, path: &[u8], contents: Contents) -> Outcome<Rc<Entry>> {
+    fn copy_up_to(&mut self, path: &[u8], contents: Contents) -> Outcome<Arc<Entry>> {
         let mut entry = self.find(path)?;
         if entry.area != Area::Lower {
             return Ok(entry);
         }
 
-        let mut parent: Option<Rc<Entry>> = None;
+        let mut parent: Option<Arc<Entry>> = None;
         for end in (0..=path.len()).filter(|at| path.get(*at).is_none_or(|byte| *byte == b'/')) {
             entry = self.find(&path[..end])?;
             if entry.area == Area::Lower {
                 entry = self.copy_entry(parent.as_deref(), &path[..end], &entry, contents)?;
             }
-            parent = Some(Rc::clone(&entry));
+            parent = Some(Arc::clone(&entry));
         }
         assert!(entry.area.is_private(), "a copy hides its original");
         Ok(entry)
@@ -141,7 +141,7 @@ impl Caller<'_> {
         path: &[u8],
         lower: &Entry,
         contents: Contents,
-    ) -> Outcome<Rc<Entry>> {
+    ) -> Outcome<Arc<Entry>> {
         let stat = lower.stat.ok_or(ENOENT)?;
         let upper = self.kernel.upper_path(path);
         let copied_bytes = if contents == Contents::Keep { stat.allocated } else { 0 };

@@ -25,7 +25,7 @@ mod sharing;
 
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 pub(super) use self::copy_up::Contents;
@@ -90,7 +90,7 @@ pub(crate) struct Entry {
 #[derive(Default)]
 pub(crate) struct View {
     /// The directories and symbolic links that have been looked up, by their paths.
-    cache: BTreeMap<Vec<u8>, Rc<Entry>>,
+    cache: BTreeMap<Vec<u8>, Arc<Entry>>,
     /// The paths at which this machine has bound Unix sockets that other machines must not see.
     socket_paths: Vec<Vec<u8>>,
     changes: Changes,
@@ -116,7 +116,7 @@ impl Entry {
 }
 
 impl View {
-    pub(super) fn cached(&self, path: &[u8]) -> Option<Rc<Entry>> {
+    pub(super) fn cached(&self, path: &[u8]) -> Option<Arc<Entry>> {
         self.cache.get(path).cloned()
     }
 
@@ -187,7 +187,7 @@ impl Kernel {
 
 impl Caller<'_> {
     /// Returns the entry of the root directory.
-    pub(super) fn look_up_root(&mut self) -> Outcome<Rc<Entry>> {
+    pub(super) fn look_up_root(&mut self) -> Outcome<Arc<Entry>> {
         if let Some(root) = self.kernel.disk.view.cached(b"") {
             return Ok(root);
         }
@@ -199,7 +199,7 @@ impl Caller<'_> {
     }
 
     /// Looks up the last name of `path` in its directory `parent`. It does not follow a link.
-    pub(super) fn look_up(&mut self, parent: &Entry, path: &[u8]) -> Outcome<Rc<Entry>> {
+    pub(super) fn look_up(&mut self, parent: &Entry, path: &[u8]) -> Outcome<Arc<Entry>> {
         if let Some(entry) = self.kernel.disk.view.cached(path) {
             return Ok(entry);
         }
@@ -290,14 +290,14 @@ impl Caller<'_> {
         }
     }
 
-    fn remember(&mut self, path: &[u8], entry: Entry) -> Rc<Entry> {
-        let entry = Rc::new(entry);
+    fn remember(&mut self, path: &[u8], entry: Entry) -> Arc<Entry> {
+        let entry = Arc::new(entry);
         if matches!(entry.kind(), S_IFDIR | S_IFLNK) {
             let cache = &mut self.kernel.disk.view.cache;
             if cache.len() >= CACHED_MAX {
                 cache.clear();
             }
-            cache.insert(path.to_vec(), Rc::clone(&entry));
+            cache.insert(path.to_vec(), Arc::clone(&entry));
         }
         entry
     }
