@@ -16,7 +16,7 @@ pub struct Failure {
     summary: Option<Box<str>>,
 }
 
-/// What a caller needs to know about a [`Failure`] in order to try something else.
+/// The cause of a [`Failure`], which callers use to choose a fallback.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Cause {

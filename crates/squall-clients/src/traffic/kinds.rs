@@ -1,4 +1,4 @@
-//! What a call is for, and how it ended. A story selects calls by these, and not by their wording.
+//! The purpose and outcome of a call. Stories select calls by these values, not by their text.
 
 /// The verbs with which clients manage their connections and transactions.
 const HOUSEKEEPING: [&str; 13] = [

@@ -20,7 +20,7 @@ pub(crate) enum Verb {
     Bench,
 }
 
-/// What a command tests.
+/// The kind of system under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Subject {
     Nodes,
@@ -124,7 +124,7 @@ const FLAGS: &[Row] = &[
 /// A test of a `--command` makes one run, which is never shrunk.
 const IGNORED_BY_ONE_COMMAND: [&str; 2] = ["jobs", "no-shrink"];
 
-/// What to use in place of a flag that a verb refuses.
+/// Suggested alternatives to flags that a verb rejects.
 const ALTERNATIVES: [(Verb, &str, &str); 5] = [
     (Verb::Bench, "seeds", "to compare seeds, use --vary seed=1,2,3"),
     (Verb::Bench, "test-count", "to compare seeds, use --vary seed=1,2,3"),
@@ -234,7 +234,7 @@ impl TestArgs {
             (None, Some(_)) => Subject::Cluster,
             (None, None) => Subject::Nodes,
         };
-        // One run is what every verb but a hunt makes anyway.
+        // Every verb except `hunt` already makes a single run.
         let is_default = |flag: &str| flag == "test-count" && self.test_count == "1";
         let is_default = move |flag: &str| verb != Verb::Hunt && is_default(flag);
 

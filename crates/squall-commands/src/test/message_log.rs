@@ -8,7 +8,7 @@ use squall_history::trace::{Kind, Line};
 
 use squall_terminal::out::{escape_for_display, print_stderr};
 
-/// Selects what a run outputs besides its report and its directory.
+/// Selects the outputs of a run besides its report and its directory.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LogOptions {
     /// Print the nodes' stderr output.

@@ -19,7 +19,7 @@ use crate::{Arg, Args, Call, DATA_DIR, Frame, Mount};
 const PATH_BYTES_MAX: usize = 4_096;
 const LINKS_MAX: u32 = 40;
 
-/// What to do if the last name of a path is a symbolic link.
+/// The handling of a symbolic link in the last component of a path.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LastLink {
     Follow,

@@ -25,7 +25,7 @@ pub struct Activity {
     pub node: usize,
     /// The details.
     pub kind: ActivityKind,
-    /// For an [`ActivityKind::FileOperation`], what it did and to which file.
+    /// The action and the file of an [`ActivityKind::FileOperation`].
     pub file: Option<(FileAction, String)>,
 }
 

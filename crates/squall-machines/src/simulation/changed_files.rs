@@ -40,7 +40,7 @@ pub struct ChangedFiles {
 pub struct FileChange {
     /// The path under which programs saw the file.
     pub path: PathBuf,
-    /// What has happened to it.
+    /// The kind of change.
     pub kind: ChangeKind,
     /// The real path of the original, whether or not that exists.
     pub original: PathBuf,

@@ -15,7 +15,7 @@ use crate::traffic::{Decoded, Outcome};
 const ROWS_MAX: usize = 3;
 const NOT_RUN: &str = "not run, because an earlier statement failed";
 
-/// What the server has sent so far in response to the oldest messages.
+/// The partial response to the oldest pending messages.
 #[derive(Default)]
 pub(super) struct Progress {
     pub(super) is_in_transaction: bool,

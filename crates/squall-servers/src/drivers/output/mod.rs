@@ -52,7 +52,7 @@ pub struct TestCounts {
     pub skipped: u64,
 }
 
-/// What one runner has reported.
+/// The results reported by one test runner.
 #[derive(Default)]
 struct Summary {
     counts: TestCounts,

@@ -29,7 +29,7 @@ pub(super) enum Kind {
     Unknown,
 }
 
-/// What a call is for. The decoder in `squall-clients` defines these.
+/// The purpose of a call, as classified by the decoder in `squall-clients`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Purpose {
@@ -44,7 +44,7 @@ pub(super) enum Purpose {
     Other,
 }
 
-/// How a call has ended.
+/// The outcome of a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Outcome {
@@ -58,7 +58,7 @@ pub(super) enum Outcome {
     Done,
 }
 
-/// What a file operation did.
+/// The kind of a file operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Action {

@@ -50,7 +50,7 @@ pub struct TestRun {
     pub duration_ms: u64,
     /// Its length in real time.
     pub real_time: Duration,
-    /// Whatever else the executor wants to know about it later.
+    /// Executor-specific data about the run.
     pub details: Box<dyn Any + Send>,
 }
 
@@ -64,11 +64,11 @@ pub struct CommandHunt {
     pub variations: Vec<Variation>,
     /// Whether to remove the parts of a schedule that its failure does not need.
     pub shrinks: bool,
-    /// How long that may take, or `None` if only a number of runs limits it.
+    /// The time limit for shrinking, or `None` to limit only the number of runs.
     pub shrink_time: Option<Duration>,
 }
 
-/// What a hunt reports while it runs.
+/// A progress report from a running hunt.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Progress<'r> {
@@ -82,7 +82,7 @@ pub enum Progress<'r> {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct HuntResult {
-    /// What the hunt has shown.
+    /// The conclusion of the hunt.
     pub conclusion: Conclusion,
     /// The run that shows it, unless every run has passed.
     pub run: Option<TestRun>,

@@ -40,7 +40,7 @@ struct Search<'s> {
     longest: Duration,
 }
 
-/// Why some runs are made.
+/// The purpose of a batch of runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     FindFailure,
