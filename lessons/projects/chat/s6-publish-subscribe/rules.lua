@@ -95,6 +95,21 @@ local function expect_range(messages, first, last, subject)
     first > last and "no messages" or ("messages %d to %d"):format(first, last), found)
 end
 
+rule("Each room numbers one user's messages, and keeps each of them once.", function()
+  hint "Does each room count its own messages from 1? Does a retry get its original's number?"
+  boot()
+  for _, room in ipairs { "garden", "lobby" } do
+    join("ada", room)
+    post("ada", room, room .. 1, 1, "the first message in the " .. room)
+    post("ada", room, room .. 1, 1, "a retry")
+    post("ada", room, room .. 2, 2, "the second message in the " .. room)
+  end
+
+  hint "Do both `join` and `history` return the room's messages, oldest first?"
+  expect_range(join("ada's phone", "lobby", "ada"), 1, 2, "The response to join")
+  expect_range(history("ada's phone", 0), 1, 2, "A history since 0")
+end, 1)
+
 rule("A retry has the same room, sender and ID as its original, and only gets an ack.", function()
   hint [[Do exactly the room, the user's name and the ID identify a message, as separate values?
     Does a retry get the original's number, with no other effect?]]
@@ -129,6 +144,9 @@ rule("A retry has the same room, sender and ID as its original, and only gets an
   for _, pair in ipairs { { "y", "z" }, { "Y", "z" }, { "y", "Z" }, { "z", "y" } } do
     post_new(unpack(pair))
   end
+  for _, user in ipairs(edge_names(function(name) return name:find("^[!-~]+$") end)) do
+    post_new(user, "m1")
+  end
 end)
 
 rule("A room keeps its messages and recognizes their retries, however old they are.", function()
@@ -136,17 +154,15 @@ rule("A room keeps its messages and recognizes their retries, however old they a
     because of its age or a limit on their number?]]
   boot()
   join("ada", "lobby")
-  local newest, began = 0, now()
+  local newest = 0
   for _, age in ipairs(retry_ages()) do
-    -- From session 7 on, a slow disk would make the oldest retry take too long.
-    if not is_virtual and age > 1000 and now() - began > 0.6 then break end
     local original = newest + 1
     newest = original + age
     post_many("ada", "lobby", original, newest)
     expect_range(pushed("ada", age + 1), original, newest, "The sender")
     post("ada", "lobby", "m" .. original, original, ("a retry after %d other messages"):format(age))
   end
-  if is_virtual then
+  if fast_forward() then
     note("11 minutes pass")
     sleep(660)
   end
@@ -175,6 +191,13 @@ rule("Any text can be an ID or a content, and any word the name of a user or a r
       check(matches(message, wanted[number]), "Message %s should be %s, but is %s.",
         number, wanted[number], message)
     end
+  end
+
+  hint "Do you keep rooms apart, even if one name begins with another or differs only in case?"
+  for _, name in ipairs(edge_names(function(name) return name:find("^[%w_-]+$") end)) do
+    local room = "room-" .. name
+    expect_range(join("visitor", room), 1, 0, "The new room " .. room)
+    post("visitor", room, "m1", 1, "the first message in " .. room)
   end
 end)
 

@@ -3,6 +3,23 @@ local boot, exchange, take, transmit = chat.boot, chat.exchange, chat.take, chat
 local join, post, post_many, pushed = chat.join, chat.post, chat.post_many, chat.pushed
 local expect_range, frames, message_frame = chat.expect_range, chat.frames, chat.message_frame
 
+-- The second star's rules cover this one.
+exclude "Each room numbers one user's messages, and keeps each of them once."
+
+rule("A client that resumes receives each later message once.", function()
+  hint "Does `resume` replay exactly the messages above `last_seq`, however many there are?"
+  boot()
+  join("ada", "lobby")
+  post_many("ada", "lobby", 1, 130)
+  transmit("bob", { type = "hello", user = "bob" })
+  exchange("bob", { type = "resume", room = "lobby", last_seq = 5 }, "resumed")
+  expect_range(pushed("bob", 125), 6, 130, "A client that resumed after 5")
+
+  hint "Does `resume` also subscribe the connection to the room?"
+  post("ada", "lobby", "m131", 131, "a new message")
+  expect_range(pushed("bob", 1), 131, 131, "After the next post, a client that has resumed")
+end, 1)
+
 rule("A connection is closed when no frame has arrived from it for the timeout.", function()
   hint [[Does each connection have its own timeout, which starts when it opens and restarts with
     every frame from it, but none to it? Do you use a monotonic clock?]]
@@ -12,7 +29,7 @@ rule("A connection is closed when no frame has arrived from it for the timeout."
   join("eve", "lobby")
   local count = 0
   -- The second round shows that the detector still runs after it has closed a connection.
-  for round = 1, is_virtual and 2 or 1 do
+  for round = 1, fast_forward() and 2 or 1 do
     local mute, bob, phone = "mute" .. round, "bob" .. round, "ada's phone " .. round
     transmit(mute)
     join(bob, "lobby")
@@ -49,7 +66,8 @@ end)
 
 rule("A restart preserves every room's messages, numbers and retries.", function()
   hint [[Is each new message saved once, and no retry? Does recovery put it back unchanged into its
-    own room, without saving it again, and rebuild what detects its retries?]]
+    own room, without saving it again, and rebuild what detects its retries? Does it split the
+    records only at a line feed, and not at other line separators such as U+2028?]]
   boot()
   join("ada", "lobby")
   join("ada", "garden")
@@ -112,7 +130,7 @@ rule("resume reports its range, replays every missed message, and subscribes.", 
   hint "Does a replay go to the resuming connection only, even if that is already subscribed?"
   resume("eve", 128, 131)
   expect_range(pushed("bob", 1), 131, 131, "After eve's replay, bob")
-  if not is_virtual then return end
+
   hint [[Does a limit on the number of messages apply to recovery or to a replay? Both
     need all of them.]]
   kill()
@@ -128,7 +146,6 @@ end)
 rule("The delay before reconnecting is random, up to a limit that doubles.", function()
   hint [[Is each delay a new random time between 0 and a limit? Does that limit double with every
     failure, including the first, and do you cap it before you draw the delay?]]
-  if from_scratch then return end
   start { program = "test_backoff", env = { SCRIPT_URL = "http://" .. peer("samples") } }
   local report = check(receive({ dest = "samples" }, 30), "test_backoff sent no samples.").body
   for failures, delays in ipairs(report.delays) do
@@ -140,3 +157,8 @@ rule("The delay before reconnecting is random, up to a limit that doubles.", fun
     end
   end
 end)
+
+-- The specification has no client.
+if from_scratch then
+  exclude "The delay before reconnecting is random, up to a limit that doubles."
+end

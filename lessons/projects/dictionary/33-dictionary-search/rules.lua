@@ -2,6 +2,8 @@
 -- The placement is the learner's, so a scripted server responds for any shard.
 
 local FUZZY = "/search?q=quorum&mode=fuzzy&limit=20"
+local NO_REMOTE_SHARD = "A fuzzy search requested no shard that n1 lacks. Place each shard on only "
+  .. "some of the servers, and search all shards."
 
 local function shard_of(message)
   return tonumber(message.path and message.path:match("^/shards/(%d+)/search"))
@@ -12,11 +14,16 @@ local function with_server(body)
   return function()
     local members = "n1=" .. address()
     for number = 2, 4 do members = ("%s,n%d=%s"):format(members, number, peer("n" .. number)) end
-    -- A project from an earlier version of squall has no sample dictionary.
     local env = { NAME = "n1", MEMBERS = members, WORDNET_DIR = "sample" }
-    if not pcall(start, { env = env }) then return end
+    -- A project from an earlier version of squall has no sample dictionary.
+    if not pcall(start, { env = env }) then
+      return leave_out("n1 did not start with WORDNET_DIR=sample. Make it start with that tiny "
+        .. "dictionary. If sample/ is missing, copy it from a newly started lesson 33.")
+    end
+
     on(function(message) return message.path and not shard_of(message) end, function(message)
-      skip("n1 sent the unknown request " .. message.path .. ".")
+      skip(("n1 sent %s, which the scripted servers cannot handle. Send other servers only "
+        .. "/shards/N/search, one request for each shard."):format(message.path))
     end)
     local held = {}
     for _, shard in ipairs(select(2, call("GET", "/health")).shards) do held[shard] = true end
@@ -148,7 +155,8 @@ rule("A search fails even if only one shard is unreachable.", with_server(functi
   end)
   local response = receive(request("GET", "/search?q=quorun&mode=fuzzy&limit=1"), 15)
   check(response, "A search never gave up on shard %s.", missing)
-  check(response.status == 503 or not missing,
+  if not missing then skip(NO_REMOTE_SHARD) end
+  check(response.status == 503,
     "No copy of shard %s was available, but a search returned %s.", missing, response.status)
 end))
 
@@ -170,7 +178,8 @@ rule("A search with an unreachable shard fails, and no call waits for more than 
         check(now() < deadline, "A search never gave up while all other servers were %s.", state)
         response = receive(pending, 0.1)
       end
-      check(response.status == 503 or not is_needed,
+      if not is_needed then skip(NO_REMOTE_SHARD) end
+      check(response.status == 503,
         "With all other servers %s, a search returned %s instead of 503.", state, response.status)
     end
   end))

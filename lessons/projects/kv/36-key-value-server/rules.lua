@@ -70,9 +70,9 @@ local function expect_silence(client)
   check(why ~= "closed", "The server closed the connection before the command was complete.")
 end
 
--- Outlasts the usual timeouts, if that takes no real time.
+-- Outlasts the usual timeouts, if long waits are cheap.
 local function stay_silent()
-  if not is_virtual then return end
+  if not fast_forward() then return end
   note("the clients are silent for over ten minutes")
   sleep(610)
 end
@@ -88,6 +88,7 @@ local function edge_strings()
   for byte = 0, 255 do bytes[byte + 1] = string.char(byte) end
   local more = { "\r\n", NULL, encode { "PING" }, "\254", "\255", "\0\0", "k", "K" }
   for _, text in ipairs(more) do table.insert(strings, text) end
+  for _, name in ipairs(edge_names()) do table.insert(strings, "key:" .. name) end
   table.insert(strings, table.concat(bytes))
   return strings
 end

@@ -68,14 +68,19 @@ rule("A search returns exactly the matching lines, once each, in the order of ar
 end, 1)
 
 rule("Any text can be a host's name, a line, or the text of a search.", function()
-  hint [[Do you compare hosts exactly, and search for the text literally? Can a host's name collide
-    with a built-in property of your table of positions?]]
+  hint "Can a host's name collide with a built-in property of your table of positions?"
   start_collector(100000)
   local function escape(text)
     return (text:gsub("%W", function(byte) return ("%%%02X"):format(byte:byte()) end))
   end
   local texts = edge_texts(function(text) return text ~= "" and not text:find("\n") end)
   for _, text in ipairs(texts) do post(batch(text, nil, { { 1, text } })) end
+
+  hint [[Does recovery split the records only at a line feed? JSON may contain other line
+    separators, such as U+2028.]]
+  restart()
+
+  hint "Do you compare hosts exactly, and search for the text literally?"
   for _, text in ipairs(texts) do
     local wanted = {}
     for _, line in ipairs(texts) do
@@ -84,6 +89,8 @@ rule("Any text can be a host's name, a line, or the text of a search.", function
     expect("host=" .. escape(text), text)
     expect("text=" .. escape(text), table.concat(wanted, " "))
   end
+  for _, name in ipairs(edge_names()) do post(batch("host-" .. name, nil, { { 1, name } })) end
+  for _, name in ipairs(edge_names()) do expect("host=host-" .. escape(name), name) end
 end, 1)
 
 rule("A page reads a limited number of segments, and the next page continues there.", function()
@@ -111,9 +118,11 @@ rule("A search reads no segment whose summary rules out a match.", function()
   end)
   post(batch("h1", nil, { { 20, "a" }, { 30, "b" } }))
   post(batch("h2", nil, { { 10, "c" }, { 40, "d" } }))
-  local deadline = now() + 3
+  local deadline = now() + 3 + slack(5)
   while select(2, call("GET", "/stats")).archived == 0 do
-    if now() > deadline then skip("The collector did not archive its first segment.") end
+    if now() > deadline then
+      skip("/stats showed no archived segment after 3 s. Upload each segment once it is sealed.")
+    end
     sleep(0.2)
   end
   expect("host=h2", "c d")
@@ -173,9 +182,9 @@ rule("An agent retries with a random delay, whose limit doubles from 100 ms up t
   hint [[After every failure, does ship retry the same lines after a random delay? Does the limit of
     that delay double, and stop at 1 s?]]
   start_agent(append_file("app.log", "first\nsecond\n"))
-  local sent = receive({ path = "/batch" }, 10) or skip("The agent sent no batch.")
+  local sent = check(receive({ path = "/batch" }, 10), "The agent sent no batch within 10 s.")
   local first, capped = sent.body.lines[1], {}
-  for failure = 1, is_virtual and 400 or 12 do
+  for failure = 1, fast_forward() and 400 or 12 do
     local failed, limit = now(), math.min(1, 0.1 * 2 ^ (failure - 1))
     reply(sent, 503, { error = "Unavailable" })
     sent = check(receive({ path = "/batch" }, limit + 0.4),
@@ -206,6 +215,8 @@ rule("An agent ships whole lines, and no line can block the log.", function()
     later? What does it do with invalid UTF-8, or a full read without a line feed?]]
   local wanted, shipped = {}, {}
   for index = 1, 400 do wanted[index] = ("%04d"):format(index):rep(250) end
+  local texts = edge_texts(function(text) return text ~= "" and not text:find("\n") end)
+  for index, text in ipairs(texts) do wanted[index + 1] = text end
   local file = append_file("app.log", table.concat(wanted, "\n") .. "\na\fb\r\nhalf")
   wanted[401], wanted[402] = "a\fb\r", "half a line"
   on({ path = "/batch" }, function(sent)

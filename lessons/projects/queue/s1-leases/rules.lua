@@ -99,8 +99,9 @@ rule("A heartbeat renews the lease for its full duration, starting now.", functi
     lease's original duration?]]
   start()
   submit { payload = "A" }
+  local heartbeats = fast_forward() and 110 or 2
   local task, sent = take("A", 1000), nil
-  for _ = 1, is_virtual and 110 or 2 do
+  for _ = 1, heartbeats do
     sleep(0.4)
     sent = now()
     report(200, "heartbeat", task)
@@ -204,6 +205,7 @@ rule("A task keeps its type, payload, error and result, whatever their values.",
     with a built-in property of an object?]]
   start()
   local values, types = edge_values(), edge_texts(function(text) return text ~= "" end)
+  for _, number in ipairs(edge_integers()) do table.insert(values, number) end
   for _, value in ipairs(values) do submit { payload = value } end
   for _, value in ipairs(values) do
     local task = take(value, LONG_MS)
@@ -217,6 +219,11 @@ rule("A task keeps its type, payload, error and result, whatever their values.",
     report(200, "fail", task, { error = text })
     expect_state(task, "its only attempt", { status = "failed", type = text, error = text })
   end
+
+  hint "Do you compare whole types exactly, even if one begins with another or differs in case?"
+  local names = edge_names()
+  for _, name in ipairs(names) do submit { type = name, payload = name } end
+  for index = #names, 1, -1 do take(names[index], LONG_MS, { names[index] }) end
 end)
 
 rule("A worker can wait for a task of the types that it handles.", function()
@@ -256,8 +263,9 @@ local ROUND_SECONDS, ROUNDS, LEASE_ROUNDS = 10, 40, { 0.5, 0.5, 1.5, 3.5, 12.5, 
 rule("Every task follows the rules through minutes of leases, reports and expiries.", function()
   hint [[Does each lease keep its own token and duration, however long? Does every failure or expiry
     count once, and return the task to its original position?]]
-  if not is_virtual then return end
   start()
+  if not fast_forward() then return end
+
   local seed, tasks, highest, began = 1, {}, -math.huge, now()
   local function pick(choices)
     seed = seed * 16807 % 2147483647

@@ -82,6 +82,19 @@ rule("A restarted queue has every task in its last state, and in the original or
   expect_recovery(ids)
 end)
 
+rule("A task survives a restart, whatever its text.", function()
+  hint [[Does recovery split the records only at a line feed? JSON may contain other line
+    separators, such as U+2028.]]
+  start()
+  local ids = {}
+  for _, text in ipairs(edge_texts(function(text) return text ~= "" end)) do
+    ids[show(text)] = submit(text)
+  end
+  ids.numbers = expect(202, "POST", "/task", { type = "A", payload = edge_integers() }).taskId
+
+  expect_recovery(ids)
+end)
+
 rule("Tokens keep increasing across restarts.", function()
   hint [[After a restart, do tokens continue above the highest one ever issued, even if its task is
     finished? Does each task keep its lease and status?]]
@@ -167,7 +180,8 @@ rule("A key is remembered, whatever its text and age, and however many others fo
     key ever expire, get evicted, or go missing in recovery?]]
   start()
   -- A header has only visible ASCII characters.
-  local keys, ids, known = edge_texts(function(text) return text:find("^[!-~]+$") end), {}, {}
+  local function fits_header(text) return text:find("^[!-~]+$") end
+  local keys, ids, known = edge_texts(fits_header), {}, {}
   local function submit_new(key)
     ids[key] = submit("A", key)
     check(ids[key] and not known[ids[key]], "The new key %s did not create a task.", key)
@@ -176,9 +190,19 @@ rule("A key is remembered, whatever its text and age, and however many others fo
   for _, key in ipairs { "key", "KEY", ("k"):rep(70) .. 1, ("k"):rep(70) .. 2 } do
     keys[#keys + 1] = key
   end
+  for _, name in ipairs(edge_names(fits_header)) do keys[#keys + 1] = "name-" .. name end
   for _, key in ipairs(keys) do submit_new(key) end
-  if is_virtual then
-    report(200, "complete", take("A"))
+
+  for _, age in ipairs(retry_ages()) do
+    local key = "age-" .. age
+    keys[#keys + 1] = key
+    submit_new(key)
+    for number = 1, age do submit_new(key .. "-" .. number) end
+    check(submit("B", key) == ids[key], "A key was forgotten after %s other submissions.", age)
+  end
+
+  report(200, "complete", take("A"))
+  if fast_forward() then
     note("11 minutes pass")
     sleep(660)
     submit_new("later")
@@ -186,14 +210,7 @@ rule("A key is remembered, whatever its text and age, and however many others fo
       check(submit("A", key) == ids[key], "The key %s was forgotten after 11 minutes.", key)
     end
   end
-  -- Each submission waits for the disk, so older retries would take too long in real time.
-  for _, age in ipairs(retry_ages(is_virtual and 1030 or 130)) do
-    local key = "age-" .. age
-    keys[#keys + 1] = key
-    submit_new(key)
-    for number = 1, age do submit_new(key .. "-" .. number) end
-    check(submit("B", key) == ids[key], "A key was forgotten after %s other submissions.", age)
-  end
+
   restart()
   for _, key in ipairs(keys) do
     check(submit("B", key) == ids[key], "The key %s was forgotten in a restart.", key)
@@ -210,15 +227,17 @@ end
 rule("A worker retries with exponential backoff and jitter.", function()
   hint [[Is each delay a new random time between 0 and a limit? Does that limit start at 100 ms for
     every request, and double with each failure?]]
-  -- A simulated rule gets only one attempt, so it needs enough samples to rule out bad luck.
-  local rounds = is_virtual and 30 or 6
   local asked, sums, fourths = start_worker(), { 0, 0, 0, 0 }, {}
+  local is_fast = fast_forward()
+
+  -- A simulated rule gets only one attempt, so it needs enough samples to rule out bad luck.
+  local rounds = is_fast and 30 or 6
   for round = 1, rounds do
     for failure = 1, 4 do
       local failed, limit = now(), 100 * 2 ^ (failure - 1)
       reply(asked, 503, { error = "Unavailable" })
-      local slack = is_virtual and round > 1 and 0.1 or 0.5
-      asked = check(receive({ path = "/dequeue" }, limit / 1000 + slack),
+      local tolerance = round > 1 and 0.1 + slack(0.4) or 0.5
+      asked = check(receive({ path = "/dequeue" }, limit / 1000 + tolerance),
         "After failure %s, the worker did not retry within %s ms.", failure, limit)
       fourths[round] = (now() - failed) * 1000
       sums[failure] = sums[failure] + fourths[round]
@@ -232,7 +251,8 @@ rule("A worker retries with exponential backoff and jitter.", function()
   local shortest, longest = math.min(unpack(fourths)), math.max(unpack(fourths))
   check(longest - shortest > 60, "After a fourth failure, the worker always waited about %d ms.",
     longest)
-  if not is_virtual then return end
+  if not is_fast then return end
+
   check(shortest < 400, "After a fourth failure, the worker never waited less than 400 ms.")
   hint [[Does the limit stop growing at 5,000 ms? After the tenth failure, does the worker start a
     new dequeue?]]
@@ -260,7 +280,8 @@ rule("A worker repeats a report until the queue accepts or rejects it.", functio
   reply(sent, 409, { error = "Stale lease" })
   check(not receive(completion, 0.6), "The worker repeated its report after a 409.")
   local asked = check(receive { path = "/dequeue" }, "The worker stopped after a 409.")
-  if not is_virtual then return end
+  if not fast_forward() then return end
+
   hint "Does every request get exactly ten attempts, at most 5,000 ms apart?"
   lease.token, completion.body.lease = 8, 8
   reply(asked, 200, task)

@@ -45,6 +45,18 @@ local function cas(from, to)
   return { key = "k", from = from, to = to }
 end
 
+rule("Of two concurrent CAS requests from the same value, only one succeeds.", function()
+  hint [[Does a CAS compare when its entry is applied? While it waits in the log, an earlier entry
+    may still change the key.]]
+  local term = boot_leader()
+  local first = submit(4, "/kv/cas", cas(2, "ada"))
+  local second = submit(5, "/kv/cas", cas(2, "bob"))
+
+  confirm(await_entry("n2", term, 5))
+  expect_response(first, 200, nil, "the first CAS")
+  expect_response(second, 412, nil, "the second CAS from the same value")
+end, 1)
+
 rule("Each command has its specified result.", function()
   hint [[Does each result have the key's value after the command, even for a failed CAS? Are values
     compared by content, and does every command handle a missing key?]]
@@ -90,6 +102,31 @@ rule("Any key can have any value, and a CAS tells all values apart.", function()
     expect_response(request("GET", "/kv/" .. key), 200, null, "a read of the missing key " .. key)
     expect_response(request("POST", "/kv", { key = key, value = 1 }), 200, 1, "a write of " .. key)
     expect_response(request("GET", "/kv/" .. key), 200, 1, "a read of " .. key)
+  end
+end)
+
+rule("Similar keys are distinct, and a CAS ignores the order of an object's fields.", function()
+  hint [[Do you compare objects field by field, at every depth? Equal objects can have different
+    JSON texts.]]
+  boot_leader()
+  on({ path = APPEND, dest = "n2" }, confirm)
+  local function write(key, value)
+    expect_response(request("POST", "/kv", { key = key, value = value }), 200, value, "a write")
+  end
+
+  for _, pair in ipairs(edge_objects()) do
+    write("k", pair[1])
+    expect_response(request("POST", "/kv/cas", cas(pair[2], 1)), 200, 1,
+      "a CAS from an equal object with its fields in another order")
+  end
+
+  hint "Do you store and compare keys and texts unchanged, including their case and white space?"
+  for _, keys in ipairs { edge_names(), edge_texts(function(text) return text ~= "" end) } do
+    for _, key in ipairs(keys) do write(key, key) end
+    for _, key in ipairs(keys) do
+      local pending = request("POST", "/kv/cas", { key = key, from = key, to = 1 })
+      expect_response(pending, 200, 1, "a CAS from the value of the key " .. show(key))
+    end
   end
 end)
 

@@ -86,6 +86,7 @@ rule("Each election has a new random timeout, and counts only its own votes.", f
     fail("n1 leads term %d with two votes of five. It counted a vote from an earlier term.",
       message.body.term)
   end)
+  local is_fast = fast_forward()
   local term, requests = await_election(0)
   local timeouts, began = {}, now()
   -- A late vote arrives only if the election timeout is shorter than the 0.5 s of an RPC.
@@ -98,7 +99,7 @@ rule("Each election has a new random timeout, and counts only its own votes.", f
     began = now()
     grant(previous.n4)
     grant(previous.n5)
-  until #timeouts == 30 or (not is_virtual and #timeouts >= 7 and timeouts[1] < 0.48)
+  until #timeouts == 30 or (not is_fast and #timeouts >= 7 and timeouts[1] < 0.48)
   sleep(0.1)
   hint "Is the timeout drawn anew whenever the timer restarts, from the whole range?"
   -- Quartiles, so that a stalled machine does not decide the result.
@@ -255,7 +256,7 @@ end)
 rule("A node keeps trying, however long its peer is silent.", function()
   hint "Does a candidate start a new election after every timeout, without a limit or a backoff?"
   boot(2)
-  local silence = is_virtual and 130 or 1
+  local silence = fast_forward() and 130 or 1
   local deadline, term, requests = now() + silence, await_election(0)
   while now() < deadline do term, requests = await_election(term) end
   hint [[Does the winner keep sending heartbeats to a peer that does not respond? Only a later term

@@ -144,6 +144,26 @@ rule("A follower's log changes only to match the current leader's.", function()
   expect_length(4, "Entries that n1 had removed were back after a restart.")
 end)
 
+rule("An entry survives a restart unchanged, whatever its value.", function()
+  hint [[Is each command saved and restored unchanged? Does recovery split the records only at a
+    line feed? JSON may contain other line separators, such as U+2028.]]
+  boot(3)
+  local value = { texts = edge_texts(), numbers = edge_integers(), others = edge_values() }
+  local batch = entries(1, 2, 10)
+  batch[1].command = { type = "SET", key = "document", value = value }
+  check(append("n2", 10, { 0, 0 }, batch), "n1 rejected entries that continue its log.")
+  restart()
+  expect_length(2, "n1 confirmed two entries, but its log had another length after a restart.")
+
+  hint "Does a new leader commit the earlier entries with its no-op, and serve their values?"
+  local term = elect(10)
+  confirm(await_entry("n2", term, 3))
+  on({ path = APPEND, dest = "n2" }, confirm)
+  expect_commit(3, "n2 confirmed the no-op")
+  local found = fetch("GET", "/kv/document").value
+  check(equal(found, value), "A restart changed the value %s to %s.", value, found)
+end)
+
 rule("A late or repeated AppendEntries request removes no entries.", function()
   hint [[Requests can arrive twice, or after newer ones. Does your follower skip the entries that it
     already has, and truncate only where the terms differ?]]
@@ -191,7 +211,7 @@ rule("A follower's log and commit index are right after any series of requests."
   -- The logs of the leader and of a correct follower, as lists of terms.
   local leader, follower = { [0] = 0 }, { [0] = 0 }
   local leader_commit, commit = 0, 0
-  for term = 10, is_virtual and 200 or 60, 10 do
+  for term = 10, 200, 10 do
     truncate(leader, random(math.max(leader_commit, #leader - 4), #leader))
     for _ = 1, random(1, 5) do leader[#leader + 1] = term end
     if random(1, 3) == 1 then leader_commit = #leader end

@@ -26,7 +26,7 @@ local function new_link(connection)
 end
 
 function Link:write(bytes)
-  self.connection:write(bytes)
+  return self.connection:write(bytes)
 end
 
 function Link:write_bytewise(bytes)
@@ -144,11 +144,13 @@ rule("The counter finds every frame, however the stream is split.", function()
   hint [[Do you accept a body of exactly 1 MiB? One write may send only part of a large response: do
     you send the rest?]]
   local value = ("x"):rep(BODY_BYTES_MAX - 1000)
-  -- A simulated connection buffers 4 MiB in each direction, so the fifth response does not fit.
-  local count = is_virtual and 5 or 1
-  for _ = 1, count do
+  -- A connection buffers up to about 4 MiB in each direction, so the fifth response does not fit.
+  local count = 1
+  for number = 1, 5 do
     local body = client:request("echo", { value = value }):sub(5)
-    client:write(frame(body .. (" "):rep(BODY_BYTES_MAX - #body)))
+    -- With smaller buffers, the counter may stop reading until its responses have been read.
+    if not client:write(frame(body .. (" "):rep(BODY_BYTES_MAX - #body))) then break end
+    count = number
     sleep(0.2)
   end
   for _ = 1, count do
@@ -233,7 +235,7 @@ rule("A retry gets the first result, even on another connection and much later."
     client:use_tokens(session, number + 1, age)
     client:call("add", { delta = 1 })
     client:close()
-    if is_virtual and age == 1 then
+    if age == 1 and fast_forward() then
       note("over ten minutes pass")
       sleep(610)
       local other = connect_client("other")
@@ -378,7 +380,7 @@ function Counter:poll(handler)
   self:accept()
   for _, link in ipairs(self.links) do
     if not link.is_closed then
-      local attempt, why = link:read(0)
+      local attempt, why = link:read(link == self.links[#self.links] and self.read_timeout or 0)
       link.is_closed = why == "closed"
       if attempt then
         attempt.link, attempt.time = link, now()
@@ -386,7 +388,7 @@ function Counter:poll(handler)
       end
     end
   end
-  sleep(self.poll_interval or 0.002)
+  sleep(0.002)
 end
 
 function Counter:serve_for(seconds, handler)
@@ -457,6 +459,8 @@ rule("The gateway finds every frame, however the stream is split.", function()
     attempt.link:write_bytewise(result_frame(attempt, attempt.params.value))
   end), TEXT)
   expect_value(counter:await(request("POST", "/echo", { value = LONG_TEXT }), echo), LONG_TEXT)
+  local texts = edge_texts()
+  expect_value(counter:await(request("POST", "/echo", { value = texts }), echo), texts)
   for _, cut in ipairs { 2, 10 } do
     expect_value(counter:await(request("POST", "/echo", { value = cut }), function(attempt)
       local bytes = result_frame(attempt, attempt.params.value)
@@ -628,12 +632,13 @@ rule("The gateway keeps retrying a running call, with pauses of at most a second
   hint [[Does error -32002 lead to a pause that grows, but never beyond a second, including its
     random part? Does anything but the deadline limit the attempts?]]
   local counter, times = start_gateway(), {}
-  local duration = is_virtual and 130 or 2
-  counter.poll_interval = 0.04
+  local duration = fast_forward() and 130 or 2
+  counter.read_timeout = 0.15 -- Minutes of frequent polls would be slow.
   local pending = request("POST", "/add?timeoutMs=200000", { delta = 1 })
   expect_value(counter:await(pending, function(attempt)
     local pause = attempt.time - (times[#times] or attempt.time)
-    check(pause < 1.2, "The gateway paused for %s ms between attempts.", math.floor(pause * 1000))
+    check(pause < 1.2 + slack(0.5),
+      "The gateway paused for %s ms between attempts.", math.floor(pause * 1000))
     times[#times + 1] = attempt.time
     local elapsed = attempt.time - times[1]
     check(#times <= 15 or elapsed > 2, "The gateway made more than 15 attempts in two seconds.")

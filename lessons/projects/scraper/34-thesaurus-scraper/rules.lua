@@ -18,11 +18,16 @@ local function begin_visit()
       STORE_URL = "redis://" .. address(), SLOTS = "1", FETCH_TIMEOUT_MS = "20000",
     },
   }
-  local dequeue = receive({ path = "/dequeue" }, 20) or skip("The worker sent no dequeue.")
+  local dequeue = receive({ path = "/dequeue" }, 20)
+    or skip("The worker sent no dequeue while the store was down. Connect to the store only when "
+      .. "a visit needs it.")
   reply(dequeue, 200, TASK)
   local fetch = receive { dest = "web" }
   check(not receive(report("complete"), 0), "The worker completed a task before its visit.")
-  if not fetch then skip("The worker needs the store before its first request.") end
+  if not fetch then
+    skip("The worker did not request robots.txt while the store was down. Get the URL's rule "
+      .. "before you use the store.")
+  end
   check(fetch.path:find("/robots%.txt$"), "The worker requested %s before robots.txt.", fetch.path)
   return fetch, dequeue.body.leaseMs / 1000
 end
@@ -38,7 +43,9 @@ rule("A visit that fails is reported to the queue, and does not crash the worker
     reply(message, 503, "unavailable")
   end)
   on(report("heartbeat"), function(message) reply(message, 200, {}) end)
-  local outcome = receive { dest = "queue" } or skip("The worker needs the store after an error.")
+  local outcome = receive { dest = "queue" }
+    or skip("The worker did not report a failed visit while the store was down. Report the error "
+      .. "to the queue before you use the store.")
   check(outcome.path ~= "/complete/A", "The worker completed a task whose visit had failed.")
   check(matches(outcome, report("fail")), "The worker did not report a failed visit.")
   reply(outcome, 200, {})
@@ -49,7 +56,7 @@ end)
 rule("A task keeps its lease for as long as its visit runs.", function()
   hint "Do the heartbeats run during the whole visit, including the download of robots.txt?"
   local _, lease = begin_visit()
-  for _ = 1, is_virtual and 6 or 2 do
+  for _ = 1, fast_forward() and 6 or 2 do
     local message = receive({ dest = "queue" }, lease)
     check(matches(message, report("heartbeat")), "The worker did not renew a lease during a visit.")
     reply(message, 200, {})

@@ -4,7 +4,9 @@ invariant("Every operation on a key is forwarded to the same server.", function(
   local owners = {}
   on_send({ path = "/internal/execute", body = {} }, function(message)
     local key = message.body.key
-    if not key then skip("The operations have no key.") end
+    if not key then
+      skip("A forwarded operation has no field `key`. Send its key in that field.")
+    end
     owners[key] = owners[key] or message.dest
     check(owners[key] == message.dest, "%s forwarded the key %s to %s, but it went to %s before.",
       message.src, key, message.dest, owners[key])

@@ -2,6 +2,11 @@
 
 local EXECUTE = { path = "/internal/execute" }
 
+-- Returns whether a key can appear in a path without escaping.
+local function is_plain(key)
+  return key:find("^[%w_][%w_:.-]*$")
+end
+
 local function owner(key, servers)
   local status, body = call(servers and "POST" or "GET", "/partition/" .. key, servers)
   check(status == 200, "Looking up the owner of %s returned %s.", key, status)
@@ -13,7 +18,8 @@ local function boot()
   local members = ("n1=%s,n2=%s,n3=%s"):format(address(), peer("n2"), peer("n3"))
   start { env = { NODE_ID = "n1", MEMBERS = members } }
   on({ path = function(path) return path and path ~= EXECUTE.path end }, function(message)
-    skip("n1 sent " .. message.path .. " instead of " .. EXECUTE.path .. ".")
+    skip(("n1 sent %s. Forward operations with %s, and send no other messages.")
+      :format(message.path, EXECUTE.path))
   end)
   local keys = {}
   for number = 1, 100 do
@@ -88,6 +94,17 @@ rule("The ring wraps around, and a server's points do not depend on the others."
     check(before == "a" or before == after, "Removing server a moved %s from %s to %s.",
       key, before, after)
   end
+
+  hint [[Can two servers get the same point, as node1 with number 10 and node11 with number 0 do
+    without a separator? The order of the list must not decide which one owns it.]]
+  local names, reversed = edge_names(is_plain), {}
+  for _, name in ipairs(names) do table.insert(reversed, 1, name) end
+  for number = 1, 100 do
+    local key = "k" .. number
+    local before, after = owner(key, names), owner(key, reversed)
+    check(before == after, "Reversing the list of servers moved %s from %s to %s.",
+      key, before, after)
+  end
 end)
 
 rule("Only the owner executes an operation, and the client receives its reply.", function()
@@ -95,7 +112,7 @@ rule("Only the owner executes an operation, and the client receives its reply.",
     full second for its reply, and relay even a 404 unchanged?]]
   local keys = boot()
   for _, server in ipairs { "n2", "n3" } do
-    expect_relay("PUT", keys[server], server, 200, server == "n2" and (is_virtual and 0.85 or 0.6))
+    expect_relay("PUT", keys[server], server, 200, server == "n2" and 0.85 - slack(0.25))
     expect_no_copy(keys[server])
     for _, method in ipairs { "GET", "DELETE" } do
       expect_relay(method, keys[server], server, 200)
@@ -111,7 +128,9 @@ rule("A server stores its own keys durably, and needs no other server for them."
   local key = boot().n1
   expect_local("GET", key, 404)
   local status, result = call("POST", EXECUTE.path, { method = "PUT", key = key, value = "lamp" })
-  if status == 404 then skip("n1 does not handle " .. EXECUTE.path .. ".") end
+  if status == 404 then
+    skip("n1 returned 404 for " .. EXECUTE.path .. ". Accept forwarded operations at that path.")
+  end
   check(matches(result, { status = 200, body = {} }), "A forwarded PUT returned %s.", result)
   expect_local("GET", key, 200, "lamp")
   expect_local("PUT", key, 200)
@@ -143,10 +162,22 @@ rule("Any key and any value is stored and forwarded unchanged.", function()
     write_and_read(keys.n1, "n1", value)
     write_and_read(keys.n2, "n2", value)
   end
-  for _, key in ipairs(edge_texts(function(text) return text:find("^[%w_]+$") end)) do
+  for _, key in ipairs(edge_texts(is_plain)) do
     local server = owner(key)
     if server == "n1" then expect_local("GET", key, 404) end
     write_and_read(key, server, "book")
+  end
+  for _, key in ipairs(edge_names(is_plain)) do write_and_read(key, owner(key), key) end
+
+  hint [[Does recovery restore every key and value unchanged? Does it split the records only at a
+    line feed? JSON may contain other line separators, such as U+2028.]]
+  local document = { texts = edge_texts(), numbers = edge_integers() }
+  write_and_read(keys.n1, "n1", document)
+  write_and_read(keys.n2, "n2", document)
+  restart()
+  expect_local("GET", keys.n1, 200, document)
+  for _, key in ipairs(edge_names(is_plain)) do
+    if key ~= keys.n1 and owner(key) == "n1" then expect_local("GET", key, 200, key) end
   end
 end)
 
@@ -169,7 +200,7 @@ for _, method in ipairs { "PUT", "GET", "DELETE" } do
       you return 504 for every method, without a retry or a local fallback?]]
     local keys = boot()
     local function expect_unknown(pending, key, event)
-      local response = check(receive(pending, is_virtual and 1.3 or 1.6),
+      local response = check(receive(pending, 1.3 + slack(0.3)),
         "n1 did not respond in time after %s.", event)
       check(response.status == 504, "After %s, n1 returned %s.", event, response.status)
       check(not receive(EXECUTE, 0.3), "After %s, n1 sent the operation again.", event)
@@ -183,7 +214,8 @@ for _, method in ipairs { "PUT", "GET", "DELETE" } do
     pending, message = forward(method, keys.n3, "n3")
     reply(message, 500, { error = "Internal error" })
     expect_unknown(pending, keys.n3, "a failed call")
-    if not is_virtual then return end
+    if not fast_forward() then return end
+
     hint [[Is a failed operation dropped for good? However often an owner has failed, do later
       requests reach it again?]]
     for _ = 1, 6 do

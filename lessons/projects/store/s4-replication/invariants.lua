@@ -37,7 +37,10 @@ invariant("Only a server that a majority has elected acts as the leader of a ter
     if vote.body.granted then votes[vote.src .. " " .. vote.request.body.term] = vote.dest end
   end)
   local function check_leader(leader, term)
-    if not has_seen_vote then skip("The servers hold elections with other messages.") end
+    if not has_seen_vote then
+      skip("A server led before any vote was seen. Request votes with /internal/vote and `term`, "
+        .. "and respond with `granted`.")
+    end
     local count = 0
     for _, node in ipairs(nodes) do
       -- A server's vote for itself needs no message.
@@ -70,9 +73,14 @@ invariant("A vote includes every write that the voter acknowledged in an earlier
     end
   end)
   on_send(GRANTED, function(vote)
-    if type(vote.body.entries) ~= "table" then skip("The votes have no entries.") end
+    -- Some languages encode an empty list as null.
+    local entries = vote.body.entries == null and {} or vote.body.entries
+    if type(entries) ~= "table" then
+      skip("A granted vote has no list `entries`. Send the voter's entries in that field.")
+    end
+
     local versions = {}
-    for _, entry in ipairs(vote.body.entries) do versions[entry.key] = entry.version end
+    for _, entry in ipairs(entries) do versions[entry.key] = entry.version end
     votes[vote.src] = { term = vote.request.body.term, versions = versions }
     for key, version in pairs(acknowledged[vote.src]) do compare(vote.src, key, version) end
   end)

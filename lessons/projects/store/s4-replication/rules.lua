@@ -15,14 +15,19 @@ local function boot(size)
   end
   start { env = { NODE_ID = "n1", MEMBERS = members } }
   on({ path = function(path) return path and not KNOWN[path:match("^/internal/(.*)") or ""] end },
-    function(message) skip("n1 sent the unknown message " .. message.path .. ".") end)
+    function(message)
+      skip(("n1 sent %s, which the scripted servers cannot handle. Send only the messages that "
+        .. "this session describes."):format(message.path))
+    end)
   return others, math.floor(size / 2)
 end
 
 local function tell(sender, name, body)
   body.sender = sender
   local status, response = call("POST", "/internal/" .. name, body)
-  if status == 404 then skip("n1 does not handle /internal/" .. name .. ".") end
+  if status == 404 then
+    skip(("n1 returned 404 for /internal/%s. Handle that message at that path."):format(name))
+  end
   check(status == 200, "n1 responded to the message %s with status %s.", name, status)
   return response
 end
@@ -84,6 +89,19 @@ local function elect(others, needed, after)
   return term
 end
 
+rule("Two candidates cannot both win a term.", function()
+  hint "Does a server remember its vote, and refuse every other candidate of that term?"
+  local others = boot(3)
+  accept_heartbeats(others, #others)
+  check(tell("n2", "vote", { term = 10 }).granted, "n1 refused the first candidate of term 10.")
+  check(not tell("n3", "vote", { term = 10 }).granted, "n1 voted for both n2 and n3 in term 10.")
+
+  hint "Does a candidate count only the votes that were granted, and wait for a majority of them?"
+  local _, requests = campaign(others, 10)
+  for _, message in ipairs(requests) do vote(message, false) end
+  check(not await_role("leader", 0.3), "n1 leads, although both other servers refused their votes.")
+end, 1)
+
 rule("A vote counts only in the term for which it was requested.", function()
   hint [[A new term can begin while a campaign waits for votes. Does each campaign use the term in
     which it began, and its own count, without blocking the next one?]]
@@ -91,7 +109,7 @@ rule("A vote counts only in the term for which it was requested.", function()
   accept_heartbeats(others, 2)
   -- A call times out after a second, so only a short election timeout leaves one open.
   local term, requests, begun = campaign(others, 0)
-  for _ = 1, is_virtual and 30 or 10 do
+  for _ = 1, fast_forward() and 30 or 10 do
     local new_term, new_requests, new_begun = campaign(others, term)
     vote(requests[1], true)
     sleep(0.1)
@@ -144,7 +162,8 @@ rule("Of five servers, only a majority of granted votes elects.", function()
     sleep(0.2)
     check(status().role ~= "leader", "n1 leads with only two of five votes.")
   end
-  if not is_virtual then return end
+  if not fast_forward() then return end
+
   hint [[Does a server campaign whenever its timer fires, however many elections it has lost? A
     majority is always one of all servers, not of those that respond.]]
   for _ = 1, 35 do term = campaign(others, term) end
@@ -203,7 +222,7 @@ for _, size in ipairs { 3, 5 } do
       sequence = version[2]
       for index = 1, refusals do reply(messages[#others + 1 - index], 200, { ok = false }) end
       for index = 1, acks do
-        local early = receive(pending, is_virtual and 0.8 / needed or 0.1)
+        local early = receive(pending, (0.8 - slack(0.5)) / needed)
         check(not early, "The leader returned %s while %s of %s servers had stored the write.",
           early and early.status, index, size)
         reply(messages[index], 200, { ok = true })
@@ -261,9 +280,10 @@ rule("An acknowledgment counts only for its own write.", function()
   for index, key in ipairs { "x", "y" } do
     pending[index] = request("PUT", "/key/" .. key, "a")
     messages[index] = receive(sent("replicate", others[index], { entry = { key = key } }), 0.4)
-    -- A leader that performs one write at a time cannot confuse them.
-    if not messages[index] then return end
   end
+  check(messages[1], "The leader did not send the entry of a PUT to n2.")
+
+  -- A leader that performs one write at a time has not sent the second entry yet.
   for _, message in ipairs(messages) do reply(message, 200, { ok = true }) end
   for _, response in ipairs(pending) do
     check(not matches(receive(response, 0.2), { status = 200 }),
@@ -331,6 +351,17 @@ rule("A replica stores any key and value, and compares versions as numbers.", fu
     replicate(key, "a", 1)
     expect_value(key, "a", "its first entry")
   end
+
+  hint [[Do you keep similar keys apart, also on disk? Does recovery split the records only at a
+    line feed? JSON may contain other line separators, such as U+2028.]]
+  local names = edge_names(function(name) return name:find("^[%w_][%w_:.-]*$") end)
+  local function value_of(key) return { key, edge_texts(), edge_integers() } end
+  for _, key in ipairs(names) do
+    term = term + 3
+    replicate(key, value_of(key), 1)
+  end
+  restart()
+  for _, key in ipairs(names) do expect_value(key, value_of(key), "a restart") end
 end)
 
 rule("A replica durably keeps the highest version, and refuses an old leader.", function()

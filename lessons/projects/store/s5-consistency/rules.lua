@@ -2,6 +2,8 @@
 
 local store = include "s4"
 for _, name in ipairs { "get", "repair", "write" } do store.KNOWN[name] = true end
+-- The second star's rules cover this one.
+exclude "Two candidates cannot both win a term."
 -- Stepping down was optional.
 for _, size in ipairs { 3, 5 } do
   exclude(("Of %d servers, a leader needs a majority for its heartbeats."):format(size))
@@ -88,7 +90,10 @@ local CASES = {
   },
 }
 
-for _, value in ipairs(edge_values()) do
+local VALUES = edge_values()
+table.insert(VALUES, { texts = edge_texts(), numbers = edge_integers() })
+
+for _, value in ipairs(VALUES) do
   local newest = { value, 2, 10 }
   table.insert(CASES[3], { newest, OLD, newest })
 end
@@ -100,6 +105,24 @@ end
 local NEWEST_HINT = [[Does every server, even the leader, continue as soon as a majority has
   responded? Does it return the highest version, by term and then by sequence number, even if that
   is a tombstone or an empty value?]]
+
+rule("A strong read on a lagging follower returns the newest entry.", function()
+  hint [[Does a strong read compare the entries of a majority, and return the one with the highest
+    version, even if that is a tombstone?]]
+  boot(3)
+  local newest = { x = entry("x", NEW), y = entry("y", DELETED) }
+  for key in pairs(newest) do tell("replicate", { entry = entry(key, OLD) }) end
+  on(sent("get"), function(message) reply(message, 200, newest[message.body.key]) end)
+  on(sent("repair"), function(message) reply(message, 200, { ok = true }) end)
+
+  for key, wanted in pairs(newest) do
+    local response = check(receive(strong_read(key)), "A strong read did not return.")
+    check(response.status == (wanted.deleted and 404 or 200)
+      and equal(response.body.value, wanted.value),
+      "n2 and n3 have %s, but a strong read returned %s with the value %s.",
+      wanted, response.status, response.body.value)
+  end
+end, 1)
 
 for _, setup in ipairs { { 3, "leader" }, { 5, "follower" } } do
   local size, role = unpack(setup)
@@ -141,7 +164,7 @@ for _, setup in ipairs { { 3, "leader" }, { 5, "follower" } } do
     expect_refusal("no majority responded", (read("x", size == 3 and { NEW } or { NEW, NEW })))
     hint [[Do you wait for the write-back, and return 503 if it misses a majority? The next read of
       that entry must then write it back again.]]
-    for _ = 1, is_virtual and 2 or 1 do
+    for _ = 1, 2 do
       local pending = {}
       for index, newest in ipairs { NEW, DELETED } do
         local copies = size == 3 and { newest, OLD } or { OLD, newest, OLD }
@@ -219,7 +242,7 @@ rule("A follower forwards a write to the leader once, and relays the reply.", fu
   check(code == 503, "With no leader known, a write returned %s instead of 503.", code)
   -- The leader's status and delay, and the write.
   local cases = { { 200, 1.15, "PUT", "a" }, { 404, 0, "DELETE" }, { 503, 0, "PUT", "b" } }
-  for _, value in ipairs(edge_values()) do table.insert(cases, { 200, 0, "PUT", value }) end
+  for _, value in ipairs(VALUES) do table.insert(cases, { 200, 0, "PUT", value }) end
   for _, case in ipairs(cases) do
     local pending, message = forward(case[3], case[4])
     check(not receive(pending, case[2]), "n1 did not allow the leader 1.5 seconds.")
