@@ -1,5 +1,8 @@
 -- Scripted peers for leader election. The node under test is n1.
 
+local dialect = include("22", "dialect.lua")
+local reply = dialect.reply
+
 local NAMES = { "n1", "n2", "n3", "n4", "n5" }
 
 -- One sample of each message, as n1 sends it. The guided lesson leaves their design to the learner,
@@ -16,7 +19,7 @@ local peers
 local ignores_copies -- of its own heartbeat
 
 -- Lesson 23 has other messages and no `leader` request, so it replaces parts of this table.
-local election = { samples = samples, names_other_leaders = true }
+local election = { samples = samples, names_other_leaders = true, dialect = dialect }
 
 local function is_name(value)
   return type(value) == "string" and value:match("^n%d$")
@@ -65,7 +68,10 @@ local function is_expected_leader(named, leader)
 end
 
 local function heartbeat(src, term)
-  if ignores_copies then skip("n1 ignores repeated copies of its own heartbeat.") end
+  if ignores_copies then
+    skip("n1 ignores repeated copies of its own heartbeat. Restart the election timeout at every "
+      .. "heartbeat of the current term.")
+  end
   send(src, rewrite(samples.heartbeat, src, "n1", term))
   sleep(0.02)
 end
@@ -102,7 +108,9 @@ local function campaign()
     -- The node may still be retrying the requests of an earlier term.
     local pattern = { dest = peer, body = { type = kind, term = term } }
     requests[peer] = requests[peer] or receive(pattern, 0.1)
-    if not requests[peer] then skip("n1 did not request a vote from " .. peer .. ".") end
+    if not requests[peer] then
+      skip("n1 did not request a vote from " .. peer .. ". Send the request to all peers at once.")
+    end
   end
   return term, requests
 end
@@ -116,14 +124,18 @@ local function win()
   for _, peer in ipairs(peers) do answer(requests[peer], samples.grant) end
   if not comes_to_lead() then
     hint "Does a candidate count the votes of its current term, and lead once it has a majority?"
-    skip("n1 did not become the leader with the votes of all nodes.")
+    skip("n1 did not become the leader with the votes of all nodes. Make it lead as soon as a "
+      .. "majority has granted its request, without a further exchange.")
   end
   return term
 end
 
-local function sample(message, term)
-  local has_term = message and message.body.term == term
-  return has_term and message or skip("n1 did not send the expected message with its term.")
+local function sample(message, term, name)
+  if not (message and message.body.term == term) then
+    skip(("n1 sent no %s with the term %d. Start in term 0, send each message at once, and put the "
+      .. "sender's term in its field term."):format(name, term))
+  end
+  return message
 end
 
 -- Whether n1 wins an election in which every granted vote has this value in one field.
@@ -175,15 +187,18 @@ end
 
 -- Takes the node through two elections as a voter, and one as the winner.
 local function observe()
-  samples.request = sample(receive({ dest = "n2" }, 10), 1)
-  if status() ~= 1 or leads() then skip("The node does not begin with a vote request.") end
-  samples.grant = sample(request_vote("n2", 5), 5)
+  samples.request = sample(receive({ dest = "n2" }, 10), 1, "vote request")
+  if status() ~= 1 or leads() then
+    skip("n1 does not begin with a vote request. At its first election timeout, make it a "
+      .. "candidate in term 1 that requests votes.")
+  end
+  samples.grant = sample(request_vote("n2", 5), 5, "vote")
   samples.refusal = request_vote("n3", 5)
-  samples.refusal = samples.refusal and sample(samples.refusal, 5)
+  samples.refusal = samples.refusal and sample(samples.refusal, 5, "refusal")
   grant_fields = find_grant_fields(request_vote("n3", 7) or samples.grant)
   local term = win()
   clear()
-  samples.heartbeat = sample(receive({ dest = "n2" }, 1), term)
+  samples.heartbeat = sample(receive({ dest = "n2" }, 1), term, "heartbeat")
   probe_heartbeats(term + 1)
 end
 
@@ -199,6 +214,7 @@ end
 local function begin(size)
   local nodes, is_first = { unpack(NAMES, 1, size) }, not peers
   peers = { unpack(nodes, 2) }
+  dialect.install()
   start { nodes = nodes }
   if is_first then election.prepare(nodes) end
   return status() + 10
@@ -332,8 +348,10 @@ rule("A node holds elections until it has a leader.", function()
   if not is_virtual then return end
   hint "Does a candidate keep starting elections, however many it has lost?"
   note("n1 is isolated for two minutes")
+  dialect.is_isolated = true
   sleep(120)
   clear()
+  dialect.is_isolated = false
   check(receive({ dest = "n2" }, 300), "n1 has no leader, but has stopped requesting votes.")
 end)
 

@@ -3,50 +3,62 @@
 local election = include "22"
 local table_of_tables = election.table_of_tables
 
-local RESPONSE_TYPES = { appended = true, append_entries_ok = true }
-local OTHER_TYPES = { request_vote = true, install_snapshot = true }
+election.ballots.infers_types = false
+
+local KNOWN_TYPES = {
+  request_vote = true, vote = true, appended = true, install_snapshot = true, installed = true,
+}
+local WRITE_RESPONSES = { say_ok = true, add_ok = true, write_ok = true }
+-- For each part of the protocol that an invariant may need, the report if it cannot be read.
+local ADVICE = {
+  entries = "squall cannot read how the leader sends its entries. Use append_entries with term, "
+    .. "prev_log_index, prev_log_term and entries. Number entries from 1, and give each a term.",
+  confirmations = "squall cannot read which entries a follower confirms. Respond with appended, "
+    .. "with term, success, and as its index prev_log_index plus the number of entries.",
+  commits = "squall found no commit index in append_entries. Send it as leader_commit.",
+  last_entries = "squall found no last entry in request_vote. Send its index and term as "
+    .. "last_log_index and last_log_term.",
+}
 local settings = { has_snapshots = false }
 
 local logs = table_of_tables() -- for each term, the known terms of its leader's entries, by index
 local parents = table_of_tables() -- by an entry's term and index, the term of the entry before it
-local has_other_design -- whether entries may travel in a form that this script cannot read
--- Whether responses carry the match index. This is nil until the first response.
-local has_match_index
+-- For each key of ADVICE, whether that part is readable. It is nil until the part first appears.
+local readable = {}
+local has_writes -- whether a write has been acknowledged, which takes every part
+local unknown_type -- of a message that may carry entries or confirmations
+local has_other_index -- whether a confirmation's index was not the end of a request
 -- The highest index that may be committed, judging by the responses that leaders have received, and
 -- by the entries that followers have received.
 local limits = { confirmed = 0, delivered = 0 }
 
 local function previous(body)
-  return body.prev_log_index or body.prev_index or body.prev, body.prev_log_term or body.prev_term
-end
-
-local function entries_of(body)
-  return body.entries ~= null and body.entries or {}
+  return body.prev_log_index, body.prev_log_term
 end
 
 local function is_readable(body)
   local index, term = previous(body)
-  local entries = entries_of(body)
+  local entries = body.entries
   return is_number(body.term) and is_number(index) and index >= 0 and is_number(term)
     and type(entries) == "table"
     and (not next(entries) or matches(entries[1], { term = is_number }))
 end
 
 local function last_index(body)
-  return previous(body) + #entries_of(body)
+  return previous(body) + #body.entries
 end
 
 local function is_append(message)
-  return message.body.type == "append_entries" and not has_other_design
+  return message.body.type == "append_entries" and readable.entries
 end
 
 local function is_success(message)
   local body = message.body
-  return RESPONSE_TYPES[body.type] and (body.success or body.ok) == true and is_number(body.term)
+  return body.type == "appended" and body.success == true and is_number(body.term)
 end
 
 local function is_confirmation(message)
-  return has_match_index and not has_other_design and is_success(message)
+  return readable.confirmations and readable.entries and is_success(message)
 end
 
 function election.is_from_leader(message)
@@ -57,30 +69,65 @@ function election.is_support(message)
   return election.is_grant(message) or is_success(message)
 end
 
+local function record_part(part, is_part_readable)
+  readable[part] = readable[part] ~= false and is_part_readable
+end
+
 -- Finds out how far the nodes' messages have the lesson's meaning. Must precede all other handlers.
 local function watch_design()
   local ends = table_of_tables() -- by follower and term, the last indexes of the requests
+  local highest = 0
+  local function record_end(message, index)
+    ends[message.dest .. " " .. message.body.term][index] = true
+    highest = math.max(highest, index)
+  end
+
   on_send(nil, function(message)
     local body, kind = message.body, message.body.type
     if kind == "append_entries" then
-      has_other_design = has_other_design or not is_readable(body)
-      if has_other_design then return end
-      ends[message.dest .. " " .. body.term][last_index(body)] = true
+      record_part("entries", is_readable(body))
+      readable.commits = readable.commits or is_number(body.leader_commit)
+      if readable.entries then record_end(message, last_index(body)) end
     elseif kind == "install_snapshot" and is_number(body.term) and is_number(body.last_index) then
-      ends[message.dest .. " " .. body.term][body.last_index] = true
+      record_end(message, body.last_index)
     elseif is_success(message) then
-      has_match_index = has_match_index ~= false
-        and ends[message.src .. " " .. body.term][body.index] == true
-    elseif not (RESPONSE_TYPES[kind] or OTHER_TYPES[kind] or election.vote_types[kind]) then
-      has_other_design = has_other_design or is_node(message.dest) and (body.term or body.entries)
+      record_part("confirmations", is_number(body.index) and body.index <= highest)
+      has_other_index = has_other_index or not ends[message.src .. " " .. body.term][body.index]
+    elseif WRITE_RESPONSES[kind] then
+      has_writes = true
+    elseif not KNOWN_TYPES[kind] and is_node(message.dest) and (body.term or body.entries) then
+      unknown_type = kind
     end
   end)
+end
+
+-- Reports the current invariant as skipped unless these parts of the protocol were readable.
+local function require_parts(...)
+  local parts = { ... }
+  on_end(function()
+    for _, part in ipairs(parts) do
+      if readable[part] == false or has_writes and not readable[part] then skip(ADVICE[part]) end
+    end
+  end)
+end
+
+-- Like `check`, for a conclusion that is valid only if every transfer of entries was understood.
+local function check_transfers(condition, ...)
+  if condition then return end
+  if unknown_type then
+    skip("squall cannot tell whether the nodes' " .. show(unknown_type) .. " messages carry or "
+      .. "confirm entries. Use append_entries, install_snapshot and appended for that.")
+  end
+  if readable.confirmations and has_other_index then skip(ADVICE.confirmations) end
+  check(condition, ...)
 end
 
 invariant("Logs that share an entry are identical up to that entry.", function()
   hint [[Do prev_log_index and prev_log_term describe the entry just before those sent? Does a
     follower check both, and remove everything after a conflict? A leader only appends to its log.]]
   watch_design()
+  require_parts("entries")
+
   on_send(is_append, function(message)
     local body = message.body
     local log, index, term = logs[body.term], previous(body)
@@ -92,7 +139,7 @@ invariant("Logs that share an entry are identical up to that entry.", function()
       log[index] = term
     end
     record()
-    for _, entry in ipairs(entries_of(body)) do
+    for _, entry in ipairs(body.entries) do
       index = index + 1
       local parent = parents[entry.term][index] or term
       if parent ~= term then
@@ -108,13 +155,15 @@ end)
 invariant("A follower confirms only entries that it has.", function()
   hint [[A confirmation covers the whole log up to its index. Does the follower check both the index
     and the term of the previous entry, even in a heartbeat?]]
+  require_parts("entries", "confirmations")
+
   local seen, checked = {}, {} -- by node, term and index
   for _, node in ipairs(nodes) do
     seen[node], checked[node] = table_of_tables(), table_of_tables()
   end
   local function record(node, body)
     local prev, own = previous(body), seen[node]
-    for offset, entry in ipairs(entries_of(body)) do own[entry.term][prev + offset] = true end
+    for offset, entry in ipairs(body.entries) do own[entry.term][prev + offset] = true end
   end
   on_receive(is_append, function(message) record(message.dest, message.body) end)
   on_send(is_append, function(message)
@@ -128,7 +177,7 @@ invariant("A follower confirms only entries that it has.", function()
     -- Any committed entry may have arrived in a snapshot.
     local floor = settings.has_snapshots and limits.delivered or 0
     while term and index > floor and not checked[node][term][index] do
-      check(seen[node][term][index],
+      check_transfers(seen[node][term][index],
         "%s confirmed %s's log up to entry %s, but has never received entry %s of term %s.",
         node, message.dest, message.body.index, index, term)
       checked[node][term][index] = true
@@ -140,6 +189,8 @@ end)
 invariant("A leader commits only when a majority has an entry of its own term.", function()
   hint [[Does the leader count only what each follower has confirmed in this term, and need more
     than half of all nodes? Does it check that the entry is from its own term (figure 8)?]]
+  require_parts("entries", "confirmations", "commits")
+
   local progress = { confirmed = table_of_tables(), delivered = table_of_tables() }
   local function advance(kind, term, follower, index)
     local reached, indexes = progress[kind][term], {}
@@ -160,8 +211,8 @@ invariant("A leader commits only when a majority has an entry of its own term.",
   end)
   on_send(is_append, function(message)
     local commit = message.body.leader_commit
-    local limit = has_match_index and limits.confirmed or limits.delivered
-    check(not is_number(commit) or commit <= limit,
+    local limit = readable.confirmations and limits.confirmed or limits.delivered
+    check_transfers(not is_number(commit) or commit <= limit,
       "In term %s, %s committed entry %s, but its followers' responses justify at most index %s.",
       message.body.term, message.src, commit, limit)
   end)
@@ -170,6 +221,8 @@ end)
 invariant("A leader has every entry that was committed in an earlier term.", function()
   hint [[Can a node win an election although its log is behind a voter's? Can a follower lose
     entries that it has confirmed?]]
+  require_parts("entries", "commits")
+
   local committed = {} -- by index, the term of the first leader known to have committed the entry
   on_send(is_append, function(message)
     local body, log = message.body, logs[message.body.term]
@@ -190,15 +243,20 @@ end)
 invariant("A node never votes for a log that is behind the entries it has confirmed.", function()
   hint [[Does a node keep every entry that it has confirmed, despite late messages and restarts? Do
     elections compare the terms of the last entries first, and then their indexes?]]
+  election.require_votes()
+  require_parts("entries", "confirmations", "last_entries")
+
   local confirmed, requests = table_of_tables(), table_of_tables() -- by node and term
   local followed = {} -- the term of each node's latest leader, which may replace earlier entries
   local function check_vote(voter, candidate, term)
     local request, index = requests[candidate][term], confirmed[voter][followed[voter]]
-    if has_other_design or not (has_match_index and index) then return end
+    if not (readable.entries and readable.confirmations and index) then return end
     local own_term = logs[followed[voter]][index]
     if not (own_term and request and followed[voter] < term) then return end
     local last, last_term = request.last_log_index, request.last_log_term
-    check(last_term > own_term or last_term == own_term and last >= index,
+    local is_up_to_date = last_term > own_term or last_term == own_term and last >= index
+    if not is_up_to_date then election.ballots.require_certain() end
+    check_transfers(is_up_to_date,
       "%s confirmed entry %s of term %s, but voted for %s, whose log ends at entry %s of term %s.",
       voter, index, own_term, voter == candidate and "itself" or candidate, last, last_term)
   end
@@ -215,6 +273,7 @@ invariant("A node never votes for a log that is behind the entries it has confir
       check_vote(node, message.dest, body.term)
     elseif election.is_request(message) then
       local has_log = is_number(body.last_log_index) and is_number(body.last_log_term)
+      record_part("last_entries", has_log)
       requests[node][body.term] = has_log and body
       check_vote(node, node, body.term)
     end

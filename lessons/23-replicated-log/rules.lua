@@ -1,28 +1,24 @@
 -- Scripted peers for log replication. The node under test is n1.
 
 local election = include "22"
+local dialect = election.dialect
+local reply, set = dialect.reply, dialect.set
 
 local NAMES = { "n1", "n2", "n3", "n4", "n5" }
 local logs = {} -- the terms of each scripted follower's entries
 local peers = {}
 local term -- the latest one that n1 has won
 local candidate_in -- the latest term in which n1 has requested votes
-local unknown_type -- of a message from n1 that the scripted peers cannot answer
+local unknown_type -- of a message from n1 that only a real copy can answer
 local unknown_field -- of a message from n1. The scripted peers do not send it
 local own_rejections = {} -- for each follower and previous index, a response to use instead
 local has_rejected -- whether a scripted follower has rejected entries
-
-local function set(words)
-  local members = {}
-  for word in words:gmatch("%S+") do members[word] = true end
-  return members
-end
 
 local RAFT_TYPES = set "request_vote vote append_entries appended"
 local FIELDS = set [[type msg_id in_reply_to term last_log_index last_log_term granted
   prev_log_index prev_log_term entries leader_commit success index]]
 
--- Lessons 24 and 25 inherit the rules, and replace these settings and the next three functions.
+-- Lessons 24 and 25 inherit the rules, and replace these settings and the functions up to `states`.
 local raft = {
   other_types = set "error say say_ok", -- that nodes may exchange besides Raft's messages
   reads_locally = true, -- whether a follower shows clients what it has applied
@@ -34,15 +30,20 @@ function raft.command(letter)
   return { type = "say", room = "a", user = "ann", text = letter, id = letter }
 end
 
-function raft.entry(entry_term, command)
-  return { term = entry_term, [from_scratch and "command" or "said"] = command }
+dialect.commands = {
+  { type = "say", room = "room-1", user = "user-1", text = "text-1", id = "id-1" },
+  { type = "say", room = "room-2", user = "user-2", text = "text-2", id = "id-2" },
+}
+
+function dialect.starter_entry(entry_term, command)
+  return { term = entry_term, said = command }
 end
 
 -- Returns the state that n1 shows to clients, and the state that these commands produce.
 function raft.states(letters)
   local response = receive(request("c2", { type = "history", room = "a", since = 0, limit = 50 }))
   if not matches(response, { body = { type = "history_ok" } }) then
-    skip("n1 did not answer history by itself.")
+    skip("n1 did not answer history by itself. Answer it from the entries that n1 has applied.")
   end
   local shown = ""
   for _, message in ipairs(response.body.messages ~= null and response.body.messages or {}) do
@@ -51,17 +52,24 @@ function raft.states(letters)
   return "the messages " .. show(shown), "the messages " .. show(letters)
 end
 
+function raft.entry(entry_term, command)
+  return { term = entry_term, command = command }
+end
+
 local function skip_other_design(text)
   hint "Does your node send and handle each message at once, with exactly the specified fields?"
-  skip(text)
+  skip(text .. dialect.describe_missing_field()
+    .. " Use the messages and fields that the lesson names, and send each one at once.")
 end
 
 -- Like `check`, for progress that a node of another design may be unable to make here.
 local function expect(condition, ...)
   if not condition and unknown_type then
-    skip("n1 sent " .. unknown_type .. ", which the specification does not define.")
+    skip("n1 sent " .. unknown_type .. ", which the lesson does not define, and made no "
+      .. "progress. Use append_entries and appended in its place.")
   elseif not condition and term and receive({ body = { term = term + 1 } }, 0) then
-    skip("n1 started another election, although no node had a later term.")
+    skip("n1 started another election, although no node had a later term. Make a leader step down "
+      .. "only for a later term.")
   end
   return check(condition, ...)
 end
@@ -117,14 +125,20 @@ local function check_applied(letters, situation)
   check(is_right, "%s, n1 shows %s instead of %s.", situation, shown, expected)
 end
 
--- Notes what n1 sends beyond the specification. Returns whether the message's type is unknown.
+local function is_unknown(message)
+  local kind = message.body.type
+  return logs[message.dest] and not message.body.in_reply_to
+    and not (RAFT_TYPES[kind] or raft.other_types[kind] or kind == dialect.PRE_VOTE)
+end
+
+-- Notes what n1 sends beyond the specification. As a pattern, it matches nothing.
 local function inspect(message)
-  if not logs[message.dest] then return false end
-  for field in pairs(RAFT_TYPES[message.body.type] and message.body or {}) do
-    if not FIELDS[field] then unknown_field = field end
+  local body = message.body
+  for field in pairs(RAFT_TYPES[body.type] and body or {}) do
+    if not (FIELDS[field] or dialect.supplies(body, field)) then unknown_field = field end
   end
-  if message.body.type == "request_vote" then candidate_in = message.body.term end
-  return not (RAFT_TYPES[message.body.type] or raft.other_types[message.body.type])
+  if body.type == "request_vote" then candidate_in = body.term end
+  if is_unknown(message) then unknown_type = show(body.type) end
 end
 
 -- Starts n1 as a follower of n2 in term 1. Every node has entry 1, which is committed.
@@ -132,8 +146,9 @@ local function begin(size)
   for index = 2, #NAMES do peers[index - 1] = index <= size and NAMES[index] or nil end
   for _, peer in ipairs(peers) do logs[peer] = { 1 } end
   term, candidate_in, own_rejections = nil, 0, {}
+  dialect.install()
   start { nodes = { unpack(NAMES, 1, size) }, empty = true }
-  on(inspect, function(message) unknown_type = show(message.body.type) end)
+  on(inspect)
   local is_accepted, response = append("n2", 1, 0, 0, entries(1, "a"))
   if not is_accepted or response.index ~= 1 then
     skip_other_design("n1 did not confirm entry 1 with appended, success true and index 1.")
@@ -141,11 +156,15 @@ local function begin(size)
   if not has_applied("a") then skip_other_design("n1 did not apply the committed entry 1.") end
 end
 
+function raft.await_vote_request()
+  return receive({ body = { type = "request_vote" } }, 10)
+    or skip_other_design("n1 had no leader for 10 s, but sent no request_vote.")
+end
+
 -- Lets n1 time out, and grants it every vote. Returns its term.
 local function elect()
   clear()
-  local first = receive({ body = { type = "request_vote" } }, 10)
-  if not first then skip("n1 had no leader for 10 s, but sent no request_vote.") end
+  local first = raft.await_vote_request()
   term = first.body.term
   local others = receive_all({ body = { type = "request_vote", term = term } }, 0.02)
   for _, message in ipairs { first, unpack(others) } do
@@ -180,16 +199,31 @@ local function appends_to(dest)
   return { dest = dest, body = { type = "append_entries", term = term } }
 end
 
+-- Like `appends_to`, but also matches the messages that the leader's own design adds.
+local function requests_to(dest)
+  local appends = appends_to(dest)
+  return function(message)
+    return matches(message, appends) or is_unknown(message) and matches(message.dest, dest)
+  end
+end
+
+-- Responds to a leader's message as a correct follower would. Returns a scripted response.
+local function respond(message)
+  if is_unknown(message) then return dialect.answer_as_follower(message, term) end
+  local response = follow(message)
+  reply(message, response)
+  return response
+end
+
 -- Lets `followers` respond for some time, or until `goal` returns a value. The network duplicates
 -- their confirmations, and delays the messages to all other nodes.
 local function serve(followers, seconds, goal)
   local deadline, is_served = now() + seconds, set(table.concat(followers, " "))
-  local pattern = appends_to(function(dest) return is_served[dest] end)
+  local pattern = requests_to(function(dest) return is_served[dest] end)
   repeat
     for _, message in ipairs(receive_all(pattern, 0.01)) do
-      local response = follow(message)
-      reply(message, response)
-      local has_new = response.success and response.index > message.body.prev_log_index
+      local response = respond(message)
+      local has_new = response and response.success and response.index > message.body.prev_log_index
       if has_new then reply(message, response) end
     end
     local result = goal and goal()
@@ -236,7 +270,8 @@ local function rule(title, body, star)
     if has_passed then return end
     if unknown_field and not from_scratch and type(problem) == "table" and problem.failure then
       if not works_without_own_fields() then
-        skip("n1 needs fields of its own in its peers' messages, such as " .. unknown_field .. ".")
+        skip("n1 needs fields of its own in its peers' messages, such as " .. unknown_field
+          .. ". Make it work with only the fields that the lesson names.")
       end
       note("squall tests a new process")
       body() -- again, so that the report shows the steps of the failure
@@ -288,15 +323,13 @@ function election.prepare()
     if message.body.type == "init_ok" then leader_in = nil end
     if message.body.type == "append_entries" then leader_in = message.body.term end
   end)
-  if not receive({ body = { type = "request_vote" } }, 10) then
-    skip_other_design("n1 had no leader for 10 s, but sent no request_vote.")
-  end
+  raft.await_vote_request()
   if from_scratch then return end
   local later = election.win() + 1
   election.heartbeat("n2", later)
   local has_followed = receive({ body = { type = "appended", success = true } }, 0)
   if not (has_followed and election.grants("n3", later + 1)) then
-    skip("n1 did not confirm a heartbeat with appended, and then vote in the next term.")
+    skip_other_design("n1 did not confirm a heartbeat, and then vote in the next term.")
   end
 end
 
@@ -359,6 +392,28 @@ rule("A follower that receives heartbeats starts no election.", function()
   end
 end)
 
+rule("A refused vote request does not postpone an election.", function()
+  hint [[Does a node restart its election timeout only when it grants its vote? Otherwise a
+    candidate that cannot win keeps all others from trying.]]
+  begin(3)
+
+  -- The term stays the same, because a node may restart its timeout when it enters a new one.
+  local deadline = now() + 10
+  while candidate_in <= 5 and now() < deadline do
+    if grants("n3", 5, 0, 0) then
+      hint "Does a voter compare the candidate's log with its own?"
+      fail("n1 voted for an empty log.")
+    end
+    sleep(0.1)
+  end
+
+  -- The requests are the cause only if n1 holds an election without them.
+  if candidate_in <= 5 then
+    raft.await_vote_request()
+    fail("n1 had no leader for 10 s, but started no election until n3 stopped requesting its vote.")
+  end
+end)
+
 workload_rule("A follower applies the committed entries, and each message only once.", function()
   hint [[Does a follower apply entries only up to leader_commit? A retry can be in the log twice: is
     it recognized when it is applied?]]
@@ -380,12 +435,20 @@ workload_rule("A follower shows any message, and recognizes a retry of any age."
     if not is_retry then expected[#expected + 1] = { #expected + 1, user, text } end
   end
   for index, text in ipairs(edge_values()) do post("ann", "value " .. index, text) end
-  for _, id in ipairs(edge_texts()) do
-    post("ann", id, 1)
+  for index, pair in ipairs(edge_objects()) do
+    post("ann", "object " .. index, pair[1])
+    post("ann", "object " .. index, pair[2], true)
+  end
+  for _, user in ipairs(edge_names()) do
+    for _, id in ipairs(edge_names()) do post(user, id, 1) end
+  end
+  for _, id in ipairs(edge_texts(function(text) return text ~= raft.command("a").id end)) do
+    post("ann", id, id)
     post("bob", id, 1)
     post("bob", id, 1, true)
   end
   post("ann1", "0", 1) -- differs from ann's message 10
+  local edge_count = #expected
   for _, age in ipairs(retry_ages()) do
     post("cy", "age " .. age, age)
     for other = 1, age do post("cy", age .. "-" .. other, other) end
@@ -393,12 +456,33 @@ workload_rule("A follower shows any message, and recognizes a retry of any age."
   end
   accept("n2", 1, 1, 1, log, #log + 1)
   sleep(0.06)
-  for _, since in ipairs { 0, 10, 20, 30, 40, 175, #expected - 5 } do
+  local pages = {}
+  for since = 0, edge_count + 150, 10 do table.insert(pages, since) end
+  table.insert(pages, #expected - 5)
+  for _, since in ipairs(pages) do
     local found = call("c2", { type = "history", room = "b", since = since, limit = 10 }).messages
     for offset = 1, 10 do
       local shown, message = found ~= null and found[offset] or nil, expected[since + offset]
       check(equal(shown, message), "n1 shows the message %s instead of %s.", shown, message)
     end
+  end
+end)
+
+workload_rule("Each room has its own messages.", function()
+  hint "Does your node look up a room by its whole name, exactly as the client wrote it?"
+  begin(3)
+  local rooms = edge_names(function(name) return name ~= raft.command("a").room end)
+  local log = list {}
+  for index, room in ipairs(rooms) do
+    log[index] = raft.entry(1, { type = "say", room = room, user = "bob", text = index, id = room })
+  end
+  accept("n2", 1, 1, 1, log, #log + 1)
+  sleep(0.06)
+
+  for index, room in ipairs(rooms) do
+    local shown = call("c2", { type = "history", room = room, since = 0, limit = 10 }).messages
+    local expected = { { 1, "bob", index } }
+    check(equal(shown, expected), "The room %s has %s instead of %s.", show(room), shown, expected)
   end
 end)
 
@@ -466,7 +550,7 @@ local function play_leaders(random)
     local is_accepted = append(unpack(sent[#sent]))
     check(has_previous or not is_accepted, "n1 accepted a previous entry that it does not have.")
     -- A node that stays silent instead of rejecting may have timed out meanwhile.
-    check(is_accepted or not has_previous or candidate_in > leader_term or unknown_type,
+    expect(is_accepted or not has_previous or candidate_in > leader_term,
       "n1 rejected an AppendEntries, although it has confirmed its previous entry.")
     if is_accepted then own, applied = log, #committed end
     return is_accepted
@@ -576,7 +660,7 @@ rule("A leader resends entries that were lost.", function()
   expect(serve(peers, 3, acknowledged), "n1 did not send a lost entry again within 3 s.")
   if not is_virtual then return end
   note("n3 is unreachable for two minutes")
-  local stop = on(appends_to("n2"), function(message) reply(message, follow(message)) end)
+  local stop = on(requests_to("n2"), respond)
   submit("c")
   sleep(125)
   stop()
@@ -617,6 +701,27 @@ rule("A leader backs up until a follower's log matches its own.", function()
   end
 end)
 
+-- A response with `in_reply_to` confirms all entries of its request. So n2, which lacks n1's
+-- entries of term 1, responds only to the requests that have none of the current term.
+local function confirm_old_batches()
+  begin(3)
+  accept("n2", 1, 1, 1, entries(1, "bcdefghijklmnopqrstu"))
+  elect()
+
+  local deadline = now() + 1
+  while now() < deadline do
+    for _, message in ipairs(receive_all(appends_to("n2"), 0.02)) do
+      local body = message.body
+      check(body.leader_commit <= 1,
+        "In term %s, n1 committed entry %s of term 1 because a majority has it.",
+        term, body.leader_commit)
+
+      local last = type(body.entries) == "table" and body.entries[#body.entries]
+      if body.prev_log_index > #logs.n2 or not last or last.term < term then respond(message) end
+    end
+  end
+end
+
 rule("A leader commits entries of earlier terms only through one of its own term.", function()
   hint [[An entry of an earlier term can be overwritten even if a majority has it (figure 8). Does
     the leader check an entry's term before it commits it?]]
@@ -625,8 +730,7 @@ rule("A leader commits entries of earlier terms only through one of its own term
   logs.n2 = { 1, 1 }
   elect()
   local message = expect(receive(appends_to("n2")), "n1 sent no append_entries as the leader.")
-  -- A response to a particular request would confirm all of that request's entries.
-  if message.body.msg_id then return end
+  if message.body.msg_id then return confirm_old_batches() end
   reply(message, { type = "appended", term = term, success = true, index = 2 })
   local has_waited = has_applied("a")
   for _, later in ipairs(receive_all(appends_to("n2"), 0.2)) do
@@ -652,6 +756,7 @@ rule("Confirmations from an earlier term do not count.", function()
   elect()
   local old, lost = term, { submit("b"), submit("c"), submit("d") }
   serve({ "n2" }, 0.3)
+  local delayed = receive(appends_to("n2"), 0.3) or { dest = "n2", body = {} }
   local late = { type = "appended", term = old, success = true, index = #logs.n2 }
   accept("n3", old + 5, 1, 1, entries(old + 5, "xy"), 3)
   check_applied("axy", "After a new leader replaced its entries")
@@ -664,7 +769,7 @@ rule("Confirmations from an earlier term do not count.", function()
   local acknowledged = submit("e")
   check(not serve({ "n4" }, 0.3, acknowledged),
     "n1 acknowledged a request that 2 of 5 nodes have. It kept n2's match index from term %s.", old)
-  send("n2", late)
+  reply(delayed, late)
   check(not serve({ "n4" }, 0.1, acknowledged),
     "n1 acknowledged a request that 2 of 5 nodes have, after a late response from term %s.", old)
 end)
@@ -679,7 +784,8 @@ rule("A leader steps down for a later term, and not for an earlier one.", functi
     type = "append_entries", term = 1, prev_log_index = 1, prev_log_term = 1,
     entries = list {}, leader_commit = 1,
   })
-  check(serve({ "n3" }, 2, submit("b")) or unknown_type,
+  local require_progress = unknown_type and expect or check
+  require_progress(serve({ "n3" }, 2, submit("b")),
     "n1 stopped serving clients after a late message from term 1.")
   has_rejected = true
   reply(message, { type = "appended", term = term + 5, success = false, index = 0 })
@@ -708,5 +814,6 @@ end, 3)
 raft.logs, raft.peers, raft.types, raft.set = logs, peers, RAFT_TYPES, set
 raft.rule, raft.workload_rule, raft.expect, raft.begin = rule, workload_rule, expect, begin
 raft.append, raft.accept, raft.grants, raft.elect = append, accept, grants, elect
-raft.follow, raft.appends_to, raft.serve, raft.submit = follow, appends_to, serve, submit
+raft.respond, raft.requests_to, raft.serve, raft.submit = respond, requests_to, serve, submit
+raft.dialect = dialect
 return raft

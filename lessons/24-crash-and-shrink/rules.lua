@@ -1,12 +1,13 @@
 -- Scripted peers for persistence and snapshots. The node under test is n1.
 
 local raft = include "23"
+local dialect = raft.dialect
 local rule, workload_rule, expect = raft.rule, raft.workload_rule, raft.expect
 local begin, append, accept, grants = raft.begin, raft.append, raft.accept, raft.grants
 local elect, serve, add, logs, peers = raft.elect, raft.serve, raft.submit, raft.logs, raft.peers
 
 raft.exclude_workload_rules()
-raft.other_types = raft.set "error add add_ok install_snapshot"
+raft.other_types = raft.set "error add add_ok install_snapshot installed"
 raft.is_durable = true
 
 -- A letter in an inherited rule stands for its position in the alphabet.
@@ -18,15 +19,16 @@ function raft.command(value)
   return { type = "add", delta = raft.to_number(value) }
 end
 
-function raft.entry(term, command)
-  if from_scratch then return { term = term, command = command } end
+dialect.commands = { raft.command(7001), raft.command(7013) }
+
+function dialect.starter_entry(term, command)
   return { term = term, delta = command.delta }
 end
 
 local function read()
   local response = receive(request("c2", { type = "read" }))
   if not matches(response, { body = { type = "read_ok" } }) then
-    skip("n1 did not answer read by itself.")
+    skip("n1 did not answer read by itself. Answer it from the entries that n1 has applied.")
   end
   return response.body.value
 end
@@ -106,8 +108,9 @@ rule("A leader saves an entry before it acknowledges it.", function()
   check_sum(11, "After a restart")
 end)
 
-local function is_small(number)
-  return number < 100
+-- Sums must stay below 2^53, to be exact in every language.
+local function is_summable(number)
+  return math.abs(number) < 2 ^ 40
 end
 
 workload_rule("Any addition is acknowledged, and survives a restart.", function()
@@ -117,7 +120,7 @@ workload_rule("Any addition is acknowledged, and survives a restart.", function(
   local term = elect()
   serve(peers, 0.15)
   local sum = 1
-  for _, delta in ipairs(edge_integers(is_small)) do
+  for _, delta in ipairs(edge_integers(is_summable)) do
     for _ = 1, 2 do
       expect(serve(peers, 2, add(delta)), "n1 did not acknowledge an addition of %s.", delta)
       sum = sum + delta
@@ -151,7 +154,7 @@ workload_rule("A forwarded addition counts once, even if the response is lost.",
   hint [[Without a response, a follower cannot know whether the leader has the request. If it sends
     it again, how would the leader recognize the copy?]]
   local copies = forwarded_copies { type = "add", delta = MARK }
-  if #copies < 2 then return end
+  if #copies < 2 then return end -- A request that is never resent cannot count twice.
   begin(3)
   elect()
   serve(peers, 0.15)
@@ -177,8 +180,7 @@ rule("A node's term and vote survive a restart.", function()
   accept("n3", 40, 1, 1)
   restart()
   check(not append("n2", 30, 1, 1), "n1 saw term 40, restarted, and accepted a leader of term 30.")
-  local own = receive({ body = { type = "request_vote" } }, 10)
-  if not own then skip("n1 had no leader for 10 s, but sent no request_vote.") end
+  local own = raft.await_vote_request()
   restart()
   check(not grants("n3", own.body.term, 1, 1),
     "n1 voted for itself, restarted, and voted for n3 in term %s.", own.body.term)
@@ -188,6 +190,7 @@ end)
 
 -- More entries than the guided lesson's disk, or the specification, allows in a log.
 local LONG_LOG = 300
+dialect.long_log = LONG_LOG
 
 local function install(src, leader_term, last_index, last_term, total)
   clear()
@@ -195,12 +198,14 @@ local function install(src, leader_term, last_index, last_term, total)
     type = "install_snapshot", term = leader_term,
     last_index = last_index, last_term = last_term, total = total,
   })
-  return receive({ dest = src, body = { type = "appended", success = true } }, 0.25)
+  local confirmation = { type = dialect.snapshot_response(), success = true }
+  return receive({ dest = src, body = confirmation }, 0.25)
 end
 
 local function install_new(src, leader_term, last_index, ...)
   if not matches(install(src, leader_term, last_index, ...), { body = { index = last_index } }) then
-    skip("n1 did not confirm install_snapshot with appended, success true and its last_index.")
+    skip("n1 did not confirm install_snapshot with appended, success true and its last_index. "
+      .. "Use the messages and fields that the lesson names for snapshots.")
   end
 end
 
@@ -215,7 +220,7 @@ workload_rule("A follower saves a snapshot, and continues from it.", function()
   check(append("n2", 2, 70, 2, entries(2, 7), 71), "n1 lost a confirmed snapshot in a restart.")
   check_sum(607, "After a snapshot, a restart and one more entry")
   check(not grants("n3", 10, 70, 2), "After a snapshot, n1 voted for a log that is behind its own.")
-  for index, total in ipairs(edge_integers(is_small)) do
+  for index, total in ipairs(edge_integers(is_summable)) do
     install_new("n3", 20, 90 + 5 * index, 20, total)
     check_sum(total, "After a snapshot")
     restart()
@@ -287,9 +292,9 @@ workload_rule("A follower that needs discarded entries gets the snapshot.", func
   end)
   expect(message or #logs.n3 == #logs.n2, "n3 got neither the missing entries nor a snapshot.")
   local snapshot = message and message.body or {}
-  if not (snapshot.last_index and snapshot.last_term and snapshot.total) then
+  if not (snapshot.last_index and snapshot.last_term and is_number(snapshot.total)) then
     skip("n1 sent no install_snapshot with last_index, last_term and total to a follower that is "
-      .. "almost " .. LONG_LOG .. " entries behind.")
+      .. "almost " .. LONG_LOG .. " entries behind. Send it a snapshot with those fields.")
   end
   local index = snapshot.last_index
   local sum = 1 + 2 * (index - base)
@@ -297,7 +302,8 @@ workload_rule("A follower that needs discarded entries gets the snapshot.", func
     "Entry %s is from term %s and makes the sum %s, but n1's snapshot has term %s and sum %s.",
     index, term, sum, snapshot.last_term, snapshot.total)
   logs.n3 = { unpack(logs.n2, 1, index) }
-  reply(message, { type = "appended", term = term, success = true, index = index })
+  local kind = dialect.snapshot_response()
+  dialect.reply(message, { type = kind, term = term, success = true, index = index })
   expect(serve({ "n3" }, 3, add(2)), "n1 did not continue with the entries after the snapshot.")
 end, 3)
 

@@ -1,8 +1,9 @@
 -- Scripted peers for the Raft database. The node under test is n1.
 
 local raft = include "24"
+local dialect = raft.dialect
 local rule, expect, begin, accept = raft.rule, raft.expect, raft.begin, raft.accept
-local elect, serve, follow, appends_to = raft.elect, raft.serve, raft.follow, raft.appends_to
+local elect, serve, respond, requests_to = raft.elect, raft.serve, raft.respond, raft.requests_to
 local entries, logs, peers, MARK = raft.entries, raft.logs, raft.peers, raft.MARK
 
 raft.exclude_workload_rules()
@@ -17,9 +18,11 @@ function raft.command(value)
   return { type = "write", key = 0, value = raft.to_number(value) }
 end
 
-function raft.entry(term, command)
-  return { term = term, command = command }
-end
+dialect.commands = {
+  { type = "write", key = 7001, value = 7013 }, { type = "write", key = 7019, value = 7027 },
+}
+dialect.starter_entry = raft.entry
+dialect.long_log = nil
 
 local READ = { type = "read", key = 0 }
 
@@ -73,11 +76,11 @@ for _, size in ipairs { 3, 5 } do
       responded to messages that were sent after the read arrived?]]
     lead(size)
     local majority = math.floor(size / 2) + 1
-    local earlier = expect(receive(appends_to(peers[#peers])), "n1 sent no heartbeat for 3 s.")
+    local earlier = expect(receive(requests_to(peers[#peers])), "n1 sent no heartbeat for 3 s.")
     local result = submit(READ)
     check(not serve({ unpack(peers, 1, majority - 2) }, 0.15, result),
       "n1 answered a read with the support of only %s of %s nodes.", majority - 1, size)
-    reply(earlier, follow(earlier))
+    respond(earlier)
     check(not serve({}, 0.1, result),
       "n1 answered a read on the response to a heartbeat that preceded it.")
     result = expect(serve(peers, 2, result), "n1 did not answer a read although all nodes respond.")
@@ -126,7 +129,7 @@ rule("Each request takes effect once, in the order of the log.", function()
   hint [[Is each request executed once, when its entry is applied? Is a key or value of 0 mistaken
     for a missing one?]]
   lead(3)
-  for _, number in ipairs(edge_integers(function(it) return it < 100 end)) do
+  for _, number in ipairs(edge_integers()) do
     local read = { type = "read", key = number }
     if number ~= 0 then check_result(read, { code = 20 }) end
     check_result({ type = "write", key = number, value = number }, { type = "write_ok" })
@@ -142,12 +145,15 @@ rule("A forwarded write takes effect once, even if the leader's response is lost
   hint [[Without a response, a follower cannot know whether the leader has the request. If it sends
     it again, how would the leader recognize the copy?]]
   local copies = raft.forwarded_copies { type = "write", key = 0, value = MARK }
-  if #copies < 2 then return end
+  if #copies < 2 then return end -- A request that is never resent cannot take effect twice.
   lead(3)
   note("n1 now leads, and receives the copies that it forwarded as a follower")
   send("n2", copies[1])
   serve(peers, 0.15)
-  if not matches(serve(peers, 2, submit(READ)), { value = MARK }) then return end
+  if not matches(serve(peers, 2, submit(READ)), { value = MARK }) then
+    skip("As the leader, n1 did not apply a write that it had forwarded several times as a "
+      .. "follower. Forward each request only once.")
+  end
   check_result({ type = "write", key = 0, value = 3 }, { type = "write_ok" })
   send("n2", copies[#copies])
   serve(peers, 0.15)
@@ -163,7 +169,10 @@ rule("A follower relays errors 20 and 22, because they are results.", function()
     accept("n2", 1, 1, 1)
     local pattern = request("c1", { type = "cas", key = code, from = 1, to = 2 })
     local forwarded = receive({ dest = "n2", body = { type = "cas" } }, 0.2)
-    if not (forwarded and forwarded.body.msg_id) then skip("n1 did not forward a cas to n2.") end
+    if not (forwarded and forwarded.body.msg_id) then
+      skip("n1 did not forward a cas to its leader n2. Forward it as a cas with a msg_id, and "
+        .. "relay the response.")
+    end
     reply(forwarded, { type = "error", code = code, text = "the result" })
     check(matches(receive(pattern, 0.2), { body = { code = code } }),
       "The leader responded with error %s, but the client did not get it.", code)
@@ -190,7 +199,10 @@ rule("Concurrent requests take effect one after another.", function()
   local first = submit { type = "cas", key = 0, from = 2, to = 3 }
   local second = submit { type = "cas", key = 0, from = 2, to = 4 }
   first, second = serve(peers, 2, first), serve(peers, 2, second)
-  if not (first and second) then return end
+  if not (first and second) then
+    skip("n1 returned no result for one of two concurrent cas requests. Let the leader accept a "
+      .. "request while another is in progress.")
+  end
   check(first.type ~= second.type, "Two cas requests expected the value 2, and both got %s.",
     first.type)
   check_result(READ, { value = first.type == "cas_ok" and 3 or 4 })
@@ -202,10 +214,10 @@ rule("An isolated leader has no shortcut for any request.", function()
   lead(3)
   local write = submit { type = "write", key = 0, value = 2 }
   check(not serve({}, 0.05, write), "n1 alone acknowledged a write of the value that it has.")
-  local earlier = receive_all(appends_to("n2"), 0.1)
+  local earlier = receive_all(requests_to("n2"), 0.1)
   local pending = { submit(READ), submit { type = "cas", key = 9, from = 1, to = 1 } }
   sleep(0.02)
-  for _, message in ipairs(earlier) do reply(message, follow(message)) end
+  for _, message in ipairs(earlier) do respond(message) end
   sleep(is_virtual and 12 or 1)
   for _, result in ipairs(pending) do
     check(not result(), "n1 returned a result, but no follower responded to a later message.")
@@ -223,14 +235,17 @@ rule("A request cannot share the confirmation of an earlier one.", function()
   for _, first in ipairs(is_virtual and bodies or { READ }) do
     for _, second in ipairs(bodies) do
       submit(first)
-      local earlier = receive_all(appends_to("n2"), 0.12)
+      local earlier = receive_all(requests_to("n2"), 0.12)
       local result = submit(second)
       highlight()
       sleep(0.01)
-      for _, message in ipairs(earlier) do reply(message, follow(message)) end
+      for _, message in ipairs(earlier) do respond(message) end
       check(not serve({}, 0.05, result),
         "n1 answered a %s, but n2 has responded only to messages that preceded it.", second.type)
-      if not serve(peers, 2, result) then return end
+      if not serve(peers, 2, result) then
+        skip("n1 returned no result for a " .. second.type .. " that overlapped a " .. first.type
+          .. ". Let the leader accept a request while another is in progress.")
+      end
       serve(peers, 0.15)
     end
   end
