@@ -320,3 +320,50 @@ fn go_source_is_rebuilt_after_a_change_and_its_problems_are_named() {
     let ended = test();
     assert!(ended.assert_code(69).stderr.contains("undefined: misspelled"), "{ended:?}");
 }
+
+#[test]
+fn a_script_that_uv_starts_gets_the_shim() {
+    let shell = install_plain_echo("print('shim:', 'squall_shim' in sys.modules, file=sys.stderr)");
+    install_program(&shell, "uv", "#!/bin/sh\nshift 2\nexec python3 \"$@\"\n");
+    let line = format!("env -S {} run --script", shell.path("uv").display());
+    install_program(&shell, "node.py", &shell.read("node.py").replace("env python3", &line));
+
+    run(&shell, &format!("{SHORT_TEST} --clock virtual --bin ./node.py")).assert_code(0);
+    assert!(shell.read("store/latest/node-logs/n0.log").contains("shim: True"));
+}
+
+/// Before Python 3.14, a thread always starts with an empty context.
+#[test]
+fn a_python_thread_runs_in_the_context_that_it_was_given() {
+    let statements = [
+        "import contextvars, threading",
+        "name, seen = contextvars.ContextVar('name', default='empty'), []",
+        "name.set('given')",
+        "given = dict(context=contextvars.copy_context()) if sys.version_info >= (3, 14) else {}",
+        "thread = threading.Thread(target=lambda: seen.append(name.get()), **given)",
+        "thread.start(); thread.join()",
+        "assert seen == ['given' if given else 'empty']",
+    ];
+    let shell = install_plain_echo(&statements.join("; "));
+
+    run(&shell, &format!("{SHORT_TEST} --clock virtual --bin ./node.py")).assert_code(0);
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn temporal_and_intl_read_the_virtual_clock() {
+    let shell = Shell::new();
+    let program = r#"#!/usr/bin/env -S node --harmony-temporal
+const assert = require("assert");
+require("readline").createInterface({ input: process.stdin }).on("line", (line) => {
+  assert(Math.abs(Temporal.Now.instant().epochMilliseconds - Date.now()) < 5);
+  assert.equal(Temporal.Now.plainDateISO("UTC").toString(), new Date().toISOString().slice(0, 10));
+  assert.equal(Intl.DateTimeFormat().format(), Intl.DateTimeFormat().format(new Date()));
+  const { src, dest, body } = JSON.parse(line);
+  const reply = { type: body.type + "_ok", in_reply_to: body.msg_id, echo: body.echo };
+  console.log(JSON.stringify({ src: dest, dest: src, body: reply }));
+});"#;
+    install_program(&shell, "node.cjs", program);
+
+    run(&shell, &format!("{SHORT_TEST} --clock virtual --bin ./node.cjs")).assert_code(0);
+}

@@ -27,6 +27,7 @@ const FILES: &[(&str, &str)] = &embedded![
     "python/squall_shim/builtin.py",
     "python/squall_shim/channel.py",
     "python/squall_shim/clocks.py",
+    "python/squall_shim/dates.py",
     "python/squall_shim/escapes.py",
     "python/squall_shim/randomness.py",
     "python/squall_shim/scheduler.py",
@@ -36,7 +37,7 @@ const FILES: &[(&str, &str)] = &embedded![
 
 const INTERPRETERS: &[&str] = &["python", "node", "nodejs", "ts-node"];
 /// The programs that may start an interpreter, or turn out to be one.
-const WRAPPERS: &[&str] = &["sh", "bash", "dash", "zsh", "tsx", "npx"];
+const WRAPPERS: &[&str] = &["sh", "bash", "dash", "zsh", "tsx", "npx", "uv"];
 
 /// Returns whether a program is an interpreter that loads a shim, or a script for one.
 pub(super) fn is_interpreted(program: &Path) -> bool {

@@ -1,4 +1,4 @@
-// Replaces `Date`, `performance.now`, `process.hrtime` and `process.uptime`.
+// Replaces `Date`, `Temporal.Now`, `performance.now`, `process.hrtime` and `process.uptime`.
 "use strict";
 
 const scheduler = require("./scheduler.cjs");
@@ -30,6 +30,40 @@ function begin(realm) {
     construct: (date, args, target) =>
       Reflect.construct(date, args.length ? args : [now()], target),
     apply: (date) => new date(now()).toString(),
+  });
+
+  const temporal = Reflect.get(realm, "Temporal");
+  if (temporal) replaceTemporalNow(temporal);
+  if (realm.Intl) replaceDefaultDate(realm.Intl.DateTimeFormat.prototype);
+}
+
+/** @param {any} temporal */
+function replaceTemporalNow({ Now, Instant }) {
+  const instant = () => new Instant(BigInt(Math.floor(monotonic() + clock.wallOffset)) * 1000n);
+  // The draft behind --harmony-temporal has `timeZone` instead of `timeZoneId`.
+  const zoned = (zone = Now.timeZoneId?.() ?? Now.timeZone()) => instant().toZonedDateTimeISO(zone);
+
+  Now.instant = instant;
+  Now.zonedDateTimeISO = zoned;
+  for (const kind of ["DateTime", "Date", "Time"]) {
+    Now[`plain${kind}ISO`] = (/** @type {unknown} */ zone) => zoned(zone)[`toPlain${kind}`]();
+  }
+}
+
+/** A formatter reads the clock if it is called without a date.
+ * @param {Intl.DateTimeFormat} prototype */
+function replaceDefaultDate(prototype) {
+  const { formatToParts } = prototype;
+  prototype.formatToParts = function (/** @type {any} */ date = now()) {
+    return formatToParts.call(this, date);
+  };
+
+  const getFormat = Object.getOwnPropertyDescriptor(prototype, "format")?.get;
+  Object.defineProperty(prototype, "format", {
+    get() {
+      const format = getFormat?.call(this);
+      return (date = now()) => format(date);
+    },
   });
 }
 

@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-import copyreg
-import datetime
 import threading
 import time
 
-from . import channel, scheduler
+from . import channel, dates, scheduler
 from .builtin import Builtin
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import Any
 
 # The number of readings before `init` that leave the clock as it is. A fork server imports some
 # modules in advance, so its children make fewer readings than a new process does.
 FREE_READINGS = 100
 
 _free_readings = 0
-_RealDatetime = datetime.datetime
 
 
 def monotonic_ns() -> int:
@@ -50,35 +46,8 @@ def sleep(seconds: float) -> None:
     scheduler.suspend(seconds)
 
 
-class _DatetimeType(type):
-    def __instancecheck__(cls, value: object) -> bool:
-        return issubclass(type(value), cls)
-
-    def __subclasscheck__(cls, other: type) -> bool:
-        return type.__subclasscheck__(_RealDatetime if cls is Datetime else cls, other)
-
-
-class Datetime(_RealDatetime, metaclass=_DatetimeType):
-    """Creates ordinary `datetime` objects, since some libraries reject subclasses."""
-
-    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
-        return _RealDatetime.__new__(_RealDatetime if cls is Datetime else cls, *args, **kwargs)
-
-    @classmethod
-    def now(cls, tz: datetime.tzinfo | None = None) -> Any:
-        return cls.fromtimestamp(time.time(), tz)
-
-    @classmethod
-    def utcnow(cls) -> Any:
-        return cls.now(datetime.timezone.utc).replace(tzinfo=None)
-
-
 def _in_seconds(clock: Callable[..., int]) -> Callable[..., float]:
     return lambda *args: clock(*args) / 1e9
-
-
-def _defaulting_to_now(convert: Callable) -> Callable:
-    return lambda seconds=None: convert(time.time() if seconds is None else seconds)
 
 
 def install() -> None:
@@ -87,15 +56,9 @@ def install() -> None:
     for name in ("time", "clock_gettime", "monotonic", "perf_counter", "process_time"):
         clock = clocks.get(name, monotonic_ns)
         replacements.update({name: _in_seconds(clock), name + "_ns": clock})
-    for name in ("gmtime", "localtime", "ctime"):
-        replacements[name] = _defaulting_to_now(getattr(time, name))
-    strftime = time.strftime
-    replacements["strftime"] = lambda pattern, at=None: strftime(pattern, at or time.localtime())
     vars(time).update({name: Builtin(function) for name, function in replacements.items()})
     vars(threading)["_time"] = time.monotonic
-    Datetime.__module__ = Datetime.__name__ = Datetime.__qualname__ = "datetime"
-    vars(datetime)["datetime"] = Datetime
-    copyreg.pickle(_RealDatetime, lambda value: (Datetime, tuple(value.__reduce__()[1])))
+    dates.install()
 
 
 def begin(monotonic_us: int, wall_offset_us: int) -> None:

@@ -23,6 +23,8 @@ RARITY = 20
 LIBRARY_FOLDERS = (os.path.dirname(os.__file__), os.path.dirname(__file__), "<")
 # The modules through which a program uses locks.
 LOCK_WRAPPERS = ("threading", "queue")
+# Whether `Thread` has the parameter `context`.
+HAS_CONTEXT = sys.version_info >= (3, 14)
 
 preempts = False  # whether threads also switch after the program's own function calls
 _start_real_thread = _thread.start_new_thread
@@ -80,6 +82,8 @@ _joiners: dict[threading.Thread, list[scheduler.Suspension]] = {}
 def _start(thread: Any) -> None:
     if thread._started.is_set():
         raise RuntimeError("threads can only be started once")
+    if HAS_CONTEXT and thread._context is None and getattr(sys.flags, "thread_inherit_context", 0):
+        thread._context = _module._contextvars.copy_context()
     order_futures()
     gate = scheduler.new_gate()
     thread._ident = _start_real_thread(_run, (thread, gate))
@@ -95,7 +99,10 @@ def _run(thread: Any, gate: _thread.LockType) -> None:
     gate.acquire()
     try:
         sys.setprofile(_preempt if preempts else None)
-        thread.run()
+        if HAS_CONTEXT and thread._context is not None:
+            thread._context.run(thread.run)
+        else:
+            thread.run()
     except BaseException:  # noqa: BLE001
         thread._invoke_excepthook(thread)
     finally:
