@@ -76,6 +76,7 @@ pub fn run(args: PlayArgs) -> Result<u8, Failure> {
     // A run interrupted by Ctrl-C is not expected to reach a verdict.
     let is_cut = stop::is_requested() && exit == RunVerdict::Unknown.exit_code();
     if is_open && is_cut {
+        let logs = runs::resolve_link_files(&logs);
         print_stdout(&format!("The servers have stopped. Their logs are in {}", logs.display()))?;
     } else {
         print_final_report(&source)?;

@@ -79,9 +79,30 @@ pub fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
             "no saved run in {}, which does not exist; to make one, run: squall demo",
             store.display()
         ))),
-        _ if run == "latest" => Ok(store.join("latest")),
-        _ => Ok(PathBuf::from(run)),
+        _ if run == "latest" => Ok(resolve_link_files(&store.join("latest"))),
+        _ => Ok(resolve_link_files(Path::new(run))),
     }
+}
+
+/// Follows the text files that replace `latest` and `current` on a disk without symbolic links.
+/// Returns any other path unchanged.
+pub(crate) fn resolve_link_files(path: &Path) -> PathBuf {
+    let follow = |link: &Path| {
+        let run = read_link_file(link)?;
+        Some(run.components().chain(path.strip_prefix(link).ok()?.components()).collect())
+    };
+    path.components().as_path().ancestors().find_map(follow).unwrap_or_else(|| path.to_owned())
+}
+
+/// Returns the directory that `link` names, if it is a text file in place of a symbolic link.
+pub(crate) fn read_link_file(link: &Path) -> Option<PathBuf> {
+    let has_link_name = link.ends_with("latest") || link.ends_with("current");
+    if !has_link_name || !link.is_file() {
+        return None;
+    }
+
+    let target = fs::read_to_string(link).ok()?;
+    Some(link.with_file_name(target.lines().next()?)).filter(|run| run.is_dir())
 }
 
 /// Returns all saved runs, sweeps and benchmarks, oldest first.

@@ -209,6 +209,7 @@ fn is_only_a_store(dir: &Path) -> bool {
     dir.read_dir().into_iter().flatten().flatten().all(|entry| {
         [WORKLOAD, "latest", "current"].iter().any(|name| entry.file_name() == *name)
             || entry.path().join("latest").is_symlink()
+            || crate::runs::read_link_file(&entry.path().join("latest")).is_some()
     })
 }
 

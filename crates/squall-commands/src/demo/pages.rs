@@ -14,6 +14,7 @@ use squall_web::Limits;
 
 use super::catalog::Variant;
 use crate::cli::DemoArgs;
+use crate::runs;
 use crate::view::export_html;
 
 impl Variant {
@@ -49,7 +50,8 @@ pub fn render_pages(
             "title": title, "premise": variant.premise(), "conclusion": variant.conclusion(),
             "links": links, "back": back(&name),
         });
-        Ok((name, export_html(&store.path().join("latest"), &variant.test_command(), intro)?))
+        let run = runs::find(store.path(), "latest")?;
+        Ok((name, export_html(&run, &variant.test_command(), intro)?))
     };
     Variant::all().map(render).collect()
 }

@@ -78,7 +78,7 @@ impl Recording {
         let line = &self.command.line;
         let line = line.strip_prefix(&format!("cd {} && ", self.lesson.name)).unwrap_or(line);
         let errors = run_in_shell(line, &dir)?;
-        let run = dir.join("store/latest");
+        let run = squall_commands::runs::find(&dir, &dir.join("store/latest").to_string_lossy())?;
         let Ok(results) = fs::read_to_string(run.join("results.json")) else {
             return Err(Failure::environment(errors.lines().last().unwrap_or("no run was saved")));
         };

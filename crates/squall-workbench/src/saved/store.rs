@@ -1,7 +1,8 @@
 //! The run directory. Runs are saved in `store/<workload>/<time>/`, with links to the latest one.
 //!
 //! The links are updated only after a run has been written completely, so `latest` never points to
-//! a partial run.
+//! a partial run. On a disk without symbolic links, each link is a text file with the run's
+//! relative path.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -193,8 +194,11 @@ fn replace_link(link: &Path, target: &Path) -> io::Result<()> {
     fresh.push(format!(".{}.{:?}", std::process::id(), thread::current().id()));
     let fresh = PathBuf::from(fresh);
     rename_dir_at_link_path(link)?;
-    std::os::unix::fs::symlink(target, &fresh)?;
-    fs::rename(&fresh, link).inspect_err(|_| {
+
+    // File systems without symbolic links differ in the error that they return.
+    let created = std::os::unix::fs::symlink(target, &fresh)
+        .or_else(|_| File::create_new(&fresh)?.write_all(target.as_os_str().as_encoded_bytes()));
+    created.and_then(|()| fs::rename(&fresh, link)).inspect_err(|_| {
         fs::remove_file(&fresh).ok();
     })
 }
