@@ -7,7 +7,9 @@
 //! `LANGUAGES` describes how each language is built and run.
 
 mod clusters;
+mod interpreter;
 mod node_project;
+mod other_languages;
 mod programs;
 
 use std::fs::{self, OpenOptions};
@@ -15,9 +17,11 @@ use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+pub(crate) use self::interpreter::replace_missing_interpreter;
 pub(crate) use self::node_project::{
     build, create_files, detect_language, find_main_file, language_name, main_file, support_files,
 };
+pub(crate) use self::other_languages::{check_language_spelling, missing_language_error, skeleton};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
@@ -247,10 +251,8 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
     }
     let language = LANGUAGES
         .iter()
-        .find(|it| [it.name, it.short_name].contains(&&*args.language))
-        .ok_or_else(|| {
-            unknown_name_error("language", &args.language, LANGUAGES.iter().map(|it| it.name))
-        })?;
+        .find(|it| Some(it.name) == language_name(&args.language))
+        .ok_or_else(|| other_languages::missing_library_error(&args.language))?;
     let starter = starters().find(|it| it.workload == args.workload).ok_or_else(|| {
         unknown_name_error(
             "workload",

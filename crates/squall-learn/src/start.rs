@@ -9,13 +9,22 @@ use crate::working_dir;
 use crate::{from_scratch, new, project};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
-use squall_terminal::suggestions::unknown_name_message;
 
 /// Creates the directory and prints the next steps.
 pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {
     let lesson = Lesson::find(&args.lesson)?;
+    if let Some(language) = &args.language {
+        new::check_language_spelling(language)?;
+    }
+
     if let Some(dir) = from_scratch::exercise_dir(lesson, args)? {
         return from_scratch::start(lesson, &dir, args);
+    }
+    if let Some(language) = &args.language
+        && lesson.has_exercise()
+        && !has_starter(lesson, language)
+    {
+        return start_without_starter(lesson, language, args);
     }
     if let Some(session) = lesson.session {
         return project::start(lesson, session, args);
@@ -29,20 +38,8 @@ pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {
         )));
     }
     let program = select_program(lesson, args, &home)?;
-    let dir = args.dir.clone().unwrap_or_else(|| home.join(lesson.name));
-    let mut files = new::support_files(program.language)?;
-    files.push((new::main_file(program.language)?, program.starter.to_owned()));
-    files.push(("README.md", render_readme(lesson)));
-    let names = new::create_files(&dir, &files, program.language)?;
-    let here = working_dir()?;
-    let dir_arg = dir.strip_prefix(&here).unwrap_or(&dir).to_string_lossy().into_owned();
-    let dir_arg = shell_quote(&dir_arg).into_owned();
-    let mut text = String::new();
-    write_paragraph(0, &format!("Created {names} in {dir_arg}."), &mut text);
-    text.push_str(&format!(
-        "\n  cd {dir_arg}\n  squall learn check     check your program once\n  squall learn \
-         watch     check it each time you save\n"
-    ));
+    let mut text =
+        create_node(lesson, args, program.language, program.starter, render_readme(lesson))?;
     if args.language.is_none() {
         let others: Vec<_> = lesson.programs.iter().map(|it| it.language).collect();
         let others: Vec<_> = others.into_iter().filter(|it| *it != program.language).collect();
@@ -54,6 +51,64 @@ pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {
         text.push_str(&format!("\n{or}\n"));
     }
     print_stdout(&text).map(|()| 0)
+}
+
+fn has_starter(lesson: &'static Lesson, language: &str) -> bool {
+    new::language_name(language).is_some_and(|name| match lesson.session {
+        Some(_) => project::language_names().contains(&name),
+        None => lesson.program(name).is_some(),
+    })
+}
+
+/// Writes a skeleton or a specification. A lesson's own specification is preferred, since it
+/// defines the messages between the nodes.
+fn start_without_starter(lesson: &Lesson, language: &str, args: &StartArgs) -> Result<u8, Failure> {
+    let notice = format!("{} {} has no starter in {language}", lesson.kind_name(), lesson.number());
+
+    if lesson.session.is_none()
+        && from_scratch::exercise_stages(lesson).is_empty()
+        && let Some(language) = new::language_name(language)
+        && let Some(skeleton) = new::skeleton(language)
+    {
+        let readme = render_readme(lesson) + &render_porting_notes(lesson);
+        let steps = create_node(lesson, args, language, &skeleton, readme)?;
+        let text = format!("{notice}, so you start from a skeleton; see its README.md.\n{steps}");
+        return print_stdout(&text).map(|()| 0);
+    }
+
+    let here = working_dir()?;
+    let dir = match &args.dir {
+        Some(path) => here.join(path),
+        None => find_course_dir(&here).join(from_scratch::dir_name(lesson)),
+    };
+    print_stdout(&format!("{notice}, so you start from its specification."))?;
+    from_scratch::start(lesson, &dir, args)
+}
+
+/// Writes a node with its library and README, and returns the text with the next steps.
+fn create_node(
+    lesson: &Lesson,
+    args: &StartArgs,
+    language: &str,
+    source: &str,
+    readme: String,
+) -> Result<String, Failure> {
+    let here = working_dir()?;
+    let dir = args.dir.clone().unwrap_or_else(|| find_course_dir(&here).join(lesson.name));
+    let mut files = new::support_files(language)?;
+    files.push((new::main_file(language)?, source.to_owned()));
+    files.push(("README.md", readme));
+    let names = new::create_files(&dir, &files, language)?;
+
+    let dir_arg = dir.strip_prefix(&here).unwrap_or(&dir).to_string_lossy();
+    let dir_arg = shell_quote(&dir_arg);
+    let mut text = String::new();
+    write_paragraph(0, &format!("Created {names} in {dir_arg}."), &mut text);
+    text.push_str(&format!(
+        "\n  cd {dir_arg}\n  squall learn check     check your program once\n  squall learn \
+         watch     check it each time you save\n"
+    ));
+    Ok(text)
 }
 
 /// Returns the lesson's program in the language that the learner has asked for, or has used so far.
@@ -75,8 +130,8 @@ pub(crate) fn program_in_language(
 ) -> Result<&'static LessonProgram, Failure> {
     let full = new::language_name(name).unwrap_or(name);
     lesson.program(full).ok_or_else(|| {
-        let known: Vec<_> = lesson.programs.iter().map(|program| program.language).collect();
-        Failure::usage(unknown_name_message("lesson language", name, &known))
+        let known = lesson.programs.iter().map(|program| program.language);
+        new::missing_language_error("code for this lesson", name, known)
     })
 }
 
@@ -98,5 +153,30 @@ fn render_readme(lesson: &Lesson) -> String {
         "{title}\n\n`squall learn {number}` shows the whole lesson. `squall learn check` checks \
          the program in this directory, and `squall learn watch` does so each time you save.\n\n\
          {task}\n"
+    )
+}
+
+/// Builds a specification for a lesson that has none of its own.
+pub(crate) fn render_spec(lesson: &Lesson) -> String {
+    lesson.text.to_owned() + &render_porting_notes(lesson)
+}
+
+/// Builds a section with the details that the lesson's text leaves to its starter.
+fn render_porting_notes(lesson: &Lesson) -> String {
+    let heading = "\n## In another language\n\n";
+    let Some(LessonProgram { language, starter, .. }) = lesson.programs.first() else {
+        let label = lesson.label();
+        return format!(
+            "{heading}Your service needs the same routes, environment variables and programs as \
+             the Python starter. To read that, run `squall learn start {label} --lang python --dir \
+             ../starter-{label}`.\n"
+        );
+    };
+
+    format!(
+        "{heading}`squall doc protocol` describes how a node exchanges messages, and `squall doc \
+         {}` lists this lesson's requests. The lesson refers to the starter below. Translate it \
+         first, and keep the names of its messages and fields.\n\n```{language}\n{starter}```\n",
+        lesson.metadata().workload
     )
 }

@@ -85,3 +85,26 @@ fn the_first_lesson_asks_until_the_answer_is_right() {
     assert!(ended.status.success() && said.matches("✗ No.").count() == 1, "{said}");
     assert!(shell.read("squall-progress.txt").contains("00-first-picture 3"));
 }
+
+#[test]
+fn a_language_without_a_starter_gets_a_skeleton_or_the_specification() {
+    for (args, file, text) in [
+        ("17 --lang go", "main.go", "A skeleton."),
+        ("17 --lang rust", "README.md", "squall doc placement"),
+        ("17 --lang java", "spec/17-where-keys-live.md", "squall doc protocol"),
+        ("33 --lang c++", "spec/33-dictionary-search.md", "## Requirements"),
+        ("38 --lang go", "squall-run.toml", "\nbuild = \"go build"),
+    ] {
+        let shell = Shell::new();
+        shell.run(&format!("learn start {args} --dir .")).assert_code(0);
+        assert!(shell.read(file).contains(text), "{args}");
+    }
+}
+
+#[test]
+fn a_misspelled_language_gets_a_suggestion() {
+    for (typed, meant) in [("pyhton", "python"), ("rsut", "rust"), ("typscript", "typescript")] {
+        let ended = Shell::new().run(&format!("learn start 17 --lang {typed}"));
+        assert!(ended.assert_code(64).stderr.contains(&format!("mean {meant}?")), "{ended:?}");
+    }
+}

@@ -3,7 +3,10 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{GO_MOD, PACKAGE_JSON, TSCONFIG, create_file, ensure_files_absent, unknown_name_error};
+use super::{
+    GO_MOD, PACKAGE_JSON, TSCONFIG, create_file, ensure_files_absent, missing_language_error,
+    unknown_name_error,
+};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
@@ -139,7 +142,7 @@ fn create_adapter(args: &NewArgs) -> Result<u8, Failure> {
     let found = ADAPTERS.iter().find(|adapter| adapter.names.contains(&args.language.as_str()));
     let known = ADAPTERS.iter().map(|adapter| adapter.names[0]);
     let Adapter { main_file, files, build_command, run_command, .. } =
-        found.ok_or_else(|| unknown_name_error("adapter language", &args.language, known))?;
+        found.ok_or_else(|| missing_language_error("adapter", &args.language, known))?;
     let rename = |text: &str| text.replace("node.ts", main_file.0).replace("node.js", "adapter.js");
     let (cluster, server) =
         (template!("cluster.toml"), include_str!("../../clusters/http/server.py"));

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use super::interpreter::runnable_script;
 use super::{LANGUAGES, Language, create_file, ensure_files_absent, unknown_name_error};
 use crate::tools::{self, GO, NPM, RUST, compile};
 use squall_commands::test::outdated_nodejs_version;
@@ -95,14 +96,14 @@ pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
             if modified_time(&compiled) < modified_time(main) {
                 let package = fs::read_to_string(dir.join("package.json")).unwrap_or_default();
                 if !package.contains("\"typescript\"") || outdated_nodejs_version().is_none() {
-                    return Ok(main.to_owned());
+                    return runnable_script(main);
                 }
                 tools::install_packages(dir)?;
                 compile(&NPM, dir, &["npm", "run", "--silent", "build"])?;
             }
-            Ok(compiled)
+            runnable_script(&compiled)
         }
-        _ => Ok(main.to_owned()),
+        _ => runnable_script(main),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{PACKAGE_JSON, TSCONFIG, create_file, ensure_files_absent, unknown_name_error};
+use super::{PACKAGE_JSON, TSCONFIG, create_file, ensure_files_absent, missing_language_error};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
@@ -96,7 +96,7 @@ impl ProgramTemplate {
         let of = |it: &&Language| it.names.contains(&&*args.language);
         let language = self.languages.iter().find(of).ok_or_else(|| {
             let known = self.languages.iter().map(|it| it.names[0]);
-            unknown_name_error(&format!("{} language", self.name), &args.language, known)
+            missing_language_error(self.name, &args.language, known)
         })?;
         let (main, text) = language.main_file;
         let mut files = vec![(main, text.to_owned())];

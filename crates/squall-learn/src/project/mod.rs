@@ -1,6 +1,7 @@
 //! The commands for sessions, in which the learner builds a real service in one directory.
 
 mod containers;
+mod hooks;
 mod service;
 mod start;
 
@@ -10,7 +11,6 @@ use clap::{CommandFactory, Parser};
 use squall_commands::cli::{Cli, Verb};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{Painter, print_paged};
-use squall_terminal::suggestions::unknown_name_message;
 
 pub(crate) use self::containers::check_containers;
 pub(crate) use self::service::{RunOverrides, Service};
@@ -47,13 +47,18 @@ impl Language {
     fn parse(text: &str) -> Result<Self, Failure> {
         let found = Self::ALL.into_iter().find(|it| Some(it.name()) == new::language_name(text));
         let known = Self::ALL.map(Self::name);
-        found.ok_or_else(|| Failure::usage(unknown_name_message("session language", text, &known)))
+        found.ok_or_else(|| new::missing_language_error("code for this project", text, known))
     }
 
     /// Returns the language of the service in a directory, if there is one.
     fn detect(dir: &Path) -> Option<Self> {
         Self::ALL.into_iter().find(|it| dir.join("server").with_extension(it.extension()).exists())
     }
+}
+
+/// Returns the languages in which the projects have starters.
+pub(crate) fn language_names() -> [&'static str; 2] {
+    Language::ALL.map(Language::name)
 }
 
 /// Returns whether any project has been started in `home`, so that a language has been chosen.
