@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::process::run;
+use crate::process::{RunningCommand, run};
 use crate::shell::{CommandOutput, Shell};
 
 /// Hands in lesson 1 for a student, with this program or else the starter.
@@ -120,12 +120,63 @@ fn a_skipped_rule_shows_in_the_check_the_progress_and_the_grades() {
     let solution = shell.run("learn solution 1 --lang python --anyway").stdout;
     submit_lesson(&shell, ".", Some(&solution));
     for (line, expected) in [
-        ("learn check 1 --rules", "None of the scripted tests applies"),
+        ("learn check 1 --rules", "None of the scripted tests could run"),
         ("learn check 1", "Skipped the rule \"A rule.\" Other messages."),
-        ("learn", "★★★ some tests skipped"),
-        ("learn grade 01-echo --csv grades.csv", "★★★  skipped: 1 rule"),
+        ("learn", "★✧✧ provisional"),
+        ("learn grade 01-echo --csv grades.csv", "★✧✧  node.py  provisional, skipped: 1 rule"),
     ] {
         run_with_short_lesson(&shell, line).assert_code(0).assert_stdout_contains(expected);
     }
-    assert!(shell.read("grades.csv").trim_end().ends_with(",1 rule"));
+    assert!(shell.read("grades.csv").trim_end().ends_with(",1 rule,1,2,node.py"));
+}
+
+#[test]
+fn provisional_stars_are_counted_separately() {
+    let shell = Shell::new();
+    let solution = shell.run("learn solution 1 --lang python --anyway").stdout;
+    submit_lesson(&shell, "ada", Some(&solution));
+
+    run_with_short_lesson(&shell, "learn grade ada --junit grades.xml")
+        .assert_code(0)
+        .assert_stdout_contains("1 of them provisionally.\n2 stars are provisional");
+    let junit = shell.read("grades.xml");
+    assert!(
+        junit.contains(r#"failures="0" skipped="1""#) && junit.contains("<skipped "),
+        "{junit}"
+    );
+}
+
+#[test]
+fn the_table_names_the_file_that_was_graded() {
+    let shell = Shell::new();
+    shell.run("learn start 8 --lang python --dir ada/week8").assert_code(0);
+
+    run(&shell, "learn grade ada --lesson 7 --timeout 0.1").assert_stdout_contains("week8/node.py");
+}
+
+#[test]
+fn the_interpreter_of_another_machine_costs_no_stars() {
+    let shell = Shell::new();
+    let solution = shell.run("learn solution 1 --lang python --anyway").stdout;
+    let program = format!("#!C:\\Program Files\\Python\\python.exe\r\n{solution}");
+    submit_lesson(&shell, "ada", Some(&program));
+
+    run_with_short_lesson(&shell, "learn grade ada").assert_code(0);
+}
+
+#[test]
+#[ignore = "slow: grades two services"]
+fn the_edited_files_suffice_and_a_missing_one_does_not_come_from_the_solution() {
+    let shell = Shell::new();
+    let solution = shell.run("learn solution 36 --lang python --anyway").stdout;
+    for student in ["ada", "ben"] {
+        fs::create_dir(shell.path(student)).unwrap();
+        for (name, text) in solution.split("==> ").filter_map(|it| it.split_once(" <==\n")) {
+            fs::write(shell.path(student).join(name), text).unwrap();
+        }
+    }
+    fs::remove_file(shell.path("ben/framing.py")).unwrap();
+
+    let grading = RunningCommand::start(&shell, "learn grade ada ben --lesson 36 --seed 1");
+    grading.finish(900).output.assert_stdout_contains("✓ ada").assert_stdout_contains("✗ ben");
 }

@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{env, thread};
@@ -15,7 +14,8 @@ use squall_workbench::RunVerdict;
 use tempfile::TempDir;
 
 use super::discovery::{Candidate, Submission};
-use super::sources::{copy_submission, restore_interpreter, restore_library};
+use super::sources::{copy_submission, restore_interpreter};
+use super::starter::{complete_node, complete_service};
 use crate::course::Lesson;
 use crate::from_scratch;
 use crate::location::read_current_lesson;
@@ -34,7 +34,12 @@ pub(super) struct CheckOptions {
 
 #[derive(Debug, Default)]
 pub(super) struct Grade {
+    /// The number of stars, including the provisional ones.
     pub(super) stars: u8,
+    /// The number of stars before the first one with a test that did not run.
+    pub(super) full_stars: u8,
+    /// The label of the candidate that earned this grade.
+    pub(super) file: String,
     /// The verdict of the first star that was missed, or else `held`, `missing`, `timeout` or
     /// `error`.
     pub(super) result: String,
@@ -53,6 +58,20 @@ impl Grade {
         self.stars >= STARS_TO_PASS
     }
 
+    /// Returns whether the lesson is complete only if provisional stars count.
+    pub(super) const fn is_provisionally_complete(&self) -> bool {
+        self.is_complete() && self.full_stars < STARS_TO_PASS
+    }
+
+    pub(super) const fn provisional_stars(&self) -> u8 {
+        self.stars - self.full_stars
+    }
+
+    /// Returns the key by which the best candidate is chosen.
+    const fn rank(&self) -> (u8, u8) {
+        (self.stars, self.full_stars)
+    }
+
     /// Returns whether another check may give a verdict where this one did not.
     pub(super) fn is_inconclusive(&self) -> bool {
         self.result == RunVerdict::Unknown.as_str()
@@ -62,18 +81,13 @@ impl Grade {
 /// Returns the best grade of a submission's candidates.
 pub(super) fn grade(submission: &Submission, options: CheckOptions) -> Grade {
     let (begun, mut best) = (Instant::now(), None::<Grade>);
-    let has_choice = submission.candidates.len() > 1;
     for (lesson, candidate) in
         submission.candidates.iter().filter_map(|it| Some((submission.lesson?, it)))
     {
-        if best.as_ref().is_none_or(|best| best.stars < STARS_MAX) && !stop::is_requested() {
+        if best.as_ref().is_none_or(|best| best.full_stars < STARS_MAX) && !stop::is_requested() {
             let mut grade = check_with_later_stages(lesson, candidate, options);
-            if has_choice && !grade.reason.is_empty() {
-                let dir = Path::new(candidate.place.file_name().unwrap_or_default());
-                let name = candidate.program.as_ref().map_or(dir.to_owned(), |it| dir.join(it));
-                grade.reason = format!("{} (in {})", grade.reason, name.display());
-            }
-            best = best.filter(|best| best.stars >= grade.stars).or(Some(grade));
+            grade.file.clone_from(&candidate.label);
+            best = best.filter(|best| best.rank() >= grade.rank()).or(Some(grade));
         }
     }
     let missing = || Grade::without_stars("missing", submission.why_missing.to_owned());
@@ -83,8 +97,8 @@ pub(super) fn grade(submission: &Submission, options: CheckOptions) -> Grade {
 /// A later stage of a project may replace what an earlier one built, so a student who has moved on
 /// also completes a stage by completing a later one.
 fn check_with_later_stages(lesson: &Lesson, candidate: &Candidate, options: CheckOptions) -> Grade {
-    let check = |lesson| {
-        check_copy(lesson, candidate, options)
+    let check = |stage| {
+        check_copy(stage, lesson, candidate, options)
             .unwrap_or_else(|error| Grade::without_stars("error", error.to_string()))
     };
     let mut grade = check(lesson);
@@ -97,23 +111,31 @@ fn check_with_later_stages(lesson: &Lesson, candidate: &Candidate, options: Chec
         if later.is_complete() {
             let reason = format!("completes the later {kind} {} instead", stage.label());
             let result = RunVerdict::Held.as_str().to_owned();
-            return Grade { stars: STARS_TO_PASS, result, reason, ..later };
+            let full_stars = later.full_stars.min(STARS_TO_PASS);
+            return Grade { stars: STARS_TO_PASS, full_stars, result, reason, ..later };
         }
     }
     grade.reason = format!("the work is at {kind} {}; {}", current.label(), grade.reason);
     grade
 }
 
-/// Runs `squall learn check` on a copy.
-fn check_copy(lesson: &Lesson, candidate: &Candidate, options: CheckOptions) -> io::Result<Grade> {
+/// Runs `squall learn check` on a copy. `lesson` is the `graded` one, or a later stage of it.
+fn check_copy(
+    lesson: &Lesson,
+    graded: &Lesson,
+    candidate: &Candidate,
+    options: CheckOptions,
+) -> io::Result<Grade> {
     let (home, timeout) = (TempDir::with_prefix("squall-grade-")?, options.timeout);
     let copy = home.path().join(lesson.dir_name());
-    copy_submission(&candidate.place, &copy)?;
+    copy_submission(&candidate.place, &copy, graded)?;
+    complete_service(&copy, graded)?;
+
     let mut command = Command::new(env::current_exe()?);
     command.args(["learn", "check", lesson.name, "--json", "--seed", &options.seed.to_string()]);
-    if let Some(program) = candidate.program.as_ref().map(|it| copy.join(it)) {
+    if let Some(program) = &candidate.program {
+        let program = complete_node(&copy, program)?;
         restore_interpreter(&program)?;
-        restore_library(&program)?;
         command.arg("--bin").arg(program);
     }
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| home.path().join(name));
@@ -152,8 +174,17 @@ fn check_copy(lesson: &Lesson, candidate: &Candidate, options: CheckOptions) -> 
             ("error".to_owned(), last.unwrap_or("the check crashed").replacen("squall: ", "", 1))
         }
     };
-    let (stars, skipped) = (u8::try_from(held).unwrap_or(0), summarize_skipped(&lines[..held]));
-    Ok(Grade { stars, result, reason, skipped, elapsed: Duration::ZERO })
+
+    let earned = &lines[..held];
+    let full = earned.iter().take_while(|it| it["skipped"].as_array().is_none_or(Vec::is_empty));
+    Ok(Grade {
+        stars: u8::try_from(held).unwrap_or(0),
+        full_stars: u8::try_from(full.count()).unwrap_or(0),
+        result,
+        reason,
+        skipped: summarize_skipped(earned),
+        ..Grade::default()
+    })
 }
 
 /// Lists the skipped tests in the JSON lines of some stars.

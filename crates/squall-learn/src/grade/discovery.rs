@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use squall_terminal::exit::Failure;
 
 use super::sources::{find_programs, is_generated_dir, is_program_file, single_program_name};
+use super::starter::{edited_file_name, edited_language};
 use crate::course::Lesson;
 use crate::location::{detect_lesson, is_dir_for_lesson};
 use crate::{debugging, from_scratch};
@@ -37,6 +38,8 @@ pub(super) struct Candidate {
     pub(super) place: PathBuf,
     /// The path of a node's program within the directory, unless that has its own way to start.
     pub(super) program: Option<PathBuf>,
+    /// The path of the program or project in the reports, relative to the student's directory.
+    pub(super) label: String,
 }
 
 /// Returns the work at `path`, or nothing if that is not a submission. Without any `wanted`
@@ -80,7 +83,7 @@ pub(super) fn find_submissions(
         }
         of(
             Some(lesson),
-            found.into_iter().flat_map(|(_, place)| list_candidates(place, lesson)).collect(),
+            found.into_iter().flat_map(|(_, place)| list_candidates(&own, place, lesson)).collect(),
         )
     };
     let all: Vec<_> = lessons.into_iter().map(for_lesson).collect();
@@ -97,7 +100,8 @@ fn list_places(root: &Path) -> (Vec<Place>, bool) {
             .is_some_and(|it| ARCHIVE_EXTENSIONS.iter().any(|known| it.eq_ignore_ascii_case(known)))
     };
     if root.is_file() {
-        let place = is_program_file(root).then(|| (None, root.to_owned()));
+        let is_source = root.extension().is_some_and(|it| it == "go" || it == "rs");
+        let place = (is_source || is_program_file(root)).then(|| (None, root.to_owned()));
         return (place.into_iter().collect(), is_archive(root));
     }
     let (mut dirs, mut places, mut has_archive) =
@@ -131,15 +135,31 @@ fn list_places(root: &Path) -> (Vec<Place>, bool) {
     (places, has_archive)
 }
 
-fn list_candidates(place: &Path, lesson: &Lesson) -> Vec<Candidate> {
-    let with = |program| Candidate { place: place.to_owned(), program };
+fn list_candidates(root: &Path, place: &Path, lesson: &Lesson) -> Vec<Candidate> {
+    let with = |program: Option<PathBuf>| {
+        let label = candidate_label(root, place, program.as_deref());
+        Candidate { place: place.to_owned(), program, label }
+    };
     if place.is_file() {
-        return vec![with(Some(single_program_name(place)))];
+        return vec![with(lesson.session.is_none().then(|| single_program_name(place)))];
     } else if lesson.session.is_some() || from_scratch::is_exercise_dir(place) {
         return vec![with(None)];
     }
     let programs = find_programs(place);
     programs.iter().map(|it| with(it.strip_prefix(place).ok().map(Path::to_owned))).collect()
+}
+
+fn candidate_label(root: &Path, place: &Path, program: Option<&Path>) -> String {
+    if place.is_file() {
+        return place.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    }
+
+    let dir = place.strip_prefix(root).unwrap_or(place);
+    match program {
+        Some(program) => dir.join(program).display().to_string(),
+        None if place == root => "./".to_owned(),
+        None => format!("{}/", dir.display()),
+    }
 }
 
 fn has_service(dir: &Path) -> bool {
@@ -148,5 +168,10 @@ fn has_service(dir: &Path) -> bool {
 
 /// Returns whether a place has the kind of program that the lesson needs: a service, or a node.
 fn has_kind_of(place: &Path, lesson: &Lesson) -> bool {
-    from_scratch::is_exercise_dir(place) || has_service(place) == lesson.session.is_some()
+    from_scratch::is_exercise_dir(place)
+        || match lesson.session {
+            Some(session) if place.is_file() => edited_file_name(place, session).is_some(),
+            Some(session) => has_service(place) || edited_language(place, session).is_some(),
+            None => !has_service(place),
+        }
 }

@@ -4,6 +4,7 @@ mod checking;
 mod discovery;
 mod report;
 mod sources;
+mod starter;
 
 use std::thread;
 use std::time::Duration;
@@ -58,10 +59,7 @@ pub(crate) fn run(args: &GradeArgs) -> Result<u8, Failure> {
     let grades = grade_all(&submissions, CheckOptions { seed, timeout }, jobs)?;
     reports.write(&grades, seed)?;
     let complete = grades.iter().filter(|(_, grade)| grade.is_complete()).count();
-    print_stdout(&format!(
-        "\n{complete} of {} submissions complete their lesson.",
-        submissions.len()
-    ))?;
+    print_stdout(&report::format_summary(&grades, submissions.len()))?;
     Ok(if stop::is_requested() { INTERRUPTED } else { u8::from(complete < submissions.len()) })
 }
 

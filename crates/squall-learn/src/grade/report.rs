@@ -12,7 +12,7 @@ use squall_terminal::out::{COLUMNS, Painter, escape_for_display, write_paragraph
 use super::checking::Grade;
 use super::discovery::Submission;
 use crate::cli::learn::GradeArgs;
-use crate::overview::format_stars;
+use crate::overview::format_earned;
 
 /// Maximum length of a reason in the terminal.
 const REASON_CHARS_MAX: usize = 300;
@@ -57,8 +57,12 @@ pub(super) fn format_grade(submission: &Submission, grade: &Grade, width: usize)
     let mark = if grade.is_complete() { paint.success("✓") } else { paint.failure("✗") };
     let student = escape_for_display(&submission.student);
     let label = submission.lesson.map(|it| it.label()).unwrap_or_default();
-    let start = format!("{student:width$}  {label:>3}  {}", format_stars(grade.stars));
-    let notes = [("skipped", &grade.skipped), (&grade.result, &grade.reason)];
+    let stars = format_earned(grade.stars, grade.full_stars);
+    let start =
+        format!("{student:width$}  {label:>3}  {stars}  {}", escape_for_display(&grade.file));
+    let start = start.trim_end();
+
+    let notes = [("provisional, skipped", &grade.skipped), (&grade.result, &grade.reason)];
     let notes = notes.iter().filter(|(_, text)| !text.is_empty());
     let why = notes.map(|(label, text)| format!("{label}: {text}")).collect::<Vec<_>>().join("; ");
     let why = squall_history::shorten(escape_for_display(&why).into_owned(), REASON_CHARS_MAX);
@@ -70,6 +74,29 @@ pub(super) fn format_grade(submission: &Submission, grade: &Grade, width: usize)
     format!("{mark} {start}\n{}", paint.faint(lines.trim_end()))
 }
 
+/// Formats the lines below the table. After an interruption, there are fewer grades than `total`.
+pub(super) fn format_summary(grades: &[Row<'_>], total: usize) -> String {
+    let complete = count_grades(grades, Grade::is_complete);
+    let mut text = format!("\n{complete} of {total} submissions complete their lesson");
+    match count_grades(grades, Grade::is_provisionally_complete) {
+        0 => text.push('.'),
+        count => text.push_str(&format!(", {count} of them provisionally.")),
+    }
+
+    let stars: usize = grades.iter().map(|(_, it)| usize::from(it.provisional_stars())).sum();
+    if stars > 0 {
+        let subject = if stars == 1 { "star is" } else { "stars are" };
+        text.push_str(&format!(
+            "\n{stars} {subject} provisional (✧), because some tests did not run."
+        ));
+    }
+    text
+}
+
+fn count_grades(grades: &[Row<'_>], is_counted: fn(&Grade) -> bool) -> usize {
+    grades.iter().filter(|(_, grade)| is_counted(grade)).count()
+}
+
 fn lesson_name(submission: &Submission) -> &'static str {
     submission.lesson.map_or("", |lesson| lesson.name)
 }
@@ -79,7 +106,17 @@ fn write_csv(mut file: File, grades: &[Row<'_>], seed: u64) -> io::Result<()> {
     file.write_all("\u{feff}".as_bytes())?;
     let mut csv = csv::Writer::from_writer(file);
     csv.write_record([
-        "student", "lesson", "stars", "complete", "result", "reason", "seed", "skipped",
+        "student",
+        "lesson",
+        "stars",
+        "complete",
+        "result",
+        "reason",
+        "seed",
+        "skipped",
+        "full_stars",
+        "provisional_stars",
+        "file",
     ])?;
     for (submission, grade) in grades {
         csv.write_record([
@@ -91,6 +128,9 @@ fn write_csv(mut file: File, grades: &[Row<'_>], seed: u64) -> io::Result<()> {
             &escape_spreadsheet_cell(&grade.reason),
             &format!("{seed:#x}"),
             &grade.skipped,
+            &grade.full_stars.to_string(),
+            &grade.provisional_stars().to_string(),
+            &escape_spreadsheet_cell(&grade.file),
         ])?;
     }
     csv.flush()
@@ -107,34 +147,60 @@ fn escape_spreadsheet_cell(text: &str) -> String {
 
 fn write_junit(mut file: File, grades: &[Row<'_>]) -> io::Result<()> {
     file.write_all(b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n")?;
-    let failures = grades.iter().filter(|(_, grade)| !grade.is_complete()).count().to_string();
     let tests = grades.len().to_string();
-    let counts = [("name", "squall learn"), ("tests", &tests), ("failures", &failures)];
-    let case = |xml: &mut Writer<File>, (submission, grade): &Row<'_>| {
-        let (student, took) =
-            (escape_for_display(&submission.student), grade.elapsed.as_secs_f64());
-        let (took, reason) = (format!("{took:.3}"), escape_for_display(&grade.reason));
-        let names = [("classname", &*student), ("name", lesson_name(submission)), ("time", &took)];
-        let element = xml.create_element("testcase").with_attributes(names);
-        if grade.is_complete() && grade.skipped.is_empty() {
-            return element.write_empty().map(drop);
-        } else if grade.is_complete() {
-            let note = format!("skipped: {}", grade.skipped);
-            let content = |xml: &mut Writer<File>| {
-                xml.create_element("system-out").write_text_content(BytesText::new(&note)).map(drop)
-            };
-            return element.write_inner_content(content).map(drop);
-        }
-        let failure = [("type", &*grade.result), ("message", &reason)];
-        let content = |xml: &mut Writer<File>| {
-            xml.create_element("failure").with_attributes(failure).write_empty().map(drop)
-        };
-        element.write_inner_content(content).map(drop)
-    };
+    let failures = count_grades(grades, |grade| !grade.is_complete()).to_string();
+    let skipped = count_grades(grades, Grade::is_provisionally_complete).to_string();
+    let counts = [
+        ("name", "squall learn"),
+        ("tests", &tests),
+        ("failures", &failures),
+        ("skipped", &skipped),
+    ];
+
     let mut xml = Writer::new_with_indent(file, b' ', 2);
     xml.create_element("testsuites").write_inner_content(|xml| {
         let suite = xml.create_element("testsuite").with_attributes(counts);
-        suite.write_inner_content(|xml| grades.iter().try_for_each(|it| case(xml, it))).map(drop)
+        suite
+            .write_inner_content(|xml| grades.iter().try_for_each(|it| write_test_case(xml, it)))
+            .map(drop)
     })?;
     xml.into_inner().write_all(b"\n")
+}
+
+fn write_test_case(xml: &mut Writer<File>, (submission, grade): &Row<'_>) -> io::Result<()> {
+    let student = escape_for_display(&submission.student);
+    let time = format!("{:.3}", grade.elapsed.as_secs_f64());
+    let file = escape_for_display(&grade.file);
+    let attributes = [
+        ("classname", &*student),
+        ("name", lesson_name(submission)),
+        ("time", &time),
+        ("file", &file),
+    ];
+
+    let element = xml.create_element("testcase").with_attributes(attributes);
+    if grade.is_complete() && grade.provisional_stars() == 0 {
+        return element.write_empty().map(drop);
+    }
+    element.write_inner_content(|xml| write_test_outcome(xml, grade)).map(drop)
+}
+
+/// A provisional completion is a skipped test, which JUnit counts neither as passed nor as failed.
+fn write_test_outcome(xml: &mut Writer<File>, grade: &Grade) -> io::Result<()> {
+    let provisional = grade.provisional_stars();
+    let note =
+        format!("skipped: {}; provisional stars: {provisional} of {}", grade.skipped, grade.stars);
+
+    if !grade.is_complete() {
+        let reason = escape_for_display(&grade.reason);
+        let attributes = [("type", &*grade.result), ("message", &reason)];
+        xml.create_element("failure").with_attributes(attributes).write_empty()?;
+    } else if grade.is_provisionally_complete() {
+        xml.create_element("skipped").with_attribute(("message", &*note)).write_empty()?;
+    }
+
+    if provisional > 0 {
+        xml.create_element("system-out").write_text_content(BytesText::new(&note))?;
+    }
+    Ok(())
 }

@@ -5,6 +5,8 @@ use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use super::starter::edited_file_name;
+use crate::course::Lesson;
 use crate::new;
 
 /// The files that are not copied, because they hold results.
@@ -30,7 +32,9 @@ const LIBRARY_STEMS: &[&str] = &["squall", "server", "setup"];
 
 /// Returns the files in `dir` that may be the program of a node, starting with the usual main file.
 pub(super) fn find_programs(dir: &Path) -> Vec<PathBuf> {
-    let main = new::find_main_file(dir);
+    // A Rust program in `src` is found from the directory above.
+    let loose_main = Some(dir.join("main.rs")).filter(|it| it.is_file() && !dir.ends_with("src"));
+    let main = new::find_main_file(dir).or(loose_main);
     let is_compiled = |path: &Path| {
         path.extension().is_some_and(|it| it == "js") && path.with_extension("ts").exists()
     };
@@ -64,13 +68,15 @@ fn lesson_language(path: &Path) -> Option<&'static str> {
 }
 
 /// Copies a directory or a single program to the new directory `to`.
-pub(super) fn copy_submission(from: &Path, to: &Path) -> io::Result<()> {
+pub(super) fn copy_submission(from: &Path, to: &Path, lesson: &Lesson) -> io::Result<()> {
     let mut bytes_left = SOURCE_BYTES_MAX;
     if from.is_dir() {
         return copy_dir(from, to, &mut bytes_left);
     }
     fs::create_dir_all(to)?;
-    copy_file(from, &to.join(single_program_name(from)), &mut bytes_left)
+    let edited = lesson.session.and_then(|session| edited_file_name(from, session));
+    let name = edited.map_or_else(|| single_program_name(from), PathBuf::from);
+    copy_file(from, &to.join(name), &mut bytes_left)
 }
 
 /// Returns the name that a single program has in its copy.
@@ -90,19 +96,6 @@ pub(super) fn restore_interpreter(program: &Path) -> io::Result<()> {
         fs::write(program, [line.as_bytes(), code].concat())?;
     }
     fs::set_permissions(program, PermissionsExt::from_mode(0o755))
-}
-
-/// Adds the library's files that a student has left out, as one does who hands in only the program.
-pub(super) fn restore_library(program: &Path) -> io::Result<()> {
-    let language = program.extension().and_then(|it| new::language_name(it.to_str()?));
-    let files = language.filter(|it| *it != "rust").and_then(|it| new::support_files(it).ok());
-    let is_own_module = |dir: &Path| language == Some("go") && dir.join("go.mod").exists();
-    let Some(dir) = program.parent().filter(|dir| !is_own_module(dir)) else { return Ok(()) };
-    for (name, text) in files.into_iter().flatten().filter(|(name, _)| !dir.join(name).exists()) {
-        new::create_file(&dir.join(name), &text, false)
-            .map_err(|it| io::Error::other(it.into_text()))?;
-    }
-    Ok(())
 }
 
 /// Copies regular files only, since a link could lead to another student's work.
@@ -125,7 +118,7 @@ fn copy_dir(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> {
 }
 
 /// Archives often lose file modes, so every script and binary becomes executable. A script must
-/// also start with `#!`, and its lines must end with LF.
+/// also start with `#!` and an installed interpreter, and its lines must end with LF.
 fn copy_file(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> {
     spend(bytes_left, from.metadata()?.len())?;
     let bytes = fs::read(from)?;
@@ -133,7 +126,10 @@ fn copy_file(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> {
     let script =
         text.filter(|it| it.starts_with("#!") || to.extension().is_some_and(|it| it == "sh"));
     match script {
-        Some(script) => fs::write(to, script.replace("\r\n", "\n"))?,
+        Some(script) => {
+            let script = script.replace("\r\n", "\n");
+            fs::write(to, new::replace_missing_interpreter(to, &script).unwrap_or(script))?;
+        }
         None => fs::write(to, &bytes)?,
     }
     let was_executable = from.metadata()?.permissions().mode() & 0o100 != 0;
