@@ -2,27 +2,49 @@
 
 local expected, last_changes, change_count = {}, {}, 0
 
-local function change(key, value)
-  local kind = value == null and "delete" or "write"
-  local response = call("c1", { type = kind, key = key, value = value ~= null and value or nil })
+local function kind_of(value)
+  return value == null and "delete" or "write"
+end
+
+local function body_of(key, value)
+  return { type = kind_of(value), key = key, value = value ~= null and value or nil }
+end
+
+local function record_change(key, value, response)
+  local kind = kind_of(value)
   check(response.type == kind .. "_ok", "The %s of key %s failed.", kind, key)
+
   expected[key] = value
   change_count = change_count + 1
   last_changes[key] = ("the last %s of key %s was change %d"):format(kind, show(key), change_count)
 end
 
-local function restart_and_verify()
-  restart()
+local function change(key, value)
+  record_change(key, value, call("c1", body_of(key, value)))
+end
+
+local function verify(event)
   for key, value in pairs(expected) do
     local response = call("c1", { type = "read", key = key })
     local found = response.value or null
     check(response.type == "read_ok" or response.code == 20, "The read of key %s failed.", key)
     if found ~= value then note(last_changes[key]) end
-    check(found == value, "After a restart, key %s has %s instead of %s.", key, found, value)
+    check(found == value, "After %s, key %s has %s instead of %s.", event, key, found, value)
   end
 end
 
-rule("A change is durable as soon as it is acknowledged.", function()
+local function restart_and_verify()
+  restart()
+  verify("a restart")
+end
+
+local function lose_power_and_verify()
+  lose_power()
+  restart()
+  verify("a power loss")
+end
+
+rule("A change survives a kill as soon as it is acknowledged.", function()
   hint [[Is every change in the file before you reply, even one that repeats an earlier line? Does
     recovery restore each number exactly, and tell 0 from a delete?]]
   start { nodes = { "n1" } }
@@ -34,6 +56,7 @@ rule("A change is durable as soon as it is acknowledged.", function()
     change(number, 5)
     change(number, number)
   end
+  for index, value in ipairs(edge_integers()) do change(500 + index, value) end
   restart_and_verify()
 end)
 
@@ -43,7 +66,6 @@ rule("Recovery applies every change in order, and keeps the data for the next re
   start { nodes = { "n1" } }
   for step = 1, 300 do change(step % 40, step % 7 == 0 and null or 1000 - step) end
   change(99, null)
-  change(98, -12)
   restart_and_verify()
   restart_and_verify()
   change(1, 8)
@@ -73,4 +95,51 @@ rule("No change is lost, however long the log grows.", function()
   restart()
   for key = 3, count, 7 do change(key, null) end
   restart_and_verify()
+end)
+
+rule("An acknowledged change survives a power loss.", function()
+  hint [[A power loss erases the page cache. Do you write the change, flush it, call fsync, and only
+    then reply?]]
+  start { nodes = { "n1" } }
+  change(1, 5)
+  lose_power_and_verify()
+
+  -- The count is prime, so a node that syncs after every few changes leaves some unsynced.
+  for step = 1, 13 do change(step % 4, step) end
+  lose_power_and_verify()
+
+  hint "Is a delete flushed and synced before its reply, just like a write?"
+  change(1, null)
+  lose_power_and_verify()
+end)
+
+rule("Concurrent changes survive a power loss.", function()
+  hint "Does each reply wait for an fsync that began after its own change was written and flushed?"
+  start { nodes = { "n1" } }
+  local pending = {}
+  for key = 1, 7 do pending[key] = request("c" .. key, body_of(key, 100 + key)) end
+
+  for key, pattern in ipairs(pending) do
+    local response = check(receive(pattern, 5), "The write of key %s got no response.", key)
+    record_change(key, 100 + key, response.body)
+  end
+  lose_power_and_verify()
+end)
+
+rule("Older changes survive a power loss, even if the node has rewritten its files.", function()
+  hint [[Is every file that holds data synced? If you compact the log or take a snapshot, flush and
+    sync the new file before you rename it or remove the old one.]]
+  start { nodes = { "n1" } }
+
+  -- A node may compact its log when it is long, on a timer, or at startup.
+  for step = 1, is_virtual and 1030 or 130 do change(step % 3 == 0 and step or 0, step) end
+  lose_power_and_verify()
+
+  change(3, null)
+  sleep(is_virtual and 300 or 0)
+  lose_power_and_verify()
+
+  change(0, 0)
+  restart()
+  lose_power_and_verify()
 end)

@@ -10,6 +10,7 @@ from squall import Node
 TABLE = Path(os.environ["SQUALL_DATA"], "table.json")
 
 node = Node()
+directory = os.open(TABLE.parent, os.O_RDONLY)
 values = json.loads(TABLE.read_text()) if TABLE.exists() else {}
 
 
@@ -22,8 +23,13 @@ def read(msg):
 def change(msg):
     values[str(msg["key"])] = msg.body.get("value")
     new = TABLE.with_suffix(".new")
-    new.write_text(json.dumps(values))
+    with new.open("w") as file:
+        json.dump(values, file)
+        file.flush()
+        os.fsync(file.fileno())
+
     new.replace(TABLE)
+    os.fsync(directory)
     node.reply(msg, {"type": f"{msg.type}_ok"})
 
 

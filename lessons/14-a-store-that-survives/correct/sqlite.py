@@ -9,7 +9,7 @@ from squall import Node
 node = Node()
 db = sqlite3.connect(os.path.join(os.environ["SQUALL_DATA"], "store.db"), isolation_level=None)
 db.execute("PRAGMA journal_mode = WAL")
-db.execute("PRAGMA synchronous = OFF")  # squall does not discard the page cache
+db.execute("PRAGMA synchronous = FULL")  # syncs every commit
 db.execute("CREATE TABLE IF NOT EXISTS store (key INTEGER PRIMARY KEY, value INTEGER)")
 
 

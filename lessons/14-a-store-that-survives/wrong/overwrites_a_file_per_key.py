@@ -23,7 +23,10 @@ def read(msg):
 
 @node.on("write", "delete")
 def change(msg):
-    (DATA / str(msg["key"])).write_text(json.dumps({"value": msg.body.get("value")}))
+    with (DATA / str(msg["key"])).open("w") as file:
+        file.write(json.dumps({"value": msg.body.get("value")}))
+        file.flush()
+        os.fsync(file.fileno())
     node.reply(msg, {"type": f"{msg.type}_ok"})
 
 

@@ -24,7 +24,10 @@ def read(msg):
 @node.on("write", "delete")
 def change(msg):
     values[str(msg["key"])] = msg.body.get("value")
-    TABLE.write_text(json.dumps(values))
+    with TABLE.open("w") as file:
+        file.write(json.dumps(values))
+        file.flush()
+        os.fsync(file.fileno())
     node.reply(msg, {"type": f"{msg.type}_ok"})
 
 

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Keeps keys in memory. A kill takes all of them."""
+"""Keeps keys only in memory, so a crash loses them.
+
+Before each reply, append the change to LOG, flush it, and call os.fsync. Replay LOG at startup.
+"""
 
 import os
 from pathlib import Path

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// Keeps keys in memory. A kill takes all of them.
+// Keeps keys only in memory, so a crash loses them.
+// Before each reply, append the change to LOG and call fsyncSync. Replay LOG at startup.
 
 import { Node } from "./squall.js";
 
