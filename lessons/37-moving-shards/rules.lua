@@ -441,6 +441,72 @@ for_both_schemes("The duplicate table moves with a shard.", { "n2", "n2", "n3" }
   expect_value(kept, 8, "n2 had executed c1's request 10 before the transfer arrived.")
 end)
 
+rule("Every part of a split range keeps the duplicate table.", function()
+  hint [[Which requests had n2 executed for these keys before the split? Where does it look for them
+    now, and what does it send when one part moves?]]
+  begin("range", { "n2", "n2" }, { 0, 20 })
+  local keys = { 2, 7, 12, 22 } -- one for each range after the split
+  for _, key in ipairs(keys) do
+    write(key, 1, "c" .. key, 5)
+    write(key, 2)
+  end
+
+  starts = { 0, 5, 10, 20 }
+  publish { "n2", "n2", "n2", "n2" }
+  for _, key in ipairs(keys) do
+    write(key, 1, "c" .. key, 5)
+    expect_value(key, 2, "n2 had executed the retried write before the split.")
+  end
+
+  -- A part can also move in the configuration that creates it.
+  starts = { 0, 5, 10, 12, 20 }
+  publish { "n2", "n2", "n2", "n3", "n2" }
+  local message = expect_transfer("n3", 3, 3, { [12] = 2 })
+  local function covers(seq) return is_number(seq) and seq >= 5 end
+  check(matches(message.body.applied, { c12 = covers }),
+    "The transfer's applied does not cover c12's request 5, so n3 would execute it again.")
+end)
+
+local function is_numbered(name)
+  return name:find("^node%d+$")
+end
+
+rule("The duplicate table tells all clients and all numbers apart.", function()
+  hint [[Do you compare a client's whole name, and its seq as a number? Does a request count as a
+    retry if only its fields are in another order?]]
+  begin("hash", { "n2", "n2", "n2" })
+  local seqs = edge_integers(function(seq) return seq > 0 end)
+  table.sort(seqs)
+
+  for _, name in ipairs(edge_names(is_numbered)) do
+    local client = name:gsub("node", "c")
+    for _, seq in ipairs(seqs) do
+      local body = { type = "write", key = seq, value = seq }
+      serve(body, client, seq)
+      expect_value(seq, seq, client .. "'s write was not a retry.")
+
+      write(seq, 0)
+      serve(reordered(body), client, seq)
+      expect_value(seq, 0, client .. "'s retry must not undo another client's write.")
+    end
+  end
+end)
+
+rule("The first of node_ids is the controller, whatever the nodes' names.", function()
+  hint "Do you use node_ids in the given order, and compare whole names?"
+  local own, other, controller = unpack(edge_names(is_numbered))
+  scheme, starts = "range", { 0, 10, 20 }
+  start { nodes = { controller, own, other }, name = own }
+  local query = check(receive { dest = controller, body = { type = "query", number = 1 } },
+    "%s did not ask %s for configuration 1.", own, controller)
+  reply(query, make_config(1, { controller, own, other }))
+  sleep(WAIT)
+
+  request("c1", { type = "read", key = 20 })
+  check(receive({ dest = other, body = { type = "forward" } }, WAIT),
+    "%s owns key 20, but %s did not forward the request there.", other, own)
+end)
+
 rule("A handover survives a long partition.", function()
   hint [[From silence alone, what can n2 conclude about the other group, however long it lasts?
     Where is the only copy of each shard?]]
