@@ -3,7 +3,7 @@
 
 # Every test that the README's command leaves out, except those of the next step.
 step_ignored_tests() {
-  local skipped=(--skip shims::go --skip servers::)
+  local skipped=(--skip shims::go --skip stars::go --skip servers::)
   if [[ $1 == others ]]; then
     has_directory HISTORIES_DIR || skipped+=(--skip real_histories)
     THOROUGH=1 ignored_tests "${skipped[@]}"
@@ -25,7 +25,7 @@ test_go_overlay() {
   (cd tests/shims/go && go vet .)
   # The race detector needs CC, but setting it for Cargo would rebuild most crates.
   THOROUGH=1 cargo test --workspace --locked --test real \
-    --config 'target."cfg(unix)".runner = ["env", "CC=cc"]' -- --ignored shims::go
+    --config 'target."cfg(unix)".runner = ["env", "CC=cc"]' -- --ignored shims::go stars::go
 }
 
 # Repeats two kinds of test with more requests and kills than the README's command uses.

@@ -36,6 +36,7 @@ step_client_sample() {
     queue::redis_clients_authenticate_over_tls \
     robustness::unmodified_redis_clients_work \
     shims::node::assert_deterministic \
+    stars::nodejs_has_long_waits_and_power_loss \
     virtual_time::runs_are_deterministic_in_every_language::{go,javascript}
 }
 

@@ -27,7 +27,7 @@ step_python_style() {
   sources+=(crates/squall-workbench/src/run/shim/python/{sitecustomize.py,squall_shim})
   sources+=(crates/squall-workbench/src/run/shim/file_hooks/*.py benches/bugs/{hunt.py,*/node.py})
   sources+=(tests/harness benches/services/*.py benches/flaky/hunt.py deploy/sweep/ray_sweep.py)
-  sources+=(tests/postgres)
+  sources+=(tests/postgres crates/squall-workbench/src/run/shim/course_hooks)
   local tests=(tests/nodes/{beginner,gossip,quorum,unanswered}.py tests/lazy)
   tests+=(tests/clients/*.py deploy/sweep/test_ray_sweep.py benches/flaky/python)
   tests+=(tests/{applications,limits,operations,proxy,servers,shims,course})
@@ -101,7 +101,7 @@ step_go_style() {
   [[ -z $unformatted ]] || { echo "gofmt would change: $unformatted" && return 1; }
   "$squall" new go echo --dir "$scratch/go" >/dev/null
   for program in lessons/*/*/go/main.go workloads/*/starters/node.go \
-    crates/squall-clients/src/*/*/main.go benches/bugs/*/main.go; do
+    crates/squall-clients/src/*/*/main.go benches/bugs/*/main.go tests/shims/hooks/*.go; do
     install -D "$program" "$scratch/go/${program%.go}/main.go"
   done
   (cd "$scratch/go" && go vet ./...)

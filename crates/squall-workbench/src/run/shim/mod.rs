@@ -9,6 +9,8 @@
 //! anything that it cannot simulate.
 
 mod cache;
+#[doc(hidden)]
+pub mod course_hooks;
 pub(crate) mod file_hooks;
 mod go;
 pub(crate) mod layer;

@@ -135,9 +135,17 @@ impl StandaloneProcess {
     /// # Errors
     /// If the program fails meanwhile.
     pub fn send(&mut self, message: &Value) -> Result<(), StandaloneError> {
-        let mut queue = VecDeque::from([(message.clone(), false)]);
-        while let Some((message, is_wake_up)) = queue.pop_front() {
-            queue.extend(self.deliver(&message, is_wake_up)?.into_iter().map(|it| (it, false)));
+        self.send_text(message.to_string())
+    }
+
+    /// Sends a message that is already encoded as a JSON object, so its fields keep their order.
+    ///
+    /// # Errors
+    /// If the program fails meanwhile.
+    pub fn send_text(&mut self, message: String) -> Result<(), StandaloneError> {
+        let mut queue = VecDeque::from([message]);
+        while let Some(message) = queue.pop_front() {
+            queue.extend(self.deliver(message, false)?.iter().map(Value::to_string));
         }
         Ok(())
     }
@@ -161,7 +169,7 @@ impl StandaloneProcess {
             let body =
                 json!({ "type": "sleep_ok", "in_reply_to": id, "now": time.now.as_millis() });
             let wake_up = json!({ "src": TIMER_SERVICE, "dest": "", "body": body });
-            for response in self.deliver(&wake_up, true)? {
+            for response in self.deliver(wake_up.to_string(), true)? {
                 self.send(&response)?;
             }
         }
@@ -171,10 +179,9 @@ impl StandaloneProcess {
     /// Writes one line, and collects the turn. Returns the responses of the `timer` service.
     fn deliver(
         &mut self,
-        message: &Value,
+        mut line: String,
         is_wake_up: bool,
     ) -> Result<Vec<Value>, StandaloneError> {
-        let mut line = message.to_string();
         let TimeSource::Virtual(time) = &mut self.time else {
             // A program that has exited is noticed at the end of its output.
             self.input.send(line + "\n").ok();

@@ -12,9 +12,9 @@ use std::time::{Duration, SystemTime};
 use squall_collections::{SortedMap, sort};
 use squall_terminal::out::{escape_for_display, print_stderr};
 
-use self::overlay::Files;
-pub use self::toolchain::go_test_variables;
+pub(super) use self::overlay::Files;
 use self::toolchain::{Toolchain, run};
+pub use self::toolchain::{go_hook_variables, go_test_variables};
 use super::{LaunchMode, ProgramError, cache};
 
 /// A binary that has not been used for this long is deleted by the next build of any program.

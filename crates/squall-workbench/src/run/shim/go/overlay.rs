@@ -12,7 +12,7 @@ use squall_collections::SortedMap;
 use super::super::file_hooks::{GO_FILE, GO_FUNCTIONS};
 
 /// The contents of files, by their path in `GOROOT/src`.
-pub(super) type Files = SortedMap<&'static str, String>;
+pub(crate) type Files = SortedMap<&'static str, String>;
 
 /// The files that are added or replaced, by their path in `GOROOT/src`.
 const FILES: [(&str, &str); 4] = [

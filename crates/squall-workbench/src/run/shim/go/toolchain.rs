@@ -13,7 +13,7 @@ use serde_json::json;
 use squall_terminal::out::StatusLine;
 use squall_terminal::stop;
 
-use super::super::{ProgramError, cache};
+use super::super::{ProgramError, cache, course_hooks};
 use super::overlay;
 
 /// The oldest version for which the overlay is deterministic.
@@ -104,6 +104,7 @@ impl Toolchain {
         let root = self.root_for_overlay()?;
         if has_hooks {
             overlay::add_file_hooks(&root.join("src"), &mut files);
+            course_hooks::go::add_sync_hooks(&root.join("src"), directory, &mut files);
         }
         let file = write_overlay(&root, &files)?;
         let mut command = Command::new("go");
@@ -137,9 +138,33 @@ impl Toolchain {
 /// Fails if Go is not installed, or if the cache is not writable.
 pub fn go_test_variables(directory: &Path) -> Result<Vec<(String, String)>, ProgramError> {
     let go = Toolchain::detect(directory)?;
+    overlay_variables(&go, &overlay::files_for_tests(&go.goroot.join("src")), "-count=1 ")
+}
+
+/// Returns the variables with which `go build` and `go run` add the course's hooks to a server.
+///
+/// # Errors
+/// Fails if Go is not installed, if the cache is not writable, or if the hooks do not compile with
+/// this version of Go.
+pub fn go_hook_variables(directory: &Path) -> Result<Vec<(String, String)>, ProgramError> {
+    let go = Toolchain::detect(directory)?;
+    let files = course_hooks::go::files_for_server(&go.goroot.join("src"), directory);
+    let variables = overlay_variables(&go, &files, "")?;
+
+    // An error in the hooks must not look like one in the user's program.
+    run(go.command("build", directory)?.arg("os").envs(variables.clone()))?;
+    Ok(variables)
+}
+
+/// Returns the variables that make every `go` command use an overlay, after `first_flags`.
+fn overlay_variables(
+    go: &Toolchain,
+    files: &overlay::Files,
+    first_flags: &str,
+) -> Result<Vec<(String, String)>, ProgramError> {
     let root = go.root_for_overlay()?;
-    let file = write_overlay(&root, &overlay::files_for_tests(&root.join("src")))?;
-    let flags = format!("-count=1 '-overlay={}' {}", file.display(), go.goflags);
+    let file = write_overlay(&root, files)?;
+    let flags = format!("{first_flags}'-overlay={}' {}", file.display(), go.goflags);
     let mut variables = vec![("GOFLAGS", flags)];
     if root != go.goroot {
         let path = format!("{}/bin:{}", root.display(), std::env::var("PATH").unwrap_or_default());

@@ -1,0 +1,94 @@
+//! Adds the hooks to an overlay of Go's standard library.
+
+use std::fs;
+use std::path::Path;
+
+use super::super::go::Files;
+
+/// A source file, a text that occurs in it, and the replacement.
+type Edit = (&'static str, &'static str, &'static str);
+
+const SYNC_EDITS: &[Edit] = &[
+    ("os/file.go", "\nfunc OpenFile(", "\nfunc squallOpenFile("),
+    ("os/file_posix.go", "\nfunc (f *File) Sync(", "\nfunc (f *File) squallSync("),
+    ("os/file_posix.go", "\nfunc (f *File) Truncate(", "\nfunc (f *File) squallTruncate("),
+];
+const CLOCK_EDITS: &[Edit] = &[
+    ("runtime/time_nofake.go", "return nanotime1()", "return nanotime1() + SquallOffset"),
+    ("time/time.go", "\nfunc Now(", "\nfunc squallNow("),
+];
+/// The files that define `syscall.Fsync`, one for each platform.
+const SYSCALL_FILES: [&str; 4] = [
+    "syscall/zsyscall_darwin_amd64.go",
+    "syscall/zsyscall_darwin_arm64.go",
+    "syscall/zsyscall_linux_amd64.go",
+    "syscall/zsyscall_linux_arm64.go",
+];
+/// The signs in `go.mod` or a source file that a program can sync without a hooked function.
+const UNHOOKED_CALLS: [&str; 6] =
+    ["golang.org/x/sys", "Syscall(", "Syscall6(", "syscall.Sync(", "syscall.Mmap(", "import \"C\""];
+/// Source files further below a module's directory are not searched for those signs.
+const DEPTH_MAX: usize = 3;
+
+/// Adds the log of syncs, for the program in the directory `module`. Returns `None`, and changes
+/// nothing, if this version of Go has moved a function.
+pub(crate) fn add_sync_hooks(source: &Path, module: &Path, files: &mut Files) -> Option<()> {
+    apply_edits(source, SYNC_EDITS, files)?;
+
+    for name in SYSCALL_FILES {
+        let Some(mut text) = read(source, name, files) else { continue };
+        for function in ["Fsync", "Fdatasync"] {
+            let head = format!("\nfunc {function}(fd int) (err error) {{");
+            text = text.replace(&head, &format!("{head} SquallRecord(\"sync\", fd);"));
+        }
+        files.insert(name, text);
+    }
+
+    let mut os = include_str!("syncs_os.go").to_owned();
+    if has_unhooked_calls(module, 0) {
+        os = os.replace("= \"open\"", "= \"untracked\"");
+    }
+    files.insert("os/squall_syncs.go", os);
+    files.insert("syscall/squall_syncs.go", include_str!("syncs_syscall.go").to_owned());
+    Some(())
+}
+
+/// Returns the overlay for a server, with those hooks that fit this version of Go.
+pub(crate) fn files_for_server(source: &Path, module: &Path) -> Files {
+    let mut files = Files::new();
+    // The clock hook uses a function of the sync hooks.
+    if add_sync_hooks(source, module, &mut files).is_some()
+        && apply_edits(source, CLOCK_EDITS, &mut files).is_some()
+    {
+        files.insert("os/squall_clock.go", include_str!("clock_os.go").to_owned());
+        files.insert("runtime/squall_clock.go", include_str!("clock_runtime.go").to_owned());
+        files.insert("time/squall_clock.go", include_str!("clock_time.go").to_owned());
+    }
+    files
+}
+
+fn has_unhooked_calls(dir: &Path, depth: usize) -> bool {
+    fs::read_dir(dir).into_iter().flatten().flatten().any(|entry| {
+        let path = entry.path();
+        if path.extension().is_some_and(|it| it == "go" || it == "mod") {
+            let text = fs::read_to_string(path).unwrap_or_default();
+            return UNHOOKED_CALLS.iter().any(|call| text.contains(call));
+        }
+        depth < DEPTH_MAX && has_unhooked_calls(&path, depth + 1)
+    })
+}
+
+/// Applies all of the edits, or none.
+fn apply_edits(source: &Path, edits: &[Edit], files: &mut Files) -> Option<()> {
+    let mut edited = files.clone();
+    for (name, old, new) in edits {
+        let text = read(source, name, &edited).filter(|text| text.matches(old).count() == 1)?;
+        edited.insert(name, text.replace(old, new));
+    }
+    *files = edited;
+    Some(())
+}
+
+fn read(source: &Path, name: &'static str, files: &Files) -> Option<String> {
+    files.get(name).cloned().or_else(|| fs::read_to_string(source.join(name)).ok())
+}

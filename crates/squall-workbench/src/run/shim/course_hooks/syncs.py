@@ -1,0 +1,97 @@
+"""Logs how much of each file is durable. `sync_log.rs` describes the records."""
+
+from __future__ import annotations
+
+import builtins
+import fcntl
+import io
+import os
+import posix  # a shim replaces some functions of `os`
+import stat
+import sys
+
+from squall_hooks.builtin import Builtin
+
+TYPE_CHECKING = False  # importing `typing` would slow down every start
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+# These can sync a file without calling any function that is hooked here.
+NATIVE_MODULES = ("_sqlite3", "_dbm", "_gdbm", "mmap", "ctypes")
+# The commands of macOS: F_FULLFSYNC and F_BARRIERFSYNC.
+SYNC_COMMANDS = (51, 85) if sys.platform == "darwin" else ()
+
+_log = -1
+
+
+def record(kind: str, file: Any) -> None:
+    status = posix.stat(file.fileno() if hasattr(file, "fileno") else file)
+    if stat.S_ISREG(status.st_mode):
+        posix.write(_log, f"{kind} {status.st_ino} {status.st_size}\n".encode())
+
+
+def open_file(function: Callable, *args: Any, **kwargs: Any) -> Any:
+    file = function(*args, **kwargs)
+    flags = fcntl.fcntl(file, fcntl.F_GETFL)
+    if not flags & (os.O_WRONLY | os.O_RDWR):
+        return file
+
+    # The node library leaves out its syncs in virtual time.
+    caller = sys._getframe().f_back
+    is_library = caller and caller.f_globals.get("__name__") == "squall"
+    if is_library or flags & (os.O_SYNC | os.O_DSYNC):
+        record("synchronous", file)
+    elif any(name in sys.modules for name in NATIVE_MODULES):
+        record("untracked", file)
+    else:
+        record("open", file)
+
+    # The buffers above a raw file look up its methods at every call.
+    buffered = getattr(file, "buffer", file)
+    raw = getattr(buffered, "raw", buffered)
+    if isinstance(raw, io.FileIO):
+        real = raw.truncate
+        vars(raw)["truncate"] = Builtin(truncate_file, lambda _, *size: real(*size), raw)
+    return file
+
+
+def truncate_file(function: Callable, path: Any, *args: Any, **kwargs: Any) -> Any:
+    result = function(path, *args, **kwargs)
+    record("open", path)
+    return result
+
+
+def watch_imports(event: str, args: tuple[Any, ...]) -> None:
+    if event == "import" and args[0] in NATIVE_MODULES:
+        posix.write(_log, b"untracked-all 0 0\n")
+
+
+def sync_file(function: Callable, fd: Any) -> None:
+    record("sync", fd)
+    function(fd)
+
+
+def sync_all(function: Callable) -> None:
+    posix.write(_log, b"untracked-all 0 0\n")
+    function()
+
+
+def control_file(function: Callable, file: Any, command: int, *args: Any) -> Any:
+    if command in SYNC_COMMANDS:
+        record("sync", file)
+    return function(file, command, *args)
+
+
+def install(log: str) -> None:
+    global _log
+    _log = posix.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+
+    hooks: dict[str, Callable] = {"open": open_file, "fsync": sync_file, "sync": sync_all}
+    hooks.update(truncate=truncate_file, ftruncate=truncate_file)
+    if hasattr(os, "fdatasync"):
+        hooks["fdatasync"] = sync_file
+    vars(os).update({name: Builtin(hook, getattr(os, name)) for name, hook in hooks.items()})
+    vars(builtins)["open"] = vars(io)["open"] = Builtin(open_file, builtins.open)
+    vars(fcntl)["fcntl"] = Builtin(control_file, fcntl.fcntl)
+    sys.addaudithook(watch_imports)
