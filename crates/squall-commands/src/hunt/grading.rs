@@ -7,6 +7,7 @@ use squall_terminal::stop;
 use squall_workbench::RunVerdict;
 
 use super::finding::SavedFinding;
+use super::report::HuntOutcome;
 use super::request::HuntRequest;
 use super::{search_until_real_time, simulated};
 use crate::cli::hunt::HuntArgs;
@@ -15,6 +16,8 @@ use crate::test::DecidingRun;
 
 /// The verdict does not depend on shrinking, so a learner need not wait long for it.
 const SHRINK_TIME: Duration = Duration::from_secs(6);
+const UNREPEATED: &str = "a run failed, but passed when it was repeated. Remove what the seed does \
+     not control, such as files outside the data directory";
 
 /// Performs the hunt that `words` describe, which must include `--runs`. Returns its finding, or
 /// `None` if there is none or the program needs real time.
@@ -26,7 +29,7 @@ pub fn find_violation(words: &[String]) -> Result<Option<DecidingRun>, Failure> 
 }
 
 /// Like [`find_violation`], but the inner error is the reason why the search proves nothing: the
-/// program or the servers need real time, or no run gave a verdict.
+/// program or the servers need real time, a failure did not recur, or no run gave a verdict.
 ///
 /// # Errors
 /// If the words are invalid, or the program cannot be run.
@@ -53,11 +56,27 @@ pub fn try_find_violation(
     let to_run = |it: SavedFinding| DecidingRun::from_finding(it.plan, it.checked, it.dir);
     Ok(match outcome {
         Err(why) => Err(format!("it needs virtual time: {why}")),
-        Ok(outcome) if outcome.finding.is_some() => Ok(outcome.finding.map(to_run)),
-        Ok(outcome) => {
-            let has_held = outcome.tally.verdicts.contains_key(RunVerdict::Held.as_str());
-            let undecided = outcome.undecided.first().filter(|_| !has_held);
-            undecided.map_or(Ok(None), |(_, why)| Err(format!("no run gave a verdict: {why}")))
-        }
+        Ok(outcome) => match explain_inconclusive(&outcome) {
+            Some(why) => Err(why),
+            None => Ok(outcome.finding.map(to_run)),
+        },
     })
+}
+
+/// Returns why a hunt has neither confirmed a failure nor passed.
+fn explain_inconclusive(outcome: &HuntOutcome) -> Option<String> {
+    let has = |verdict: RunVerdict| outcome.tally.verdicts.contains_key(verdict.as_str());
+    let is_unrepeated = match &outcome.finding {
+        Some(finding) if finding.checked.word != RunVerdict::Held => return None,
+        Some(_) => true,
+        None => outcome.tally.not_reproduced > 0 || outcome.has_unrepeated_failure,
+    };
+    if is_unrepeated {
+        return Some(UNREPEATED.to_owned());
+    } else if has(RunVerdict::Held) {
+        return None;
+    }
+
+    let why = outcome.undecided.first().map_or("too few requests succeeded", |(_, why)| why);
+    Some(format!("no run gave a verdict: {why}"))
 }

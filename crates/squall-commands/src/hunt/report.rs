@@ -104,6 +104,8 @@ pub(super) struct HuntOutcome {
     pub(super) exception_run: Option<PathBuf>,
     /// The saved runs on real servers whose verdict is unknown, each with the reason.
     pub(super) undecided: Vec<(PathBuf, String)>,
+    /// Whether one of the undecided runs had failed before it was repeated.
+    pub(super) has_unrepeated_failure: bool,
     /// A description of the run in real time, if a hunt in virtual time has made one.
     pub(super) stress: Option<String>,
 }
@@ -121,6 +123,7 @@ impl HuntOutcome {
             finding: None,
             exception_run: None,
             undecided: Vec::new(),
+            has_unrepeated_failure: false,
             stress: None,
         }
     }

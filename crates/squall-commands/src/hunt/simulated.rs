@@ -68,7 +68,10 @@ pub(super) fn search(
     if let Some((run, origin)) = found {
         match shrink_and_save(request, hunt, &simulator, run, origin)? {
             Ok(finding) => outcome.finding = Some(finding),
-            Err(unrepeated) => outcome.undecided.push(unrepeated),
+            Err(unrepeated) => {
+                outcome.undecided.push(unrepeated);
+                outcome.has_unrepeated_failure = true;
+            }
         }
         return Ok(Ok(outcome));
     }
