@@ -6,26 +6,35 @@ not_globals = { "arg", "debug", "io", "module", "os", "package", "require" }
 max_line_length = 100
 
 -- Defined by the Rust code in crates/squall-learn/src/rules.
-stds.values = { read_globals = { "include", "is_list", "list", "null", "parse_json", "show" } }
+stds.values = {
+  read_globals = { "equal", "include", "is_list", "list", "null", "parse_json", "show" },
+}
 stds.native = {
-  read_globals = { "address", "append_file", "from_scratch", "is_virtual", "now", "peer" },
+  read_globals = {
+    "address", "append_file", "from_scratch", "is_virtual", "now", "peer", "surveyed",
+  },
 }
 
 local common = {
-  "check", "equal", "exclude", "fail", "hint", "is_number", "matches", "rule", "skip",
+  "check", "exclude", "fail", "hint", "is_number", "matches", "rule", "skip",
 }
 local prelude = {
   "call", "clear", "connect", "crash_during_recovery", "highlight", "kill", "note", "on", "receive",
-  "receive_all", "reply", "request", "restart", "send", "sleep", "start",
+  "receive_all", "reply", "request", "restart", "send", "sleep", "start", "lose_power", "translate",
 }
 local monitor = {
   "blame", "invariant", "is_node", "now", "on_end", "on_kill", "on_receive", "on_request",
-  "on_send", "probe",
+  "on_send", "probe", "stop_watching", "translate",
 }
 local generators = {
-  "edge_integers", "edge_pairs", "edge_texts", "edge_values", "lose_replies", "retry_ages",
+  "edge_integers", "edge_names", "edge_objects", "edge_pairs", "edge_texts", "edge_values",
+  "lose_replies", "reordered", "retry_ages",
 }
 local sockets = { "show_bytes", "tcp_connect", "tcp_listen" }
+local gaps = { "fast_forward", "leave_out", "slack" }
+local copies = { "start_copy", "survey" }
+stds.gaps = { read_globals = gaps }
+stds.copies = { read_globals = copies }
 stds.common = { read_globals = common }
 stds.monitor = { read_globals = { "arguments", "nodes", unpack(monitor) } }
 stds.prelude = { read_globals = prelude }
@@ -44,12 +53,12 @@ files["crates/squall-learn/src/rules/monitor.lua"] = {
 }
 files["crates/squall-learn/src/rules/prelude.lua"] = {
   std = "+values+common+native",
-  globals = prelude,
+  globals = { "rules", unpack(prelude) },
   read_globals = {
     host = {
       fields = {
         "connect", "erase", "is_service", "kill", "receive", "record", "request", "respond", "send",
-        "highlight", "snapshot", "start", "tear",
+        "highlight", "lose_power", "snapshot", "start", "tear",
       },
     },
   },
@@ -64,9 +73,19 @@ files["crates/squall-learn/src/rules/sockets.lua"] = {
   globals = sockets,
   read_globals = { "host.record", "host.tcp_connect", "host.tcp_listen" },
 }
+files["crates/squall-learn/src/rules/gaps.lua"] = {
+  globals = { "rules", unpack(gaps) },
+  read_globals = { "host.fast_forward", "host.is_service", "host.is_virtual" },
+}
+files["crates/squall-learn/src/rules/copies.lua"] = {
+  std = "+common",
+  globals = { "rules", unpack(copies) },
+  read_globals = { "host.copy" },
+}
 
-files["lessons/**/invariants.lua"] = { std = "+values+common+monitor" }
-files["lessons/**/rules.lua"] = { std = "+values+common+native+prelude+generators+sockets" }
+files["lessons/**/*.lua"] = { std = "+values+common+native+prelude+generators+sockets+gaps+copies" }
+files["tests/shims/hooks"] = { std = "+common+native+prelude+gaps" }
+files["lessons/**/invariants.lua"] = { std = "lua51+values+common+monitor" }
 
 -- The peers acknowledge votes with `host.send`, because `reply` would record each as a step.
 files["lessons/32-byzantine-faults"] = { read_globals = { "host.send" } }

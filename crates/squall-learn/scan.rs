@@ -10,9 +10,8 @@ pub(crate) type SourceFile = (String, PathBuf);
 pub(crate) const LANGUAGES: &[(&str, &str)] =
     &[("python", "node.py"), ("typescript", "node.ts"), ("go", "main.go"), ("rust", "main.rs")];
 
-/// The files that only some lessons have.
-const OPTIONAL_FILES: &[&str] =
-    &["bugs.toml", "invariants.lua", "rules.lua", "spec-hints.toml", "spec.md"];
+/// The endings of the files that only some lessons have.
+const OPTIONAL_FILES: &[&str] = &[".lua", ".svg", "bugs.toml", "spec-hints.toml", "spec.md"];
 
 /// Returns the files that learners see, sorted by their paths relative to `home`.
 pub(crate) fn lesson_files(home: &Path) -> io::Result<Vec<SourceFile>> {
@@ -22,9 +21,7 @@ pub(crate) fn lesson_files(home: &Path) -> io::Result<Vec<SourceFile>> {
         let Ok(files) = directory.read_dir() else { continue };
         let mut own = vec!["lesson.md".to_owned(), "lesson.toml".to_owned()];
         let names = files.flatten().map(|file| file.file_name().to_string_lossy().into_owned());
-        own.extend(
-            names.filter(|name| name.ends_with(".svg") || OPTIONAL_FILES.contains(&&**name)),
-        );
+        own.extend(names.filter(|name| OPTIONAL_FILES.iter().any(|end| name.ends_with(end))));
         for (language, file) in LANGUAGES {
             own.extend(["starter", "solution"].map(|kind| format!("{kind}/{language}/{file}")));
         }

@@ -76,6 +76,7 @@ fn main() -> ExitCode {
         Some(CliCommand::Man { dir }) => cli::generate::write_man_pages(&dir),
         Some(CliCommand::Node(args)) => run_node(&args),
         Some(CliCommand::Guard) => run_guard(),
+        Some(CliCommand::LosePower { data }) => squall_learn::lose_power(&data),
         Some(CliCommand::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),
         Some(CliCommand::Holder { role }) => squall_servers::holder_main(&role)
             .map(|()| 0)

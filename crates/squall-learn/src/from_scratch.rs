@@ -13,6 +13,7 @@ use squall_workbench::{RunVerdict, shim};
 use crate::cli::StartArgs;
 use crate::course::{Lesson, LessonMetadata, lessons, sessions};
 use crate::location::{find_course_dir, read_current_lesson, write_current_lesson};
+use crate::start::render_spec;
 use crate::{new, tools, working_dir};
 
 /// The file in which the learner says how to build and run the program.
@@ -70,7 +71,11 @@ pub(crate) fn use_spec_hints(lesson: &Lesson, metadata: &mut LessonMetadata) {
 
 /// `squall learn start --from-scratch`: writes the specifications up to this stage.
 pub(crate) fn start(lesson: &Lesson, dir: &Path, args: &StartArgs) -> Result<u8, Failure> {
-    let stages = exercise_stages(lesson);
+    let mut stages = exercise_stages(lesson);
+    // In a language without a starter, the lesson's text serves as the specification.
+    if stages.is_empty() && !args.from_scratch {
+        stages.push(Lesson::find(lesson.name)?);
+    }
     let Some(position) = stages.iter().position(|it| it.name == lesson.name) else {
         return Err(Failure::usage(
             "--from-scratch is for the sessions s1 to s10, the simulated Raft of lessons 22 to 25, \
@@ -103,7 +108,8 @@ pub(crate) fn start(lesson: &Lesson, dir: &Path, args: &StartArgs) -> Result<u8,
     }
     let path = |stage: &Lesson| format!("spec/{}.md", stage.name);
     for stage in stages[..=position].iter().filter(|it| !dir.join(path(it)).exists()) {
-        new::create_file(&dir.join(path(stage)), stage.file(SPEC_FILE).unwrap_or_default(), false)?;
+        let spec = stage.file(SPEC_FILE).map_or_else(|| render_spec(stage), str::to_owned);
+        new::create_file(&dir.join(path(stage)), &spec, false)?;
     }
     write_current_lesson(dir, lesson)?;
     let mut text = String::new();
@@ -177,7 +183,8 @@ fn commands_template(lesson: &Lesson, language: Option<&str>) -> String {
 
 impl ExerciseCommands {
     /// Reads the commands in `dir` and runs the build, if the exercise is one from scratch.
-    pub(crate) fn prepare(dir: &Path) -> Result<Option<Self>, Failure> {
+    /// `exports` is shell code that precedes the build.
+    pub(crate) fn prepare(dir: &Path, exports: &str) -> Result<Option<Self>, Failure> {
         if !is_exercise_dir(dir) {
             return Ok(None);
         }
@@ -193,7 +200,7 @@ impl ExerciseCommands {
                 "{COMMANDS_FILE}: set run to the command for your program"
             )));
         }
-        tools::compile(&tools::SHELL, dir, &["sh", "-c", &commands.build])?;
+        tools::compile(&tools::SHELL, dir, &["sh", "-c", &format!("{exports}{}", commands.build)])?;
         Ok(Some(commands))
     }
 

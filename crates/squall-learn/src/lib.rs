@@ -42,6 +42,7 @@ mod saved_faults;
 mod solution;
 mod start;
 mod status_line;
+mod sync_log;
 mod terminal;
 mod tools;
 mod watch;
@@ -53,6 +54,8 @@ use std::path::PathBuf;
 use self::course::Lesson;
 pub use self::location::is_in_course;
 pub use self::rules::create_monitor;
+#[doc(hidden)]
+pub use self::sync_log::lose_power;
 use self::terminal::{LessonPart, render_markdown};
 use crate::cli::{LearnArgs, LearnCommand};
 use squall_terminal::exit::Failure;

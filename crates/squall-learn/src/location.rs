@@ -24,12 +24,18 @@ impl LessonLocation {
     /// Returns the lesson's metadata, with the hints that suit the exercise in the directory.
     pub(crate) fn metadata(&self) -> LessonMetadata {
         let mut metadata = self.lesson.metadata();
-        if from_scratch::is_exercise_dir(&self.dir) {
+        if self.has_specification() {
             from_scratch::use_spec_hints(self.lesson, &mut metadata);
         } else if debugging::is_exercise_dir(&self.dir) {
             debugging::adapt_stars(self.lesson, &mut metadata);
         }
         metadata
+    }
+
+    /// Returns whether the learner works from the lesson's specification, which fixes the messages.
+    pub(crate) fn has_specification(&self) -> bool {
+        from_scratch::is_exercise_dir(&self.dir)
+            && !from_scratch::exercise_stages(self.lesson).is_empty()
     }
 
     /// Locates the named lesson, or else the lesson of the current directory.

@@ -18,8 +18,8 @@ pub(crate) const NO_PATH: &str = "none";
 
 pub(crate) const WHOLE_COURSE_AUDIENCE: &str = "anyone with a semester to spare";
 
-/// The note beside stars for which a rule or a search did not run.
-pub(crate) const PARTIAL_NOTE: &str = "some tests skipped";
+/// The note beside stars for which a test did not run.
+pub(crate) const PROVISIONAL: &str = "provisional";
 
 /// Saves the chosen path for later commands in this directory.
 pub(crate) fn select_learning_path(name: &str) -> Result<(), Failure> {
@@ -128,19 +128,25 @@ fn write_lesson_row(lesson: &Lesson, progress: &Progress, text: &mut String) {
     let paint = Painter::stdout();
     let LessonMetadata { title, minutes, .. } = lesson.metadata();
     let mark = if progress.is_done(lesson) { paint.success("✓") } else { " ".to_owned() };
+    let full = progress.full_stars(lesson);
     let reached = match progress.stars(lesson) {
         0 => paint.faint(&format!("{minutes} min")),
-        stars if progress.is_partial(lesson) => {
-            format!("{} {}", format_stars(stars), paint.faint(PARTIAL_NOTE))
+        stars if full < stars => {
+            format!("{} {}", format_earned(stars, full), paint.faint(PROVISIONAL))
         }
-        stars => format_stars(stars),
+        stars => format_earned(stars, full),
     };
     text.push_str(&format!("  {mark} {:>3}  {title:<TITLE_WIDTH$} {reached}\n", lesson.label()));
 }
 
-/// Formats a star count, such as `★★☆`.
-pub(crate) fn format_stars(stars: u8) -> String {
-    "★".repeat(stars.into()) + &"☆".repeat((STARS_MAX - stars.min(STARS_MAX)).into())
+/// Formats a lesson's stars, such as `★✧☆`. Those after the first `full` are provisional.
+pub(crate) fn format_earned(stars: u8, full: u8) -> String {
+    format_marks(stars, full) + &"☆".repeat(STARS_MAX.saturating_sub(stars).into())
+}
+
+/// Like [`format_earned`], but without the missing stars.
+pub(crate) fn format_marks(stars: u8, full: u8) -> String {
+    (0..stars).map(|at| if at < full { '★' } else { '✧' }).collect()
 }
 
 /// Returns the lesson to take next. If some were skipped, that follows the last completed one.

@@ -2,8 +2,8 @@
 //!
 //! Each line holds a lesson and its stars. The highest count for a lesson wins, so files can be
 //! concatenated in any order, and merge conflict markers are harmless. The word `partial` after the
-//! stars means that some of their tests were skipped. A line `path NAME` records the chosen
-//! learning path.
+//! stars means that they are provisional, except for those that another line has without it. A line
+//! `path NAME` records the chosen learning path.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,8 +28,8 @@ pub(crate) const STARS_MAX: u8 = 3;
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
     path: PathBuf,
-    /// The number of stars, and whether all of their tests were run.
-    stars: BTreeMap<&'static str, (u8, bool)>,
+    /// The number of stars, and how many of them are not provisional.
+    stars: BTreeMap<&'static str, (u8, u8)>,
     /// The name of the chosen learning path.
     pub(crate) learning_path: Option<String>,
 }
@@ -56,7 +56,8 @@ impl Progress {
             let lesson =
                 lessons().chain(sessions()).find(|lesson| lesson.name.eq_ignore_ascii_case(name));
             if let (Some(lesson), Ok(stars)) = (lesson, stars.parse()) {
-                progress.record_result(lesson, stars, words.next() != Some(PARTIAL_WORD));
+                let full = if words.next() == Some(PARTIAL_WORD) { 0 } else { stars };
+                progress.record_result(lesson, stars, full);
             }
         }
         Ok(progress)
@@ -66,9 +67,9 @@ impl Progress {
         self.stars.get(lesson.name).map_or(0, |(stars, _)| *stars)
     }
 
-    /// Returns whether some tests of the lesson's stars were skipped.
-    pub(crate) fn is_partial(&self, lesson: &Lesson) -> bool {
-        self.stars.get(lesson.name).is_some_and(|(_, is_whole)| !is_whole)
+    /// Returns the number of stars for which all tests have run.
+    pub(crate) fn full_stars(&self, lesson: &Lesson) -> u8 {
+        self.stars.get(lesson.name).map_or(0, |(_, full)| *full)
     }
 
     pub(crate) fn is_done(&self, lesson: &Lesson) -> bool {
@@ -77,25 +78,27 @@ impl Progress {
 
     /// Records `stars` if it beats the previous best. Returns whether it did.
     pub(crate) fn record_stars(&mut self, lesson: &Lesson, stars: u8) -> bool {
-        self.record_result(lesson, stars, true)
+        self.record_result(lesson, stars, stars)
     }
 
-    /// Like [`Self::record_stars`]. For the same stars, it is better if all tests were run.
-    pub(crate) fn record_result(&mut self, lesson: &Lesson, stars: u8, is_whole: bool) -> bool {
-        let result = (stars.min(STARS_MAX), is_whole);
-        let is_new = stars > 0 && self.stars.get(lesson.name).is_none_or(|best| result > *best);
-        if is_new {
-            self.stars.insert(lesson.name, result);
-        }
-        is_new
+    /// Like [`Self::record_stars`], for stars of which only the first `full` are not provisional.
+    pub(crate) fn record_result(&mut self, lesson: &Lesson, stars: u8, full: u8) -> bool {
+        assert!(full <= stars, "every full star is a star");
+        let best = self.stars.entry(lesson.name).or_default();
+        let merged = (stars.clamp(best.0, STARS_MAX), full.clamp(best.1, STARS_MAX));
+        std::mem::replace(best, merged) != merged
     }
 
     pub(crate) fn write(&self) -> Result<(), Failure> {
         let mut text = format!("{FILE_HEADER}\n");
         text.extend(self.learning_path.iter().map(|name| format!("path {name}\n")));
-        for (name, (stars, is_whole)) in &self.stars {
-            let line = format!("{name} {stars} {}", if *is_whole { "" } else { PARTIAL_WORD });
-            text.push_str(&format!("{}\n", line.trim_end()));
+        for (name, (stars, full)) in &self.stars {
+            if *full > 0 {
+                text.push_str(&format!("{name} {full}\n"));
+            }
+            if stars > full {
+                text.push_str(&format!("{name} {stars} {PARTIAL_WORD}\n"));
+            }
         }
         fs::write(&self.path, text).map_err(|error| {
             Failure::input_output(format!("cannot write {}: {error}", self.path.display()))
@@ -128,17 +131,14 @@ mod tests {
     fn skipped_tests_are_remembered_until_the_same_stars_are_earned_in_full() {
         let scratch = tempfile::tempdir().expect("a temporary directory");
         let (echo, read) = (Lesson::find("1").unwrap(), || Progress::read(scratch.path()).unwrap());
-        for (stars, is_whole, expected) in [
-            (2, false, true),
-            (1, true, true),
-            (2, true, false),
-            (2, false, false),
-            (3, false, true),
-        ] {
+        fs::write(scratch.path().join(PROGRESS_FILE), "01-echo 2 partial\n").unwrap();
+        for (stars, full, expected) in
+            [(0, 0, (2, 0)), (1, 1, (2, 1)), (2, 2, (2, 2)), (3, 1, (3, 2)), (3, 3, (3, 3))]
+        {
             let mut progress = read();
-            progress.record_result(echo, stars, is_whole);
+            progress.record_result(echo, stars, full);
             progress.write().unwrap();
-            assert_eq!(read().is_partial(echo), expected);
+            assert_eq!((read().stars(echo), read().full_stars(echo)), expected);
         }
     }
 }

@@ -12,7 +12,7 @@ use squall_commands::test::{DecidingRun, parse_seed_flag};
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{Painter, print_stdout};
 use squall_terminal::stop;
-use squall_workbench::RunVerdict;
+use squall_workbench::{RunVerdict, shim};
 
 pub(crate) use self::skipped::SkippedTests;
 pub(crate) use self::star::parse_test_args;
@@ -101,7 +101,12 @@ impl Grader<'_> {
             }
             let decisive = match outcome? {
                 StarOutcome::Run(decisive) => *decisive,
-                StarOutcome::BrokenRule(it) => return self.report_broken_rule((at, &earned), &it),
+                StarOutcome::BrokenRule(violation, run) => {
+                    if let Some(run) = &run {
+                        *suspect = Some(LastFailure { star: at, seed: run.plan.seed });
+                    }
+                    return self.report_broken_rule((at, &earned), &violation, run.as_deref());
+                }
                 StarOutcome::NotStarted(why) => {
                     return self.report_start_failure((at, &earned), &why);
                 }
@@ -111,7 +116,7 @@ impl Grader<'_> {
             earned[at] = (decisive.judged.word == RunVerdict::Held).then(|| skipped.is_empty());
             // A star that has been shown must survive Ctrl-C.
             self.save_stars(&earned)?;
-            print_stdout(&self.format_result(heading, &decisive, &skipped))?;
+            print_stdout(&self.format_result(heading, &decisive, &skipped, &earned))?;
             if earned[at].is_none() {
                 *suspect = Some(LastFailure { star: at, seed: decisive.plan.seed });
                 missed = Some((Some(at), decisive));
@@ -124,7 +129,7 @@ impl Grader<'_> {
                 return self.report_interruption(&earned);
             }
             let heading = ("storm", None, "Your own faults");
-            print_stdout(&self.format_result(heading, &fault_run, &SkippedTests::default()))?;
+            print_stdout(&self.format_result(heading, &fault_run, &SkippedTests::default(), &[]))?;
             if fault_run.judged.word != RunVerdict::Held {
                 (missed, is_storm_missed) = (Some((None, fault_run)), true);
                 break;
@@ -159,7 +164,7 @@ impl Grader<'_> {
         {
             match rules.check(&under_test)? {
                 _ if stop::is_requested() => break,
-                RulesOutcome::Broken(it) => return self.report_broken_rule((at, &[]), &it),
+                RulesOutcome::Broken(it) => return self.report_broken_rule((at, &[]), &it, None),
                 RulesOutcome::Busy(why) => return self.report_busy_machine((at, &[]), &why),
                 RulesOutcome::Held { count, skipped, .. } => {
                     all.rules_count += count;
@@ -206,7 +211,7 @@ impl Grader<'_> {
         {
             env::set_current_dir(dir)?;
             self.print_heading(Path::new("from scratch"))?;
-            let commands = ExerciseCommands::prepare(dir)?;
+            let commands = ExerciseCommands::prepare(dir, "")?;
             return commands
                 .map_or(Ok(Vec::new()), |it| it.node_command(dir))
                 .map(TestSubject::Node);
@@ -214,6 +219,14 @@ impl Grader<'_> {
             let main = self.program_path()?;
             env::set_current_dir(&self.location.dir)?;
             self.print_heading(&main)?;
+            // Go's hooks are added at build time, so they need the source.
+            if let Some(dir) = main.parent().filter(|_| main.is_file())
+                && shim::is_go_source(&main)
+                && self.star_rules(0).is_some_and(|rules| rules.has_power_loss())
+            {
+                shim::invalidate_builds(dir);
+                return Ok(TestSubject::Node(vec![dir.to_string_lossy().into()]));
+            }
             return new::build(&main)
                 .map(|it| TestSubject::Node(vec![it.to_string_lossy().into()]));
         }

@@ -1,5 +1,7 @@
 //! Prints the results of a check, and saves the stars.
 
+use std::path::Path;
+
 use serde_json::json;
 use squall_commands::test::{DecidingRun, report};
 use squall_terminal::exit::{Failure, INTERRUPTED};
@@ -14,7 +16,7 @@ use super::{Grader, SkippedTests};
 use crate::course::sessions;
 use crate::exceptions::{Exception, find_first_exception};
 use crate::hints::{self, broken_invariant, problem_names, select_hint};
-use crate::overview::{PARTIAL_NOTE, format_stars};
+use crate::overview::{PROVISIONAL, format_earned, format_marks};
 use crate::progress::{Progress, STARS_TO_PASS};
 use crate::rules::Violation;
 use crate::{debugging, from_scratch};
@@ -24,6 +26,8 @@ const NOT_STARTED_KEY: &str = "did not start";
 /// The key of the hint for a broken rule.
 const RULE_HINT_KEY: &str = "rule";
 const BUSY_SIGN: &str = "busy machine";
+const PROVISIONAL_NOTE: &str = "✧ is a provisional star: some tests did not run, so a check with \
+     all of them may still find a bug. The notes marked ! say what to change.";
 const LAST_STAGE_ADVICE: &str = "squall learn, for another project";
 /// Maximum number of findings shown for a star that the program earned anyway.
 const FINDINGS_MAX: usize = 3;
@@ -41,8 +45,12 @@ impl Grader<'_> {
         (kind, at, title): (&str, Option<usize>, &str),
         decisive: &DecidingRun,
         skipped: &SkippedTests,
+        earned: &[EarnedStar],
     ) -> String {
         let checked = &decisive.judged;
+        let is_held = checked.word == RunVerdict::Held;
+        let stars = at.map_or(0, |at| at + 1);
+        let gap = earned.iter().take(stars).position(|it| is_held && *it == Some(false));
         if self.args.json {
             let hint = select_hint(self.metadata, at, decisive);
             return json!({
@@ -52,20 +60,24 @@ impl Grader<'_> {
                 "hint": hint.as_ref().map(|(_, text)| text), "hint-key": hint.map(|(key, _)| key),
                 "msgs-per-op": messages_per_request(checked), "why": checked.explain_verdict(),
                 "clock": decisive.plan.clock, "skipped": skipped.to_json(),
+                "provisional": gap.is_some(),
                 "rule": broken_invariant(checked).map(|finding| &finding.raw),
                 "last-log-line": last_line_before_exit(checked),
             })
             .to_string();
         }
         let paint = Painter::stdout();
-        let label = checked.word.label(paint);
-        let cost = messages_per_request(checked)
-            .filter(|cost| checked.word == RunVerdict::Held && *cost > 0.0);
+        let label = match gap {
+            Some(_) => paint.warning(&format!("✓ {PROVISIONAL}")),
+            None => checked.word.label(paint),
+        };
+        let cost =
+            messages_per_request(checked).filter(|cost| is_held && gap.is_none() && *cost > 0.0);
         let digits = |cost: f64| if cost < 0.1 { 3 } else { 1 };
         let cost = cost.map(|cost| format!("  {cost:.*} messages per request", digits(cost)));
         let mut cost = cost.unwrap_or_default();
         if decisive.has_skipped_seeds() {
-            cost.push_str("  in real time, one seed only");
+            cost.push_str("  in real time");
         } else if kind == "star" && decisive.plan.has_servers() {
             cost.push_str(match decisive.plan.clock {
                 ClockKind::Wall => "  in real time",
@@ -73,7 +85,8 @@ impl Grader<'_> {
                 ClockKind::Virtual => "  simulated",
             });
         }
-        let (stars, cost) = ("★".repeat(at.map_or(0, |at| at + 1)), paint.faint(&cost));
+        let stars = format_marks(to_count(stars), to_count(gap.unwrap_or(stars)));
+        let cost = paint.faint(&cost);
         let mut text = format!("  {stars:<4} {title:<36} {label}{cost}");
         if checked.word == RunVerdict::Held
             && decisive.plan.has_servers()
@@ -93,7 +106,8 @@ impl Grader<'_> {
                 escape_for_display(&finding.to_string())
             ));
         }
-        text + &skipped.format_notes(7)
+        // A failure matters more than the tests that did not run.
+        if is_held { text + &skipped.format_notes(7) } else { text }
     }
 
     /// Reports that the star at index `at` cannot be judged on this machine at the moment.
@@ -143,11 +157,12 @@ impl Grader<'_> {
         self.save_and_report_stars(earned, Some((verdict, text)))
     }
 
-    /// Reports that the program breaks a rule of the star at index `at`.
+    /// Reports that the program breaks a rule of the star at index `at`, after it has failed `run`.
     pub(super) fn report_broken_rule(
         &self,
         (at, earned): (usize, &[EarnedStar]),
         violation: &Violation,
+        run: Option<&DecidingRun>,
     ) -> Result<u8, Failure> {
         let general = hints::lookup_hint(self.metadata, Some(at), RULE_HINT_KEY);
         let hint = violation.exception.as_ref().and_then(hints::exception_hint);
@@ -166,6 +181,13 @@ impl Grader<'_> {
         let mut text = violation.format_evidence();
         write_rule(&violation.title, &violation.text, &mut text);
         write_conclusion(violation.exception.as_ref(), hint, &mut text);
+        if let Some(run) = run {
+            let why =
+                run.judged.explain_verdict().unwrap_or_else(|| run.judged.word.as_str().into());
+            let summary = format!("A run with clients failed too: {}", escape_for_display(&why));
+            write_paragraph(2, &summary, &mut text);
+            text.push_str("  watch      squall view latest\n");
+        }
         self.save_and_report_stars(
             earned,
             Some((RunVerdict::Broken, text.trim_end().to_owned() + "\n")),
@@ -181,7 +203,7 @@ impl Grader<'_> {
             let (mark, count) = (Painter::stdout().success("✓"), skipped.rules_count);
             let result = match count - skipped.rules.len() {
                 all if all == count => format!("{mark} The scripted tests pass."),
-                0 => "None of the scripted tests applies.".to_owned(),
+                0 => "None of the scripted tests could run.".to_owned(),
                 some => format!("{mark} {some} of {count} scripted tests pass."),
             };
             format!("  {result} To earn stars, run squall learn check.{}", skipped.format_notes(2))
@@ -190,11 +212,11 @@ impl Grader<'_> {
     }
 
     pub(super) fn save_stars(&self, earned: &[EarnedStar]) -> Result<(), Failure> {
-        let (stars, is_whole) = count_stars(earned);
+        let (stars, full) = count_stars(earned);
         // A debugging exercise starts from the solution, so it earns no stars.
         let is_debugging = debugging::is_exercise_dir(&self.location.dir);
         let mut progress = Progress::read(&self.location.course_dir)?;
-        if !is_debugging && progress.record_result(self.location.lesson, stars, is_whole) {
+        if !is_debugging && progress.record_result(self.location.lesson, stars, full) {
             progress.write()?;
         }
         Ok(())
@@ -224,7 +246,7 @@ impl Grader<'_> {
         earned: &[EarnedStar],
         missed: Option<(RunVerdict, String)>,
     ) -> Result<u8, Failure> {
-        let (stars, is_whole) = count_stars(earned);
+        let (stars, full) = count_stars(earned);
         let is_debugging = debugging::is_exercise_dir(&self.location.dir);
         self.save_stars(earned)?;
         let is_done = stars >= STARS_TO_PASS;
@@ -234,6 +256,7 @@ impl Grader<'_> {
             let name = self.location.lesson.name;
             let line = json!({
                 "v": 1, "type": "lesson", "lesson": name, "stars": stars, "exit": exit,
+                "provisional-stars": stars - full,
             });
             return print_stdout(&line.to_string()).map(|()| exit);
         }
@@ -247,18 +270,18 @@ impl Grader<'_> {
             if !text.is_empty() {
                 text.insert_str(0, "\n  The remaining test is optional.\n");
             }
-            text.push_str(&self.format_completion(stars, is_whole));
+            text.push_str(&self.format_completion(stars, full));
         }
         print_stdout(&text).map(|()| exit)
     }
 
     /// Says that the lesson is complete, and what comes next.
-    fn format_completion(&self, stars: u8, is_whole: bool) -> String {
-        let (reached, lesson) = (format_stars(stars), self.location.lesson);
+    fn format_completion(&self, stars: u8, full: u8) -> String {
+        let (reached, lesson) = (format_earned(stars, full), self.location.lesson);
         let following = sessions().find(|it| it.number() == lesson.number() + 1);
         let stages = from_scratch::exercise_stages(lesson).into_iter();
         let stage = stages.skip_while(|it| it.name != lesson.name).nth(1);
-        let is_scratch = from_scratch::is_exercise_dir(&self.location.dir);
+        let is_scratch = self.location.has_specification();
         let deploys = !self.metadata.probe.is_empty() && !is_scratch;
         let next = match following.filter(|_| lesson.is_session()) {
             _ if is_scratch => stage.map_or(LAST_STAGE_ADVICE.to_owned(), |stage| {
@@ -269,11 +292,13 @@ impl Grader<'_> {
             None => "squall learn next".to_owned(),
         };
         let kind = if is_scratch { "Stage" } else { lesson.kind_name() };
-        let note = if is_whole { String::new() } else { format!(", with {PARTIAL_NOTE}") };
-        let mut text = format!("\n  {reached} {kind} complete{note}. Next: {next}\n");
+        let mut text = format!("\n  {reached} {kind} complete. Next: {next}\n");
         if deploys {
             text.push_str("      docker compose up --build --detach\n");
             text.push_str("      squall learn check --containers\n");
+        }
+        if full < stars {
+            write_paragraph(2, PROVISIONAL_NOTE, &mut text);
         }
         let label = lesson.label();
         text + &format!("  Compare with a sample solution: squall learn solution {label}\n")
@@ -310,19 +335,36 @@ impl Grader<'_> {
         let hint = select_hint(self.metadata, at, missed).map(|(_, hint)| hint);
         write_conclusion(exception.as_ref(), hint, &mut text);
         if missed.plan.has_servers() {
-            text.push_str("  logs       store/latest/node-logs/\n");
+            // Without symbolic links, `latest` is a text file.
+            let latest = Path::new("store/latest");
+            let run = if latest.is_dir() { latest } else { missed.dir() };
+            text.push_str(&format!("  logs       {}/node-logs/\n", run.display()));
         }
         if missed.plan.has_servers() && missed.plan.clock == ClockKind::Virtual {
             text.push_str("  replay     squall replay latest\n");
+        }
+        // The rules of the second star also cover most mistakes that cost the first.
+        if at == Some(0)
+            && missed.judged.word == RunVerdict::Broken
+            && self.star_rules(0).is_some()
+            && !self.is_unchanged_starter()
+            && !debugging::is_exercise_dir(&self.location.dir)
+        {
+            text.push_str("  rules      squall learn check --rules\n");
         }
         text + "  watch      squall view latest\n"
     }
 }
 
-/// Returns the number of consecutive stars, and whether all of their tests ran.
-fn count_stars(earned: &[EarnedStar]) -> (u8, bool) {
-    let earned: Vec<bool> = earned.iter().map_while(|it| *it).collect();
-    (u8::try_from(earned.len()).unwrap_or(u8::MAX), earned.iter().all(|it| *it))
+/// Returns the number of consecutive stars, and the number of those before the first provisional one.
+fn count_stars(earned: &[EarnedStar]) -> (u8, u8) {
+    let stars = earned.iter().take_while(|it| it.is_some()).count();
+    let full = earned.iter().take_while(|it| **it == Some(true)).count();
+    (to_count(stars), to_count(full))
+}
+
+fn to_count(stars: usize) -> u8 {
+    u8::try_from(stars).unwrap_or(u8::MAX)
 }
 
 fn write_rule(title: &str, failure: &str, text: &mut String) {

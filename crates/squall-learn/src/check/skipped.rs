@@ -1,60 +1,121 @@
-//! The tests of a star that did not run.
+//! The tests of a star that did not run. Any of them makes the star provisional.
 
 use serde_json::{Value, json};
 use squall_terminal::out::{escape_for_display, write_paragraph};
 
-use crate::rules::SkippedRule;
+use crate::rules::{SkipCause, SkippedRule};
+
+/// Maximum number of different reasons that are shown for skipped rules. `--json` has them all.
+const REASONS_MAX: usize = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct SkippedTests {
     /// The number of the star's rules, including those that ran.
     pub(crate) rules_count: usize,
     pub(crate) rules: Vec<SkippedRule>,
-    /// Whether a rule ran in real time, in which it leaves out its long waits.
     pub(crate) has_real_time_rules: bool,
-    /// The reason why there was no search.
+    /// The reason why a node ran in real time, if seeds or long runs were left out because of it.
+    pub(crate) runs: Option<String>,
+    /// The reason why there was no search, or why it proves nothing.
     pub(crate) search: Option<String>,
-    /// Whether servers were only killed when their power should have failed.
-    pub(crate) power_loss: bool,
+    /// The reason why a service ran in real time, if that turned off its invariants.
+    pub(crate) invariants: Option<String>,
+    /// The reason why a power loss may have kept unsynced data.
+    pub(crate) power_loss: Option<String>,
+    /// The number of runs that were searched in place of the skipped rules.
+    pub(super) substitute_runs: u64,
 }
-
-const POWER_LOSS_REASON: &str =
-    "it cannot be simulated here, so a missing fsync goes unnoticed; see squall doctor";
 
 impl SkippedTests {
     pub(super) const fn is_empty(&self) -> bool {
-        self.rules.is_empty() && self.search.is_none() && !self.power_loss
+        self.rules.is_empty()
+            && self.runs.is_none()
+            && self.search.is_none()
+            && self.invariants.is_none()
+            && self.power_loss.is_none()
     }
 
+    /// Returns whether a rule or an invariant could not follow the program.
+    pub(super) fn needs_longer_search(&self) -> bool {
+        self.rules.iter().any(|rule| rule.cause == SkipCause::Design)
+    }
+
+    /// Adds each invariant once, however many runs have skipped it.
     pub(super) fn add_invariants(&mut self, skipped: Vec<SkippedRule>) {
-        self.rules_count += skipped.len();
-        self.rules.extend(skipped);
+        for invariant in skipped {
+            if self.rules.iter().all(|known| known.title != invariant.title) {
+                self.rules_count += 1;
+                self.rules.push(invariant);
+            }
+        }
     }
 
     pub(super) fn to_json(&self) -> Value {
         let rule = |it: &SkippedRule| json!({ "test": "rule", "rule": it.title, "why": it.why });
-        let search = self.search.iter().map(|why| json!({ "test": "search", "why": why }));
-        let power = json!({ "test": "power loss", "why": POWER_LOSS_REASON });
-        self.rules.iter().map(rule).chain(search).chain(self.power_loss.then_some(power)).collect()
+        let mut tests: Vec<_> = self.rules.iter().map(rule).collect();
+        for (test, why) in [
+            ("runs", &self.runs),
+            ("search", &self.search),
+            ("invariants", &self.invariants),
+            ("power loss", &self.power_loss),
+        ] {
+            if let Some(why) = why {
+                tests.push(json!({ "test": test, "why": why }));
+            }
+        }
+        tests.into()
     }
 
     /// Returns a note for each kind of test, each preceded by a line break.
     pub(super) fn format_notes(&self, indent: usize) -> String {
-        let rules = self.rules.first().map(|SkippedRule { title, why }| match self.rules.len() {
-            1 => format!("Skipped the rule \"{title}\" {why}"),
-            count => {
-                format!("Skipped {count} of {} rules, such as \"{title}\" {why}", self.rules_count)
-            }
-        });
-        let search = self.search.iter().map(|why| format!("Skipped the search, because {why}."));
-        let power =
-            self.power_loss.then(|| format!("Skipped the power loss: {POWER_LOSS_REASON}."));
+        let mut notes = self.rule_notes();
+        if self.substitute_runs > 0 {
+            let runs = self.substitute_runs;
+            notes.push(format!("squall searched {runs} runs instead, and found no failure."));
+        }
+        if let Some(why) = &self.runs {
+            notes.push(format!(
+                "Skipped some runs, because they need virtual time: {why}. Use a node library, or \
+                 plain Python, Node.js or Go."
+            ));
+        }
+        if let Some(why) = &self.search {
+            notes.push(format!("Skipped the search, because {why}."));
+        } else if let Some(why) = &self.invariants {
+            notes.push(format!("Skipped the invariants, because they need virtual time: {why}."));
+        }
+        if let Some(why) = &self.power_loss {
+            notes.push(format!("Skipped the power loss: {why}"));
+        }
+
         let mut text = String::new();
-        for note in rules.into_iter().chain(search).chain(power) {
-            text.push('\n');
-            write_paragraph(indent, &format!("! {}", escape_for_display(&note)), &mut text);
-            text.truncate(text.trim_end().len());
+        for note in notes {
+            let mut paragraph = String::new();
+            write_paragraph(indent + 2, &escape_for_display(&note), &mut paragraph);
+            text.push_str(&format!("\n{:indent$}! {}", "", paragraph.trim()));
         }
         text
+    }
+
+    /// Returns one note for all rules that were skipped for the same reason.
+    fn rule_notes(&self) -> Vec<String> {
+        let mut groups: Vec<(&SkippedRule, usize)> = Vec::new();
+        for rule in &self.rules {
+            match groups.iter_mut().find(|(first, _)| first.why == rule.why) {
+                Some((_, count)) => *count += 1,
+                None => groups.push((rule, 1)),
+            }
+        }
+
+        let total = self.rules_count;
+        let note = |(SkippedRule { title, why, .. }, count): &(&SkippedRule, usize)| match count {
+            1 => format!("Skipped the rule \"{title}\" {why}"),
+            _ => format!("Skipped {count} of {total} rules, such as \"{title}\" {why}"),
+        };
+        let mut notes: Vec<_> = groups.iter().take(REASONS_MAX).map(note).collect();
+        if groups.len() > REASONS_MAX {
+            notes.push(format!("--json lists all {} skipped rules.", self.rules.len()));
+        }
+        notes
     }
 }

@@ -8,6 +8,7 @@ use squall_terminal::stop;
 use squall_workbench::RunVerdict;
 use squall_world::ClockKind;
 
+use super::SkippedTests;
 use crate::course::{LessonMetadata, Star};
 use crate::status_line::StatusTicker;
 
@@ -19,14 +20,18 @@ impl Star {
         facts: &LessonMetadata,
         (program, seed): (&[String], Option<u64>),
         invariants_flag: &str,
+        skipped: &mut SkippedTests,
         ticker: &StatusTicker,
     ) -> Result<DecidingRun, Failure> {
         ticker.begin_run(0, 1 + self.also.len());
         let main = DecidingRun::find(&self.test_args(&self.flags, facts, program)?, seed)?;
+        if main.has_skipped_seeds() {
+            skipped.runs.clone_from(&main.why_real);
+        }
         if main.judged.word == RunVerdict::Held {
             for (flags, index) in self.also.iter().zip(1..).take_while(|_| !stop::is_requested()) {
-                // The result then says that the search was skipped.
                 if main.plan.clock == ClockKind::Wall && lasts_minutes(flags) {
+                    skipped.runs.clone_from(&main.why_real);
                     continue;
                 }
                 ticker.begin_run(index, 1 + self.also.len());
@@ -34,6 +39,8 @@ impl Star {
                 let further = DecidingRun::find(&self.test_args(&flags, facts, program)?, seed)?;
                 if further.judged.word != RunVerdict::Held {
                     return Ok(further);
+                } else if further.has_skipped_seeds() {
+                    skipped.runs = further.why_real;
                 }
             }
         }

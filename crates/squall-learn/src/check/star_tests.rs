@@ -1,5 +1,6 @@
 //! Performs the tests of one star: its runs, its rules and its searches.
 
+use std::fs;
 use std::sync::Arc;
 
 use squall_commands::hunt::try_find_violation;
@@ -11,20 +12,24 @@ use squall_world::ClockKind;
 
 use super::{Grader, SkippedTests, TestSubject};
 use crate::exceptions::find_first_exception;
+use crate::hints::broken_invariant;
 use crate::rules::{self, Rules, RulesOutcome, TestedProgram, Violation};
 use crate::status_line::StatusTicker;
-use crate::{debugging, from_scratch, machine_load};
+use crate::{debugging, machine_load, new};
 
 /// The finding for an incomplete setup, whose time limit is in real time even in a simulation.
 const SETUP_FINDING: &str = "SQ03";
 /// The finding for an unexpected exit.
 const EXIT_FINDING: &str = "SQ06";
+/// The factor by which a search is longer if it replaces rules that could not run.
+const LONGER_SEARCH_FACTOR: u64 = 10;
 
 /// The outcome of a star's tests.
 pub(super) enum StarOutcome {
     /// The first run that did not hold, or else the main run.
     Run(Box<DecidingRun>),
-    BrokenRule(Violation),
+    /// A broken rule, and the run that had failed before, if one had.
+    BrokenRule(Violation, Option<Box<DecidingRun>>),
     /// The reason why the servers did not start.
     NotStarted(String),
     /// A test failed in real time, but the machine is busy, as described.
@@ -64,6 +69,7 @@ impl Grader<'_> {
                     self.metadata,
                     (program, suspect),
                     &self.invariants_flag(at),
+                    skipped,
                     ticker,
                 )?;
                 let plan = Arc::clone(&main.plan);
@@ -77,8 +83,9 @@ impl Grader<'_> {
             }
         };
         if main.judged.word != RunVerdict::Held {
-            return Ok(StarOutcome::from_failure(main));
+            return self.diagnose(main, &under_test, at, ticker);
         }
+
         // A broken rule would name the cause of the bug, so a debugging exercise searches first.
         let searches_first = debugging::is_exercise_dir(&self.location.dir);
         for is_search in [searches_first, !searches_first] {
@@ -93,14 +100,45 @@ impl Grader<'_> {
         Ok(StarOutcome::Run(main.into()))
     }
 
+    /// Returns the most precise account of a failed run: a broken rule names its mistake, whereas
+    /// the hint for a run can only list likely causes.
+    fn diagnose(
+        &self,
+        run: DecidingRun,
+        program: &TestedProgram,
+        at: usize,
+        ticker: &StatusTicker,
+    ) -> Result<StarOutcome, Failure> {
+        let is_precise = run.judged.word == RunVerdict::NodeError
+            || find_first_exception(&run).is_some()
+            || broken_invariant(&run.judged).is_some();
+        // The lesson's text explains the starter's run, and a hidden bug must stay hidden.
+        let is_wanted = !self.args.json
+            && !self.is_unchanged_starter()
+            && !debugging::is_exercise_dir(&self.location.dir);
+
+        if is_wanted
+            && !is_precise
+            && let Some(StarOutcome::BrokenRule(violation, _)) =
+                self.check_rules(program, at, &mut SkippedTests::default(), ticker)?
+        {
+            return Ok(StarOutcome::BrokenRule(violation, Some(run.into())));
+        }
+        Ok(StarOutcome::from_failure(run))
+    }
+
+    pub(super) fn is_unchanged_starter(&self) -> bool {
+        let main = new::find_main_file(&self.location.dir).filter(|_| self.args.bin.is_none());
+        let source = main.and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
+        // The first line names this computer's interpreter.
+        let is_same = |starter: &str| starter.lines().skip(1).eq(source.lines().skip(1));
+        self.location.lesson.programs.iter().any(|program| is_same(program.starter))
+    }
+
     /// Returns the rules of the star at index `at`.
     pub(super) fn star_rules(&self, at: usize) -> Option<Rules<'static>> {
-        let is_strict = from_scratch::is_exercise_dir(&self.location.dir);
-        Some(Rules {
-            script: self.location.lesson.file(rules::RULES_FILE)?,
-            star: at + 1,
-            is_strict,
-        })
+        let is_strict = self.location.has_specification();
+        Some(Rules::new(self.location.lesson.file(rules::RULES_FILE)?, at + 1, is_strict))
     }
 
     fn invariants_flag(&self, at: usize) -> String {
@@ -121,16 +159,18 @@ impl Grader<'_> {
         let Some(rules) = self.star_rules(at) else { return Ok(None) };
         ticker.begin_step("rules");
         Ok(match rules.check(program)? {
-            RulesOutcome::Broken(violation) => Some(StarOutcome::BrokenRule(violation)),
+            RulesOutcome::Broken(violation) => Some(StarOutcome::BrokenRule(violation, None)),
             RulesOutcome::Busy(why) => Some(StarOutcome::Busy(why)),
             RulesOutcome::Held { count, skipped, used_real_time } => {
                 skipped_tests.has_real_time_rules = used_real_time;
-                (skipped_tests.rules_count, skipped_tests.rules) = (count, skipped);
+                skipped_tests.rules_count += count;
+                skipped_tests.rules.extend(skipped);
                 None
             }
         })
     }
 
+    /// Performs the star's searches, with more runs if a rule or an invariant was skipped.
     fn search(
         &self,
         subject: &TestSubject,
@@ -138,19 +178,44 @@ impl Grader<'_> {
         skipped: &mut SkippedTests,
         ticker: &StatusTicker,
     ) -> Result<Option<StarOutcome>, Failure> {
+        if !skipped.needs_longer_search() {
+            let failure = self.hunt(subject, at, 1, skipped, ticker)?;
+
+            // Only a search shows whether the invariants can read the program's messages.
+            skipped.add_invariants(rules::take_skipped_invariants());
+            if failure.is_some() || !skipped.needs_longer_search() {
+                return Ok(failure);
+            }
+        }
+        self.hunt(subject, at, LONGER_SEARCH_FACTOR, skipped, ticker)
+    }
+
+    /// Performs each of the star's hunts with `factor` times its runs.
+    fn hunt(
+        &self,
+        subject: &TestSubject,
+        at: usize,
+        factor: u64,
+        skipped: &mut SkippedTests,
+        ticker: &StatusTicker,
+    ) -> Result<Option<StarOutcome>, Failure> {
         let star = &self.metadata.star[at];
         let seed = self.parse_seed()?.map(|seed| format!("--seed {seed}")).unwrap_or_default();
         let further = format!("{seed} {}", self.invariants_flag(at));
         for (index, flags) in star.hunt.iter().enumerate().take_while(|_| !stop::is_requested()) {
-            ticker.begin_step(&format!("search {} of {}", index + 1, star.hunt.len()));
+            let kind = if factor > 1 { "longer search" } else { "search" };
+            ticker.begin_step(&format!("{kind} {} of {}", index + 1, star.hunt.len()));
+
+            let (flags, runs) = multiply_runs(flags, factor);
             let result = match subject {
                 TestSubject::Node(program) => {
-                    let words = star.command_args((flags, &further), self.metadata, program);
+                    let words = star.command_args((&flags, &further), self.metadata, program);
                     try_find_violation(&words)?
                 }
                 TestSubject::Service(service) => service.search(&format!("{flags} {further}"))?,
             };
             match result {
+                Ok(None) if factor > 1 => skipped.substitute_runs += runs,
                 Ok(None) => {}
                 Ok(Some(found)) => return Ok(Some(StarOutcome::from_failure(found))),
                 Err(why) => {
@@ -160,4 +225,17 @@ impl Grader<'_> {
         }
         Ok(None)
     }
+}
+
+/// Returns a hunt's flags with `factor` times its `--runs`, and that number of runs.
+fn multiply_runs(flags: &str, factor: u64) -> (String, u64) {
+    let mut words: Vec<_> = flags.split_whitespace().map(str::to_owned).collect();
+    let mut runs = 0;
+    if let Some(value) = words.iter_mut().skip_while(|word| *word != "--runs").nth(1)
+        && let Ok(usual) = value.parse::<u64>()
+    {
+        runs = usual.saturating_mul(factor);
+        *value = runs.to_string();
+    }
+    (words.join(" "), runs)
 }

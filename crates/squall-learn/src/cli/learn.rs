@@ -88,8 +88,8 @@ pub enum LearnCommand {
 pub struct StartArgs {
     /// Lesson number or name.
     pub(crate) lesson: String,
-    /// Programming language: python, typescript, go or rust, if the lesson supports it [default:
-    /// the previous lesson's language, or python].
+    /// Programming language, such as python, typescript, go or rust. One without a starter gets a
+    /// skeleton or the specification [default: the previous lesson's language, or python].
     #[arg(long = "lang", value_name = "LANGUAGE")]
     pub(crate) language: Option<String>,
     /// Output directory. For a session, a new directory starts from the previous solution [default:

@@ -68,8 +68,8 @@ impl Grade {
     }
 
     /// Returns the key by which the best candidate is chosen.
-    const fn rank(&self) -> (u8, u8) {
-        (self.stars, self.full_stars)
+    const fn rank(&self) -> (bool, u8, u8) {
+        (self.full_stars >= STARS_TO_PASS, self.stars, self.full_stars)
     }
 
     /// Returns whether another check may give a verdict where this one did not.

@@ -62,7 +62,7 @@ pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
         DecidingRun::find(&parse_test_args(&["--cluster", COMPOSE_FILE], "--seed 1")?, None)?;
     drop(ticker);
     let heading = ("containers", None, FAULTS_TITLE);
-    print_stdout(&grader.format_result(heading, &decisive, &SkippedTests::default()))?;
+    print_stdout(&grader.format_result(heading, &decisive, &SkippedTests::default(), &[]))?;
     if !args.json {
         print_stdout(&match decisive.judged.word {
             RunVerdict::Held => {

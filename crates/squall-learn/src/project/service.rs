@@ -13,7 +13,7 @@ use squall_terminal::stop;
 use squall_workbench::RunVerdict;
 use squall_world::ClockKind;
 
-use super::Language;
+use super::{Language, hooks};
 use crate::check::{SkippedTests, parse_test_args};
 use crate::course::{ClusterRun, Lesson, Session};
 use crate::from_scratch::ExerciseCommands;
@@ -28,6 +28,8 @@ const CHECKS_DIR: &str = "checks";
 const CLUSTER_FILE: &str = "cluster.toml";
 /// The script beside the cluster files that starts squall, or a program in the project's directory.
 const LAUNCHER_FILE: &str = "run.sh";
+/// The script that wraps the launcher where only the hooks can simulate a power loss.
+const POWER_LAUNCHER_FILE: &str = "run-with-power-loss.sh";
 const GENERATED_HEADER: &str = "# Written by squall learn, which replaces this file each time.";
 
 /// A service that is ready to start. Its directory is the current one.
@@ -61,8 +63,12 @@ impl Service {
             ))
         };
         let session = lesson.session.ok_or_else(missing)?;
-        let (main_file, command) = match (ExerciseCommands::prepare(dir)?, Language::detect(dir)) {
-            (Some(commands), _) => ("from scratch".into(), commands.launcher_script()),
+
+        let lacks_layer = options.network.is_some() || Simulation::check().is_err();
+        let exports = if lacks_layer { hooks::go_exports(dir) } else { String::new() };
+        let commands = ExerciseCommands::prepare(dir, &exports)?;
+        let (main_file, command) = match (commands, Language::detect(dir)) {
+            (Some(commands), _) => ("from scratch".into(), exports + &commands.launcher_script()),
             (None, Some(language)) => {
                 (Path::new("server").with_extension(language.extension()), build(dir, language)?)
             }
@@ -141,6 +147,10 @@ impl Service {
                     not_started => return Ok(not_started),
                 },
             };
+            // Invariants start with the second star, and only a simulation checks them.
+            if star > 0 && !invariants.is_empty() && decisive.plan.clock == ClockKind::Wall {
+                skipped.invariants = self.real_time_reason.get().cloned();
+            }
             hide_missed_init(&mut decisive);
             if decisive.judged.word != RunVerdict::Held
                 || index + 1 == runs.len()
@@ -177,17 +187,47 @@ impl Service {
         name: &str,
         skipped: &mut SkippedTests,
     ) -> Result<Result<DecidingRun, String>, Failure> {
-        let mut faults = run.faults.clone();
-        if faults.contains("\"power\"") && !self.can_lose_power_in_real_time() {
-            (faults, skipped.power_loss) = (faults.replace("\"power\"", "\"kill\""), true);
+        let (faults, template) = (format_faults_key(&run.faults), run.cluster.as_deref());
+        if !faults.contains("\"power\"") || self.can_lose_power_in_real_time() {
+            return self.test_cluster(&self.write_cluster_file(name, template, &faults)?, run);
         }
-        let file =
-            self.write_cluster_file(name, run.cluster.as_deref(), &format_faults_key(&faults))?;
-        let args = parse_test_args(&["--cluster", &file], &self.flags_for_run(run))?;
+
+        let kills = faults.replace("\"power\"", "\"kill\"");
+        let file = self.write_cluster_file_for(POWER_LAUNCHER_FILE, name, template, &kills)?;
+        let script = format!("{GENERATED_HEADER}\n{}", hooks::power_loss_script(LAUNCHER_FILE)?);
+        let checks = Path::new(CHECKS_DIR);
+        fs::write(checks.join(POWER_LAUNCHER_FILE), script)?;
+
+        // The learner may have run the cluster file directly since the last check.
+        hooks::take_power_loss_gap(checks);
+        let mut result = self.test_cluster(&file, run)?;
+        if let Some(gap) = hooks::take_power_loss_gap(checks) {
+            skipped.power_loss = Some(gap);
+        }
+
+        // Hints depend on the faults that took effect, and each of these kills was a power loss.
+        if let Ok(decisive) = &mut result
+            && let Some(count) = decisive.judged.faults.get("kill").copied()
+        {
+            decisive.judged.faults.insert("power".to_owned(), count);
+            if !faults.contains("\"kill\"") {
+                decisive.judged.faults.remove("kill");
+            }
+        }
+        Ok(result)
+    }
+
+    /// Performs a run in real time. The inner error is the reason why the servers did not start.
+    fn test_cluster(
+        &self,
+        file: &str,
+        run: &ClusterRun,
+    ) -> Result<Result<DecidingRun, String>, Failure> {
+        let args = parse_test_args(&["--cluster", file], &self.flags_for_run(run))?;
         match DecidingRun::find(&args, None) {
             Err(failure) if failure.code() == ENVIRONMENT => {
                 // The line of the generated file would look like the place of the error.
-                let text = failure.text().strip_prefix(&file).and_then(|it| it.split_once(": "));
+                let text = failure.text().strip_prefix(file).and_then(|it| it.split_once(": "));
                 Ok(Err(text.map_or(failure.text(), |(_, why)| why).to_owned()))
             }
             result => result.map(Ok),
@@ -200,7 +240,12 @@ impl Service {
         flags: &str,
     ) -> Result<Result<Option<DecidingRun>, String>, Failure> {
         if let Some(why) = self.real_time_reason.get() {
-            return Ok(Err(format!("it needs virtual time: {why}")));
+            let remedy = match (Simulation::check(), &self.options.network) {
+                (Err(_), _) => ". For a full star, check on x86-64 Linux, such as a CI runner",
+                (Ok(_), Some(_)) => ". For a full star, check without --network",
+                (Ok(_), None) => "",
+            };
+            return Ok(Err(format!("it needs virtual time: {why}{remedy}")));
         }
         let words: Vec<_> = flags.split_whitespace().collect();
         let (template, flags) = match &words[..] {
@@ -222,6 +267,17 @@ impl Service {
         template: Option<&str>,
         settings: &str,
     ) -> Result<String, Failure> {
+        self.write_cluster_file_for(LAUNCHER_FILE, name, template, settings)
+    }
+
+    /// Like [`Self::write_cluster_file`], with the script that starts the programs.
+    fn write_cluster_file_for(
+        &self,
+        launcher: &str,
+        name: &str,
+        template: Option<&str>,
+        settings: &str,
+    ) -> Result<String, Failure> {
         let (template, label) = (template.unwrap_or(CLUSTER_FILE), self.lesson.label());
         let missing = || Failure::data(format!("session {label} has no {template}"));
         let mut text = format!("{GENERATED_HEADER}\n{settings}");
@@ -229,7 +285,7 @@ impl Service {
         while let Some((before, after)) = rest.split_once("<<")
             && let Some((program, after)) = after.split_once(">>")
         {
-            text.push_str(&format!("{before}sh {LAUNCHER_FILE} {program}"));
+            text.push_str(&format!("{before}sh {launcher} {program}"));
             rest = after;
         }
         self.write_launcher()?;

@@ -52,10 +52,6 @@ function matches(value, pattern)
   return true
 end
 
-function equal(a, b)
-  return show(a) == show(b)
-end
-
 function is_number(value)
   return type(value) == "number"
 end

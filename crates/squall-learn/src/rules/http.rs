@@ -19,20 +19,20 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tokio::task::spawn_local;
 
-use super::network::{Endpoint, Network};
+use super::network::{Endpoint, FRAME_TIME, Network, REQUEST_TIME};
 use super::websocket;
 
 const BODY_BYTES_MAX: usize = 16 << 20;
 const JSON_TYPE: &str = "application/json";
 
 /// The peers' requests that have no response yet, by id.
-type PendingResponses = Rc<RefCell<Vec<Option<oneshot::Sender<(u16, Value)>>>>>;
+type PendingResponses = Rc<RefCell<Vec<Option<oneshot::Sender<(u16, String)>>>>>;
 
 pub(super) struct HttpHarness {
     pub(super) network: Rc<Network>,
     peers: BTreeMap<String, SocketAddr>,
     /// The frames to send on each WebSocket client.
-    sockets: BTreeMap<String, UnboundedSender<Value>>,
+    sockets: BTreeMap<String, UnboundedSender<String>>,
     pending: PendingResponses,
     sender: UnboundedSender<Value>,
     events: UnboundedReceiver<Value>,
@@ -65,7 +65,7 @@ impl HttpHarness {
         Ok(address)
     }
 
-    pub(super) fn respond(&self, id: usize, status: u16, body: Value) {
+    pub(super) fn respond(&self, id: usize, status: u16, body: String) {
         if let Some(respond) = self.pending.borrow_mut().get_mut(id).and_then(Option::take) {
             // The service may have given up on the request.
             respond.send((status, body)).ok();
@@ -77,7 +77,7 @@ impl HttpHarness {
         &self,
         id: u64,
         (method, path): (String, String),
-        body: Option<Value>,
+        body: Option<String>,
         headers: BTreeMap<String, String>,
     ) {
         let service = self.network.service.clone();
@@ -88,7 +88,8 @@ impl HttpHarness {
             .uri(path)
             .header(HOST, service.address.to_string())
             .header(CONTENT_TYPE, JSON_TYPE)
-            .body(body.map(|body| body.to_string()).unwrap_or_default());
+            .body(body.unwrap_or_default());
+        self.network.expect_response(REQUEST_TIME);
         let events = self.sender.clone();
         self.network.spawn(async move {
             let result = async { exchange(&service, request?).await }.await;
@@ -104,14 +105,16 @@ impl HttpHarness {
         Ok(())
     }
 
-    /// Sends the body of a message on the connection that it names as its source, if that is open.
-    pub(super) fn send_frame(&self, message: &Value) {
-        let frames = message["src"].as_str().and_then(|name| self.sockets.get(name));
-        frames.map(|frames| frames.send(message["body"].clone()));
+    /// Sends a frame on the named connection, if that is open.
+    pub(super) fn send_frame(&self, name: &str, frame: String) {
+        if let Some(frames) = self.sockets.get(name) {
+            self.network.expect_response(FRAME_TIME);
+            frames.send(frame).ok();
+        }
     }
 
     pub(super) fn receive(&mut self, timeout: Duration) -> Option<Value> {
-        self.network.wait(timeout, self.events.recv())?
+        self.network.wait_for_output(timeout, self.events.recv())?
     }
 }
 
@@ -135,7 +138,7 @@ impl Peer {
         self.pending.borrow_mut().push(Some(respond));
         let (status, body) = response.await?;
         let response = Response::builder().status(status).header(CONTENT_TYPE, JSON_TYPE);
-        Ok(response.body(body.to_string())?)
+        Ok(response.body(body)?)
     }
 }
 

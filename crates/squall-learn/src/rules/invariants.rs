@@ -7,9 +7,9 @@ use mlua::{Function, Lua, Table, Value};
 use squall_world::monitor::{BROKEN_RULE, Monitor, MonitorEvent, Probe};
 use squall_world::{Finding, Plan};
 
-use super::SkippedRule;
 use super::script::{self, Script};
 use super::values::{to_json, to_lua};
+use super::{SkipCause, SkippedRule};
 use crate::course::{Lesson, is_overridden};
 
 const FILE: &str = "invariants.lua";
@@ -34,17 +34,17 @@ pub fn create_monitor(name: &str, plan: &Plan) -> Result<Box<dyn Monitor>, Strin
     }
 }
 
-/// The runs of a search create their monitors on many threads.
-fn skipped_titles() -> MutexGuard<'static, BTreeSet<String>> {
-    static TITLES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    TITLES.lock().unwrap_or_else(PoisonError::into_inner)
+/// The title of each skipped invariant, with a reason. The runs of a search create their monitors
+/// on many threads.
+fn skipped() -> MutexGuard<'static, BTreeSet<(String, String)>> {
+    static SKIPPED: Mutex<BTreeSet<(String, String)>> = Mutex::new(BTreeSet::new());
+    SKIPPED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns the invariants that could not read a program's messages since the previous call.
 pub(crate) fn take_skipped_invariants() -> Vec<SkippedRule> {
-    let why = "A message does not have the form that the lesson describes.";
-    let titles = std::mem::take(&mut *skipped_titles());
-    titles.into_iter().map(|title| SkippedRule { title, why: why.to_owned() }).collect()
+    let to_rule = |(title, why)| SkippedRule { title, why, cause: SkipCause::Design };
+    std::mem::take(&mut *skipped()).into_iter().map(to_rule).collect()
 }
 
 struct LuaMonitor {
@@ -61,7 +61,7 @@ impl LuaMonitor {
             .set("arguments", to_lua(&lua, plan.knobs.get("args").unwrap_or(&[0; 0].into()))?)?;
         let start: Function = lua.unpack(script::run(&lua, PRELUDE)?)?;
         script::run(&lua, (FILE, source))?;
-        let report_skipped = lua.create_function(|_, title| Ok(skipped_titles().insert(title)))?;
+        let report_skipped = lua.create_function(|_, entry| Ok(skipped().insert(entry)))?;
         Ok(Self { dispatch: start.call((star, is_overridden(), report_skipped))?, lua })
     }
 

@@ -5,6 +5,7 @@
 //! program fail, so a rule counts as broken only if it fails several times in a row, on a machine
 //! that is not busy.
 
+mod fast_clock;
 mod host;
 mod http;
 mod invariants;
@@ -20,7 +21,7 @@ use std::cell::RefCell;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use mlua::{Function, Lua, Table, Value};
@@ -40,8 +41,10 @@ use crate::machine_load;
 /// The file with a lesson's rules.
 pub(crate) const RULES_FILE: &str = "rules.lua";
 /// The Lua code that runs before a lesson's rules, by file name.
-const PRELUDE: [(&str, &str); 3] = [
+const PRELUDE: [(&str, &str); 5] = [
+    ("gaps.lua", include_str!("gaps.lua")),
     ("prelude.lua", include_str!("prelude.lua")),
+    ("copies.lua", include_str!("copies.lua")),
     ("generators.lua", include_str!("generators.lua")),
     ("sockets.lua", include_str!("sockets.lua")),
 ];
@@ -63,14 +66,16 @@ pub(crate) enum TestedProgram {
 }
 
 /// The rules of one star.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(crate) struct Rules<'a> {
     /// The source of `rules.lua`.
-    pub(crate) script: &'a str,
+    script: &'a str,
     /// The star's number, counting from 1.
-    pub(crate) star: usize,
+    star: usize,
     /// Whether a specification fixes the messages, so that no rule may be skipped.
-    pub(crate) is_strict: bool,
+    is_strict: bool,
+    /// The result of the script's survey, which every rule gets.
+    surveyed: OnceLock<serde_json::Value>,
 }
 
 /// A rule that the program breaks.
@@ -88,11 +93,20 @@ pub(crate) struct Violation {
     may_be_stall: bool,
 }
 
-/// A rule that does not apply to the program.
+/// A rule or an invariant that did not run, or not in full.
 #[derive(Clone, Debug)]
 pub(crate) struct SkippedRule {
     pub(crate) title: String,
     pub(crate) why: String,
+    pub(crate) cause: SkipCause,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SkipCause {
+    /// The script cannot follow the program.
+    Design,
+    /// A long wait or a power loss cannot be simulated, so a search would not cover it either.
+    Simulation,
 }
 
 /// The result of a star's rules.
@@ -116,11 +130,20 @@ enum AttemptOutcome {
     Failed(Violation),
 }
 
-impl Rules<'_> {
+impl<'a> Rules<'a> {
+    pub(crate) const fn new(script: &'a str, star: usize, is_strict: bool) -> Self {
+        Self { script, star, is_strict, surveyed: OnceLock::new() }
+    }
+
+    /// Returns whether the node needs the hooks that log its syncs.
+    pub(crate) fn has_power_loss(&self) -> bool {
+        self.script.contains("lose_power")
+    }
+
     /// Checks the rules until the program breaks one.
     pub(crate) fn check(&self, subject: &TestedProgram) -> Result<RulesOutcome, Failure> {
         // A simulation pins its thread to one CPU, which the workers must not inherit.
-        let count = || self.load(subject).map(|it| it.2.len()).map_err(invalid_script_error);
+        let count = || self.survey(subject).map_err(invalid_script_error);
         let count = thread::scope(|scope| scope.spawn(count).join());
         let count = count.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
         let (mut next, mut skipped) = (0, Vec::new());
@@ -146,6 +169,22 @@ impl Rules<'_> {
             }
         }
         Ok(RulesOutcome::Held { count, skipped, used_real_time })
+    }
+
+    /// Runs the script's survey, if the star has rules. Returns their number.
+    fn survey(&self, subject: &TestedProgram) -> mlua::Result<usize> {
+        let (lua, _host, rules) = self.load(subject)?;
+        let definitions: Table = lua.globals().get("rules")?;
+        definitions.set("current", lua.create_table()?)?;
+
+        // If the program fails here, the rules show why.
+        if !rules.is_empty()
+            && let Some(survey) = definitions.get::<Option<Function>>("survey")?
+            && let Ok(Some(result)) = survey.call::<Option<Value>>(())
+        {
+            self.surveyed.set(values::to_json(&result)?).ok();
+        }
+        Ok(rules.len())
     }
 
     /// Attempts rules in parallel. Returns each one's index, the program with the clock that it
@@ -207,9 +246,12 @@ impl Rules<'_> {
         subject: &TestedProgram,
     ) -> mlua::Result<(Lua, Rc<RefCell<ProgramHost>>, Vec<Table>)> {
         let lua = script::new_interpreter(RULES_FILE)?;
-        let host = Rc::new(RefCell::new(ProgramHost::new(subject.clone())?));
+        let host = Rc::new(RefCell::new(ProgramHost::new(subject.clone(), self.has_power_loss())?));
         host::install_globals(&lua, &host)?;
         lua.globals().set("from_scratch", self.is_strict)?;
+        if let Some(result) = self.surveyed.get() {
+            lua.globals().set("surveyed", values::to_lua(&lua, result)?)?;
+        }
         for script in PRELUDE.into_iter().chain([(RULES_FILE, self.script)]) {
             script::run(&lua, script)?;
         }
@@ -225,20 +267,37 @@ impl Rules<'_> {
         index: usize,
     ) -> mlua::Result<Option<AttemptOutcome>> {
         let (lua, host, rules) = self.load(subject)?;
-        lua.globals().get::<Table>("rules")?.set("current", &rules[index])?;
+        let definitions: Table = lua.globals().get("rules")?;
+        definitions.set("current", &rules[index])?;
         let protected: Function = lua.globals().get("pcall")?;
         let (is_ok, error): (bool, Value) =
             protected.call(rules[index].get::<Function>("body")?)?;
+
+        let title: String = rules[index].get("title")?;
+        let skip = |why, cause| {
+            Ok(Some(AttemptOutcome::Skipped(SkippedRule { title: title.clone(), why, cause })))
+        };
+        if host.borrow().needs_real_time(is_ok) {
+            return Ok(None);
+        } else if host.borrow().has_lost_fast_clock() {
+            return skip(fast_clock::UNSUPPORTED.to_owned(), SkipCause::Simulation);
+        } else if is_ok {
+            return match (definitions.get("left_out")?, definitions.get("shortened")?) {
+                (Some(why), _) => skip(why, SkipCause::Design),
+                (None, Some(why)) => skip(why, SkipCause::Simulation),
+                (None, None) => Ok(Some(AttemptOutcome::Passed)),
+            };
+        }
+
+        // If a copy of the node has ended the rule, its error and its log explain the failure.
+        let transcript = host.borrow().transcript.clone();
+        let failed_copy = host.borrow().failed_copy().filter(|_| !error.is_table());
+        let host = failed_copy.as_ref().unwrap_or(&host).borrow();
         let field = |name: &str| error.as_table().and_then(|it| it.get::<String>(name).ok());
-        let (host, title) = (host.borrow(), rules[index].get("title")?);
         let text = match (&host.error, field("skipped"), field("failure")) {
-            _ if host.needs_real_time(is_ok) => return Ok(None),
-            _ if is_ok => return Ok(Some(AttemptOutcome::Passed)),
             (Some(StandaloneError::Failed(why)), ..) => format!("The program failed: {why}."),
             (Some(_), ..) => return Ok(None),
-            (None, Some(why), _) if !self.is_strict => {
-                return Ok(Some(AttemptOutcome::Skipped(SkippedRule { title, why })));
-            }
+            (None, Some(why), _) if !self.is_strict => return skip(why, SkipCause::Design),
             (None, Some(text), _) | (None, None, Some(text)) => text,
             // The script has used a field that is missing, or of another type.
             (None, None, None) => {
@@ -262,7 +321,7 @@ impl Rules<'_> {
                 rules[index].get("hint")?
             },
             exception,
-            transcript: host.transcript.clone(),
+            transcript,
             log,
             may_be_stall: host.error.is_some() && !has_trace && !subject.is_simulated_service(),
         })))

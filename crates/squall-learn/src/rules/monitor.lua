@@ -2,8 +2,15 @@
 
 local watchers = { send = {}, receive = {}, kill = {}, ["end"] = {} }
 local time_ns, send_probe, culprit = 0, nil, nil
+local to_script
+
+local UNREADABLE = "It cannot read a message. Use the types and fields that the lesson describes."
 
 invariant = rule
+
+function translate(from_node) to_script = from_node end
+
+function stop_watching() error({}, 0) end
 
 local function watch(kind, pattern, handler)
   table.insert(watchers[kind], { rule = rules.current, pattern = pattern, handler = handler })
@@ -66,6 +73,19 @@ return function(star, is_author, report_skipped)
   end
   return function(kind, subject, time, probe_function)
     time_ns, send_probe = time, probe_function
+    if to_script and type(subject) == "table" then
+      local is_ok, translated = pcall(to_script, subject)
+      if not is_ok then
+        local why = type(translated) == "table" and translated.skipped or UNREADABLE
+        for _, each in ipairs(rules) do
+          if each.star <= star and not each.is_off then report_skipped(each.title, why) end
+          each.is_off = true
+        end
+      end
+      if not (is_ok and translated) then return end
+      subject = translated
+    end
+
     for _, watcher in ipairs(watchers[kind]) do
       local current = watcher.rule
       if not current.is_off then
@@ -77,7 +97,9 @@ return function(star, is_author, report_skipped)
         if is_author and not is_ok and type(problem) ~= "table" then
           text = "The invariant itself failed: " .. tostring(problem)
         elseif not is_ok and type(problem) ~= "table" then
-          report_skipped(current.title)
+          report_skipped(current.title, UNREADABLE)
+        elseif not is_ok and problem.skipped then
+          report_skipped(current.title, problem.skipped)
         end
         if text then
           local node = tostring(culprit or actor_of(kind, subject))

@@ -2,15 +2,25 @@
 -- `host` provides the process.
 
 local inbox, handlers, requests, last_id = {}, {}, {}, 0
-local name, options
+local name, options, is_running
 -- Scripted peers respond at once, so an endless exchange would keep virtual time from advancing.
 local BURST_MAX, burst = 10000, {}
+
+local function unchanged(message) return message end
+local to_script, to_node = unchanged, unchanged
+-- The form in which the node sent each translated message.
+local originals = setmetatable({}, { __mode = "k" })
+
+function translate(from_node, from_script)
+  to_script, to_node = from_node or unchanged, from_script or unchanged
+end
 
 function note(text)
   host.record("", text)
 end
 
 local function record(message)
+  message = originals[message] or message
   local text = message.body ~= nil and message.body ~= null and show(message.body) or ""
   if message.path then text = message.method .. " " .. message.path .. " " .. text end
   if message.status then text = message.status .. " " .. text end
@@ -43,6 +53,12 @@ local function pump(deadline)
   elseif options.is_service then
     message.src = name
   end
+
+  local original = message
+  message = to_script(original)
+  if not message then return true end
+  if message ~= original then originals[message] = original end
+
   for _, entry in ipairs(handlers) do
     if matches(message, entry.pattern) then
       entry.handler(message)
@@ -50,7 +66,7 @@ local function pump(deadline)
     end
   end
   if not options.is_service and message.dest == name then
-    host.send(message)
+    host.send(original)
   else
     inbox[#inbox + 1] = message
   end
@@ -92,7 +108,7 @@ function clear()
 end
 
 function send(src, body)
-  local message = { src = src, dest = name, body = body }
+  local message = to_node { src = src, dest = name, body = body }
   record(message)
   host.send(message)
 end
@@ -137,7 +153,7 @@ function reply(message, first, second, is_quiet)
 end
 
 local function boot()
-  inbox = {}
+  inbox, is_running = {}, true
   local program = options.program or "server"
   host.start(name, program, options.env or {}, options.listens or program == "server")
   if options.is_service then return end
@@ -154,8 +170,16 @@ function start(given)
 end
 
 function kill()
-  note(name .. " is killed")
+  if is_running then note(name .. " is killed") end
+  is_running = false
   host.kill()
+end
+
+function lose_power()
+  note(name .. " loses power")
+  is_running = false
+  local gap = host.lose_power(name)
+  rules.shortened = rules.shortened or gap
 end
 
 function restart(seconds)

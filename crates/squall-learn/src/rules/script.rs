@@ -8,11 +8,12 @@ use crate::course::Lesson;
 /// A file's name and its Lua code.
 pub(super) type Script<'a> = (&'a str, &'a str);
 
-/// Returns an interpreter in which `include` runs the file with this name of another lesson.
+/// Returns an interpreter in which `include` runs a file of another lesson, by default `file`.
 pub(super) fn new_interpreter(file: &'static str) -> Result<Lua> {
     let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, LuaOptions::new())?;
     values::install_globals(&lua)?;
-    let include = move |lua: &Lua, lesson: String| {
+    let include = move |lua: &Lua, (lesson, other): (String, Option<String>)| {
+        let file = other.as_deref().unwrap_or(file);
         let code = Lesson::find(&lesson).ok().and_then(|it| it.file(file));
         let code = code.ok_or_else(|| mlua::Error::runtime(format!("{lesson} has no {file}")))?;
         run(lua, (&format!("{lesson}/{file}"), code))

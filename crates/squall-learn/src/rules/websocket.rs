@@ -21,7 +21,7 @@ pub(super) fn connect(
     name: &str,
     path: &str,
     events: UnboundedSender<Value>,
-) -> Result<UnboundedSender<Value>, BoxError> {
+) -> Result<UnboundedSender<String>, BoxError> {
     let url = format!("ws://{}{path}", network.service.address);
     let handshake = async { client_async(url, network.service.connect().await?).await };
     let (socket, _) = network.wait(HANDSHAKE_TIMEOUT, handshake).ok_or("no response")??;
@@ -39,7 +39,7 @@ pub(super) fn connect(
 /// Passes frames both ways until the sender is dropped, or the connection fails or ends.
 async fn relay_frames(
     mut socket: WebSocketStream<Stream>,
-    mut frames: UnboundedReceiver<Value>,
+    mut frames: UnboundedReceiver<String>,
     receive: &dyn Fn(Value),
 ) -> Result<(), Error> {
     loop {
@@ -47,7 +47,7 @@ async fn relay_frames(
             // A random order would keep a simulation from repeating.
             biased;
             frame = frames.recv() => match frame {
-                Some(frame) => socket.send(Message::text(frame.to_string())).await?,
+                Some(frame) => socket.send(Message::text(frame)).await?,
                 None => return Ok(()),
             },
             message = socket.next() => match message.transpose()? {

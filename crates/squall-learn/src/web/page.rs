@@ -6,7 +6,7 @@ use super::{Site, markup};
 use crate::course::{Lesson, LessonMetadata};
 use crate::guides::{GUIDES, Guide, LISTED_COUNT};
 use crate::learning_paths::{PATHS, all_sections, section_lessons};
-use crate::overview::{PARTIAL_NOTE, format_stars, sections, selected_learning_path};
+use crate::overview::{PROVISIONAL, format_earned, format_marks, sections, selected_learning_path};
 use crate::progress::Progress;
 
 /// The name, media type and contents of each file that the pages load.
@@ -73,14 +73,17 @@ pub(super) fn render_guide(guide: &Guide, progress: &Progress, site: Site<'_>) -
 fn render_start_commands(lesson: &Lesson, progress: &Progress, site: Site<'_>) -> Markup {
     let number = lesson.label();
     let stars = progress.stars(lesson);
-    let told = format!("{stars} of 3 stars");
+    let full = progress.full_stars(lesson);
+    let label = describe_stars(stars, full);
     html! {
         section.card.check aria-labelledby="begin" {
             div.top {
                 h3 id="begin" { "Your program" }
                 @if site.is_served() {
-                    span.stars role="img" aria-label=(told) { (format_stars(stars)) }
-                    @if progress.is_partial(lesson) { " (" (PARTIAL_NOTE) ")" }
+                    span {
+                        @if full < stars { (PROVISIONAL) " " }
+                        span.stars role="img" aria-label=(label) { (format_earned(stars, full)) }
+                    }
                 } @else {
                     a href=(INSTALL_URL) { "Install squall" }
                 }
@@ -210,12 +213,21 @@ pub(super) fn render_lesson_entry(
             }
             span.name { (title) }
             @if stars > 0 {
-                span.time role="img" aria-label=(format!("{stars} of 3 stars")) {
-                    ("★".repeat(stars.into()))
+                @let full = progress.full_stars(lesson);
+                @let label = describe_stars(stars, full);
+                span.time role="img" aria-label=(label) title=(label) {
+                    (format_marks(stars, full))
                 }
             } @else {
                 span.time { (minutes) " min" }
             }
         }
+    }
+}
+
+fn describe_stars(stars: u8, full: u8) -> String {
+    match stars - full {
+        0 => format!("{stars} of 3 stars"),
+        count => format!("{stars} of 3 stars, {count} {PROVISIONAL}"),
     }
 }

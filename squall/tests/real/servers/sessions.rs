@@ -15,7 +15,7 @@ const CLUSTER: &str = r#"workload = "g-set"
 count = 1
 port = 0
 run = "<<server>>"
-env = { NAME = "{name}", DATA = "{dir}", HOST = "{ip}", PORT = "{port}" }
+env = { NAME = "{name}", DATA = "{dir}", DATA_DIR = "{dir}", HOST = "{ip}", PORT = "{port}" }
 [http.add]
 ask = "POST /"
 text = "{element}"
@@ -56,7 +56,8 @@ fn project_shell(storage: &str) -> Shell {
     }
     learn(&shell, "start s1 --from-scratch --dir my-set").assert_code(0);
     let (server, _) = include_str!("set_server.py").rsplit_once("ThreadingHTTPServer(").unwrap();
-    let server = format!("{server}{SERVE}");
+    // The hooks do not trust their log of syncs if a program can call C.
+    let server = format!("{server}{SERVE}").replace("import ctypes\n", "");
     fs::write(shell.path("my-set/set.py"), server).unwrap();
     let run = format!("run = 'exec python3 set.py {storage} plain'\n");
     fs::write(shell.path("my-set/squall-run.toml"), run).unwrap();
@@ -116,6 +117,24 @@ fn in_real_time_the_skipped_search_is_reported_and_remembered() {
     let ended = learn(&shell, "check s1 --network proxies");
     ended.assert_code(0).assert_stdout_contains("Skipped the search");
     assert!(shell.read("squall-progress.txt").contains("s1-disk 3 partial\n"));
+}
+
+#[test]
+fn a_missing_sync_loses_data_without_the_layer_or_namespaces() {
+    for (storage, is_lost) in [("unsynced", true), ("append", false)] {
+        let (shell, file) = (project_shell(storage), "projects/set/s1-disk/lesson.toml");
+        let run = "--time-limit 2 --rate 50 --recovery 1 --seed 1\"\n\
+                   faults = '{ do = \"power\", at = \"1500ms\", for = \"100ms\" },'";
+        let stars = shell.read(file).replace("--time-limit 0.5 --recovery 0 --seed 1\"", run);
+        fs::write(shell.path(file), stars).unwrap();
+
+        // On a busy machine, the verdict of a failed run is `unknown`.
+        let star = &learn(&shell, "check s1 --star 1 --network proxies --json").json_lines()[0];
+        assert_eq!(star["verdict"] != "held", is_lost, "{star}");
+        assert_ne!(star["provisional"], true, "{star}");
+        let log = shell.read("my-set/store/latest/node-logs/n1.log");
+        assert!(!is_lost || log.contains("the power loss discards"), "{log}");
+    }
 }
 
 #[test]

@@ -36,6 +36,12 @@ pub struct Options {
     /// starter at the first star and its solution at the second.
     #[arg(long)]
     piece: bool,
+    /// Check in real time and without namespaces, as on macOS. A mistake may then get any hint.
+    #[arg(long)]
+    real_time: bool,
+    /// Leave out the mistakes that only the third star rejects.
+    #[arg(long)]
+    two_stars: bool,
     /// Deploy each project with Docker Compose instead.
     #[arg(long)]
     containers: bool,
@@ -63,7 +69,13 @@ pub fn run(options: &Options) -> Result<bool, Error> {
             checks.push_back(Check { name: format!("{} text", session.name), run });
         }
         for language in LANGUAGES {
-            let project = Project { sandbox: &place, libraries: &libraries, session, language };
+            let project = Project {
+                sandbox: &place,
+                libraries: &libraries,
+                session,
+                language,
+                is_real_time: options.real_time,
+            };
             if options.lang.as_ref().is_some_and(|only| only != language) {
                 continue;
             } else if options.containers {

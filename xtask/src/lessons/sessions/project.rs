@@ -61,6 +61,8 @@ pub(super) struct Project<'a> {
     pub(super) libraries: &'a Libraries,
     pub(super) session: &'a Lesson,
     pub(super) language: &'static str,
+    /// Whether its checks run as on macOS.
+    pub(super) is_real_time: bool,
 }
 
 impl<'a> Project<'a> {

@@ -31,8 +31,8 @@ pub(super) fn star_checks<'a>(
     let (expected, first) = { stars }.find(|(expected, _)| *expected != HELD).unwrap_or(("", 1));
     let starter = move |project, dir: &Path| check_star(project, dir, first, expected);
     let stars = if options.piece { vec![2] } else { [vec![1, 3], vec![2; options.times]].concat() };
-    // CI shares its cores with other steps, so its times mean nothing.
-    let is_timed = !options.piece;
+    // CI shares its cores with other steps, so its times mean nothing. The limit is for simulations.
+    let is_timed = !options.piece && !options.real_time;
     let solution = move |project: Project<'_>, dir: &Path| {
         project.apply_solution(dir)?;
         let mut complaints =
@@ -51,6 +51,10 @@ pub(super) fn star_checks<'a>(
             checks.push(project.new_check(kind, |_, _| Ok(Some(complaint))));
         }
         for variant in list.iter().filter_map(toml::Value::as_table).filter(|_| !options.piece) {
+            if options.two_stars && variant.get("star").and_then(toml::Value::as_integer) > Some(2)
+            {
+                continue;
+            }
             let (name, variant) =
                 (format!("{kind} {}", string_field(variant, "name")), variant.clone());
             checks.push(project.new_check(&name, move |project, dir| {
@@ -110,7 +114,12 @@ fn check_star(
     star: i64,
     expected: &str,
 ) -> Result<CheckFailure, Error> {
-    let check = ["learn", "check", "--json", "--star", &star.to_string()];
+    let number = star.to_string();
+    let mut check = vec!["learn", "check", "--json", "--star", &number];
+    if project.is_real_time {
+        check.extend(["--network", "proxies"]);
+    }
+
     let ran = project.sandbox.run_squall(&check, dir)?;
     let mut lines = ran.stdout.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let Some(result) = lines.find(|line| line["type"] == "star") else {
@@ -118,16 +127,19 @@ fn check_star(
     };
     let (verdict, hint) = (&result["verdict"], &result["hint-key"]);
     let mut skipped = result["skipped"].as_array().into_iter().flatten();
-    let has_skipped_rule = skipped.any(|it| it["test"] == "rule");
+    // Only a simulation has a search and invariants.
+    let needs_simulation = |it: &Value| it["test"] == "search" || it["test"] == "invariants";
+    let has_gap = skipped.any(|it| !needs_simulation(it) || result["clock"] != "wall");
     let is_expected = match expected {
-        HELD => verdict == HELD && !has_skipped_rule,
+        HELD => verdict == HELD && !has_gap,
+        _ if project.is_real_time && !hint.is_null() => verdict != HELD,
         keys => verdict != HELD && keys.split(", ").any(|key| hint == key),
     };
     if !is_expected {
-        let (signs, skipped) = (&result["signs"], &result["skipped"]);
+        let (signs, skipped, why) = (&result["signs"], &result["skipped"], &result["why"]);
         return Ok(Some(format!(
             "star {star}: expected {expected}, but got {verdict} with signs {signs}, hint {hint} \
-             and skipped tests {skipped}"
+             and skipped tests {skipped}: {why}"
         )));
     }
     Ok(None)

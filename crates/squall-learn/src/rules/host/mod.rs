@@ -1,36 +1,45 @@
 //! The program that one rule tests, as the table `host` of `prelude.lua`.
 
+mod bindings;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::Write;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use mlua::{BString, Error, FromLuaMulti, IntoLuaMulti, Lua, Result, Table, Value};
+use mlua::{Error, Result, Table, Value};
 use serde_json::Value as Json;
 use squall_commands::test::spawn_cleanup_guard;
 use squall_machines::{Change, LaunchSpec};
 use squall_terminal::out::shell_quote;
 use squall_terminal::stop;
 use squall_workbench::process_spec;
+use squall_workbench::shim::course_hooks;
 use squall_world::{ClockKind, ProcessSpec, StandaloneError, StandaloneProcess};
 use tempfile::TempDir;
 
+pub(super) use self::bindings::install_globals;
 use super::TestedProgram;
+use super::fast_clock::FastClock;
 use super::http::HttpHarness;
-use super::network::Network;
+use super::network::{Network, REQUEST_TIME};
 use super::recovery::Recovery;
-use super::tcp::{Listener, Socket};
+use super::tcp::Socket;
 use super::transcript::Transcript;
-use super::values::{to_json, to_lua};
+use super::values::to_text;
+use crate::sync_log::{self, PowerLoss};
 
 /// How long a service may take to open its port.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The interval between checks for the service's exit while time is skipped.
+const FAST_POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a program without a port may take to load its hook.
+const HOOK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A node's name, its program and environment, and whether to wait for its port.
 type StartRequest = (String, String, BTreeMap<String, String>, bool);
@@ -43,6 +52,10 @@ pub(super) struct ProgramHost {
     /// It is removed after the program has stopped.
     dir: TempDir,
     incarnations: u32,
+    /// The further processes of the node that the rule has started.
+    copies: Vec<Rc<RefCell<Self>>>,
+    /// Whether the node logs its syncs, so that it can lose power.
+    logs_syncs: bool,
     /// The start-up whose write is to be torn.
     recovery: Option<Recovery>,
     started_at: Instant,
@@ -56,7 +69,7 @@ pub(super) struct ProgramHost {
 }
 
 impl ProgramHost {
-    pub(super) fn new(subject: TestedProgram) -> std::io::Result<Self> {
+    pub(super) fn new(subject: TestedProgram, logs_syncs: bool) -> std::io::Result<Self> {
         let dir = TempDir::with_prefix("squall-rule-")?;
         let network = matches!(subject, TestedProgram::Service(..))
             .then(|| Network::new(subject.uses_virtual_time(), dir.path()));
@@ -66,6 +79,8 @@ impl ProgramHost {
             dir,
             process: None,
             incarnations: 0,
+            copies: Vec::new(),
+            logs_syncs,
             recovery: None,
             started_at: Instant::now(),
             downtime: Duration::ZERO,
@@ -127,7 +142,7 @@ impl ProgramHost {
         let mut spec = match &self.subject {
             TestedProgram::Node(plan) => {
                 let mut plan = plan.as_ref().clone();
-                if self.recovery.is_some() {
+                if self.recovery.is_some() || self.logs_syncs {
                     plan.knobs.insert("file_hooks".to_owned(), true.into());
                 }
                 let spec = process_spec(&plan, name, self.dir.path()).map_err(Error::runtime)?;
@@ -169,7 +184,8 @@ impl ProgramHost {
 
     fn start(&mut self, (name, program, env, listens): StartRequest) -> Result<()> {
         self.kill();
-        let spec = self.build_spec(&name, &program, env)?;
+        let mut spec = self.build_spec(&name, &program, env)?;
+        self.add_hooks(&mut spec)?;
         fs::create_dir_all(&spec.data)?;
         if self.subject.is_simulated_service() {
             let launches = vec![self.to_launch(&spec)];
@@ -195,7 +211,59 @@ impl ProgramHost {
             self.network()?.wait(POLL_INTERVAL, std::future::pending::<()>());
         }
         self.is_starting = false;
+        if let Some(http) = self.http.as_ref().filter(|_| !listens) {
+            http.network.expect_response(REQUEST_TIME);
+        }
         Ok(())
+    }
+
+    /// Gives a node its log of syncs, or a service in real time its fast clock.
+    fn add_hooks(&self, spec: &mut ProcessSpec) -> Result<()> {
+        if let Some(clock) = self.fast_clock() {
+            spec.env.push(clock.borrow_mut().record_start());
+        } else if self.logs_syncs && self.http.is_none() {
+            spec.env.push((sync_log::VARIABLE.into(), sync_log::log_path(&spec.data).into()));
+        } else {
+            return Ok(());
+        }
+        Ok(course_hooks::add_to_script(spec)?)
+    }
+
+    fn fast_clock(&self) -> Option<&RefCell<FastClock>> {
+        self.http.as_ref()?.network.fast_clock.as_ref()
+    }
+
+    /// Starts to skip the service's idle time, and returns whether that is possible.
+    fn fast_forward(&self) -> Result<bool> {
+        let Some(clock) = self.fast_clock() else { return Ok(false) };
+        while !clock.borrow_mut().turn_on() {
+            if self.started_at.elapsed() > HOOK_TIMEOUT {
+                return Ok(false);
+            }
+            self.network()?.wait(POLL_INTERVAL, std::future::pending::<()>());
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the service has stopped following the fast clock in the middle of a rule.
+    pub(super) fn has_lost_fast_clock(&self) -> bool {
+        self.fast_clock().is_some_and(|clock| clock.borrow().has_failed())
+    }
+
+    /// Kills the node and discards its unsynced writes. Returns why some may have survived.
+    fn lose_power(&mut self, name: &str) -> Result<Option<String>> {
+        self.kill();
+        let loss = PowerLoss::apply(&self.data_dir(name)?)?;
+        for note in loss.notes() {
+            self.transcript.record(self.now(), String::new(), &note);
+            self.transcript.highlight();
+        }
+        Ok(loss.gap())
+    }
+
+    /// Returns the first copy that has become unusable.
+    pub(super) fn failed_copy(&self) -> Option<Rc<RefCell<Self>>> {
+        self.copies.iter().find(|copy| copy.borrow().error.is_some()).cloned()
     }
 
     fn to_launch(&self, spec: &ProcessSpec) -> LaunchSpec {
@@ -229,6 +297,10 @@ impl ProgramHost {
     }
 
     fn check_running(&mut self) -> Result<()> {
+        if self.has_lost_fast_clock() {
+            return Err(Error::runtime("the clock cannot be advanced"));
+        }
+
         let simulated = self.network().ok().and_then(|it| it.exits.borrow_mut().try_recv().ok());
         let exit = self.process.as_mut().and_then(StandaloneProcess::exit_status);
         let exit = exit.map(|it| it.to_string()).or(simulated.map(|it| it.status.to_string()));
@@ -246,15 +318,19 @@ impl ProgramHost {
     fn kill(&mut self) {
         self.downtime = self.now();
         self.process = None;
+        if let Some(clock) = self.fast_clock() {
+            clock.borrow_mut().record_kill();
+        }
         self.change_machine(Change::Kill { loses_power: false });
     }
 
-    fn send(&mut self, message: &Json) -> Result<()> {
+    fn send(&mut self, message: Table) -> Result<()> {
         if let Some(http) = &self.http {
-            http.send_frame(message);
+            http.send_frame(&message.get::<String>("src")?, to_text(&message.get("body")?)?);
             return Ok(());
         }
-        let result = self.process.as_mut().map_or(Ok(()), |process| process.send(message));
+        let text = to_text(&Value::Table(message))?;
+        let result = self.process.as_mut().map_or(Ok(()), |process| process.send_text(text));
         result.map_err(|error| self.record_failure(error))
     }
 
@@ -262,6 +338,7 @@ impl ProgramHost {
         let interval = POLL_INTERVAL * if self.subject.uses_virtual_time() { 100 } else { 5 };
         while let Some(http) = &mut self.http {
             let left = deadline.saturating_sub(http.network.now());
+            let interval = if http.network.skips_time() { FAST_POLL_INTERVAL } else { interval };
             let event = http.receive(left.min(interval));
             self.check_running()?;
             if event.is_some() || left.is_zero() {
@@ -288,83 +365,4 @@ impl TestedProgram {
     pub(super) const fn is_simulated_service(&self) -> bool {
         matches!(self, Self::Service(_, ClockKind::Virtual))
     }
-}
-
-/// Defines the table `host`, and the globals that need no Lua code.
-pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Result<()> {
-    let (table, globals) = (lua.create_table()?, lua.globals());
-    let (private, public) = ((lua, host, &table), (lua, host, &globals));
-    define_function(public, "now", |_, host, ()| Ok(host.now().as_secs_f64()))?;
-    define_function(public, "address", |_, host, ()| {
-        Ok(host.network()?.service.address.to_string())
-    })?;
-    define_function(public, "peer", |_, host, name: String| {
-        Ok(host.http_mut()?.peer_address(&name)?.to_string())
-    })?;
-    define_function(public, "append_file", |_, host, (name, text): (String, BString)| {
-        let (path, seen) = host.locate(&name);
-        File::options().create(true).append(true).open(&path)?.write_all(&text)?;
-        Ok(seen.to_string_lossy().into_owned())
-    })?;
-    define_function(private, "start", |_, host, start| host.start(start))?;
-    define_function(private, "erase", |_, host, name: String| {
-        host.kill();
-        fs::remove_dir_all(host.data_dir(&name)?).ok();
-        Ok(())
-    })?;
-    define_function(private, "snapshot", |_, host, name: String| {
-        host.recovery = Recovery::observe(host.data_dir(&name)?).ok();
-        Ok(())
-    })?;
-    define_function(private, "tear", |_, host, ()| {
-        Ok(host.recovery.take().is_some_and(|recovery| recovery.tear().unwrap_or(false)))
-    })?;
-    define_function(private, "kill", |_, host, ()| {
-        host.kill();
-        Ok(())
-    })?;
-    define_function(private, "record", |_, host, (parties, text): (String, BString)| {
-        host.transcript.record(host.now(), parties, &text.to_string());
-        Ok(())
-    })?;
-    define_function(private, "highlight", |_, host, ()| {
-        host.transcript.highlight();
-        Ok(())
-    })?;
-    define_function(private, "send", |_, host, message: Value| host.send(&to_json(&message)?))?;
-    define_function(private, "receive", |lua, host, deadline: f64| {
-        let deadline = Duration::try_from_secs_f64(deadline).map_err(Error::runtime)?;
-        host.receive(deadline)?.map(|message| to_lua(lua, &message)).transpose()
-    })?;
-    define_function(private, "connect", |_, host, (name, path): (String, String)| {
-        Ok(host.http_mut()?.connect_websocket(&name, &path).err().map(|error| error.to_string()))
-    })?;
-    define_function(private, "tcp_connect", |_, host, ()| host.connect_tcp())?;
-    define_function(private, "tcp_listen", |_, host, ()| Ok(Listener::new(host.network()?)?))?;
-    define_function(private, "respond", |_, host, (id, status, body): (usize, u16, Value)| {
-        host.http_mut()?.respond(id, status, to_json(&body)?);
-        Ok(())
-    })?;
-    type HttpRequestArgs = (u64, String, String, Option<Value>, BTreeMap<String, String>);
-    define_function(
-        private,
-        "request",
-        |_, host, (id, method, path, body, headers): HttpRequestArgs| {
-            let body = body.as_ref().map(to_json).transpose()?;
-            host.http_mut()?.send_request(id, (method, path), body, headers);
-            Ok(())
-        },
-    )?;
-    table.set("is_service", host.borrow().http.is_some())?;
-    globals.set("is_virtual", host.borrow().subject.uses_virtual_time())?;
-    globals.set("host", table)
-}
-
-fn define_function<A: FromLuaMulti, R: IntoLuaMulti>(
-    (lua, host, table): (&Lua, &Rc<RefCell<ProgramHost>>, &Table),
-    name: &str,
-    call: impl Fn(&Lua, &mut ProgramHost, A) -> Result<R> + 'static,
-) -> Result<()> {
-    let host = Rc::clone(host);
-    table.set(name, lua.create_function(move |lua, it| call(lua, &mut host.borrow_mut(), it))?)
 }

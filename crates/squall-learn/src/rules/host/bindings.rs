@@ -1,0 +1,112 @@
+//! The functions through which Lua controls a [`ProgramHost`].
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Write;
+use std::rc::Rc;
+use std::time::Duration;
+
+use mlua::{BString, Error, FromLuaMulti, IntoLuaMulti, Lua, Result, Table, Value};
+
+use super::ProgramHost;
+use crate::rules::fast_clock::UNSUPPORTED;
+use crate::rules::recovery::Recovery;
+use crate::rules::tcp::Listener;
+use crate::rules::values::{to_lua, to_text};
+
+/// Defines the table `host`, and the globals that need no Lua code.
+pub(crate) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Result<()> {
+    let (table, globals) = (process_functions(lua, host)?, lua.globals());
+    let (private, public) = ((lua, host, &table), (lua, host, &globals));
+    globals.set("now", table.get::<Value>("now")?)?;
+    define_function(public, "address", |_, host, ()| {
+        Ok(host.network()?.service.address.to_string())
+    })?;
+    define_function(public, "peer", |_, host, name: String| {
+        Ok(host.http_mut()?.peer_address(&name)?.to_string())
+    })?;
+    define_function(public, "append_file", |_, host, (name, text): (String, BString)| {
+        let (path, seen) = host.locate(&name);
+        File::options().create(true).append(true).open(&path)?.write_all(&text)?;
+        Ok(seen.to_string_lossy().into_owned())
+    })?;
+    define_function(private, "erase", |_, host, name: String| {
+        host.kill();
+        fs::remove_dir_all(host.data_dir(&name)?).ok();
+        Ok(())
+    })?;
+    define_function(private, "snapshot", |_, host, name: String| {
+        host.recovery = Recovery::observe(host.data_dir(&name)?).ok();
+        Ok(())
+    })?;
+    define_function(private, "tear", |_, host, ()| {
+        Ok(host.recovery.take().is_some_and(|recovery| recovery.tear().unwrap_or(false)))
+    })?;
+    define_function(private, "lose_power", |_, host, name: String| host.lose_power(&name))?;
+    define_function(private, "fast_forward", |_, host, ()| {
+        Ok((!host.fast_forward()?).then_some(UNSUPPORTED))
+    })?;
+    define_function(private, "copy", |lua, host, ()| {
+        let copy = Rc::new(RefCell::new(ProgramHost::new(host.subject.clone(), false)?));
+        host.copies.push(Rc::clone(&copy));
+        process_functions(lua, &copy)
+    })?;
+    define_function(private, "record", |_, host, (parties, text): (String, BString)| {
+        host.transcript.record(host.now(), parties, &text.to_string());
+        Ok(())
+    })?;
+    define_function(private, "highlight", |_, host, ()| {
+        host.transcript.highlight();
+        Ok(())
+    })?;
+    define_function(private, "connect", |_, host, (name, path): (String, String)| {
+        Ok(host.http_mut()?.connect_websocket(&name, &path).err().map(|error| error.to_string()))
+    })?;
+    define_function(private, "tcp_connect", |_, host, ()| host.connect_tcp())?;
+    define_function(private, "tcp_listen", |_, host, ()| Ok(Listener::new(host.network()?)?))?;
+    define_function(private, "respond", |_, host, (id, status, body): (usize, u16, Value)| {
+        host.http_mut()?.respond(id, status, to_text(&body)?);
+        Ok(())
+    })?;
+    type HttpRequestArgs = (u64, String, String, Option<Value>, BTreeMap<String, String>);
+    define_function(
+        private,
+        "request",
+        |_, host, (id, method, path, body, headers): HttpRequestArgs| {
+            let body = body.as_ref().map(to_text).transpose()?;
+            host.http_mut()?.send_request(id, (method, path), body, headers);
+            Ok(())
+        },
+    )?;
+    table.set("is_service", host.borrow().http.is_some())?;
+    table.set("is_virtual", host.borrow().subject.uses_virtual_time())?;
+    globals.set("host", table)
+}
+
+/// Returns the functions that the node under test shares with its copies.
+fn process_functions(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Result<Table> {
+    let table = lua.create_table()?;
+    let private = (lua, host, &table);
+    define_function(private, "now", |_, host, ()| Ok(host.now().as_secs_f64()))?;
+    define_function(private, "start", |_, host, start| host.start(start))?;
+    define_function(private, "kill", |_, host, ()| {
+        host.kill();
+        Ok(())
+    })?;
+    define_function(private, "send", |_, host, message| host.send(message))?;
+    define_function(private, "receive", |lua, host, deadline: f64| {
+        let deadline = Duration::try_from_secs_f64(deadline).map_err(Error::runtime)?;
+        host.receive(deadline)?.map(|message| to_lua(lua, &message)).transpose()
+    })?;
+    Ok(table)
+}
+
+fn define_function<A: FromLuaMulti, R: IntoLuaMulti>(
+    (lua, host, table): (&Lua, &Rc<RefCell<ProgramHost>>, &Table),
+    name: &str,
+    call: impl Fn(&Lua, &mut ProgramHost, A) -> Result<R> + 'static,
+) -> Result<()> {
+    let host = Rc::clone(host);
+    table.set(name, lua.create_function(move |lua, it| call(lua, &mut host.borrow_mut(), it))?)
+}

@@ -1,0 +1,180 @@
+//! Power loss without the system-call layer: discards what a program has appended but not synced.
+//!
+//! While [`VARIABLE`] names a file, the course's hooks append lines `KIND INODE LENGTH` to it:
+//!
+//! | kind | event |
+//! |---|---|
+//! | `open` | the file was opened for writing, or truncated |
+//! | `sync` | the file was synced |
+//! | `synchronous` | the file was opened so that every write is durable |
+//! | `untracked` | the file was opened by a program that can sync it without the hooks |
+//! | `untracked-all` | the program may have synced any file without the hooks |
+//!
+//! Names, truncations and overwritten bytes always survive. A real power loss may leave that state
+//! too, so a correct program recovers from it.
+
+use std::collections::HashMap;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{print_stderr, print_stdout};
+
+pub(crate) const VARIABLE: &str = "SQUALL_SYNC_LOG";
+/// The suffix that turns the path of a data directory into that of its log.
+pub(crate) const SUFFIX: &str = ".syncs";
+
+/// The part of a file that survives a power loss.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Durability {
+    /// This many bytes.
+    Prefix(u64),
+    Whole,
+    Unknown,
+}
+
+/// The effect of a power loss on a data directory.
+#[derive(Debug, Default)]
+pub(crate) struct PowerLoss {
+    /// Each truncated file, with the number of bytes that it lost.
+    truncated: Vec<(PathBuf, u64)>,
+    /// A file whose syncs the hooks could not see, and which therefore lost nothing.
+    untracked: Option<PathBuf>,
+}
+
+impl PowerLoss {
+    /// Truncates the files of a program that is not running.
+    pub(crate) fn apply(data: &Path) -> io::Result<Self> {
+        let durable = match fs::read_to_string(log_path(data)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => HashMap::new(),
+            log => replay(&log?),
+        };
+
+        let mut loss = Self::default();
+        for path in list_files(data)? {
+            let file = fs::metadata(&path)?;
+            let name = path.strip_prefix(data).unwrap_or(&path).to_owned();
+            match durable.get(&file.ino()).unwrap_or(&Durability::Unknown) {
+                Durability::Prefix(length) if *length < file.len() => {
+                    File::options().write(true).open(&path)?.set_len(*length)?;
+                    loss.truncated.push((name, file.len() - length));
+                }
+                Durability::Unknown if file.len() > 0 => loss.untracked = Some(name),
+                _ => {}
+            }
+        }
+        Ok(loss)
+    }
+
+    /// Describes each truncation.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let note = |(name, bytes): &(PathBuf, u64)| {
+            format!("the power loss discards {bytes} unsynced bytes of {}", name.display())
+        };
+        self.truncated.iter().map(note).collect()
+    }
+
+    /// Returns why a missing sync may have gone unnoticed, and what to change.
+    pub(crate) fn gap(&self) -> Option<String> {
+        let name = self.untracked.as_ref()?.display();
+        Some(format!(
+            "squall cannot see whether {name} is synced. Write it with the standard file functions \
+             of Python, Node.js or Go, and without native libraries."
+        ))
+    }
+}
+
+/// `squall __lose-power`: applies a power loss before a server starts. Logs its effects, and prints
+/// the reason if it is incomplete.
+///
+/// # Errors
+/// If the reason cannot be printed.
+#[doc(hidden)]
+pub fn lose_power(data: &Path) -> Result<u8, Failure> {
+    let gap = match PowerLoss::apply(data) {
+        Ok(loss) => {
+            for note in loss.notes() {
+                print_stderr(&format!("[squall] {note}"));
+            }
+            loss.gap()
+        }
+        Err(error) => Some(format!("squall cannot truncate the server's files: {error}.")),
+    };
+    if let Some(gap) = gap {
+        print_stdout(&gap)?;
+    }
+    Ok(0)
+}
+
+pub(crate) fn log_path(data: &Path) -> PathBuf {
+    let mut path = data.as_os_str().to_owned();
+    path.push(SUFFIX);
+    path.into()
+}
+
+/// Returns the durability of each inode after the events in `log`.
+fn replay(log: &str) -> HashMap<u64, Durability> {
+    let mut files = HashMap::new();
+    for (kind, inode, length) in log.lines().filter_map(parse_record) {
+        if kind == "untracked-all" {
+            return HashMap::new();
+        }
+
+        let file = files.entry(inode).or_insert(Durability::Prefix(length));
+        *file = match (kind, *file) {
+            ("synchronous", _) => Durability::Whole,
+            ("untracked", _) => Durability::Unknown,
+            // A new file may reuse an inode, but then its length is 0.
+            ("open", Durability::Prefix(synced)) => Durability::Prefix(synced.min(length)),
+            // Two threads may log their syncs out of order.
+            ("sync", Durability::Prefix(synced)) => Durability::Prefix(synced.max(length)),
+            (_, unchanged) => unchanged,
+        };
+    }
+    files
+}
+
+fn parse_record(line: &str) -> Option<(&str, u64, u64)> {
+    let mut words = line.split(' ');
+    Some((words.next()?, words.next()?.parse().ok()?, words.next()?.parse().ok()?))
+}
+
+/// Returns the regular files below a directory, in order. Follows no symbolic link.
+fn list_files(root: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    let mut directories = vec![root.to_owned()];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(directory)? {
+            let entry = entry?;
+            if entry.file_type()?.is_dir() {
+                directories.push(entry.path());
+            } else if entry.file_type()?.is_file() {
+                files.push(entry.path());
+            }
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Durability::{Prefix, Unknown, Whole};
+    use super::*;
+
+    #[test]
+    fn only_a_sync_extends_the_durable_part_of_a_file() {
+        for (log, expected) in [
+            ("open 7 0\nopen 7 9", Some(Prefix(0))),
+            ("open 7 0\nsync 7 5\nopen 7 9\nsync 8 9", Some(Prefix(5))),
+            ("open 7 0\nsync 7 5\nopen 7 0", Some(Prefix(0))),
+            ("synchronous 7 0\nopen 7 0", Some(Whole)),
+            ("untracked 7 0\nsync 7 5", Some(Unknown)),
+            ("open 7 0\nuntracked-all 0 0\nopen 7 9", None),
+        ] {
+            assert_eq!(replay(log).get(&7).copied(), expected, "{log}");
+        }
+    }
+}

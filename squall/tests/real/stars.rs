@@ -1,0 +1,163 @@
+//! What a star requires on any computer: tests that did not run, long waits and power loss.
+
+use std::fs;
+
+use crate::shell::{CommandOutput, Shell, repo_path};
+
+const METADATA: &str = "title = 'Echo'\nminutes = 1\nworkload = 'echo'\n";
+const STAR: &str = "[[star]]\ntitle = 'Echo'\nstarter = 'held'\n\
+                    flags = '-n n1 --time-limit 1 --recovery 0 --seed 1'\n";
+const HUNT: &str = "hunt = ['--runs 1 --node-count 1 --time-limit 1 --nemesis pause']\n";
+const PASSED: &str = "The scripted tests pass";
+
+/// A course with one lesson and one session, which have two stars and the same rules.
+struct Course(Shell);
+
+impl Course {
+    fn new(rules: &str) -> Self {
+        let course = Self(Shell::new());
+        for dir in ["lessons/01-echo", "projects/set/s1-set"] {
+            course.write(&format!("{dir}/lesson.md"), "# 1. Echo\n");
+            course.write(&format!("{dir}/lesson.toml"), &[METADATA, STAR, STAR, HUNT].concat());
+            course.write(&format!("{dir}/rules.lua"), rules);
+            course.write(&format!("{dir}/spec.md"), "");
+        }
+        course
+    }
+
+    /// Adds a correct node that uses the Python library.
+    fn with_echo_node(self) -> Self {
+        self.0.run("new python echo --dir 01-echo").assert_code(0);
+        self.write("01-echo/node.py", include_str!("../../../nodes/python/echo.py"));
+        self
+    }
+
+    /// Starts an exercise from scratch, whose program is a file of `tests/shims/hooks`.
+    fn with_program(self, lesson: &str, file: &str, commands: &str) -> Self {
+        self.learn(&format!("start {lesson} --from-scratch --dir work")).assert_code(0);
+        self.write(&format!("work/{file}"), &fixture(file));
+        self.write("work/squall-run.toml", commands);
+        if commands.contains("go ") {
+            self.write("work/go.mod", "module work\n\ngo 1.22\n");
+        }
+        self
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        let path = self.0.path(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+
+    fn learn(&self, args: &str) -> CommandOutput {
+        let mut command = self.0.command(&format!("learn {args}"));
+        command.env("SQUALL_LESSONS_DIR", self.0.path("lessons"));
+        command.env("SQUALL_PROJECTS_DIR", self.0.path("projects"));
+        if self.0.path("work").exists() {
+            command.current_dir(self.0.path("work"));
+        }
+        CommandOutput::from_output(args, command.output().unwrap())
+    }
+}
+
+fn fixture(name: &str) -> String {
+    fs::read_to_string(repo_path("tests/shims/hooks").join(name)).unwrap()
+}
+
+fn check_clock(file: &str, commands: &str) -> CommandOutput {
+    let course = Course::new(&fixture("clock.lua")).with_program("s1", file, commands);
+    course.learn("check --rules --network proxies")
+}
+
+fn check_syncs(file: &str, commands: &str) -> CommandOutput {
+    Course::new(&fixture("syncs.lua")).with_program("1", file, commands).learn("check --rules")
+}
+
+#[test]
+fn a_skipped_invariant_gives_a_provisional_star_after_a_longer_search() {
+    let course = Course::new("").with_echo_node();
+    let invariant = "invariant('Safe.', function() on_send(nil, function() ACTION end) end)";
+
+    course.write("lessons/01-echo/invariants.lua", &invariant.replace("ACTION", "skip 'Rename.'"));
+    let ended = course.learn("check 1");
+    ended.assert_code(0).assert_stdout_contains("★✧☆ Lesson complete");
+    ended.assert_stdout_contains("Rename.").assert_stdout_contains("searched 10 runs");
+
+    course.write("lessons/01-echo/invariants.lua", &invariant.replace("ACTION", "stop_watching()"));
+    course.learn("check 1").assert_stdout_contains("★★☆ Lesson complete");
+}
+
+#[test]
+fn a_rule_that_returns_early_in_real_time_does_not_pass() {
+    let course = Course::new("rule('Long.', function() if not is_virtual then return end end)");
+    let course = course.with_program("s1", "clock.py", "run = 'python3 clock.py'");
+    course.learn("check --rules --network proxies").assert_stdout_contains("Skipped the rule");
+}
+
+#[test]
+fn a_failed_run_is_explained_by_the_rule_that_names_its_bug() {
+    let course =
+        Course::new("rule('Precise.', function() fail 'The bug.' end, 1)").with_echo_node();
+    let wrong = course.0.read("01-echo/node.py").replace("msg[\"echo\"]", "\"hello\"");
+    course.write("01-echo/node.py", &wrong);
+
+    let ended = course.learn("check 1");
+    ended.assert_code(1).assert_stdout_contains("Rule: Precise.");
+    ended.assert_stdout_contains("A run with clients failed too");
+}
+
+#[test]
+fn a_survey_asks_a_real_copy_and_reordered_fields_stay_reordered() {
+    let rules = r#"
+        survey(function()
+          local copy = start_copy("n2", { "n1", "n2" })
+          copy:send { src = "c1", dest = "n2", body = { type = "echo", msg_id = 2, echo = 7 } }
+          return copy:receive()
+        end)
+        rule("Copies.", function()
+          check(matches(surveyed, { src = "n2", body = { echo = 7 } }), "%s", surveyed)
+          local first, second = unpack(edge_objects()[1])
+          check(equal(first, second) and show(second) == '{"b":2,"a":1}', "%s", second)
+        end)"#;
+    Course::new(rules).with_echo_node().learn("check 1 --rules").assert_stdout_contains(PASSED);
+}
+
+#[test]
+fn an_hour_passes_for_a_python_server_in_real_time() {
+    check_clock("clock.py", "run = 'python3 clock.py'").assert_stdout_contains(PASSED);
+}
+
+#[test]
+fn an_unhooked_clock_skips_a_long_wait_instead_of_failing_it() {
+    let ended = check_clock("clock.py", "run = 'python3 clock.py sqlite'");
+    ended.assert_code(0).assert_stdout_contains("Skipped the rule");
+}
+
+#[test]
+fn a_python_node_loses_exactly_its_unsynced_bytes() {
+    check_syncs("syncs.py", "run = 'python3 syncs.py'").assert_stdout_contains(PASSED);
+}
+
+#[test]
+fn a_power_loss_that_cannot_see_the_syncs_is_reported() {
+    let rules =
+        "rule('Durable.', function() start {} call('c1', { type = 'write' }) lose_power() end)";
+    let course = Course::new(rules).with_program("1", "syncs.py", "run = 'python3 syncs.py'");
+    course.write("work/syncs.py", &format!("import mmap\n{}", fixture("syncs.py")));
+    course.learn("check --rules").assert_code(0).assert_stdout_contains("squall cannot see");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn nodejs_has_long_waits_and_power_loss() {
+    check_clock("clock.mjs", "run = 'node clock.mjs'").assert_stdout_contains(PASSED);
+    check_syncs("syncs.mjs", "run = 'node syncs.mjs'").assert_stdout_contains(PASSED);
+}
+
+#[test]
+#[ignore = "needs go 1.22"]
+fn go_has_long_waits_and_power_loss() {
+    let commands = "build = 'go build -o server .'\nrun = './server'";
+    check_clock("clock.go", commands).assert_stdout_contains(PASSED);
+    check_syncs("syncs.go", "run = 'go run .'").assert_stdout_contains(PASSED);
+}
