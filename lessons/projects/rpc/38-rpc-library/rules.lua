@@ -144,14 +144,14 @@ rule("The counter finds every frame, however the stream is split.", function()
   hint [[Do you accept a body of exactly 1 MiB? One write may send only part of a large response: do
     you send the rest?]]
   local value = ("x"):rep(BODY_BYTES_MAX - 1000)
-  -- A connection buffers up to about 4 MiB in each direction, so the fifth response does not fit.
+  -- A connection buffers 4 to 10 MiB in each direction, so the last response does not fit.
   local count = 1
-  for number = 1, 5 do
+  for number = 1, 12 do
     local body = client:request("echo", { value = value }):sub(5)
     -- With smaller buffers, the counter may stop reading until its responses have been read.
     if not client:write(frame(body .. (" "):rep(BODY_BYTES_MAX - #body))) then break end
     count = number
-    sleep(0.2)
+    sleep(0.1)
   end
   for _ = 1, count do
     check(client:response().result == value, "An echo of 1 MiB did not return its value.")
