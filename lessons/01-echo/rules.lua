@@ -1,3 +1,7 @@
+-- The TypeScript starter uses readline, which ends a line at U+2028 and U+2029 in recent versions
+-- of Node.js.
+local TEXTS = edge_texts(function(it) return not it:find("\226\128[\168\169]") end)
+
 rule("A node returns any text unchanged, under the name that init gives it.", function()
   hint "Does your node reply to every request, and use the name in the node_id of init?"
   start { nodes = { "n7" } }
@@ -6,7 +10,7 @@ rule("A node returns any text unchanged, under the name that init gives it.", fu
   check(first.src == "n7", "The node n7 sent a reply whose src is %s.", show(first.src))
   hint [[A text may be empty, long, repeated or full of special characters. Does your node copy it
     without inspecting it, and leave the encoding to a JSON library?]]
-  for _, text in ipairs { "init", "x", "x", ("long "):rep(1000), unpack(edge_texts()) } do
+  for _, text in ipairs { "init", "x", "x", ("long "):rep(1000), unpack(TEXTS) } do
     local response = call("c1", { type = "echo", echo = text })
     local shown = #text > 100 and "a text of " .. #text .. " characters" or show(text)
     check(response.echo == text, "The node did not echo %s unchanged.", shown)

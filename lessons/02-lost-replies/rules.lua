@@ -1,5 +1,8 @@
 -- The messages between nodes are the learner's design, so these rules record what one node sends,
--- and deliver it to another.
+-- and deliver it to another. If that does not suffice, they run real copies of the node.
+
+local Cluster = include("2", "cluster.lua")
+local check_on_copies = include("2", "counter.lua")
 
 -- A wait ends early after about this much traffic, which limits the cost of frequent retries.
 local LOST_BYTES_MAX = 1000000
@@ -7,7 +10,7 @@ local LOST_BYTES_MAX = 1000000
 -- Discards all messages for a long time, which is affordable only in virtual time. Returns their
 -- number.
 local function idle(seconds)
-  if not is_virtual then skip("The node runs in real time.") end
+  Cluster.require_virtual_time()
   local count, passed, size = 0, 0, 0
   local remove = on({}, function(message)
     if count == 0 then size = #show(message.body) end
@@ -47,12 +50,13 @@ local function record(count)
   return sent
 end
 
+-- Returns whether these messages alone give a new n2 the whole sum.
 local function start_receiver(messages, total)
   start { name = "n2", empty = true }
   deliver(messages)
   local value = sum()
   check(value <= total, "Clients added %s, but the sum at n2 is %s.", total, value)
-  if value < total then skip("The nodes need several round trips to share an addition.") end
+  return value == total
 end
 
 rule("Every addition counts once, in whatever order the messages arrive.", function()
@@ -60,7 +64,7 @@ rule("Every addition counts once, in whatever order the messages arrive.", funct
     time or msg_id, and c1 with 11 must differ from c11 with 1.]]
   start()
   local requests = { { "c1", 11, 3 }, { "c11", 1, 3 }, { "c2", 11, 3 }, { "c1", 12, 3 } }
-  for index, delta in ipairs(edge_integers(function(it) return it >= 0 and it < 100 end)) do
+  for index, delta in ipairs(edge_integers(function(it) return it >= 0 and it < 2 ^ 32 end)) do
     table.insert(requests, { "c3", 7 + index, delta })
   end
   local total = 0
@@ -84,7 +88,14 @@ rule("Every addition counts once, in whatever order the messages arrive.", funct
   if value < total then
     highlight()
     note("for comparison, a new n2 gets the same messages in order")
-    start_receiver(sent, total)
+    if not start_receiver(sent, total) then
+      return check_on_copies(total, 0, function(cluster)
+        for _, it in ipairs(requests) do
+          cluster:request("n1", { type = "add", msg_id = it[2], delta = it[3] }, it[1])
+          cluster:run(0.5)
+        end
+      end)
+    end
   end
   check(value == total, "n2 got each message out of order and again, and its sum was %s, not %s.",
     value, total)
@@ -97,7 +108,12 @@ rule("A duplicate gets a reply but has no effect, however late it arrives.", fun
   start()
   for _ = 1, count do request("c1", { type = "add", delta = 1 }) end
   local sent = record(count)
-  start_receiver(sent, count)
+  if not start_receiver(sent, count) then
+    return check_on_copies(count, is_virtual and 660 or 0, function(cluster)
+      for _ = 1, count do cluster:request("n1", { type = "add", delta = 1 }) end
+    end)
+  end
+
   local response = { dest = "n1", body = { in_reply_to = sent[1].body.msg_id } }
   local has_replied = sent[1].body.msg_id and receive(response, 0)
   if is_virtual then idle(660) end
@@ -105,6 +121,7 @@ rule("A duplicate gets a reply but has no effect, however late it arrives.", fun
   local value = sum()
   check(value == count, "Late duplicates changed the sum at n2 from %s to %s.", count, value)
 
+  -- Gossip has no replies, so none can be lost.
   if not has_replied then return end
   hint [[A retry means that the first reply may have been lost. Does your node also reply when it
     has seen the id before?]]
@@ -135,14 +152,14 @@ rule("A client's retry counts once, whichever node it reaches.", function()
   start()
   send("c1", add)
   send("c1", add)
-  local sent = receive_all({ dest = "n2" }, 1.1)
+  sleep(1.1)
   local value = sum()
   check(value <= 3, "c1 sent one addition of 3 twice, and the sum is %s.", value)
-  start { name = "n2" }
-  send("c1", add)
-  deliver(sent)
-  value = sum()
-  check(value <= 3, "c1 sent one addition of 3 to n1 and n2, and the sum at n2 is %s.", value)
+
+  check_on_copies(3, 0, function(cluster)
+    cluster:request("n1", add)
+    cluster:request("n2", add)
+  end)
 end, 3)
 
 rule("A client's retry counts once, however many requests come between.", function()

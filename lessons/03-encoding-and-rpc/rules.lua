@@ -19,7 +19,10 @@ local function parse(text)
   local call = parse_json(text)
   local params = type(call) == "table" and type(call.params) == "table" and call.params or {}
   local user = params.id or params[1]
-  if not (type(user) == "number" and call.id) then skip("The node makes other JSON-RPC calls.") end
+  if not (type(user) == "number" and call.id) then
+    skip("The node sent a frame that is not a single call with an id and a user's id. "
+      .. "Put each call in a frame of its own; one write may contain several frames.")
+  end
   -- Lua rounds integers of more than 53 bits.
   local is_rounded = type(call.id) == "number" and math.abs(call.id) >= 2 ^ 53
   local id = is_rounded and text:match('"id"%s*:%s*(%-?' .. ("%d"):rep(16) .. "%d*)")

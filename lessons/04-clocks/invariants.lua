@@ -17,6 +17,11 @@ invariant("A node records every letter that reaches it.", function()
     for _, event in ipairs(events) do
       if event[1] == "got" then recorded[event[2]] = true end
     end
+    if next(recorded) and #arrivals == 0 then
+      skip("A diary lists letters, but no message of the type letter delivered them. "
+        .. "Keep that type and its field letter, as in the starter.")
+    end
+
     blame(node)
     for _, letter in ipairs(arrivals) do
       check(recipients[letter] ~= node or recorded[letter],
@@ -27,7 +32,11 @@ invariant("A node records every letter that reaches it.", function()
   on_end(function()
     for _, node in ipairs(nodes) do
       local diary = probe(node, { type = "diary" })
-      if diary and type(diary.events) == "table" then check_diary(node, diary.events) end
+      if not diary then
+        skip("A node runs in real time, or did not respond to diary at once. "
+          .. "Use squall's library without threads, and reply in the handler itself.")
+      end
+      if type(diary.events) == "table" then check_diary(node, diary.events) end
     end
   end)
 end)

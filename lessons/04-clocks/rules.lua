@@ -14,14 +14,16 @@ local function is_before(a, b)
 end
 
 -- Has the node send these letters, and returns its messages.
-local function post(to, first, last)
-  for letter = first, last do call("c1", { type = "post", to = to, letter = letter }) end
+local function post(to, letters)
+  for _, letter in ipairs(letters) do call("c1", { type = "post", to = to, letter = letter }) end
   return receive_all({ dest = to }, 1)
 end
 
--- Checks the node's diary, and adds the timestamps of its letters to `sent`.
+-- Checks the node's diary, and adds the timestamps of its letters to `sent`. Returns whether any
+-- letter has arrived.
 local function check_diary(name, sent)
   local previous
+  local has_arrival = false
   for _, event in ipairs(call("c1", { type = "diary" }).events) do
     local what, letter, timestamp = unpack(event)
     hint [[Does every event advance the clock? Can a late or duplicated letter, or anything else,
@@ -34,26 +36,36 @@ local function check_diary(name, sent)
     check(what == "sent" or is_before(sent[letter], timestamp),
       "Letter %s left at %s, but reached %s at %s.", letter, sent[letter], name, timestamp)
     previous = timestamp
+    has_arrival = has_arrival or what == "got"
   end
+  return has_arrival
 end
 
 rule("An event has a larger timestamp than its causes, however letters are delayed.", function()
   hint "Does your node reply to post and diary without waiting for another node?"
   local sent = {}
+  local series = {}
+  for index = 1, 199 do series[index] = 5000 + index end
+
   start()
-  local early, late = post("n3", 1, 1), post("n2", 2, 200)
+  local early = post("n3", { 5000 })
+  local late = post("n2", series)
   check_diary("n1", sent)
   start { name = "n2" }
   -- The receiver is behind, level and ahead in turn, also where 9 and 10 sort wrongly as text.
   for _, index in ipairs { 1, 2, 4, 3, 7, 9, 8, 98, 99, #late, 1, #late, 5 } do
     if late[index] then send("n1", late[index].body) end
   end
-  local relayed = post("n3", 201, 202)
-  check_diary("n2", sent)
+  local relayed = post("n3", edge_integers(function(it) return it >= 0 end))
+  if not check_diary("n2", sent) then
+    leave_out("n2 recorded no letter after it got the messages from n1. "
+      .. "Send each letter straight to its recipient, and record it when it arrives.")
+  end
+
   start { name = "n3" }
   for _, messages in ipairs { relayed, early, relayed } do
     for _, message in ipairs(messages) do send(message.src, message.body) end
   end
-  post("n1", 203, 203)
+  post("n1", { 6000 })
   check_diary("n3", sent)
 end)

@@ -15,7 +15,10 @@ local function generate(count, when)
     local response = call("c1", { type = "generate" })
     check(response.type == "generate_ok", "The node refused to generate an id %s.", when)
     local id = show(response.id)
-    if issued[id] and not is_exact(response.id) then skip("The ids have more than 53 bits.") end
+    if issued[id] and not is_exact(response.id) then
+      skip("The ids are integers of more than 53 bits, which this rule cannot compare exactly. "
+        .. "Return them as strings.")
+    end
     check(not issued[id], "The id %s was issued %s, and again %s.", id, issued[id], when)
     issued[id] = when
   end

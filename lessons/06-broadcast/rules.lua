@@ -1,7 +1,10 @@
 -- The messages between nodes are the learner's design, so these rules record what one node sends,
--- and deliver it to another.
+-- and deliver it to another. If that does not suffice, they run real copies of the node.
 
-local VALUES = { 1000000, 4, unpack(edge_integers(function(it) return it >= 0 and it < 100 end)) }
+local Cluster = include("2", "cluster.lua")
+
+-- The first value is out of order.
+local VALUES = { 4, unpack(edge_integers()) }
 
 -- Later lessons include these rules, and may replace the cluster.
 local shared = {
@@ -15,7 +18,7 @@ local LOST_MAX = 30000
 -- Discards all messages for a long time, which is affordable only in virtual time. Returns their
 -- number.
 local function idle(seconds)
-  if not is_virtual then skip("The node runs in real time.") end
+  Cluster.require_virtual_time()
   local count, passed = 0, 0
   local remove = on({}, function() count = count + 1 end)
   while passed < seconds and count < LOST_MAX do
@@ -53,21 +56,56 @@ local function deliver(messages)
   for _, message in ipairs(messages) do send(message.src, message.body) end
 end
 
+local CONVERGENCE_SECONDS = 60
+
+local function start_cluster()
+  kill()
+  local cluster = Cluster.start(shared.nodes)
+  for _, name in ipairs(shared.nodes) do
+    cluster:call(name, { type = "topology", topology = shared.topology })
+  end
+  return cluster
+end
+
+-- Returns a node that lacks one of these values, and that value.
+local function find_missing(cluster, values)
+  for _, name in ipairs(shared.nodes) do
+    local messages = cluster:call(name, { type = "read" }).messages
+    local is_known = {}
+    for _, value in ipairs(messages ~= null and messages or {}) do
+      check(not is_known[value], "A read returned the value %s twice.", value)
+      is_known[value] = true
+    end
+
+    for _, value in ipairs(values) do
+      if not is_known[value] then return name, value end
+    end
+  end
+end
+
+local function expect_convergence(cluster, values)
+  cluster:run_until(CONVERGENCE_SECONDS, function() return not find_missing(cluster, values) end)
+  local name, value = find_missing(cluster, values)
+  cluster:check(not name, "%s still lacks the value %s after %s s without a fault.",
+    name, value, CONVERGENCE_SECONDS)
+end
+
 rule("A node stores every value, and serves its clients without its peers.", function()
   hint [[Does your node wait for another node before it replies? It can store a value and reply at
     once.]]
   begin(shared.nodes[#shared.nodes])
   for _, value in ipairs(VALUES) do broadcast(value) end
   sleep(2)
-  hint [[Values arrive in any order, and may be 0 or very large. Does your node store each one
-    itself, and answer a read from its own copy?]]
+  hint [[Values arrive in any order, and may be 0, negative or very large. Does your node store
+    each one itself, and answer a read from its own copy?]]
   local values = read()
   for _, value in ipairs(VALUES) do
     check(values[value], "The node acknowledged the value %s, but a read lacks it.", value)
   end
 end)
 
--- Starts n2, delivers what n1 sends to it about these values, and returns those messages.
+-- Starts n2, delivers what n1 sends to it about these values, and returns those messages. Returns
+-- nil if n2 needs more than that to learn the values.
 local function start_receiver(values)
   begin("n1")
   for _, value in ipairs(values) do broadcast(value) end
@@ -75,14 +113,45 @@ local function start_receiver(values)
   begin("n2")
   deliver(sent)
   sleep(1)
-  if select(2, read()) < #values then skip("Values do not travel straight from n1 to n2.") end
-  return sent
+  return select(2, read()) >= #values and sent or nil
+end
+
+local function check_duplicates_on_copies()
+  local cluster = start_cluster()
+  for _, value in ipairs(VALUES) do cluster:call("n1", { type = "broadcast", message = value }) end
+  expect_convergence(cluster, VALUES)
+  local recorded = cluster.delivered
+
+  -- Counts the messages between n2 and n3 in two seconds, while those from n1 are repeated.
+  local function count_forwarded(duplicates)
+    local count = 0
+    cluster.delivered = {}
+    cluster.filter = function(message)
+      if message.src ~= "n1" and message.dest ~= "n1" then count = count + 1 end
+      return true
+    end
+    for _ = 1, 20 do
+      for _, message in ipairs(duplicates) do
+        if message.src == "n1" then cluster:deliver(message) end
+      end
+      cluster:run(0.1)
+    end
+    return count
+  end
+
+  local usual = count_forwarded {}
+  note("the messages from n1 arrive 20 more times")
+  local extra = count_forwarded(recorded) - usual
+  check(extra <= 14 + usual, "Known values caused %s more messages between n2 and n3.", extra)
+  expect_convergence(cluster, VALUES)
 end
 
 rule("A node forwards only values that are new to it.", function()
   hint [[A known value can arrive again at any time. Does your node compare it with all the values
     that it has ever seen, before it stores or forwards it?]]
   local sent = start_receiver(VALUES)
+  if not sent then return check_duplicates_on_copies() end
+
   receive_all({}, 2)
   local usual = #receive_all({ dest = "n3" }, 2)
   -- A node that has no timers sends only what the duplicates cause.
@@ -103,4 +172,6 @@ shared.broadcast = broadcast
 shared.deliver = deliver
 shared.idle = idle
 shared.read = read
+shared.start_cluster = start_cluster
+shared.expect_convergence = expect_convergence
 return shared

@@ -12,7 +12,7 @@ local SUM = {
 }
 
 local function require_increment(add)
-  if add.body.delta < 0 then skip("The counter can decrease.") end
+  if add.body.delta < 0 then stop_watching() end
 end
 
 invariant("The sum at a running node never decreases.", function()

@@ -1,9 +1,12 @@
 -- The messages between nodes are the learner's design, so these rules record what one node sends,
--- and deliver it to another.
+-- and deliver it to another. If that does not suffice, they run real copies of the node.
+
+local Cluster = include("2", "cluster.lua")
+local check_on_copies = include("2", "counter.lua")
 
 -- Discards all messages for a long time, which is affordable only in virtual time.
 local function idle(seconds)
-  if not is_virtual then skip("The node runs in real time.") end
+  Cluster.require_virtual_time()
   note(seconds .. " seconds pass, and all messages are lost")
   local remove = on({}, function() end)
   sleep(seconds)
@@ -41,7 +44,7 @@ rule("A node serves its clients without its peers.", function()
     without waiting for a peer?]]
   start()
   local total = 0
-  for _, delta in ipairs(edge_integers(function(it) return it >= 0 and it < 100 end)) do
+  for _, delta in ipairs(edge_integers(function(it) return it >= 0 and it < 2 ^ 32 end)) do
     add(delta)
     add(delta)
     total = total + 2 * delta
@@ -56,7 +59,15 @@ rule("A merge loses nothing, and messages may be late or duplicated.", function(
   local old, new = add_and_record(3), add_and_record(4)
   start { name = "n2" }
   deliver(old)
-  if sum() < 3 then skip("Counts do not travel straight from n1 to n2.") end
+  if sum() < 3 then
+    return check_on_copies(17, 0, function(cluster)
+      for _, it in ipairs { { "n1", 3 }, { "n2", 10 }, { "n1", 4 } } do
+        cluster:call(it[1], { type = "add", delta = it[2] })
+        cluster:run(3)
+      end
+    end)
+  end
+
   expect(3, "after n1 has added 3")
   add(10)
   deliver(old)
