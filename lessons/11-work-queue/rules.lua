@@ -4,6 +4,25 @@
 -- `backoffs` are the minimum waits after a job's first and second reported failure.
 local queue = { grace = 2.5, backoffs = { 0, 0 } }
 
+-- Returns jobs of every kind, and a different key for each.
+function queue.edge_jobs()
+  local jobs = edge_values()
+  for _, text in ipairs(edge_texts()) do table.insert(jobs, text) end
+  for _, number in ipairs(edge_integers()) do table.insert(jobs, number) end
+
+  local keys, is_used = {}, {}
+  for _, pool in ipairs { edge_texts(), edge_names() } do
+    for _, key in ipairs(pool) do
+      if not is_used[key] then table.insert(keys, key) end
+      is_used[key] = true
+    end
+  end
+
+  for index = #keys + 1, #jobs do keys[index] = "key " .. index end
+  for index = #jobs + 1, #keys do jobs[index] = index end
+  return jobs, keys
+end
+
 local function begin()
   start { nodes = { "n0" }, empty = true }
 end
@@ -198,15 +217,23 @@ end)
 
 rule("A job may be any value.", function()
   hint [[A job may be 0, false or empty. Do you store it unchanged, and list it as a dead letter as
-    soon as its last attempt fails?]]
+    soon as its last attempt fails? Only an identical key makes an enqueue a retry.]]
   begin()
-  for index, job in ipairs(edge_values()) do
-    enqueue(job, { key = "value " .. index, attempts = 1 })
+  local jobs, keys = queue.edge_jobs()
+  for index, job in ipairs(jobs) do
+    enqueue(job, { key = keys[index], attempts = 1 })
     local lease = take(job, 1)
     accept("fail", lease)
     local dead = call("c1", { type = "dead_letters" }).jobs
     check(dead ~= null and #dead == index, "After job %s failed, the dead letters are %s.",
       show(job), dead)
+  end
+
+  hint "A retry may list the fields of its job in another order. Do you recognize it by its key?"
+  for index, pair in ipairs(edge_objects()) do
+    local options = { key = "object " .. index, limit = 1000 }
+    check(enqueue(pair[1], options) == enqueue(pair[2], options),
+      "A retry enqueued job %s a second time.", pair[1])
   end
 end)
 

@@ -83,9 +83,12 @@ invariant("Nodes that share a log through a service store a message before they 
   hint [[Until cas has succeeded, the other node can take the same offset. Do you wait for cas_ok
     before you reply?]]
   local write_counts, writers = {}, {}
+  -- Messages between nodes are numbered. `contacts` has the latest that each node has received.
+  local contacts, contact_count = {}, 0
   on_receive({}, function(message)
     if message.src ~= message.dest and is_node(message.src) then
-      skip("The nodes exchange messages of their own.")
+      contact_count = contact_count + 1
+      contacts[message.dest] = contact_count
     end
     local kind = table_of(message.body).type
     if kind == "cas_ok" or kind == "write_ok" then
@@ -94,10 +97,20 @@ invariant("Nodes that share a log through a service store a message before they 
   end)
   on_request("send", function(request, node)
     local count = write_counts[node]
+    local began = contact_count
     return function()
-      -- The first writer may be the log's owner, which needs no service.
-      writers[request.key] = writers[request.key] or node
-      check(writers[request.key] == node or write_counts[node] ~= count,
+      -- A peer may have stored the message.
+      local contact = contacts[node] or 0
+      if contact > began then return end
+
+      -- The first writer may be the log's owner, which needs no service, and may hand the log over.
+      local writer = writers[request.key]
+      if not writer or writer.node == node or contact > writer.since then
+        writers[request.key] = { node = node, since = contact_count }
+        return
+      end
+
+      check(write_counts[node] ~= count,
         "%s acknowledged message %s for key %s before a service had confirmed a write.",
         node, request.msg, show(request.key))
     end

@@ -1,4 +1,6 @@
--- These rules run one node at a time, and play its services.
+-- Most of these rules run one node at a time, and play its services.
+
+local Cluster = include("2", "cluster.lua")
 
 local REQUESTS_MAX = 5000 -- between two client requests
 local stored, request_count, timestamp, refuses_write = {}, 0, 0, false
@@ -113,6 +115,38 @@ rule("A poll returns one log from the requested offset, and removes nothing.", f
   end
 end)
 
+rule("A key may be any text, and a message any value.", function()
+  hint [[Does every key get a log and an offset of its own, even if it is empty or resembles another
+    key? In JavaScript, {} already has keys such as constructor, but Object.create(null) has none.]]
+  begin()
+  local keys, logs = {}, {}
+  for _, pool in ipairs { edge_names(), edge_texts() } do
+    for _, key in ipairs(pool) do
+      if not logs[key] then
+        table.insert(keys, key)
+        logs[key] = append(key, { #keys })
+        commit { [key] = logs[key][1][1] }
+      end
+    end
+  end
+
+  sleep(1)
+  for _, key in ipairs(keys) do
+    local got = field(succeed({ type = "poll", offsets = { [key] = 0 } }).msgs, key)
+    check(equal(got, logs[key]), "The log %s is %s instead of %s.", show(key), got, logs[key])
+    expect_committed(key, logs[key][1][1], "after its commit")
+  end
+
+  hint "A message may be 0, false or empty, or contain any character. Do you store it unchanged?"
+  for index, pool in ipairs { edge_values(), edge_texts() } do
+    local entries = append("pool-" .. index, pool)
+    local got = poll("pool-" .. index, 0)
+    for position, entry in ipairs(entries) do
+      check(equal(got[position], entry), "A poll returned %s instead of %s.", got[position], entry)
+    end
+  end
+end)
+
 rule("Concurrent sends get different offsets, and none is lost.", function()
   hint [[After a failed cas, do you read the log again and append to a new copy? Does the offset
     come from the attempt that succeeded?]]
@@ -218,6 +252,9 @@ local function expect_outcome(entries, message, response)
   end
 end
 
+-- To a client, a missing response is the same as this error.
+local TIMEOUT = { type = "error", code = 0 }
+
 -- Sends a request, and delays the services' response to their first request that matches.
 local function call_with_delay(body, pattern)
   delays = pattern
@@ -229,7 +266,7 @@ local function call_with_delay(body, pattern)
   end
   delays, delayed = nil, nil
   response = receive(response)
-  return response and response.body
+  return response and response.body or TIMEOUT
 end
 
 rule("A request to a service that times out has an unknown outcome.", function()
@@ -239,7 +276,6 @@ rule("A request to a service that times out has an unknown outcome.", function()
   local entries = append("1", { 10, 11 })
   commit { ["1"] = entries[2][1] }
   local response = call_with_delay({ type = "list_committed_offsets", keys = { "1" } }, {})
-  if not response then return end
   check(response.type == "error" or field(response.offsets, "1") == entries[2][1],
     "After a commit of offset %s, the node listed %s.", entries[2][1], response.offsets)
   hint [[A cas that times out may still have succeeded. Do you append again only after error 22, and
@@ -247,7 +283,7 @@ rule("A request to a service that times out has an unknown outcome.", function()
   response = call_with_delay({ type = "send", key = "1", msg = 987654 }, function(body)
     return is_write(body) and show(body):find("987654")
   end)
-  if response then expect_outcome(entries, 987654, response) end
+  expect_outcome(entries, 987654, response)
 end)
 
 -- A race between two nodes. The program first runs as n1, and the services' state is saved after
@@ -262,9 +298,67 @@ local function copy(values)
   return result
 end
 
+-- Ends a scripted race, whose saved states do not include messages between the nodes.
+local PEER_MESSAGE = {}
+
+-- Runs a scripted race as far as the design allows, and then passes two real copies of the node to
+-- `on_copies`.
+local function run_races(scripted, on_copies)
+  local is_ok, problem = pcall(scripted)
+  if not is_ok and problem ~= PEER_MESSAGE then error(problem, 0) end
+
+  kill()
+  stored, before_write = {}, nil
+  local cluster = Cluster.start(PAIR)
+  cluster.serve = function(message) return execute(message.dest, message.body) end
+  cluster:run(1)
+  on_copies(cluster)
+end
+
+local function race_sends(cluster)
+  local ids = {}
+  for message = 1, 12 do
+    local body = { type = "send", key = "1", msg = message }
+    ids[message] = cluster:request(PAIR[message % 2 + 1], body, "c" .. message)
+  end
+  cluster:run(3)
+
+  for message, id in ipairs(ids) do
+    local offset = (cluster.responses[id] or TIMEOUT).offset
+    for _, name in ipairs(offset and PAIR or {}) do
+      local found = cluster:call(name, { type = "poll", offsets = { ["1"] = offset } }).msgs
+      local entry = (field(found, "1") or {})[1]
+      cluster:check(equal(entry, { offset, message }),
+        "Message %s got the offset %s, but a poll on %s returned %s.", message, offset, name, entry)
+    end
+  end
+end
+
+local function race_commits(cluster)
+  local offsets, ids = {}, {}
+  for index = 1, 6 do
+    offsets[index] = cluster:call("n0", { type = "send", key = "1", msg = index }).offset
+  end
+  for index = #offsets, 1, -1 do
+    local body = { type = "commit_offsets", offsets = { ["1"] = offsets[index] } }
+    ids[index] = cluster:request(PAIR[index % 2 + 1], body, "c" .. index)
+  end
+  cluster:run(3)
+
+  local highest = 0
+  for index, id in ipairs(ids) do
+    if (cluster.responses[id] or TIMEOUT).type ~= "error" then highest = offsets[index] end
+  end
+  for _, name in ipairs(PAIR) do
+    local found = cluster:call(name, { type = "list_committed_offsets", keys = { "1" } }).offsets
+    cluster:check((field(found, "1") or 0) >= highest,
+      "After a commit of offset %s, %s listed %s.", highest, name, found)
+  end
+end
+
 local function begin_rival()
   on(function(it) return it.dest ~= it.src and (it.dest == "n0" or it.dest == "n1") end, function()
-    skip("The nodes exchange messages of their own.")
+    error(PEER_MESSAGE)
   end)
   begin { nodes = PAIR, name = "n1" }
 end
@@ -279,7 +373,8 @@ local function record_states(change)
   return states
 end
 
--- Returns n0's response, if any, and the number of n1's requests that have taken effect.
+-- Returns n0's response, and the number of n1's requests that have taken effect. Returns nil if n0
+-- writes at start-up, which leaves this case to the race between real copies.
 local function race(states, first, last, body)
   local reached, has_begun = first, false
   stored, request_count = copy(states[first]), 0
@@ -298,12 +393,10 @@ local function race(states, first, last, body)
   has_begun = true
   local response = receive(request("c2", body), 20)
   before_write = nil
-  return response and response.body, reached
+  return response and response.body or TIMEOUT, reached
 end
 
-rule("A send overwrites nothing, however often another node is faster.", function()
-  hint [[Does every write use cas, including the one that creates a log and the last retry? Do you
-    acknowledge only an attempt that succeeded, with its offset?]]
+local function script_sends()
   begin_rival()
   local entries = {}
   local states = record_states(function(index) entries[index] = append("1", { index })[1] end)
@@ -311,11 +404,15 @@ rule("A send overwrites nothing, however often another node is faster.", functio
     local response, reached = race(states, span[1], span[2], { type = "send", key = "1", msg = 99 })
     if response then expect_outcome({ unpack(entries, 1, reached) }, 99, response) end
   end
+end
+
+rule("A send overwrites nothing, however often another node is faster.", function()
+  hint [[Does every write use cas, including the one that creates a log and the last retry? Do you
+    acknowledge only an attempt that succeeded, with its offset?]]
+  run_races(script_sends, race_sends)
 end)
 
-rule("A commit keeps the larger offsets, however often another node is faster.", function()
-  hint [[Are commits shared through cas, including the first one? After every failed cas, do you
-    read and compare again, and acknowledge only once all keys are stored?]]
+local function script_commits()
   begin_rival()
   local offsets, other = {}, append("2", { 20, 21 })[2][1]
   for index = 0, CONFLICTS + 2 do offsets[index] = append("1", { index })[1][1] end
@@ -337,6 +434,12 @@ rule("A commit keeps the larger offsets, however often another node is faster.",
       if case.offsets["2"] then expect_committed("2", other, when) end
     end
   end
+end
+
+rule("A commit keeps the larger offsets, however often another node is faster.", function()
+  hint [[Are commits shared through cas, including the first one? After every failed cas, do you
+    read and compare again, and acknowledge only once all keys are stored?]]
+  run_races(script_commits, race_commits)
 end)
 
 rule("Logs of any length keep every message, and a request may name several of them.", function()

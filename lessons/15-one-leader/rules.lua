@@ -1,22 +1,12 @@
--- A follower receives the messages that the program itself sent as the leader, so a copy may have
--- any fields.
+-- The rules that need several nodes run real copies, so the messages may have any form.
 
-local COPY = { body = { type = "copy" } }
+local Cluster = include("2", "cluster.lua")
+
+local NODES = { "n1", "n2", "n3" }
 local OUTAGE_SECONDS = is_virtual and 200 or 10
 
 local function is_success(kind)
   return kind ~= "error"
-end
-
-local function acknowledge(copy)
-  local body = {}
-  for field, value in pairs(copy.body) do body[field] = value end
-  body.type, body.msg_id = "copy_ok", nil
-  reply(copy, body)
-end
-
-local function read()
-  return call("c1", { type = "read", key = 0 }).value or null
 end
 
 -- Each change is sent twice, because the second changes nothing in the leader's table.
@@ -48,65 +38,83 @@ for silent, other in pairs { n2 = "n3", n3 = "n2" } do
   rule("The leader waits for every follower, including " .. silent .. ".", function()
     hint [[Do you wait for each follower by name, for writes and deletes alike? A repeated response
       does not count twice, and a silent follower still serves reads.]]
-    start { empty = true }
-    on({ dest = other, body = COPY.body }, function(copy)
-      acknowledge(copy)
-      acknowledge(copy)
-    end)
-    request("c1", { type = "write", key = 1, value = 4 })
-    if not receive({ dest = silent, body = COPY.body }, 1) then
-      skip("The leader sent no copy to " .. silent .. ".")
+    local cluster = Cluster.start(NODES)
+    cluster.filter = function(message)
+      if message.src == silent or message.dest == silent then return false end
+      if message.src == other then cluster:deliver(message) end
+      return true
     end
-    highlight()
-    expect_no_acknowledgement(("%s never responded. %s responded twice"):format(silent, other))
+
+    for index, kind in ipairs { "write", "write", "delete", "delete" } do
+      cluster:request("n1", { type = kind, key = 1, value = kind == "write" and 5 or nil })
+      cluster:run(index == 1 and OUTAGE_SECONDS or OUTAGE_SECONDS / 20)
+      for _, response in pairs(cluster.responses) do
+        check(not is_success(response.type),
+          "A change succeeded although %s was cut off. Each message from %s arrived twice.",
+          silent, other)
+      end
+    end
   end)
 end
 
--- Has the leader write 5, then `age` other values, and then `value`. Returns the copies for one
--- follower, and its name.
-local function record_copies(age, value)
-  start { empty = true }
-  local copies, follower = {}, nil
-  local stop = on(COPY, function(copy)
-    follower = follower or copy.dest
-    if copy.dest == follower then copies[#copies + 1] = copy.body end
-    acknowledge(copy)
-  end)
-  for step = 0, age + 1 do
-    local count = #copies
-    local body = { type = "write", key = 0, value = step <= age and 5 + step or value }
-    if body.value == null then body = { type = "delete", key = 0 } end
-    request("c1", body)
-    sleep(1)
-    if #copies == count then skip("The leader sent no copy for each change.") end
-  end
-  stop()
-  return copies, follower
+local function change(cluster, key, value)
+  local body = { type = "write", key = key, value = value }
+  cluster:call("n1", value == null and { type = "delete", key = key } or body)
 end
 
-local function check_late_copy(age, value, kind)
-  local copies, follower = record_copies(age, value)
-  note(follower .. " starts, and receives the copies")
-  start { empty = true, name = follower }
-  local function deliver(copy)
-    send("n1", copy)
-    return #receive_all({ dest = "n1", body = { type = "copy_ok" } }, 1) > 0
+-- A node may refuse a read, but must not return another value.
+local function expect_value(cluster, key, value, when)
+  for _, name in ipairs(NODES) do
+    local found = cluster:try_call(name, { type = "read", key = key })
+    cluster:check(found.type == "error" and found.code ~= 20 or (found.value or null) == value,
+      "%s returned %s instead of %s for key %s %s.", name, found.value, value, key, when)
   end
-  local acknowledges = deliver(copies[1])
-  if read() ~= 5 then skip("A copy alone does not change the follower.") end
-  for index = 2, #copies do deliver(copies[index]) end
-  local found = read()
-  check(found == value, "The follower has all copies, but returns %s instead of %s.", found, value)
-  sleep(is_virtual and 600 or 0)
-  for _, copy in ipairs(copies) do
-    local acknowledges_again = deliver(copy)
-    found = call("c1", { type = "read", key = 0 })
-    check(found.type == "error" and found.code ~= 20 or (found.value or null) == value,
-      "A late copy of an earlier write undid the %s.", kind)
-    if acknowledges and not acknowledges_again then
-      hint "The first acknowledgement may have been lost. Do you respond to a copy that you ignore?"
-      fail("The follower did not acknowledge a late copy.")
+end
+
+local function is_response(message, copy)
+  if message.src ~= copy.dest or message.dest ~= copy.src then return false end
+  if copy.body.msg_id and message.body.in_reply_to == copy.body.msg_id then return true end
+  return message.body.type == tostring(copy.body.type) .. "_ok"
+end
+
+-- Has the leader write `age` + 1 values to a key, and then `value`. Returns the leader's messages,
+-- each with the fields `key` and `is_acknowledged`.
+local function record_copies(cluster, key, age, value)
+  cluster.delivered = {}
+  for step = 0, age do change(cluster, key, 5 + step) end
+  change(cluster, key, value)
+  expect_value(cluster, key, value, "after the last change")
+
+  local copies = {}
+  for _, message in ipairs(cluster.delivered) do
+    for _, copy in ipairs(copies) do
+      copy.is_acknowledged = copy.is_acknowledged or is_response(message, copy)
     end
+    if message.src == "n1" then
+      message.key = key
+      table.insert(copies, message)
+    end
+  end
+  return copies
+end
+
+local function check_late_copy(cluster, copy, value)
+  -- The leader has sent this copy only once, so it gets no second response.
+  local is_acknowledged = false
+  cluster.filter = function(message)
+    is_acknowledged = is_acknowledged or is_response(message, copy)
+    return not is_response(message, copy)
+  end
+
+  note(("%s receives %s again"):format(copy.dest, show(copy.body)))
+  cluster:deliver(copy)
+  expect_value(cluster, copy.key, value, "after a late copy")
+  cluster:run(1)
+  expect_value(cluster, copy.key, value, "after a late copy")
+
+  if copy.is_acknowledged and not is_acknowledged then
+    hint "The first acknowledgement may have been lost. Do you respond to a copy that you ignore?"
+    fail("The follower did not acknowledge a late copy.")
   end
 end
 
@@ -114,8 +122,24 @@ for kind, value in pairs { write = 0, delete = null } do
   rule("A follower acknowledges a late copy, but does not let it undo a " .. kind .. ".", function()
     hint [[Does a follower compare sequence numbers, and keep a key's number for good, even after a
       delete? The value 0 is not a delete.]]
-    for _, age in ipairs(retry_ages(is_virtual and 11 or 0)) do
-      check_late_copy(age, value, kind)
+    local cluster = Cluster.start(NODES)
+    local recordings = {}
+    for index, age in ipairs(retry_ages(is_virtual and 11 or 0)) do
+      recordings[index] = record_copies(cluster, index - 1, age, value)
+    end
+
+    cluster:run(is_virtual and 600 or 0)
+    for _, copies in ipairs(recordings) do
+      for _, copy in ipairs(copies) do check_late_copy(cluster, copy, value) end
     end
   end)
 end
+
+rule("Keys and values may be any integers.", function()
+  hint "A key or a value may be 0, negative or very large. Does every node store it unchanged?"
+  local cluster = Cluster.start(NODES)
+  for _, number in ipairs(edge_integers()) do change(cluster, number, number) end
+  for _, number in ipairs(edge_integers()) do
+    expect_value(cluster, number, number, "after its write")
+  end
+end)

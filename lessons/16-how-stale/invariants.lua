@@ -18,13 +18,24 @@ invariant("When a change is acknowledged, no majority of the replicas has older 
   on_send({ body = { type = "query", key = is_number } }, function(query)
     queries[query.body.key] = query.body
   end)
+
+  local has_changes, has_compared = false, false
+  on_end(function()
+    if has_changes and not has_compared then
+      skip("No replica answered a query at once, in virtual time, with a copy of the starter's "
+        .. "form. Keep the query message, and give a copy only the fields version and value.")
+    end
+  end)
+
   shared.on_acknowledgement(function(key, what, is_stale)
+    has_changes = true
     if not queries[key] then return end
     local behind = {}
     for _, node in ipairs(nodes) do
       local response = probe(node, queries[key])
-      if response and is_plain(response.copy) and is_stale(response.copy.value) then
-        behind[#behind + 1] = node
+      if response and is_plain(response.copy) then
+        has_compared = true
+        if is_stale(response.copy.value) then behind[#behind + 1] = node end
       end
     end
     check(#behind <= #nodes / 2, "The %s was acknowledged while %s had older values.",

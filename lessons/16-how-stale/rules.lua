@@ -3,6 +3,11 @@
 local SELF = { dest = "n1" }
 local OUTAGE_SECONDS = is_virtual and 200 or 10
 
+local function skip_design(observation)
+  skip(observation .. " Keep the starter's query and keep messages and their fields, send them to "
+    .. "all nodes for each client request, and send no others.")
+end
+
 local function begin()
   start()
   on(SELF, function(message) send("n1", message.body) end)
@@ -10,7 +15,9 @@ end
 
 local function ask(body)
   local response = call("n2", body)
-  if response.type ~= body.type .. "_ok" then skip("The node does not handle " .. body.type) end
+  if response.type ~= body.type .. "_ok" then
+    skip_design("The node does not handle " .. body.type .. ".")
+  end
   return response
 end
 
@@ -19,7 +26,16 @@ local function keep(key, copy)
 end
 
 local function query(key)
-  return ask { type = "query", key = key }.copy or skip("The response to query has no copy.")
+  return ask { type = "query", key = key }.copy or skip_design("The response to query has no copy.")
+end
+
+-- Returns the value in the node's own replica, for a key that has one.
+local function stored_value(key)
+  local copy = query(key)
+  if type(copy) ~= "table" or copy.value == nil then
+    skip("A copy has no field named value. Keep the starter's fields version and value.")
+  end
+  return copy.value
 end
 
 -- Plays n2, which responds after n1 itself, and always returns `copy`. n3 stays silent. Returns
@@ -31,15 +47,15 @@ local function perform(copy, ...)
   sleep(0.01)
   for message in function() return receive({ dest = "n2" }, 0.5) end do
     local kind = message.body.type
-    if kind ~= "query" and kind ~= "keep" then skip("The node uses other messages.") end
+    if kind ~= "query" and kind ~= "keep" then skip_design("The node uses other messages.") end
     kept[#kept + 1] = kind == "keep" and message.body.copy or nil
     reply(message, { type = kind .. "_ok", copy = kind == "query" and copy or nil })
-    if #kept > 10 then skip("The node sends copies in the background.") end
+    if #kept > 10 then skip_design("The node sends copies in the background.") end
   end
   for index, body in ipairs { ... } do
     local response = receive(responses[index], 1)
     if not response or response.body.type == "error" then
-      skip("The node needs more than query and keep for a " .. body.type .. ".")
+      skip_design("The node needs more than query and keep for a " .. body.type .. ".")
     end
     responses[index] = response.body
   end
@@ -49,7 +65,7 @@ end
 local function write(key, value, copy)
   local body = { type = value and "write" or "delete", key = key, value = value }
   local _, kept = perform(copy or query(key), body)
-  return kept[1] or skip("The node sent no copy to n2.")
+  return kept[1] or skip_design("The node sent no copy to n2.")
 end
 
 local function read(key, copy)
@@ -95,10 +111,10 @@ rule("A write that reaches too few replicas has an unknown outcome.", function()
     reply(message, { type = "query_ok", copy = nothing })
   end)
   local response = receive(request("c1", { type = "write", key = 1, value = 5 }), OUTAGE_SECONDS)
-  if not response then return end
+  if not response then return end -- silence leaves the outcome unknown, as required
   check(response.body.type == "error", "The write succeeded, but no other replica has it.")
   local is_definite = response.body.code ~= 0 and response.body.code ~= 13
-  check(not is_definite or query(1).value ~= 5,
+  check(not is_definite or equal(query(1), nothing) or stored_value(1) ~= 5,
     "The write failed with error %s, but the node's own replica has it.", response.body.code)
 end)
 
@@ -109,7 +125,7 @@ rule("A read returns the highest version in its quorum.", function()
   -- Two passes take the version past 9, where numbers and texts sort differently.
   local old, key = write(0, 8), 0
   for _ = 1, is_virtual and 2 or 1 do
-    for _, value in ipairs(edge_integers(function(it) return it >= 0 end)) do
+    for _, value in ipairs(edge_integers()) do
       local new = write(0, value)
       key = key + 2
       keep(key, old)
@@ -134,7 +150,7 @@ rule("A write gets a higher version than any in its quorum, whatever the clock s
   begin()
   local ahead = write(1, 8)
   if type(ahead.version) ~= "table" or type(ahead.version[1]) ~= "number" then
-    skip("A version does not begin with a number.")
+    skip("A version does not begin with a number. Make it a list that does, as in the starter.")
   end
   -- The copy now looks like a write from n3, which wins ties and whose clock is far ahead.
   ahead.version[1] = ahead.version[1] + 100000
@@ -145,8 +161,8 @@ rule("A write gets a higher version than any in its quorum, whatever the clock s
     local new = write(key, 5, ahead)
     keep(key + 2, key == 2 and ahead or new)
     keep(key + 2, key == 2 and new or ahead)
-    check(query(key + 2).value == 5, "A new write with version %s lost to the earlier version %s.",
-      new.version, ahead.version)
+    check(stored_value(key + 2) == 5,
+      "A new write with version %s lost to the earlier version %s.", new.version, ahead.version)
   end
   local tombstone = write(6, nil, ahead)
   check(read(6, ahead) == null, "A new delete with version %s lost to the earlier version %s.",
@@ -159,12 +175,12 @@ rule("Replicas agree on the order of concurrent writes, even from one node.", fu
   begin()
   local _, kept = perform(query(1),
     { type = "write", key = 1, value = 5 }, { type = "write", key = 1, value = 8 })
-  if #kept < 2 then skip("The node combined the writes.") end
+  if #kept < 2 then skip("The node combined two writes. Send a keep message for each write.") end
   for index = 1, #kept do
     keep(2, kept[index])
     keep(3, kept[#kept + 1 - index])
   end
-  check(query(2).value == query(3).value,
+  check(stored_value(2) == stored_value(3),
     "Of two concurrent writes, the winner depends on which copy arrives first.")
 end)
 
@@ -177,4 +193,16 @@ rule("A tombstone outlasts older copies.", function()
   sleep(is_virtual and 600 or 60)
   keep(1, old)
   check(read(1, old) == null, "Long after its deletion, an old copy brought key 1 back.")
+end)
+
+rule("A key may be any integer.", function()
+  hint "A key may be 0, negative or very large. Does each key get a copy of its own?"
+  begin()
+  local nothing = query(0)
+  for value, key in ipairs(edge_integers()) do keep(key, write(key, value)) end
+
+  for value, key in ipairs(edge_integers()) do
+    local found = read(key, nothing)
+    check(found == value, "A read of key %s returned %s instead of %s.", key, found, value)
+  end
 end)

@@ -52,7 +52,10 @@ rule("Servers may join and leave in any order, and only their own keys move.", f
   hint [[Do a server's points depend only on its whole name, and not on its position in the list or
     on other servers? Does each list of servers get its own ring?]]
   start()
-  local names = { "a", "zeta", "db-9", "db-10", "10.0.0.7:80", "eu west", "cache#2" }
+  -- A few names from all over the pool, so that the lists overlap.
+  local pool, names = edge_names(), {}
+  for index = 1, 7 do names[index] = pool[math.ceil(index * #pool / 7)] end
+
   local placements, seed = {}, 1
   for round = 1, 14 do
     local rest, servers, is_member = { unpack(names) }, {}, {}
@@ -73,5 +76,31 @@ rule("Servers may join and leave in any order, and only their own keys move.", f
       end
     end
     placements[round] = current
+  end
+end)
+
+rule("The order of the servers does not matter, even if their names are similar.", function()
+  hint [[Can two servers get the same point? Without a separator, point 12 of node1 and point 2 of
+    node11 hash the same text. Do you use each name whole and unchanged?]]
+  start()
+
+  -- Sorting puts a name beside those that extend it, or that differ only in case.
+  local names = edge_names()
+  table.sort(names, function(a, b)
+    if a:lower() == b:lower() then return a < b end
+    return a:lower() < b:lower()
+  end)
+
+  for first = 1, #names - 2 do
+    local servers = { unpack(names, first, first + 2) }
+    local reversed = { servers[3], servers[2], servers[1] }
+    local before = {}
+    for number = 1, 60 do before[number] = place("key-" .. number, servers) end
+
+    for number, old in ipairs(before) do
+      local new = place("key-" .. number, reversed)
+      check(new == old, "key-%s is on %s among %s, but on %s among %s.",
+        number, old, servers, new, reversed)
+    end
   end
 end)

@@ -89,7 +89,7 @@ rule("A value is never returned after its time to live.", function()
   hint [[Does each key get its own value, including key 0? If you cache, is the expiry counted from
     the fetch, in the right unit, and unchanged by later requests?]]
   start { nodes = { "n1" } }
-  for _, key in ipairs(edge_integers(function(it) return it >= 0 and it < 10 end)) do
+  for _, key in ipairs(edge_integers(function(it) return it >= 0 end)) do
     serve("old")
     check(value_of(get(key)) == "old", "The server is idle, but key %s did not get its value.", key)
     sleep(1.5)
@@ -100,6 +100,17 @@ rule("A value is never returned after its time to live.", function()
   end
 end)
 
+rule("A value may be any text.", function()
+  hint "A value may be empty, or contain any character. Do you pass it on unchanged?"
+  start { nodes = { "n1" } }
+  for _, text in ipairs(edge_texts()) do
+    serve(text)
+    local value = value_of(get())
+    check(value == text, "The server returned %s, but the client got %s.", show(text), show(value))
+    sleep(0.1)
+  end
+end)
+
 -- Sends far more requests than a server can handle in time. Returns the number that are not shed.
 local function send_burst()
   local admitted = 200
@@ -107,7 +118,7 @@ local function send_burst()
     admitted = admitted - 1
   end)
   for _ = 1, 200 do get() end
-  sleep(is_virtual and 0.1 or 0.3)
+  sleep(0.1 + slack(0.2))
   stop()
   return admitted
 end
@@ -137,7 +148,7 @@ rule("No request succeeds after more than five seconds.", function()
   local response = get()
   highlight()
   local fetches = receive_all(FETCH, 5.2)
-  if receive(response, 0) then return end
+  if receive(response, 0) then return end -- the request has ended in time
   note("the server recovers")
   serve("late")
   for _, fetch in ipairs(fetches) do

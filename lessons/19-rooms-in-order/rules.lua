@@ -1,5 +1,7 @@
 -- The rules use only client requests, so any node may be a room's sequencer.
 
+local Cluster = include("2", "cluster.lua")
+
 local function say(room, user, id, text)
   return { type = "say", room = room, user = user, id = id, text = text }
 end
@@ -48,11 +50,40 @@ rule("A retry is recognized whatever its ID, and however many messages follow it
   end
 end)
 
+rule("Rooms, users and IDs may have any names.", function()
+  hint [[Names may differ only in case, and may contain any separator. Do you keep the room, user
+    and id apart, as a tuple or a JSON list does, rather than join them into one text?]]
+  start { empty = true, nodes = { "n1" } }
+  local counts, numbers = {}, {}
+  local function post(room, user, id)
+    local key = show { room, user, id }
+    if not numbers[key] then
+      counts[room] = (counts[room] or 0) + 1
+      numbers[key] = counts[room]
+    end
+    expect_number(say(room, user, id, 7), numbers[key],
+      "The message with room, user and ID " .. key)
+  end
+
+  for _, name in ipairs(edge_names()) do
+    post(name, "ada", "1")
+    post("lobby", name, "1")
+
+    -- Joined by the name's own separator, these two messages look the same.
+    local head, separator, tail = name:match("^(%w+)([%p ])(.+)$")
+    if head then post("lobby", head, tail .. separator .. "1") end
+  end
+end)
+
 rule("A text may be any value.", function()
   hint [[A text may be 0, false or empty. Does history return it unchanged, with its number and
     user?]]
   start { empty = true, nodes = { "n1" } }
-  for number, text in ipairs(edge_values()) do
+  local texts = edge_values()
+  for _, text in ipairs(edge_texts()) do table.insert(texts, text) end
+  for _, number in ipairs(edge_integers()) do table.insert(texts, number) end
+
+  for number, text in ipairs(texts) do
     call("c1", say("lobby", "ada", tostring(number), text))
     local body = { type = "history", room = "lobby", since = number - 1, limit = 1 }
     local found, expected = call("c1", body).messages, { { number, "ada", text } }
@@ -91,5 +122,28 @@ rule("Only one node assigns a room's numbers, even if the others cannot reach it
       check(not sequencer, "Both %s and %s assigned a number on their own.", sequencer, name)
       sequencer = name
     end
+  end
+end)
+
+-- The invariants' probes cannot follow a request that a node forwards.
+rule("Every node recognizes a retry, and applies the limit of a history request.", function()
+  hint [[Does the sequencer itself recognize a retry, by the client's room, user and id? A retry may
+    reach another node, and list the fields of its text in another order.]]
+  local cluster = Cluster.start { "n1", "n2", "n3" }
+  local pair = edge_objects()[1]
+  cluster:run(1)
+  for number, origin in ipairs(cluster.names) do
+    cluster:call(origin, say("lobby", "ada", tostring(number), pair[1]))
+    for _, name in ipairs(cluster.names) do
+      local found = cluster:call(name, say("lobby", "ada", tostring(number), pair[2])).sequence
+      check(found == number, "A retry of message %s got number %s through %s.", number, found, name)
+    end
+  end
+
+  hint "Does limit still apply when a request is forwarded, or is served from a local copy?"
+  cluster:run(1)
+  for _, name in ipairs(cluster.names) do
+    local found = cluster:call(name, { type = "history", room = "lobby", since = 0, limit = 1 })
+    check(#found.messages <= 1, "%s returned %s messages for a limit of 1.", name, #found.messages)
   end
 end)

@@ -20,8 +20,9 @@ const rings = new Map<string, Point[]>(); // each is computed once
 function ringOf(servers: string[]): Point[] {
   const pointsOf = (server: string) =>
     Array.from({ length: POINTS }, (_, n) => ({ at: hashOf(`${server} ${n}`), server }));
-  const ring = rings.get(servers.join()) ?? servers.flatMap(pointsOf).sort((a, b) => a.at - b.at);
-  rings.set(servers.join(), ring);
+  const name = JSON.stringify(servers);
+  const ring = rings.get(name) ?? servers.flatMap(pointsOf).sort((a, b) => a.at - b.at);
+  rings.set(name, ring);
   return ring;
 }
 
