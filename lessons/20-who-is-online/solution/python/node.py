@@ -8,14 +8,14 @@ REPEAT_SECONDS = 1
 
 node = Node()
 counts: dict[str, int] = {}  # how often somebody has said to be there, as far as known here
-seen: dict[str, float] = {}  # when this number has grown last, by the clock of this node
+seen: dict[str, float] = {}  # when the last heartbeat happened, by the clock of this node
 
 
-def note(user: str, count: int) -> None:
-    """Only a greater number is news."""
+def note(user: str, count: int, age: float = 0) -> None:
+    """Only a greater number is news. After a partition, even news can be `age` seconds old."""
     if count > counts.get(user, 0):
         counts[user] = count
-        seen[user] = node.now()
+        seen[user] = node.now() - age
 
 
 @node.on("alive")
@@ -32,14 +32,15 @@ def online(msg: Message) -> None:
 
 
 def tell() -> None:
+    ages = {user: node.now() - at for user, at in seen.items()}
     for peer in node.peers:
-        node.send(peer, {"type": "counts", "counts": counts})
+        node.send(peer, {"type": "counts", "counts": counts, "ages": ages})
 
 
 @node.on("counts")
 def told(msg: Message) -> None:
     for user, count in msg["counts"].items():
-        note(user, count)
+        note(user, count, msg["ages"][user])
 
 
 node.every(REPEAT_SECONDS, tell)

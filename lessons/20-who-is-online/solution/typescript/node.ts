@@ -8,13 +8,13 @@ const REPEAT_SECONDS = 1;
 
 const node = new Node();
 const counts = new Map<string, number>(); // how often somebody has said to be there, as known here
-const seen = new Map<string, number>(); // when this number has grown last, by the clock of this node
+const seen = new Map<string, number>(); // when the last heartbeat happened, by this node's clock
 
-/** Only a greater number is news. */
-function note(user: string, count: number): void {
+/** Only a greater number is news. After a partition, even news can be `age` seconds old. */
+function note(user: string, count: number, age = 0): void {
   if (count > (counts.get(user) ?? 0)) {
     counts.set(user, count);
-    seen.set(user, node.now());
+    seen.set(user, node.now() - age);
   }
 }
 
@@ -32,14 +32,16 @@ node.on("online", (msg) => {
 });
 
 function tell(): void {
+  const ages = Object.fromEntries([...seen].map(([user, at]) => [user, node.now() - at]));
   for (const peer of node.peers) {
-    node.send(peer, { type: "counts", counts: Object.fromEntries(counts) });
+    node.send(peer, { type: "counts", counts: Object.fromEntries(counts), ages });
   }
 }
 
 node.on("counts", (msg) => {
+  const ages = msg.get<Record<string, number>>("ages");
   for (const [user, count] of Object.entries(msg.get<Record<string, number>>("counts"))) {
-    note(user, count);
+    note(user, count, ages[user]);
   }
 });
 
