@@ -8,27 +8,44 @@ local DEADLINE = 5 + 2 * SLOW -- seconds for a write to reach every node
 invariant("A value that a node has replaced never returns there.", function()
   hint [[Does a new write get a higher stamp than every write that its node has seen? Does the
     higher stamp always win, whichever write arrives first?]]
-  local registers, is_busy = {}, {}
-  on_receive({ body = { type = "txn" } }, function(message)
-    if is_node(message.src) then return end
-    if is_busy[message.dest] then skip("The order of a node's transactions is unknown.") end
-    is_busy[message.dest] = true
-  end)
-  on_send(COMMIT, function(message)
-    if is_node(message.dest) then return end
-    is_busy[message.src] = false
-    for _, step in ipairs(message.body.txn) do
-      local kind, key, value = unpack(step)
-      local name = message.src .. " " .. key
-      local register = registers[name] or { value = null, successors = {} }
-      registers[name] = register
-      if value ~= register.value then
-        check(kind == "w" or not register.successors[value],
-          "%s returned %s for key %s, although %s had already replaced that there.",
-          message.src, value, key, register.successors[value])
-        register.successors[register.value] = value
-        register.value = value
+  -- By node and key: the values that may be current, and those that have been replaced. Each has
+  -- the number of the response that first showed this.
+  local registers, response_count = {}, 0
+
+  local function observe(node, step, is_earlier)
+    local kind, key, value = unpack(step)
+    local name = node .. " " .. key
+    registers[name] = registers[name] or { current = { [null] = 0 }, replaced = {} }
+    local current, replaced = registers[name].current, registers[name].replaced
+
+    local successor = replaced[value]
+    if successor then
+      check(kind == "w" or not is_earlier(successor.response),
+        "%s returned %s for key %s, although %s had already replaced that there.",
+        node, value, key, successor.value)
+      return
+    end
+
+    for other, response in pairs(current) do
+      if other ~= value and is_earlier(response) then
+        replaced[other] = { value = value, response = response_count }
+        current[other] = nil
       end
+    end
+    current[value] = current[value] or response_count
+  end
+
+  -- Overlapping transactions may take effect in either order. A step follows only the earlier steps
+  -- of its own transaction, and the responses that preceded its request.
+  on_request("txn", function()
+    local preceding = response_count
+    local function is_earlier(response)
+      return response <= preceding or response == response_count
+    end
+
+    return function(body, node)
+      response_count = response_count + 1
+      for _, step in ipairs(body.txn) do observe(node, step, is_earlier) end
     end
   end)
 end)
@@ -58,9 +75,14 @@ local function watch_network()
   end
 end
 
+-- No star pauses or kills a node, so a missing response is due to the program.
 local function read(node, key)
   local response = probe(node, { type = "txn", txn = { { "r", key, null } } })
-  return matches(response, COMMIT.body) and response.txn[1][3] or nil
+  if not matches(response, COMMIT.body) then
+    skip("squall could not read a node's registers. Respond to a read-only transaction at once, "
+      .. "and run in virtual time, as the starter does.")
+  end
+  return response.txn[1][3]
 end
 
 invariant("If no message is lost, the nodes agree on a key's last write within 5 s.", function()
@@ -75,7 +97,6 @@ invariant("If no message is lost, the nodes agree on a key's last write within 5
     local expected, is_last = read(nodes[1], key), false
     for _, node in ipairs(nodes) do
       local value = read(node, key)
-      if not expected or not value then return end
       blame(node)
       check(value == expected, "5 s after its last write, key %s is %s on %s, but %s on %s.",
         key, expected, nodes[1], value, node)
@@ -87,7 +108,7 @@ invariant("If no message is lost, the nodes agree on a key's last write within 5
   local function compare_due_keys()
     while queue[1] and now() - queue[1].time > DEADLINE do
       local write = table.remove(queue, 1)
-      if not is_healthy() then skip("A message was lost or delayed.") end
+      if not is_healthy() then stop_watching() end
       if written_at[write.key] == write.time then compare(write.key) end
     end
   end

@@ -22,7 +22,10 @@ local function collect(value, seconds)
     is_known = is_known and message.body.type == "tell"
   end
   if not show(bodies):find(value, 1, true) then
-    if not is_known then skip("The node sends no values unless its peer asks for them.") end
+    if not is_known then
+      skip("n2's messages did not contain the value that it had written. Send each write to the "
+        .. "other node as plain JSON, without waiting for a request.")
+    end
     fail("For %d s, n2 sent no message with the value %d to n1.", seconds, value)
   end
   return bodies
@@ -60,17 +63,22 @@ rule("A transaction's final values reach the other node, and no others do.", fun
 end)
 
 rule("Any value under any key reaches the other node.", function()
-  hint "Does your node mistake 0 for a missing key or value? Do large numbers survive the trip?"
+  hint [[Does your node mistake 0 or -1 for a missing key or value? Do large numbers survive the
+    trip?]]
   start { empty = true, nodes = NODES, name = "n2" }
-  local numbers, steps = edge_integers(function(it) return it >= 0 end), { { "w", Y, B } }
-  for _, number in ipairs(numbers) do steps[#steps + 1] = { "w", number, number } end
+  local steps = { { "w", 500, B } }
+  for index, number in ipairs(edge_integers()) do
+    steps[#steps + 1] = { "w", number >= 0 and number or 500 + index, number }
+  end
   run(unpack(steps))
   local sent = collect(B)
+
   start_n1()
   deliver(sent)
-  for _, number in ipairs(numbers) do
-    local found = read(number)
-    check(found == number, "n2 wrote %s to key %s, but n1 returns %s.", number, number, found)
+  for _, step in ipairs(steps) do
+    local _, key, value = unpack(step)
+    local found = read(key)
+    check(found == value, "n2 wrote %s to key %s, but n1 returns %s.", value, key, found)
   end
 end)
 

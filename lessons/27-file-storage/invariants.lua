@@ -2,12 +2,20 @@
 
 local SETTLE = 1 -- seconds for a write to store all pieces of a chunk
 local DEADLINE = 10.5 -- seconds for a repair, including its messages
+local ADVICE = "Keep the starter's disk, with its put_piece and get_piece messages."
+
+local has_found_piece = false
 
 -- Returns a node's piece as JSON, or nil if it has none.
 local function piece_of(node, chunk)
   local response = probe(node, { type = "get_piece", name = chunk.name })
-  if not matches(response, { type = "get_piece_ok" }) then skip("The disks cannot be probed.") end
+  if not matches(response, { type = "get_piece_ok" }) then
+    skip("squall could not inspect a disk. Respond to get_piece at once, and run in virtual time, "
+      .. "as the starter does.")
+  end
+
   local piece = response.hex or response.piece or null
+  has_found_piece = has_found_piece or piece ~= null
   return piece ~= null and show(piece) or nil
 end
 
@@ -37,7 +45,7 @@ invariant("Every node's pieces are repaired within ten seconds.", function()
   end
 
   on_send({ body = { type = "put_piece" } }, function(message)
-    local name = message.body.name or skip("A piece has no name.")
+    local name = message.body.name or skip("A put_piece request has no name. " .. ADVICE)
     if not is_known[name] then chunks[#chunks + 1] = { name = name, created = now() } end
     is_known[name] = true
   end)
@@ -57,7 +65,7 @@ invariant("Every node's pieces are repaired within ten seconds.", function()
     end)
   end)
 
-  on_send({ dest = "lin-kv" }, function()
+  on_send(function(message) return not is_node(message.dest) end, function()
     local is_due = damage and now() - damage.time > DEADLINE
     for_live_chunks(function(chunk)
       if is_due and chunk.damaged_node then
@@ -70,5 +78,9 @@ invariant("Every node's pieces are repaired within ten seconds.", function()
       end
     end)
     if is_due then damage = nil end
+  end)
+
+  on_end(function()
+    if not has_found_piece then skip("squall found no piece on any disk. " .. ADVICE) end
   end)
 end)

@@ -1,8 +1,11 @@
--- The rules play lin-kv and the disks of n2 and n3. The peers never repair anything.
+-- The rules play lin-kv and the disks of two peers. The peers never repair anything.
 
+local NODES = { "n1", "n2", "n3" }
 local SIZES = { 127, 128, 129, 301 }
+local ADVICE = "Keep the starter's disk, with its put_piece and get_piece messages."
 -- For each peer and chunk name, the `put_piece` request. Its piece is in `hex` or in `piece`.
-local disks, store, files = { n2 = {}, n3 = {} }, {}, {}
+local disks
+local store, files
 
 local function serve_index(message)
   local body, old = message.body, store[message.body.key]
@@ -28,23 +31,48 @@ local function serve_disk(message)
     local found = disk[body.name] or {}
     reply(message, { type = "get_piece_ok", hex = found.hex or null, piece = found.piece or null })
   else
-    skip("The node sends its peers messages other than put_piece and get_piece.")
+    skip(("The scripted disks cannot handle a %s message. %s"):format(show(body.type), ADVICE))
   end
 end
 
-local function begin()
-  on({ dest = "lin-kv" }, serve_index)
-  on(function(message) return disks[message.dest] and not message.body.in_reply_to end, serve_disk)
-  start()
-  files = edge_texts(function(text) return #text <= 2 end)
+-- The starter stores each character in one byte.
+local function is_latin_1(text)
+  return not text:find("[\196-\255]")
+end
+
+local function make_files()
+  local texts = edge_texts(is_latin_1)
   for _, size in ipairs(SIZES) do
-    files[#files + 1] = ("The quick brown fox " .. size):rep(20):sub(-size)
+    texts[#texts + 1] = ("The quick brown fox " .. size):rep(20):sub(-size)
   end
   -- These bytes look like padding.
-  files[#files + 1] = "\0a \0\0"
-  for key in ipairs(files) do
-    local response = call("c1", { type = "write", key = key, tag = key, data = files[key] })
-    if response.type ~= "write_ok" then skip("The node needs more than the starter's disks.") end
+  texts[#texts + 1] = "\0a \0\0"
+
+  local keys = edge_integers(function(key) return key >= 0 end)
+  local made = {}
+  for index, text in ipairs(texts) do
+    made[index] = { key = keys[index] or 500 + index, data = text }
+  end
+  return made
+end
+
+-- Starts the node `name`, by default n1, and writes the files.
+local function begin(name)
+  disks = { n1 = {}, n2 = {}, n3 = {} }
+  disks[name or "n1"] = nil
+  store = {}
+  files = make_files()
+
+  on({ dest = "lin-kv" }, serve_index)
+  on(function(message) return disks[message.dest] and not message.body.in_reply_to end, serve_disk)
+  start { nodes = NODES, name = name, empty = true }
+
+  for tag, file in ipairs(files) do
+    local response = call("c1", { type = "write", key = file.key, tag = tag, data = file.data })
+    if response.type ~= "write_ok" then
+      skip(("A write of %s failed, although the scripted disks responded. Accept any data. %s")
+        :format(show(file.data), ADVICE))
+    end
   end
 end
 
@@ -55,7 +83,9 @@ local function flipped(stored, is_last)
     local function flip_hex(byte) return ("%02x"):format(flip(tonumber(byte, 16))) end
     return { hex = (stored.hex:gsub(is_last and "..$" or "^..", flip_hex)) }
   end
-  if type(stored.piece) ~= "table" then skip("A piece has another form than in the starter.") end
+  if type(stored.piece) ~= "table" then
+    skip("A put_piece request has neither hex nor a list in piece. " .. ADVICE)
+  end
   local piece = list { unpack(stored.piece) }
   local index = is_last and #piece or 1
   piece[index] = piece[index] and flip(piece[index])
@@ -65,7 +95,7 @@ end
 local function damage(name, how)
   note(("the disk of %s is damaged: %s"):format(name, how))
   highlight()
-  if name == "n1" then return call("c1", { type = "damage", how = how }) end
+  if not disks[name] then return call("c1", { type = "damage", how = how }) end
   local damaged = {}
   for chunk, stored in pairs(how == "flip" and disks[name] or {}) do
     damaged[chunk] = flipped(stored, name == "n2")
@@ -73,19 +103,25 @@ local function damage(name, how)
   disks[name] = damaged
 end
 
-local function own_piece(chunk)
-  local response = call("n2", { type = "get_piece", name = chunk })
-  return show(response.hex or response.piece)
+local function piece_of(holder, chunk)
+  local found
+  if disks[holder] then
+    found = disks[holder][chunk] or {}
+  else
+    found = call(holder == "n2" and "n1" or "n2", { type = "get_piece", name = chunk })
+  end
+  return show(found.hex or found.piece)
 end
 
-for _, name in ipairs { "n1", "n2", "n3" } do
+for _, name in ipairs(NODES) do
   rule("Every file survives damage to the disk of " .. name .. ".", function()
     hint [[Can a load do without any one piece, whether it is missing or corrupt? Does it return
       exactly the stored bytes, for any length and content?]]
     begin()
     for _, how in ipairs { "flip", "wipe" } do
       damage(name, how)
-      for key, data in ipairs(files) do
+      for _, file in ipairs(files) do
+        local key, data = file.key, file.data
         local response = call("c1", { type = "read", key = key })
         check(response.type == "read_ok", "After a %s on %s, file %s is lost.", how, name, key)
         check(response.data == data, "After a %s on %s, file %s is corrupt.", how, name, key)
@@ -100,7 +136,8 @@ rule("A read fails rather than return corrupt data.", function()
   begin()
   for _, name in ipairs { "n3", "n2", "n1" } do
     damage(name, "flip")
-    for key, data in ipairs(files) do
+    for _, file in ipairs(files) do
+      local key, data = file.key, file.data
       local response = receive(request("c1", { type = "read", key = key }))
       check(not response or response.body.type == "error" or response.body.data == data,
         "A read of file %s returned bytes that no client wrote.", key)
@@ -108,26 +145,51 @@ rule("A read fails rather than return corrupt data.", function()
   end
 end)
 
+-- Wipes a disk. Returns the pieces that the node under test restores there, with their chunk names.
+local function restored_pieces(holder)
+  local originals = {}
+  for _, disk in pairs(disks) do
+    for chunk in pairs(disk) do originals[chunk] = originals[chunk] or piece_of(holder, chunk) end
+  end
+
+  damage(holder, "wipe")
+  sleep(30)
+
+  local restored = {}
+  for chunk, piece in pairs(originals) do
+    if piece ~= "null" and piece_of(holder, chunk) == piece then
+      restored[#restored + 1] = { chunk = chunk, piece = piece }
+    end
+  end
+  table.sort(restored, function(a, b) return a.chunk < b.chunk end)
+  return restored
+end
+
+-- Any node may repair any disk. Starts a node that repairs one, and returns that disk's holder and
+-- the restored pieces.
+local function begin_repairer()
+  for _, name in ipairs(NODES) do
+    for _, holder in ipairs(NODES) do
+      begin(name)
+      local restored = restored_pieces(holder)
+      if #restored > 0 then return holder, restored end
+    end
+  end
+  skip("No node restored a piece of a wiped disk within 30 s. Put each lost piece back on the same "
+    .. "disk, with the same name and bytes.")
+end
+
 rule("A piece is repaired within ten seconds, however often it is damaged.", function()
   hint [[Does every pass of the repair read and verify the piece again, even if it was intact or
     repaired before?]]
-  begin()
-  local originals, chunks = {}, {}
-  for chunk in pairs(disks.n2) do originals[chunk] = own_piece(chunk) end
-  -- Another design may leave the repair of this node's pieces to its peers.
-  damage("n1", "wipe")
-  sleep(30)
-  for chunk, piece in pairs(originals) do
-    if piece ~= "null" and own_piece(chunk) == piece then chunks[#chunks + 1] = chunk end
-  end
-  table.sort(chunks)
+  local holder, originals = begin_repairer()
   for round, how in ipairs { "wipe", "flip", "flip", "wipe" } do
-    damage("n1", how)
+    damage(holder, how)
     sleep(10)
-    for _, chunk in ipairs(chunks) do
-      check(own_piece(chunk) == originals[chunk],
-        "10 s after damage number %s, a %s, the node has not repaired its piece of chunk %s.",
-        round + 1, how, chunk)
+    for _, original in ipairs(originals) do
+      check(piece_of(holder, original.chunk) == original.piece,
+        "10 s after damage number %s, a %s, the node has not repaired %s's piece of chunk %s.",
+        round + 1, how, holder, original.chunk)
     end
   end
 end)

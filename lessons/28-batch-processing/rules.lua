@@ -5,10 +5,12 @@ local NODES, SPLITS, TICK = { "n1", "n2", "n3", "n4" }, 4, 0.25
 local attempts, by_id, tasks = {}, {}, {}
 -- The workers that have failed in any way. A coordinator may repeat all of their tasks.
 local suspects = {}
+-- The job's number, and the counts that reduce 0 reports in addition to its own name.
+local job, words = 1, {}
 
 local function report(attempt, kind, fields)
   local body = fields or {}
-  body.type, body.job, body.attempt = kind, 1, attempt.id
+  body.type, body.job, body.attempt = kind, job, attempt.id
   send(attempt.worker, body)
   if kind == "fetch_failed" then highlight() end
 end
@@ -16,7 +18,12 @@ end
 local function finish(attempt)
   attempt.is_over, attempt.is_done = true, true
   attempt.task.done = attempt.task.done or attempt
-  report(attempt, "done", { counts = attempt.inputs and { [attempt.task.name] = 1 } or {} })
+
+  local counts = attempt.inputs and { [attempt.task.name] = 1 } or {}
+  if attempt.task.name == "reduce 0" then
+    for word, count in pairs(words) do counts[word] = count end
+  end
+  report(attempt, "done", { counts = counts })
 end
 
 local function abandon(attempt)
@@ -26,7 +33,11 @@ end
 local function check_inputs(name, inputs)
   local counts = {}
   for _, input in ipairs(inputs) do
-    local source = by_id[input[1]] or skip("A reducer's inputs have another form.")
+    local source = by_id[input[1]]
+    if not source then
+      skip("A reducer's input names no known attempt. Send each input as [attempt, worker], as the "
+        .. "starter's start function does.")
+    end
     check(source.is_done, "%s reads an unfinished attempt of %s.", name, source.task.name)
     check(not source.is_lost, "%s reads output of %s that was reported lost.", name,
       source.task.name)
@@ -43,7 +54,8 @@ local function accept(order)
   local body = order.body
   local is_task = body.type == "map" or body.type == "reduce" and body.inputs
   if not (is_task and body.attempt and body.index) or body.msg_id then
-    skip("The coordinator does not use the starter's messages.")
+    skip(("The scripted workers cannot handle the coordinator's %s message. Send workers only the "
+      .. "map and reduce messages of the starter's start function."):format(show(body.type)))
   end
   local name = body.type .. " " .. body.index
   local task = tasks[name] or { name = name }
@@ -61,12 +73,12 @@ local function accept(order)
 end
 
 -- Runs a job. At each tick, `step` decides for each live attempt whether it finishes (true), sends
--- a heartbeat (false), or does neither (nil).
+-- a heartbeat (false), or does neither (nil). Returns the job's result.
 local function run_job(seconds, step)
   attempts, by_id, tasks, suspects = {}, {}, {}, {}
   start { nodes = NODES, empty = true }
   local stop = on(function(message) return message.dest ~= "c1" end, accept)
-  local pending = request("c1", { type = "run", job = 1, splits = SPLITS })
+  local pending = request("c1", { type = "run", job = job, splits = SPLITS })
   local deadline = now() + seconds
   local response = receive(pending, 0.1)
   while not response do
@@ -89,12 +101,30 @@ local function run_job(seconds, step)
     check(name:find("map") or counts[name] == 1,
       "The result counts the output of %s %s times.", name, counts[name] or 0)
   end
+  return counts
 end
 
 rule("Reducers wait for every map task, and the result waits for every reducer.", function()
   hint [[Do you check that every task of a phase is committed, and not only started? Does a
     committed task stay finished?]]
   run_job(15, function(_, task, age) return age > 0.6 or not task.name:find("2") end)
+end)
+
+rule("The result has the count of every word, for any job number.", function()
+  hint [[Does the sum keep each word exactly as it is? In JavaScript, {} already has properties such
+    as constructor, but Object.create(null) has none. Is job 0 mistaken for no job?]]
+  local texts = edge_texts(function(text) return text ~= "" end)
+  for count, word in ipairs(texts) do words[word] = count end
+
+  local numbers = edge_integers(function(number) return number >= 0 end)
+  for _, number in ipairs { math.min(unpack(numbers)), math.max(unpack(numbers)) } do
+    job = number
+    local counts = run_job(15, function() return true end)
+    for _, word in ipairs(texts) do
+      check(counts[word] == words[word], "A reducer counted %s %s times, but the result has %s.",
+        show(word), words[word], show(counts[word]))
+    end
+  end
 end)
 
 for _, name in ipairs { "map 1", "reduce 0" } do

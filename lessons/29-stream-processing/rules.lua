@@ -1,11 +1,12 @@
--- The rules play the clients, and the sources n2 and n3 with the starter's `poll` and `batch`.
+-- The rules play the clients, and the other sources with the starter's `poll` and `batch`.
 
-local logs, discarded = { n2 = {}, n3 = {} }, { n2 = 0, n3 = 0 }
+local logs, discarded = {}, {}
 
 local function serve_poll(poll)
   local name, offset = poll.dest, poll.body.offset
   if poll.body.type ~= "poll" or poll.body.msg_id or not offset then
-    skip("The node does not use the starter's messages.")
+    skip(("The scripted sources cannot handle the node's %s message. Read their logs only with the "
+      .. "starter's poll function."):format(show(poll.body.type)))
   end
   discarded[name] = math.max(discarded[name], poll.body.checkpointed or 0)
   local records = list { unpack(logs[name], math.max(offset, discarded[name]) + 1) }
@@ -14,9 +15,17 @@ local function serve_poll(poll)
   end
 end
 
-local function begin()
-  start()
-  if not receive({ body = { type = "poll" } }) then skip("The node does not poll its peers.") end
+local function begin(nodes)
+  nodes = nodes or { "n1", "n2", "n3" }
+  for index = 2, #nodes do
+    logs[nodes[index]] = {}
+    discarded[nodes[index]] = 0
+  end
+
+  start { nodes = nodes }
+  if not receive({ body = { type = "poll" } }) then
+    skip("The node sent no poll for 3 s. Read the peers' logs with the starter's poll function.")
+  end
   on(function(message) return logs[message.dest] end, serve_poll)
 end
 
@@ -77,6 +86,25 @@ rule("Every window keeps its own total across a restart, even if that is 0.", fu
   hint [[Does a checkpoint bring back everything that the operator had read? JSON turns the keys of
     an object into strings.]]
   expect(totals, "After a restart")
+end)
+
+rule("Any amount counts, and each source has its own watermark, whatever its name.", function()
+  hint [[Can an amount or a total be zero, negative or very large, even in a checkpoint? Do you take
+    the sources from the list of nodes, and compare whole names?]]
+  local nodes = { unpack(edge_names(function(name) return name:find("^node%d+$") end), 1, 3) }
+  begin(nodes)
+
+  local amounts = edge_integers()
+  local last = 1000 * #amounts
+  for index, amount in ipairs(amounts) do event(1000 * index - 1, amount, "accepted") end
+  event(last + 1000, 1, "accepted")
+  append(nodes[2], last + 1000, 1, last)
+  expect({}, "While " .. nodes[3] .. " has sent no watermark")
+
+  append(nodes[3], last + 1000, 1, last)
+  expect(amounts, "With one event in each window")
+  restart(1)
+  expect(amounts, "After a restart")
 end)
 
 rule("A source keeps its promise, even if its own operator is behind.", function()

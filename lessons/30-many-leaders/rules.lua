@@ -1,6 +1,47 @@
 -- Each node receives the messages that the program itself sent as another node, so contexts and
 -- writes may have any form.
 
+local REPLICATION_SECONDS_MAX = 5
+local SURVEY_WRITES = 150 -- at least as many as any rule makes
+
+-- Measures the seconds until a node has sent all its writes, if its peer never responds.
+survey(function()
+  local nodes = { "n1", "n2", "n3" }
+  local copies = { n1 = start_copy("n1", nodes), n2 = start_copy("n2", nodes) }
+  local last_id = 0
+
+  -- Passes n2's messages on to n1, until there is a response for the client or time is up.
+  local function run(name, seconds)
+    local copy = copies[name]
+    local deadline = copy:now() + seconds
+    repeat
+      local message = copy:receive(math.max(0, deadline - copy:now()))
+      if not message then return nil end
+      if message.dest == "c1" then return message.body end
+      if message.dest == "n1" or message.dest == name then copies[message.dest]:send(message) end
+    until copy:now() > deadline
+  end
+
+  local function ask(name, body)
+    last_id = last_id + 1
+    body.msg_id = last_id
+    copies[name]:send { src = "c1", dest = name, body = body }
+    return run(name, 1) or {}
+  end
+
+  for value = 1, SURVEY_WRITES do
+    local context = ask("n2", { type = "read", key = 1, siblings = true }).context
+    ask("n2", { type = "write", key = 1, value = value, context = context })
+  end
+
+  for seconds = 0.5, REPLICATION_SECONDS_MAX, 0.5 do
+    run("n2", 0.5)
+    local values = ask("n1", { type = "read", key = 1, siblings = true }).values
+    if equal(values, { SURVEY_WRITES }) then return seconds end
+  end
+  return false
+end)
+
 local function read(key)
   local response = call("c1", { type = "read", key = key, siblings = true })
   table.sort(check(response.values, "The read of key %s failed.", key))
@@ -17,18 +58,29 @@ local function expect(key, values, situation)
   check(equal(found, values), "%s, key %s has %s instead of %s.", situation, key, found, values)
 end
 
-local function become(name)
+local function become(name, nodes)
   note(name .. " starts")
-  start { empty = true, name = name }
+  start { empty = true, name = name, nodes = nodes }
 end
 
--- Returns the messages that the node sends to its peers in the next half second.
+-- Returns the messages with which the node replicates its latest writes.
 local function collect()
-  local sent = receive_all(function(message) return message.dest ~= "c1" end, 0.5)
+  local function is_for_peer(message) return message.dest ~= "c1" end
+  local sent = receive_all(is_for_peer, 0.5)
+  local is_like_starter = #sent > 0
   for _, message in ipairs(sent) do
-    if message.body.type ~= "replicate" then skip("The node uses other messages.") end
+    is_like_starter = is_like_starter and message.body.type == "replicate"
   end
-  return #sent > 0 and sent or skip("The node does not replicate a write immediately.")
+  if is_like_starter then return sent end
+
+  if not surveyed then
+    skip("The node's messages did not carry its writes to a silent peer. Send each write to every "
+      .. "peer without waiting for a request, as the starter does with replicate.")
+  end
+
+  -- A node that gossips to random peers may need many more rounds than it did in the survey.
+  for _, message in ipairs(receive_all(is_for_peer, 20 * surveyed)) do sent[#sent + 1] = message end
+  return sent
 end
 
 local function deliver(sent, dest)
@@ -54,9 +106,13 @@ rule("A write replaces exactly the values that its client has read.", function()
   write(1, 13, read(1).context)
   expect(1, { 13 }, "After a write by a client that had read both siblings")
   expect(2, { 20 }, "After writes to key 1")
-  for _, value in ipairs(edge_integers(function(it) return it >= 0 end)) do
-    write(0, value, read(0).context)
-    expect(0, { value }, "After a write by a client that had read every value")
+
+  hint "Does your node mistake 0 or -1 for a missing key or value? Do large numbers stay exact?"
+  for _, key in ipairs(edge_integers(function(it) return it >= 0 end)) do
+    for _, value in ipairs(edge_integers()) do
+      write(key, value, read(key).context)
+      expect(key, { value }, "After a write by a client that had read every value")
+    end
   end
 end)
 
@@ -94,6 +150,26 @@ rule("Concurrent writes on different nodes become siblings.", function()
   write(1, 21, context)
   expect(1, { 12, 21 }, "After a write by a client that had read only 20")
   write(1, 22, read(1).context)
+  expect(1, { 22 }, "After a write by a client that had read both siblings")
+end)
+
+rule("Writes stay distinct, even if one origin's name begins with another's.", function()
+  hint [[Do you keep a write's origin and counter apart? Joined without a separator, node1 and 11
+    equal node11 and 1. Does anything depend on the order of a context's fields?]]
+  local nodes = { unpack(edge_names(function(name) return name:find("^node%d+$") end), 1, 3) }
+  become(nodes[1], nodes)
+  for value = 1, 11 do write(1, value, read(1).context) end
+  local sent = collect()
+
+  become(nodes[2], nodes)
+  write(1, 20, read(1).context)
+  local context = read(1).context
+  deliver(sent, nodes[2])
+  expect(1, { 11, 20 }, ("After 11 writes on %s and a concurrent one on %s"):format(unpack(nodes)))
+
+  write(1, 21, reordered(context))
+  expect(1, { 11, 21 }, "After a write by a client that had read only 20")
+  write(1, 22, reordered(read(1).context))
   expect(1, { 22 }, "After a write by a client that had read both siblings")
 end)
 

@@ -11,6 +11,23 @@ local function of_type(kind)
   end
 end
 
+-- Every decision takes messages of these types. Skips the invariant if it has recognized none.
+local function require_types(...)
+  local has_decided = false
+  on_send({ body = { type = "propose_ok" } }, function() has_decided = true end)
+
+  for _, kind in ipairs { ... } do
+    local is_recognized = false
+    on_send(of_type(kind), function() is_recognized = true end)
+    on_end(function()
+      if has_decided and not is_recognized and #nodes > 1 then
+        skip(("The nodes decided without any %s message in the starter's form. Keep its type and "
+          .. "its fields, with a number as the ballot."):format(kind))
+      end
+    end)
+  end
+end
+
 local function id(...)
   return table.concat({ ... }, " ")
 end
@@ -28,6 +45,7 @@ local proposals = {} -- the values, by key and ballot
 invariant("A ballot has only one value.", function()
   hint [[Can a late or duplicated promise change the value after phase 2 has begun? Can a ballot be
     used twice?]]
+  require_types("accept")
   on_send(of_type "accept", function(message)
     local key, ballot, value = message.body.key, message.body.ballot, message.body.value
     proposals[key] = proposals[key] or {}
@@ -42,6 +60,7 @@ end)
 invariant("An acceptor accepts no ballot below its promise.", function()
   hint [[Do both a promise and an acceptance raise the promised ballot? Can anything lower it, such
     as a late request, a decision or a restart?]]
+  require_types("promise", "accept", "accepted")
   local promised, was_allowed = {}, {}
   local function raise(message)
     local name = id(message.src, message.body.key)
@@ -64,6 +83,7 @@ end)
 invariant("Once a value is chosen, every higher ballot proposes it.", function()
   hint [[Does the proposer wait for a majority of promises for its current ballot, and adopt the
     value with the highest accepted ballot? Does an acceptor always report what it last accepted?]]
+  require_types("accept", "accepted")
   local acceptors, chosen = {}, {}
   local function compare(key)
     local values, lowest = proposals[key], chosen[key]
@@ -87,6 +107,7 @@ end)
 invariant("A client gets a value only after a majority has accepted it in one ballot.", function()
   hint [[A value that some acceptors have accepted is not yet chosen. Does your node wait until more
     than half of all nodes have confirmed the same ballot, and respond with that ballot's value?]]
+  require_types("accept")
   local reached, may_be_chosen, keys = {}, {}, {}
   on_receive(of_type "accept", function(message)
     local body = message.body

@@ -58,7 +58,8 @@ local function begin(node_count)
   confirmation = accept(SAMPLE.key, SAMPLE.accepted, SAMPLE.value)
   full_promise = prepare(SAMPLE.key, SAMPLE.promised)
   if not (empty_promise and full_promise and confirmation) then
-    skip("n1 did not respond to a plain prepare and accept with promise and accepted.")
+    skip("n1 did not respond to a plain prepare and accept with promise and accepted. Keep the "
+      .. "starter's message types and fields, and require no other fields in a request.")
   end
   if not (show(full_promise):find(SAMPLE.value) and show(full_promise):find(SAMPLE.accepted)) then
     hint "Does a promise carry the last accepted value, and the ballot in which it was accepted?"
@@ -66,7 +67,7 @@ local function begin(node_count)
       SAMPLE.value, SAMPLE.accepted)
   end
   if not reports(full_promise, SAMPLE.accepted, SAMPLE.value) then
-    skip("n1's promises encode the accepted ballot or value in a text.")
+    skip("n1's promises encode the accepted ballot or value in a text. Send both as JSON numbers.")
   end
 end
 
@@ -92,7 +93,10 @@ end
 local function next_round(key, last)
   local function is_higher(ballot) return type(ballot) == "number" and ballot > last end
   local message = receive({ body = { type = "prepare", key = key, ballot = is_higher } }, 10)
-  if not message then skip("n1 sent no prepare with a new ballot.") end
+  if not message then
+    skip("For 10 s, n1 sent no prepare with a new ballot. Start a round for each proposal, and "
+      .. "retry with a higher number as the ballot, as the starter does.")
+  end
   return message.body.ballot, message.body
 end
 
@@ -127,7 +131,8 @@ local function begin_proposer(node_count)
   local is_plain = equal(body, { type = "prepare", key = key, ballot = ballot })
     and equal(confirmation, { type = "accepted", key = SAMPLE.key, ballot = SAMPLE.accepted })
   if not (value and result() or is_plain) then
-    skip("n1 needs fields of its own in its peers' responses.")
+    skip("n1 did not decide, although all scripted acceptors agreed. Match a response to its round "
+      .. "only by its key and ballot, and not by fields of your own.")
   end
 end
 
@@ -171,6 +176,25 @@ rule("A promise reports the last accepted value, and its ballot.", function()
       check(reports(report, 20, value), "n1 last accepted %s in ballot 20, but responded with %s.",
         value, report)
     end
+  end
+end)
+
+rule("Each key has its own promise and accepted value.", function()
+  hint "Is an acceptor's state stored under the whole key, even if that is 0 or very large?"
+  begin(3)
+  local keys = edge_integers(function(key) return key >= 0 end)
+
+  -- The ballots fall, so state that two keys share causes a rejection.
+  local function ballot_of(index) return 301 - 3 * index end
+  for index, key in ipairs(keys) do
+    check(prepare(key, ballot_of(index)), "n1 rejected the first ballot for key %s.", key)
+    accept(key, ballot_of(index), 500 + index)
+  end
+
+  for index, key in ipairs(keys) do
+    local report = prepare(key, 301)
+    check(reports(report, ballot_of(index), 500 + index),
+      "n1 accepted %s for key %s, but responded with %s.", 500 + index, key, report)
   end
 end)
 
@@ -335,8 +359,13 @@ rule("An acceptor never forgets a promise or an accepted value.", function()
   for key = 1, 2 do
     -- A node that knows the decision may announce it instead of promising.
     local report = prepare(key, 3001)
-    check(not report or show(report):find(value),
-      "n1 accepted %s for key %s, but no longer reports it.", value, key)
+    if report then
+      check(show(report):find(value), "n1 accepted %s for key %s, but no longer reports it.",
+        value, key)
+    elseif not show(receive_all({ dest = "n2" }, 0)):find(value) then
+      leave_out("n1 responded to a higher prepare with neither a promise nor the decided value. "
+        .. "Respond with one of them.")
+    end
   end
 end)
 

@@ -5,6 +5,8 @@ local SEQ, VALUE, OWN_SEQ = 70701, 70702, 70703 -- recognizable in a vote
 local A, B = 7, 8
 -- For each step, a vote that n1 has sent to n3 about n2's broadcast. Then all of n1's votes.
 local templates, sent = {}, {}
+local nodes = {}
+local sender = "n2" -- of the broadcasts that the peers vote on
 
 local function substitute(value, replacements)
   if type(value) ~= "table" then return replacements[value] or value end
@@ -26,11 +28,12 @@ local function contains(body, value)
   return has_at(body, value, body, value)
 end
 
--- Sends a vote for one of n2's broadcasts from each of the nodes numbered `first` to `last`.
+-- Sends a vote for a broadcast of `sender` from each of the nodes numbered `first` to `last`.
 local function vote(step, seq, value, first, last)
   for number = first, last or first do
-    local voter, template = "n" .. number, templates[step]
-    local body = substitute(template, { n1 = voter, n3 = "n1", [SEQ] = seq, [VALUE] = value })
+    local voter, template = nodes[number], templates[step]
+    local body = substitute(template,
+      { n1 = voter, n2 = sender, n3 = "n1", [SEQ] = seq, [VALUE] = value })
     body.msg_id = nil
     if template.msg_id then request(voter, body) else send(voter, body) end
   end
@@ -50,7 +53,7 @@ end
 
 local function has_delivered(seq, value)
   for _, message in ipairs(call("c1", { type = "delivered" }).messages) do
-    if equal(message, { "n2", seq, value }) then return true end
+    if equal(message, { sender, seq, value }) then return true end
   end
 end
 
@@ -71,13 +74,14 @@ local function find_template(step, seq)
     local is_vote = contains(body, step) and contains(body, seq) and contains(body, VALUE)
     if is_vote and message.dest == "n3" then return body end
   end
-  skip("n1 sent no " .. step .. " message with the sequence number and the value.")
+  skip("n1 sent no " .. step .. " message with the sequence number and the value. Name the "
+    .. "steps initial, echo and ready, and send each vote with the starter's broadcast function.")
 end
 
 -- Starts n1, and learns the form of its votes from honest broadcasts. Returns f.
-local function begin(n)
-  local nodes = {}
-  for number = 1, n do nodes[number] = "n" .. number end
+-- `names` optionally names the nodes after n3.
+local function begin(n, names)
+  for number = 1, n do nodes[number] = names and names[number - 3] or "n" .. number end
   on(function(message) return message.dest:find("^n") end, observe)
   start { nodes = nodes }
   request("c1", { type = "send", seq = OWN_SEQ, value = VALUE })
@@ -91,7 +95,8 @@ local function begin(n)
   vote("initial", 100, A, 2)
   vote("echo", 100, A, 2, n)
   if not (has_voted("echo", 100, A) and has_voted("ready", 100, A)) then
-    skip("The node does not accept imitated votes.")
+    skip("n1 ignored votes that were modeled on its own. Require only a vote's step, sender, "
+      .. "sequence number and value, and no counter or signature.")
   end
   return math.floor((n - 1) / 3)
 end
@@ -109,9 +114,10 @@ rule("A node echoes only the first initial message, and only from the sender.", 
 end)
 
 rule("Any value can be broadcast, and no other replaces it.", function()
-  hint "Is a value of 0 mistaken for no value, or for not having voted?"
+  hint "Is 0 or -1 mistaken for no value, or for not having voted? Do large numbers stay exact?"
   begin(4)
-  for seq, value in ipairs(edge_integers(function(it) return it >= 0 end)) do
+  for index, value in ipairs(edge_integers()) do
+    local seq = value >= 0 and value or 500 + index
     vote("initial", seq, value, 2)
     check(has_voted("echo", seq, value), "n1 did not echo the value %s.", value)
     vote("initial", seq, B, 2)
@@ -120,6 +126,24 @@ rule("Any value can be broadcast, and no other replaces it.", function()
     vote("ready", seq, value, 3, 4)
     check(has_delivered(seq, value), "n1 did not deliver %s, although all honest nodes are ready.",
       value)
+  end
+end)
+
+rule("Each pair of sender and number is a separate broadcast.", function()
+  hint [[Do you keep the sender and the number apart, and compare whole names? Joined without a
+    separator, node1 and 11 equal node11 and 1.]]
+  begin(5, edge_names(function(name) return name:find("^node%d+$") end))
+  for number = 4, 5 do
+    sender = nodes[number]
+    for _, seq in ipairs { 1, 11 } do
+      local value = 100 * number + seq
+      vote("initial", seq, value, number)
+      check(has_voted("echo", seq, value), "n1 did not echo %s's broadcast %s.", sender, seq)
+
+      vote("echo", seq, value, 2, 5)
+      vote("ready", seq, value, 2, 5)
+      check(has_delivered(seq, value), "n1 did not deliver %s's broadcast %s.", sender, seq)
+    end
   end
 end)
 

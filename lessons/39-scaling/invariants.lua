@@ -19,30 +19,35 @@ local function value_of(body)
   return show(body.type == "delete" and null or body.value)
 end
 
--- Returns a node's replica as JSON, or nil if the node cannot be probed.
+-- Returns a node's replica as JSON. No star pauses or kills a node, so a missing response is due to
+-- the program.
 local function peek(node, key)
   local response = probe(node, { type = "peek", key = key })
+  if not matches(response, { type = "peek_ok" }) then
+    skip("squall could not inspect a replica. Respond to peek at once with peek_ok, and use a "
+      .. "language that runs in virtual time.")
+  end
   blame(node)
-  return matches(response, { type = "peek_ok" }) and value_of(response) or nil
+  return value_of(response)
 end
 
--- A key is checked only if each change for it was forwarded once, in its original form. Otherwise,
--- the messages do not show which changes the owner has applied.
-local function is_observable(history)
-  return history.unforwarded == 0 and not history.has_retries
+-- Returns the more precise history of a key. The owner's requests show which changes it has applied
+-- only if each was forwarded once, in its original form.
+local function best_history(record)
+  return record.unforwarded == 0 and not record.has_retries and record.owner or record.clients
 end
 
 -- Requires each backup to have the latest acknowledged change, or a later or concurrent one.
 local function check_backups(history)
   local key, latest, allowed = history.key, history.latest, {}
-  if not latest or not is_observable(history) then return end
+  if not latest then return end
   for _, change in ipairs(history) do
     if (change.overlaps_until or math.huge) >= latest.index then allowed[change.value] = true end
   end
   for offset = 1, replicas - 1 do
     local backup = node_at(key, offset)
     local value = peek(backup, key)
-    check(not value or allowed[value],
+    check(allowed[value],
       "%s has acknowledged the change of key %s to %s, but its backup %s has %s.",
       node_at(key, 0), key, latest.value, backup, value)
   end
@@ -50,13 +55,13 @@ end
 
 local function compare_replicas(history)
   local key, owner = history.key, node_at(history.key, 0)
-  if history.unacknowledged > 0 or not is_observable(history) then return end
+  if history.unacknowledged > 0 then return end
   hint [[Can a backup skip a change when copies overtake each other? Do the owner and its backups
     put the changes of a key in the same order?]]
   local expected = peek(owner, key)
   for offset = 1, replicas - 1 do
     local value = peek(node_at(key, offset), key)
-    check(not expected or not value or value == expected,
+    check(value == expected,
       "Every change of key %s is acknowledged, but its owner %s has %s, and its backup %s has %s.",
       key, owner, expected, node_at(key, offset), value)
   end
@@ -65,48 +70,63 @@ end
 invariant("An acknowledged change is on all backups of its key.", function()
   hint [[Has each of the key's R - 1 backups acknowledged this very change? Can a backup skip or
     undo a change when copies are lost or overtake each other?]]
-  -- A history lists the changes of one key in the order in which they reached its owner.
-  local histories, by_key, pending = {}, {}, {}
-  local function history_of(key)
+  -- Each key's record has two histories, which list changes in the order of their arrival: the
+  -- requests that reached its owner, and the clients' requests to any node.
+  local records, by_key = {}, {}
+  local function record_of(key)
     if not by_key[key] then
-      by_key[key] = { key = key, unforwarded = 0, unacknowledged = 0 }
-      histories[#histories + 1] = by_key[key]
+      by_key[key] = {
+        owner = { key = key, unacknowledged = 0 }, clients = { key = key, unacknowledged = 0 },
+        unforwarded = 0,
+      }
+      records[#records + 1] = by_key[key]
     end
     return by_key[key]
   end
 
+  local pending = {} -- by request, its change in each history
+  local function append(history, message)
+    local change = { history = history, index = #history + 1, value = value_of(message.body) }
+    history[change.index] = change
+    history.unacknowledged = history.unacknowledged + 1
+
+    local id = show { message.dest, message.src, message.body.msg_id }
+    pending[id] = pending[id] or {}
+    table.insert(pending[id], change)
+  end
+
   on_receive(CHANGE, function(message)
-    local history = history_of(message.body.key)
-    if message.dest == node_at(history.key, 0) then
-      local change = { history = history, index = #history + 1, value = value_of(message.body) }
-      history[change.index] = change
-      history.unacknowledged = history.unacknowledged + 1
-      pending[show { message.dest, message.src, message.body.msg_id }] = change
+    local record = record_of(message.body.key)
+    if not is_node(message.src) then append(record.clients, message) end
+    if message.dest == node_at(message.body.key, 0) then
+      append(record.owner, message)
     elseif not is_node(message.src) then
-      history.unforwarded = history.unforwarded + 1
+      record.unforwarded = record.unforwarded + 1
     end
   end)
 
   on_send(CHANGE, function(message)
-    local history = history_of(message.body.key)
-    if message.dest ~= node_at(history.key, 0) then return end
-    history.unforwarded = history.unforwarded - 1
-    history.has_retries = history.has_retries or history.unforwarded < 0
+    if message.dest ~= node_at(message.body.key, 0) then return end
+    local record = record_of(message.body.key)
+    record.unforwarded = record.unforwarded - 1
+    record.has_retries = record.has_retries or record.unforwarded < 0
   end)
 
   on_send({ body = { type = is_success, in_reply_to = is_number } }, function(response)
-    local change = pending[show { response.src, response.dest, response.body.in_reply_to }]
-    if not change or change.overlaps_until then return end
-    local history = change.history
-    change.overlaps_until = #history
-    history.unacknowledged = history.unacknowledged - 1
-    if not history.latest or history.latest.index < change.index then history.latest = change end
-    check_backups(history)
+    local id = show { response.src, response.dest, response.body.in_reply_to }
+    for _, change in ipairs(pending[id] or {}) do
+      local history = change.history
+      change.overlaps_until = #history
+      history.unacknowledged = history.unacknowledged - 1
+      if not history.latest or history.latest.index < change.index then history.latest = change end
+      if history == best_history(by_key[history.key]) then check_backups(history) end
+    end
+    pending[id] = nil
   end)
 
   on_end(function()
-    for _, history in ipairs(histories) do check_backups(history) end
-    for _, history in ipairs(histories) do compare_replicas(history) end
+    for _, record in ipairs(records) do check_backups(best_history(record)) end
+    for _, record in ipairs(records) do compare_replicas(best_history(record)) end
   end)
 end)
 
@@ -123,7 +143,7 @@ invariant("Only a key's owner and backups store it.", function()
     for _, key in ipairs(keys) do
       for offset = replicas, #nodes - 1 do
         local node = node_at(key, offset)
-        check((peek(node, key) or "null") == "null",
+        check(peek(node, key) == "null",
           "%s stores key %s, but is not one of its %s replicas.", node, key, replicas)
       end
     end

@@ -6,6 +6,7 @@ local NODES = { "n1", "n2", "n3", "n4", "n5" }
 local KEY, OWNER, BACKUPS = 3, "n4", { "n5", "n1" }
 local COPY = { type = "copy" }
 local SERVICE_TIME = 0.01 -- seconds
+local FORWARD_ADVICE = "Forward a request to the key's owner with its original type and fields."
 
 local function start_node(name)
   start { nodes = NODES, name = name, empty = true }
@@ -34,8 +35,13 @@ local function acknowledge(copy)
   reply(copy, body)
 end
 
+local function skip_without_copy(backup)
+  skip(backup .. " received no copy. Send each change from the owner to every backup within 0.5 s, "
+    .. "in a request of type copy.")
+end
+
 local function await_copy(backup)
-  return receive({ dest = backup, body = COPY }, 1) or skip(backup .. " received no copy.")
+  return receive({ dest = backup, body = COPY }, 1) or skip_without_copy(backup)
 end
 
 -- Makes the owner apply rounds of {key, value} pairs, and returns the copies for one backup.
@@ -54,7 +60,7 @@ local function collect_copies(backup, rounds)
     for _, copy in ipairs(receive_all({ body = COPY }, 0)) do accept(copy) end
     for _, response in ipairs(responses) do
       local has_succeeded = succeeds(response)
-      if #copies == 0 then skip(backup .. " received no copy.") end
+      if #copies == 0 then skip_without_copy(backup) end
       check(has_succeeded, "A change did not succeed, although every copy was acknowledged.")
     end
     stop()
@@ -79,26 +85,41 @@ local function check_replica(key, expected)
     show(value), key, show(expected))
 end
 
-rule("A node serves its own keys, and forwards other requests to the key's owner.", function()
-  hint [[Which position in the list of nodes owns this key? Does every other node pass the request
-    there, and the response back?]]
-  start_node("n1")
+-- Reads keys of every owner through the first of `nodes`.
+local function check_routing(nodes)
+  start { nodes = nodes }
   local keys = edge_integers(function(key) return key >= 0 end)
   for _, key in ipairs { 2, 3, unpack(keys) } do
-    local owner = NODES[math.fmod(key, #NODES) + 1]
+    local owner = nodes[math.fmod(key, #nodes) + 1]
     local response = request("c1", { type = "read", key = key })
-    if owner == "n1" then
-      check(succeeds(response, 1), "n1 owns key %s, but did not serve a read of it.", key)
+    if owner == nodes[1] then
+      check(succeeds(response, 1), "%s owns key %s, but did not serve a read of it.", owner, key)
     else
       local sent = receive({ dest = is_peer }, 1)
       check(sent and sent.dest == owner, "A read of key %s did not go to its owner %s.", key, owner)
-      if sent.body.type ~= "read" then skip("The node does not forward a read as a read.") end
+      if sent.body.type ~= "read" then
+        skip(("The node forwarded a read as %s. %s"):format(show(sent.body.type), FORWARD_ADVICE))
+      end
+
       reply(sent, { type = "read_ok", value = 7 })
       check(matches(receive(response, 1), { body = { value = 7 } }),
         "The client did not get the owner's response.")
     end
   end
+end
+
+rule("A node serves its own keys, and forwards other requests to the key's owner.", function()
+  hint [[Which position in the list of nodes owns this key? Does every other node pass the request
+    there, and the response back?]]
+  check_routing(NODES)
 end, 1)
+
+rule("A key's owner depends on its position in node_ids, and not on its name.", function()
+  hint "Do you use the list of nodes in the given order, and compare whole names?"
+  local names = edge_names(function(name) return name:find("^node%d+$") end)
+  names[2], names[3] = names[3], names[2]
+  check_routing(names)
+end)
 
 for kind, value in pairs { write = 5, delete = null } do
   rule("The owner sends a " .. kind .. " to the key's backups, and waits for them.", function()
@@ -156,9 +177,16 @@ end)
 for _, backup in ipairs(BACKUPS) do
   rule("The backup " .. backup .. " stores every change that it acknowledges.", function()
     hint [[Is every change of a batch sent, stored and acknowledged? Values such as 0 and false are
-      not deletes.]]
+      not deletes, and a text may contain any character.]]
     local round = {}
-    for index, value in ipairs(edge_values()) do round[index] = { KEY + index * #NODES, value } end
+    for _, values in ipairs { edge_values(), edge_texts(), edge_integers(), edge_objects() } do
+      for _, value in ipairs(values) do round[#round + 1] = { KEY + #round * #NODES, value } end
+    end
+
+    -- The owner's key that is just below the largest integer.
+    local largest = math.max(unpack(edge_integers()))
+    round[#round + 1] = { largest - math.fmod(largest - KEY, #NODES), 7 }
+
     for _, copy in ipairs(collect_copies(backup, { round })) do deliver(copy) end
     for _, change in ipairs(round) do check_replica(change[1], change[2]) end
   end)
@@ -199,7 +227,7 @@ local function cut_off(backup, changes, seconds)
   note(("%s is cut off for %s s"):format(backup, seconds))
   for second = 1, seconds do
     check(not succeeds({ dest = "c1" }, 1), "A change succeeded, but %s never responded.", backup)
-    if not sent_at then skip(backup .. " received no copy.") end
+    if not sent_at then skip_without_copy(backup) end
     check(now() - sent_at < 4,
       "%s s into the outage, the owner has sent %s no copy for more than 3 s.", second, backup)
   end
@@ -280,7 +308,10 @@ for kind, value in pairs { write = 5, delete = null } do
     check(not succeeds(update(KEY, value), is_virtual and 60 or 2),
       "The %s succeeded, but the owner never responded.", kind)
     local forwards = receive_all({ dest = OWNER, body = { type = kind } }, 0)
-    if #forwards < 2 then return end
+    if #forwards == 0 then skip(("The owner received no %s. %s"):format(kind, FORWARD_ADVICE)) end
+    if #forwards == 1 then return end
+
+    -- A node may repeat a request only if the owner detects the duplicate.
     hint "Perhaps only the owner's response was lost. What happens if a change is forwarded again?"
     note("the owner starts, and receives both requests")
     start_node(OWNER)

@@ -114,8 +114,13 @@ function finish(job: Job): void {
   attempts.delete(job.id);
 }
 
+/** Unlike {}, the result inherits no properties, so a word such as "constructor" starts at 0. */
+function emptyCounts(): Counts {
+  return Object.create(null);
+}
+
 function sum(parts: Counts[]): Counts {
-  const total: Counts = {};
+  const total = emptyCounts();
   for (const [word, count] of parts.flatMap((part) => Object.entries(part))) {
     total[word] = (total[word] ?? 0) + count;
   }
@@ -189,7 +194,7 @@ node.on("map", async (order) => {
   const read = { type: "read", job: order.get("job"), split: order.get("index") };
   const reply = await node.rpc("s1", read, { timeout: 60, tries: Infinity });
   heartbeats.cancel();
-  const partitions = Array.from({ length: REDUCERS }, (): Counts => ({}));
+  const partitions = Array.from({ length: REDUCERS }, emptyCounts);
   for (const word of reply.get<string[]>("words")) {
     const counts = partitions[hash(word) % REDUCERS];
     counts[word] = (counts[word] ?? 0) + 1;
