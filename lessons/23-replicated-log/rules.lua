@@ -392,28 +392,6 @@ rule("A follower that receives heartbeats starts no election.", function()
   end
 end)
 
-rule("A refused vote request does not postpone an election.", function()
-  hint [[Does a node restart its election timeout only when it grants its vote? Otherwise a
-    candidate that cannot win keeps all others from trying.]]
-  begin(3)
-
-  -- The term stays the same, because a node may restart its timeout when it enters a new one.
-  local deadline = now() + 10
-  while candidate_in <= 5 and now() < deadline do
-    if grants("n3", 5, 0, 0) then
-      hint "Does a voter compare the candidate's log with its own?"
-      fail("n1 voted for an empty log.")
-    end
-    sleep(0.1)
-  end
-
-  -- The requests are the cause only if n1 holds an election without them.
-  if candidate_in <= 5 then
-    raft.await_vote_request()
-    fail("n1 had no leader for 10 s, but started no election until n3 stopped requesting its vote.")
-  end
-end)
-
 workload_rule("A follower applies the committed entries, and each message only once.", function()
   hint [[Does a follower apply entries only up to leader_commit? A retry can be in the log twice: is
     it recognized when it is applied?]]
@@ -520,6 +498,25 @@ rule("A node does not vote for a candidate whose log is behind its own.", functi
       check(grants("n3", base + 50, other, base) == (other >= own),
         "n1 has %s entries, and voted wrongly on a log with %s and the same last term.", own, other)
     end
+  end
+end)
+
+rule("A refused vote request does not postpone an election.", function()
+  hint [[Does a node restart its election timeout only when it grants its vote? Otherwise a
+    candidate that cannot win keeps all others from trying.]]
+  begin(3)
+
+  -- The term stays the same, because a node may restart its timeout when it enters a new one.
+  local deadline = now() + 10
+  while candidate_in <= 5 and now() < deadline do
+    check(not grants("n3", 5, 0, 0), "n1 voted for an empty log.")
+    sleep(0.1)
+  end
+
+  -- The requests are the cause only if n1 holds an election without them.
+  if candidate_in <= 5 then
+    raft.await_vote_request()
+    fail("n1 had no leader for 10 s, but started no election until n3 stopped requesting its vote.")
   end
 end)
 
