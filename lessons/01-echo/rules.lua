@@ -1,6 +1,4 @@
--- The TypeScript starter uses readline, which ends a line at U+2028 and U+2029 in recent versions
--- of Node.js.
-local TEXTS = edge_texts(function(it) return not it:find("\226\128[\168\169]") end)
+local TEXTS = edge_texts()
 
 rule("A node returns any text unchanged, under the name that init gives it.", function()
   hint "Does your node reply to every request, and use the name in the node_id of init?"

@@ -301,6 +301,12 @@ impl<'a> Rules<'a> {
             (None, Some(text), _) | (None, None, Some(text)) => text,
             // The script has used a field that is missing, or of another type.
             (None, None, None) => {
+                // An I/O error is squall's, not the program's.
+                if let Value::Error(error) = &error
+                    && error.chain().any(<dyn std::error::Error>::is::<std::io::Error>)
+                {
+                    return Err(*error.clone());
+                }
                 let error = error.to_string()?;
                 let cause = error.lines().next().unwrap_or_default();
                 format!("A message from the node does not have the specified form ({cause}).")

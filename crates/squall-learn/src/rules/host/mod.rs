@@ -329,7 +329,10 @@ impl ProgramHost {
             http.send_frame(&message.get::<String>("src")?, to_text(&message.get("body")?)?);
             return Ok(());
         }
+
+        // Recent versions of Node.js's `readline` would split the message at these characters.
         let text = to_text(&Value::Table(message))?;
+        let text = text.replace('\u{2028}', "\\u2028").replace('\u{2029}', "\\u2029");
         let result = self.process.as_mut().map_or(Ok(()), |process| process.send_text(text));
         result.map_err(|error| self.record_failure(error))
     }
