@@ -119,20 +119,23 @@ rule("A renewed lease survives a restart, and still expires.", function()
     process, and does a recovered lease still expire?]]
   start()
   submit("A")
-  local task = take("A", 2000)
-  sleep(1)
+  -- In real time, a restart that outlasts half of the lease would hide a forgotten heartbeat.
+  local seconds = fast_forward() and 20 or 2
+  local task = take("A", seconds * 1000)
+  sleep(seconds / 2)
   local renewed = now()
   report(200, "heartbeat", task)
   restart()
   -- A queue may also let recovered leases begin again.
-  local latest = now() + 2 + GRACE
+  local latest = now() + seconds + GRACE
   while true do
     local asked = now()
     if dequeue("A") then break end
     check(asked < latest, "A lease from before the restart did not expire.")
-    sleep(0.1)
+    sleep(seconds / 20)
   end
-  check(now() > renewed + 1.98, "A restart ended a lease of 2000 ms only %d ms after a heartbeat.",
+  check(now() > renewed + seconds - 0.02,
+    "A restart ended a lease of %d ms only %d ms after a heartbeat.", seconds * 1000,
     (now() - renewed) * 1000)
 end)
 
