@@ -356,7 +356,7 @@ impl Grader<'_> {
     }
 }
 
-/// Returns the number of consecutive stars, and the number of those before the first provisional one.
+/// Returns the number of consecutive stars, and how many precede the first provisional one.
 fn count_stars(earned: &[EarnedStar]) -> (u8, u8) {
     let stars = earned.iter().take_while(|it| it.is_some()).count();
     let full = earned.iter().take_while(|it| **it == Some(true)).count();

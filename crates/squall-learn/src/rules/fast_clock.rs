@@ -1,6 +1,6 @@
 //! Lets minutes pass for a service in real time, by advancing its clocks while it is idle.
 //!
-//! [`VARIABLE`] holds the time that has been skipped so far, and the path of a Unix socket, to which
+//! [`VARIABLE`] holds the total time skipped so far, and the path of a Unix socket, to which
 //! the course's hook in each of the service's processes connects. squall sends the new total as a
 //! line. The hook applies it, lets the due timers run, and responds with the time until the next
 //! timer, or with `unsupported`. All times are in microseconds. No step passes a timer, so the

@@ -85,7 +85,7 @@ impl Serialize for Encoded {
         match &self.value {
             Value::Boolean(value) => value.serialize(out),
             Value::Integer(number) => number.serialize(out),
-            // Lua has only floating-point numbers, which print without a fraction if they have none.
+            // Lua has only floating-point numbers, but whole ones must print as integers.
             Value::Number(number) => match number.to_string().parse::<i64>() {
                 Ok(whole) => whole.serialize(out),
                 Err(_) => number.serialize(out),

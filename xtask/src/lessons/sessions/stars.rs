@@ -31,7 +31,7 @@ pub(super) fn star_checks<'a>(
     let (expected, first) = { stars }.find(|(expected, _)| *expected != HELD).unwrap_or(("", 1));
     let starter = move |project, dir: &Path| check_star(project, dir, first, expected);
     let stars = if options.piece { vec![2] } else { [vec![1, 3], vec![2; options.times]].concat() };
-    // CI shares its cores with other steps, so its times mean nothing. The limit is for simulations.
+    // The limit is for simulations. CI shares its cores, so its times mean nothing.
     let is_timed = !options.piece && !options.real_time;
     let solution = move |project: Project<'_>, dir: &Path| {
         project.apply_solution(dir)?;
