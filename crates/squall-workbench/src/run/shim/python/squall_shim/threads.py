@@ -82,7 +82,11 @@ _joiners: dict[threading.Thread, list[scheduler.Suspension]] = {}
 def _start(thread: Any) -> None:
     if thread._started.is_set():
         raise RuntimeError("threads can only be started once")
-    if HAS_CONTEXT and thread._context is None and getattr(sys.flags, "thread_inherit_context", 0):
+    if (
+        HAS_CONTEXT
+        and thread._context is None
+        and getattr(sys.flags, "thread_inherit_context", False)
+    ):
         thread._context = _module._contextvars.copy_context()
     order_futures()
     gate = scheduler.new_gate()
