@@ -201,7 +201,7 @@ def install(offset_us: int, path: str) -> None:
     for name in ("accept", "recv", "recv_into", "recvfrom"):
         hook_socket_method(name, selectors.EVENT_READ)
     hook_socket_method("send", selectors.EVENT_WRITE)
-    socket.socket.sendall = send_all  # type: ignore[method-assign]
+    socket.socket.sendall = send_all  # type: ignore[assignment, method-assign]
 
     watch_kernel_timer(signal, "alarm", 0)
     watch_kernel_timer(signal, "setitimer", 1)
