@@ -1,4 +1,4 @@
-//! What a star requires on any computer: tests that did not run, long waits and power loss.
+//! Tests of provisional stars, and of long waits and power loss without the system-call layer.
 
 use std::fs;
 
