@@ -23,7 +23,7 @@ step_rustdoc() {
 step_python_style() {
   local program sources=(nodes/python/{chat-client,worker}.py crates/squall-learn/clusters/*/*.py)
   sources+=(crates/squall-clients/src/adapter/templates/adapter.py)
-  sources+=(crates/squall-world/src/host/process/pool/*.py crates/squall-commands/src/replay/*.py)
+  sources+=(crates/squall-world/src/host/process/native/pool/*.py crates/squall-commands/src/replay/*.py)
   sources+=(crates/squall-workbench/src/run/shim/python/{sitecustomize.py,squall_shim})
   sources+=(crates/squall-workbench/src/run/shim/file_hooks/*.py benches/bugs/{hunt.py,*/node.py})
   sources+=(tests/harness benches/services/*.py benches/flaky/hunt.py deploy/sweep/ray_sweep.py)

@@ -75,11 +75,11 @@ mod twins;
 pub use clock::LoopWaker;
 pub use edit::{Edit, MessageDelay, MessageSelector, TimedMessageRef};
 pub use envelope::{Envelope, SYMBOLS_MAX, Symbol};
+pub use host::platform::*;
 pub use host::{
-    DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX,
-    OWN_TIME, ProbeResult, ProcessHost, ProcessPool, ProcessSpec, Processes, Reaper, SHIM_VARIABLE,
-    SpawnError, SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
-    interrupt_programs_on, remove_tree,
+    DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX, OWN_TIME,
+    ProbeResult, ProcessSpec, SHIM_VARIABLE, SpawnError, SpawnMode, StandaloneError,
+    StandaloneProcess, interrupt_programs_on,
 };
 pub use host::{
     DriverHost, Factory, Finding, Host, HostInput, InProcess, LifecycleChange, Line, Notice, Op,

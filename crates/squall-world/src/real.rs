@@ -5,6 +5,8 @@ use crate::{EventPlan, Phase, Plan};
 
 /// The knob that describes the real servers of a plan.
 pub const CLUSTER: &str = "cluster";
+/// The file among the logs of simulated servers that records what they did.
+pub const ACTIVITY_FILE: &str = "activity.jsonl";
 /// The mark that counts the packets between real servers.
 pub const PACKETS: &str = "packets between nodes";
 /// The mark that counts the packets that faults dropped, delayed or duplicated.

@@ -20,11 +20,11 @@ use squall_node::{
 };
 
 pub use self::in_process::{DriverHost, Factory, InProcess, is_in_node};
+pub(crate) use self::process::platform;
 pub use self::process::{
-    DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX,
-    OWN_TIME, ProbeResult, ProcessHost, ProcessPool, ProcessSpec, Processes, Reaper, SHIM_VARIABLE,
-    SpawnError, SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
-    interrupt_programs_on, remove_tree,
+    DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX, OWN_TIME,
+    ProbeResult, ProcessSpec, SHIM_VARIABLE, SpawnError, SpawnMode, StandaloneError,
+    StandaloneProcess, interrupt_programs_on,
 };
 use crate::Envelope;
 use crate::faults::Skew;

@@ -8,9 +8,9 @@ use serde_json::Value;
 use squall_node::{Bytes, Duration, Instant, Moment};
 
 use super::super::clock::LocalClock;
+use super::protocol::TIMER_SERVICE;
 use super::shim::WakeUps;
 use super::stdout_parser::NodeInfo;
-use super::turns::TIMER_SERVICE;
 use crate::faults::Skew;
 use crate::host::{Output, PrintedMessage};
 

@@ -2,42 +2,27 @@
 
 use std::collections::VecDeque;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::process::{Child, ChildStdin};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
-use std::thread;
+use std::io;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 use squall_collections::SortedMap;
 use squall_node::{EventNo, Instant, Lineage, Moment, Random};
 
-use super::guard::{Guard, kill_marked_processes};
-use super::interrupt::is_interrupted;
-use super::lines::LINE_BYTES_MAX;
-use super::log::LOG_BYTES_MAX;
-use super::mark::{SpawnMode, new_run_id};
-use super::poller::now;
-use super::start::ProcessSpec;
-use super::turns::{TIMER_SERVICE, TURN_MESSAGE};
+use super::platform::{Guard, LineChannel};
+use super::protocol::{TIMER_SERVICE, TURN_MESSAGE};
+use super::{ProcessSpec, now};
 use crate::clock::VIRTUAL_EPOCH_NS;
 
 /// Timeout for one turn, which may include the start of an interpreter on a busy machine.
 const TURN_TIMEOUT: Duration = Duration::from_secs(20);
-/// The interval between checks for an interruption.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum number of lines that are read ahead, and of messages in one turn.
-const LINES_MAX: usize = 100_000;
+pub(super) const LINES_MAX: usize = 100_000;
 
 /// One incarnation of a program. Dropping it kills the program and its descendants.
 #[derive(Debug)]
 pub struct StandaloneProcess {
-    child: Child,
-    run: String,
-    guard: Option<Guard>,
-    input: Sender<String>,
-    output: Receiver<Vec<u8>>,
+    channel: LineChannel,
     /// The messages of past turns that the caller has not taken yet.
     unread: VecDeque<Value>,
     time: TimeSource,
@@ -77,12 +62,11 @@ impl StandaloneProcess {
     ///
     /// # Errors
     /// If the program cannot be started.
-    #[expect(clippy::disallowed_methods, reason = "the threads only move bytes through pipes")]
     pub fn start(
         spec: &ProcessSpec,
         (incarnation, begun): (u32, Duration),
         is_virtual: bool,
-        (log, mut guard): (File, Option<Guard>),
+        (log, guard): (File, Option<Guard>),
     ) -> Result<Self, StandaloneError> {
         let failed = |error: io::Error| StandaloneError::Failed(format!("cannot start: {error}"));
         if incarnation == 0 {
@@ -92,17 +76,8 @@ impl StandaloneProcess {
         let (event, lineage) = (EventNo(0), Lineage(0));
         let moment = Moment { now: Instant(ns), wall: VIRTUAL_EPOCH_NS + ns, event, lineage };
         let variables = is_virtual.then(|| spec.turn_protocol_env(incarnation, moment));
-        let run = new_run_id();
-        guard.iter_mut().for_each(|guard| guard.register_run(&run));
-        let spawned = spec.spawn((&run, SpawnMode::AmongOthers), &variables.unwrap_or_default());
-        let mut child = spawned.map_err(|why| StandaloneError::Failed(why.what))?;
-        guard.iter_mut().for_each(|guard| guard.register_group(Pid::from_child(&child)));
-        let ((input, queued), (lines, output)) = (channel(), sync_channel(LINES_MAX));
-        let (stdin, stdout, stderr) =
-            (child.stdin.take(), child.stdout.take(), child.stderr.take());
-        thread::spawn(move || stdin.map(|stdin| write_lines(stdin, &queued)));
-        thread::spawn(move || stdout.map(|stdout| read_lines(stdout, &lines)));
-        thread::spawn(move || stderr.map(|stderr| copy_log(stderr, log)));
+        let channel = LineChannel::open(spec, &variables.unwrap_or_default(), log, guard)?;
+
         let time = match is_virtual {
             true => TimeSource::Virtual(Box::new(VirtualTime {
                 now: begun,
@@ -113,7 +88,7 @@ impl StandaloneProcess {
             })),
             false => TimeSource::Real(now(), begun),
         };
-        Ok(Self { child, run, guard, input, output, unread: VecDeque::new(), time })
+        Ok(Self { channel, unread: VecDeque::new(), time })
     }
 
     /// Returns the caller's time.
@@ -127,7 +102,7 @@ impl StandaloneProcess {
 
     /// Returns how the program has exited, if it has.
     pub fn exit_status(&mut self) -> Option<String> {
-        self.child.try_wait().ok().flatten().map(|status| status.to_string())
+        self.channel.exit_status()
     }
 
     /// Sends a message. In virtual time, also waits until the program has handled it.
@@ -184,7 +159,7 @@ impl StandaloneProcess {
     ) -> Result<Vec<Value>, StandaloneError> {
         let TimeSource::Virtual(time) = &mut self.time else {
             // A program that has exited is noticed at the end of its output.
-            self.input.send(line + "\n").ok();
+            self.channel.write_line(line + "\n");
             return Ok(Vec::new());
         };
         line.pop();
@@ -194,7 +169,7 @@ impl StandaloneProcess {
             line.push_str(&format!(",\"clock\":{}", json!(clock)));
         }
         time.lines_sent += 1;
-        self.input.send(line + "}\n").ok();
+        self.channel.write_line(line + "}\n");
         let mut responses = Vec::new();
         while self.unread.len() < LINES_MAX {
             let hangs = || StandaloneError::Failed("it is stuck in a handler".to_owned());
@@ -212,19 +187,7 @@ impl StandaloneProcess {
     }
 
     fn read_message(&mut self, timeout: Duration) -> Result<Option<Value>, StandaloneError> {
-        let begun = now();
-        while !is_interrupted() {
-            let left = timeout.saturating_sub(now().duration_since(begun));
-            match self.output.recv_timeout(left.min(POLL_INTERVAL)) {
-                Ok(line) => return parse_message(&line).map(Some),
-                Err(RecvTimeoutError::Timeout) if left.is_zero() => return Ok(None),
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => {
-                    return Err(StandaloneError::Failed("it has exited".to_owned()));
-                }
-            }
-        }
-        Err(StandaloneError::Failed("it was interrupted".to_owned()))
+        self.channel.read_line(timeout)?.map(|line| parse_message(&line)).transpose()
     }
 }
 
@@ -272,43 +235,8 @@ impl VirtualTime {
     }
 }
 
-impl Drop for StandaloneProcess {
-    fn drop(&mut self) {
-        let group = Pid::from_child(&self.child);
-        if self.exit_status().is_none() {
-            kill_process_group(group, Signal::KILL).ok();
-            self.child.wait().ok();
-        }
-        kill_marked_processes(&self.run, &[]);
-        if let Some(mut guard) = self.guard.take() {
-            guard.unregister_group(group);
-            guard.shutdown();
-        }
-    }
-}
-
 fn parse_message(line: &[u8]) -> Result<Value, StandaloneError> {
     let message = serde_json::from_slice::<Value>(line).ok().filter(|it| it["body"].is_object());
     let text = || squall_history::shorten(String::from_utf8_lossy(line).trim().to_owned(), 80);
     message.ok_or_else(|| StandaloneError::Failed(format!("it printed a non-message: {}", text())))
-}
-
-fn write_lines(mut stdin: ChildStdin, lines: &Receiver<String>) -> io::Result<()> {
-    lines.iter().try_for_each(|line| stdin.write_all(line.as_bytes()))
-}
-
-fn read_lines(stdout: impl Read, lines: &SyncSender<Vec<u8>>) {
-    let mut reader = BufReader::new(stdout);
-    loop {
-        let mut line = Vec::new();
-        let read = reader.by_ref().take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut line);
-        if !matches!(read, Ok(1..)) || lines.send(line).is_err() {
-            return;
-        }
-    }
-}
-
-fn copy_log(mut stderr: impl Read, mut log: File) -> io::Result<u64> {
-    io::copy(&mut stderr.by_ref().take(LOG_BYTES_MAX), &mut log)?;
-    io::copy(&mut stderr, &mut io::sink())
 }

@@ -1,22 +1,16 @@
-//! Starts a node process, and diagnoses failures to start.
+//! Describes how to start a node's program, and diagnoses failures to start.
 
 use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
-use rustix::process::Pid;
 use squall_node::{Instant, Moment};
 
 use super::exec_error::{edit_command, explain_exec_error, is_mach_o, quote_path};
-use super::interpreter::{resolve_script_interpreter, resolve_shim};
 use super::language::{Language, first_line};
-use super::mark::{RUN_VARIABLE, RunMarker, SpawnMode};
 use super::shim::SHIM_VARIABLE;
 
 /// The specification of a node that runs as an external program.
@@ -51,9 +45,6 @@ const TURNS_VARIABLE: &str = "SQUALL_TURNS";
 /// The environment variable that is set for the programs of a hunt.
 pub const HUNT_VARIABLE: &str = "SQUALL_HUNT";
 const HASH_SEED_VARIABLE: &str = "PYTHONHASHSEED";
-/// Maximum number of attempts to start a program that is being written or replaced.
-const BUSY_ATTEMPTS_MAX: u32 = 20;
-const BUSY_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 impl ProcessSpec {
     /// Checks whether the program can be started, without starting it.
@@ -170,58 +161,25 @@ impl ProcessSpec {
         fs::create_dir_all(&self.data)
     }
 
-    /// Spawns the program as the leader of a new process group.
-    pub(super) fn spawn(
-        &self,
-        (run, births): (&str, SpawnMode),
-        further: &[(&str, String)],
-    ) -> Result<Child, SpawnError> {
-        self.check()?;
-        let here = self.directory.as_deref().unwrap_or(Path::new("."));
-        let interpreter = resolve_script_interpreter(&self.program, here);
-        let script = interpreter.is_some().then(|| self.program_path());
-        let interpreter = interpreter.or_else(|| resolve_shim(self.program_path(), here));
-        let mut command = Command::new(interpreter.unwrap_or_else(|| self.program_path()));
-        command
-            .args(script)
-            .args(&self.args)
-            .current_dir(self.directory.clone().unwrap_or_else(|| to_absolute_path(&self.data)))
-            .env("SQUALL", "1")
-            .env("SQUALL_SEED", format!("{:#x}", self.seed))
-            .env("SQUALL_DATA", to_absolute_path(&self.data))
-            .envs(self.env.iter().map(|(name, value)| (name, value)))
-            .envs(further.iter().map(|(name, value)| (name, value)))
-            .env(RUN_VARIABLE, run)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0);
-        let mark = RunMarker::for_run(run);
-        let mut tries = 1;
-        loop {
-            let started = match births {
-                SpawnMode::Alone => mark.spawn_marked(|| command.spawn()),
-                SpawnMode::AmongOthers => command.spawn(),
-            };
-            match started {
-                Ok(child) => {
-                    mark.apply_to(Pid::from_child(&child));
-                    return Ok(child);
-                }
-                Err(error)
-                    if error.kind() == io::ErrorKind::ExecutableFileBusy
-                        && tries < BUSY_ATTEMPTS_MAX =>
-                {
-                    tries += 1;
-                    std::thread::sleep(BUSY_RETRY_DELAY);
-                }
-                Err(error) => return Err(self.explain_spawn_error(&error)),
-            }
-        }
+    /// Returns the variables that the program gets besides the inherited ones. Of two with the same
+    /// name, the later one counts.
+    pub(super) fn environment(&self, further: &[(&str, String)]) -> Vec<(OsString, OsString)> {
+        let mut variables = vec![
+            ("SQUALL".into(), "1".into()),
+            ("SQUALL_SEED".into(), format!("{:#x}", self.seed).into()),
+            ("SQUALL_DATA".into(), to_absolute_path(&self.data).into()),
+        ];
+        variables.extend(self.env.iter().cloned());
+        variables.extend(further.iter().map(|(name, value)| (name.into(), value.into())));
+        variables
+    }
+
+    pub(super) fn working_dir(&self) -> PathBuf {
+        self.directory.clone().unwrap_or_else(|| to_absolute_path(&self.data))
     }
 
     /// Explains why the operating system failed to start a program that passed the checks.
-    fn explain_spawn_error(&self, error: &io::Error) -> SpawnError {
+    pub(super) fn explain_spawn_error(&self, error: &io::Error) -> SpawnError {
         let language = Language::guess(&self.program, &self.args);
         let args: Vec<_> = self.args.iter().map(|arg| arg.to_string_lossy()).collect();
         explain_exec_error(
@@ -231,7 +189,7 @@ impl ProcessSpec {
         )
     }
 
-    fn program_path(&self) -> PathBuf {
+    pub(super) fn program_path(&self) -> PathBuf {
         to_absolute_path(&self.program)
     }
 }

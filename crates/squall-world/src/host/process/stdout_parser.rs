@@ -9,7 +9,7 @@ use squall_wire::{BINARY_NAME, LineError, LineErrorKind, decode_binary, parse_li
 use super::budget::ByteSize;
 use super::language::Language;
 use super::lines::{LINE_BYTES_MAX, SplitLine, TailBuffer, truncate_line};
-use super::turns::is_end_of_turn;
+use super::protocol::is_end_of_turn;
 use crate::host::{Finding, Line, Output, PrintedMessage};
 
 /// Maximum number of bad lines reported individually per incarnation. The rest are only counted.

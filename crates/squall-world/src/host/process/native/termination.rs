@@ -10,6 +10,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, wa
 use super::child::{Process, ReadBuffers, ReadStatus, Stdout, lock};
 use super::{linux, orphans};
 use crate::host::Output;
+use crate::host::process::findings::STDERR_TAIL_LINES;
 
 /// Maximum number of reads after a process has exited; enough for more than a pipe can hold.
 const DRAIN_READS_MAX: usize = 64;
@@ -22,8 +23,6 @@ pub(super) const FAULT_KILL_TIMEOUT: Duration = Duration::from_millis(2);
 const POLL_INTERVAL_MIN: Duration = Duration::from_micros(50);
 /// Maximum interval between checks on a dying process.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(5);
-/// Number of trailing stderr lines shown when a process exits.
-const STDERR_TAIL_LINES: usize = 10;
 
 /// The termination state of a process.
 #[derive(Debug)]
@@ -249,18 +248,7 @@ impl Process {
         log.write(note.as_bytes());
         log.write(last.as_bytes());
         drop(log);
-        let when = if last_sent.is_empty() {
-            "it had not been sent any message yet".to_owned()
-        } else {
-            format!("the last message sent to it was {last_sent}")
-        };
-        let what = format!("the process exited unexpectedly: {status}; {when}");
-        let help = if stderr.is_empty() {
-            "it printed nothing to stderr; run it manually and type in that line"
-        } else {
-            "read the last lines of its stderr; the rest is in its log"
-        };
-        self.node_info.finding("SQ06", stderr, what, help)
+        self.node_info.exit_finding(&status, last_sent, stderr)
     }
 }
 

@@ -11,31 +11,24 @@
 //! its own time, with threads or sleeps, would not work correctly in virtual time and is reported
 //! with a finding.
 
-use std::borrow::Cow;
 use std::time::{Duration, Instant};
 
 use rustix::process::Pid;
-use serde::Deserialize;
-use squall_history::format_thousands;
 
 use super::affinity;
 use super::child::{Process, ReadBuffers};
-use super::interrupt::is_interrupted;
 use super::linux::{busy_time, thread_run_queue_time};
-use super::poller::{self, READ_BYTES};
-use super::start::ProcessSpec;
-use super::stdout_parser::NodeInfo;
-use crate::host::{Finding, Output};
+use super::now;
+use super::poller::READ_BYTES;
+use crate::host::Output;
+use crate::host::process::findings::{HANG_HELP, HANG_STATUS, OWN_TIME, SLEEP_FINDING_SUFFIX};
+use crate::host::process::interrupt::is_interrupted;
+use crate::host::process::protocol::{EndOfTurn, TURN_MESSAGES_MAX, TURN_TIMEOUT, is_end_of_turn};
+use crate::host::process::start::ProcessSpec;
+use crate::host::process::stdout_parser::NodeInfo;
 
-/// The service that receives end-of-turn messages; see `docs/timer.md`.
-pub(super) const TIMER_SERVICE: &str = "timer";
-pub(super) const TURN_MESSAGE: &str = "turn";
-/// Timeout for one turn. A process that computes for longer is killed.
-const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum timeout for a process that has had its share of CPU time, or whose share is unknown.
 const EXTENDED_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum number of messages in one turn. A process that sends more is killed, and the run ends.
-const TURN_MESSAGES_MAX: u64 = 200_000;
 /// The interval between checks on a silent process.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a process that has closed its stdout may take to exit.
@@ -68,17 +61,6 @@ pub(super) struct TurnProtocol {
     waited: Option<(Duration, Duration)>,
     buffer: Vec<u8>,
     outputs: Vec<Output>,
-}
-
-/// The body of an end-of-turn message.
-#[derive(Deserialize)]
-pub(super) struct EndOfTurn<'a> {
-    pub(super) read: u64,
-    /// The process's own source of time besides the service, if it has one.
-    #[serde(borrow)]
-    pub(super) own: Option<Cow<'a, str>>,
-    /// The time of a shim's earliest timer, or -1. A program's own turns lack this field.
-    pub(super) wake: Option<i64>,
 }
 
 impl TurnProtocol {
@@ -120,7 +102,7 @@ impl TurnProtocol {
         if self.has_failed {
             return false;
         }
-        let begun = poller::now();
+        let begun = now();
         let first_output = out.len();
         let mut messages = 0;
         loop {
@@ -142,7 +124,7 @@ impl TurnProtocol {
                 self.detect_sleep(process, node_info, begun, out);
                 return true;
             }
-            let waited = poller::now().duration_since(begun);
+            let waited = now().duration_since(begun);
             if !is_open {
                 self.has_failed = true;
                 self.await_exit(process, out);
@@ -190,7 +172,7 @@ impl TurnProtocol {
         begun: Instant,
         out: &mut Vec<Output>,
     ) {
-        let took = poller::now().duration_since(begun);
+        let took = now().duration_since(begun);
         let Some((waited, used)) = &mut self.waited else {
             // Pin the process only now, so that several can start up in parallel.
             affinity::pin_process(process.group_id());
@@ -230,10 +212,10 @@ impl TurnProtocol {
 
     /// Waits briefly for a process that has closed its stdout to exit.
     pub(super) fn await_exit(&mut self, process: &Process, out: &mut Vec<Output>) {
-        let begun = poller::now();
+        let begun = now();
         let pause = Duration::from_micros(200);
         loop {
-            let now = poller::now();
+            let now = now();
             let buffers =
                 &mut ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs };
             if process.poll_exit(buffers) {
@@ -253,14 +235,7 @@ impl TurnProtocol {
         self.has_failed = true;
         self.outputs.clear();
         process.kill_group();
-        let what = format!(
-            "message storm: the node sent more than {} messages without waiting for input",
-            format_thousands(TURN_MESSAGES_MAX)
-        );
-        let help = "look for a loop that sends without end; retry on a timer instead";
-        out.push(node_info.finding("SQ13", String::new(), what, help));
-        let status = "killed for sending too many messages".to_owned();
-        out.extend([Output::Exit { actor: node_info.actor, status }, Output::Done]);
+        node_info.report_flood(out);
     }
 
     fn handle_turn_timeout(
@@ -278,20 +253,15 @@ impl TurnProtocol {
             };
             return self.report_real_clock_use(node_info, &own, out);
         }
-        let what = format!(
-            "the node was killed: it was still busy with a message after {} s",
-            TURN_TIMEOUT.as_secs()
-        );
         let help = match self.waited {
-            Some(_) => "look for a handler that never returns or takes too long",
+            Some(_) => HANG_HELP,
             None => {
                 "it never reported the end of a turn, as squall's libraries do: try --clock wall"
             }
         };
-        out.push(node_info.finding("SQ07", process.last_sent_line(), what, help));
+        out.push(node_info.hang_finding(process.last_sent_line(), help));
         if self.fails_on_hang {
-            let status = "killed in a handler that never returned".to_owned();
-            out.extend([Output::Exit { actor: node_info.actor, status }, Output::Done]);
+            node_info.end_run(HANG_STATUS, out);
         }
     }
 }
@@ -309,23 +279,4 @@ pub(super) fn extend_timeout(timeout: Duration, process: Pid) -> Duration {
     let [computed, queued] = busy_time(process).unwrap_or([EXTENDED_TIMEOUT; 2]);
     // The threads of a busy process also wait for each other.
     if computed < timeout { timeout + queued } else { (timeout + queued).min(EXTENDED_TIMEOUT) }
-}
-
-/// The code for findings about a process that uses its own clock.
-pub const OWN_TIME: &str = "SQ15";
-/// The end of the finding about a process that slept.
-const SLEEP_FINDING_SUFFIX: &str = "ms while handling messages";
-
-impl Finding {
-    /// Returns whether a stalled machine could have caused this finding. It looks the same as a
-    /// program that sleeps, so only a second run can tell them apart.
-    #[must_use]
-    pub fn may_be_caused_by_stall(&self) -> bool {
-        self.code == OWN_TIME && self.what.ends_with(SLEEP_FINDING_SUFFIX)
-    }
-}
-
-/// Returns `true` for an end-of-turn message.
-pub(super) fn is_end_of_turn(name: &str, dest: &str) -> bool {
-    name == TURN_MESSAGE && dest == TIMER_SERVICE
 }

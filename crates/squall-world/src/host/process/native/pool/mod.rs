@@ -6,8 +6,8 @@
 //! outlive runs. It handles only programs that behave. When one exits, hangs or keeps its own time,
 //! the run is abandoned, and the caller must repeat it with ordinary hosts.
 
-mod host;
 mod launcher;
+mod transport;
 mod worker;
 
 use std::fmt;
@@ -15,12 +15,15 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use self::host::PooledHost;
+use self::transport::PooledTransport;
 use self::worker::Worker;
 use super::child::lock;
 use super::guard::{Guard, kill_marked_processes};
-use super::{HostIdentity, ProcessSpec, affinity, mark, raise_open_file_limit};
+use super::{
+    HostIdentity, Language, Log, NodeInfo, ProcessSpec, affinity, mark, raise_open_file_limit,
+};
 use crate::host::Host;
+use crate::host::process::turn_host::TurnHost;
 
 /// Maximum number of idle launchers. The oldest is stopped when there are more.
 const IDLE_MAX: usize = 64;
@@ -62,7 +65,10 @@ impl ProcessPool {
     /// Creates the host for one node. Its stderr is scanned for exceptions, but not saved.
     #[must_use]
     pub fn create_host(&self, spec: ProcessSpec, place: &HostIdentity) -> Box<dyn Host> {
-        Box::new(PooledHost::new(Arc::clone(&self.0), spec, place))
+        let transport = PooledTransport::new(Arc::clone(&self.0));
+        let node =
+            NodeInfo { actor: place.actor, name: place.name.clone(), language: Language::Unknown };
+        Box::new(TurnHost::new(transport, spec, node, Log::new(Box::new(std::io::sink()))))
     }
 
     /// Frees the calling thread, which running a pooled World has pinned to one CPU.

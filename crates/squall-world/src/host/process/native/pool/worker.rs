@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 use std::process::Child;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use mio::unix::pipe::{Receiver, Sender};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -10,13 +10,12 @@ use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 use serde_json::{Map, Value, json};
 
 use super::super::child::lock;
-use super::super::poller::{READ_BYTES, now};
-use super::super::{ProcessSpec, SpawnMode, affinity};
+use super::super::poller::READ_BYTES;
+use super::super::{ProcessSpec, SpawnMode, affinity, now};
 use super::PoolState;
 use super::launcher::Launcher;
+use crate::host::process::turn_host::{OutputReceiver, Stream};
 
-/// The start of every line of the launcher protocol.
-pub(super) const CONTROL_PREFIX: &[u8] = b"#squall ";
 /// Timeout for a launcher's response, which may include the start of its interpreter.
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_TIMEOUT: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
@@ -41,13 +40,6 @@ pub(super) struct Worker {
     forked_pid: Option<Pid>,
     /// The CPU that the process is pinned to.
     cpu: Option<usize>,
-}
-
-/// The output pipes of a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stream {
-    Stdout,
-    Stderr,
 }
 
 impl Worker {
@@ -159,7 +151,7 @@ impl Worker {
         &mut self,
         mut input: &[u8],
         timeout: Duration,
-        receive: &mut dyn FnMut(Stream, &[u8], Instant) -> bool,
+        receive: OutputReceiver<'_>,
     ) -> io::Result<()> {
         let (begun, early) = (now(), std::mem::take(&mut self.early_output));
         // It precedes the input, so it can end the exchange only by being wrong.

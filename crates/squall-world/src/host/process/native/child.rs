@@ -16,14 +16,14 @@ use mio::{Interest, Registry, Token};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::ioctl_fionread;
 
-use super::budget::MemoryBudgets;
-use super::lines::{LINE_BYTES_MAX, LineSplitter};
-use super::log::{Log, Stderr};
 use super::stdin::{EnqueueResult, Stdin};
-use super::stdout_parser::{NodeInfo, StdoutParser};
 use super::termination::TerminationState;
 use crate::clock::LoopWaker;
 use crate::host::Output;
+use crate::host::process::budget::MemoryBudgets;
+use crate::host::process::lines::{LINE_BYTES_MAX, LineSplitter};
+use crate::host::process::log::{Log, Stderr};
+use crate::host::process::stdout_parser::{NodeInfo, StdoutParser};
 
 /// Once the inbox holds this many outputs, reading from the process pauses until it is drained.
 const INBOX_OUTPUTS_MAX: usize = 1_024;

@@ -14,10 +14,11 @@ use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 use squall_collections::{SortedMap, SortedSet};
 
-use super::budget::MemoryBudgets;
 use super::child::{EventSource, Process, ReadBuffers, ReadStatus, lock};
 use super::guard::{Guard, kill_marked_processes};
+use super::now;
 use crate::host::Output;
+use crate::host::process::budget::MemoryBudgets;
 use rustix::process::Pid;
 
 /// The size of one read, equal to the capacity of a pipe.
@@ -233,11 +234,4 @@ impl PollLoop {
         let all = self.shared.live_processes();
         all.iter().flat_map(|&(number, _)| EventSource::ALL.map(|part| (number, part))).collect()
     }
-}
-
-/// Returns the wall time, for timeouts and rate limits on pipes. The World's time never comes from
-/// here.
-#[allow(clippy::disallowed_methods, reason = "pipe idle times are measured in wall time")]
-pub(super) fn now() -> Instant {
-    Instant::now()
 }

@@ -12,9 +12,9 @@ use std::time::Duration;
 use squall_collections::SortedMap;
 
 use super::child::lock;
-use super::language::first_line;
-use super::poller::now;
-use super::start::find_in_path;
+use super::now;
+use crate::host::process::language::first_line;
+use crate::host::process::start::find_in_path;
 
 /// Timeout for querying a shim. If it expires, every node is started through the shim.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use mio::unix::pipe::Sender;
 
-use super::budget::Reservation;
-use super::lines::{SHOWN_BYTES_MAX, truncate_line};
+use crate::host::process::budget::Reservation;
+use crate::host::process::lines::{SHOWN_BYTES_MAX, truncate_line};
 
 /// Maximum number of bytes queued for a node that is not reading. Further messages are dropped,
 /// which is reported once.
@@ -239,8 +239,8 @@ impl Stdin {
 mod tests {
     use mio::unix::pipe::{Receiver, new as pipe};
 
-    use super::super::budget::MemoryBudgets;
     use super::*;
+    use crate::host::process::budget::MemoryBudgets;
 
     /// Writes to a pipe that is never read, until the first line is dropped.
     fn fill_unread_pipe(budgets: &MemoryBudgets) -> (Stdin, Receiver, DropReason, usize) {

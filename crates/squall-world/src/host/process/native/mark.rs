@@ -23,19 +23,6 @@ pub(super) const RUN_VARIABLE: &str = "SQUALL_RUN";
 /// Limits with this as their highest bit are marks: 2^62 µs is 146,000 years.
 const MARKER_BITS: u32 = 62;
 
-/// Whether this program may spawn other processes while it starts a node. This determines when the
-/// node gets its second mark.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SpawnMode {
-    /// Nothing else is spawned. This program briefly takes on the limit itself, so the node has
-    /// both marks from the outset.
-    Alone,
-    /// Other processes may be spawned. They must not inherit a mark, or they would be killed at the
-    /// end of the run. The node therefore gets its second mark just after it starts; a child that
-    /// it spawns earlier with a cleared environment is not found.
-    AmongOthers,
-}
-
 /// Returns a unique name for a run.
 pub(super) fn new_run_id() -> String {
     // `RandomState` is the only source of randomness in the standard library.

@@ -18,8 +18,8 @@ use std::path::{Path, PathBuf};
 
 use super::super::ProcessSpec;
 use super::super::interpreter::resolve_script_interpreter;
-use super::super::language::first_line;
-use super::super::start::find_in_path;
+use crate::host::process::language::first_line;
+use crate::host::process::start::find_in_path;
 
 pub(super) struct Launcher {
     /// The interpreter's name, without a version number.
