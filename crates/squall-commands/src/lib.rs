@@ -8,35 +8,55 @@
 //! - `squall serve` is read-only and serves only the run directory. Node output is shown as plain
 //!   text, and only the playback page has a script.
 
+#![cfg_attr(
+    target_family = "wasm",
+    allow(dead_code, unused_imports, reason = "only the native build calls all shared code")
+)]
+
 pub mod cli;
 
-pub mod analyze;
 pub mod bench;
 pub mod check;
 pub mod demo;
 pub mod doc;
-pub mod doctor;
 pub mod hunt;
 pub mod play;
 pub mod replay;
 pub mod runs;
-pub mod serve;
 pub mod test;
 pub mod view;
 
-mod changed_files;
 mod closing_line;
-mod command;
 mod deprecated;
 mod envelope;
 mod minimal_plan;
+mod obstacle;
 mod run_description;
 mod saved;
 mod search_limits;
-mod servers;
 mod shards;
 mod simulation;
 mod story;
 mod violation_report;
+
+#[cfg_attr(target_family = "wasm", path = "platform/browser.rs")]
+#[cfg_attr(not(target_family = "wasm"), path = "platform/native.rs")]
+mod platform;
+
+// These need processes or sockets. The modules above reach them only through `platform`.
+#[cfg(not(target_family = "wasm"))]
+pub mod analyze;
+#[cfg(not(target_family = "wasm"))]
+mod changed_files;
+#[cfg(not(target_family = "wasm"))]
+mod command;
+#[cfg(not(target_family = "wasm"))]
+pub mod doctor;
+#[cfg(not(target_family = "wasm"))]
+mod node_replay;
+#[cfg(not(target_family = "wasm"))]
+pub mod serve;
+#[cfg(not(target_family = "wasm"))]
+mod servers;
 
 pub use self::closing_line::set_course_detector;

@@ -11,13 +11,13 @@ use squall_world::ClockKind;
 
 use crate::cli::modes::Verb;
 use crate::cli::{PlayArgs, TestArgs};
+use crate::platform;
 use crate::replay;
 use crate::runs::{self, SavedRun};
-use crate::servers::simulation::ReopenedServers;
-use crate::simulation::{InteractiveRun, LiveRun};
+use crate::simulation::InteractiveRun;
 use crate::test::{TestRequest, random_seed};
 use squall_page::commands::is_exit;
-use squall_page::{Port, SourceHandle, serve};
+use squall_page::{Port, SourceFactory, SourceHandle, serve};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_report, print_stderr, print_stdout, shell_quote};
 use squall_terminal::{browser, stop};
@@ -86,6 +86,11 @@ pub fn run(args: PlayArgs) -> Result<u8, Failure> {
 
 /// Starts the cluster as a source for the page.
 pub fn start_source(args: PlayArgs) -> Result<SourceHandle, Failure> {
+    SourceHandle::from_factory(prepare_source(args)?)
+}
+
+/// Checks the arguments and selects the clock. The result starts the cluster.
+pub fn prepare_source(args: PlayArgs) -> Result<SourceFactory, Failure> {
     if let Some(run) = saved_run(&args.test) {
         return reopen(&args.test, run);
     }
@@ -105,10 +110,10 @@ pub fn start_source(args: PlayArgs) -> Result<SourceHandle, Failure> {
     }
     let plan = request.generate_plan(request.seed.unwrap_or_else(random_seed));
     let (store, shows_stderr) = (request.store.clone(), request.log_options.stderr);
-    match plan.clock {
-        ClockKind::Virtual => SourceHandle::start(move || InteractiveRun::new(plan, store)),
-        ClockKind::Wall => SourceHandle::start(move || LiveRun::new(plan, store, shows_stderr)),
-    }
+    Ok(Box::new(move || match plan.clock {
+        ClockKind::Virtual => Ok(Box::new(InteractiveRun::new(plan, store)?)),
+        ClockKind::Wall => platform::start_live_run(plan, store, shows_stderr),
+    }))
 }
 
 /// Returns the argument if it names a saved run or a plan instead of a workload.
@@ -121,7 +126,7 @@ fn saved_run(args: &TestArgs) -> Option<&str> {
 }
 
 /// Opens a saved run, paused before its violation.
-fn reopen(args: &TestArgs, run: &str) -> Result<SourceHandle, Failure> {
+fn reopen(args: &TestArgs, run: &str) -> Result<SourceFactory, Failure> {
     let is_ignored = |word: &String| {
         let flag = word.split('=').next().unwrap_or_default();
         flag.starts_with("--") && !SAVED_RUN_FLAGS.contains(&flag)
@@ -149,10 +154,10 @@ fn reopen(args: &TestArgs, run: &str) -> Result<SourceHandle, Failure> {
         )));
     } else if plan.has_servers() {
         let store = args.store.clone();
-        return SourceHandle::start(move || ReopenedServers::open(plan, dir.as_deref(), store));
+        return Ok(Box::new(move || platform::reopen_servers(plan, dir.as_deref(), store)));
     }
     let store = PathBuf::from(&args.store);
-    SourceHandle::start(move || InteractiveRun::reopen(plan, dir.as_deref(), store))
+    Ok(Box::new(move || Ok(Box::new(InteractiveRun::reopen(plan, dir.as_deref(), store)?))))
 }
 
 /// Starts the same run of built-in nodes as `squall test` would, as a source for the page.

@@ -1,9 +1,7 @@
 //! The `squall replay` command, which reproduces a run from its plan.
 
 mod difference;
-mod exec;
 mod inputs;
-mod node;
 mod relocate;
 mod shims;
 
@@ -20,15 +18,14 @@ use squall_workbench::{
 };
 use squall_world::{ClockKind, Plan};
 
-use self::inputs::ChangedInputs;
+pub(crate) use self::inputs::ChangedInputs;
 pub(crate) use self::inputs::list as list_names;
 pub(crate) use self::relocate::repository_root;
 use crate::cli::ReplayArgs;
 use crate::closing_line::closing_line;
-use crate::command::CommandPlan;
 use crate::minimal_plan::MinimalPlan;
+use crate::platform::{self, CommandPlan, Recording, log_system_calls};
 use crate::runs::{self, SavedRun};
-use crate::servers::simulation::{Recording, log_system_calls};
 use crate::test::{
     LogOptions, ReportData, check_nodes_fit_in_memory, execute_plan, find_program, now, report,
     run_dir_name, run_in_virtual_time,
@@ -43,18 +40,18 @@ use squall_terminal::stop;
 /// time.
 pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (plan_file, dir) = match runs::load(&args.store, &args.run)? {
-        SavedRun::Command(_, plan) => return crate::command::replay(&plan, args),
+        SavedRun::Command(_, plan) => return platform::replay_command(&plan, args),
         SavedRun::Cluster(location) => location.require_plan(&args.run)?,
     };
     let mut plan = Arc::new(prepare_plan(args.bin.as_deref(), &plan_file, dir.is_some())?);
     relocate::select_cluster_file(Arc::make_mut(&mut plan), args, &plan_file)?;
     if let Some((command, at)) = args.exec.as_ref().zip(args.at.as_ref()) {
-        return exec::run(&plan, at, args.node.as_deref(), command);
+        return platform::exec_in_servers(&plan, at, args.node.as_deref(), command);
     } else if let Some(name) = &args.node {
-        return node::run(&plan, dir.as_deref(), name);
+        return platform::replay_node(&plan, dir.as_deref(), name);
     }
     let before = PreviousRun::from_recording(&plan).or_else(|| PreviousRun::load(dir.as_deref()?));
-    inputs::warn_about_variables(&plan)?;
+    platform::warn_about_variables(&plan)?;
     // `latest` moves on when the replay is saved.
     let original_dir = dir.as_deref().and_then(|dir| dir.canonicalize().ok());
     args.shrink.then(|| check_shrinkable(&plan)).transpose()?;
@@ -256,7 +253,7 @@ fn replay_and_compare(
         && plan.has_servers()
     {
         // A changed input gives a run that repeats, unlike a server that is not deterministic.
-        let inputs = ChangedInputs::find(plan)?;
+        let inputs = platform::find_changed_inputs(plan)?;
         let again =
             if is_saved { run_and_save(plan, store)? } else { replay_without_saving(plan)? };
         if again.0.hash == run.0.hash {

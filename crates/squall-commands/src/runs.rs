@@ -6,7 +6,7 @@ use std::time::SystemTime;
 
 use squall_terminal::exit::Failure;
 
-use crate::command::CommandPlan;
+use crate::platform::CommandPlan;
 
 /// A directory with a plan and one of these files is that of a run.
 const RUN_FILES: [&str; 3] = ["trace.jsonl", "results.json", "output.log"];

@@ -13,7 +13,7 @@ use squall_workbench::{
 };
 use squall_world::Plan;
 
-use crate::servers::simulation::activity_without_faults;
+use crate::platform::activity_without_faults;
 
 const STORY_FILE: &str = "story.json";
 
@@ -24,7 +24,7 @@ pub(crate) fn load(dir: &Path) -> Option<EventSequence> {
 
 /// Only a run of simulated servers has this file.
 pub(crate) fn activity_file(dir: &Path) -> PathBuf {
-    dir.join("node-logs").join(squall_servers::ACTIVITY_FILE)
+    dir.join("node-logs").join(squall_world::real::ACTIVITY_FILE)
 }
 
 /// Works out the story of the failing run in `dir`, and saves it there.

@@ -6,10 +6,10 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::cli::ViewArgs;
-use crate::command::SavedCommand;
+use crate::platform;
 use crate::runs::{self, SavedRun};
 use crate::saved::LoadedRun;
-use squall_page::{Port, SourceHandle, assets, serve};
+use squall_page::{Port, RunSource, SourceHandle, assets, serve};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stdout;
 use squall_terminal::{browser, stop};
@@ -23,17 +23,16 @@ pub fn export_html(dir: &Path, command: &str, intro: Value) -> Result<String, Fa
     assets::bundle_html(&run.export_json())
 }
 
+/// Opens the run in `dir` as a source for a page.
+pub fn load_source(dir: &Path) -> Result<Box<dyn RunSource>, Failure> {
+    Ok(Box::new(LoadedRun::load(dir)?))
+}
+
 /// Serves a run until the user stops the program, or exports it to a file.
 pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
     let dir = match runs::load(&args.store, &args.run)? {
         SavedRun::Cluster(location) => location.path,
-        SavedRun::Command(location, plan) => {
-            let run = SavedCommand::load(&location, *plan)?;
-            return match &args.out {
-                Some(file) => export(file, &run.to_html()),
-                None => run.print().map(|()| 0),
-            };
-        }
+        SavedRun::Command(location, plan) => return platform::view_command(&location, *plan, args),
     };
     if let Some(file) = &args.out {
         return export(file, &assets::bundle_html(&LoadedRun::load(&dir)?.export_json())?);
@@ -45,7 +44,7 @@ pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
     Ok(0)
 }
 
-fn export(file: &Path, page: &str) -> Result<u8, Failure> {
+pub(crate) fn export(file: &Path, page: &str) -> Result<u8, Failure> {
     fs::write(file, page)
         .map_err(|error| Failure::cannot_create(format!("{}: {error}", file.display())))?;
     let size = squall_history::format_thousands((page.len() as u64).div_ceil(1_000));

@@ -1,13 +1,13 @@
 //! The page's static assets, served individually or bundled into one standalone file.
 
+#[cfg(not(target_family = "wasm"))]
+mod responses;
+
 use std::borrow::Cow;
 use std::io::Write;
 use std::path::Path as FilePath;
 use std::{env, fs};
 
-use axum::extract::Path;
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use flate2::Compression;
@@ -15,6 +15,9 @@ use flate2::write::DeflateEncoder;
 use sha2::{Digest, Sha256};
 
 use squall_terminal::exit::Failure;
+
+#[cfg(not(target_family = "wasm"))]
+pub use self::responses::*;
 
 /// The page's content security policy: it may load and fetch from this server only.
 pub const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
@@ -70,28 +73,6 @@ fn asset_text((name, text): (&str, &'static str)) -> Cow<'static, str> {
     own.map_or(Cow::Borrowed(text), Cow::Owned)
 }
 
-/// Serves the page.
-pub async fn serve_index() -> Response {
-    page_response()
-}
-
-/// Returns the HTML page with its content security policy.
-pub fn page_response() -> Response {
-    let policy = ("content-security-policy", POLICY);
-    ([("content-type", "text/html; charset=utf-8"), policy], asset_text(INDEX)).into_response()
-}
-
-/// Serves the style sheet or a script.
-pub async fn serve_asset(Path(name): Path<String>) -> Response {
-    if name == STYLE.0 {
-        return ([("content-type", "text/css")], asset_text(STYLE)).into_response();
-    }
-    match SCRIPTS.iter().find(|(known, _)| *known == name) {
-        Some(part) => ([("content-type", "text/javascript")], asset_text(*part)).into_response(),
-        None => StatusCode::NOT_FOUND.into_response(),
-    }
-}
-
 /// Bundles the page and a run into one HTML file, which runs only its own script and makes no
 /// requests.
 pub fn bundle_html(run_json: &str) -> Result<String, Failure> {
@@ -116,6 +97,18 @@ pub fn bundle_html(run_json: &str) -> Result<String, Failure> {
     Ok(asset_text(INDEX).replacen(STYLE_TAG, &head, 1).replacen(SCRIPT_TAG, &body, 1))
 }
 
+/// Returns the name and text of the files of a page that a lesson embeds. That page
+/// gets its run from the parent window.
+#[must_use]
+pub fn embedded_files() -> [(&'static str, String); 3] {
+    let html = asset_text(INDEX).replace("/ui/page.", "cluster.");
+    [
+        ("cluster.html", html),
+        ("cluster.css", asset_text(STYLE).into_owned()),
+        ("cluster.js", bundle_scripts()),
+    ]
+}
+
 /// Concatenates all modules. They then share one scope, so their top-level names must be unique.
 fn bundle_scripts() -> String {
     let mut script = String::new();
@@ -132,9 +125,7 @@ fn bundle_scripts() -> String {
 // Former names, which released programs still use.
 #[doc(hidden)]
 #[deprecated]
-pub use self::{
-    bundle_html as whole, page_response as page, serve_asset as part, serve_index as index,
-};
+pub use self::bundle_html as whole;
 
 #[cfg(test)]
 mod tests {

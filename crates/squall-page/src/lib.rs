@@ -26,6 +26,7 @@
 pub mod assets;
 pub mod commands;
 mod deprecated;
+#[cfg_attr(target_family = "wasm", path = "no_server.rs")]
 mod server;
 mod verdict;
 
@@ -37,8 +38,17 @@ use serde_json::Value;
 
 use squall_terminal::exit::Failure;
 
-pub use self::server::{Port, generate_key, listen, serve, serve_with_panel};
+pub use self::server::*;
 pub use self::verdict::verdict_from_results;
+
+/// The port on which to serve the page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Port {
+    /// The default port, or the next free one.
+    Usual,
+    /// A specific port; 0 selects any free port.
+    Exactly(u16),
+}
 
 /// The provider of the run that a page displays.
 pub trait RunSource {
@@ -114,6 +124,9 @@ impl PollResponse {
     }
 }
 
+/// Creates a source on the thread that will own it.
+pub type SourceFactory = Box<dyn FnOnce() -> Result<Box<dyn RunSource>, Failure> + Send>;
+
 type SourceJob = Box<dyn FnOnce(&mut dyn RunSource) + Send>;
 
 /// A handle for sending jobs to a source's thread.
@@ -125,13 +138,25 @@ impl SourceHandle {
     pub fn start<S: RunSource>(
         make: impl FnOnce() -> Result<S, Failure> + Send + 'static,
     ) -> Result<Self, Failure> {
+        Self::spawn(make, |source| source)
+    }
+
+    /// Like [`Self::start`], for a source of any type.
+    pub fn from_factory(make: SourceFactory) -> Result<Self, Failure> {
+        Self::spawn(make, |source| &mut **source)
+    }
+
+    fn spawn<S>(
+        make: impl FnOnce() -> Result<S, Failure> + Send + 'static,
+        as_source: impl (Fn(&mut S) -> &mut dyn RunSource) + Send + 'static,
+    ) -> Result<Self, Failure> {
         let (jobs, inbox) = mpsc::channel::<SourceJob>();
         let (made, is_made) = mpsc::channel();
         thread::spawn(move || match make() {
             Ok(mut source) => {
                 made.send(Ok(())).ok();
                 for job in inbox {
-                    job(&mut source);
+                    job(as_source(&mut source));
                 }
             }
             Err(failure) => drop(made.send(Err(failure))),
@@ -164,6 +189,5 @@ impl fmt::Debug for SourceHandle {
 #[deprecated]
 pub use self::{
     PollRequest as Ask, PollResponse as Look, RunSource as Source, SourceHandle as Handle,
-    commands as words, generate_key as key, serve as open, serve_with_panel as open_with,
-    verdict_from_results as of_results,
+    commands as words, verdict_from_results as of_results,
 };

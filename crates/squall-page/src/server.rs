@@ -17,7 +17,7 @@ use axum::{Router, middleware};
 use serde::Deserialize;
 use squall_web::Limits;
 
-use super::{PollRequest, SourceHandle, assets};
+use super::{PollRequest, Port, SourceHandle, assets};
 use squall_terminal::exit::Failure;
 
 /// The default port.
@@ -28,15 +28,6 @@ const PORT_ATTEMPTS_MAX: u16 = 100;
 const COMMAND_BYTES_MAX: usize = 64 << 10;
 /// The header that carries the access key, which is required to change the run.
 const KEY_HEADER: &str = "x-squall-key";
-
-/// The port on which to serve the page.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Port {
-    /// The default port, or the next free one.
-    Usual,
-    /// A specific port; 0 selects any free port.
-    Exactly(u16),
-}
 
 #[derive(Debug)]
 struct ServerState {
@@ -183,3 +174,8 @@ async fn handle_command(
         _ => (StatusCode::GONE, "the run is over\n").into_response(),
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{generate_key as key, serve as open, serve_with_panel as open_with};

@@ -10,7 +10,7 @@ use squall_clients::traffic::{Call, Decoder, Message, describe_payload, mask_sec
 use squall_machines::{Activity, ActivityKind};
 
 /// The name of the file among a run's logs.
-pub const ACTIVITY_FILE: &str = "activity.jsonl";
+pub const ACTIVITY_FILE: &str = squall_world::real::ACTIVITY_FILE;
 const LOG_BYTES_MAX: usize = 400;
 /// The file ends at this size.
 const FILE_BYTES_MAX: usize = 32 << 20;

@@ -44,7 +44,7 @@ pub fn open(url: &str) {
             browser.arg(url);
             vec![browser]
         }
-        None if is_desktop => open::commands(url),
+        None if is_desktop => crate::platform::browser_launchers(url),
         None => Vec::new(),
     };
     // In a process group of its own, a new browser survives the Ctrl-C that stops squall.

@@ -7,11 +7,16 @@ mod deprecated;
 pub mod exit;
 pub mod out;
 mod pager;
+#[cfg_attr(target_family = "wasm", path = "platform/browser.rs")]
+#[cfg_attr(not(target_family = "wasm"), path = "platform/native.rs")]
+mod platform;
 pub mod stop;
 pub mod suggestions;
 mod wrap;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+pub use self::platform::threads;
 
 /// Returns the time since the Unix epoch.
 pub fn now() -> Duration {

@@ -2,15 +2,10 @@
 //! exits immediately.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, Once, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::{Mutex, Once, PoisonError};
+use std::time::Duration;
 
-use nix::sys::signal::{SigSet, Signal};
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
-use signal_hook::iterator::Signals;
-
-use crate::exit::INTERRUPTED;
-use crate::out::print_stderr;
+use crate::platform;
 
 /// A stop request flag, and the run to notify when it is set.
 struct StopSignal {
@@ -23,11 +18,6 @@ type StopCallback = Box<dyn Fn() + Send>;
 
 static STOP: StopSignal = StopSignal::new();
 static HANDLER_INSTALLED: Once = Once::new();
-/// When the first signal arrived.
-static FIRST_SIGNAL_AT: OnceLock<Instant> = OnceLock::new();
-/// Signals within this window count as one, because `timeout` signals both the process and its
-/// group.
-const DEBOUNCE_WINDOW: Duration = Duration::from_millis(500);
 
 impl StopSignal {
     const fn new() -> Self {
@@ -58,21 +48,9 @@ impl StopSignal {
     }
 }
 
-/// Whether the parent, such as `nohup`, has set SIGHUP to be ignored.
-fn is_hangup_ignored() -> bool {
-    if let Ok(status) = std::fs::read_to_string("/proc/self/status") {
-        let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-        let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-        return mask.is_some_and(|mask| mask >> (SIGHUP - 1) & 1 == 1);
-    }
-    // Without /proc, test with a child process, which inherits the signal disposition.
-    let probe = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
-    probe.is_ok_and(|status| status.success())
-}
-
 /// Installs the Ctrl-C handler that stops runs.
 pub fn install_handler() {
-    HANDLER_INSTALLED.call_once(register_signals);
+    HANDLER_INSTALLED.call_once(|| platform::handle_signals(|| STOP.request()));
 }
 
 /// Returns whether Ctrl-C requests a stop, rather than ending this process.
@@ -80,30 +58,10 @@ pub fn is_handler_installed() -> bool {
     HANDLER_INSTALLED.is_completed()
 }
 
-fn register_signals() {
-    let hangup = (!is_hangup_ignored()).then_some(SIGHUP);
-    let mut signals = match Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup)) {
-        Ok(signals) => signals,
-        Err(error) => {
-            return print_stderr(&format!(
-                "squall: Ctrl-C will end this test without a verdict: {error}"
-            ));
-        }
-    };
-    std::thread::spawn(move || {
-        for _ in &mut signals {
-            let first = FIRST_SIGNAL_AT.get_or_init(Instant::now);
-            if !STOP.request() && first.elapsed() > DEBOUNCE_WINDOW {
-                std::process::exit(i32::from(INTERRUPTED));
-            }
-        }
-    });
-}
-
 /// Makes this thread's reads from the terminal fail while squall is a background job. Otherwise
 /// SIGTTIN would stop the whole process.
 pub fn fail_background_reads() {
-    SigSet::from(Signal::SIGTTIN).thread_block().ok();
+    platform::fail_background_reads();
 }
 
 /// Requests a stop, as Ctrl-C does.

@@ -1,6 +1,5 @@
 //! Formats the result of `squall check` as text or JSON.
 
-use nix::sys::resource::{UsageWho, getrusage};
 use serde_json::json;
 use squall_check::{ReasonCode, Remedy, text};
 use squall_history::{Problem, ProblemCode, Value};
@@ -11,6 +10,7 @@ use super::STDIN;
 use super::file::CheckedHistory;
 use super::notes::format_initial_flag;
 use super::request::is_same_file;
+use crate::platform::peak_memory_bytes;
 
 impl CheckedHistory {
     /// Returns the guarantee that was checked, with its consistency models if it has any.
@@ -187,13 +187,6 @@ impl CheckedHistory {
             }
         }
     }
-}
-
-/// Returns the peak memory use of the whole process, including all files checked in parallel.
-fn peak_memory_bytes() -> Option<i64> {
-    // Linux and the BSDs report kilobytes, while macOS reports bytes.
-    let unit = if cfg!(target_os = "macos") { 1 } else { 1 << 10 };
-    getrusage(UsageWho::RUSAGE_SELF).ok().map(|usage| usage.max_rss() * unit)
 }
 
 /// Formats a count with its noun, pluralized as needed.

@@ -14,8 +14,10 @@ use squall_terminal::out::{Painter, print_stdout, write_paragraph};
 use squall_terminal::{browser, stop};
 
 use self::catalog::{DEMOS, Variant};
-pub use self::pages::{page_name, page_response, render_pages};
+pub use self::pages::{page_name, render_pages};
 use crate::cli::DemoArgs;
+#[cfg(not(target_family = "wasm"))]
+pub use crate::serve::demos::page_response;
 use crate::test::DecidingRun;
 use crate::test::report::format_headline;
 use crate::violation_report::render_timeline;
@@ -42,7 +44,8 @@ pub fn run(args: &DemoArgs) -> Result<u8, Failure> {
     };
     let is_ci = std::env::var_os("CI").is_some();
     let has_page = io::stdin().is_terminal() && io::stdout().is_terminal() && !is_ci && !args.check;
-    let url = has_page.then(|| pages::serve(variant)).transpose()?;
+    let serve = || crate::platform::serve_demos(render_pages(&|_| None)?, variant.page_name());
+    let url = has_page.then(serve).transpose()?;
     let watch = url.as_deref().or(is_saved.then_some("squall view latest"));
     print_stdout(&(format_story(variant, &run) + &format_next_steps(variant, watch)))?;
     if let Some(url) = url {

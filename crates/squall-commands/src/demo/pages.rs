@@ -1,16 +1,9 @@
 //! The demos' pages: standalone files that link to each other by name.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use axum::Router;
-use axum::extract::Request;
-use axum::http::StatusCode;
-use axum::response::{Html, IntoResponse, Redirect, Response};
 use serde_json::json;
-use squall_page::{Port, listen};
 use squall_terminal::exit::Failure;
-use squall_web::Limits;
 
 use super::catalog::Variant;
 use crate::cli::DemoArgs;
@@ -18,7 +11,7 @@ use crate::runs;
 use crate::view::export_html;
 
 impl Variant {
-    fn page_name(self) -> String {
+    pub(super) fn page_name(self) -> String {
         format!("{}{}.html", self.demo.name, if self.is_fixed { "-fixed" } else { "" })
     }
 }
@@ -54,28 +47,4 @@ pub fn render_pages(
         Ok((name, export_html(&run, &variant.test_command(), intro)?))
     };
     Variant::all().map(render).collect()
-}
-
-/// Returns the response for a standalone page, which contains its own content security policy.
-#[must_use]
-pub fn page_response(page: Option<&String>) -> Response {
-    let Some(page) = page else { return StatusCode::NOT_FOUND.into_response() };
-    let mut response = Html(page.clone()).into_response();
-    squall_web::add_security_headers(&mut response, "frame-ancestors 'none'");
-    response
-}
-
-/// Serves all pages on localhost from a new thread, and returns the URL that leads to `first`.
-pub(super) fn serve(first: Variant) -> Result<String, Failure> {
-    let (pages, listener) = (Arc::new(render_pages(&|_| None)?), listen(Port::Usual)?);
-    let url = format!("http://{}/", listener.local_addr()?);
-    let respond = async move |request: Request| match request.uri().path().trim_start_matches('/') {
-        _ if !squall_web::is_allowed_host(request.headers(), "localhost") => {
-            squall_web::misdirected_response()
-        }
-        "" => Redirect::to(&first.page_name()).into_response(),
-        name => page_response(pages.get(name)),
-    };
-    squall_web::start(listener, Router::new().fallback(respond), Limits::default())?.detach();
-    Ok(url)
 }

@@ -29,7 +29,7 @@ const ATTEMPTS_MAX: usize = 5;
 /// Where a finding came from.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum FindingOrigin {
+pub(crate) enum FindingOrigin {
     /// The run with this number.
     Run(u64),
     /// An earlier finding in this directory.
@@ -41,15 +41,15 @@ pub(super) enum FindingOrigin {
 
 /// The size of a failing run.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(super) struct RunSize {
+pub(crate) struct RunSize {
     /// The number of client operations before the final requests.
-    pub(super) operations: u64,
+    pub(crate) operations: u64,
     /// The number of faults of each kind.
-    pub(super) faults: BTreeMap<String, u64>,
+    pub(crate) faults: BTreeMap<String, u64>,
 }
 
 impl RunSize {
-    pub(super) fn from_run(plan: &Plan, checked: &CheckedRun) -> Self {
+    pub(crate) fn from_run(plan: &Plan, checked: &CheckedRun) -> Self {
         let requests =
             checked.history.events.iter().filter(|it| it.process.is_client() && !it.is_final);
         let operations = requests.filter(|it| it.kind == Kind::Invoke).count() as u64;
@@ -59,17 +59,17 @@ impl RunSize {
 
 /// How often a finding on real servers occurred when its plan was run again.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(super) struct ReproductionStats {
-    pub(super) tried: u64,
-    pub(super) failed: u64,
+pub(crate) struct ReproductionStats {
+    pub(crate) tried: u64,
+    pub(crate) failed: u64,
 }
 
 /// The fields of [`FindingMetadata`] that shrinking determines.
 #[derive(Default)]
-pub(super) struct Shrinking {
-    pub(super) original: Option<RunSize>,
-    pub(super) is_cut_short: bool,
-    pub(super) repeats: Option<ReproductionStats>,
+pub(crate) struct Shrinking {
+    pub(crate) original: Option<RunSize>,
+    pub(crate) is_cut_short: bool,
+    pub(crate) repeats: Option<ReproductionStats>,
 }
 
 /// The contents of [`FINDING_FILE`].
@@ -77,15 +77,15 @@ pub(super) struct Shrinking {
 pub(crate) struct FindingMetadata {
     /// See [`HuntRequest::describe_system_under_test`].
     subject: String,
-    pub(super) origin: FindingOrigin,
+    pub(crate) origin: FindingOrigin,
     /// The size before shrinking, if the finding was shrunk.
-    pub(super) original: Option<RunSize>,
-    pub(super) size: RunSize,
+    pub(crate) original: Option<RunSize>,
+    pub(crate) size: RunSize,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) repeats: Option<ReproductionStats>,
+    pub(crate) repeats: Option<ReproductionStats>,
     /// Whether shrinking ended at its time limit, or was interrupted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) is_cut_short: bool,
+    pub(crate) is_cut_short: bool,
     /// The seed of the hunt, from which that of the plan is derived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seed: Option<u64>,
@@ -93,16 +93,16 @@ pub(crate) struct FindingMetadata {
 }
 
 /// A finding and its saved run.
-pub(super) struct SavedFinding {
-    pub(super) dir: PathBuf,
-    pub(super) plan: Arc<Plan>,
-    pub(super) checked: CheckedRun,
-    pub(super) metadata: FindingMetadata,
+pub(crate) struct SavedFinding {
+    pub(crate) dir: PathBuf,
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) checked: CheckedRun,
+    pub(crate) metadata: FindingMetadata,
 }
 
 impl SavedFinding {
     /// Returns the ways in which the finding goes beyond Maelstrom.
-    pub(super) fn caveats(&self) -> Vec<Caveat> {
+    pub(crate) fn caveats(&self) -> Vec<Caveat> {
         find_caveats(&self.plan, |plan| check_saved_run(plan, &self.dir).ok().map(|it| it.word))
     }
 }
@@ -115,7 +115,7 @@ impl FindingMetadata {
 }
 
 /// Runs a plan and saves it.
-pub(super) fn run_and_save(
+pub(crate) fn run_and_save(
     request: &HuntRequest,
     mut plan: Arc<Plan>,
 ) -> Result<(SavedRunDir, CheckedRun), Failure> {
@@ -123,7 +123,7 @@ pub(super) fn run_and_save(
 }
 
 /// Like [`run_and_save`], but records in the plan what a run on real servers has determined.
-pub(super) fn run_and_update_plan(
+pub(crate) fn run_and_update_plan(
     request: &HuntRequest,
     plan: &mut Arc<Plan>,
 ) -> Result<(SavedRunDir, CheckedRun), Failure> {
@@ -134,7 +134,7 @@ pub(super) fn run_and_update_plan(
 }
 
 /// Shrinks a finding, and saves its run.
-pub(super) fn shrink_and_save(
+pub(crate) fn shrink_and_save(
     request: &HuntRequest,
     hunt: &Hunt,
     finding: &HuntFinding,
@@ -179,7 +179,7 @@ fn run_until_failure<'p>(
 }
 
 /// Marks a failing run as a finding that was not shrunk.
-pub(super) fn record_finding(
+pub(crate) fn record_finding(
     request: &HuntRequest,
     run: (PathBuf, Arc<Plan>, CheckedRun),
     origin: FindingOrigin,
@@ -187,7 +187,7 @@ pub(super) fn record_finding(
     record_finding_with(request, run, origin, Shrinking::default())
 }
 
-pub(super) fn record_finding_with(
+pub(crate) fn record_finding_with(
     request: &HuntRequest,
     (dir, plan, checked): (PathBuf, Arc<Plan>, CheckedRun),
     origin: FindingOrigin,
@@ -213,7 +213,7 @@ fn write_file(path: &Path, text: &str) -> Result<(), Failure> {
 }
 
 /// Returns the directories and plans of the latest findings about the same subject, newest first.
-pub(super) fn list_saved_findings(request: &HuntRequest) -> Vec<(String, Plan)> {
+pub(crate) fn list_saved_findings(request: &HuntRequest) -> Vec<(String, Plan)> {
     let parent = request.test.store.join(request.test.settings.workload.name);
     let entries = fs::read_dir(parent).into_iter().flatten().flatten();
     let entries = entries.filter(|entry| entry.file_type().is_ok_and(|it| it.is_dir()));

@@ -9,9 +9,10 @@ use squall_workbench::RunVerdict;
 use super::finding::SavedFinding;
 use super::report::HuntOutcome;
 use super::request::HuntRequest;
-use super::{search_until_real_time, simulated};
+use super::search_until_real_time;
 use crate::cli::hunt::HuntArgs;
-use crate::servers::simulation::Obstacle;
+use crate::obstacle::Obstacle;
+use crate::platform;
 use crate::test::DecidingRun;
 
 /// The verdict does not depend on shrinking, so a learner need not wait long for it.
@@ -44,7 +45,7 @@ pub fn try_find_violation(
         Some(cluster) if cluster.is_simulated => {
             let mut hunt = request.server_hunt();
             hunt.is_brief = true;
-            simulated::search(&request, &hunt)?.map_err(Obstacle::into_text)
+            platform::hunt_simulated_servers(&request, &hunt)?.map_err(Obstacle::into_text)
         }
         Some(cluster) => Err(cluster.real_time_reason.unwrap_or_default()),
         None => {

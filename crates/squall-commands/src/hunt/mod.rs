@@ -1,14 +1,11 @@
 //! The `squall hunt` command, which searches many short runs for a violation.
 
-mod finding;
+pub(crate) mod finding;
 mod grading;
-mod library;
 mod real_time;
-mod report;
-mod request;
-mod servers;
+pub(crate) mod report;
+pub(crate) mod request;
 mod shard;
-mod simulated;
 mod stress;
 mod tally;
 mod thoroughness;
@@ -23,12 +20,11 @@ use squall_terminal::out::{
 use squall_terminal::stop;
 use squall_workbench::Store;
 use squall_workbench::hunt::{DismissalReason, Hunt, HuntFinding, HuntRun, Limits};
-use squall_world::{Plan, ProcessPool};
+use squall_world::Plan;
 
 pub(crate) use self::finding::FindingMetadata;
 use self::finding::FindingOrigin;
 pub use self::grading::{find_violation, try_find_violation};
-pub use self::library::{ClusterHunt, ClusterHuntReport};
 use self::report::{HuntOutcome, HuntScope};
 pub(crate) use self::report::{write_command_row, write_row};
 use self::request::HuntRequest;
@@ -36,6 +32,9 @@ pub(crate) use self::shard::{SHARD_FILE, merge};
 use self::tally::HuntTally;
 use crate::cli::hunt::HuntArgs;
 use crate::cli::modes::Verb;
+use crate::platform;
+#[cfg(not(target_family = "wasm"))]
+pub use crate::servers::hunt::{ClusterHunt, ClusterHuntReport};
 use crate::test::{JunitReport, run_dir_name};
 
 /// The interval between updates of the progress line.
@@ -50,7 +49,7 @@ pub fn run(args: &HuntArgs) -> Result<u8, Failure> {
     let junit = JunitReport::from_args(&test, "hunt")?;
     test.check_mode_and_warn(Verb::Hunt)?;
     if let Some(command) = &test.command {
-        return crate::command::run(command, &test, Some(args), junit);
+        return platform::run_command(command, &test, Some(args), junit);
     }
     match hunt(args, junit) {
         // The program was still being built, so there is nothing to report.
@@ -68,7 +67,7 @@ fn hunt(args: &HuntArgs, junit: Option<JunitReport>) -> Result<u8, Failure> {
     request.test.warn_about_nearby_node();
     stop::install_handler();
     if request.test.cluster.is_some() {
-        let outcome = search_servers(args, &mut request)?;
+        let outcome = platform::hunt_servers(args, &mut request)?;
         return outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()));
     }
     let mut hunt = request.build_hunt(&args.test.clock)?;
@@ -84,40 +83,6 @@ fn hunt(args: &HuntArgs, junit: Option<JunitReport>) -> Result<u8, Failure> {
         shard::save(&request, shard, &hunt, &outcome)?;
     }
     outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()))
-}
-
-/// Searches the servers of a cluster file in virtual time, and otherwise in real time.
-fn search_servers(args: &HuntArgs, request: &mut HuntRequest) -> Result<HuntOutcome, Failure> {
-    let cluster = request.test.cluster.clone().expect("the hunt has a cluster file");
-    let mut reason = cluster.real_time_reason.clone().filter(|_| args.test.network.is_none());
-    if cluster.is_simulated {
-        let obstacle = match simulated::search(request, &request.server_hunt())? {
-            Ok(outcome) => return Ok(outcome),
-            Err(obstacle) => obstacle,
-        };
-        if args.test.clock == "virtual" || !obstacle.allows_real_time() {
-            return Err(obstacle.into_failure());
-        }
-        reason = Some(obstacle.summary().to_owned());
-        let why = obstacle.into_text();
-
-        ProcessPool::unpin_thread();
-        let mut args = args.clone();
-        "wall".clone_into(&mut args.test.clock);
-        // The faults that were asked for may exist only in virtual time.
-        *request = HuntRequest::from_args(&args).map_err(|failure| {
-            Failure::environment(format!("{why}; in real time: {}", failure.into_text()))
-        })?;
-        request.check_real_time_allowed(&why)?;
-    }
-    request.check_real_time_allowed(reason.as_deref().unwrap_or("--clock wall, or --network"))?;
-    if let Some(why) = &reason {
-        print_stderr(&format!("squall: using real time: {}", escape_for_display(why)));
-    }
-    if args.variations.is_some() {
-        print_stderr("squall: --variations has no effect in real time");
-    }
-    servers::search(request, &request.server_hunt())
 }
 
 /// Searches in virtual time, with shims if necessary. Returns `None` if only real time is left.
@@ -258,18 +223,18 @@ fn recheck_saved_findings(
 }
 
 /// The progress line on the terminal.
-struct ProgressLine<'r> {
+pub(crate) struct ProgressLine<'r> {
     request: &'r HuntRequest,
     status: StatusLine,
     shown_at: Instant,
 }
 
 impl<'r> ProgressLine<'r> {
-    fn new(request: &'r HuntRequest) -> Self {
+    pub(crate) fn new(request: &'r HuntRequest) -> Self {
         Self { request, status: StatusLine::new(), shown_at: request.started_at }
     }
 
-    fn show(&mut self, tally: &HuntTally) {
+    pub(crate) fn show(&mut self, tally: &HuntTally) {
         if self.shown_at.elapsed() < PROGRESS_INTERVAL {
             return;
         }

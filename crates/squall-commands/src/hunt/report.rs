@@ -31,36 +31,36 @@ use crate::test::{JunitReport, Shard};
 
 /// The subject and the extent of a hunt.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(super) struct HuntScope {
-    pub(super) workload: String,
+pub(crate) struct HuntScope {
+    pub(crate) workload: String,
     /// The nodes' implementation and the clock.
-    pub(super) subject: String,
-    pub(super) seed: u64,
-    pub(super) faults: Vec<String>,
-    pub(super) has_program: bool,
+    pub(crate) subject: String,
+    pub(crate) seed: u64,
+    pub(crate) faults: Vec<String>,
+    pub(crate) has_program: bool,
     #[serde(default)]
-    pub(super) has_servers: bool,
+    pub(crate) has_servers: bool,
     /// Whether restarts were left out because the program stores nothing.
-    pub(super) lacks_restarts: bool,
+    pub(crate) lacks_restarts: bool,
     /// The files that did not count as stored data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) ignored_files: Vec<String>,
+    pub(crate) ignored_files: Vec<String>,
     /// The faults of real servers that are not tried, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) left_out: Vec<(String, String)>,
+    pub(crate) left_out: Vec<(String, String)>,
     /// The `first_` commands of a test template, in the order in which the first runs try them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) first_commands: Vec<String>,
+    pub(crate) first_commands: Vec<String>,
     /// See [`HuntRequest::chosen_flags`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) chosen_flags: Vec<String>,
+    pub(crate) chosen_flags: Vec<String>,
     /// The number of runs, unless the hunt has a time budget.
-    pub(super) asked: Option<u64>,
-    pub(super) shard: Option<Shard>,
+    pub(crate) asked: Option<u64>,
+    pub(crate) shard: Option<Shard>,
 }
 
 impl HuntScope {
-    pub(super) fn from_hunt(request: &HuntRequest, hunt: &Hunt) -> Self {
+    pub(crate) fn from_hunt(request: &HuntRequest, hunt: &Hunt) -> Self {
         let faults: Vec<_> = hunt.faults().iter().map(|fault| fault.name.to_owned()).collect();
         Self {
             has_program: request.test.settings.has_program(),
@@ -70,7 +70,7 @@ impl HuntScope {
         }
     }
 
-    pub(super) fn for_servers(request: &HuntRequest, plan: &Plan, faults: &[String]) -> Self {
+    pub(crate) fn for_servers(request: &HuntRequest, plan: &Plan, faults: &[String]) -> Self {
         let cluster = report::describe_cluster(plan);
         let servers = request.test.cluster.iter();
         Self {
@@ -96,27 +96,27 @@ impl HuntScope {
 }
 
 /// The result of a hunt.
-pub(super) struct HuntOutcome {
-    pub(super) scope: HuntScope,
-    pub(super) tally: HuntTally,
-    pub(super) finding: Option<SavedFinding>,
+pub(crate) struct HuntOutcome {
+    pub(crate) scope: HuntScope,
+    pub(crate) tally: HuntTally,
+    pub(crate) finding: Option<SavedFinding>,
     /// A saved run in which a handler raised an exception.
-    pub(super) exception_run: Option<PathBuf>,
+    pub(crate) exception_run: Option<PathBuf>,
     /// The saved runs on real servers whose verdict is unknown, each with the reason.
-    pub(super) undecided: Vec<(PathBuf, String)>,
+    pub(crate) undecided: Vec<(PathBuf, String)>,
     /// Whether one of the undecided runs had failed before it was repeated.
-    pub(super) has_unrepeated_failure: bool,
+    pub(crate) has_unrepeated_failure: bool,
     /// A description of the run in real time, if a hunt in virtual time has made one.
-    pub(super) stress: Option<String>,
+    pub(crate) stress: Option<String>,
 }
 
 /// Returns the first line of `--json` output.
-pub(super) fn json_start_line(scope: &HuntScope) -> String {
+pub(crate) fn json_start_line(scope: &HuntScope) -> String {
     scope.envelope().start_line(json!({ "faults": scope.faults }))
 }
 
 impl HuntOutcome {
-    pub(super) fn new(scope: HuntScope) -> Self {
+    pub(crate) fn new(scope: HuntScope) -> Self {
         Self {
             scope,
             tally: HuntTally::default(),
@@ -128,7 +128,7 @@ impl HuntOutcome {
         }
     }
 
-    pub(super) fn verdict(&self) -> RunVerdict {
+    pub(crate) fn verdict(&self) -> RunVerdict {
         match self.finding.as_ref().map(|finding| finding.checked.word) {
             Some(word @ (RunVerdict::Broken | RunVerdict::NodeError)) => word,
             Some(_) => RunVerdict::Unknown,
@@ -143,7 +143,7 @@ impl HuntOutcome {
     }
 
     /// Prints the report, writes the JUnit file, and returns the exit code.
-    pub(super) fn print(
+    pub(crate) fn print(
         &self,
         is_json: bool,
         junit: Option<JunitReport>,
@@ -201,7 +201,7 @@ impl HuntOutcome {
         format!("{}{verdict}", self.finding.as_ref().map(counterexample).unwrap_or_default())
     }
 
-    pub(super) fn to_text(&self, verdict: RunVerdict, took: Option<Duration>) -> String {
+    pub(crate) fn to_text(&self, verdict: RunVerdict, took: Option<Duration>) -> String {
         let (paint, scope) = (Painter::stdout(), &self.scope);
         let mark = match verdict {
             RunVerdict::Held => paint.success("✓ no violation found"),
@@ -437,7 +437,7 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
         write_row("reproduces", &format!("in {failed} of {}", pluralize(tried, "repeat")), out);
     }
     let data = ReportData { dir: Some(dir), ..ReportData::new(plan, checked, "hunt") };
-    crate::servers::report::errors(&data)
+    crate::test::server_report::errors(&data)
         .iter()
         .for_each(|(name, it)| write_command_row(name, it, out));
     if let FindingOrigin::Saved(dir) = &metadata.origin {
@@ -509,7 +509,7 @@ fn shell_quote_path(dir: &Path) -> String {
 }
 
 /// Formats counts by name. A no-break space keeps each count with its name.
-pub(super) fn format_counts(counts: &BTreeMap<String, u64>) -> String {
+pub(crate) fn format_counts(counts: &BTreeMap<String, u64>) -> String {
     let part = |(name, count): (&String, &u64)| {
         format!("{}\u{a0}{}", escape_for_display(name), format_thousands(*count))
     };

@@ -17,27 +17,27 @@ use crate::search_limits::{Extent, RUNS_MAX};
 use crate::test::{Shard, TestRequest};
 
 /// A parsed and validated hunt command.
-pub(super) struct HuntRequest {
+pub(crate) struct HuntRequest {
     /// The settings that a hunt shares with `squall test`.
-    pub(super) test: TestRequest,
+    pub(crate) test: TestRequest,
     fixed: FixedSettings,
     /// The flags that a caveat could suggest, but whose values the user has chosen.
-    pub(super) chosen_flags: Vec<String>,
-    pub(super) seed: u64,
+    pub(crate) chosen_flags: Vec<String>,
+    pub(crate) seed: u64,
     /// The run numbers of the whole hunt, and those of this shard.
-    pub(super) all_runs: Range<u64>,
-    pub(super) runs: Range<u64>,
-    pub(super) shard: Option<Shard>,
+    pub(crate) all_runs: Range<u64>,
+    pub(crate) runs: Range<u64>,
+    pub(crate) shard: Option<Shard>,
     /// `None` if the number of runs is given, which makes the hunt deterministic.
-    pub(super) budget: Option<Duration>,
-    pub(super) started_at: Instant,
-    pub(super) shows_progress: bool,
+    pub(crate) budget: Option<Duration>,
+    pub(crate) started_at: Instant,
+    pub(crate) shows_progress: bool,
     /// How long a finding may be shrunk, or `None` for as long as that takes.
-    pub(super) shrink_time: Option<Duration>,
+    pub(crate) shrink_time: Option<Duration>,
 }
 
 impl HuntRequest {
-    pub(super) fn from_args(args: &HuntArgs) -> Result<Self, Failure> {
+    pub(crate) fn from_args(args: &HuntArgs) -> Result<Self, Failure> {
         let TestArgs { workload, words, cluster, .. } = &args.test;
         if workload.is_none() && words.is_empty() && cluster.is_none() {
             return Err(Failure::usage(
@@ -78,7 +78,7 @@ impl HuntRequest {
     }
 
     /// Prepares the hunt, given the value of `--clock`.
-    pub(super) fn build_hunt(&mut self, clock: &str) -> Result<Hunt, Failure> {
+    pub(crate) fn build_hunt(&mut self, clock: &str) -> Result<Hunt, Failure> {
         let timing = self.test.select_clock(clock, RunPurpose::Hunt)?;
         let hunt = Hunt::with_clock_choice(&self.test.settings, self.fixed, timing, self.seed)?;
         // The budget is for the search, not for compiling.
@@ -87,7 +87,7 @@ impl HuntRequest {
     }
 
     /// Returns the settings of a hunt on a cluster file.
-    pub(super) fn server_hunt(&self) -> ServerHunt {
+    pub(crate) fn server_hunt(&self) -> ServerHunt {
         let mut hunt = self.test.cluster.as_ref().expect("the hunt has a cluster").hunt.clone();
         hunt.seed = self.seed;
         // Episodes are measured in requests, so they would take too long below one per second.
@@ -97,7 +97,7 @@ impl HuntRequest {
     }
 
     /// Rejects a hunt that must be deterministic, once it is known to need real time.
-    pub(super) fn check_real_time_allowed(&self, why: &str) -> Result<(), Failure> {
+    pub(crate) fn check_real_time_allowed(&self, why: &str) -> Result<(), Failure> {
         match self.budget {
             Some(_) => Ok(()),
             None => Err(Failure::usage(format!(
@@ -109,17 +109,17 @@ impl HuntRequest {
         }
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
         self.budget.and_then(|budget| self.started_at.checked_add(budget))
     }
 
     /// Returns whether the user has chosen the kinds of fault.
-    pub(super) const fn has_explicit_faults(&self) -> bool {
+    pub(crate) const fn has_explicit_faults(&self) -> bool {
         self.fixed.faults
     }
 
     /// Warns about requested faults that the hunt will not inject.
-    pub(super) fn warn_about_skipped_faults(&self, hunt: &Hunt) {
+    pub(crate) fn warn_about_skipped_faults(&self, hunt: &Hunt) {
         let asked = self.test.settings.faults.iter().map(|fault| fault.name);
         let excluded: Vec<_> =
             asked.filter(|name| hunt.faults().iter().all(|it| it.name != *name)).collect();
@@ -133,7 +133,7 @@ impl HuntRequest {
     }
 
     /// Describes what is being tested. Saved findings apply only to the same subject.
-    pub(super) fn describe_system_under_test(&self) -> String {
+    pub(crate) fn describe_system_under_test(&self) -> String {
         let settings = &self.test.settings;
         let node = match &settings.node {
             squall_workbench::NodeChoice::Embedded(node) => node.name.to_owned(),

@@ -16,49 +16,49 @@ use crate::test::Warnings;
 const NODE_STRATEGIES: [&str; 3] = ["scheduled", "reactive", "branch"];
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(super) struct HuntTally {
-    pub(super) runs: u64,
-    pub(super) reactive_runs: u64,
+pub(crate) struct HuntTally {
+    pub(crate) runs: u64,
+    pub(crate) reactive_runs: u64,
     /// The number of runs with each verdict.
-    pub(super) verdicts: BTreeMap<String, u64>,
+    pub(crate) verdicts: BTreeMap<String, u64>,
     /// The cluster sizes.
-    pub(super) sizes: BTreeSet<usize>,
-    pub(super) operations: u64,
-    pub(super) faults: BTreeMap<String, u64>,
+    pub(crate) sizes: BTreeSet<usize>,
+    pub(crate) operations: u64,
+    pub(crate) faults: BTreeMap<String, u64>,
     /// The number of runs in which each `sometimes` assertion was true.
-    pub(super) goals: BTreeMap<String, u64>,
+    pub(crate) goals: BTreeMap<String, u64>,
     functions: BTreeMap<String, FunctionOutcomes>,
     /// Whether any read returned a written value, or `None` if no read succeeded.
     #[serde(default)]
-    pub(super) has_read_data: Option<bool>,
+    pub(crate) has_read_data: Option<bool>,
     /// Whether any replica sent a message, or `None` if no run had several.
     #[serde(default)]
-    pub(super) has_peer_messages: Option<bool>,
-    pub(super) warnings: Warnings,
+    pub(crate) has_peer_messages: Option<bool>,
+    pub(crate) warnings: Warnings,
     /// The number of runs that failed only with the default recovery time.
-    pub(super) slow_recoveries: u64,
+    pub(crate) slow_recoveries: u64,
     /// The number of runs that failed, but passed when they were repeated.
-    pub(super) not_reproduced: u64,
+    pub(crate) not_reproduced: u64,
     #[serde(default)]
-    pub(super) thoroughness: Thoroughness,
+    pub(crate) thoroughness: Thoroughness,
     /// Only hunts on simulated servers have these, and they are never merged.
     #[serde(skip)]
-    pub(super) coverage: Coverage,
+    pub(crate) coverage: Coverage,
     #[serde(skip)]
-    pub(super) variations: BTreeSet<String>,
+    pub(crate) variations: BTreeSet<String>,
     /// The runs of each strategy of a hunt on servers.
     #[serde(skip)]
     server_strategies: BTreeMap<String, u64>,
     /// The strategy of the first run that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) finding_strategy: Option<String>,
+    pub(crate) finding_strategy: Option<String>,
     /// The most tests that the drivers have skipped in one run.
     #[serde(skip)]
-    pub(super) skipped_tests: u64,
+    pub(crate) skipped_tests: u64,
 }
 
 impl HuntTally {
-    pub(super) fn add(&mut self, run: &HuntRun) {
+    pub(crate) fn add(&mut self, run: &HuntRun) {
         let mut warnings = Warnings::default();
         warnings.add(run.number, &run.exceptions);
         let goals = run.goals.iter().map(|(name, count)| (name.clone(), u64::from(*count > 0)));
@@ -86,7 +86,7 @@ impl HuntTally {
         }
     }
 
-    pub(super) fn add_server_run(&mut self, result: &SearchedRun) {
+    pub(crate) fn add_server_run(&mut self, result: &SearchedRun) {
         self.add(&result.summary);
         self.coverage = result.coverage;
 
@@ -101,7 +101,7 @@ impl HuntTally {
     }
 
     /// Returns the number of runs of each strategy.
-    pub(super) fn strategies(&self) -> BTreeMap<String, u64> {
+    pub(crate) fn strategies(&self) -> BTreeMap<String, u64> {
         if !self.server_strategies.is_empty() {
             return self.server_strategies.clone();
         }
@@ -112,13 +112,13 @@ impl HuntTally {
     }
 
     /// Returns the functions that failed whenever they were called, each with its first error.
-    pub(super) fn always_failing_functions(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn always_failing_functions(&self) -> impl Iterator<Item = (&str, &str)> {
         let unserved = self.functions.iter().filter(|(_, it)| it.is_never_served());
         unserved.map(|(f, outcomes)| (f.as_str(), outcomes.error.as_deref().unwrap_or("")))
     }
 
     /// Adds the runs that follow this tally's.
-    pub(super) fn merge(&mut self, later: Self) {
+    pub(crate) fn merge(&mut self, later: Self) {
         self.runs += later.runs;
         self.finding_strategy = self.finding_strategy.take().or(later.finding_strategy);
         self.reactive_runs += later.reactive_runs;

@@ -13,17 +13,17 @@ const BEHAVIORS_MAX: usize = 1 << 16;
 const LISTED_BLOCKS_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(super) struct Thoroughness {
-    pub(super) branches: u64,
+pub(crate) struct Thoroughness {
+    pub(crate) branches: u64,
     /// The number of the run that first showed each behavior.
     first_runs: BTreeMap<u64, u64>,
     last_run: u64,
     /// `None` if the program's code is not observed.
-    pub(super) unreached: Option<Vec<CodeBlock>>,
+    pub(crate) unreached: Option<Vec<CodeBlock>>,
 }
 
 impl Thoroughness {
-    pub(super) fn of_run(run: &HuntRun) -> Self {
+    pub(crate) fn of_run(run: &HuntRun) -> Self {
         Self {
             branches: run.is_branch.into(),
             first_runs: run.new_behaviors.iter().map(|behavior| (*behavior, run.number)).collect(),
@@ -32,7 +32,7 @@ impl Thoroughness {
         }
     }
 
-    pub(super) fn merge(&mut self, later: Self) {
+    pub(crate) fn merge(&mut self, later: Self) {
         self.branches += later.branches;
         self.last_run = self.last_run.max(later.last_run);
         let room = BEHAVIORS_MAX.saturating_sub(self.first_runs.len());
@@ -46,7 +46,7 @@ impl Thoroughness {
         }
     }
 
-    pub(super) fn behaviors(&self) -> u64 {
+    pub(crate) fn behaviors(&self) -> u64 {
         self.first_runs.len() as u64
     }
 
@@ -56,7 +56,7 @@ impl Thoroughness {
         self.first_runs.values().filter(|run| **run >= first_recent).count() as u64
     }
 
-    pub(super) fn to_json(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         json!({
             "branches": self.branches, "behaviors": self.behaviors(),
             "recent_behaviors": self.recent_behaviors(),
@@ -64,7 +64,7 @@ impl Thoroughness {
         })
     }
 
-    pub(super) fn describe_behaviors(&self) -> Option<String> {
+    pub(crate) fn describe_behaviors(&self) -> Option<String> {
         let trend = match self.recent_behaviors() {
             _ if self.first_runs.len() >= BEHAVIORS_MAX => {
                 ", after which counting stopped".to_owned()
@@ -79,7 +79,7 @@ impl Thoroughness {
     }
 
     /// Lists the code that never ran, beginning with whole functions.
-    pub(super) fn describe_unreached(&self) -> Option<String> {
+    pub(crate) fn describe_unreached(&self) -> Option<String> {
         let blocks = outermost(self.unreached.as_ref().filter(|blocks| !blocks.is_empty())?);
         let (functions, others): (Vec<_>, Vec<_>) =
             blocks.iter().copied().partition(|block| block.function.is_some());

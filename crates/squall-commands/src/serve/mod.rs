@@ -13,6 +13,7 @@
 //! - A request must identify this server by address. Other host names that resolve to it are
 //!   rejected, so that websites cannot read the runs through DNS rebinding.
 
+pub(crate) mod demos;
 mod files;
 mod listing;
 mod location;

@@ -1,8 +1,9 @@
 //! The `--cluster` flag: combines a cluster file with the other flags, and plans its runs.
 
-mod errors;
+pub(crate) mod exec;
+pub(crate) mod hunt;
 mod hunted_faults;
-pub(crate) mod report;
+pub(crate) mod replay_inputs;
 mod schedule;
 pub(crate) mod simulation;
 pub(crate) mod variations;
@@ -30,6 +31,7 @@ use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
 use self::hunted_faults::HuntedCluster;
 use self::schedule::Schedule;
 use crate::cli::{FROM_FILE, TestArgs};
+use crate::test::SettingsParser;
 
 /// The defaults for real servers, where neither a flag nor the file sets a value.
 const DEFAULTS: [(&str, &str); 6] = [
@@ -100,9 +102,6 @@ impl FlagSlot<'_> {
         }
     }
 }
-
-/// Parses flags into settings for nodes with these names.
-type SettingsParser = fn(&TestArgs, Vec<String>, NodeChoice) -> Result<Settings, Failure>;
 
 impl Cluster {
     /// Reads the cluster file, and returns it with the settings for its test.

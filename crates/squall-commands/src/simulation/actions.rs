@@ -76,8 +76,7 @@ fn check_run_not_ended(plan: &Plan, at_us: u64, action: &Action) -> Result<(), S
 
 /// Returns whether the nodes can lose their unsynced writes.
 pub(super) fn can_lose_power(plan: &Plan) -> bool {
-    plan.clock == ClockKind::Virtual
-        || squall_servers::ClusterKnob::from_plan(plan).is_some_and(|it| it.power)
+    plan.clock == ClockKind::Virtual || crate::platform::has_volatile_disks(plan)
 }
 
 /// Returns the links that are cut at `at_us`.

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, channel};
-use std::thread;
 
 use serde_json::{Value, json};
 use squall_workbench::{ManualActions, MinimizeOptions, MinimizedFault, check_run, minimize, run};
@@ -16,7 +15,7 @@ pub(super) enum PlanChange {
     Edit(usize),
 }
 
-/// A search that runs on its own thread and is canceled on drop.
+/// A search that runs in the background and is canceled on drop.
 #[derive(Debug)]
 pub(super) struct CauseSearch {
     result_rx: Receiver<Value>,
@@ -30,7 +29,7 @@ impl CauseSearch {
         let (answer, result_rx) = channel();
         let stop = Arc::new(AtomicBool::new(false));
         let (mut plan, stops) = (plan.clone(), Arc::clone(&stop));
-        thread::spawn(move || {
+        let search = move || {
             let mut by_hand = ManualActions::from_plan(&plan).ok()?;
             by_hand.finish_us.get_or_insert(at_us);
             by_hand.write_to(&mut plan);
@@ -47,7 +46,12 @@ impl CauseSearch {
                 actions.iter().enumerate().filter(|(_, (_, plan_change))| is_needed(*plan_change));
             let indices: Vec<_> = indices.map(|(place, _)| place).collect();
             let all: Vec<_> = actions.iter().map(|(words, _)| words).collect();
-            answer.send(json!({ "all": all, "kept": indices })).ok()
+            Some(json!({ "all": all, "kept": indices }))
+        };
+        squall_terminal::threads::detach(move || {
+            if let Some(result) = search() {
+                answer.send(result).ok();
+            }
         });
         Self { result_rx, stop }
     }

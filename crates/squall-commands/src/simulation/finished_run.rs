@@ -40,7 +40,7 @@ impl FinishedRun {
         };
         let checked = run().inspect_err(|_| run_dir.abandon())?;
         // Keep the run even if its diagrams cannot be written.
-        run_dir.write_diagrams(&checked).ok();
+        crate::platform::write_diagrams(&run_dir, &checked).ok();
         Self::new(plan, &checked, now().saturating_sub(begun), &run_dir.path)
     }
 

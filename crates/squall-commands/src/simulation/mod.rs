@@ -8,7 +8,8 @@ mod actions;
 mod branches;
 mod cause_search;
 mod finished_run;
-mod live;
+#[cfg(not(target_family = "wasm"))]
+pub(crate) mod live;
 mod observer;
 mod reopened;
 mod simulator;
@@ -38,8 +39,6 @@ use squall_page::commands::{Action, MessageAction, OperationSignature};
 use squall_page::{PollRequest, PollResponse, RunSource};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, shell_quote};
-
-pub(crate) use self::live::LiveRun;
 
 /// Maximum real time that one poll spends running the World. The next poll continues from there.
 const POLL_BUDGET: Duration = Duration::from_millis(100);

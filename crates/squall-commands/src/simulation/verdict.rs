@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use squall_servers::ClusterKnob;
 use squall_workbench::{RunVerdict, check_run};
 use squall_world::{Plan, Report};
 
@@ -49,7 +48,7 @@ impl Default for ProvisionalVerdict {
 
 impl ProvisionalVerdict {
     pub(super) fn new(plan: &Plan) -> Self {
-        if !ClusterKnob::from_plan(plan).is_some_and(|knob| knob.keep_ports) {
+        if !crate::platform::keeps_ports(plan) {
             return Self::default();
         }
         let label = RunVerdict::Unknown.as_str();

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::thread;
 use std::time::Duration;
 
 use squall_workbench::{
@@ -14,9 +13,9 @@ use super::{
     ReportData, TestRequest, execute_plan, random_seed, run_dir_name, run_in_virtual_time,
 };
 use crate::cli::TestArgs;
-use crate::servers::simulation::find_obstacle;
+use crate::platform::find_obstacle;
 use squall_terminal::exit::{Cause, ENVIRONMENT, Failure};
-use squall_terminal::stop;
+use squall_terminal::{stop, threads};
 
 /// The run that determines a test's verdict: the first seed that did not pass, or else the last
 /// seed.
@@ -79,10 +78,8 @@ impl DecidingRun {
         let mut request = TestRequest::from_args(args)?;
         let seed = request.seed.unwrap_or_else(random_seed);
         // A simulation pins its thread to one CPU, which later threads must not inherit.
-        let run = thread::scope(|scope| {
-            scope.spawn(|| request.run_and_save(&|request| request.generate_plan(seed))).join()
-        });
-        Ok(match run.unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
+        let simulate = || request.run_and_save(&|request| request.generate_plan(seed));
+        Ok(match threads::join(simulate, || ()).0 {
             Err(failure) if failure.cause() == Cause::OverLimit => return Err(failure),
             Err(failure) if failure.code() == ENVIRONMENT => Err(failure.into_text()),
             Err(failure) => return Err(failure),

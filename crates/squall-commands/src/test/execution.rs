@@ -3,17 +3,16 @@
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use squall_servers::Servers;
 use squall_workbench::ProcessEnvironment;
-use squall_world::{ClockKind, Guard, Plan, Processes, RecordKind, Report, SpawnMode, World};
+use squall_world::{ClockKind, Plan, Processes, RecordKind, Report, SpawnMode, World};
 
 use super::now;
+use crate::platform::{simulate_servers, spawn_cleanup_guard};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::StatusLine;
 use squall_terminal::stop;
@@ -70,7 +69,7 @@ pub fn run_in_virtual_time(
     trace: Option<Box<dyn Write>>,
 ) -> Result<Report, Failure> {
     if plan.has_servers() {
-        return crate::servers::simulation::run(&mut Arc::clone(plan), trace, None);
+        return simulate_servers(&mut Arc::clone(plan), trace, None);
     }
     let is_repeatable = trace.is_none();
     let report = run_once(plan, trace)?;
@@ -122,21 +121,7 @@ pub(super) fn run_with_programs(
     }
 }
 
-/// Runs a plan on servers that have been started, and stops them. The plan then names the nodes
-/// that its faults hit.
-pub(super) fn run_with_servers(
-    plan: &mut Plan,
-    trace: Option<Box<dyn Write>>,
-    (world, servers): (World, Servers),
-) -> Report {
-    let mut report = run_world(world, plan, trace);
-    servers.record_fault_targets(plan);
-    servers
-        .finish_with_history(&mut report, |it| squall_workbench::format_client_history(plan, it));
-    report
-}
-
-fn run_world(mut world: World, plan: &Plan, trace: Option<Box<dyn Write>>) -> Report {
+pub(crate) fn run_world(mut world: World, plan: &Plan, trace: Option<Box<dyn Write>>) -> Report {
     if let Some(trace) = trace {
         world.record(trace, &squall_workbench::trace_header(plan));
     }
@@ -155,19 +140,6 @@ fn startup_failure(report: &Report) -> Option<Failure> {
     Some(Failure::environment(format!("{found}; try: {}", found.help)))
 }
 
-/// Spawns this executable as the guard that cleans up a run's processes.
-pub fn spawn_cleanup_guard() -> io::Result<Guard> {
-    let mut command = Command::new(std::env::current_exe()?);
-    command.arg("__guard");
-    Guard::spawn(command)
-}
-
-/// Creates the disk of a program that can lose power; see [`squall_workbench::set_disk_factory`].
-pub fn create_program_disk(dir: &Path) -> io::Result<squall_workbench::ProgramDisk> {
-    let mut disk = squall_servers::NodeDisk::create(dir)?;
-    Ok(Box::new(move |loses_power| if loses_power { disk.cut_power() } else { disk.catch_up() }))
-}
-
 /// A progress line that is shown on the terminal during a real-time run.
 struct ProgressTicker {
     stop_tx: Option<Sender<()>>,
@@ -178,7 +150,7 @@ impl ProgressTicker {
     fn start(plan: &Plan) -> Self {
         let (bell, over) = channel::<()>();
         let phases = [plan.phases.main_ms, plan.phases.recovery_ms].map(|ms| ms.div_ceil(1_000));
-        let thread = thread::spawn(move || {
+        let thread = thread::Builder::new().spawn(move || {
             let mut status = StatusLine::new();
             let begun = now();
             while over.recv_timeout(Duration::from_millis(250)) == Err(RecvTimeoutError::Timeout) {
@@ -186,7 +158,8 @@ impl ProgressTicker {
                 status.set(&format_progress(seconds, phases));
             }
         });
-        Self { stop_tx: Some(bell), thread: Some(thread) }
+        // Without a thread, the run merely shows no progress.
+        Self { stop_tx: Some(bell), thread: thread.ok() }
     }
 }
 

@@ -10,6 +10,7 @@ mod program;
 pub mod report;
 mod run_rows;
 mod series;
+pub(crate) mod server_report;
 mod settings;
 mod suggestion;
 mod sweep;
@@ -31,9 +32,9 @@ pub(crate) use squall_terminal::now;
 
 pub(crate) use self::command_line::CommandLine;
 pub use self::deciding_run::DecidingRun;
-pub(crate) use self::execution::{DataDirs, build_process_world};
-pub use self::execution::{create_program_disk, run_in_virtual_time, spawn_cleanup_guard};
-use self::execution::{run_with_programs, run_with_servers};
+pub use self::execution::run_in_virtual_time;
+use self::execution::run_with_programs;
+pub(crate) use self::execution::{DataDirs, build_process_world, run_world};
 pub(crate) use self::junit::{JunitReport, TestCase};
 pub(crate) use self::message_log::LogOptions;
 use self::message_log::MessageLogger;
@@ -41,7 +42,9 @@ pub(crate) use self::program::find_program;
 pub use self::program::outdated_nodejs_version;
 pub use self::program::resolve_command;
 pub(crate) use self::report::ReportData;
-pub(crate) use self::settings::{TestRequest, check_nodes_fit_in_memory, workload_of_node};
+pub(crate) use self::settings::{
+    SettingsParser, TestRequest, check_nodes_fit_in_memory, workload_of_node,
+};
 use self::suggestion::Suggestion;
 pub(crate) use self::sweep::copy_dir;
 pub use self::sweep::merge;
@@ -51,6 +54,8 @@ pub(crate) use self::warnings::Warnings;
 use crate::cli::TestArgs;
 use crate::cli::modes::Verb;
 use crate::minimal_plan::MinimalPlan;
+use crate::platform;
+pub use crate::platform::{create_program_disk, spawn_cleanup_guard};
 pub(crate) use crate::shards::Shard;
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{Painter, print_report, print_stderr, print_stdout, shell_quote};
@@ -59,8 +64,6 @@ use squall_terminal::stop;
 /// File in a run's directory that records the command, so that the run can be reproduced from its
 /// exported page alone.
 pub(crate) const COMMAND_FILE: &str = "command.txt";
-use crate::servers::simulation;
-use squall_world::ClockKind;
 
 /// The directory in a run's directory that records the input of each program.
 pub(crate) const INPUTS_DIR: &str = "node-inputs";
@@ -70,7 +73,7 @@ pub fn run(args: &TestArgs) -> Result<u8, Failure> {
     let junit = JunitReport::from_args(args, "test")?;
     args.check_mode_and_warn(Verb::Test)?;
     if let Some(command) = &args.command {
-        return crate::command::run(command, args, None, junit);
+        return platform::run_command(command, args, None, junit);
     }
     match run_request(args, TestRequest::from_args(args)?, junit) {
         // The servers were still starting, or the program was being built, so there is nothing to
@@ -95,13 +98,13 @@ fn run_request(
     stop::install_handler();
     if let Some(node) = &args.log_syscalls {
         let seed = *request.seed.get_or_insert_with(random_seed);
-        simulation::log_system_calls(request.generate_plan(seed), node, &request.store)?;
+        platform::log_system_calls(request.generate_plan(seed), node, &request.store)?;
     }
     if request.cluster.is_none() {
         request.timing = request.select_clock(&args.clock, RunPurpose::Test)?;
     } else if request.is_simulated_cluster()
         && let Some(cluster) = &request.cluster
-        && let Some(obstacle) = simulation::find_obstacle(cluster, request.generate_plan(0))
+        && let Some(obstacle) = platform::find_obstacle(cluster, request.generate_plan(0))
     {
         return Err(obstacle.into_failure());
     }
@@ -230,16 +233,9 @@ pub(crate) fn execute_plan(
     run_dir.write_plan(plan)?;
     let trace = Some(MessageLogger::wrap(run_dir.create_trace()?, loud));
     let mut files_read = None;
-    let report = if plan.has_servers() && plan.clock == ClockKind::Virtual {
-        let (report, files) =
-            simulation::run_and_save(plan, trace, run_dir, loud.delivers_reports)?;
-        files_read = Some(files).filter(|_| !stop::is_requested());
-        run_dir.write_plan(plan)?;
-        report
-    } else if plan.has_servers() {
-        let started = crate::servers::start(plan, &run_dir.node_log_dir()?)?;
-        run_dir.write_plan(plan)?;
-        let report = run_with_servers(Arc::make_mut(plan), trace, started);
+    let report = if plan.has_servers() {
+        let (report, files) = platform::run_servers(plan, trace, run_dir, loud.delivers_reports)?;
+        files_read = files.filter(|_| !stop::is_requested());
         run_dir.write_plan(plan)?;
         report
     } else if has_program(plan) {
@@ -257,7 +253,7 @@ pub(crate) fn execute_plan(
     }
     let checked = check_run(plan, report);
     if let Some(files) = files_read {
-        simulation::Recording::add_to(Arc::make_mut(plan), &checked, files);
+        platform::Recording::add_to(Arc::make_mut(plan), &checked, files);
         run_dir.write_plan(plan)?;
     }
     run_dir.finish(&checked)?;
@@ -267,7 +263,7 @@ pub(crate) fn execute_plan(
         fs::write(run_dir.path.join(COMMAND_FILE), line + "\n").ok();
     }
     let wall = now().saturating_sub(begun);
-    if let Err(missing) = run_dir.write_diagrams(&checked) {
+    if let Err(missing) = platform::write_diagrams(run_dir, &checked) {
         print_stderr(&format!("squall: {missing}"));
     }
     Ok((checked, wall))

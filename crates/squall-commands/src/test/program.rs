@@ -10,7 +10,7 @@ use squall_workbench::shim::{self, LaunchMode};
 use squall_world::ProcessSpec;
 
 use super::command_line::CommandLine;
-use crate::doctor;
+use crate::platform;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::shell_quote;
 
@@ -151,7 +151,7 @@ pub fn outdated_nodejs_version() -> Option<String> {
 }
 
 fn node_version_if_outdated(node: &str) -> Option<String> {
-    let version = doctor::query_version(&[node, "--version"])?;
+    let version = platform::query_version(&[node, "--version"])?;
     let version = version.trim_start_matches('v');
     let mut numbers = version.split('.').map_while(|number| number.parse().ok());
     let number = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));

@@ -9,7 +9,6 @@ use std::time::Duration;
 use serde_json::json;
 use squall_check::{Outcome, Reason, Remedy, Verdict};
 use squall_history::{Kind, Value, strip_colors, wrap_text};
-use squall_servers::ClusterKnob;
 use squall_workbench::{
     AssertionResult, CheckedRun, MinimizedPlan, POWER, RunVerdict, has_program,
     is_fault_inapplicable, metric_value,
@@ -19,9 +18,9 @@ use squall_world::real::{CHECK_RUNS, is_reserved_mark};
 use squall_world::{ClockKind, End, Finding, Plan};
 
 pub(crate) use super::run_rows::run_rows;
+use super::server_report as servers;
 use super::suggestion::{Suggestion, SuggestionGoal};
 use crate::closing_line::closing_line;
-use crate::servers::report as servers;
 use crate::violation_report::{
     render_anomalies, render_finding, render_first_anomaly, render_violation,
 };
@@ -276,11 +275,8 @@ pub(crate) fn describe_cluster(plan: &Plan) -> String {
         (count, 0) => format!("{count} nodes"),
         (count, byzantine) => format!("{count} nodes ({byzantine} Byzantine)"),
     };
-    if let Some(knob) = ClusterKnob::from_plan(plan) {
-        return format!(
-            "{nodes}, {}",
-            escape_for_display(&servers::describe_servers(&knob, plan.clock))
-        );
+    if let Some(servers) = crate::platform::describe_servers(plan) {
+        return format!("{nodes}, {}", escape_for_display(&servers));
     }
     format!("{nodes}, {what}{mixed}, {clock}")
 }

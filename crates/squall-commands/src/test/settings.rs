@@ -28,12 +28,16 @@ use super::values::{
 use crate::check;
 use crate::cli::TestArgs;
 use crate::cli::modes::Verb;
+use crate::platform::Cluster;
 use crate::search_limits::parse_jobs;
-use crate::servers::Cluster;
 use crate::shards::Shard;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, shell_quote};
 use squall_terminal::suggestions::unknown_name_message;
+
+/// Parses flags into settings for nodes with these names.
+pub(crate) type SettingsParser =
+    fn(&TestArgs, Vec<String>, NodeChoice) -> Result<Settings, Failure>;
 
 /// A parsed and validated test command.
 #[derive(Clone, Debug)]
@@ -181,7 +185,7 @@ pub(crate) fn check_nodes_fit_in_memory(nodes: usize) -> Result<(), Failure> {
     /// Smaller clusters need so little memory that the check is skipped.
     const NODES_MIN: usize = 500;
     let needed = (nodes as u64).saturating_pow(2).saturating_mul(BYTES_PER_PAIR);
-    let available = (nodes >= NODES_MIN).then(squall_tcp::available_memory).flatten();
+    let available = (nodes >= NODES_MIN).then(crate::platform::available_memory).flatten();
     match available.filter(|available| *available < needed) {
         None => Ok(()),
         Some(available) => Err(Failure::usage(format!(

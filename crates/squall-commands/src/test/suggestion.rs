@@ -11,7 +11,7 @@ use squall_world::{End, Plan};
 use super::command_line::CommandLine;
 use super::report::{explains_bad_responses, has_node_bug};
 use super::settings::TestRequest;
-use crate::servers::Cluster;
+use crate::platform::Cluster;
 
 /// Suggested seed ranges for programs, which may run sequentially in real time, and for built-in
 /// nodes.

@@ -131,7 +131,7 @@ pub(crate) fn add_program_nodes(
         if let Some(resource) = &process_context.kept {
             host = host.with_keep_alive(Arc::clone(resource));
         }
-        build.world.assign_host(actor, add_disk(Box::new(host), plan, actor, &data)?);
+        build.world.assign_host(actor, add_disk(host.boxed(), plan, actor, &data)?);
     }
     Ok(build.world)
 }

@@ -127,12 +127,14 @@ impl SavedRunDir {
     /// If a file cannot be written. The links are then left unchanged.
     pub fn finish(&self, checked: &CheckedRun) -> Result<(), StoreError> {
         let history = &checked.history;
-        thread::scope(|scope| {
-            let edn = scope.spawn(|| self.write("history.edn", &formats::edn::write(history)));
-            self.write("history.txt", &squall_history::text::write(history))?;
-            write_results(&self.path, checked)?;
-            edn.join().expect("writing does not panic")
-        })?;
+        let (edn, others) = squall_terminal::threads::join(
+            || self.write("history.edn", &formats::edn::write(history)),
+            || {
+                self.write("history.txt", &squall_history::text::write(history))?;
+                write_results(&self.path, checked)
+            },
+        );
+        others.and(edn)?;
         self.append("trace.jsonl", &format!("{}\n", checked.verdict_line()))?;
         self.mark_latest()
     }

@@ -60,7 +60,8 @@ impl<'s> WorkerPool<'s> {
     /// Creates a pool with at most `threads` threads. No job starts once `stop` is set.
     #[must_use]
     pub fn new(Range { start, end }: Range<u64>, threads: usize, stop: &'s AtomicBool) -> Self {
-        let threads = end.saturating_sub(start).min(threads as u64);
+        let threads =
+            end.saturating_sub(start).min(squall_terminal::threads::limit(threads) as u64);
         Self { first: start, next: start.into(), end: end.into(), threads, stop }
     }
 

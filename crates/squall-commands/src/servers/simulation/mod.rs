@@ -2,7 +2,6 @@
 
 mod environment;
 mod executor;
-mod obstacle;
 mod project;
 mod recording;
 mod reopened;
@@ -28,12 +27,12 @@ use tempfile::TempDir;
 pub(crate) use self::environment::{ENVIRONMENT_KNOB, RecordedEnvironment};
 pub(crate) use self::executor::Simulator;
 use self::executor::run_and_check;
-pub(crate) use self::obstacle::{Obstacle, impossible};
 pub(crate) use self::project::Project;
 pub(crate) use self::recording::{Fingerprints, RECORDING_KNOB, Recording};
 pub(crate) use self::reopened::ReopenedServers;
 use super::Cluster;
 use crate::changed_files::Changes;
+pub(crate) use crate::obstacle::{Obstacle, impossible};
 use crate::test::spawn_cleanup_guard;
 
 /// The length of the load in a trial run.

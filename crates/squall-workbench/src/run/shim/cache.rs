@@ -10,7 +10,7 @@ use squall_node::hash_bytes;
 
 /// Returns the cache directory, which is in the temporary directory if the user has no writable
 /// home.
-pub(super) fn cache_dir() -> io::Result<PathBuf> {
+pub fn cache_dir() -> io::Result<PathBuf> {
     let variable = |name| std::env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
     let usual = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
     let user = rustix::process::geteuid().as_raw();

@@ -24,6 +24,7 @@ use std::{error, fmt};
 
 use squall_world::{ClockKind, NetworkPlan, Plan, ProcessSpec, SHIM_VARIABLE};
 
+pub use self::cache::cache_dir;
 pub use self::go::go_test_variables;
 use crate::plan::knobs::Knobs;
 

@@ -24,7 +24,7 @@ use squall_world::{ClockKind, Plan, ProcessSpec};
 use crate::test::INPUTS_DIR;
 
 /// The module that makes Python's `breakpoint()` use the terminal, since stdin carries messages.
-const BREAKPOINT_MODULE: &str = include_str!("squall_breakpoint.py");
+const BREAKPOINT_MODULE: &str = include_str!("replay/squall_breakpoint.py");
 
 /// The line that begins an incarnation in a recording.
 #[derive(Deserialize)]
@@ -52,7 +52,7 @@ struct Incarnation {
 }
 
 /// Replays the input of `node`, and returns the exit code.
-pub(super) fn run(plan: &Plan, dir: Option<&Path>, node: &str) -> Result<u8, Failure> {
+pub(crate) fn run(plan: &Plan, dir: Option<&Path>, node: &str) -> Result<u8, Failure> {
     let scratch = tempfile::TempDir::with_prefix("squall-replay-")?;
     let spec = node_process_spec(plan, node, scratch.path())?;
     let input = open_recording(dir, node)?;

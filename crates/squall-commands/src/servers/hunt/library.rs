@@ -5,9 +5,9 @@ use std::path::Path;
 use squall_terminal::exit::Failure;
 use squall_workbench::RunVerdict;
 
-use super::request::HuntRequest;
 use super::simulated;
 use crate::cli::hunt::HuntArgs;
+use crate::hunt::request::HuntRequest;
 use crate::servers::simulation::{Obstacle, Scratch};
 
 const DEFAULT_RUNS: u64 = 32;

@@ -12,9 +12,9 @@ use squall_workbench::server_hunt::{Executor, SearchedRun, ServerHunt, ServerRun
 use squall_workbench::{RunVerdict, SavedRunDir};
 use squall_world::Plan;
 
-use super::finding::{self, FindingOrigin, ReproductionStats, RunSize, SavedFinding};
-use super::report::{self, HuntOutcome, HuntScope};
-use super::request::HuntRequest;
+use crate::hunt::finding::{self, FindingOrigin, ReproductionStats, RunSize, SavedFinding};
+use crate::hunt::report::{self, HuntOutcome, HuntScope};
+use crate::hunt::request::HuntRequest;
 
 /// Removing faults may take a quarter of the budget, or at least this long.
 const SHRINK_TIME_MIN: Duration = Duration::from_secs(90);

@@ -12,10 +12,10 @@ use squall_workbench::server_hunt::{ServerHunt, ServerRun};
 use squall_workbench::{RunVerdict, write_results};
 use squall_world::ProcessPool;
 
-use super::ProgressLine;
-use super::finding::{self, FindingOrigin, RunSize, SavedFinding, Shrinking};
-use super::report::{self, HuntOutcome, HuntScope};
-use super::request::HuntRequest;
+use crate::hunt::ProgressLine;
+use crate::hunt::finding::{self, FindingOrigin, RunSize, SavedFinding, Shrinking};
+use crate::hunt::report::{self, HuntOutcome, HuntScope};
+use crate::hunt::request::HuntRequest;
 use crate::servers::simulation::{ENVIRONMENT_KNOB, Obstacle, Simulator};
 
 /// The number of runs with an unknown verdict that are saved. The rest are only counted.
@@ -26,7 +26,7 @@ const UNREPEATED_DIR: &str = "first-run";
 const DIVERGENCE_HINT: &str = "Does another program change a file that the servers read?";
 
 /// Searches in virtual time. Returns the reason instead if the servers turn out to need real time.
-pub(super) fn search(
+pub(crate) fn search(
     request: &HuntRequest,
     hunt: &ServerHunt,
 ) -> Result<Result<HuntOutcome, Obstacle>, Failure> {

@@ -12,7 +12,7 @@ use crate::servers::simulation;
 use crate::test::parse_seconds_as_ms;
 
 /// Prints the command's output, and returns its exit code. The saved run is not changed.
-pub(super) fn run(plan: &Plan, at: &str, node: Option<&str>, command: &str) -> Result<u8, Failure> {
+pub(crate) fn run(plan: &Plan, at: &str, node: Option<&str>, command: &str) -> Result<u8, Failure> {
     if !plan.has_servers() || plan.clock != ClockKind::Virtual {
         return Err(Failure::usage("--exec needs a run of a cluster file in virtual time"));
     }
@@ -23,7 +23,7 @@ pub(super) fn run(plan: &Plan, at: &str, node: Option<&str>, command: &str) -> R
     };
     let node = node.map(find).transpose()?;
     let at_ms = parse_seconds_as_ms("--at", at, 0)?;
-    super::inputs::warn_about_variables(plan)?;
+    super::replay_inputs::warn_about_variables(plan)?;
     stop::install_handler();
     let output = match simulation::inspect(plan.clone(), at_ms, node, command) {
         _ if stop::is_requested() => return Ok(INTERRUPTED),

@@ -3,6 +3,8 @@
 //! The World runs on its own thread, because message delivery cannot wait for a page to poll. Other
 //! threads access it by sending it a job.
 
+mod http_trace;
+
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};

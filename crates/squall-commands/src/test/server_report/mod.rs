@@ -1,9 +1,10 @@
 //! The parts of a report that concern real servers.
 
+mod errors;
+
 use std::collections::BTreeMap;
 
 use squall_history::{Event, Kind};
-use squall_servers::{Backend, ClusterKnob};
 use squall_terminal::out::{format_thousands, pluralize};
 use squall_workbench::{CheckedRun, POWER, RunVerdict, explain_idle_fault, fault_name, workloads};
 use squall_workload::operations::OPERATIONS;
@@ -11,24 +12,12 @@ use squall_world::faults::{Fault, FaultAction};
 use squall_world::real::{
     AFFECTED, CHECK_FAILED, FOLLOWERS_KNOB, PACKETS, PROBE_LOST, SKIPPED_TESTS, STALL_MS,
 };
-use squall_world::{ClockKind, End, Finding, Plan, node_id};
+use squall_world::{End, Finding, Plan, node_id};
 
-pub(crate) use super::errors::error_rows as errors;
+pub(crate) use self::errors::error_rows as errors;
 
 /// Many servers take this long to declare a peer dead by default, in µs.
 const TYPICAL_TIMEOUT_US: u64 = 10_000_000;
-
-/// Describes the servers and their back end, for the first line of a report.
-pub(crate) fn describe_servers(knob: &ClusterKnob, clock: ClockKind) -> String {
-    let file = knob.file.file_name().unwrap_or_default().to_string_lossy();
-    let network = match knob.network {
-        _ if clock == ClockKind::Virtual => "in virtual time",
-        Backend::Namespaces => "in namespaces",
-        Backend::Compose => "in Compose containers",
-        Backend::Proxies => "behind proxies",
-    };
-    format!("{file} {network}")
-}
 
 /// Returns whether a report shows a finding as the anomaly of a guarantee instead.
 pub(crate) fn is_shown_as_anomaly(finding: &Finding) -> bool {

@@ -1,0 +1,132 @@
+//! All that the portable commands use of servers, test commands and the operating system.
+//! `browser.rs` has the same interface.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+
+use nix::sys::resource::{UsageWho, getrusage};
+use squall_page::RunSource;
+use squall_servers::{Backend, ClusterKnob};
+pub(crate) use squall_tcp::available_memory;
+use squall_terminal::exit::Failure;
+use squall_workbench::{CheckedRun, DiagramErrors, SavedRunDir, format_client_history};
+use squall_world::{ClockKind, Guard, Plan, Report};
+
+use crate::cli::ViewArgs;
+use crate::command::SavedCommand;
+pub(crate) use crate::command::{CommandPlan, replay as replay_command, run as run_command};
+pub(crate) use crate::doctor::query_version;
+pub(crate) use crate::node_replay::run as replay_node;
+use crate::runs::Location;
+pub(crate) use crate::serve::demos::serve_demos;
+pub(crate) use crate::servers::Cluster;
+pub(crate) use crate::servers::exec::run as exec_in_servers;
+pub(crate) use crate::servers::hunt::{hunt_servers, hunt_simulated_servers};
+pub(crate) use crate::servers::replay_inputs::{find_changed_inputs, warn_about_variables};
+use crate::servers::simulation::{self, ReopenedServers};
+pub(crate) use crate::servers::simulation::{
+    Recording, activity_without_faults, find_obstacle, log_system_calls, run as simulate_servers,
+};
+use crate::simulation::live::LiveRun;
+use crate::test::run_world;
+
+/// The files that simulated servers have read, for a [`Recording`].
+type FilesRead = Vec<(PathBuf, bool)>;
+
+/// Runs a plan on its servers. The plan then names the nodes that its faults hit.
+pub(crate) fn run_servers(
+    plan: &mut Arc<Plan>,
+    trace: Option<Box<dyn Write>>,
+    run_dir: &SavedRunDir,
+    delivers_reports: bool,
+) -> Result<(Report, Option<FilesRead>), Failure> {
+    if plan.clock == ClockKind::Virtual {
+        let (report, files) = simulation::run_and_save(plan, trace, run_dir, delivers_reports)?;
+        return Ok((report, Some(files)));
+    }
+
+    let (world, servers) = crate::servers::start(plan, &run_dir.node_log_dir()?)?;
+    run_dir.write_plan(plan)?;
+
+    let mut report = run_world(world, plan, trace);
+    servers.record_fault_targets(Arc::make_mut(plan));
+    servers.finish_with_history(&mut report, |it| format_client_history(plan, it));
+    Ok((report, None))
+}
+
+/// Describes the servers and their back end, for the first line of a report.
+pub(crate) fn describe_servers(plan: &Plan) -> Option<String> {
+    let knob = ClusterKnob::from_plan(plan)?;
+    let file = knob.file.file_name().unwrap_or_default().to_string_lossy();
+    let network = match knob.network {
+        _ if plan.clock == ClockKind::Virtual => "in virtual time",
+        Backend::Namespaces => "in namespaces",
+        Backend::Compose => "in Compose containers",
+        Backend::Proxies => "behind proxies",
+    };
+    Some(format!("{file} {network}"))
+}
+
+/// Returns whether other programs can reach the plan's servers.
+pub(crate) fn keeps_ports(plan: &Plan) -> bool {
+    ClusterKnob::from_plan(plan).is_some_and(|knob| knob.keep_ports)
+}
+
+/// Returns whether the plan's servers can lose their unsynced writes in real time.
+pub(crate) fn has_volatile_disks(plan: &Plan) -> bool {
+    ClusterKnob::from_plan(plan).is_some_and(|knob| knob.power)
+}
+
+pub(crate) fn start_live_run(
+    plan: Plan,
+    store: PathBuf,
+    shows_stderr: bool,
+) -> Result<Box<dyn RunSource>, Failure> {
+    Ok(Box::new(LiveRun::new(plan, store, shows_stderr)?))
+}
+
+pub(crate) fn reopen_servers(
+    plan: Plan,
+    dir: Option<&Path>,
+    store: String,
+) -> Result<Box<dyn RunSource>, Failure> {
+    Ok(Box::new(ReopenedServers::open(plan, dir, store)?))
+}
+
+pub(crate) fn view_command(
+    location: &Location,
+    plan: CommandPlan,
+    args: &ViewArgs,
+) -> Result<u8, Failure> {
+    let run = SavedCommand::load(location, plan)?;
+    match &args.out {
+        Some(file) => crate::view::export(file, &run.to_html()),
+        None => run.print().map(|()| 0),
+    }
+}
+
+pub(crate) fn write_diagrams(dir: &SavedRunDir, run: &CheckedRun) -> Result<(), DiagramErrors> {
+    dir.write_diagrams(run)
+}
+
+/// Spawns this executable as the guard that cleans up a run's processes.
+pub fn spawn_cleanup_guard() -> io::Result<Guard> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg("__guard");
+    Guard::spawn(command)
+}
+
+/// Creates the disk of a program that can lose power; see [`squall_workbench::set_disk_factory`].
+pub fn create_program_disk(dir: &Path) -> io::Result<squall_workbench::ProgramDisk> {
+    let mut disk = squall_servers::NodeDisk::create(dir)?;
+    Ok(Box::new(move |loses_power| if loses_power { disk.cut_power() } else { disk.catch_up() }))
+}
+
+/// Returns the peak memory use of the whole process, including all files checked in parallel.
+pub(crate) fn peak_memory_bytes() -> Option<i64> {
+    // Linux and the BSDs report kilobytes, while macOS reports bytes.
+    let unit = if cfg!(target_os = "macos") { 1 } else { 1 << 10 };
+    getrusage(UsageWho::RUSAGE_SELF).ok().map(|usage| usage.max_rss() * unit)
+}
