@@ -76,6 +76,7 @@ fn main() -> ExitCode {
         Some(CliCommand::Man { dir }) => cli::generate::write_man_pages(&dir),
         Some(CliCommand::Node(args)) => run_node(&args),
         Some(CliCommand::Guard) => run_guard(),
+        Some(CliCommand::Engine) => squall_learn::run_engine_process(),
         Some(CliCommand::LosePower { data }) => squall_learn::lose_power(&data),
         Some(CliCommand::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),
         Some(CliCommand::Holder { role }) => squall_servers::holder_main(&role)
@@ -96,8 +97,8 @@ fn main() -> ExitCode {
 
 /// Returns whether a command starts and kills the user's programs, which leaves orphans.
 const fn runs_programs(command: &CliCommand) -> bool {
-    use CliCommand::{Hunt, Learn, Replay, Simulate};
-    matches!(command, Simulate(_) | Hunt(_) | Learn(_) | Replay(_))
+    use CliCommand::{Engine, Hunt, Learn, Replay, Simulate};
+    matches!(command, Simulate(_) | Hunt(_) | Learn(_) | Replay(_) | Engine)
 }
 
 /// Runs a built-in node on stdin and stdout.

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
 
-const BINARY =
+export const BINARY =
   process.env.SQUALL_BIN ?? new URL('../../target/debug/squall', import.meta.url).pathname;
 const BROWSERS = ['chromium', 'chromium-headless-shell', 'google-chrome'];
 
@@ -27,7 +27,7 @@ function findBrowser() {
   });
 }
 
-const browserFile = findBrowser();
+export const browserFile = findBrowser();
 /** The reason for skipping the tests, or `false`. */
 export const skip = browserFile
   ? false

@@ -36,7 +36,7 @@ const PROGRAMMING_ERRORS: &[&str] = &[
     "UnboundLocalError",
 ];
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize)]
 pub(crate) struct Exception {
     pub(crate) error: String,
     /// The file and line of the innermost frame in the learner's code.

@@ -38,6 +38,16 @@ impl LessonLocation {
             && !from_scratch::exercise_stages(self.lesson).is_empty()
     }
 
+    /// Locates a lesson for a page that was started in `here`. The directory may not exist yet.
+    pub(crate) fn for_page(lesson: &'static Lesson, here: &Path) -> Self {
+        let course_dir = find_course_dir(here);
+        let usual = course_dir.join(lesson.dir_name());
+        let candidates =
+            [here.to_owned(), usual.clone(), course_dir.join(from_scratch::dir_name(lesson))];
+        let found = candidates.into_iter().find(|it| it.is_dir() && is_dir_for_lesson(it, lesson));
+        Self { lesson, dir: found.unwrap_or(usual), course_dir }
+    }
+
     /// Locates the named lesson, or else the lesson of the current directory.
     pub(crate) fn find(query: Option<&str>) -> Result<Self, Failure> {
         let here = working_dir()?;

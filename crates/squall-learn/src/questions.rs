@@ -40,7 +40,13 @@ pub(crate) fn run_quiz(place: &LessonLocation, facts: &LessonMetadata) -> Result
 }
 
 impl Question {
-    fn is_correct_answer(&self, answer: &str) -> bool {
+    /// Returns the two answers that end the question, as in "… held or broken?".
+    pub(crate) fn choices(&self) -> Option<[&str; 2]> {
+        let (start, second) = self.ask.strip_suffix('?')?.rsplit_once(" or ")?;
+        Some([start.rsplit(' ').next()?, second])
+    }
+
+    pub(crate) fn is_correct_answer(&self, answer: &str) -> bool {
         let answer = answer.trim().trim_end_matches('.').to_lowercase();
         // Also accept the answer's first letter.
         answer == self.answer || (answer.len() == 1 && self.answer.starts_with(&answer))

@@ -144,7 +144,7 @@ fn default_program(lesson: &'static Lesson, home: &Path) -> &'static LessonProgr
 }
 
 /// Builds the README from the lesson's *Build it* section.
-fn render_readme(lesson: &Lesson) -> String {
+pub(crate) fn render_readme(lesson: &Lesson) -> String {
     let number = lesson.number();
     let title = lesson.text.lines().next().unwrap_or_default();
     let task = lesson.text.split("\n## Build it\n").nth(1).unwrap_or_default();

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use squall_terminal::out::StatusLine;
 
+use crate::check::{CheckEvent, CheckListener};
+
 /// How often the line is redrawn.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -13,6 +15,8 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) struct StatusTicker {
     steps: Option<Sender<String>>,
     thread: Option<JoinHandle<()>>,
+    /// The listener that gets the steps instead of the terminal, and the number of the star.
+    listener: Option<(CheckListener, usize)>,
 }
 
 impl StatusTicker {
@@ -29,7 +33,15 @@ impl StatusTicker {
                 }
             }
         });
-        Self { steps: Some(steps), thread: Some(thread) }
+        Self { steps: Some(steps), thread: Some(thread), listener: None }
+    }
+
+    pub(crate) fn for_star(star: usize, title: &str, listener: Option<CheckListener>) -> Self {
+        let Some(listener) = listener else {
+            return Self::start(format!("{} {title}", "★".repeat(star)));
+        };
+        listener(&CheckEvent::Step { star, step: String::new() });
+        Self { steps: None, thread: None, listener: Some((listener, star)) }
     }
 
     /// Shows that run number `index`, counted from 0, of `count` runs has begun.
@@ -40,6 +52,9 @@ impl StatusTicker {
     }
 
     pub(crate) fn begin_step(&self, step: &str) {
+        if let Some((listener, star)) = self.listener {
+            listener(&CheckEvent::Step { star, step: step.to_owned() });
+        }
         self.steps.iter().for_each(|steps| drop(steps.send(format!("{step}, "))));
     }
 }

@@ -30,7 +30,8 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     if args.containers {
         return Err(Failure::usage("--containers applies only to squall learn check"));
     }
-    let (examiner, mut suspect) = (Grader { location: &place, metadata: &facts, args }, None);
+    let (examiner, mut suspect) =
+        (Grader { location: &place, metadata: &facts, args, listener: None }, None);
     stop::install_handler();
     while !stop::is_requested() {
         let seen = latest_modified_time(&place.dir);

@@ -139,6 +139,9 @@ pub(crate) enum CliCommand {
     /// Clean up the remaining child processes after squall exits.
     #[command(name = "__guard", hide = true)]
     Guard,
+    /// Handle the requests of a lesson's page.
+    #[command(name = "__engine", hide = true)]
+    Engine,
     /// Discard the unsynced writes of a learner's server.
     #[command(name = "__lose-power", hide = true)]
     LosePower { data: PathBuf },

@@ -1,5 +1,6 @@
 //! `squall learn check`: awards stars to a program, explains the first failure and gives a hint.
 
+mod events;
 mod report;
 mod skipped;
 mod star;
@@ -14,6 +15,7 @@ use squall_terminal::out::{Painter, print_stdout};
 use squall_terminal::stop;
 use squall_workbench::{RunVerdict, shim};
 
+pub(crate) use self::events::{CheckEvent, CheckListener, read_hash};
 pub(crate) use self::skipped::SkippedTests;
 pub(crate) use self::star::parse_test_args;
 use self::star_tests::StarOutcome;
@@ -45,7 +47,7 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     if facts.star.is_empty() {
         return questions::run_quiz(&place, &facts);
     }
-    let grader = Grader { location: &place, metadata: &facts, args };
+    let grader = Grader { location: &place, metadata: &facts, args, listener: None };
     let result = match args.containers {
         true => project::check_containers(&grader),
         false => grader.grade(&mut None, false),
@@ -65,6 +67,8 @@ pub(crate) struct Grader<'a> {
     pub(crate) location: &'a LessonLocation,
     pub(crate) metadata: &'a LessonMetadata,
     pub(crate) args: &'a LessonArgs,
+    /// It gets the results in addition to the terminal.
+    pub(crate) listener: Option<CheckListener>,
 }
 
 impl Grader<'_> {
@@ -89,7 +93,7 @@ impl Grader<'_> {
         let mut is_storm_missed = false;
         for at in self.star_order(first) {
             let star = &self.metadata.star[at];
-            let ticker = StatusTicker::start(format!("{} {}", "★".repeat(at + 1), star.title));
+            let ticker = StatusTicker::for_star(at + 1, &star.title, self.listener);
             let seed = first.filter(|it| it.star == at).map(|it| it.seed);
             let mut skipped = SkippedTests::default();
             let outcome = self.test_star(&subject, (at, seed), &mut skipped, &ticker);
@@ -99,7 +103,9 @@ impl Grader<'_> {
             if is_outdated() || stop::is_requested() {
                 return self.report_interruption(&earned);
             }
-            let decisive = match outcome? {
+            let outcome = outcome?;
+            self.publish_star(at, &outcome, &skipped);
+            let decisive = match outcome {
                 StarOutcome::Run(decisive) => *decisive,
                 StarOutcome::BrokenRule(violation, run) => {
                     if let Some(run) = &run {
@@ -128,6 +134,7 @@ impl Grader<'_> {
             if is_outdated() || stop::is_requested() {
                 return self.report_interruption(&earned);
             }
+            self.publish_saved_faults(&fault_run);
             let heading = ("storm", None, "Your own faults");
             print_stdout(&self.format_result(heading, &fault_run, &SkippedTests::default(), &[]))?;
             if fault_run.judged.word != RunVerdict::Held {
@@ -199,6 +206,14 @@ impl Grader<'_> {
         let first = &self.metadata.star[0];
         DecidingRun::from_plan(&first.test_args(&first.flags, self.metadata, program)?, &plan)
             .map(Some)
+    }
+
+    /// Builds a node, and returns its program followed by its arguments.
+    pub(crate) fn prepare_node(&self) -> Result<Vec<String>, Failure> {
+        match self.prepare_subject()? {
+            TestSubject::Node(program) => Ok(program),
+            TestSubject::Service(_) => Err(Failure::usage("this lesson has no node to run")),
+        }
     }
 
     /// Prints the heading, and builds the code. Changes to the lesson's directory, so that the runs

@@ -12,7 +12,7 @@ use squall_terminal::stop;
 use squall_workbench::{CheckedRun, RunVerdict, metric_value};
 use squall_world::ClockKind;
 
-use super::{Grader, SkippedTests};
+use super::{CheckEvent, Grader, SkippedTests};
 use crate::course::sessions;
 use crate::exceptions::{Exception, find_first_exception};
 use crate::hints::{self, broken_invariant, problem_names, select_hint};
@@ -22,15 +22,15 @@ use crate::rules::Violation;
 use crate::{debugging, from_scratch};
 
 /// The key of the hint for a server that exits before it opens its port.
-const NOT_STARTED_KEY: &str = "did not start";
+pub(super) const NOT_STARTED_KEY: &str = "did not start";
 /// The key of the hint for a broken rule.
-const RULE_HINT_KEY: &str = "rule";
+pub(super) const RULE_HINT_KEY: &str = "rule";
 const BUSY_SIGN: &str = "busy machine";
 const PROVISIONAL_NOTE: &str = "✧ is a provisional star: some tests did not run, so a check with \
      all of them may still find a bug. The notes marked ! say what to change.";
 const LAST_STAGE_ADVICE: &str = "squall learn, for another project";
 /// Maximum number of findings shown for a star that the program earned anyway.
-const FINDINGS_MAX: usize = 3;
+pub(super) const FINDINGS_MAX: usize = 3;
 /// The lines that a terminal of 24 rows shows above the hint and the commands.
 const VISIBLE_LINES: usize = 15;
 
@@ -164,9 +164,7 @@ impl Grader<'_> {
         violation: &Violation,
         run: Option<&DecidingRun>,
     ) -> Result<u8, Failure> {
-        let general = hints::lookup_hint(self.metadata, Some(at), RULE_HINT_KEY);
-        let hint = violation.exception.as_ref().and_then(hints::exception_hint);
-        let hint = hint.or(violation.hint.as_deref()).or(general.map(|(_, text)| text));
+        let hint = self.rule_hint(at, violation);
         print_stdout(&if self.args.json {
             let line = json!({
                 "v": 1, "type": "star", "star": at + 1, "verdict": RunVerdict::Broken.as_str(),
@@ -194,6 +192,12 @@ impl Grader<'_> {
         )
     }
 
+    pub(super) fn rule_hint<'a>(&'a self, at: usize, violation: &'a Violation) -> Option<&'a str> {
+        let general = hints::lookup_hint(self.metadata, Some(at), RULE_HINT_KEY);
+        let hint = violation.exception.as_ref().and_then(hints::exception_hint);
+        hint.or(violation.hint.as_deref()).or(general.map(|(_, text)| text))
+    }
+
     /// Reports the success of `--rules`, which earns no star.
     pub(super) fn report_rules_held(&self, skipped: &SkippedTests) -> Result<u8, Failure> {
         let text = if self.args.json {
@@ -218,6 +222,9 @@ impl Grader<'_> {
         let mut progress = Progress::read(&self.location.course_dir)?;
         if !is_debugging && progress.record_result(self.location.lesson, stars, full) {
             progress.write()?;
+            if let Some(listener) = self.listener {
+                listener(&CheckEvent::from_progress(self.location.lesson, &progress));
+            }
         }
         Ok(())
     }
@@ -384,7 +391,7 @@ fn write_conclusion(exception: Option<&Exception>, hint: Option<&str>, text: &mu
 }
 
 /// Returns the number of messages between nodes per request.
-fn messages_per_request(checked: &CheckedRun) -> Option<f64> {
+pub(super) fn messages_per_request(checked: &CheckedRun) -> Option<f64> {
     metric_value(&checked.results, "msgs-per-op")?.parse().ok()
 }
 

@@ -66,8 +66,8 @@ impl SkippedTests {
         tests.into()
     }
 
-    /// Returns a note for each kind of test, each preceded by a line break.
-    pub(super) fn format_notes(&self, indent: usize) -> String {
+    /// Returns a note for each kind of test.
+    pub(super) fn notes(&self) -> Vec<String> {
         let mut notes = self.rule_notes();
         if self.substitute_runs > 0 {
             let runs = self.substitute_runs;
@@ -87,9 +87,13 @@ impl SkippedTests {
         if let Some(why) = &self.power_loss {
             notes.push(format!("Skipped the power loss: {why}"));
         }
+        notes
+    }
 
+    /// Formats the notes, each preceded by a line break.
+    pub(super) fn format_notes(&self, indent: usize) -> String {
         let mut text = String::new();
-        for note in notes {
+        for note in self.notes() {
             let mut paragraph = String::new();
             write_paragraph(indent + 2, &escape_for_display(&note), &mut paragraph);
             text.push_str(&format!("\n{:indent$}! {}", "", paragraph.trim()));

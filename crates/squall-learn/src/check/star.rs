@@ -60,7 +60,7 @@ impl Star {
 
     /// Returns the arguments of a test or a hunt, from the star's flags and further ones. What
     /// follows `--` in the star's flags is for the nodes.
-    pub(super) fn command_args(
+    pub(crate) fn command_args(
         &self,
         (flags, further): (&str, &str),
         facts: &LessonMetadata,

@@ -15,7 +15,7 @@ use crate::exceptions::find_first_exception;
 use crate::hints::broken_invariant;
 use crate::rules::{self, Rules, RulesOutcome, TestedProgram, Violation};
 use crate::status_line::StatusTicker;
-use crate::{debugging, machine_load, new};
+use crate::{debugging, new, platform};
 
 /// The finding for an incomplete setup, whose time limit is in real time even in a simulation.
 const SETUP_FINDING: &str = "SQ03";
@@ -48,7 +48,7 @@ impl StarOutcome {
         });
         let is_doubtful = !has_own_error
             && (run.plan.clock == ClockKind::Wall || findings().any(|it| it.code == SETUP_FINDING));
-        let load = is_doubtful.then(machine_load::describe_if_busy).flatten();
+        let load = is_doubtful.then(platform::describe_if_busy).flatten();
         load.map_or_else(|| Self::Run(run.into()), Self::Busy)
     }
 }

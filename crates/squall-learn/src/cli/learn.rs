@@ -48,6 +48,9 @@ pub struct LearnArgs {
     /// starters' failures needs Python 3. With a LESSON, only its runs are recorded.
     #[arg(long, value_name = "DIR", requires = "web", conflicts_with_all = ["page", "path"])]
     pub(crate) out: Option<PathBuf>,
+    /// Export pages with a workspace, for the engine that cargo xtask site adds.
+    #[arg(long, requires = "out", hide = true)]
+    pub(crate) with_engine: bool,
     #[command(subcommand)]
     pub(crate) verb: Option<LearnCommand>,
 }
@@ -84,7 +87,7 @@ pub enum LearnCommand {
     Fixture(Fixture),
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct StartArgs {
     /// Lesson number or name.
     pub(crate) lesson: String,
@@ -108,7 +111,7 @@ pub struct StartArgs {
     pub(crate) seed: Option<String>,
 }
 
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct LessonArgs {
     /// Lesson number or name [default: the lesson in the current directory].
     pub(crate) lesson: Option<String>,

@@ -30,7 +30,7 @@ const FAULTS_TITLE: &str = "A private copy survives faults";
 
 /// Runs the session's probes and its fault test. Returns 0 if all of them pass.
 pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
-    let Grader { location, metadata, args } = grader;
+    let Grader { location, metadata, args, .. } = grader;
     if metadata.probe.is_empty() || !location.dir.join(COMPOSE_FILE).exists() {
         let last = location.lesson.session.and_then(|session| session.project_sessions().last());
         return Err(Failure::usage(match last {
@@ -139,7 +139,7 @@ impl Prober {
     ) -> Result<Option<SocketAddr>, Failure> {
         let key = (service.to_owned(), port);
         if !self.addresses.contains_key(&key) {
-            let address = squall_servers::published_address(Path::new("."), service, port)
+            let address = crate::platform::published_address(Path::new("."), service, port)
                 .map_err(|why| Failure::environment(format!("{why}; see squall doctor")))?;
             self.addresses.insert(key.clone(), address);
         }

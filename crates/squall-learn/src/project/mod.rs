@@ -61,6 +61,11 @@ pub(crate) fn language_names() -> [&'static str; 2] {
     Language::ALL.map(Language::name)
 }
 
+/// Returns the language of the service in a directory, if there is one.
+pub(crate) fn detect_language(dir: &Path) -> Option<&'static str> {
+    Language::detect(dir).map(Language::name)
+}
+
 /// Returns whether any project has been started in `home`, so that a language has been chosen.
 pub(crate) fn has_started_project(home: &Path) -> bool {
     sessions().any(|session| Language::detect(&home.join(session.dir_name())).is_some())
@@ -89,12 +94,20 @@ pub(crate) fn play(args: &PlayArgs) -> Result<u8, Failure> {
              try: squall play -w {workload} --bin ./node.py"
         )));
     }
+    squall_commands::play::run(prepare_play(&place, &args.flags)?)
+}
+
+/// Builds a service, and returns the arguments of `squall play` with the user's `flags`.
+pub(crate) fn prepare_play(
+    place: &LessonLocation,
+    flags: &[String],
+) -> Result<squall_commands::cli::PlayArgs, Failure> {
     let LessonMetadata { play: own, status, .. } = place.lesson.metadata();
     let status = Some(status.as_deref().unwrap_or("/status")).filter(|route| !route.is_empty());
     let status = status.map(|route| format!("status = {route:?}\n")).unwrap_or_default();
-    let file = Service::prepare(&place, &RunOverrides::default())?
+    let file = Service::prepare(place, &RunOverrides::default())?
         .write_cluster_file("play", None, &status)?;
-    let mut flags: Vec<&str> = args.flags.iter().map(String::as_str).collect();
+    let mut flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let own: Vec<_> = own.split_whitespace().chain(["--rate", "0"]).collect();
     for default in own.chunk_by(|_, arg| !arg.starts_with("--")) {
         if !flags.iter().any(|flag| flag.split('=').next() == Some(default[0])) {
@@ -103,7 +116,7 @@ pub(crate) fn play(args: &PlayArgs) -> Result<u8, Failure> {
     }
     let words = ["squall", "play", "--cluster", &file, "--network", "proxies", "--keep-ports"];
     match Cli::try_parse_from(words.into_iter().chain(flags)).map(|cli| cli.verb) {
-        Ok(Some(Verb::Play(args))) => squall_commands::play::run(*args),
+        Ok(Some(Verb::Play(args))) => Ok(*args),
         Ok(_) => unreachable!("the command is play"),
         Err(error) => {
             Err(Failure::usage(squall_commands::cli::parse_error_line(&error, &Cli::command())))

@@ -6,7 +6,6 @@ use std::{env, fs};
 
 use squall_commands::hunt::try_find_violation;
 use squall_commands::test::DecidingRun;
-use squall_servers::{Backend, Simulation};
 use squall_terminal::exit::{ENVIRONMENT, Failure};
 use squall_terminal::out::shell_quote;
 use squall_terminal::stop;
@@ -18,6 +17,7 @@ use crate::check::{SkippedTests, parse_test_args};
 use crate::course::{ClusterRun, Lesson, Session};
 use crate::from_scratch::ExerciseCommands;
 use crate::location::LessonLocation;
+use crate::platform;
 use crate::rules::{TestedProgram, invariants_flag};
 use crate::status_line::StatusTicker;
 use crate::tools::{self, NPM, VENV_PYTHON};
@@ -64,7 +64,7 @@ impl Service {
         };
         let session = lesson.session.ok_or_else(missing)?;
 
-        let lacks_layer = options.network.is_some() || Simulation::check().is_err();
+        let lacks_layer = options.network.is_some() || platform::check_simulation().is_err();
         let exports = if lacks_layer { hooks::go_exports(dir) } else { String::new() };
         let commands = ExerciseCommands::prepare(dir, &exports)?;
         let (main_file, command) = match (commands, Language::detect(dir)) {
@@ -78,16 +78,14 @@ impl Service {
         let reason = match &options.network {
             Some(kind) => Some(format!("--network {kind} runs in real time")),
             None if lesson.metadata().real_time => Some("this lesson runs in real time".to_owned()),
-            None => Simulation::check().err(),
+            None => platform::check_simulation().err(),
         };
         let real_time_reason = reason.map(OnceCell::from).unwrap_or_default();
         Ok(Self { lesson, session, main_file, command, real_time_reason, options: options.clone() })
     }
 
     fn can_lose_power_in_real_time(&self) -> bool {
-        self.options.network.as_deref() != Some("proxies")
-            && Backend::Namespaces.check().is_ok()
-            && Backend::Namespaces.check_supports_power_loss().is_ok()
+        self.options.network.as_deref() != Some("proxies") && platform::has_volatile_disks()
     }
 
     /// Returns the flags of a run, with the user's changes.
@@ -105,7 +103,7 @@ impl Service {
     /// Prepares the service for its rules, which are simulated whenever that is possible.
     pub(crate) fn for_rules(&self) -> Result<TestedProgram, Failure> {
         let is_real = self.options.network.is_some()
-            || Simulation::check().is_err()
+            || platform::check_simulation().is_err()
             || self.real_time_reason.get().is_some() && !self.lesson.metadata().real_time;
         let clock = if is_real { ClockKind::Wall } else { ClockKind::Virtual };
         Ok(TestedProgram::Service(self.write_launcher()?, clock))
@@ -240,7 +238,7 @@ impl Service {
         flags: &str,
     ) -> Result<Result<Option<DecidingRun>, String>, Failure> {
         if let Some(why) = self.real_time_reason.get() {
-            let remedy = match (Simulation::check(), &self.options.network) {
+            let remedy = match (platform::check_simulation(), &self.options.network) {
                 (Err(_), _) => ". For a full star, check on x86-64 Linux, such as a CI runner",
                 (Ok(_), Some(_)) => ". For a full star, check without --network",
                 (Ok(_), None) => "",

@@ -28,7 +28,7 @@ enum Mode {
     Failed,
 }
 
-pub(super) struct FastClock {
+pub(crate) struct FastClock {
     path: PathBuf,
     listener: UnixListener,
     processes: Vec<BufReader<UnixStream>>,

@@ -7,36 +7,35 @@
 
 mod fast_clock;
 mod host;
-mod http;
 mod invariants;
-mod network;
 mod recovery;
 mod script;
-mod tcp;
+#[cfg(not(target_family = "wasm"))]
+pub(crate) mod sockets;
 mod transcript;
 mod values;
-mod websocket;
 
 use std::cell::RefCell;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
-use std::thread;
 
 use mlua::{Function, Lua, Table, Value};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{Painter, escape_for_display};
-use squall_terminal::stop;
+use squall_terminal::{stop, threads};
 use squall_workbench::{Job, WorkerPool};
 use squall_world::{ClockKind, Plan, StandaloneError};
 
 use self::host::ProgramHost;
+pub(crate) use self::host::{ServiceHarness, SharedHost};
 pub use self::invariants::create_monitor;
 pub(crate) use self::invariants::{invariants_flag, take_skipped_invariants};
+pub(crate) use self::transcript::Step as ScriptedStep;
 use self::transcript::Transcript;
 use crate::exceptions::{Exception, parse_first_exception};
-use crate::machine_load;
+use crate::platform;
 
 /// The file with a lesson's rules.
 pub(crate) const RULES_FILE: &str = "rules.lua";
@@ -86,7 +85,9 @@ pub(crate) struct Violation {
     pub(crate) hint: Option<String>,
     /// The first exception that the program logged.
     pub(crate) exception: Option<Exception>,
-    transcript: Transcript,
+    pub(crate) transcript: Transcript,
+    /// All that the program has logged.
+    pub(crate) full_log: String,
     /// The end of the program's log, if the program itself failed or raised an exception.
     log: Vec<String>,
     /// Whether the program itself failed without an exception, as one does that runs out of time.
@@ -144,8 +145,7 @@ impl<'a> Rules<'a> {
     pub(crate) fn check(&self, subject: &TestedProgram) -> Result<RulesOutcome, Failure> {
         // A simulation pins its thread to one CPU, which the workers must not inherit.
         let count = || self.survey(subject).map_err(invalid_script_error);
-        let count = thread::scope(|scope| scope.spawn(count).join());
-        let count = count.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        let count = threads::join(count, || ()).0?;
         let (mut next, mut skipped) = (0, Vec::new());
         let mut used_real_time = false;
         while next < count && !stop::is_requested() {
@@ -162,7 +162,7 @@ impl<'a> Rules<'a> {
                                 .exception
                                 .as_ref()
                                 .is_some_and(Exception::is_programming_error);
-                        let load = is_doubtful.then(machine_load::describe_if_busy).flatten();
+                        let load = is_doubtful.then(platform::describe_if_busy).flatten();
                         return Ok(load.map_or(RulesOutcome::Broken(violation), RulesOutcome::Busy));
                     }
                 }
@@ -241,10 +241,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Runs the script in a new interpreter, and returns the star's rules.
-    fn load(
-        &self,
-        subject: &TestedProgram,
-    ) -> mlua::Result<(Lua, Rc<RefCell<ProgramHost>>, Vec<Table>)> {
+    fn load(&self, subject: &TestedProgram) -> mlua::Result<(Lua, SharedHost, Vec<Table>)> {
         let lua = script::new_interpreter(RULES_FILE)?;
         let host = Rc::new(RefCell::new(ProgramHost::new(subject.clone(), self.has_power_loss())?));
         host::install_globals(&lua, &host)?;
@@ -312,10 +309,11 @@ impl<'a> Rules<'a> {
                 format!("A message from the node does not have the specified form ({cause}).")
             }
         };
-        let log = host.read_log();
-        let has_trace = ["Traceback", "Error", "panic"].iter().any(|marker| log.contains(marker));
-        let exception = parse_first_exception(&log);
-        let lines = log.lines().rev().take(LOG_LINES_MAX).map(str::to_owned);
+        let full_log = host.read_log();
+        let has_trace =
+            ["Traceback", "Error", "panic"].iter().any(|marker| full_log.contains(marker));
+        let exception = parse_first_exception(&full_log);
+        let lines = full_log.lines().rev().take(LOG_LINES_MAX).map(str::to_owned);
         let mut log: Vec<_> = lines.filter(|_| has_trace || host.error.is_some()).collect();
         log.reverse();
         Ok(Some(AttemptOutcome::Failed(Violation {
@@ -328,6 +326,7 @@ impl<'a> Rules<'a> {
             },
             exception,
             transcript,
+            full_log,
             log,
             may_be_stall: host.error.is_some() && !has_trace && !subject.is_simulated_service(),
         })))

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use serde::Serialize;
 use squall_terminal::out::{COLUMNS, Painter, escape_for_display, pluralize};
 
 /// The number of latest steps that are shown, besides the highlighted ones.
@@ -13,8 +14,9 @@ const PERIOD_MAX: usize = 6;
 /// Maximum number of lines that are shown of a message.
 const STEP_LINES_MAX: usize = 3;
 
-#[derive(Clone, Debug, Default)]
-struct Step {
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Step {
     time: Duration,
     parties: String,
     text: String,
@@ -26,7 +28,7 @@ struct Step {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Transcript {
+pub(crate) struct Transcript {
     steps: Vec<Step>,
 }
 
@@ -70,6 +72,12 @@ impl Transcript {
             let step = self.steps.remove(index);
             self.steps[index].omitted += step.omitted + 1 + step.repetitions;
         }
+    }
+
+    /// Returns the steps that are shown.
+    pub(crate) fn into_steps(mut self) -> Vec<Step> {
+        self.trim(STEPS_MAX);
+        self.steps
     }
 
     pub(super) fn format(mut self, paint: Painter) -> String {

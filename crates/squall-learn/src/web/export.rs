@@ -9,7 +9,7 @@ use squall_terminal::exit::{ENVIRONMENT, Failure};
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr, print_stdout};
 
 use super::recordings::{RUNS_DIR, Recording, record_demos};
-use super::{Site, front_page, page};
+use super::{Site, assets, code, front_page, page};
 use crate::course::{lessons, sessions};
 use crate::guides::GUIDES;
 use crate::progress::Progress;
@@ -18,7 +18,7 @@ use crate::progress::Progress;
 const MARKER: &str = ".squall-course";
 
 /// Writes the site. With `only`, the runs of all other pages are not recorded.
-pub(crate) fn export(dir: &Path, only: Option<&str>) -> Result<u8, Failure> {
+pub(crate) fn export(dir: &Path, only: Option<&str>, has_engine: bool) -> Result<u8, Failure> {
     let is_in_use = fs::read_dir(dir).is_ok_and(|mut files| files.next().is_some());
     if is_in_use && !dir.join(MARKER).exists() {
         return Err(Failure::cannot_create(format!(
@@ -27,8 +27,8 @@ pub(crate) fn export(dir: &Path, only: Option<&str>) -> Result<u8, Failure> {
         )));
     }
     write_file(dir, MARKER, "")?;
-    let (recordings, failure_count) = write_recordings(dir, only)?;
-    write_pages(dir, Site::Exported { recordings: &recordings })?;
+    let (recordings, failure_count) = write_recordings(dir, only, has_engine)?;
+    write_pages(dir, Site::Exported { recordings: &recordings, has_engine })?;
     print_stdout(&format!(
         "Wrote the course with {} playable runs. Open or publish it:\n  {}",
         recordings.len(),
@@ -38,8 +38,12 @@ pub(crate) fn export(dir: &Path, only: Option<&str>) -> Result<u8, Failure> {
 }
 
 /// Returns the paths of the recordings, and the number of commands that could not be run.
-fn write_recordings(dir: &Path, only: Option<&str>) -> Result<(BTreeSet<String>, usize), Failure> {
-    let site = Site::Exported { recordings: &BTreeSet::new() };
+fn write_recordings(
+    dir: &Path,
+    only: Option<&str>,
+    has_engine: bool,
+) -> Result<(BTreeSet<String>, usize), Failure> {
+    let site = Site::Exported { recordings: &BTreeSet::new(), has_engine };
     let (mut paths, mut failure_count, mut status) = (BTreeSet::new(), 0, StatusLine::new());
     let mut save = |path: String, html: &str| {
         paths.insert(path.clone());
@@ -50,6 +54,8 @@ fn write_recordings(dir: &Path, only: Option<&str>) -> Result<(BTreeSet<String>,
     }
     let chosen =
         lessons().chain(sessions()).filter(|lesson| only.is_none_or(|name| name == lesson.name));
+    // A workspace runs its commands itself.
+    let chosen = chosen.filter(|lesson| !site.has_workspace(lesson));
     let all: Vec<_> = chosen.flat_map(Recording::find_all).collect();
     for (recording, number) in all.iter().zip(1..) {
         status.set(&format!("recording run {number} of {}", all.len()));
@@ -84,6 +90,10 @@ fn write_pages(dir: &Path, site: Site<'_>) -> Result<(), Failure> {
     }
     for lesson in lessons().chain(sessions()) {
         write_page(lesson.name, page::render_lesson(lesson, progress, site))?;
+        if site.has_workspace(lesson) {
+            let code = code::lesson_code(lesson, &site.languages(lesson))?;
+            write_file(dir, &format!("{}/{}", lesson.name, code::CODE_FILE), &code.to_string())?;
+        }
         for (name, image) in lesson.images() {
             write_file(dir, &format!("{}/{name}", lesson.name), image)?;
         }
@@ -91,7 +101,12 @@ fn write_pages(dir: &Path, site: Site<'_>) -> Result<(), Failure> {
     for guide in &GUIDES {
         write_page(guide.name, page::render_guide(guide, progress, site))?;
     }
-    page::ASSETS.iter().try_for_each(|(name, _, text)| write_file(dir, name, text))
+
+    let names = if site.engine().is_some() { assets::names() } else { assets::READER_FILES.into() };
+    for name in names {
+        write_file(dir, name, &assets::find(name).expect("the file is listed").1)?;
+    }
+    Ok(())
 }
 
 fn write_file(dir: &Path, name: &str, text: &str) -> Result<(), Failure> {

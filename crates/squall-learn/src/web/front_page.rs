@@ -42,14 +42,19 @@ pub(super) fn render_index(progress: &Progress, site: Site<'_>) -> Markup {
         h2 { "How a lesson works" }
         ol {
             li { "Read it here. It shows how a system fails, and you can watch that happen." }
-            li {
-                @if !site.is_served() { a href=(INSTALL_URL) { "Install squall" } ". " }
-                "Create the lesson's starter program in a terminal: "
-                code { "squall learn start 1 --lang python" }
-            }
-            li {
-                "Write the missing parts. " code { "squall learn watch" }
-                " checks them each time you save, and gives you a hint if they fail."
+            @if site.engine().is_some() {
+                li { "Complete the starter program in the editor beside the text." }
+                li { "Press Check. If a test fails, you get a hint and a replay of the failure." }
+            } @else {
+                li {
+                    a href=(INSTALL_URL) { "Install squall" }
+                    ". Create the lesson's starter program in a terminal: "
+                    code { "squall learn start 1 --lang python" }
+                }
+                li {
+                    "Write the missing parts. " code { "squall learn watch" }
+                    " checks them each time you save, and gives you a hint if they fail."
+                }
             }
         }
         p { "Everything runs on your machine, and you need no account. Earn two of the \

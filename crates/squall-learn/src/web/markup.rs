@@ -6,7 +6,7 @@ use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Tag, TagEnd, ht
 use super::commands::ShellCommand;
 use super::predictions::Predictions;
 use super::recordings::{RUNS_DIR, recording_path};
-use super::{Site, highlight, svg};
+use super::{Site, highlight, svg, workspace};
 use crate::course::Lesson;
 use crate::diagram::Diagram;
 use crate::guides::Guide;
@@ -17,19 +17,20 @@ const CONTENTS_SECTIONS_MIN: usize = 5;
 
 /// Renders the text below the title as HTML.
 pub(super) fn render_lesson(lesson: &Lesson, site: Site<'_>) -> String {
-    render(lesson.text, lesson.name, site, true)
+    render(lesson.text, lesson.name, site, Some(lesson))
 }
 
 pub(super) fn render_guide(guide: &Guide, site: Site<'_>) -> String {
-    render(guide.text, guide.name, site, false)
+    render(guide.text, guide.name, site, None)
 }
 
-fn render(text: &str, name: &str, site: Site<'_>, has_buttons: bool) -> String {
+fn render(text: &str, name: &str, site: Site<'_>, lesson: Option<&Lesson>) -> String {
     let text = text.split_once('\n').map_or("", |(_, text)| text);
     let mut writer = HtmlWriter {
         name,
         site,
-        has_buttons,
+        has_buttons: lesson.is_some(),
+        has_workspace: lesson.is_some_and(|lesson| site.has_workspace(lesson)),
         heading: None,
         sections: Vec::new(),
         is_link_dropped: false,
@@ -67,6 +68,7 @@ struct HtmlWriter<'t> {
     site: Site<'t>,
     /// Whether the page offers to show the runs of its commands.
     has_buttons: bool,
+    has_workspace: bool,
     sections: Vec<SectionHeading>,
     /// The index in `events` of the start of the current heading.
     heading: Option<usize>,
@@ -94,6 +96,9 @@ impl<'t> HtmlWriter<'t> {
                 if let Some((language, code)) = self.code.take() {
                     let block = self.render_code_block(&language, &code);
                     self.push(block);
+                    if self.has_workspace {
+                        self.push(workspace::render_run_buttons(&language, &code));
+                    }
                 }
             }
             Event::Start(Tag::Table(_)) => {
@@ -236,7 +241,7 @@ impl<'t> HtmlWriter<'t> {
             return Some(link(&format!("{RUNS_DIR}/{page}")));
         }
         match self.site {
-            Site::Exported { recordings } => {
+            Site::Exported { recordings, .. } => {
                 recordings.get(&recording_path(self.name, at)).map(|path| link(path))
             }
             Site::Served { .. } if !command.is_watchable() && !command.is_playable() => None,

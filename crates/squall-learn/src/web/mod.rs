@@ -1,20 +1,30 @@
 //! `squall learn --web`: the course as web pages, served to a local browser or exported as files.
 
+mod assets;
+mod code;
 mod commands;
+mod editor;
 mod export;
 mod front_page;
 mod highlight;
+mod local;
 mod markup;
 mod page;
 mod predictions;
 mod recordings;
 mod server;
 mod svg;
+mod workspace;
 
 use std::collections::BTreeSet;
 
 pub(super) use self::export::export;
+pub use self::local::run_engine_process;
 pub(super) use self::server::serve;
+use crate::course::Lesson;
+
+/// The languages for which the site has an interpreter.
+const BROWSER_LANGUAGES: [&str; 2] = ["python", "typescript"];
 
 /// Where the pages are, which determines their links and buttons.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +35,8 @@ enum Site<'a> {
     Exported {
         /// The paths of the recorded runs.
         recordings: &'a BTreeSet<String>,
+        /// Whether squall runs in the browser, as WebAssembly.
+        has_engine: bool,
     },
 }
 
@@ -41,6 +53,29 @@ impl Site<'_> {
     /// Returns the URL of any other file.
     fn file_url(self, path: &str) -> String {
         format!("{}{path}", if self.is_served() { "/" } else { "" })
+    }
+
+    /// Returns the name of the script that connects a workspace to its engine, if there is one.
+    const fn engine(self) -> Option<&'static str> {
+        match self {
+            Self::Served { .. } => Some("local"),
+            Self::Exported { has_engine: true, .. } => Some("site"),
+            Self::Exported { has_engine: false, .. } => None,
+        }
+    }
+
+    /// Returns whether a lesson can be completed in its page. A service needs sockets.
+    const fn has_workspace(self, lesson: &Lesson) -> bool {
+        self.is_served() || self.engine().is_some() && lesson.session.is_none()
+    }
+
+    /// Returns the languages that a lesson's page offers.
+    fn languages(self, lesson: &Lesson) -> Vec<&'static str> {
+        let mut languages = code::languages(lesson);
+        if matches!(self, Self::Exported { has_engine: true, .. }) {
+            languages.retain(|language| BROWSER_LANGUAGES.contains(language));
+        }
+        languages
     }
 
     /// Returns whether the pages can show a learner's progress.

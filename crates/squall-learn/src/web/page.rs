@@ -2,19 +2,18 @@
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::{Site, markup};
+use super::{Site, markup, workspace};
 use crate::course::{Lesson, LessonMetadata};
 use crate::guides::{GUIDES, Guide, LISTED_COUNT};
 use crate::learning_paths::{PATHS, all_sections, section_lessons};
 use crate::overview::{PROVISIONAL, format_earned, format_marks, sections, selected_learning_path};
 use crate::progress::Progress;
 
-/// The name, media type and contents of each file that the pages load.
-pub(super) const ASSETS: [(&str, &str, &str); 3] = [
-    ("learn.css", "text/css", include_str!("style.css")),
-    ("learn.js", "text/javascript", include_str!("learn.js")),
-    ("icon.svg", "image/svg+xml", include_str!("../../../squall-commands/src/serve/icon.svg")),
-];
+/// The content security policy of the site, whose host may not allow headers. CodeMirror inserts
+/// its own style sheets.
+const SITE_POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src \
+    'self' 'unsafe-inline'; img-src 'self' data:; connect-src 'self'; frame-src 'self'; \
+    worker-src 'self' blob:; base-uri 'none'; form-action 'none'";
 
 pub(super) const INSTALL_URL: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "#install");
 
@@ -27,6 +26,15 @@ pub(super) fn render_lesson(lesson: &Lesson, progress: &Progress, site: Site<'_>
     let content = html! {
         p.meta { (lesson.kind_name()) " " (lesson.number()) }
         h1 { (lesson.metadata().title) }
+        @if site.engine().is_some() && !site.has_workspace(lesson) {
+            p.notice {
+                "This exercise is a real server, and a browser has no sockets for it. "
+                a href=(INSTALL_URL) { "Install squall" } ", then run "
+                code { "squall learn " (lesson.label()) " --web" }
+                " to get this page with an editor. To keep your stars, download your work and run \
+                 the command in the unpacked folder."
+            }
+        }
         (PreEscaped(markup::render_lesson(lesson, site)))
         @if lesson.has_exercise() { (render_start_commands(lesson, progress, site)) }
         (usual.unwrap_or_default())
@@ -78,7 +86,9 @@ fn render_start_commands(lesson: &Lesson, progress: &Progress, site: Site<'_>) -
     html! {
         section.card.check aria-labelledby="begin" {
             div.top {
-                h3 id="begin" { "Your program" }
+                h3 id="begin" {
+                    @if site.has_workspace(lesson) { "In a terminal" } @else { "Your program" }
+                }
                 @if site.is_served() {
                     span {
                         @if full < stars { (PROVISIONAL) " " }
@@ -114,19 +124,29 @@ pub(super) fn render_document(
     (progress, site): (&Progress, Site<'_>),
     here: Option<&Lesson>,
 ) -> Markup {
+    let workspace = here.filter(|lesson| site.has_workspace(lesson));
+    let description = workspace.map(|lesson| workspace::describe_lesson(lesson, site));
     html! {
         (DOCTYPE)
         html lang="en" {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
+                @if site.engine().is_some() && !site.is_served() {
+                    meta http-equiv="Content-Security-Policy" content=(SITE_POLICY);
+                }
                 title { (title) " · squall" }
                 link rel="stylesheet" href=(site.file_url("learn.css"));
                 // Browsers do not load modules from disk.
                 script defer src=(site.file_url("learn.js")) {}
+                @if site.engine().is_some() {
+                    link rel="stylesheet" href=(site.file_url("workspace.css"));
+                    script type="module" src=(site.file_url("workspace.js")) {}
+                }
                 link rel="icon" href=(site.file_url("icon.svg")) type="image/svg+xml";
             }
-            body {
+            body.has-editor[workspace.is_some_and(Lesson::has_exercise)]
+                data-engine=[site.engine()] data-lesson=[description] {
                 header {
                     a.brand href=(site.page_url("")) {
                         img src=(site.file_url("icon.svg")) alt="" width="22" height="22";
@@ -152,10 +172,7 @@ fn render_language_menu(here: Option<&Lesson>) -> Markup {
     let names =
         [("python", "Python"), ("typescript", "TypeScript"), ("go", "Go"), ("rust", "Rust")];
     let available =
-        here.filter(|lesson| lesson.has_exercise()).map(|lesson| match lesson.session {
-            Some(_) => "python typescript".to_owned(),
-            None => lesson.programs.iter().map(|it| it.language).collect::<Vec<_>>().join(" "),
-        });
+        here.filter(|lesson| lesson.has_exercise()).map(|it| super::code::languages(it).join(" "));
     html! {
         label.language hidden {
             span { "Language" }
@@ -204,7 +221,7 @@ pub(super) fn render_lesson_entry(
     let (is_done, stars) = (progress.is_done(lesson), progress.stars(lesson));
     let is_here = here.is_some_and(|it| it.name == lesson.name);
     html! {
-        a.entry.done[is_done] href=(site.page_url(lesson.name))
+        a.entry.done[is_done] href=(site.page_url(lesson.name)) data-name=(lesson.name)
             aria-current=[is_here.then_some("page")] {
             @if is_done {
                 span.number role="img" aria-label="done" { "✓" }

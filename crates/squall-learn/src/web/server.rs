@@ -7,9 +7,11 @@
 //! POST /watch         runs one of a lesson's commands and redirects to its live page
 //! ```
 //!
-//! A page can run only commands that appear in a lesson, and only with the access key.
+//! `/watch` runs only a lesson's commands with built-in nodes, and needs the key in the page's
+//! forms. The routes for the learner's own code are in [`local`], and have a separate key.
 
 use std::collections::BTreeMap;
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::thread;
@@ -19,31 +21,31 @@ use axum::http::header::REFERRER_POLICY;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use axum::{Router, middleware};
+use axum::{Json, Router, middleware};
 use clap::Parser;
 use serde::Deserialize;
 use squall_web::Limits;
 
 use super::commands::ShellCommand;
 use super::recordings::{RUNS_DIR, record_demos};
-use super::{Site, front_page, page};
+use super::{Site, assets, code, editor, front_page, local, page};
 use crate::cli::LearnArgs;
 use crate::course::Lesson;
 use crate::guides::Guide;
+use crate::location::find_course_dir;
 use crate::progress::Progress;
 use squall_commands::cli::{Cli, Verb};
 use squall_commands::{demo, play};
 use squall_page::{Port, generate_key, listen};
 use squall_terminal::browser;
 use squall_terminal::exit::Failure;
+use squall_terminal::out::print_stdout;
 
 /// The content security policy: pages may load resources from this server and submit forms to run
-/// commands.
-const SECURITY_POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; script-src \
-                      'self'; base-uri 'none'; form-action 'self' http://127.0.0.1:*; \
-                      frame-ancestors 'none'";
-/// Maximum size of a form submission, in bytes.
-const FORM_BYTES_MAX: usize = 4 << 10;
+/// commands. CodeMirror inserts its own style sheets.
+const SECURITY_POLICY: &str = "default-src 'none'; style-src 'self' 'unsafe-inline'; img-src \
+    'self' data:; script-src 'self'; connect-src 'self'; frame-src 'self'; base-uri 'none'; \
+    form-action 'self' http://127.0.0.1:*; frame-ancestors 'self'";
 
 #[derive(Debug)]
 struct Server {
@@ -56,37 +58,42 @@ struct Server {
 }
 
 /// Serves the lessons until the process is terminated.
-pub(crate) fn serve(
-    args: &LearnArgs,
-    course_dir: PathBuf,
-    first: Option<&str>,
-) -> Result<u8, Failure> {
+pub(crate) fn serve(args: &LearnArgs, home: PathBuf, first: Option<&str>) -> Result<u8, Failure> {
     let listener = listen(args.page.map_or(Port::Usual, Port::Exactly))?;
     let address = listener.local_addr()?;
     let (key, port) = (generate_key()?, address.port());
+    let course_dir = find_course_dir(&home);
     let server = Arc::new(Server { course_dir, key, port, demos: OnceLock::new() });
+
+    let workspace_key = generate_key()?;
+    let routes = router(server)
+        .merge(local::router(home, workspace_key.clone()))
+        .layer(middleware::from_fn(guard_request));
     let _running =
-        squall_web::start(listener, router(server), Limits { body_bytes: FORM_BYTES_MAX })?;
+        squall_web::start(listener, routes, Limits { body_bytes: local::REQUEST_BYTES_MAX })?;
+
     let url = format!("http://{address}/{}", first.unwrap_or_default());
-    browser::announce(&url, "the lessons", args.no_open)?;
+    let full_url = format!("{url}#key={workspace_key}");
+    if io::stdout().is_terminal() {
+        browser::announce(&full_url, "the lessons", args.no_open)?;
+    } else {
+        // Scripts append paths to the first URL.
+        browser::announce(&url, "the lessons", args.no_open)?;
+        print_stdout(&format!("To edit and run code, open {full_url}"))?;
+    }
     loop {
         thread::park();
     }
 }
 
 fn router(server: Arc<Server>) -> Router {
-    let add_asset = |router: Router<_>, (name, kind, text)| {
-        router.route(&format!("/{name}"), get(([("content-type", kind)], text)))
-    };
-    page::ASSETS
-        .into_iter()
-        .fold(Router::new(), add_asset)
+    Router::new()
         .route("/", get(serve_index))
         .route("/watch", post(handle_watch))
         .route(&format!("/{RUNS_DIR}/{{file}}"), get(serve_demo))
         .route("/{lesson}", get(serve_lesson))
+        .route(&format!("/{{lesson}}/{}", code::CODE_FILE), get(serve_code))
         .route("/{lesson}/{file}", get(serve_image))
-        .layer(middleware::from_fn(guard_request))
         .with_state(server)
 }
 
@@ -127,7 +134,7 @@ async fn serve_demo(State(server): State<Arc<Server>>, Path(file): Path<String>)
 }
 
 /// Responds with the result of work that blocks.
-async fn respond_in_background(
+pub(super) async fn respond_in_background(
     work: impl FnOnce() -> Result<Response, Failure> + Send + 'static,
 ) -> Response {
     match tokio::task::spawn_blocking(work).await {
@@ -138,6 +145,14 @@ async fn respond_in_background(
 }
 
 async fn serve_lesson(State(server): State<Arc<Server>>, Path(name): Path<String>) -> Response {
+    if let Some((media_type, text)) = assets::find(&name) {
+        return ([("content-type", media_type)], text).into_response();
+    } else if name == editor::BUNDLE {
+        // An empty module selects the text area, without an error in the browser's console.
+        let script = || ([("content-type", "text/javascript")], editor::bundle().unwrap_or(""));
+        return respond_in_background(move || Ok(script().into_response())).await;
+    }
+
     let (progress, site) = (&server.load_progress(), server.site());
     if let Some(path) = crate::path_names().find(|it| front_page::path_page_name(it) == name) {
         return front_page::render_path(path, progress, site).into_response();
@@ -152,6 +167,13 @@ async fn serve_lesson(State(server): State<Arc<Server>>, Path(name): Path<String
         // Redirect short forms such as `/7`.
         Ok(lesson) => Redirect::to(&format!("/{}", lesson.name)).into_response(),
         Err(_) => (StatusCode::NOT_FOUND, "there is no such lesson\n").into_response(),
+    }
+}
+
+async fn serve_code(Path(lesson): Path<String>) -> Response {
+    match Lesson::find(&lesson).and_then(|it| code::lesson_code(it, &code::languages(it))) {
+        Ok(code) => Json(code).into_response(),
+        Err(_) => StatusCode::NOT_FOUND.into_response(),
     }
 }
 

@@ -1,7 +1,6 @@
 //! The functions through which Lua controls a [`ProgramHost`].
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write;
 use std::rc::Rc;
@@ -9,23 +8,16 @@ use std::time::Duration;
 
 use mlua::{BString, Error, FromLuaMulti, IntoLuaMulti, Lua, Result, Table, Value};
 
-use super::ProgramHost;
+use super::{ProgramHost, SharedHost};
 use crate::rules::fast_clock::UNSUPPORTED;
 use crate::rules::recovery::Recovery;
-use crate::rules::tcp::Listener;
-use crate::rules::values::{to_lua, to_text};
+use crate::rules::values::to_lua;
 
 /// Defines the table `host`, and the globals that need no Lua code.
-pub(crate) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Result<()> {
+pub(crate) fn install_globals(lua: &Lua, host: &SharedHost) -> Result<()> {
     let (table, globals) = (process_functions(lua, host)?, lua.globals());
     let (private, public) = ((lua, host, &table), (lua, host, &globals));
     globals.set("now", table.get::<Value>("now")?)?;
-    define_function(public, "address", |_, host, ()| {
-        Ok(host.network()?.service.address.to_string())
-    })?;
-    define_function(public, "peer", |_, host, name: String| {
-        Ok(host.http_mut()?.peer_address(&name)?.to_string())
-    })?;
     define_function(public, "append_file", |_, host, (name, text): (String, BString)| {
         let (path, seen) = host.locate(&name);
         File::options().create(true).append(true).open(&path)?.write_all(&text)?;
@@ -60,32 +52,14 @@ pub(crate) fn install_globals(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Res
         host.transcript.highlight();
         Ok(())
     })?;
-    define_function(private, "connect", |_, host, (name, path): (String, String)| {
-        Ok(host.http_mut()?.connect_websocket(&name, &path).err().map(|error| error.to_string()))
-    })?;
-    define_function(private, "tcp_connect", |_, host, ()| host.connect_tcp())?;
-    define_function(private, "tcp_listen", |_, host, ()| Ok(Listener::new(host.network()?)?))?;
-    define_function(private, "respond", |_, host, (id, status, body): (usize, u16, Value)| {
-        host.http_mut()?.respond(id, status, to_text(&body)?);
-        Ok(())
-    })?;
-    type HttpRequestArgs = (u64, String, String, Option<Value>, BTreeMap<String, String>);
-    define_function(
-        private,
-        "request",
-        |_, host, (id, method, path, body, headers): HttpRequestArgs| {
-            let body = body.as_ref().map(to_text).transpose()?;
-            host.http_mut()?.send_request(id, (method, path), body, headers);
-            Ok(())
-        },
-    )?;
-    table.set("is_service", host.borrow().http.is_some())?;
+    crate::platform::install_socket_functions(lua, host, &table)?;
+    table.set("is_service", host.borrow().service.is_some())?;
     table.set("is_virtual", host.borrow().subject.uses_virtual_time())?;
     globals.set("host", table)
 }
 
 /// Returns the functions that the node under test shares with its copies.
-fn process_functions(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Result<Table> {
+fn process_functions(lua: &Lua, host: &SharedHost) -> Result<Table> {
     let table = lua.create_table()?;
     let private = (lua, host, &table);
     define_function(private, "now", |_, host, ()| Ok(host.now().as_secs_f64()))?;
@@ -102,8 +76,8 @@ fn process_functions(lua: &Lua, host: &Rc<RefCell<ProgramHost>>) -> Result<Table
     Ok(table)
 }
 
-fn define_function<A: FromLuaMulti, R: IntoLuaMulti>(
-    (lua, host, table): (&Lua, &Rc<RefCell<ProgramHost>>, &Table),
+pub(crate) fn define_function<A: FromLuaMulti, R: IntoLuaMulti>(
+    (lua, host, table): (&Lua, &SharedHost, &Table),
     name: &str,
     call: impl Fn(&Lua, &mut ProgramHost, A) -> Result<R> + 'static,
 ) -> Result<()> {

@@ -1,10 +1,10 @@
 //! The program that one rule tests, as the table `host` of `prelude.lua`.
 
 mod bindings;
+mod service;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -14,21 +14,17 @@ use std::time::{Duration, Instant};
 use mlua::{Error, Result, Table, Value};
 use serde_json::Value as Json;
 use squall_commands::test::spawn_cleanup_guard;
-use squall_machines::{Change, LaunchSpec};
-use squall_terminal::out::shell_quote;
 use squall_terminal::stop;
 use squall_workbench::process_spec;
 use squall_workbench::shim::course_hooks;
 use squall_world::{ClockKind, ProcessSpec, StandaloneError, StandaloneProcess};
 use tempfile::TempDir;
 
-pub(super) use self::bindings::install_globals;
+pub(super) use self::bindings::{define_function, install_globals};
+pub(crate) use self::service::ServiceHarness;
 use super::TestedProgram;
 use super::fast_clock::FastClock;
-use super::http::HttpHarness;
-use super::network::{Network, REQUEST_TIME};
 use super::recovery::Recovery;
-use super::tcp::Socket;
 use super::transcript::Transcript;
 use super::values::to_text;
 use crate::sync_log::{self, PowerLoss};
@@ -36,19 +32,18 @@ use crate::sync_log::{self, PowerLoss};
 /// How long a service may take to open its port.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The interval between checks for the service's exit while time is skipped.
-const FAST_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a program without a port may take to load its hook.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A node's name, its program and environment, and whether to wait for its port.
 type StartRequest = (String, String, BTreeMap<String, String>, bool);
 
-pub(super) struct ProgramHost {
+pub(crate) type SharedHost = Rc<RefCell<ProgramHost>>;
+
+pub(crate) struct ProgramHost {
     subject: TestedProgram,
     process: Option<StandaloneProcess>,
-    /// Only for a service.
-    http: Option<HttpHarness>,
+    pub(super) service: Option<Box<dyn ServiceHarness>>,
     /// It is removed after the program has stopped.
     dir: TempDir,
     incarnations: u32,
@@ -71,10 +66,11 @@ pub(super) struct ProgramHost {
 impl ProgramHost {
     pub(super) fn new(subject: TestedProgram, logs_syncs: bool) -> std::io::Result<Self> {
         let dir = TempDir::with_prefix("squall-rule-")?;
-        let network = matches!(subject, TestedProgram::Service(..))
-            .then(|| Network::new(subject.uses_virtual_time(), dir.path()));
+        let service = matches!(subject, TestedProgram::Service(..)).then(|| {
+            crate::platform::create_service_harness(subject.uses_virtual_time(), dir.path())
+        });
         Ok(Self {
-            http: network.transpose()?.map(HttpHarness::new),
+            service: service.transpose()?,
             subject,
             dir,
             process: None,
@@ -100,8 +96,8 @@ impl ProgramHost {
     }
 
     fn now(&self) -> Duration {
-        if let Some(http) = &self.http {
-            return http.network.now();
+        if let Some(service) = &self.service {
+            return service.now();
         }
         match &self.process {
             _ if !self.subject.uses_virtual_time() => self.started_at.elapsed(),
@@ -115,20 +111,14 @@ impl ProgramHost {
         Error::runtime("the program failed")
     }
 
-    fn http_mut(&mut self) -> Result<&mut HttpHarness> {
-        self.http.as_mut().ok_or_else(|| Error::runtime("only a service has HTTP"))
-    }
-
-    fn network(&self) -> Result<&Rc<Network>> {
-        let http = self.http.as_ref().ok_or_else(|| Error::runtime("only a service has sockets"));
-        http.map(|http| &http.network)
+    fn service(&self) -> Result<&dyn ServiceHarness> {
+        self.service.as_deref().ok_or_else(|| Error::runtime("only a service has sockets"))
     }
 
     /// Returns the real path of a temporary file, and the path under which the program sees it.
     fn locate(&self, name: &str) -> (PathBuf, PathBuf) {
-        let machines = self.network().ok().and_then(|it| it.service.machines.as_ref());
-        match machines.and_then(|it| Some((it.simulation()?, &it.nodes()[0].dir))) {
-            Some((simulation, seen)) => (simulation.real_data_dir(0).join(name), seen.join(name)),
+        match self.service.as_ref().and_then(|it| it.simulated_dir()) {
+            Some((real, seen)) => (real.join(name), seen.join(name)),
             None => (self.dir.path().join(name), self.dir.path().join(name)),
         }
     }
@@ -149,7 +139,7 @@ impl ProgramHost {
                 spec.ok_or_else(|| Error::runtime("there is no program"))?
             }
             TestedProgram::Service(launcher, _) => {
-                let address = self.network()?.service.address;
+                let address = self.service()?.address();
                 let (data, seen) = self.locate(name);
                 let usual = [
                     ("HOST", address.ip().to_string().into()),
@@ -188,8 +178,7 @@ impl ProgramHost {
         self.add_hooks(&mut spec)?;
         fs::create_dir_all(&spec.data)?;
         if self.subject.is_simulated_service() {
-            let launches = vec![self.to_launch(&spec)];
-            self.change_machine(Change::Start { incarnation: self.incarnations, launches });
+            self.service()?.start_simulated(&spec, self.incarnations, self.log_path());
         } else {
             let log = File::options().create(true).append(true).open(self.log_path())?;
             let incarnation = (self.incarnations, self.now());
@@ -203,16 +192,20 @@ impl ProgramHost {
         self.incarnations += 1;
         self.is_starting = self.incarnations == 1;
         let deadline = self.now() + START_TIMEOUT;
-        while listens && self.http.is_some() && self.connect_tcp()?.is_none() {
-            if self.now() > deadline {
+        while listens && let Some(service) = &self.service {
+            let is_listening = service.is_listening();
+            self.check_running()?;
+            if is_listening {
+                break;
+            } else if self.now() > deadline {
                 let why = "it did not open its port".to_owned();
                 return Err(self.record_failure(StandaloneError::Failed(why)));
             }
-            self.network()?.wait(POLL_INTERVAL, std::future::pending::<()>());
+            self.service()?.wait(POLL_INTERVAL);
         }
         self.is_starting = false;
-        if let Some(http) = self.http.as_ref().filter(|_| !listens) {
-            http.network.expect_response(REQUEST_TIME);
+        if let Some(service) = self.service.as_ref().filter(|_| !listens) {
+            service.expect_response();
         }
         Ok(())
     }
@@ -221,7 +214,7 @@ impl ProgramHost {
     fn add_hooks(&self, spec: &mut ProcessSpec) -> Result<()> {
         if let Some(clock) = self.fast_clock() {
             spec.env.push(clock.borrow_mut().record_start());
-        } else if self.logs_syncs && self.http.is_none() {
+        } else if self.logs_syncs && self.service.is_none() {
             spec.env.push((sync_log::VARIABLE.into(), sync_log::log_path(&spec.data).into()));
         } else {
             return Ok(());
@@ -230,7 +223,7 @@ impl ProgramHost {
     }
 
     fn fast_clock(&self) -> Option<&RefCell<FastClock>> {
-        self.http.as_ref()?.network.fast_clock.as_ref()
+        self.service.as_ref()?.fast_clock()
     }
 
     /// Starts to skip the service's idle time, and returns whether that is possible.
@@ -240,7 +233,7 @@ impl ProgramHost {
             if self.started_at.elapsed() > HOOK_TIMEOUT {
                 return Ok(false);
             }
-            self.network()?.wait(POLL_INTERVAL, std::future::pending::<()>());
+            self.service()?.wait(POLL_INTERVAL);
         }
         Ok(true)
     }
@@ -266,53 +259,22 @@ impl ProgramHost {
         self.copies.iter().find(|copy| copy.borrow().error.is_some()).cloned()
     }
 
-    fn to_launch(&self, spec: &ProcessSpec) -> LaunchSpec {
-        let text = |it: &OsString| it.to_string_lossy().into_owned();
-        let words: Vec<_> = spec.args.iter().map(|it| shell_quote(&text(it)).to_string()).collect();
-        LaunchSpec {
-            command: format!("exec {} {}", spec.program.display(), words.join(" ")),
-            env: spec.env.iter().map(|(name, value)| (text(name), text(value))).collect(),
-            cwd: spec.directory.clone().unwrap_or_default(),
-            log: self.log_path(),
-        }
-    }
-
-    /// Starts or kills the service, if it is simulated.
-    fn change_machine(&self, change: Change) {
-        if let Ok(network) = self.network()
-            && let Some(machines) = &network.service.machines
-        {
-            network.block_on(machines.apply_change(0, change));
-            while network.exits.borrow_mut().try_recv().is_ok() {}
-        }
-    }
-
     /// Returns whether the result of a rule may be due to the limits of the simulation.
     pub(super) fn needs_real_time(&self, has_passed: bool) -> bool {
-        let simulation = self.network().ok().and_then(|network| network.simulation());
         !stop::is_requested()
-            && simulation.is_some_and(|it| {
-                it.failure().is_some() || !has_passed && !it.missing_services().is_empty()
-            })
+            && self.service.as_ref().is_some_and(|it| it.needs_real_time(has_passed))
     }
 
-    fn check_running(&mut self) -> Result<()> {
+    pub(super) fn check_running(&mut self) -> Result<()> {
         if self.has_lost_fast_clock() {
             return Err(Error::runtime("the clock cannot be advanced"));
         }
 
-        let simulated = self.network().ok().and_then(|it| it.exits.borrow_mut().try_recv().ok());
+        let simulated = self.service.as_ref().and_then(|it| it.take_simulated_exit());
         let exit = self.process.as_mut().and_then(StandaloneProcess::exit_status);
-        let exit = exit.map(|it| it.to_string()).or(simulated.map(|it| it.status.to_string()));
-        let why = exit.map(|status| format!("it has ended with {status}"));
+        let why = exit.or(simulated).map(|status| format!("it has ended with {status}"));
         let why = why.or_else(|| stop::is_requested().then(|| "it was interrupted".to_owned()));
         why.map_or(Ok(()), |why| Err(self.record_failure(StandaloneError::Failed(why))))
-    }
-
-    /// Connects to the service. Returns `None` if it is running, but refuses.
-    fn connect_tcp(&mut self) -> Result<Option<Socket>> {
-        let socket = Socket::connect(self.network()?);
-        self.check_running().map(|()| socket)
     }
 
     fn kill(&mut self) {
@@ -321,12 +283,14 @@ impl ProgramHost {
         if let Some(clock) = self.fast_clock() {
             clock.borrow_mut().record_kill();
         }
-        self.change_machine(Change::Kill { loses_power: false });
+        if let Some(service) = &self.service {
+            service.kill_simulated();
+        }
     }
 
     fn send(&mut self, message: Table) -> Result<()> {
-        if let Some(http) = &self.http {
-            http.send_frame(&message.get::<String>("src")?, to_text(&message.get("body")?)?);
+        if let Some(service) = &self.service {
+            service.send_frame(&message.get::<String>("src")?, to_text(&message.get("body")?)?);
             return Ok(());
         }
 
@@ -338,11 +302,9 @@ impl ProgramHost {
     }
 
     fn receive(&mut self, deadline: Duration) -> Result<Option<Json>> {
-        let interval = POLL_INTERVAL * if self.subject.uses_virtual_time() { 100 } else { 5 };
-        while let Some(http) = &mut self.http {
-            let left = deadline.saturating_sub(http.network.now());
-            let interval = if http.network.skips_time() { FAST_POLL_INTERVAL } else { interval };
-            let event = http.receive(left.min(interval));
+        while let Some(service) = &mut self.service {
+            let left = deadline.saturating_sub(service.now());
+            let event = service.receive(left);
             self.check_running()?;
             if event.is_some() || left.is_zero() {
                 return Ok(event);

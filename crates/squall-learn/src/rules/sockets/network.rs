@@ -21,7 +21,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::{LocalSet, yield_now};
 use tokio::time::{Instant, timeout};
 
-use super::fast_clock::FastClock;
+use crate::rules::fast_clock::FastClock;
 
 /// The real time that a service gets for an HTTP request, or to start a program without a port.
 pub(super) const REQUEST_TIME: Duration = Duration::from_secs(1);

@@ -1,0 +1,91 @@
+//! The command line of `squall learn`.
+
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{Painter, print_paged, print_stdout};
+
+use crate::cli::{LearnArgs, LearnCommand};
+use crate::course::Lesson;
+use crate::terminal::{LessonPart, render_markdown};
+use crate::{
+    NEXT, check, debugging, fixture, grade, guides, location, overview, project, saved_faults,
+    solution, start, watch, web, working_dir,
+};
+
+/// Dispatches the subcommand.
+pub fn run(args: &LearnArgs) -> Result<u8, Failure> {
+    args.path.as_deref().map_or(Ok(()), overview::select_learning_path)?;
+    match &args.verb {
+        Some(LearnCommand::Start(args)) if args.debug => debugging::start(args),
+        Some(LearnCommand::Start(args)) => start::run(args),
+        Some(LearnCommand::Check(args)) => check::run(args),
+        Some(LearnCommand::Watch(args)) => watch::run(args),
+        Some(LearnCommand::Storm(args)) => saved_faults::run(args),
+        Some(LearnCommand::Solution(args)) => solution::run(args),
+        Some(LearnCommand::Grade(args)) => grade::run(args),
+        Some(LearnCommand::Play(args)) => project::play(args),
+        Some(LearnCommand::Fixture(which)) => fixture::run(which),
+        None => show(args),
+    }
+}
+
+/// Shows the course or one of its pages, in the terminal or in a browser.
+fn show(args: &LearnArgs) -> Result<u8, Failure> {
+    let shows_all =
+        args.path.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(overview::WHOLE_COURSE));
+    let name = match args.lesson.as_deref() {
+        Some(NEXT) => overview::find_next_lesson(shows_all)?.map(|lesson| lesson.name),
+        name => name,
+    };
+    if !args.web {
+        return name.map_or_else(|| overview::run(shows_all), |name| print_lesson(name, args.open));
+    }
+    let page = |name: &str| match guides::Guide::find(name) {
+        Some(guide) => Ok(guide.name),
+        None => Lesson::find(name).map(|lesson| lesson.name),
+    };
+    let page = name.map(page).transpose()?;
+    match &args.out {
+        Some(dir) => web::export(dir, page, args.with_engine),
+        None => web::serve(args, working_dir()?, page),
+    }
+}
+
+/// Prints a lesson, or its collapsed section number `open`.
+fn print_lesson(name: &str, open: Option<usize>) -> Result<u8, Failure> {
+    if let Some(guide) = guides::Guide::find(name) {
+        return print_paged(&render_markdown(
+            guide.text,
+            guide.name,
+            LessonPart::Open,
+            Painter::stdout(),
+        ))
+        .map(|()| 0);
+    }
+    let lesson = Lesson::find(name)?;
+    let number = lesson.label();
+    let part = open.map_or(LessonPart::Open, LessonPart::Folded);
+    let text = render_markdown(lesson.text, &number, part, Painter::stdout());
+    if text.is_empty() {
+        let folds = lesson.text.matches("<details>").count();
+        return Err(Failure::usage(format!("--open: lesson {number} has sections 1 to {folds}")));
+    }
+    print_paged(&text)?;
+    if part != LessonPart::Open {
+        return Ok(0);
+    }
+    let mut footer = format!("\nIn a browser: squall learn {number} --web");
+    if lesson.has_exercise() {
+        let is_chosen = lesson.is_session()
+            && project::has_started_project(&location::find_course_dir(&working_dir()?));
+        let language = if is_chosen { "" } else { " --lang python" };
+        footer.push_str(&format!("\nTo start: squall learn start {number}{language}"));
+        if debugging::is_offered(lesson) {
+            footer
+                .push_str(&format!("\nTo find a hidden bug: squall learn start {number} --debug"));
+        }
+    } else {
+        footer.push_str(&format!("\nTo complete it: squall learn check {number}"));
+    }
+    print_stdout(&footer)?;
+    Ok(0)
+}

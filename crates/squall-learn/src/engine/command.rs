@@ -1,0 +1,176 @@
+//! The command lines in a lesson that an engine can run without a shell.
+
+use clap::{CommandFactory, Parser, Subcommand};
+use pulldown_cmark::{CodeBlockKind, Event, Tag};
+use squall_commands::cli::hunt::{HuntArgs, adapt_for_hunt};
+use squall_commands::cli::{DemoArgs, ReplayArgs, Verb, parse_error_line};
+use squall_terminal::exit::Failure;
+
+use crate::cli::LessonArgs;
+use crate::course::{Lesson, LessonMetadata};
+use crate::terminal::markdown_parser;
+
+/// The name of the learner's program in a lesson's text, whatever its language.
+const PROGRAM: &str = "./node.py";
+/// The flags of a star that describe its cluster, rather than its load or its faults.
+const CLUSTER_FLAGS: [&str; 10] = [
+    "-n",
+    "--nodes",
+    "--node-count",
+    "--servers",
+    "--slow-servers",
+    "--byzantine",
+    "--consistency",
+    "--consistency-models",
+    "--key-count",
+    "--service-time",
+];
+
+#[derive(Debug, Parser)]
+#[command(name = "squall")]
+pub(super) enum Command {
+    #[command(flatten)]
+    Simulate(Verb),
+    #[command(mut_args = adapt_for_hunt)]
+    Hunt(Box<HuntArgs>),
+    Demo(DemoArgs),
+    Replay(ReplayArgs),
+    #[command(subcommand)]
+    Learn(LearnCommand),
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum LearnCommand {
+    Check(LessonArgs),
+    Play,
+}
+
+/// A line of the form `[cd DIR &&] [printf FORMAT LINE… |] squall ARG…`.
+#[derive(Debug)]
+pub(crate) struct LessonCommand {
+    pub(crate) line: String,
+    pub(super) words: Vec<String>,
+    /// The lines of standard input.
+    pub(super) script: Vec<String>,
+}
+
+impl Command {
+    pub(super) fn from_words(words: &[String]) -> Result<Self, Failure> {
+        Self::try_parse_from(words)
+            .map_err(|error| Failure::usage(parse_error_line(&error, &Self::command())))
+    }
+}
+
+impl LessonCommand {
+    /// Returns `None` if the line needs a shell, or a file other than the learner's program.
+    pub(crate) fn parse(line: &str) -> Option<Self> {
+        let mut words = shlex::split(line)?;
+        if words.first()? == "cd" && words.get(2)? == "&&" {
+            words.drain(..3);
+        }
+        let mut script = Vec::new();
+        if words.first()? == "printf" {
+            let pipe = words.iter().position(|word| word == "|")?;
+            script = words.drain(..=pipe).take(pipe).skip(2).collect();
+        }
+
+        let needs_shell = |word: &String| word.starts_with(['|', '&', ';', '<', '>', '$']);
+        let needs_file =
+            |pair: &[String]| pair[0] == "--cluster" || pair[0] == "--bin" && pair[1] != PROGRAM;
+        let is_supported = words.first()? == "squall"
+            && !words.iter().any(needs_shell)
+            && !words.windows(2).any(needs_file);
+        is_supported.then(|| Self { line: line.to_owned(), words, script })
+    }
+
+    /// Returns the commands of a code block that get a button.
+    pub(crate) fn find_in_block(language: &str, block: &str) -> Vec<Self> {
+        let block = block.replace("\\\n", " ");
+        let lines = block.lines().filter_map(|line| match language {
+            "console" => line.strip_prefix("$ "),
+            "sh" => line.split("  # ").next(),
+            _ => None,
+        });
+        let parse = |line: &str| Self::parse(&Vec::from_iter(line.split_whitespace()).join(" "));
+        let is_valid = |it: &Self| match Command::try_parse_from(&it.words) {
+            Ok(Command::Learn(LearnCommand::Check(args))) => {
+                !args.containers && args.lesson.is_none()
+            }
+            parsed => parsed.is_ok(),
+        };
+        lines.filter_map(parse).filter(is_valid).collect()
+    }
+
+    /// Returns whether a lesson's text or one of its questions has a button for this line.
+    pub(crate) fn is_offered(lesson: &Lesson, line: &str) -> bool {
+        let mut events = markdown_parser(lesson.text);
+        while let Some(event) = events.next() {
+            let Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(language))) = event else {
+                continue;
+            };
+            let mut block = String::new();
+            while let Some(Event::Text(text)) = events.next() {
+                block.push_str(&text);
+            }
+            if Self::find_in_block(&language, &block).iter().any(|it| it.line == line) {
+                return true;
+            }
+        }
+        lesson.metadata().question.iter().any(|question| question.command == line)
+    }
+
+    /// Returns the subcommand, such as `test` or `check`.
+    pub(crate) fn name(&self) -> &str {
+        self.words[1..].iter().find(|word| *word != "learn").map_or("", String::as_str)
+    }
+
+    pub(crate) fn uses_program(&self) -> bool {
+        self.words.iter().any(|word| word == PROGRAM)
+    }
+
+    /// Substitutes the learner's program, which is followed by its arguments.
+    pub(super) fn set_program(&mut self, program: &[String]) {
+        for word in self.words.iter_mut().filter(|word| *word == PROGRAM) {
+            word.clone_from(&program[0]);
+        }
+        let start = self.words.iter().position(|word| word == "--").unwrap_or(self.words.len());
+        let node_args = self.words.split_off(start).into_iter().skip(1);
+        self.words.push("--".to_owned());
+        self.words.extend(program[1..].iter().cloned().chain(node_args));
+    }
+}
+
+/// Returns the `squall play` command for the cluster of the star that completes a lesson.
+pub(super) fn play_words(metadata: &LessonMetadata, program: &[String]) -> Vec<String> {
+    let star = &metadata.star[usize::from(crate::progress::STARS_TO_PASS) - 1];
+    let (flags, node_args) = star.flags.split_once(" -- ").unwrap_or((&star.flags, ""));
+    let flags: Vec<_> = flags.split_whitespace().collect();
+    let kept = flags.windows(2).filter(|pair| CLUSTER_FLAGS.contains(&pair[0]));
+    let flags = format!("{} -- {node_args}", Vec::from_iter(kept.flatten().copied()).join(" "));
+
+    let mut words = vec!["squall".to_owned(), "play".to_owned()];
+    words.extend(star.command_args((&flags, ""), metadata, program));
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_commands_that_need_no_shell_get_a_button() {
+        let block = "cd 04-clocks && squall learn check  # once\nsquall run queue\n\
+            squall test echo | head\nsquall test echo --bin /bin/cat\n\
+            printf '%s\\n' 'kill n1' finish \\\n  | squall play lin-kv\n";
+        let found = LessonCommand::find_in_block("sh", block);
+        assert_eq!(Vec::from_iter(found.iter().map(LessonCommand::name)), ["check", "play"]);
+        assert_eq!(found[1].script, ["kill n1", "finish"]);
+    }
+
+    #[test]
+    fn the_programs_own_arguments_precede_those_of_the_lesson() {
+        let mut command = LessonCommand::parse("squall test --bin ./node.py -- --fast").unwrap();
+        command.set_program(&["java".to_owned(), "Node".to_owned()]);
+        assert_eq!(command.words.join(" "), "squall test --bin java -- Node --fast");
+    }
+}

@@ -1,0 +1,245 @@
+//! The engine behind a lesson's workspace, which answers a page's requests with events.
+//!
+//! It runs in a child process of `squall learn --web`, and as WebAssembly in the site's worker.
+//! `ui/protocol.d.ts` defines the messages. An engine changes the current directory, so a process
+//! can have only one.
+
+mod command;
+
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use std::{env, fmt, fs};
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use squall_commands::cli::{PlayArgs, Verb};
+use squall_commands::{bench, demo, hunt, play, replay, runs, test, view};
+use squall_page::{PollRequest, RunSource};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::print_stdout;
+
+pub(crate) use self::command::LessonCommand;
+use self::command::{Command, LearnCommand, play_words};
+use crate::check::{CheckEvent, Grader, read_hash};
+use crate::cli::{LessonArgs, StartArgs};
+use crate::course::Lesson;
+use crate::location::LessonLocation;
+use crate::progress::{Progress, STARS_MAX};
+use crate::{project, start};
+
+/// Delivers an event, as JSON, to the page.
+static EVENT_SINK: OnceLock<fn(&str)> = OnceLock::new();
+
+/// Handles the requests of one page.
+pub struct Engine {
+    /// The directory of the course, or of one of its lessons.
+    home: PathBuf,
+    /// The run that the page displays.
+    source: Option<Box<dyn RunSource>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+pub(crate) enum Request {
+    Start { lesson: String, language: String },
+    Check { lesson: String },
+    Quiz { lesson: String, answers: Vec<String> },
+    Command { lesson: String, line: String },
+    Play { lesson: String },
+    View { lesson: String },
+    Rows { branch: u64, rows: usize, until: u64 },
+    Act { at: Option<u64>, words: String },
+}
+
+/// The last event of a request that has succeeded.
+#[derive(Debug, Default, Serialize)]
+#[serde(tag = "type", rename = "done", rename_all = "camelCase")]
+struct Done {
+    exit: u8,
+    is_open: bool,
+    hash: Option<String>,
+    text: String,
+}
+
+impl Engine {
+    /// Creates the engine for the course in `home`. Its events go to `sink`, and the text that a
+    /// terminal would show goes to standard output.
+    #[must_use]
+    pub fn new(home: PathBuf, sink: fn(&str)) -> Self {
+        assert!(EVENT_SINK.set(sink).is_ok(), "a process has only one engine");
+        Self { home, source: None }
+    }
+
+    /// Handles a request in JSON.
+    pub fn handle(&mut self, request: &str) {
+        let request = serde_json::from_str(request)
+            .map_err(|error| Failure::usage(format!("invalid request: {error}")));
+        match request.and_then(|request| self.execute(request)) {
+            Ok(done) => emit(&Done { is_open: self.source.is_some(), ..done }),
+            Err(failure) => emit(&json!({ "type": "error", "message": failure.text() })),
+        }
+    }
+
+    /// Ends the open run, which stops its processes and saves it.
+    pub(crate) fn end_run(&mut self) {
+        if let Some(mut source) = self.source.take() {
+            source.end();
+        }
+    }
+
+    fn execute(&mut self, request: Request) -> Result<Done, Failure> {
+        let mut done = Done::default();
+        match request {
+            Request::Start { lesson, language } => {
+                env::set_current_dir(&self.home)?;
+                start::run(&StartArgs {
+                    lesson,
+                    language: Some(language),
+                    ..StartArgs::default()
+                })?;
+            }
+            Request::Check { lesson } => {
+                done.exit = check(&self.enter(&lesson)?, &LessonArgs::default())?;
+            }
+            Request::Quiz { lesson, answers } => complete_quiz(&self.locate(&lesson)?, &answers)?,
+            Request::Command { lesson, line } => {
+                let place = self.enter(&lesson)?;
+                let before = latest_run();
+                done.exit = self.run_command(&place, &line)?;
+                let saved = latest_run().filter(|run| Some(run) != before.as_ref());
+                done.hash = saved.and_then(|run| read_hash(&run));
+            }
+            Request::Play { lesson } => {
+                let place = self.enter(&lesson)?;
+                self.play_own_program(&place)?;
+            }
+            Request::View { lesson } => {
+                self.enter(&lesson)?;
+                let missing = || Failure::no_input("the run is no longer saved; run it again");
+                self.source = Some(view::load_source(&latest_run().ok_or_else(missing)?)?);
+            }
+            Request::Rows { branch, rows, until } => {
+                let source = self.source()?;
+                let about = (rows == 0).then(|| source.about());
+                let response = source.look(PollRequest { branch, rows, until_us: until });
+                done.text = response.to_json(about.as_ref());
+            }
+            Request::Act { at, words } => {
+                done.text = self.source()?.act(at, &words).map_err(Failure::usage)?;
+            }
+        }
+        Ok(done)
+    }
+
+    fn locate(&self, lesson: &str) -> Result<LessonLocation, Failure> {
+        Ok(LessonLocation::for_page(Lesson::find(lesson)?, &self.home))
+    }
+
+    /// Discards the open run, and changes to a lesson's directory so that runs are saved there.
+    fn enter(&mut self, lesson: &str) -> Result<LessonLocation, Failure> {
+        self.source = None;
+        let place = self.locate(lesson)?;
+        fs::create_dir_all(&place.dir).map_err(|error| {
+            Failure::cannot_create(format!("cannot create {}: {error}", place.dir.display()))
+        })?;
+        env::set_current_dir(&place.dir)?;
+        Ok(place)
+    }
+
+    fn source(&mut self) -> Result<&mut Box<dyn RunSource>, Failure> {
+        self.source.as_mut().ok_or_else(|| Failure::usage("the run is over"))
+    }
+
+    fn run_command(&mut self, place: &LessonLocation, line: &str) -> Result<u8, Failure> {
+        let unsupported = || Failure::usage(format!("this command needs a terminal: {line}"));
+        let mut command = LessonCommand::parse(line).ok_or_else(unsupported)?;
+        if command.uses_program() {
+            command.set_program(&prepare_node(place)?);
+        }
+
+        match Command::from_words(&command.words)? {
+            Command::Simulate(Verb::Test(args)) => test::run(&args),
+            Command::Simulate(Verb::Bench(args)) => {
+                bench::run(&args, &Vec::from_iter(command.words.iter().map(Into::into)))
+            }
+            Command::Hunt(args) => hunt::run(&args),
+            Command::Demo(args) => demo::run(&args),
+            Command::Replay(args) => replay::run(&args),
+            Command::Simulate(Verb::Play(args)) => self.play(*args, &command.script).map(|()| 0),
+            Command::Learn(LearnCommand::Check(args)) => check(place, &args),
+            Command::Learn(LearnCommand::Play) => self.play_own_program(place).map(|()| 0),
+        }
+    }
+
+    fn play_own_program(&mut self, place: &LessonLocation) -> Result<(), Failure> {
+        if place.lesson.session.is_some() {
+            return self.play(project::prepare_play(place, &[])?, &[]);
+        }
+        match Command::from_words(&play_words(&place.metadata(), &prepare_node(place)?))? {
+            Command::Simulate(Verb::Play(args)) => self.play(*args, &[]),
+            _ => unreachable!("the command is play"),
+        }
+    }
+
+    /// Opens an interactive run, and executes the lines of `script` in it.
+    fn play(&mut self, args: PlayArgs, script: &[String]) -> Result<(), Failure> {
+        let source = self.source.insert(play::prepare_source(args)?()?);
+        for line in script {
+            let (Ok(text) | Err(text)) = source.act(None, line);
+            print_stdout(&format!("> {line}\n{}", source.report().unwrap_or(text)))?;
+        }
+        Ok(())
+    }
+}
+
+fn emit(event: &impl Serialize) {
+    let sink = EVENT_SINK.get().expect("only an engine emits events");
+    sink(&serde_json::to_string(event).expect("events have only string keys"));
+}
+
+fn check(place: &LessonLocation, args: &LessonArgs) -> Result<u8, Failure> {
+    with_grader(place, args, |grader| grader.grade(&mut None, false))
+}
+
+fn prepare_node(place: &LessonLocation) -> Result<Vec<String>, Failure> {
+    let without_heading = LessonArgs { json: true, ..LessonArgs::default() };
+    with_grader(place, &without_heading, |grader| grader.prepare_node())
+}
+
+fn with_grader<T>(
+    location: &LessonLocation,
+    args: &LessonArgs,
+    work: fn(&Grader<'_>) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    if !location.lesson.has_exercise() {
+        return Err(Failure::usage("this lesson has questions instead of a program"));
+    }
+    work(&Grader { location, metadata: &location.metadata(), args, listener: Some(emit) })
+}
+
+fn complete_quiz(place: &LessonLocation, answers: &[String]) -> Result<(), Failure> {
+    let questions = place.lesson.metadata().question;
+    let is_correct = questions.len() == answers.len()
+        && questions.iter().zip(answers).all(|(it, answer)| it.is_correct_answer(answer));
+    if place.lesson.has_exercise() || !is_correct {
+        return Err(Failure::usage("these answers do not complete the lesson"));
+    }
+
+    let mut progress = Progress::read(&place.course_dir)?;
+    if progress.record_stars(place.lesson, STARS_MAX) {
+        progress.write()?;
+    }
+    emit(&CheckEvent::from_progress(place.lesson, &progress));
+    Ok(())
+}
+
+/// Returns the directory of the run that was saved last in the current directory.
+fn latest_run() -> Option<PathBuf> {
+    runs::find(Path::new("store"), "latest").ok()?.canonicalize().ok()
+}
+
+impl fmt::Debug for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Engine").field("home", &self.home).finish_non_exhaustive()
+    }
+}

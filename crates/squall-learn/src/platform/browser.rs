@@ -1,0 +1,38 @@
+//! The interface of `native.rs` in a browser, which can run nodes but not services.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use crate::rules::{ServiceHarness, SharedHost};
+
+const NO_SOCKETS: &str = "a service needs sockets, so it requires an installed squall";
+
+/// Returns `None`, since nothing runs in real time.
+pub(crate) const fn describe_if_busy() -> Option<String> {
+    None
+}
+
+pub(crate) fn create_service_harness(_: bool, _: &Path) -> io::Result<Box<dyn ServiceHarness>> {
+    Err(io::Error::other(NO_SOCKETS))
+}
+
+pub(crate) const fn install_socket_functions(
+    _: &mlua::Lua,
+    _: &SharedHost,
+    _: &mlua::Table,
+) -> mlua::Result<()> {
+    Ok(())
+}
+
+pub(crate) fn published_address(_: &Path, _: &str, _: u16) -> Result<Option<SocketAddr>, String> {
+    Err(NO_SOCKETS.to_owned())
+}
+
+pub(crate) fn check_simulation() -> Result<(), String> {
+    Err(NO_SOCKETS.to_owned())
+}
+
+pub(crate) const fn has_volatile_disks() -> bool {
+    false
+}

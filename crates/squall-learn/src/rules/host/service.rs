@@ -1,0 +1,49 @@
+//! The interface between a rule's program and its network, if the program is a service.
+
+use std::any::Any;
+use std::cell::RefCell;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde_json::Value;
+use squall_world::ProcessSpec;
+
+use crate::rules::fast_clock::FastClock;
+
+/// The sockets and the clock of a service, and its machine if it is simulated.
+pub(crate) trait ServiceHarness: Any {
+    fn now(&self) -> Duration;
+
+    /// Lets time pass.
+    fn wait(&self, time: Duration);
+
+    /// Returns the clock of a service in real time.
+    fn fast_clock(&self) -> Option<&RefCell<FastClock>>;
+
+    fn address(&self) -> SocketAddr;
+
+    fn is_listening(&self) -> bool;
+
+    /// Gives the service time to act before any idle time is skipped.
+    fn expect_response(&self);
+
+    /// Sends a message on a client's WebSocket.
+    fn send_frame(&self, client: &str, text: String);
+
+    /// Waits for an event. May return early, so that the caller notices an exit.
+    fn receive(&mut self, timeout: Duration) -> Option<Value>;
+
+    /// Returns the real path of the simulated machine's directory, and its path on the machine.
+    fn simulated_dir(&self) -> Option<(PathBuf, PathBuf)>;
+
+    fn start_simulated(&self, spec: &ProcessSpec, incarnation: u32, log: PathBuf);
+
+    fn kill_simulated(&self);
+
+    /// Returns the status of the simulated service, if it has exited since the last call.
+    fn take_simulated_exit(&self) -> Option<String>;
+
+    /// Returns whether the result of a rule may be due to the limits of the simulation.
+    fn needs_real_time(&self, has_passed: bool) -> bool;
+}

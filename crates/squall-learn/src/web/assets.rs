@@ -1,0 +1,41 @@
+//! The scripts and style sheets in `ui/`, and the cluster page that a workspace embeds.
+
+use std::borrow::Cow;
+use std::path::Path;
+use std::{env, fs};
+
+/// Names a directory whose files replace those of `ui/`, for working on the pages.
+const DIR_VARIABLE: &str = "SQUALL_LEARN_UI_DIR";
+const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/ui.rs"));
+const ICON: (&str, &str) =
+    ("icon.svg", include_str!("../../../squall-commands/src/serve/icon.svg"));
+
+/// The files of a page without a workspace.
+pub(super) const READER_FILES: [&str; 3] = ["learn.css", "learn.js", ICON.0];
+
+/// Returns the names of all files.
+pub(super) fn names() -> Vec<&'static str> {
+    let cluster = squall_page::assets::embedded_files().map(|(name, _)| name);
+    FILES.iter().chain([&ICON]).map(|(name, _)| *name).chain(cluster).collect()
+}
+
+/// Returns a file's media type and text.
+pub(super) fn find(name: &str) -> Option<(&'static str, Cow<'static, str>)> {
+    let media_type = match name.rsplit_once('.').filter(|_| !name.contains('/'))?.1 {
+        "css" => "text/css",
+        "html" => "text/html; charset=utf-8",
+        "js" => "text/javascript",
+        "svg" => "image/svg+xml",
+        _ => return None,
+    };
+
+    if let Some(dir) = env::var_os(DIR_VARIABLE)
+        && let Ok(text) = fs::read_to_string(Path::new(&dir).join(name))
+    {
+        return Some((media_type, text.into()));
+    } else if let Some((_, text)) = FILES.iter().chain([&ICON]).find(|(known, _)| *known == name) {
+        return Some((media_type, (*text).into()));
+    }
+    let mut cluster = squall_page::assets::embedded_files().into_iter();
+    cluster.find(|(known, _)| *known == name).map(|(_, text)| (media_type, text.into()))
+}

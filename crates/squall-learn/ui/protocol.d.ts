@@ -1,0 +1,142 @@
+// The messages between a lesson's page and an engine. `src/engine/` implements them, both in the
+// process behind `squall learn --web` and in the site's worker. `lesson` is always a full name,
+// such as "07-partitions".
+
+export type Request =
+  /** Writes the starter. Only the local engine needs this. */
+  | { type: "start"; lesson: string; language: string }
+  | { type: "check"; lesson: string }
+  /** Completes a lesson without a program, if all answers are correct. */
+  | { type: "quiz"; lesson: string; answers: string[] }
+  /** Runs a command line from the lesson, with the learner's program in place of ./node.py. */
+  | { type: "command"; lesson: string; line: string }
+  /** Opens the learner's program as an interactive cluster. */
+  | { type: "play"; lesson: string }
+  /** Opens the lesson's latest saved run. */
+  | { type: "view"; lesson: string }
+  /** The cluster page's two requests, for the run that was opened last. */
+  | { type: "rows"; branch: number; rows: number; until: number }
+  | { type: "act"; at: number | null; words: string };
+
+/** An engine handles its requests in order, and ends the events of each with `done` or `error`. */
+export type EngineEvent =
+  /** A line of the text that a terminal would show. */
+  | { type: "output"; text: string }
+  /** The progress of a download. Only the site sends this. */
+  | { type: "loading"; name: string; loaded: number; total: number }
+  /** `star` counts from 1. */
+  | { type: "step"; star: number; step: string }
+  | StarEvent
+  /** The lesson's best result so far, which has been saved. `full` excludes provisional stars. */
+  | { type: "stars"; lesson: string; stars: number; full: number }
+  | DoneEvent
+  | { type: "error"; message: string };
+
+export interface StarEvent {
+  type: "star";
+  /** `null` for the learner's saved faults. */
+  star: number | null;
+  /** "held" if the star is earned. */
+  verdict: string;
+  /** The tests that did not run. Any of them makes this star and the later ones provisional. */
+  skipped: string[];
+  warnings: string[];
+  messagesPerRequest: number | null;
+  /** The hash of the saved run that `view` opens, or `null` if there is none. */
+  hash: string | null;
+  why: string | null;
+  /** The title of the broken rule. */
+  rule: string | null;
+  hint: string | null;
+  hintKey: string | null;
+  /** The first uncaught exception. `place` is "FILE:LINE" or "FILE:LINE:COLUMN". */
+  exception: { error: string; place: string } | null;
+  /** The exchange with scripted peers that broke the rule. */
+  steps: ScriptedStep[];
+  /** The start of each node's standard error, which includes its prints. */
+  logs: { node: string; text: string; isTruncated: boolean }[];
+}
+
+export interface ScriptedStep {
+  time: { secs: number; nanos: number };
+  /** "A → B" for a message, "A →" or "A ←" for bytes on a connection, and "" for a note. */
+  parties: string;
+  text: string;
+  isHighlighted: boolean;
+  /** How often the step occurred again. */
+  repetitions: number;
+  /** The number of steps before it that are left out. */
+  omitted: number;
+}
+
+export interface DoneEvent {
+  type: "done";
+  exit: number;
+  /** Whether `rows` and `act` now have a run. */
+  isOpen: boolean;
+  /** The hash of the run that a command has saved, which `view` opens. */
+  hash: string | null;
+  /** The response to `rows` or `act`, as the cluster page's server would send it. */
+  text: string;
+}
+
+export interface SourceFile {
+  /** The path within the lesson's directory. */
+  name: string;
+  text: string;
+  /** Whether squall provides the file, so that the learner only reads it. */
+  isLibrary: boolean;
+  /** The reason why the file cannot be edited in the page. Its text is then empty. */
+  problem?: string;
+}
+
+/** The contents of `LESSON/code.json`, by language. A service has an empty `starter`. */
+export type LessonCode = Record<string, { starter: SourceFile[]; solution: SourceFile[] }>;
+
+export interface Workspace {
+  /** `false` if a `start` request must create the files first. */
+  isStarted: boolean;
+  /** The path on the learner's computer, for the local engine. */
+  directory: string | null;
+  language: string | null;
+  /** The file to edit comes first. */
+  files: SourceFile[];
+}
+
+export interface Session {
+  /** Resolves with `done`. Rejects on `error`, on a crash, and with an AbortError after `stop`. */
+  request(request: Request, onEvent?: (event: EngineEvent) => void): Promise<DoneEvent>;
+  /** Ends the session, even in the middle of a request. */
+  stop(): void;
+}
+
+/** What `local.js` and the site's `site.js` return from `createEngine()`. Errors are for users. */
+export interface Engine {
+  /** The local engine ignores `language`, since the directory determines it. */
+  open(lesson: string, language: string): Promise<Workspace>;
+  /**
+   * Replaces a file's text if it still equals `base`. Otherwise returns the current text, or `null`
+   * for a deleted file. If the site's storage fails, this rejects, but the text stays in memory for
+   * `open`, sessions and downloads.
+   */
+  save(
+    lesson: string,
+    language: string,
+    change: { name: string; text: string; base: string },
+  ): Promise<{ isSaved: true } | { isSaved: false; current: string | null }>;
+  /** Returns the stars by lesson. */
+  progress(): Promise<Record<string, { stars: number; full: number }>>;
+  /** Calls `listener` whenever another editor or tab may have changed files or stars. */
+  watch(listener: () => void): void;
+  /** Starts a session on the saved files, and stops the previous one. */
+  connect(language: string): Session;
+  /** Only the site keeps the work in the browser. */
+  storage?: {
+    /** Returns why work is not being kept, if it is not. `watch` reports changes. */
+    problem(): string | null;
+    /** Returns a ZIP archive of all work. */
+    download(): Promise<Blob>;
+    /** Adds the work in an archive, and returns a summary. `confirm` may allow replacing code. */
+    upload(file: File, confirm: (question: string) => Promise<boolean>): Promise<string>;
+  };
+}
