@@ -1,0 +1,75 @@
+// Adds the engine to an exported course: node build.js MODULE_DIR SITE_DIR
+// `cargo xtask site` runs this after it has compiled squall's module.
+
+import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { build } from "esbuild";
+
+const [moduleDir, siteDir] = process.argv.slice(2);
+const here = import.meta.dirname;
+const PACKAGE_FILES = [
+  "pyodide/pyodide.mjs",
+  "pyodide/pyodide.asm.mjs",
+  "pyodide/pyodide.asm.wasm",
+  "pyodide/pyodide-lock.json",
+  "pyodide/python_stdlib.zip",
+  "@jitl/quickjs-wasmfile-release-sync/dist/emscripten-module.wasm",
+];
+
+/** @type {import("esbuild").BuildOptions} */
+const COMMON = { absWorkingDir: here, bundle: true, minify: true, format: "esm" };
+
+/** Turns `import source from "X?bundle"` into the text of X, for QuickJS to evaluate.
+ * @type {import("esbuild").Plugin} */
+const bundleAsText = {
+  name: "bundle-as-text",
+  setup(bundler) {
+    bundler.onLoad({ filter: /\.[cm]?js$/ }, async ({ path, suffix }) => {
+      if (suffix !== "?bundle") return;
+      const result = await build({ ...COMMON, entryPoints: [path], format: "cjs", write: false });
+      return { contents: result.outputFiles[0].text, loader: "text" };
+    });
+  },
+};
+
+/** @type {Map<string, Uint8Array>} */
+const files = new Map();
+files.set("squall.js", readFileSync(join(moduleDir, "squall-site.js")));
+files.set("squall.wasm", readFileSync(join(moduleDir, "squall_site.wasm")));
+for (const path of PACKAGE_FILES) {
+  files.set(basename(path), readFileSync(join(here, "node_modules", path)));
+}
+
+const sizes = Object.fromEntries([...files].map(([name, bytes]) => [name, bytes.length]));
+const worker = await build({
+  ...COMMON,
+  entryPoints: ["worker/worker.js"],
+  splitting: true,
+  outdir: "unused",
+  write: false,
+  loader: { ".py": "text" },
+  plugins: [bundleAsText],
+  define: { FILE_SIZES: JSON.stringify(sizes) },
+});
+for (const { path, contents } of worker.outputFiles) files.set(basename(path), contents);
+
+// The directory is named after its contents, so that a cache never mixes two versions.
+const hash = createHash("sha256");
+for (const bytes of files.values()) hash.update(bytes);
+const engineDir = `engine-${hash.digest("hex").slice(0, 12)}`;
+
+mkdirSync(siteDir, { recursive: true });
+for (const name of readdirSync(siteDir).filter((name) => /^engine-[0-9a-f]{12}$/.test(name))) {
+  rmSync(join(siteDir, name), { recursive: true });
+}
+mkdirSync(join(siteDir, engineDir));
+for (const [name, bytes] of files) writeFileSync(join(siteDir, engineDir, name), bytes);
+
+const page = await build({
+  ...COMMON,
+  entryPoints: ["page/site.js"],
+  write: false,
+  define: { ENGINE_DIR: JSON.stringify(engineDir) },
+});
+writeFileSync(join(siteDir, "site.js"), page.outputFiles[0].contents);

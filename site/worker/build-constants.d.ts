@@ -1,0 +1,17 @@
+// What `build.js` provides to the bundles.
+
+/** The directory of the worker and its files, which is named after their contents. */
+declare const ENGINE_DIR: string;
+/** The uncompressed size of each file in that directory. */
+declare const FILE_SIZES: Record<string, number>;
+
+declare module "*.py" {
+  const text: string;
+  export default text;
+}
+
+/** A module and its imports, as the source of a CommonJS module. */
+declare module "*?bundle" {
+  const text: string;
+  export default text;
+}

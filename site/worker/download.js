@@ -1,0 +1,53 @@
+// Fetches the large files beside the worker, and reports the progress to the page.
+
+const REPORT_INTERVAL_MS = 100;
+
+export class DownloadError extends Error {}
+
+/** @param {string} file */
+export function fileUrl(file) {
+  return new URL(file, location.href).href;
+}
+
+/**
+ * Returns the contents of `files`, which the learner knows as `name`.
+ * @param {string} name @param {string[]} files @returns {Promise<ArrayBuffer[]>}
+ */
+export async function download(name, files) {
+  const total = files.reduce((sum, file) => sum + FILE_SIZES[file], 0);
+  let loaded = 0;
+  let reportedAt = -Infinity;
+  const count = (/** @type {number} */ bytes) => {
+    loaded += bytes;
+    if (loaded < total && performance.now() - reportedAt < REPORT_INTERVAL_MS) return;
+    reportedAt = performance.now();
+    postMessage({ type: "loading", name, loaded, total });
+  };
+
+  count(0);
+  try {
+    return await Promise.all(files.map((file) => fetchFile(file, count)));
+  } catch (error) {
+    const why = error instanceof Error ? error.message : error;
+    throw new DownloadError(
+      `Cannot load ${name} (${why}). Check your connection, and reload the page.`,
+    );
+  }
+}
+
+/** @param {string} file @param {(bytes: number) => void} count */
+async function fetchFile(file, count) {
+  const response = await fetch(fileUrl(file));
+  if (!response.ok || !response.body) throw new Error(`${file}: status ${response.status}`);
+
+  const counter = new TransformStream({
+    transform(chunk, controller) {
+      count(chunk.length);
+      controller.enqueue(chunk);
+    },
+  });
+  const bytes = await new Response(response.body.pipeThrough(counter)).arrayBuffer();
+  // Some hosts answer a request for a missing file with their front page.
+  if (bytes.byteLength !== FILE_SIZES[file]) throw new Error(`${file} has the wrong size`);
+  return bytes;
+}

@@ -1,0 +1,55 @@
+// Prepares squall's in-memory file system. It holds only copies, which vanish with the worker.
+
+/** @import { FileSystem, Job } from "./runtime.d.ts" */
+
+/** `src/main.rs` has the same path. */
+const COURSE_DIR = "/tmp/course";
+/** Pyodide mounts only `/tmp`, so every file that a program reads must be there. */
+export const ENVIRONMENT = { PATH: "/usr/bin", HOME: "/tmp/home", TMPDIR: "/tmp", CI: "1" };
+const INTERPRETERS = new Map([
+  ["node.py", "python3"],
+  ["node.ts", "node"],
+]);
+
+/** Creates the interpreters' files, which squall looks for before it starts a script.
+ * @param {FileSystem} FS */
+export function createSystemFiles(FS) {
+  for (const dir of [ENVIRONMENT.PATH, ENVIRONMENT.HOME, COURSE_DIR]) FS.mkdirTree(dir);
+  for (const name of ["env", ...INTERPRETERS.values()]) {
+    FS.writeFile(`${ENVIRONMENT.PATH}/${name}`, "");
+  }
+}
+
+/** Writes a job's files in place of all earlier ones. @param {FileSystem} FS @param {Job} job */
+export function writeLesson(FS, { request, files }) {
+  if (!files || !("lesson" in request)) return;
+
+  // Saved runs take memory, so they are kept only for a command that reads one.
+  FS.chdir("/");
+  const readsRun = request.type === "command" && request.line.startsWith("squall replay");
+  if (!readsRun) removeTree(FS, COURSE_DIR);
+
+  FS.mkdirTree(COURSE_DIR);
+  for (const { name, text } of files) {
+    const path = `${COURSE_DIR}/${request.lesson}/${name}`;
+    FS.mkdirTree(path.slice(0, path.lastIndexOf("/")));
+    FS.writeFile(path, normalize(text, INTERPRETERS.get(name)));
+    FS.chmod(path, 0o755);
+  }
+}
+
+/** Removes what depends on the computer that saved a file, and keeps its line numbers.
+ * @param {string} text @param {string | undefined} interpreter */
+function normalize(text, interpreter) {
+  const plain = text.replace(/^\uFEFF/, "").replaceAll("\r\n", "\n");
+  return interpreter ? plain.replace(/^#!.*/, `#!/usr/bin/env ${interpreter}`) : plain;
+}
+
+/** @param {FileSystem} FS @param {string} path */
+function removeTree(FS, path) {
+  if (!FS.isDir(FS.lstat(path).mode)) return void FS.unlink(path);
+  for (const name of FS.readdir(path)) {
+    if (name !== "." && name !== "..") removeTree(FS, `${path}/${name}`);
+  }
+  FS.rmdir(path);
+}

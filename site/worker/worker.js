@@ -1,0 +1,59 @@
+// The web worker that holds squall and the interpreters. It handles one job at a time.
+
+import { DownloadError, download, fileUrl } from "./download.js";
+import { createSystemFiles, ENVIRONMENT, writeLesson } from "./files.js";
+import { Host } from "./host.js";
+
+/** @import { FileSystem, Job, Runtime } from "./runtime.d.ts" */
+
+/** @type {Record<string, () => Promise<{ loadRuntime(FS: FileSystem): Promise<Runtime> }>>} */
+const INTERPRETERS = {
+  python: () => import("../python/runtime.js"),
+  typescript: () => import("../typescript/runtime.js"),
+};
+
+const host = new Host();
+/** @type {Record<string, Runtime>} */
+const runtimes = {};
+/** @type {{ FS: FileSystem, _handle_request(): void } | undefined} */
+let squall;
+
+/** @returns {Promise<NonNullable<typeof squall>>} */
+async function loadSquall() {
+  const [wasmBinary] = await download("squall", ["squall.wasm"]);
+  const { default: instantiate } = await import(fileUrl("squall.js"));
+
+  const print = (/** @type {string} */ text) => postMessage({ type: "output", text });
+  const preRun = [(/** @type {{ ENV: object }} */ { ENV }) => Object.assign(ENV, ENVIRONMENT)];
+  const module = await instantiate({ host, wasmBinary, print, printErr: print, preRun });
+  createSystemFiles(module.FS);
+  return module;
+}
+
+/** @param {Job} job */
+async function handle(job) {
+  squall ??= await loadSquall();
+  if (job.language) {
+    runtimes[job.language] ??= await (await INTERPRETERS[job.language]()).loadRuntime(squall.FS);
+    host.runtime = runtimes[job.language];
+  }
+
+  writeLesson(squall.FS, job);
+  host.setRequest(job.request);
+  squall._handle_request();
+}
+
+/** @param {unknown} error */
+function reportCrash(error) {
+  console.error(error);
+  const message =
+    error instanceof DownloadError
+      ? error.message
+      : `The run crashed (${error}). Does your program use memory or recurse without a limit?`;
+  postMessage({ type: "crash", message });
+}
+
+let queue = Promise.resolve();
+addEventListener("message", ({ data }) => {
+  queue = queue.then(() => handle(data)).catch(reportCrash);
+});
