@@ -1,0 +1,106 @@
+// The guest's entry point, which the host calls to start a program and to give it input.
+
+import { EventEmitter } from "events";
+import { CONTINUE_LOCALLY } from "../messages.js";
+import { installGlobals } from "./globals.js";
+import { callHost, internals, STDERR } from "./internals.js";
+import { guard, queueFileOperation, runUntilIdle, trackRejection } from "./loop.js";
+import { process, reportUncaught } from "./process.js";
+import { installStackTraces } from "./stack.js";
+import { stdin } from "./streams.js";
+import { rejectPendingTimers } from "./timers.js";
+
+/** @import { Dynamic } from "./types.d.ts" */
+
+const UNSETTLED_AWAIT_EXIT_CODE = 13;
+const MISSING_EXPORT = /^Could not find export '(.*)' in module '(.*)'/;
+
+/** @type {Map<string, unknown>} */
+const modules = new Map();
+let hasMainFinished = false;
+
+/** Loads a built-in module or one of squall's hooks. @param {string} specifier */
+function requireModule(specifier, parent = "") {
+  const path = specifier.replace(/^\.\//, parent.slice(0, parent.lastIndexOf("/") + 1));
+  const id = /^(\/|node:)/.test(path) ? path : `node:${path}`;
+
+  if (!modules.has(id)) {
+    /** @type {{ exports: Dynamic }} */
+    const loaded = { exports: {} };
+    const requireChild = (/** @type {string} */ child) => requireModule(child, id);
+    callHost("compileScript", id)(loaded, loaded.exports, requireChild);
+    modules.set(id, loaded.exports.default ?? loaded.exports);
+  }
+  return /** @type {Dynamic} */ (modules.get(id));
+}
+
+/** @param {string} id */
+function listExports(id) {
+  callHost("reportExports", ...Object.keys(requireModule(id)));
+}
+
+/** @param {string} spec a `ProgramSpec` as JSON */
+function start(spec) {
+  const { program, args, cwd, env } = JSON.parse(spec);
+  Object.assign(process.env, env);
+  process.argv.push(program, ...args);
+  process.cwd = () => cwd;
+  process.pid = 2 + Math.floor(Math.random() * 2 ** 22);
+
+  for (const [, path] of env.NODE_OPTIONS?.matchAll(/--require ("[^"]*")/g) ?? []) {
+    requireModule(JSON.parse(path));
+  }
+
+  runMain(`file://${program}`);
+  runUntilIdle();
+}
+
+/** @param {string} url */
+async function runMain(url) {
+  try {
+    await import(url);
+  } catch (error) {
+    if (error instanceof SyntaxError) explainMissingExport(error);
+    reportUncaught(error);
+  }
+  hasMainFinished = true;
+}
+
+/** Adds advice and a place, which QuickJS does not record. @param {Error} error */
+function explainMissingExport(error) {
+  const [, name, url] = error.message.match(MISSING_EXPORT) ?? [];
+  if (!name) return;
+
+  error.message += '. If it is a type, use "import type".';
+  if (url.startsWith("node:")) error.message += ` If only Node.js has it, ${CONTINUE_LOCALLY}.`;
+  error.stack = `${error}\n    at ${callHost("locateImport", name)}`;
+}
+
+/** @param {string} input */
+function turn(input) {
+  guard(() => stdin.receive(input));
+  runUntilIdle();
+  rejectPendingTimers();
+  if (stdin.isReading()) return;
+
+  // Nothing can wake the program up any more.
+  guard(() => process.emit("beforeExit", process.exitCode ?? 0));
+  runUntilIdle();
+  if (!hasMainFinished) {
+    callHost("print", STDERR, "Warning: Detected unsettled top-level await\n");
+    process.exitCode ??= UNSETTLED_AWAIT_EXIT_CODE;
+  }
+  guard(process.exit);
+}
+
+/** @type {Record<string, Function>} */
+const ENTRY_POINTS = { start, turn, trackRejection, listExports, require: requireModule };
+
+/** @param {string} name @param {unknown[]} args */
+export function dispatch(name, ...args) {
+  ENTRY_POINTS[name](...args);
+}
+
+Object.assign(internals, { require: requireModule, queueFileOperation, EventEmitter });
+installStackTraces();
+installGlobals();

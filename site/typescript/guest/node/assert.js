@@ -1,0 +1,5 @@
+// `node:assert`.
+
+import assert from "assert";
+
+export default assert;
