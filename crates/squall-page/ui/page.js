@@ -17,6 +17,7 @@ import { buildForm, showSystem, wordsOf } from './system.js';
 import { act, closeMenu, isOpen, returnToFuture, showMenu } from './acts.js';
 import { openMessage, openNode, strikeLink, tryWithout } from './acts.js';
 import { showFilter } from './filter.js';
+import { isEmbedded } from './source.js';
 import { showLogs } from './state.js';
 
 /** The time between pictures with reduced motion. */
@@ -225,11 +226,14 @@ function introduce() {
   for (const part of ['[data-act=heal]', '#prompt', '#try']) $(part).hidden = !isOpen();
 }
 
+const keepsMoment = () => page.about.kind === 'play' && !isEmbedded;
+
 window.onpagehide = () => {
-  if (page.about.kind === 'play') sessionStorage.setItem(location.search, addressOf());
+  if (keepsMoment()) sessionStorage.setItem(location.search, addressOf());
 };
 
 async function begin() {
+  document.documentElement.classList.toggle('embedded', isEmbedded);
   readColours();
   let opening = null;
   try {
@@ -254,7 +258,7 @@ async function begin() {
   const { run, broken, about } = page;
   const isView = about.kind === 'view';
   // Whoever loads the page of a simulated run again finds it where it was.
-  const left = about.kind === 'play' ? sessionStorage.getItem(location.search) : null;
+  const left = keepsMoment() ? sessionStorage.getItem(location.search) : null;
   const named = momentOf(location.hash) ?? momentOf(left ?? '');
   const first = isView ? (run.ops[0]?.from ?? 0) : isLive() ? page.end : (run.events[0]?.t ?? 0);
   // A check on servers fails long after the events that made it fail.

@@ -1,4 +1,4 @@
-// Where the run comes from: the server, or the data in this very file.
+// Where the run comes from: the server, the lesson around this page, or the data in this very file.
 
 import { $ } from './dom.js';
 
@@ -25,8 +25,12 @@ import { $ } from './dom.js';
 const PIECE = 1 << 20;
 
 const key = new URLSearchParams(location.search).get('key');
+/** A lesson puts this function on its frame, which is visible only within the same origin.
+ * @type {((request: object) => Promise<string>) | undefined} */
+const askLesson = /** @type {any} */ (window.frameElement)?.askLesson;
+export const isEmbedded = askLesson !== undefined;
 /** Whether this page may do something to the cluster. */
-export const mayAct = key !== null;
+export const mayAct = key !== null || isEmbedded;
 
 /** What has happened, as it arrives. Each row is a line, and the rows come last. */
 export class Look {
@@ -91,6 +95,10 @@ function unpack(text) {
 export async function ask(branch, rows, until) {
   const kept = $('#kept');
   if (kept) return new Look(unpack(kept.textContent)).begin();
+  if (askLesson) {
+    const text = await askLesson({ type: 'rows', branch, rows, until: Math.ceil(until) });
+    return new Look(new Blob([text]).stream()).begin();
+  }
   const query = `branch=${branch}&rows=${rows}&until=${Math.ceil(until)}`;
   const answer = await fetch(`rows?${query}`, { headers: { 'x-squall-key': key ?? '' } });
   if (!answer.ok || !answer.body) throw new Error(await answer.text());
@@ -100,11 +108,12 @@ export async function ask(branch, rows, until) {
 /** Does what these words say, at this time of the run (µs; `null`: now). Returns a sentence.
  * @param {string} words @param {number | null} at @returns {Promise<string>} */
 export async function post(words, at) {
-  const body = JSON.stringify({ at: at === null ? null : Math.round(at), words });
+  const action = { at: at === null ? null : Math.round(at), words };
+  if (askLesson) return (await askLesson({ type: 'act', ...action })).trim();
   const answer = await fetch('/act', {
     method: 'POST',
     headers: { 'x-squall-key': key ?? '' },
-    body,
+    body: JSON.stringify(action),
   });
   const text = (await answer.text()).trim();
   if (!answer.ok) throw new Error(text);
