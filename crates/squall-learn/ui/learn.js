@@ -9,6 +9,25 @@ const WIDE = matchMedia("(min-width: 79rem)");
 /** A section is current once its heading is this close to the top of the window. */
 const CURRENT_TOP_PX = 120;
 
+/** Returns `null` if the browser denies access to its storage. @param {string} key */
+function readSetting(key) {
+  try {
+    return localStorage.getItem(key);
+  } catch {
+    return null;
+  }
+}
+
+/** @param {string} key @param {string | null} value */
+function writeSetting(key, value) {
+  try {
+    if (value === null) localStorage.removeItem(key);
+    else localStorage.setItem(key, value);
+  } catch {
+    // Without storage, a choice applies only to the current page.
+  }
+}
+
 /** @param {Element} source */
 function addCopyButton(source) {
   const button = Object.assign(document.createElement("button"), {
@@ -69,7 +88,8 @@ function showLanguage(select) {
  * @param {HTMLDetailsElement} menu */
 function followSections(menu) {
   const links = [...menu.querySelectorAll("a")];
-  const reset = () => (menu.open = WIDE.matches);
+  const hasEditor = document.body.classList.contains("has-editor");
+  const reset = () => (menu.open = WIDE.matches && !hasEditor);
   const mark = () => {
     const current = links.findLast((link) => {
       const heading = document.getElementById(decodeURIComponent(link.hash.slice(1)));
@@ -93,11 +113,11 @@ document.querySelectorAll(copyable).forEach(addCopyButton);
 
 const select = document.querySelector("header select");
 if (select instanceof HTMLSelectElement) {
-  select.value = localStorage.getItem(STORAGE_KEY) ?? "python";
+  select.value = readSetting(STORAGE_KEY) ?? "python";
   select.value ||= "python";
   select.closest("label")?.removeAttribute("hidden");
   select.addEventListener("change", () => {
-    localStorage.setItem(STORAGE_KEY, select.value);
+    writeSetting(STORAGE_KEY, select.value);
     showLanguage(select);
   });
   showLanguage(select);
@@ -105,19 +125,19 @@ if (select instanceof HTMLSelectElement) {
 
 // Opening the page of a path chooses it, and each of its lessons then links to the next one on it.
 const chosen = document.querySelector("[data-chosen-path]")?.getAttribute("data-chosen-path");
-if (chosen) localStorage.setItem(PATH_KEY, chosen);
+if (chosen) writeSetting(PATH_KEY, chosen);
 // The page of the whole course keeps the path, and has a button to leave it.
 const leave = document.querySelector("#leave-path");
-const kept = localStorage.getItem(PATH_KEY);
+const kept = readSetting(PATH_KEY);
 if (leave instanceof HTMLElement && kept && kept !== "all") {
   leave.textContent = `Leave the ${kept} path in this browser`;
   leave.hidden = false;
   leave.addEventListener("click", () => {
-    localStorage.removeItem(PATH_KEY);
+    writeSetting(PATH_KEY, null);
     leave.hidden = true;
   });
 }
 const neighbors = [...document.querySelectorAll("nav.on")];
-const path = localStorage.getItem(PATH_KEY);
+const path = readSetting(PATH_KEY);
 const along = neighbors.find((nav) => nav.getAttribute("data-path") === path);
 if (along) for (const nav of neighbors) nav.toggleAttribute("hidden", nav !== along);

@@ -1,0 +1,193 @@
+// The lower part of the workspace: Check, Play and Stop, the stars, and the results.
+
+/** @import { Context } from "./lesson.js" */
+/** @import { EngineEvent, Request, StarEvent } from "./protocol.js" */
+
+import { button, describeError, element, fill } from "./dom.js";
+import { showView } from "./layout.js";
+import { StatusLine } from "./output.js";
+import { renderCompletion, STARS_TO_PASS } from "./progress.js";
+import { describeVerdict, Report } from "./report.js";
+import { isStopped } from "./runner.js";
+import { StarRow } from "./stars.js";
+import { createReplayButton, openCluster } from "./viewer.js";
+
+const IS_APPLE = /Mac|iPhone|iPad/.test(navigator.userAgent);
+const PROVISIONAL = "✧ Some tests did not run. Check again to see which.";
+
+export class CheckPanel {
+  #context;
+  #check = button("Check", () => this.check(), "primary");
+  #play = button("Play", () => this.#playCluster());
+  #stop = button("Stop", () => this.#context.runner.stop(), "stop");
+  #toggle = button("Details", () => this.#showDetails(Boolean(this.#details.hidden)), "quiet");
+  #status = new StatusLine();
+  #completion = element("div", { role: "status" });
+  #details = element("div", {
+    class: "results",
+    tabindex: "0",
+    role: "group",
+    "aria-label": "Results",
+  });
+  #stars;
+  /** The report of the latest job. @type {Report | null} */
+  #report = null;
+  /** The results of the latest check, or `null` before the first. @type {StarEvent[] | null} */
+  #results = null;
+
+  /** @param {Context} context */
+  constructor(context) {
+    this.#context = context;
+    this.#stars = new StarRow(context.lesson.stars);
+    this.#play.title = "Run your code as a cluster that you can break";
+    this.#stop.hidden = true;
+    this.#toggle.hidden = true;
+    this.#details.hidden = true;
+
+    const controls = [this.#check, this.#play, this.#stop, this.#status.root, this.#toggle];
+    const bar = element("div", { class: "bar" }, ...controls);
+    const parts = [bar, this.#stars.root, this.#completion, this.#details];
+    this.root = element("div", { class: "check-panel" }, ...parts);
+
+    context.progress.addEventListener("change", () => this.#showProgress());
+    this.#addShortcuts();
+  }
+
+  /** @param {string} [line] a command of the lesson, which may have flags */
+  async check(line) {
+    const lesson = this.#context.lesson.name;
+    this.#results = [];
+    this.#stars.clear();
+    this.#showProgress();
+
+    /** @type {Request} */
+    const request = line ? { type: "command", lesson, line } : { type: "check", lesson };
+    const { job, report } = await this.#run(request, "Checking…");
+    if (!job) return;
+
+    const last = this.#results.at(-1);
+    if (!last) {
+      this.#status.show(job.done.exit === 0 ? "Passed." : "Failed.");
+      report.openTerminal();
+    } else if (last.hash) {
+      const label = last.verdict === "held" ? "Watch the last run" : "Watch the failure";
+      report.actions.append(createReplayButton(this.#context, job, label));
+    }
+  }
+
+  #addShortcuts() {
+    this.#check.append(element("kbd", { "aria-hidden": "true" }, IS_APPLE ? "⌘ ↵" : "Ctrl ↵"));
+    this.#check.setAttribute("aria-keyshortcuts", "Control+Enter Meta+Enter");
+
+    /** @param {KeyboardEvent} event */
+    const listener = (event) => {
+      const isShortcut = (event.ctrlKey || event.metaKey) && ["Enter", "s"].includes(event.key);
+      // Ctrl-Enter opens a link in a new tab.
+      if (!isShortcut || document.activeElement?.closest("a, dialog")) return;
+      event.preventDefault();
+      event.stopPropagation();
+
+      if (event.key === "s") this.#context.runner.code?.files.save();
+      else if (!event.repeat) this.check();
+    };
+    // The listener must precede CodeMirror's, which would insert a line.
+    addEventListener("keydown", listener, { capture: true });
+  }
+
+  async #playCluster() {
+    const lesson = this.#context.lesson.name;
+    this.#stars.clear("running");
+    const { job, report } = await this.#run({ type: "play", lesson }, "Starting the cluster…");
+    if (!job) return;
+
+    this.#status.show("");
+    openCluster(this.#context, job, this.#play, report.terminal.text);
+  }
+
+  /** Returns no job if the request has failed or was stopped.
+   * @param {Request} request @param {string} activity */
+  async #run(request, activity) {
+    const { runner } = this.#context;
+    const report = new Report(runner.code);
+    const onEvent = (/** @type {EngineEvent} */ event) => this.#handle(event, report);
+    const running = runner.run(request, { usesProgram: true, onEvent });
+
+    this.#report = report;
+    fill(this.#details, report.root);
+    this.#showDetails(true);
+    this.#status.show(activity);
+    this.#stop.hidden = false;
+    showView("code");
+    if (!document.activeElement?.closest("#workspace")) this.#check.focus();
+
+    const job = await running.catch((error) => {
+      if (this.#report !== report) return;
+      this.#status.show(isStopped(error) ? "Stopped." : "Your code could not be run.");
+      if (!isStopped(error)) report.showError(describeError(error));
+    });
+
+    // A newer job may have taken over the panel.
+    if (this.#report === report) {
+      if (document.activeElement === this.#stop) this.#check.focus();
+      this.#stop.hidden = true;
+      this.#stars.clear("running");
+      report.terminal.draw();
+    }
+    return { job, report };
+  }
+
+  /** @param {EngineEvent} event @param {Report} report */
+  #handle(event, report) {
+    this.#status.showProgress(event);
+    if (event.type === "output") report.terminal.write(event.text);
+    else if (event.type === "step") this.#stars.set(event.star, "running", event.step);
+    else if (event.type === "star") this.#addResult(event, report);
+  }
+
+  /** @param {StarEvent} result @param {Report} report */
+  #addResult(result, report) {
+    const { star, verdict, messagesPerRequest } = result;
+    const isHeld = verdict === "held";
+    this.#results?.push(result);
+    report.addResult(result, star ? this.#context.lesson.stars[star - 1] : "Your own faults");
+    this.#showProgress();
+
+    if (!star) {
+      this.#status.show(`Your own faults: ${describeVerdict(verdict)}.`);
+    } else if (!isHeld) {
+      this.#stars.set(star, "failed", describeVerdict(verdict));
+      this.#status.show(`Star ${star} not earned.`);
+    } else if (this.#results?.some((it) => it.skipped.length > 0)) {
+      this.#stars.set(star, "provisional");
+      this.#status.show(`Star ${star} is provisional.`);
+    } else {
+      const cost = messagesPerRequest
+        ? `, ${messagesPerRequest.toFixed(1)} messages per request`
+        : "";
+      this.#stars.set(star, "earned", `Earned${cost}`);
+      this.#status.show(`Star ${star} earned.`);
+    }
+  }
+
+  #showProgress() {
+    const { lesson, progress } = this.#context;
+    if (!this.#results) {
+      const best = progress.earned(lesson.name);
+      this.#stars.showBest(best);
+      this.#status.show(best.full < best.stars ? PROVISIONAL : "");
+    }
+
+    // An earlier success is not celebrated beside code that now fails.
+    const passes =
+      this.#results?.some((it) => it.star === STARS_TO_PASS && it.verdict === "held") ?? true;
+    if (!passes || !progress.isComplete(lesson.name)) fill(this.#completion);
+    else if (!this.#completion.firstChild) fill(this.#completion, renderCompletion());
+  }
+
+  /** @param {boolean} isShown */
+  #showDetails(isShown) {
+    this.#details.hidden = !isShown;
+    this.#toggle.hidden = false;
+    this.#toggle.setAttribute("aria-expanded", String(isShown));
+  }
+}

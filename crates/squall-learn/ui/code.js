@@ -1,0 +1,238 @@
+// The upper part of the workspace: the files, their state, and the actions that replace their text.
+
+/** @import { OpenFile } from "./file.js" */
+/** @import { Context } from "./lesson.js" */
+/** @import { LessonCode } from "./protocol.js" */
+
+import { askToConfirm, Banner, button, describeError, download, element, setText } from "./dom.js";
+import { Editors } from "./editors.js";
+import { decode } from "./file.js";
+import { LessonFiles } from "./files.js";
+import { showView } from "./layout.js";
+import { chosenLanguage, createStartForm, languageMenu, languageName } from "./start.js";
+import { FileTabs } from "./tabs.js";
+
+const SOLUTION_QUESTION =
+  "You have not completed this lesson yet, and its hints give away less. " +
+  "Show the sample solution anyway?";
+
+export class CodePanel {
+  #context;
+  /** Files stay open after a change of language, since they may have unsaved text.
+   * @type {Map<string, LessonFiles>} */
+  #byLanguage = new Map();
+  #selectedName = "";
+  #tabs = new FileTabs((name) => this.#select(name));
+  #editors = new Editors((file, text) => this.files.edit(file, text));
+  #state = element("span", { class: "save-state" });
+  #reset = button("Reset", () => this.#attempt(this.#resetToStarter()), "quiet");
+  #solution = button("Solution", () => this.#attempt(this.#showSolution()), "quiet");
+  #problem = new Banner("alert");
+  #note = new Banner("status");
+  #start;
+
+  /** @param {Context} context */
+  constructor(context) {
+    this.#context = context;
+    this.#start = createStartForm(context, async () => {
+      await this.files.refresh();
+      this.focus();
+    });
+    const bar = element(
+      "div",
+      { class: "bar" },
+      this.#tabs.root,
+      this.#state,
+      this.#reset,
+      this.#solution,
+    );
+    const parts = [this.#problem, this.#note, this.#start, this.#editors].map((it) => it.root);
+    this.root = element("div", { class: "code-panel" }, bar, ...parts);
+
+    this.files = this.#openFiles();
+    this.#render();
+    if (context.engine.storage) this.#explainLanguage();
+    languageMenu.addEventListener("change", () => this.#changeLanguage());
+  }
+
+  /** Moves the focus to a file, or to the Start button. @param {number} [line] */
+  focus(file = this.#shown, line) {
+    showView("code");
+    if (file) {
+      this.#select(file.name);
+      this.#editors.focus(file, line);
+    } else {
+      this.#start.submit.focus();
+    }
+  }
+
+  /** @returns {OpenFile | undefined} */
+  get #shown() {
+    return this.files.all.find((file) => file.name === this.#selectedName) ?? this.files.all[0];
+  }
+
+  #openFiles() {
+    const { engine, lesson } = this.#context;
+    const language = chosenLanguage(lesson);
+    const files =
+      this.#byLanguage.get(language) ??
+      new LessonFiles(engine, lesson.name, language, () => this.#render());
+    this.#byLanguage.set(language, files);
+    files.refresh();
+    return files;
+  }
+
+  #changeLanguage() {
+    this.#note.clear();
+    if (this.#context.engine.storage) {
+      this.files = this.#openFiles();
+      this.#select("");
+      this.#explainLanguage();
+    } else if (this.files.workspace?.language) {
+      this.#explainLanguage();
+    }
+  }
+
+  #explainLanguage() {
+    const { language, workspace } = this.files;
+    if (language === languageMenu.value) return;
+    const reason = workspace?.directory
+      ? `that is the language of ${workspace.directory}`
+      : `this page cannot run ${languageName(languageMenu.value)}`;
+    this.#showNote(`The editor shows ${languageName(language)}, because ${reason}.`);
+  }
+
+  /** @param {string} name */
+  #select(name) {
+    this.#selectedName = name;
+    this.#editors.closeComparison();
+    this.#render();
+  }
+
+  #render() {
+    const { all, workspace, isAtRisk } = this.files;
+    const shown = this.#shown;
+    this.#tabs.show(all, shown);
+    this.#editors.show(all, shown);
+
+    this.#start.root.hidden = workspace?.isStarted !== false;
+    setText(this.#start.directory, workspace?.directory ?? "");
+    this.#solution.hidden = !shown || !workspace?.language;
+    this.#reset.hidden = this.#solution.hidden || this.#context.lesson.isService;
+
+    setText(this.#state, this.#describeState());
+    this.#state.classList.toggle("bad", isAtRisk);
+    this.#state.title = workspace?.directory ?? "";
+    this.#showProblem();
+  }
+
+  #describeState() {
+    if (!this.#shown) return "";
+    if (this.files.isAtRisk) return "Not saved";
+    if (this.files.all.some((file) => file.isDirty)) return "Saving…";
+    return this.#shown.isLibrary ? "Read-only" : "Saved";
+  }
+
+  #showProblem() {
+    const { all, error } = this.files;
+    const file = all.find((it) => it.conflict) ?? all.find((it) => it.error);
+    // A failure of the browser's storage has a notice of its own.
+    if (!file || (!file.conflict && this.#context.engine.storage?.problem())) {
+      this.#problem.show(error || this.#shown?.problem || "");
+      return;
+    }
+
+    const rescue = button("Download my version", () => download(file.name, new Blob([file.text])));
+    if (!file.conflict) {
+      this.#problem.show(`${file.name} is not saved. ${error || file.error}`, rescue);
+    } else if (file.conflict.current === null) {
+      const discard = button("Discard my version", () => {
+        file.resolveConflict();
+        this.files.refresh().then(() => this.focus());
+      });
+      this.#problem.show(`${file.name} was deleted while you were editing it.`, rescue, discard);
+    } else {
+      this.#offerVersions(file);
+    }
+  }
+
+  /** @param {OpenFile} file */
+  #offerVersions(file) {
+    // Both sides may change again while the buttons are shown.
+    const other = () => decode(file.conflict?.current ?? "");
+    /** @param {string} kept @param {string} dropped */
+    const choose = (kept, dropped) => {
+      file.resolveConflict();
+      this.#replace(file, kept, dropped, "The conflict is resolved.");
+    };
+    const compare = () => {
+      const version = { name: file.name, text: other(), original: file.text };
+      this.#editors.compare("The other version", [version], () => this.focus(file));
+    };
+
+    this.#problem.show(
+      `Another editor or tab has changed ${file.name} while you were editing it.`,
+      button("Compare", compare),
+      button("Keep mine", () => choose(file.text, other())),
+      button("Use the other", () => choose(other(), file.text)),
+    );
+  }
+
+  /** Sets a file's text, and offers to bring back the text that was dropped.
+   * @param {OpenFile} file @param {string} text @param {string} dropped @param {string} message */
+  #replace(file, text, dropped, message) {
+    this.files.edit(file, text);
+    this.focus(file);
+    if (text === dropped) return;
+
+    const undo = () => this.#replace(file, dropped, file.text, "The replaced version is back.");
+    this.#showNote(message, button("Undo", undo));
+  }
+
+  /** @param {string} text @param {HTMLElement} [action] */
+  #showNote(text, action) {
+    const dismiss = () => {
+      this.#note.clear();
+      this.focus();
+    };
+    this.#note.clear();
+    this.#note.show(text, action, button("Dismiss", dismiss, "quiet"));
+  }
+
+  /** @param {Promise<void>} action */
+  #attempt(action) {
+    action.catch((error) => this.#showNote(describeError(error)));
+  }
+
+  async #resetToStarter() {
+    const [starter] = (await this.#fetchCode()).starter;
+    const file = this.files.all.find((it) => it.name === starter.name);
+    if (!file) throw new Error(`The starter code is for ${starter.name}, which does not exist.`);
+    this.#replace(file, starter.text, file.text, `${file.name} is the starter code again.`);
+  }
+
+  async #showSolution() {
+    const { lesson, progress } = this.#context;
+    const isWanted =
+      progress.isComplete(lesson.name) || (await askToConfirm(SOLUTION_QUESTION, "Show solution"));
+    if (!isWanted) return;
+
+    const versions = (await this.#fetchCode()).solution.map(({ name, text }) => {
+      const original = this.files.all.find((file) => file.name === name)?.text ?? "";
+      return { name, text, original };
+    });
+    this.#editors.compare("Sample solution", versions, () => this.focus());
+  }
+
+  async #fetchCode() {
+    const url = new URL(`${this.#context.lesson.name}/code.json`, import.meta.url);
+    const response = await fetch(url).catch(() => null);
+    if (!response?.ok) throw new Error("The lesson's code could not be loaded.");
+
+    /** @type {LessonCode} */
+    const code = await response.json();
+    const { language } = this.files;
+    if (!code[language]) throw new Error(`This lesson has no code in ${languageName(language)}.`);
+    return code[language];
+  }
+}

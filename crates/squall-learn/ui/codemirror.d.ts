@@ -1,0 +1,35 @@
+// The exports of `codemirror.js`, which is built from `../editor`. If that was not possible, the
+// module is empty. All texts have "\n" as their line ending.
+
+export interface EditorOptions {
+  parent: HTMLElement;
+  /** The file's name, which determines the language. */
+  name: string;
+  text: string;
+  /** One level of indentation. */
+  indent: string;
+  isReadOnly: boolean;
+  /** The attributes of the element that gets the focus. */
+  attributes: Record<string, string>;
+  onChange(text: string): void;
+}
+
+export interface Editor {
+  /** Replaces the text without calling `onChange`. */
+  setText(text: string): void;
+  /** Returns the cursor's offset in the text. */
+  cursor(): number;
+  /** Takes the focus, and optionally moves the cursor to an offset. */
+  focus(position?: number): void;
+  destroy(): void;
+}
+
+export function createEditor(options: EditorOptions): Editor;
+
+/** Shows the changes from `original` to `text`. */
+export function createDiff(options: {
+  parent: HTMLElement;
+  name: string;
+  text: string;
+  original: string;
+}): { destroy(): void };

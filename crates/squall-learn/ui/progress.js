@@ -1,0 +1,76 @@
+// The learner's stars, and their display in the lists of lessons.
+
+/** @import { Engine } from "./protocol.js" */
+/** @typedef {{ stars: number, full: number }} Earned */
+
+import { element, find } from "./dom.js";
+
+export const STARS_TO_PASS = 2;
+const STARS_MAX = 3;
+
+/** Dispatches "change" when the stars have been read for the first time, and when they differ. */
+export class Progress extends EventTarget {
+  #engine;
+  /** @type {Record<string, Earned> | null} */
+  #all = null;
+
+  /** @param {Engine} engine */
+  constructor(engine) {
+    super();
+    this.#engine = engine;
+    engine.watch(() => this.refresh());
+  }
+
+  /** @param {string} lesson @returns {Earned} */
+  earned(lesson) {
+    return this.#all?.[lesson] ?? { stars: 0, full: 0 };
+  }
+
+  /** @param {string} lesson */
+  isComplete(lesson) {
+    return this.earned(lesson).stars >= STARS_TO_PASS;
+  }
+
+  async refresh() {
+    // The lists keep their last state on failure. The workspace reports an unreachable engine.
+    const all = await this.#engine.progress().catch(() => this.#all);
+    if (JSON.stringify(all) === JSON.stringify(this.#all)) return;
+
+    this.#all = structuredClone(all);
+    this.#showInLists();
+    this.dispatchEvent(new Event("change"));
+  }
+
+  #showInLists() {
+    const nameOf = (/** @type {Element} */ entry) => entry.getAttribute("data-name") ?? "";
+    for (const entry of document.querySelectorAll("a.entry[data-name]")) {
+      const earned = this.earned(nameOf(entry));
+      if (earned.stars === 0) continue;
+      entry.querySelector(".time")?.replaceWith(renderStars(earned, "time"));
+
+      if (earned.stars < STARS_TO_PASS) continue;
+      const mark = element("span", { class: "number", role: "img", "aria-label": "done" }, "✓");
+      entry.querySelector(".number")?.replaceWith(mark);
+      entry.classList.add("done");
+    }
+
+    const listed = new Set([...document.querySelectorAll("#map [data-name]")].map(nameOf));
+    const done = [...listed].filter((name) => this.isComplete(name));
+    document.querySelector("#map > p")?.remove();
+    find("#map h2").after(element("p", {}, `${done.length} of ${listed.size} done`));
+  }
+}
+
+/** @param {Earned} earned @param {string} className */
+function renderStars({ stars, full }, className) {
+  const provisional = full < stars ? `, ${stars - full} provisional` : "";
+  const label = `${stars} of ${STARS_MAX} stars${provisional}`;
+  const attributes = { class: className, role: "img", "aria-label": label, title: label };
+  return element("span", attributes, "★".repeat(full), "✧".repeat(stars - full));
+}
+
+/** Renders the message for a completed lesson, with the link to the next one on the path. */
+export function renderCompletion() {
+  const next = document.querySelector("nav.on:not([hidden]) a.go")?.cloneNode(true);
+  return element("div", { class: "completion" }, element("strong", {}, "✓ Lesson complete"), next);
+}

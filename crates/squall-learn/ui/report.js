@@ -1,0 +1,99 @@
+// The details of one check: notes on its stars, its failure, the prints and the terminal's text.
+
+/** @import { CodePanel } from "./code.js" */
+/** @import { Child } from "./dom.js" */
+/** @import { StarEvent } from "./protocol.js" */
+
+import { element, fill } from "./dom.js";
+import { linkPlaces, renderText, Terminal } from "./output.js";
+import { renderExchange } from "./sequence.js";
+
+export class Report {
+  /** The place for the button that opens the last run. */
+  actions = element("div", { class: "buttons" });
+  #findings = element("div");
+  #prints = element("div");
+  #transcript;
+  #code;
+
+  /** @param {CodePanel | null} code */
+  constructor(code) {
+    this.#code = code;
+    this.terminal = new Terminal(code);
+    this.#transcript = renderSection("Terminal output", this.terminal.root);
+    this.#transcript.className = "transcript";
+    this.root = element("div", {}, this.#findings, this.#prints, this.#transcript, this.actions);
+  }
+
+  /** @param {StarEvent} result @param {string} title */
+  addResult(result, title) {
+    if (result.verdict !== "held") this.#showFailure(result, title);
+    else if (result.exception) this.#findings.append(this.#renderException(result.exception));
+
+    for (const note of result.skipped) this.#addParagraph(`✧ ${title} is provisional:`, note);
+    for (const warning of result.warnings) this.#addParagraph(`Warning in ${title}:`, warning);
+    if (result.logs.length > 0) this.#showPrints(result.logs, title);
+  }
+
+  /** @param {string} message */
+  showError(message) {
+    const text = renderText("Error", ...linkPlaces(message, this.#code));
+    this.#findings.prepend(element("div", { class: "failure", role: "alert" }, text));
+    // A compiler's messages are only in the terminal's text.
+    this.openTerminal();
+  }
+
+  openTerminal() {
+    this.#transcript.open = true;
+  }
+
+  /** @param {StarEvent} result @param {string} title */
+  #showFailure({ verdict, rule, why, exception, hint, steps }, title) {
+    const heading = element("h2", {}, `✗ ${title}: ${describeVerdict(verdict)}`);
+    const failure = element(
+      "div",
+      { class: "failure" },
+      element("div", { class: "heading" }, heading, this.actions),
+      exception && this.#renderException(exception),
+      rule && element("p", {}, element("b", {}, "Rule: "), rule),
+      why && element("p", { class: "why" }, ...linkPlaces(why.trim(), this.#code)),
+      hint && element("p", { class: "hint" }, element("b", {}, "Hint: "), hint),
+      steps.length > 0 && renderExchange(steps),
+    );
+    this.#findings.prepend(failure);
+    if (!why && !exception) this.openTerminal();
+  }
+
+  /** @param {{ error: string, place: string }} exception */
+  #renderException({ error, place }) {
+    return element("p", { class: "exception" }, ...linkPlaces(place, this.#code), " ", error);
+  }
+
+  /** @param {string} label @param {string} text */
+  #addParagraph(label, text) {
+    const parts = linkPlaces(text, this.#code);
+    this.#findings.append(element("p", {}, element("b", {}, label), " ", ...parts));
+  }
+
+  /** @param {StarEvent["logs"]} logs @param {string} title */
+  #showPrints(logs, title) {
+    const sections = logs.map(({ node, text, isTruncated }) => {
+      const label = `Prints of ${node}`;
+      const parts = linkPlaces(text.trimEnd(), this.#code);
+      const log = renderText(label, ...parts, isTruncated && "\n… the rest is omitted");
+      return renderSection(`${label} (${title})`, log);
+    });
+    sections[0].open = true;
+    fill(this.#prints, ...sections);
+  }
+}
+
+/** @param {string} verdict */
+export function describeVerdict(verdict) {
+  return verdict.replaceAll("-", " ");
+}
+
+/** @param {string} title @param {Child} content */
+function renderSection(title, content) {
+  return element("details", {}, element("summary", {}, title), content);
+}

@@ -1,0 +1,58 @@
+// The choice of a language, and the form that creates an exercise's files on the local engine.
+
+/** @import { Context, Lesson } from "./lesson.js" */
+
+import { describeError, element, find } from "./dom.js";
+
+export const languageMenu = /** @type {HTMLSelectElement} */ (find("header select"));
+
+/** Returns the header's language if the lesson offers it. @param {Lesson} lesson */
+export function chosenLanguage({ languages }) {
+  return languages.includes(languageMenu.value) ? languageMenu.value : languages[0];
+}
+
+/** @param {string} language */
+export function languageName(language) {
+  return [...languageMenu.options].find((option) => option.value === language)?.text ?? language;
+}
+
+/** @param {Context} context @param {() => Promise<void>} onStarted */
+export function createStartForm({ lesson, runner }, onStarted) {
+  const options = lesson.languages.map((it) => new Option(languageName(it), it));
+  const select = element("select", { "aria-label": "Language of the exercise" }, ...options);
+  const submit = element("button", { class: "primary" }, "Start");
+  const directory = element("code");
+  const status = element("p", { role: "status" });
+  const root = element(
+    "form",
+    { class: "start", hidden: "" },
+    element("h2", {}, "Start the exercise"),
+    element("p", {}, "squall writes the starter code to ", directory, "."),
+    element("p", {}, "Edit it here or in any other editor."),
+    element("div", { class: "buttons" }, select, submit),
+    status,
+  );
+
+  select.value = chosenLanguage(lesson);
+  languageMenu.addEventListener("change", () => (select.value = chosenLanguage(lesson)));
+  select.addEventListener("change", () => {
+    languageMenu.value = select.value;
+    languageMenu.dispatchEvent(new Event("change"));
+  });
+
+  root.addEventListener("submit", async (event) => {
+    event.preventDefault();
+    if (submit.ariaDisabled) return;
+    submit.ariaDisabled = "true";
+    status.textContent = "Creating the files…";
+    try {
+      await runner.run({ type: "start", lesson: lesson.name, language: select.value });
+      await onStarted();
+      status.textContent = "";
+    } catch (error) {
+      status.textContent = describeError(error);
+    }
+    submit.ariaDisabled = null;
+  });
+  return { root, directory, submit };
+}

@@ -1,0 +1,132 @@
+// Shows the cluster page in a frame, and passes its requests to the session that has the run.
+
+/** @import { Context } from "./lesson.js" */
+/** @import { Request } from "./protocol.js" */
+/** @import { Job } from "./runner.js" */
+/** @import { Step } from "./sequence.js" */
+
+import { button, describeError, element } from "./dom.js";
+import { showView } from "./layout.js";
+import { renderText } from "./output.js";
+import { renderSequence } from "./sequence.js";
+
+/** In a response, the rows come last. They are many, and only the frame needs them. */
+const ROWS_START = '"rows":[';
+
+/** Closes the viewer, if one is open. @type {(() => void) | null} */
+let closeViewer = null;
+
+/** Returns a button for the run that a job has saved. It disappears when the next job begins.
+ * @param {Context} context @param {Job} job @param {string} label */
+export function createReplayButton({ lesson }, job, label) {
+  const opener = button(label, () => {
+    const loaded = job.session.request({ type: "view", lesson: lesson.name });
+    const viewer = openViewer({ title: "Replay", job, opener, loaded });
+    loaded.catch((error) => {
+      const message = element("p", { class: "notice", role: "alert" }, describeError(error));
+      viewer.querySelector("iframe")?.replaceWith(message);
+    });
+  });
+  job.signal.addEventListener("abort", () => opener.remove());
+  return opener;
+}
+
+/** Shows the cluster that a job has started. Closing it ends the job.
+ * @param {Context} context @param {Job} job @param {HTMLElement} opener
+ * @param {string} output what the job has printed, which includes the addresses of servers */
+export function openCluster({ runner }, job, opener, output) {
+  const viewer = openViewer({ title: "Play", job, opener, onClose: () => runner.stop() });
+  if (/127\.0\.0\.1:\d|localhost:\d/.test(output)) {
+    viewer.firstElementChild?.after(renderText("Addresses", output));
+  }
+}
+
+/** @param {{ title: string, job: Job, opener: HTMLElement, loaded?: Promise<unknown>,
+ *   onClose?: () => void }} options `loaded` resolves when a saved run has been opened */
+function openViewer({ title, job, opener, loaded, onClose }) {
+  closeViewer?.();
+  const src = new URL("cluster.html", import.meta.url).href;
+  const frame = element("iframe", { title: "Cluster", src });
+  const closer = button(onClose ? "Stop and close" : "Close", leave);
+  const root = element(
+    "section",
+    { id: "viewer", "aria-label": title },
+    element("div", { class: "bar" }, element("h2", {}, title), closer),
+    element("div", { class: "panes" }, frame),
+  );
+
+  function close() {
+    closeViewer = null;
+    job.signal.removeEventListener("abort", close);
+    keepReadingPosition(() => root.remove());
+    if (document.body.dataset.view !== "cluster") return;
+    showView(opener.closest("#workspace") ? "code" : "lesson");
+  }
+
+  function leave() {
+    close();
+    onClose?.();
+    opener.focus();
+  }
+
+  /** @param {Request} request */
+  async function askLesson(request) {
+    try {
+      await loaded;
+      const { text } = await job.session.request({ ...request });
+      if (loaded && !frame.previousSibling) showSteps(frame, text);
+      return text;
+    } catch (error) {
+      // The frame recognizes only instances of its own `Error`.
+      const realm = /** @type {typeof window} */ (frame.contentWindow ?? window);
+      throw new realm.Error(describeError(error));
+    }
+  }
+
+  Object.assign(frame, { askLesson });
+  // Escape does not close a live cluster, whose state would be lost.
+  if (loaded) handleEscape(root, frame, leave);
+  closeViewer = close;
+  job.signal.addEventListener("abort", close);
+
+  keepReadingPosition(() => document.body.append(root));
+  showView("cluster");
+  closer.focus();
+  return root;
+}
+
+/** Adds the sequence diagram of a run that has one.
+ * @param {HTMLIFrameElement} frame @param {string} response */
+function showSteps(frame, response) {
+  const head = JSON.parse(`${response.slice(0, response.indexOf(ROWS_START))}${ROWS_START}]}`);
+  /** @type {{ steps?: Step[], lanes?: string[] }} */
+  const { steps = [], lanes } = head.verdict?.sequence ?? {};
+  // The cluster page itself draws the diagram of servers, which comes with lanes.
+  if (steps.length === 0 || lanes) return;
+
+  const title = "Steps to the failure";
+  const attributes = { class: "steps", tabindex: "0", role: "group", "aria-label": title };
+  frame.before(element("div", attributes, element("h3", {}, title), renderSequence(steps)));
+}
+
+/** @param {HTMLElement} root @param {HTMLIFrameElement} frame @param {() => void} leave */
+function handleEscape(root, frame, leave) {
+  /** @param {KeyboardEvent} event */
+  const listener = ({ key }) => {
+    const hasMenu = frame.contentDocument?.querySelector(":popover-open, dialog[open]");
+    if (key === "Escape" && !hasMenu) leave();
+  };
+  root.addEventListener("keydown", listener);
+  frame.addEventListener("load", () => frame.contentWindow?.addEventListener("keydown", listener));
+}
+
+/** Browsers do not anchor the scroll position when the text's width changes.
+ * @param {() => void} change */
+function keepReadingPosition(change) {
+  const topOf = (/** @type {Element} */ block) => block.getBoundingClientRect().top;
+  const blocks = [...document.querySelectorAll("main > :not(.contents)")];
+  const anchor = blocks.find((block) => topOf(block) > innerHeight / 3);
+  const before = anchor ? topOf(anchor) : 0;
+  change();
+  if (anchor && scrollY > 0) scrollBy(0, topOf(anchor) - before);
+}
