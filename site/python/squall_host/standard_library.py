@@ -1,0 +1,89 @@
+"""Adapts the parts of the standard library that assume a 64-bit process of their own."""
+
+from __future__ import annotations
+
+import _random
+import atexit
+import dataclasses
+import functools
+import math
+import os
+import sys
+from collections.abc import Callable
+from types import CodeType
+from typing import Any
+
+from . import process
+
+# `sys.hash_info.modulus` of a 64-bit Python.
+HASH_MODULUS = 2**61 - 1
+# The number of dataclasses whose generated methods stay compiled.
+CACHED_DATACLASSES_MAX = 256
+# A program that asks for more gets this limit, so that endless recursion ends in a RecursionError.
+RECURSION_LIMIT_MAX = 20_000
+
+_set_recursion_limit = sys.setrecursionlimit
+
+
+def install() -> None:
+    vars(_random)["Random"] = PortableRandom
+    vars(atexit).update(register=register_exit_handler, unregister=unregister_exit_handler)
+    vars(dataclasses)["exec"] = execute_cached
+    vars(os)["_exit"] = lambda status: process.kill(int(status))
+    vars(sys)["setrecursionlimit"] = set_recursion_limit
+
+    # A real audit hook cannot be removed. These get only imports, which the sync log needs.
+    vars(sys)["addaudithook"] = lambda hook: process.current.audit_hooks.append(hook)
+
+    # Without this function, the node library does not look for child processes.
+    vars(os).pop("waitid", None)
+    # Its callbacks would keep each incarnation's `random` alive.
+    vars(os)["register_at_fork"] = lambda **_: None
+
+
+class PortableRandom(_random.Random):
+    """Hashes a float seed, which the node library uses, as a 64-bit Python does."""
+
+    def seed(self, seed: object = None, /) -> None:
+        if isinstance(seed, float) and math.isfinite(seed) and seed >= 0:
+            numerator, denominator = seed.as_integer_ratio()
+            seed = numerator * pow(denominator, -1, HASH_MODULUS) % HASH_MODULUS
+        super().seed(seed)
+
+
+def seeded_hash(value: object, /) -> int:
+    """A program's `hash`, which depends on its PYTHONHASHSEED as lesson 17 requires."""
+    # An object that equals a string must still have that string's hash in a dictionary.
+    if not contains_text(value) or sys._getframe(1).f_code.co_name == "__hash__":
+        return hash(value)
+    return hash(f"{process.current.hash_seed} {hash(value)}")
+
+
+def contains_text(value: object) -> bool:
+    if isinstance(value, (tuple, frozenset)):
+        return any(map(contains_text, value))
+    return isinstance(value, (str, bytes))
+
+
+def set_recursion_limit(limit: int, /) -> None:
+    _set_recursion_limit(min(limit, RECURSION_LIMIT_MAX))
+
+
+def register_exit_handler(handler: Callable[..., object], /, *args: Any, **kwargs: Any) -> object:
+    process.current.exit_handlers.append(functools.partial(handler, *args, **kwargs))
+    return handler
+
+
+def unregister_exit_handler(handler: object, /) -> None:
+    handlers = process.current.exit_handlers
+    handlers[:] = [other for other in handlers if other.func != handler]
+
+
+@functools.lru_cache(CACHED_DATACLASSES_MAX)
+def compile_cached(text: str) -> CodeType:
+    return compile(text, "<string>", "exec", dont_inherit=True)
+
+
+def execute_cached(text: str, *scopes: dict[str, Any]) -> None:
+    """Compiling the methods of one dataclass takes as long as a dozen turns."""
+    exec(compile_cached(text), *scopes)  # noqa: S102
