@@ -1,0 +1,89 @@
+// Turns a page's requests into jobs for the worker, in order, and saves the stars that they earn.
+
+/** @import { EngineEvent, Request, Session } from "../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { Job } from "../worker/runtime.d.ts" */
+/** @import { Starters } from "./starters.js" */
+/** @import { Supervisor } from "./supervisor.js" */
+/** @import { Work } from "./work.js" */
+
+/** A lesson's text calls the program ./node.py in every language. */
+const PROGRAM_COMMAND = /\.\/node\.py\b|\bsquall learn\b/;
+const REPLAY_COMMAND = /\bsquall replay\b/;
+
+export class Sessions {
+  #supervisor;
+  #work;
+  #starters;
+  /** @type {Session | undefined} */
+  #current;
+  /** Resolves when the last job of any session has ended. @type {Promise<unknown>} */
+  #queue = Promise.resolve();
+
+  /** @param {Supervisor} supervisor @param {Work} work @param {Starters} starters */
+  constructor(supervisor, work, starters) {
+    this.#supervisor = supervisor;
+    this.#work = work;
+    this.#starters = starters;
+  }
+
+  /** @param {string} language @returns {Session} */
+  connect(language) {
+    this.#current?.stop();
+
+    const controller = new AbortController();
+    const { signal } = controller;
+    this.#current = {
+      request: (request, onEvent) => {
+        const result = this.#queue.then(() => this.#run(request, language, signal, onEvent));
+        this.#queue = result.catch(() => {});
+        return rejectOnAbort(result, signal);
+      },
+      stop: () => controller.abort(new DOMException("The run was stopped.", "AbortError")),
+    };
+    return this.#current;
+  }
+
+  /**
+   * @param {Request} request @param {string} language @param {AbortSignal} signal
+   * @param {(event: EngineEvent) => void} [onEvent]
+   */
+  async #run(request, language, signal, onEvent) {
+    signal.throwIfAborted();
+    const job = await rejectOnAbort(this.#createJob(request, language), signal);
+
+    return this.#supervisor.run(job, signal, (event) => {
+      if (event.type === "stars") {
+        this.#work.addStars(event.lesson, event);
+        // The worker has no record of earlier results.
+        Object.assign(event, this.#work.progress()[event.lesson]);
+      }
+      if (!signal.aborted) onEvent?.(event);
+    });
+  }
+
+  /** @param {Request} request @param {string} language @returns {Promise<Job>} */
+  async #createJob(request, language) {
+    if (request.type !== "check" && request.type !== "play" && request.type !== "command") {
+      return { request };
+    }
+
+    const starter = await this.#starters.load(request.lesson, language);
+    const files = this.#work.files(request.lesson, language, starter);
+    if (request.type === "command" && REPLAY_COMMAND.test(request.line)) {
+      return { request, files, language: this.#supervisor.runLanguage };
+    }
+
+    const runsProgram = request.type !== "command" || PROGRAM_COMMAND.test(request.line);
+    return runsProgram && files.length > 0 ? { request, files, language } : { request, files };
+  }
+}
+
+/** @template T @param {Promise<T>} promise @param {AbortSignal} signal @returns {Promise<T>} */
+function rejectOnAbort(promise, signal) {
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    signal.addEventListener("abort", abort);
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+    if (signal.aborted) abort();
+  });
+}

@@ -1,0 +1,48 @@
+// The static site's engine: it keeps the learner's work in the browser, and runs it in a worker.
+
+import { createArchive } from "./download.js";
+import { Records } from "./records.js";
+import { Sessions } from "./sessions.js";
+import { Starters } from "./starters.js";
+import { Supervisor } from "./supervisor.js";
+import { restoreArchive } from "./upload.js";
+import { Work } from "./work.js";
+
+/** @import { Engine } from "../../crates/squall-learn/ui/protocol.d.ts" */
+
+/** @returns {Engine} */
+export function createEngine() {
+  const records = new Records();
+  const work = new Work(records);
+  const starters = new Starters(import.meta.url);
+  const supervisor = new Supervisor(new URL(`${ENGINE_DIR}/worker.js`, import.meta.url));
+  const sessions = new Sessions(supervisor, work, starters);
+
+  return {
+    async open(lesson, language) {
+      const files = work.files(lesson, language, await starters.load(lesson, language));
+      return { isStarted: true, directory: null, language: files.length ? language : null, files };
+    },
+
+    async save(lesson, language, change) {
+      // A page that is closing may never resume after an `await`.
+      const starter = starters.cached(lesson, language) ?? (await starters.load(lesson, language));
+      return work.save(lesson, language, starter, change);
+    },
+
+    progress: async () => work.progress(),
+    watch: (listener) => records.watch(listener),
+    connect: (language) => sessions.connect(language),
+
+    storage: {
+      problem: () => records.problem(),
+      download: () => createArchive(work, starters, records.unreadable()),
+
+      async upload(file, confirm) {
+        const summary = await restoreArchive(file, work, starters, confirm);
+        records.notify();
+        return [summary, records.problem()].filter(Boolean).join(" ");
+      },
+    },
+  };
+}
