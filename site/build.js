@@ -14,7 +14,8 @@ const PACKAGE_FILES = [
   "pyodide/pyodide.asm.wasm",
   "pyodide/pyodide-lock.json",
   "pyodide/python_stdlib.zip",
-  "@jitl/quickjs-wasmfile-release-sync/dist/emscripten-module.wasm",
+  "quickjs-wasi/quickjs.wasm",
+  "@swc/wasm-typescript-esm/wasm_bg.wasm",
 ];
 
 /** @type {import("esbuild").BuildOptions} */

@@ -1,7 +1,8 @@
 //! Passes the module's settings to Emscripten's linker.
 
-const LINKER_ARGS: [&str; 12] = [
+const LINKER_ARGS: &[&str] = &[
     "-O1",
+    "-Wl,--compress-relocations,--strip-all",
     "-g0",
     "-sMODULARIZE",
     "-sEXPORT_ES6",

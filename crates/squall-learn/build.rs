@@ -5,28 +5,36 @@ mod scan;
 use std::path::Path;
 use std::{env, fs, io};
 
+use self::scan::SourceFile;
+
+const LESSONS_DIR: &str = "../../lessons";
 /// Set for packages, which include the editor that `npm run build` has bundled in `editor/`.
 const EDITOR_VARIABLE: &str = "SQUALL_EMBED_EDITOR";
 
 fn main() -> io::Result<()> {
-    println!("cargo::rerun-if-changed=../../lessons");
-    embed_files("lessons", "../../lessons", scan::lesson_files)?;
-    embed_files("projects", "../../lessons/projects", scan::project_files)?;
+    println!("cargo::rerun-if-changed={LESSONS_DIR}");
+    let lessons = scan::lesson_files(Path::new(LESSONS_DIR))?;
 
-    // WebAssembly serves no pages, so it need not be rebuilt when they change.
+    // WebAssembly runs no services and shows no pages, and learners must download it.
     if env::var("CARGO_CFG_TARGET_FAMILY").is_ok_and(|family| family.contains("wasm")) {
-        return Ok(());
+        write_table("lessons", &lessons, include_for_checks)?;
+        return write_table("projects", &[], include);
     }
+
     println!("cargo::rerun-if-changed=ui\ncargo::rerun-if-env-changed={EDITOR_VARIABLE}");
-    embed_files("ui", "ui", page_files)
+    let projects = scan::project_files(&Path::new(LESSONS_DIR).join("projects"))?;
+    write_table("lessons", &lessons, include)?;
+    write_table("projects", &projects, include)?;
+    write_table("ui", &page_files()?, include)
 }
 
-fn page_files(dir: &Path) -> io::Result<Vec<scan::SourceFile>> {
+fn page_files() -> io::Result<Vec<SourceFile>> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(dir)? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
+    for entry in fs::read_dir("ui")? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
         if !name.starts_with('.') && (name.ends_with(".js") || name.ends_with(".css")) {
-            files.push((name.clone(), dir.join(name)));
+            files.push((name, entry.path()));
         }
     }
     files.sort();
@@ -37,16 +45,31 @@ fn page_files(dir: &Path) -> io::Result<Vec<scan::SourceFile>> {
     Ok(files)
 }
 
-fn embed_files(
+/// Returns the expression for a file's text.
+fn include((_, source): &SourceFile) -> io::Result<String> {
+    // Cargo does not run this script again after a checkout is moved, so the path is relative.
+    Ok(format!(r#"include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/", {source:?}))"#))
+}
+
+/// Like [`include`], but keeps only the first line of texts and solutions. A check needs only a
+/// lesson's title.
+fn include_for_checks(file: &SourceFile) -> io::Result<String> {
+    let (path, source) = file;
+    if !path.ends_with(".md") && !path.contains("/solution/") {
+        return include(file);
+    }
+    Ok(format!("{:?}", fs::read_to_string(source)?.lines().next().unwrap_or_default()))
+}
+
+fn write_table(
     name: &str,
-    home: &str,
-    files: fn(&Path) -> io::Result<Vec<scan::SourceFile>>,
+    files: &[SourceFile],
+    text: fn(&SourceFile) -> io::Result<String>,
 ) -> io::Result<()> {
-    // Cargo does not run this script again after a checkout is moved, so the paths are relative.
-    let root = r#"env!("CARGO_MANIFEST_DIR"), "/""#;
-    let entry =
-        |(path, source)| format!("({path:?}, include_str!(concat!({root}, {source:?}))),\n");
-    let entries: String = files(Path::new(home))?.into_iter().map(entry).collect();
+    let mut entries = String::new();
+    for file in files {
+        entries.push_str(&format!("({:?}, {}),\n", file.0, text(file)?));
+    }
     let out = env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?;
     fs::write(Path::new(&out).join(format!("{name}.rs")), format!("&[{entries}]"))
 }

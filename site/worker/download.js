@@ -25,8 +25,14 @@ export async function download(name, files) {
   };
 
   count(0);
+  return explainFailure(name, Promise.all(files.map((file) => fetchFile(file, count))));
+}
+
+/** Blames the connection, rather than the learner's program, if `loading` fails.
+ * @template T @param {string} name @param {Promise<T>} loading */
+export async function explainFailure(name, loading) {
   try {
-    return await Promise.all(files.map((file) => fetchFile(file, count)));
+    return await loading;
   } catch (error) {
     const why = error instanceof Error ? error.message : error;
     throw new DownloadError(

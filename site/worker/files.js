@@ -4,8 +4,14 @@
 
 /** `src/main.rs` has the same path. */
 const COURSE_DIR = "/tmp/course";
-/** Pyodide mounts only `/tmp`, so every file that a program reads must be there. */
-export const ENVIRONMENT = { PATH: "/usr/bin", HOME: "/tmp/home", TMPDIR: "/tmp", CI: "1" };
+export const ENVIRONMENT = {
+  PATH: "/usr/bin",
+  // Pyodide mounts only `/tmp`, so every file that a program reads must be there.
+  HOME: "/tmp/home",
+  TMPDIR: "/tmp",
+  // Looking up the browser's time zone would need `eval`. Only the names of runs depend on it.
+  TZ: "UTC0",
+};
 const INTERPRETERS = new Map([
   ["node.py", "python3"],
   ["node.ts", "node"],

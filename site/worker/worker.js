@@ -1,6 +1,6 @@
 // The web worker that holds squall and the interpreters. It handles one job at a time.
 
-import { DownloadError, download, fileUrl } from "./download.js";
+import { DownloadError, download, explainFailure, fileUrl } from "./download.js";
 import { createSystemFiles, ENVIRONMENT, writeLesson } from "./files.js";
 import { Host } from "./host.js";
 
@@ -12,6 +12,8 @@ const INTERPRETERS = {
   typescript: () => import("../typescript/runtime.js"),
 };
 
+const NEWLINE = 10;
+
 const host = new Host();
 /** @type {Record<string, Runtime>} */
 const runtimes = {};
@@ -21,20 +23,33 @@ let squall;
 /** @returns {Promise<NonNullable<typeof squall>>} */
 async function loadSquall() {
   const [wasmBinary] = await download("squall", ["squall.wasm"]);
-  const { default: instantiate } = await import(fileUrl("squall.js"));
+  const { default: instantiate } = await explainFailure("squall", import(fileUrl("squall.js")));
 
-  const print = (/** @type {string} */ text) => postMessage({ type: "output", text });
+  // With its default streams, Emscripten would claim to be a terminal.
+  const streams = { stdin: () => null, stdout: createLineWriter(), stderr: createLineWriter() };
   const preRun = [(/** @type {{ ENV: object }} */ { ENV }) => Object.assign(ENV, ENVIRONMENT)];
-  const module = await instantiate({ host, wasmBinary, print, printErr: print, preRun });
+  const module = await instantiate({ host, wasmBinary, preRun, ...streams });
   createSystemFiles(module.FS);
   return module;
+}
+
+/** Returns a function that takes bytes, and sends each complete line to the page. */
+function createLineWriter() {
+  /** @type {number[]} */
+  const line = [];
+  return (/** @type {number} */ byte) => {
+    if (byte !== NEWLINE) return void line.push(byte);
+    const text = new TextDecoder().decode(Uint8Array.from(line.splice(0)));
+    postMessage({ type: "output", text });
+  };
 }
 
 /** @param {Job} job */
 async function handle(job) {
   squall ??= await loadSquall();
   if (job.language) {
-    runtimes[job.language] ??= await (await INTERPRETERS[job.language]()).loadRuntime(squall.FS);
+    const { loadRuntime } = await explainFailure("the interpreter", INTERPRETERS[job.language]());
+    runtimes[job.language] ??= await loadRuntime(squall.FS);
     host.runtime = runtimes[job.language];
   }
 

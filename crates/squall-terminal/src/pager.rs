@@ -6,7 +6,6 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use signal_hook::consts::SIGINT;
 use terminal_size::{Height, terminal_size_of};
 
 use crate::exit::Failure;
@@ -73,7 +72,7 @@ fn run_pager(text: &str) -> io::Result<bool> {
     // Ctrl-C belongs to the pager. If it ended squall, the shell and the pager would share the
     // keyboard.
     let is_closed = Arc::new(AtomicBool::new(false));
-    signal_hook::flag::register_conditional_default(SIGINT, Arc::clone(&is_closed))?;
+    crate::platform::ignore_interrupts_until(Arc::clone(&is_closed))?;
     let status = command.stdin(Stdio::piped()).spawn().and_then(|mut pager| {
         // The write fails if the user quits early.
         pager.stdin.take().map(|mut input| writeln!(input, "{}", text.trim_end()));

@@ -205,10 +205,7 @@ impl Bench {
     fn save(&self, store: &str, workload: &str) -> Result<Vec<PathBuf>, Failure> {
         let saved_run = Store::new(store).create_run(workload, &run_dir_name())?;
         let mut files = vec![("md", self.to_markdown().into_bytes())];
-        match self.plot().render_files() {
-            Ok(drawn) => files.extend(drawn),
-            Err(error) => print_stderr(&format!("squall: cannot draw the comparison: {error}")),
-        }
+        files.extend(crate::platform::render_plots(&self.plot()));
         let put = |(kind, bytes): (&str, Vec<u8>)| {
             let path = saved_run.path.join(format!("bench.{kind}"));
             let failed = |error| format!("cannot write {}: {error}", path.display());

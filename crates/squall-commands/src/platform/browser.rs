@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use squall_page::RunSource;
 use squall_terminal::exit::Failure;
+use squall_view::Comparison;
 use squall_workbench::server_hunt::ServerHunt;
 use squall_workbench::{CheckedRun, DiagramErrors, ProgramDisk, SavedRunDir, Settings};
 use squall_world::{Guard, Plan, Report};
@@ -133,6 +134,11 @@ pub(crate) const fn has_volatile_disks(_: &Plan) -> bool {
 /// Writes nothing: the files would be in memory, where no one can open them.
 pub(crate) const fn write_diagrams(_: &SavedRunDir, _: &CheckedRun) -> Result<(), DiagramErrors> {
     Ok(())
+}
+
+/// Draws nothing, which keeps the font and the rasterizer out of the download.
+pub(crate) const fn render_plots(_: &Comparison) -> Vec<(&'static str, Vec<u8>)> {
+    Vec::new()
 }
 
 /// Returns a guard with nothing to do.

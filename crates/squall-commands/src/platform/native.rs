@@ -11,6 +11,8 @@ use squall_page::RunSource;
 use squall_servers::{Backend, ClusterKnob};
 pub(crate) use squall_tcp::available_memory;
 use squall_terminal::exit::Failure;
+use squall_terminal::out::print_stderr;
+use squall_view::Comparison;
 use squall_workbench::{CheckedRun, DiagramErrors, SavedRunDir, format_client_history};
 use squall_world::{ClockKind, Guard, Plan, Report};
 
@@ -109,6 +111,17 @@ pub(crate) fn view_command(
 
 pub(crate) fn write_diagrams(dir: &SavedRunDir, run: &CheckedRun) -> Result<(), DiagramErrors> {
     dir.write_diagrams(run)
+}
+
+/// Returns the extension and the contents of each file.
+pub(crate) fn render_plots(comparison: &Comparison) -> Vec<(&'static str, Vec<u8>)> {
+    match comparison.render_files() {
+        Ok(files) => Vec::from_iter(files),
+        Err(error) => {
+            print_stderr(&format!("squall: cannot draw the comparison: {error}"));
+            Vec::new()
+        }
+    }
 }
 
 /// Spawns this executable as the guard that cleans up a run's processes.

@@ -24,11 +24,11 @@ use crate::course::LessonMetadata;
 use crate::from_scratch::{self, ExerciseCommands};
 use crate::location::LessonLocation;
 use crate::progress::STARS_TO_PASS;
-use crate::project::{self, RunOverrides, Service};
+use crate::project::{RunOverrides, Service};
 use crate::rules::{self, RulesOutcome};
 use crate::status_line::StatusTicker;
 use crate::watch::latest_modified_time;
-use crate::{new, questions, saved_faults};
+use crate::{new, platform, questions, saved_faults};
 
 /// The star and seed that failed last, which are tried first next time.
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +49,7 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     }
     let grader = Grader { location: &place, metadata: &facts, args, listener: None };
     let result = match args.containers {
-        true => project::check_containers(&grader),
+        true => platform::check_containers(&grader),
         false => grader.grade(&mut None, false),
     };
     if stop::is_requested() { result.or(Ok(INTERRUPTED)) } else { result }

@@ -1,9 +1,11 @@
 //! The interface of `native.rs` in a browser, which can run nodes but not services.
 
 use std::io;
-use std::net::SocketAddr;
 use std::path::Path;
 
+use squall_terminal::exit::Failure;
+
+use crate::check::Grader;
 use crate::rules::{ServiceHarness, SharedHost};
 
 const NO_SOCKETS: &str = "a service needs sockets, so it requires an installed squall";
@@ -25,8 +27,8 @@ pub(crate) const fn install_socket_functions(
     Ok(())
 }
 
-pub(crate) fn published_address(_: &Path, _: &str, _: u16) -> Result<Option<SocketAddr>, String> {
-    Err(NO_SOCKETS.to_owned())
+pub(crate) fn check_containers(_: &Grader<'_>) -> Result<u8, Failure> {
+    Err(Failure::environment(NO_SOCKETS))
 }
 
 pub(crate) fn check_simulation() -> Result<(), String> {

@@ -6,8 +6,8 @@ mod machine_load;
 use squall_servers::{Backend, Simulation};
 
 pub(crate) use self::machine_load::describe_if_busy;
+pub(crate) use crate::project::containers::check_containers;
 pub(crate) use crate::rules::sockets::{create_service_harness, install_socket_functions};
-pub(crate) use squall_servers::published_address;
 
 /// Returns the reason why servers cannot be simulated, if there is one.
 pub(crate) fn check_simulation() -> Result<(), String> {

@@ -139,7 +139,7 @@ impl Prober {
     ) -> Result<Option<SocketAddr>, Failure> {
         let key = (service.to_owned(), port);
         if !self.addresses.contains_key(&key) {
-            let address = crate::platform::published_address(Path::new("."), service, port)
+            let address = squall_servers::published_address(Path::new("."), service, port)
                 .map_err(|why| Failure::environment(format!("{why}; see squall doctor")))?;
             self.addresses.insert(key.clone(), address);
         }

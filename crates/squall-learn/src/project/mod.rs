@@ -1,6 +1,7 @@
 //! The commands for sessions, in which the learner builds a real service in one directory.
 
-mod containers;
+#[cfg(not(target_family = "wasm"))]
+pub(crate) mod containers;
 mod hooks;
 mod service;
 mod start;
@@ -12,7 +13,6 @@ use squall_commands::cli::{Cli, Verb};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{Painter, print_paged};
 
-pub(crate) use self::containers::check_containers;
 pub(crate) use self::service::{RunOverrides, Service};
 pub(crate) use self::start::start;
 use crate::cli::learn::PlayArgs;

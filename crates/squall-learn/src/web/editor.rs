@@ -25,7 +25,7 @@ pub(super) fn bundle() -> Option<&'static str> {
     static TEXT: OnceLock<Option<String>> = OnceLock::new();
     let warn = |error: &io::Error| {
         print_stderr(&format!(
-            "squall: the page has a basic editor, because CodeMirror could not be installed: {error}"
+            "squall: using a basic editor, because CodeMirror cannot be installed: {error}"
         ));
     };
     TEXT.get_or_init(|| install().inspect_err(warn).ok()).as_deref()

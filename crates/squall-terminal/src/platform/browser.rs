@@ -1,8 +1,15 @@
 //! A web worker has neither signals nor threads. The page stops it by terminating it.
 
+use std::io;
 use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 pub(crate) fn handle_signals(_: fn() -> bool) {}
+
+pub(crate) fn ignore_interrupts_until(_: Arc<AtomicBool>) -> io::Result<()> {
+    Ok(())
+}
 
 pub(crate) const fn fail_background_reads() {}
 

@@ -1,7 +1,9 @@
 //! Signals, threads and the desktop.
 
+use std::io;
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{SigSet, Signal};
@@ -48,6 +50,10 @@ fn is_hangup_ignored() -> bool {
     // Without /proc, test with a child process, which inherits the signal disposition.
     let probe = Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
     probe.is_ok_and(|status| status.success())
+}
+
+pub(crate) fn ignore_interrupts_until(flag: Arc<AtomicBool>) -> io::Result<()> {
+    signal_hook::flag::register_conditional_default(SIGINT, flag).map(drop)
 }
 
 pub(crate) fn fail_background_reads() {
