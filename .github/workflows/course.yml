@@ -16,17 +16,18 @@ concurrency:
 jobs:
   export:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
       # The lessons' transcripts were recorded with this version.
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - run: cargo run --locked -- learn --web --out site
+      - uses: mamba-org/setup-micromamba@v2
+      - run: cargo xtask site --out target/public
       - uses: actions/upload-pages-artifact@v4
         with:
-          path: site
+          path: target/public
 
   publish:
     needs: export

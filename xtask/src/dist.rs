@@ -28,7 +28,7 @@ pub const TARGETS: [(&str, &str, &str); 4] = [
     ("aarch64-apple-darwin", "darwin", "arm64"),
 ];
 
-fn io_error(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
+pub(crate) fn io_error(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
     move |error| Error::Io(path.display().to_string(), error)
 }
 
@@ -102,7 +102,8 @@ fn build_wheel(target: Option<&str>, scratch: &Path) -> Result<PathBuf, Error> {
             maturin = maturin.args(["--zig", "--compatibility", "manylinux2014"]);
         }
     }
-    maturin.run_checked()?;
+    crate::site::bundle_editor(&std::env::var_os("PATH").unwrap_or_default())?;
+    maturin.env("SQUALL_EMBED_EDITOR", "1").run_checked()?;
     first_file(&out)
 }
 

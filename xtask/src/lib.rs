@@ -10,6 +10,7 @@
 //! - [`soak`]: long-running tests under faults.
 //! - [`scorecard`]: the benchmarks behind `docs/scorecard.md`.
 //! - [`servers`]: the examples of `squall new cluster`.
+//! - [`site`]: the course as a static site that runs in the browser.
 //! - [`measure`]: helpers shared by the benchmarks, such as running a program.
 
 pub mod cases;
@@ -23,6 +24,7 @@ pub mod lessons;
 pub mod measure;
 pub mod scorecard;
 pub mod servers;
+pub mod site;
 pub mod soak;
 
 use std::fmt;

@@ -35,6 +35,8 @@ enum Task {
         #[arg(long, value_name = "DIR", default_value = "target/dist")]
         out: PathBuf,
     },
+    /// Builds the course as a static site that checks programs in the browser. Needs micromamba.
+    Site(xtask::site::Options),
     /// Compares the checkers with brute force on millions of histories. Takes half an hour.
     Oracles,
     /// Runs `cargo mutants` on the checkers, to find bugs that no test would catch.
@@ -209,6 +211,7 @@ fn run(verb: Task) -> Result<bool, Error> {
         Task::Verify => checks::verify(),
         Task::Fix => checks::fix(),
         Task::Dist { target, out } => dist::run(target.as_deref(), &out),
+        Task::Site(options) => xtask::site::run(&options),
         Task::Oracles => checks::run_oracles(),
         Task::Mutants { args } => soak::run_mutants(&args),
         Task::Soak { seeds, .. } => soak::run_soak(seeds),

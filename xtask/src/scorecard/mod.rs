@@ -12,6 +12,7 @@ mod peers;
 mod report;
 mod services;
 mod simulation;
+mod site;
 mod systems;
 #[cfg(test)]
 mod tests;

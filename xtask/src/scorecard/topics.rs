@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use super::{
-    Effort, Figure, Row, Target, build, checkers, hunts, peers, services, simulation, systems,
+    Effort, Figure, Row, Target, build, checkers, hunts, peers, services, simulation, site, systems,
 };
 use crate::Error;
 
@@ -36,6 +36,7 @@ const TOPICS: &[Topic] = &[
     services::BALANCER,
     services::GOSSIP,
     services::RPC,
+    site::TOPIC,
     build::TOPIC,
 ];
 

@@ -166,10 +166,11 @@ fn check_module_docs(tree: &Tree) -> Vec<Finding> {
 
 /// The loader of the system-call layer, which cannot use any crate.
 const LOADER: &str = "crates/squall-layer/loader/";
-/// The only other file that may use `unsafe`: no crate that we use wraps seccomp notifications.
+/// No crate that we use wraps seccomp notifications.
 const SECCOMP_FILTER: &str = "crates/squall-machines/src/holder/disk/syncfs.rs";
+const WASM_IMPORTS: &str = "site/src/imports.rs";
 
-/// Only the loader and the seccomp filter may use `unsafe`.
+/// Only the loader, the seccomp filter and the WebAssembly imports may use `unsafe`.
 pub(crate) const UNSAFE: Rule = Rule {
     name: "unsafe",
     check: check_unsafe,
@@ -186,11 +187,13 @@ pub(crate) const UNSAFE: Rule = Rule {
 fn check_unsafe(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in tree.sources() {
-        if source.path == SECCOMP_FILTER || source.path.starts_with(LOADER) {
+        if [SECCOMP_FILTER, WASM_IMPORTS].contains(&&*source.path)
+            || source.path.starts_with(LOADER)
+        {
             continue;
         }
         for place in source.word_offsets("unsafe") {
-            let text = "`unsafe` is allowed only in the loader and in the seccomp filter";
+            let text = "`unsafe` is allowed only in the loader, the seccomp filter and the imports";
             findings.push(Finding::at_line(&source.path, source.line_number(place), text));
         }
     }
