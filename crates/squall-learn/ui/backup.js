@@ -44,7 +44,7 @@ export function addBackupMenu(engine) {
   const opener = element("button", { class: "quiet", popovertarget: menu.id }, "Your work");
   find("header").append(opener, menu);
 
-  // Beside an editor, the notice stays in view however far the text is scrolled.
+  // In either place, the notice stays in view however far the text is scrolled.
   const notice = new Banner("alert");
   (document.querySelector("#workspace") ?? find("main")).prepend(notice.root);
   const showProblem = () =>

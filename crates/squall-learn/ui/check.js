@@ -161,9 +161,7 @@ export class CheckPanel {
       this.#stars.set(star, "provisional");
       this.#status.show(`Star ${star} is provisional.`);
     } else {
-      const cost = messagesPerRequest
-        ? `, ${messagesPerRequest.toFixed(1)} messages per request`
-        : "";
+      const cost = messagesPerRequest ? `, ${messagesPerRequest.toFixed(1)} messages/request` : "";
       this.#stars.set(star, "earned", `Earned${cost}`);
       this.#status.show(`Star ${star} earned.`);
     }

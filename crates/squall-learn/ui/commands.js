@@ -64,7 +64,8 @@ function renderRow(...controls) {
 }
 
 /** Renders a button that runs command lines in order, and the place for the last one's output.
- * @param {Context} context @param {{ label: string, lines: string[], usesProgram?: boolean }} command */
+ * @param {Context} context
+ * @param {{ label: string, lines: string[], usesProgram?: boolean }} command */
 export function renderCommand(context, { label, lines, usesProgram }) {
   const { lesson, runner } = context;
   const status = new StatusLine();
@@ -75,10 +76,8 @@ export function renderCommand(context, { label, lines, usesProgram }) {
   async function runAll() {
     isRunning = true;
     control.textContent = "Stop";
-    status.show("Running…");
     try {
       for (const line of lines) await runLine(line);
-      status.show("Done.");
     } catch (error) {
       status.show(isStopped(error) ? "Stopped." : describeError(error));
     }
@@ -90,6 +89,8 @@ export function renderCommand(context, { label, lines, usesProgram }) {
   async function runLine(line) {
     const terminal = new Terminal(runner.code);
     fill(output, terminal.root);
+    status.show("Running…");
+
     /** @param {EngineEvent} event */
     const onEvent = (event) => {
       status.showProgress(event);
@@ -101,6 +102,7 @@ export function renderCommand(context, { label, lines, usesProgram }) {
       { usesProgram, onEvent },
     );
     terminal.draw();
+    status.show(job.done.isOpen ? "" : "Done.");
     if (job.done.isOpen) openCluster(context, job, control, terminal.text);
     else if (job.done.hash) status.root.before(createReplayButton(context, job, "Watch this run"));
   }

@@ -37,10 +37,10 @@ export class Report {
 
   /** @param {string} message */
   showError(message) {
-    const text = renderText("Error", ...linkPlaces(message, this.#code));
-    this.#findings.prepend(element("div", { class: "failure", role: "alert" }, text));
-    // A compiler's messages are only in the terminal's text.
+    // The message may refer to a compiler's errors above it, which are in the terminal's text.
     this.openTerminal();
+    const attributes = { class: "failure exception", role: "alert" };
+    this.root.append(element("p", attributes, ...linkPlaces(message, this.#code)));
   }
 
   openTerminal() {
@@ -56,7 +56,7 @@ export class Report {
       element("div", { class: "heading" }, heading, this.actions),
       exception && this.#renderException(exception),
       rule && element("p", {}, element("b", {}, "Rule: "), rule),
-      why && element("p", { class: "why" }, ...linkPlaces(why.trim(), this.#code)),
+      why && element("p", { class: "why" }, ...linkPlaces(capitalize(why.trim()), this.#code)),
       hint && element("p", { class: "hint" }, element("b", {}, "Hint: "), hint),
       steps.length > 0 && renderExchange(steps),
     );
@@ -91,6 +91,11 @@ export class Report {
 /** @param {string} verdict */
 export function describeVerdict(verdict) {
   return verdict.replaceAll("-", " ");
+}
+
+/** Leaves a name such as n1 or node.py as it is. @param {string} text */
+function capitalize(text) {
+  return text.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase());
 }
 
 /** @param {string} title @param {Child} content */

@@ -59,6 +59,9 @@ export function renderSequence(steps) {
 function parseArrows(actors, nodes) {
   const [delivered, lost] = actors.split(" ↛ ");
   const hops = delivered.split(" → ").map((hop) => parseNames(hop, nodes));
+  // With several senders and recipients, a step does not tell which pairs exchanged messages.
+  if (hops[0].length > 1 && (lost || hops[1]?.length > 1)) return [];
+
   /** @param {string[]} senders @param {string[]} recipients @param {boolean} isLost */
   const connect = (senders, recipients, isLost) =>
     senders.flatMap((from) => recipients.map((to) => ({ from, to, isLost })));

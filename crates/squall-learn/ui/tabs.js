@@ -1,4 +1,4 @@
-// The choice of a file. Libraries, and files for which there is no room, are in a menu.
+// The choice of a file. The first few in the exercise's language get tabs, and the rest a menu.
 
 /** @import { OpenFile } from "./file.js" */
 
@@ -21,7 +21,9 @@ export class FileTabs {
 
   /** @param {OpenFile[]} files @param {OpenFile | undefined} shown */
   show(files, shown) {
-    const own = files.filter((file) => !file.isLibrary).slice(0, TABS_MAX);
+    const extension = files[0]?.name.split(".").at(-1) ?? "";
+    const sources = files.filter((file) => !file.isLibrary && file.name.endsWith(extension));
+    const own = sources.slice(0, TABS_MAX);
     const others = files.filter((file) => !own.includes(file));
 
     const listed = files.map((file) => file.name).join("\n");
