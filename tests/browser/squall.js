@@ -11,11 +11,12 @@ export const BINARY =
   process.env.SQUALL_BIN ?? new URL('../../target/debug/squall', import.meta.url).pathname;
 const BROWSERS = ['chromium', 'chromium-headless-shell', 'google-chrome'];
 
-function findBrowser() {
+/** Returns the `preferred` file if it is executable, or else the first of `names` on the PATH. */
+export function findProgram(preferred, names) {
   const folders = (process.env.PATH ?? '').split(':');
   const files = [
-    process.env.SQUALL_BROWSER,
-    ...BROWSERS.flatMap((name) => folders.map((folder) => join(folder, name))),
+    preferred,
+    ...names.flatMap((name) => folders.map((folder) => join(folder, name))),
   ];
   return files.filter(Boolean).find((file) => {
     try {
@@ -27,7 +28,7 @@ function findBrowser() {
   });
 }
 
-export const browserFile = findBrowser();
+export const browserFile = findProgram(process.env.SQUALL_BROWSER, BROWSERS);
 /** The reason for skipping the tests, or `false`. */
 export const skip = browserFile
   ? false

@@ -1,0 +1,185 @@
+// One scripted learner, in each browser and with each engine. A test's name has the form
+// "firefox, site: lesson 7". It uses Puppeteer, since Playwright needs a patched Firefox.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import puppeteer from 'puppeteer-core';
+import { readLessonFile, serveCourse, serveSite } from './course.js';
+import { browserFile, findProgram } from './squall.js';
+
+/** The longest step is the check of a session, which first installs its libraries. */
+const STEP_MS = 300_000;
+
+const BROWSERS = {
+  chromium: {
+    executablePath: browserFile,
+    // Chromium refuses to run as root with its sandbox.
+    args: process.getuid?.() === 0 ? ['--no-sandbox'] : [],
+  },
+  firefox: {
+    browser: 'firefox',
+    executablePath: findProgram(process.env.SQUALL_FIREFOX, ['firefox-esr', 'firefox']),
+  },
+};
+
+const LESSONS = [
+  { title: 'lesson 0', name: '00-first-picture', complete: completeFirstLook },
+  { title: 'lesson 1', name: '01-echo', solution: '01-echo/solution/python/node.py' },
+  { title: 'lesson 7', name: '07-partitions', solution: '07-partitions/solution/python/node.py' },
+];
+const SESSION = {
+  title: 'session 1',
+  name: 's1-leases',
+  solution: 'projects/queue/s1-leases/solution/python/task_queue.py',
+};
+
+const ENGINES = {
+  local: { serve: serveCourse, lessons: [...LESSONS, SESSION] },
+  site: { serve: serveBuiltSite, lessons: LESSONS },
+};
+
+for (const browser of Object.keys(BROWSERS)) {
+  for (const [engine, { serve, lessons }] of Object.entries(ENGINES)) {
+    for (const { title, name, solution, complete = completeExercise } of lessons) {
+      test(`${browser}, ${engine}: ${title}`, async (t) => {
+        const { page, requests, errors } = await openBrowser(t, browser);
+        const course = await serve(t);
+        await page.goto(course.urlOf(name));
+        await complete(page, solution);
+
+        await page.reload();
+        await page.waitForSelector('#map .done[aria-current]');
+        await page.waitForSelector('.completion a');
+
+        const remote = requests.filter((url) => !/^(data|blob|about):/.test(url));
+        assert.ok(remote.includes(`${course.base}workspace.js`));
+        assert.deepEqual(
+          remote.filter((url) => !url.startsWith(course.base)),
+          [],
+        );
+        assert.deepEqual([...errors, ...(course.missing ?? [])], []);
+      });
+    }
+  }
+}
+
+function serveBuiltSite(t) {
+  assert.ok(process.env.SQUALL_SITE, 'set SQUALL_SITE to the output of cargo xtask site');
+  return serveSite(t, process.env.SQUALL_SITE);
+}
+
+async function openBrowser(t, name) {
+  assert.ok(BROWSERS[name].executablePath, `${name} is not installed; see README.md`);
+  const defaultViewport = { width: 1440, height: 900 };
+  const options = { defaultViewport, timeout: STEP_MS, protocolTimeout: STEP_MS };
+  const browser = await puppeteer.launch({ ...BROWSERS[name], ...options });
+  t.after(() => browser.close());
+
+  const page = await browser.newPage();
+  const requests = [];
+  const errors = [];
+  page.setDefaultTimeout(STEP_MS);
+  page.on('request', (request) => requests.push(request.url()));
+  page.on('pageerror', (error) => errors.push(error.message));
+  return { page, requests, errors };
+}
+
+async function click(page, selector) {
+  const control = await page.waitForSelector(selector, { visible: true });
+  // At the top of the window, the table of contents may cover it.
+  await control.evaluate((it) => it.scrollIntoView({ block: 'center' }));
+  await control.click();
+}
+
+async function pressWithControl(page, key) {
+  await page.keyboard.down('Control');
+  await page.keyboard.press(key);
+  await page.keyboard.up('Control');
+}
+
+const textOf = (page, selector) => page.$eval(selector, (it) => it.textContent);
+
+function waitForText(page, selector, text) {
+  const hasText = (selector, text) => document.querySelector(selector)?.textContent.includes(text);
+  return page.waitForFunction(hasText, { polling: 100 }, selector, text);
+}
+
+async function waitForCluster(page) {
+  const isDrawn = () => document.querySelector('iframe')?.contentDocument?.querySelector('.node');
+  await page.waitForFunction(isDrawn, { polling: 100 });
+  return (await page.$('iframe')).contentFrame();
+}
+
+async function completeFirstLook(page) {
+  await click(page, '.run[data-command=play] .buttons > button');
+  const cluster = await waitForCluster(page);
+  for (const [words, result] of [
+    ['write x 1 at n1', 'You wrote x = 1'],
+    ['isolate n1', 'n1 was isolated'],
+    ['write x 4 at n5', 'You wrote x = 4'],
+    ['read x at n1', 'You read x = 1'],
+  ]) {
+    await cluster.waitForFunction(() => !document.querySelector('#words').value);
+    await cluster.type('#words', words);
+    await page.keyboard.press('Enter');
+    await waitForText(cluster, '#events', result);
+  }
+  await cluster.waitForSelector('#verdict.broken');
+  await click(page, '#viewer .bar button');
+
+  await click(page, '.hints button');
+  await waitForText(page, '.hints', 'Show hint 2 of 3');
+
+  assert.match(await answer(page, 1, '4'), /Which of the two updates/);
+  for (const [index, choice] of ['1', 'held', 'yes', 'yes', 'broken'].entries()) {
+    assert.equal(await page.$('.completion'), null);
+    assert.match(await answer(page, index + 1, choice), /Correct/);
+  }
+  await page.waitForSelector('.completion');
+
+  await click(page, '#quiz form:nth-child(4) .proof button');
+  await waitForText(page, '#quiz form:nth-child(4) .output', 'identical run');
+}
+
+/** Returns the feedback. */
+async function answer(page, number, choice) {
+  const form = `#quiz form:nth-child(${number})`;
+  await click(page, `${form} [value="${choice}"]`);
+  await click(page, `${form} fieldset button`);
+  return textOf(page, `${form} > [role=status]`);
+}
+
+async function completeExercise(page, solution) {
+  await page.waitForSelector('.start:not([hidden]), .editor');
+  if (!(await page.$('.editor'))) await click(page, '.start button');
+  await page.waitForSelector('.cm-content');
+
+  // The starter fails, either in a run or against scripted peers.
+  await click(page, '.check-panel .primary');
+  await page.waitForSelector('.failure');
+  await page.waitForSelector('.check-panel .stop[hidden]');
+  assert.match(await textOf(page, '.failure'), /Hint: |Rule: /);
+  if (!(await page.$('.failure .sequence'))) {
+    await click(page, '.failure .heading button');
+    await (await waitForCluster(page)).waitForSelector('#verdict.broken, #verdict.unknown');
+    await click(page, '#viewer .bar button');
+  }
+
+  await click(page, '.editor');
+  await pressWithControl(page, 'a');
+  await page.$eval('.cm-content', paste, readLessonFile(solution));
+  await pressWithControl(page, 'Enter');
+  await page.waitForSelector('.completion, .failure');
+  assert.ok(await page.$('.completion'), await textOf(page, '.results'));
+
+  // The third star is optional. Its test may already have ended, which hides the button.
+  await page.$eval('.check-panel .stop', (it) => it.click());
+  await page.waitForSelector('.check-panel .stop[hidden]');
+}
+
+/** Runs in the page. Firefox ignores the data that is passed to `new ClipboardEvent`. */
+function paste(target, text) {
+  const clipboardData = new DataTransfer();
+  clipboardData.setData('text/plain', text);
+  target.dispatchEvent(Object.assign(new Event('paste', { cancelable: true }), { clipboardData }));
+}
