@@ -11,7 +11,7 @@ import { SERVICES } from "./services.js";
 /** A program whose files take more space exits, since files are in the tab's memory. */
 const DISK_BYTES_MAX = 64 << 20;
 /** The space that an empty file or a directory counts for. */
-const INODE_BYTES = 2048;
+const INODE_BYTES = 4096;
 /** The space is measured whenever the files may have grown by this much. */
 const MEASURE_INTERVAL_BYTES = 4 << 20;
 /** Opening more files fails with EMFILE. */

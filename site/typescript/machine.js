@@ -13,8 +13,9 @@ import { Values } from "./values.js";
 
 /** A program that allocates more exits. A cluster of 25 such programs must fit into a tab. */
 export const MEMORY_BYTES_MAX = 128 << 20;
-/** Allows about 1,000 calls. With many more, the browser's own stack would overflow first. */
+/** Allows about 1,000 calls. The browser's own stack may overflow even earlier. */
 const STACK_BYTES_MAX = 256 << 10;
+const BROWSER_STACK_OVERFLOW = /Maximum call stack|too much recursion/;
 const PAGE_BYTES = 65536;
 const EVAL_SCRIPT = 0;
 const EVAL_MODULE = 1;
@@ -103,7 +104,15 @@ export class Machine {
 
   /** Calls a function of `guest/main.js`. @param {string} name @param {string} argument */
   call(name, argument) {
-    this.#dispatch(name, [this.#values.toGuest(argument)]);
+    try {
+      this.#dispatch(name, [this.#values.toGuest(argument)]);
+    } catch (error) {
+      if (!BROWSER_STACK_OVERFLOW.test(String(error))) throw error;
+
+      // The program cannot continue, but its frames are still in memory for a stack trace.
+      this.#api.qjs_set_max_stack_size(2 * STACK_BYTES_MAX);
+      this.#dispatch("abortRecursion", []);
+    }
   }
 
   /** @param {string} name @param {number[]} args */

@@ -102,9 +102,6 @@ function firstLines(text) {
 
 /** Describes an error that the guest could not handle. @param {unknown} error */
 function explainCrash(error) {
-  if (/call stack|too much recursion/.test(String(error))) {
-    return "RangeError: Maximum call stack size exceeded. Does the program recurse without end?";
-  }
   if (/out of memory/i.test(String(error))) {
     const limit = `a node may use up to ${MEMORY_BYTES_MAX >> 20} MB in the browser`;
     return `The program ran out of memory: ${limit}. Does a list or a map grow without end?`;

@@ -49,7 +49,8 @@ export class Values {
     return decoder.decode(this.memory.subarray(address, address + length));
   }
 
-  /** Returns a NUL-terminated copy, which the caller must free. @param {string | Uint8Array} data */
+  /** Returns a NUL-terminated copy, which the caller must free.
+   * @param {string | Uint8Array} data */
   allocate(data) {
     const bytes = typeof data === "string" ? encoder.encode(data) : data;
     const address = this.#api.wasm_malloc(bytes.length + 1);

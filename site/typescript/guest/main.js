@@ -3,7 +3,7 @@
 import { EventEmitter } from "events";
 import { CONTINUE_LOCALLY } from "../messages.js";
 import { installGlobals } from "./globals.js";
-import { callHost, internals, STDERR } from "./internals.js";
+import { abort, callHost, internals, STDERR } from "./internals.js";
 import { guard, queueFileOperation, runUntilIdle, trackRejection } from "./loop.js";
 import { process, reportUncaught } from "./process.js";
 import { installStackTraces } from "./stack.js";
@@ -13,6 +13,7 @@ import { rejectPendingTimers } from "./timers.js";
 /** @import { Dynamic } from "./types.d.ts" */
 
 const UNSETTLED_AWAIT_EXIT_CODE = 13;
+const RECURSION_FRAMES_MAX = 8;
 const MISSING_EXPORT = /^Could not find export '(.*)' in module '(.*)'/;
 
 /** @type {Map<string, unknown>} */
@@ -93,8 +94,22 @@ function turn(input) {
   guard(process.exit);
 }
 
+function abortRecursion() {
+  // squall shows only the last lines of a log, and they must include the message.
+  Error.stackTraceLimit = RECURSION_FRAMES_MAX;
+  const advice = `If the recursion is finite, use a loop, or ${CONTINUE_LOCALLY}.`;
+  abort(new RangeError(`Maximum call stack size exceeded. ${advice}`));
+}
+
 /** @type {Record<string, Function>} */
-const ENTRY_POINTS = { start, turn, trackRejection, listExports, require: requireModule };
+const ENTRY_POINTS = {
+  start,
+  turn,
+  abortRecursion,
+  trackRejection,
+  listExports,
+  require: requireModule,
+};
 
 /** @param {string} name @param {unknown[]} args */
 export function dispatch(name, ...args) {

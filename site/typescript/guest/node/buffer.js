@@ -8,7 +8,8 @@ import { callHost, isUtf8 } from "../internals.js";
 const packageFrom = Buffer.from;
 const packageToString = Buffer.prototype.toString;
 
-/** @param {Dynamic} value @param {Dynamic} [encoding] @param {number} [length] @returns {Dynamic} */
+/** @param {Dynamic} value @param {Dynamic} [encoding] @param {number} [length]
+ * @returns {Dynamic} */
 Buffer.from = (value, encoding, length) => {
   if (typeof value === "string" && isUtf8(encoding ?? "utf8")) {
     return Object.setPrototypeOf(callHost("encode", value), Buffer.prototype);
