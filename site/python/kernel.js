@@ -3,6 +3,7 @@
 
 import { TURN_MS } from "../worker/limits.js";
 import { ERRNO, MEGABYTE, Process, systemError } from "./process.js";
+import { createStackCheck } from "./stack.js";
 
 /** @import { PyodideAPI } from "pyodide" */
 /** @import { FileSystem } from "../worker/runtime.d.ts" */
@@ -13,7 +14,7 @@ const DEVICE_MAJOR = 200;
 /** A process that opens more files gets EMFILE. */
 const DESCRIPTORS_MAX = 1 << 16;
 /** The memory of all processes together. The one that asks for more is killed. */
-const MEMORY_BYTES_MAX = 512 * MEGABYTE;
+const MEMORY_BYTES_MAX = 256 * MEGABYTE;
 const PAGE_BYTES = 1 << 16;
 /** The signal that `squall_host/main.py` handles. */
 const SIGXCPU = 24;
@@ -25,6 +26,9 @@ const SIGNAL_INTERVAL_MS = 1000;
 const TIMEOUT =
   `LimitError: the program was still busy after ${TURN_MS / 1000} s. ` +
   "Look for a loop that never ends.";
+const STACK_OVERFLOW =
+  "RecursionError: the calls are nested too deeply for the browser. Look for a function that " +
+  "calls itself without end, or continue with an installed squall.";
 const OUT_OF_MEMORY =
   `MemoryError: the nodes need more than ${MEMORY_BYTES_MAX / MEGABYTE} MB of memory. ` +
   "Look for data that grows without a limit.";
@@ -40,7 +44,7 @@ export class Kernel {
     this.#FS = pyodide.FS;
     this.#createDevices();
     this.#trackDescriptors();
-    this.#limitTime(pyodide);
+    this.#limitTimeAndStack(pyodide);
     this.#limitMemory(Reflect.get(pyodide, "_module").memory);
   }
 
@@ -112,10 +116,13 @@ export class Kernel {
 
   /** Python polls its interrupt buffer, so a getter can send a signal without another thread.
    * @param {PyodideAPI} pyodide */
-  #limitTime(pyodide) {
+  #limitTimeAndStack(pyodide) {
+    const isStackFull = createStackCheck(pyodide);
     let polls = 0;
     const pendingSignal = () => {
       const process = this.current;
+      if (isStackFull()) process.kill(STACK_OVERFLOW);
+
       polls = (polls + 1) % POLLS_PER_CLOCK_READ;
       if (polls > 0 && process.deadline > 0) return 0;
       if (performance.now() < process.deadline) return 0;

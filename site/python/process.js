@@ -90,6 +90,9 @@ export class Process {
     if (this.#reason) {
       if (stderr.length > LAST_LOG_MAX) stderr = `${stderr.slice(0, LAST_LOG_MAX)} [truncated]`;
       if (stderr && !stderr.endsWith("\n")) stderr += "\n";
+
+      // With the heading, squall would report the exception instead of the missing response.
+      if (this.status !== "waiting") stderr += "Traceback (most recent call last):\n";
       stderr += `${this.traceback}${this.#reason}\n`;
     }
     return { status: this.status ?? "waiting", stdout: this.#outputs.stdout.take(), stderr };

@@ -72,8 +72,11 @@ class PythonProgram {
     try {
       this.#host.turn(this.#id);
     } catch (error) {
-      // Any other error has destroyed the interpreter, so the page must replace the worker.
-      if (!(error instanceof Error) || error.name !== "PythonError") throw error;
+      if (!(error instanceof Error) || error.name !== "PythonError") {
+        // The interpreter is destroyed, so the page must replace the worker.
+        this.#host.stop = () => {};
+        throw error;
+      }
       process.end(1, error.message);
     }
 

@@ -19,8 +19,9 @@ from . import process
 HASH_MODULUS = 2**61 - 1
 # The number of dataclasses whose generated methods stay compiled.
 CACHED_DATACLASSES_MAX = 256
-# A program that asks for more gets this limit, so that endless recursion ends in a RecursionError.
-RECURSION_LIMIT_MAX = 20_000
+# A program that asks for more gets this limit. Freeing a much longer traceback would overflow the
+# browser's stack.
+RECURSION_LIMIT_MAX = 1500
 
 _set_recursion_limit = sys.setrecursionlimit
 
