@@ -24,9 +24,10 @@ const MEDIA_TYPES = {
 export const createHome = () => mkdtempSync(join(scratch, 'course-'));
 
 /** Starts `squall learn --web` in a directory, until the test ends. */
-export async function serveCourse(t, home = createHome()) {
+export async function serveCourse(t, home = createHome(), env = {}) {
   const server = spawn(BINARY, ['learn', '--web', '--page', '0'], {
     cwd: home,
+    env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const exited = once(server, 'exit');

@@ -8,7 +8,7 @@ import { get } from 'node:http';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { readLessonFile, serveCourse, waitUntil } from './course.js';
+import { createHome, readLessonFile, serveCourse, waitUntil } from './course.js';
 import { BINARY, close, open } from './squall.js';
 
 const LESSON = '01-echo';
@@ -151,6 +151,27 @@ test('text that could not be saved survives a reload', async (t) => {
   await page.waitForSelector('[role=alert] >> text=squall is not responding');
 });
 
+test("a second tab does not erase the first tab's draft", async (t) => {
+  const { url, read } = await serveProgram(t, '# saved\n');
+  const first = await open(t, url, {}, '.cm-content');
+  const opened = first.waitForEvent('popup');
+  await first.evaluate(() => void window.open(location.href));
+  const second = await opened;
+  await second.waitForSelector('.cm-content');
+
+  await first.route('**/api/files/**', (route) => route.abort());
+  await first.click('.cm-content');
+  await replaceCode(first, '# draft\n');
+  await first.waitForSelector('.save-state:text("Not saved")');
+  await second.click('.cm-content');
+  await replaceCode(second, '# other\n');
+  await second.waitForSelector('.save-state:text-is("Saved")');
+
+  await second.reload();
+  await second.click('text=Keep mine');
+  await waitUntil(() => read() === '# draft\n');
+});
+
 test('a text area serves without CodeMirror and without storage', async (t) => {
   const { base, url, read } = await serveProgram(t, '');
   const page = await open(t, 'about:blank', { colorScheme: 'dark' }, 'html');
@@ -195,6 +216,22 @@ test('Stop ends an endless loop and leaves no process', async (t) => {
   await page.waitForSelector('#workspace >> text=Stopped.');
   await waitUntil(() => !started.some((it) => listProcesses().has(it)));
   assert.deepEqual(descendants(pid), []);
+});
+
+test('Stop also ends a compiler', async (t) => {
+  const home = createHome();
+  const marker = join(home, 'compiling');
+  writeFileSync(join(home, 'go'), `#!/bin/sh\nexec tail -f /dev/null >${marker}`, { mode: 0o755 });
+  execFileSync(BINARY, ['learn', 'start', '1', '--lang', 'go'], { cwd: home });
+  const { urlOf, pid } = await serveCourse(t, home, { PATH: `${home}:${process.env.PATH}` });
+
+  const page = await open(t, urlOf(LESSON), {}, '.cm-content');
+  await pressKeys(page, 'Control+Enter');
+  await waitUntil(() => existsSync(marker));
+  const started = descendants(pid);
+  assert.ok(started.length >= 2, 'an engine and a compiler are running');
+  await page.click('#workspace button:text-is("Stop")');
+  await waitUntil(() => !started.some((it) => listProcesses().has(it)));
 });
 
 test('markup and a flood of output remain bounded text, on a phone', async (t) => {

@@ -3,8 +3,10 @@
 /** @import { Engine } from "./protocol.js" */
 
 import { askToConfirm, Banner, button, describeError, download, element, find } from "./dom.js";
+import { DRAFT_PREFIX, findStoredKey } from "./stored.js";
 
 const ARCHIVE_NAME = "squall-course.zip";
+const DRAFT_NOTE = " It lacks any text that a lesson's editor does not show as saved.";
 const EXPLANATION =
   "Your code and stars are stored only in this browser. Download them to keep a copy, to hand " +
   "them in, or to continue on another computer.";
@@ -29,7 +31,8 @@ export function addBackupMenu(engine) {
   const downloadWork = () =>
     report(async () => {
       download(ARCHIVE_NAME, await storage.download());
-      return `Your work is in ${ARCHIVE_NAME}.`;
+      const note = findStoredKey(DRAFT_PREFIX) ? DRAFT_NOTE : "";
+      return `Your work is in ${ARCHIVE_NAME}.${note}`;
     });
   picker.addEventListener("change", async () => {
     const file = picker.files?.[0];

@@ -116,6 +116,7 @@ export class CodePanel {
     this.#editors.show(all, shown);
 
     this.#start.root.hidden = workspace?.isStarted !== false;
+    this.#start.fixLanguage(workspace?.language);
     setText(this.#start.directory, workspace?.directory ?? "");
     this.#solution.hidden = !shown || !workspace?.language;
     this.#reset.hidden = this.#solution.hidden || this.#context.lesson.isService;
@@ -152,12 +153,12 @@ export class CodePanel {
       });
       this.#problem.show(`${file.name} was deleted while you were editing it.`, rescue, discard);
     } else {
-      this.#offerVersions(file);
+      this.#offerVersions(file, rescue);
     }
   }
 
-  /** @param {OpenFile} file */
-  #offerVersions(file) {
+  /** @param {OpenFile} file @param {HTMLElement} rescue */
+  #offerVersions(file, rescue) {
     // Both sides may change again while the buttons are shown.
     const other = () => decode(file.conflict?.current ?? "");
     /** @param {string} kept @param {string} dropped */
@@ -175,6 +176,7 @@ export class CodePanel {
       button("Compare", compare),
       button("Keep mine", () => choose(file.text, other())),
       button("Use the other", () => choose(other(), file.text)),
+      rescue,
     );
   }
 

@@ -4,9 +4,11 @@
 /** @typedef {(change: Parameters<Engine["save"]>[2]) => ReturnType<Engine["save"]>} Writer */
 
 import { describeError } from "./dom.js";
-import { readStored, writeStored } from "./stored.js";
+import { findStoredKey, readStored, writeStored } from "./stored.js";
 
 const BYTE_ORDER_MARK = "\uFEFF";
+/** Each page has its own drafts, so that no tab replaces those of another. */
+const PAGE_ID = crypto.getRandomValues(new BigUint64Array(1))[0];
 
 export class OpenFile {
   /** The stored text, if both sides have changed. `current` is `null` for a deleted file.
@@ -18,7 +20,6 @@ export class OpenFile {
   /** The text of a failed save, which may have been stored anyway. @type {string | undefined} */
   #unconfirmed;
   #draftKey;
-  #hasDraft = false;
 
   /** @param {SourceFile} source @param {string} draftKey */
   constructor(source, draftKey) {
@@ -27,8 +28,8 @@ export class OpenFile {
     this.problem = source.problem;
     this.text = decode(source.text);
     this.#base = source.text;
-    this.#draftKey = draftKey;
-    this.#restoreDraft();
+    this.#draftKey = `${draftKey}#${PAGE_ID}`;
+    this.#adoptDraft(findStoredKey(`${draftKey}#`));
   }
 
   get isDirty() {
@@ -82,20 +83,22 @@ export class OpenFile {
     if (this.isDirty) {
       writeStored(this.#draftKey, JSON.stringify({ base: this.#base, text: this.text }));
     } else {
-      // A draft that this page has not written belongs to another tab.
-      if (this.#hasDraft) writeStored(this.#draftKey, null);
+      writeStored(this.#draftKey, null);
       this.error = "";
     }
-    this.#hasDraft = this.isDirty;
   }
 
-  #restoreDraft() {
+  /** If the draft's page is still open, it writes the draft again when it closes.
+   * @param {string | undefined} key */
+  #adoptDraft(key) {
+    if (!key) return;
     try {
-      const { base, text } = JSON.parse(readStored(this.#draftKey) ?? "{}");
+      const { base, text } = JSON.parse(readStored(key) ?? "{}");
       if (typeof base !== "string" || typeof text !== "string") return;
       this.#base = base;
       this.text = text;
-      this.#hasDraft = true;
+      writeStored(key, null);
+      this.updateDraft();
     } catch {
       // A damaged draft must not keep the file from opening.
     }

@@ -4,6 +4,7 @@
 
 import { describeError } from "./dom.js";
 import { OpenFile } from "./file.js";
+import { DRAFT_PREFIX } from "./stored.js";
 
 /** A pause in typing of this length saves the files. */
 const AUTOSAVE_MS = 400;
@@ -116,7 +117,7 @@ export class LessonFiles {
 
     const listed = (workspace.isStarted ? workspace.files : []).map((source) => {
       const known = this.all.find((file) => file.name === source.name);
-      const file = known ?? new OpenFile(source, `squall-draft:${place}/${source.name}`);
+      const file = known ?? new OpenFile(source, `${DRAFT_PREFIX}${place}/${source.name}`);
       file.problem = source.problem;
       if (!source.problem) file.receive(source.text);
       return file;

@@ -12,7 +12,7 @@ export type Request =
   | { type: "command"; lesson: string; line: string }
   /** Opens the learner's program as an interactive cluster. */
   | { type: "play"; lesson: string }
-  /** Opens the lesson's latest saved run. */
+  /** Opens the saved run of the last check or command. */
   | { type: "view"; lesson: string }
   /** The cluster page's two requests, for the run that was opened last. */
   | { type: "rows"; branch: number; rows: number; until: number }

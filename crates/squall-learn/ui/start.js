@@ -18,7 +18,10 @@ export function languageName(language) {
 
 /** @param {Context} context @param {() => Promise<void>} onStarted */
 export function createStartForm({ lesson, runner }, onStarted) {
-  const options = lesson.languages.map((it) => new Option(languageName(it), it));
+  // Without a starter, squall writes a skeleton or a specification.
+  const options = Array.from(languageMenu.options, ({ text, value }) => {
+    return new Option(lesson.languages.includes(value) ? text : `${text} (no starter)`, value);
+  });
   const select = element("select", { "aria-label": "Language of the exercise" }, ...options);
   const submit = element("button", { class: "primary" }, "Start");
   const directory = element("code");
@@ -33,8 +36,10 @@ export function createStartForm({ lesson, runner }, onStarted) {
     status,
   );
 
-  select.value = chosenLanguage(lesson);
-  languageMenu.addEventListener("change", () => (select.value = chosenLanguage(lesson)));
+  select.value = languageMenu.value;
+  languageMenu.addEventListener("change", () => {
+    if (!select.disabled) select.value = languageMenu.value;
+  });
   select.addEventListener("change", () => {
     languageMenu.value = select.value;
     languageMenu.dispatchEvent(new Event("change"));
@@ -54,5 +59,11 @@ export function createStartForm({ lesson, runner }, onStarted) {
     }
     submit.ariaDisabled = null;
   });
-  return { root, directory, submit };
+
+  /** A project's later sessions keep its language. @param {string | null | undefined} language */
+  function fixLanguage(language) {
+    select.disabled = Boolean(language);
+    if (language) select.value = language;
+  }
+  return { root, directory, submit, fixLanguage };
 }

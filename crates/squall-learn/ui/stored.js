@@ -1,5 +1,8 @@
 // Access to `localStorage`, which may be full or denied.
 
+/** The start of the keys of unsaved text. */
+export const DRAFT_PREFIX = "squall-draft:";
+
 /** @param {string} key */
 export function readStored(key) {
   try {
@@ -18,5 +21,14 @@ export function writeStored(key, value) {
     return true;
   } catch {
     return false;
+  }
+}
+
+/** Returns one of the keys that start with `prefix`. @param {string} prefix */
+export function findStoredKey(prefix) {
+  try {
+    return Object.keys(localStorage).find((key) => key.startsWith(prefix));
+  } catch {
+    return undefined;
   }
 }

@@ -86,6 +86,26 @@ fn a_page_opens_in_the_browser_unless_that_is_unwanted() {
 }
 
 #[test]
+fn the_browser_gets_the_key_to_the_workspace_from_a_link_that_works_once() {
+    const BROWSER: &str = "#!/usr/bin/env python3
+import os, signal, sys, urllib.request
+opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+with open('opened', 'w') as file:
+    print(sys.argv[1], *[opener.open(sys.argv[1]).url for _ in range(2)], file=file)
+os.kill(os.getppid(), signal.SIGTERM)
+";
+    let shell = Shell::new();
+    std::fs::write(shell.path("browser"), BROWSER).unwrap();
+    assert!(run_shell_command("chmod +x browser", &shell.path("")));
+    let ended =
+        run_in_terminal(&shell, "learn --web --page 0", &[("BROWSER", "./browser")], NO_KEYS);
+
+    let (_, key) = ended.stdout.lines().find_map(|line| line.split_once("#key=")).unwrap();
+    let has_key: Vec<_> = shell.read("opened").split(' ').map(|url| url.contains(key)).collect();
+    assert_eq!(has_key, [false, true, false]);
+}
+
+#[test]
 fn doctor_checks_the_limit_on_open_files_after_raising_it() {
     let line = format!("ulimit -Sn 256; '{SQUALL}' doctor | grep 'ok  *open files'");
     assert!(run_shell_command(&line, &Shell::new().path("")));

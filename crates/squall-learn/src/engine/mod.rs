@@ -36,6 +36,8 @@ pub struct Engine {
     home: PathBuf,
     /// The run that the page displays.
     source: Option<Box<dyn RunSource>>,
+    /// The run of the last check or command. Other processes may have moved `latest` since then.
+    saved_run: Option<PathBuf>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -67,7 +69,7 @@ impl Engine {
     #[must_use]
     pub fn new(home: PathBuf, sink: fn(&str)) -> Self {
         assert!(EVENT_SINK.set(sink).is_ok(), "a process has only one engine");
-        Self { home, source: None }
+        Self { home, source: None, saved_run: None }
     }
 
     /// Handles a request in JSON.
@@ -100,14 +102,16 @@ impl Engine {
             }
             Request::Check { lesson } => {
                 done.exit = check(&self.enter(&lesson)?, &LessonArgs::default())?;
+                self.saved_run = latest_run();
             }
             Request::Quiz { lesson, answers } => complete_quiz(&self.locate(&lesson)?, &answers)?,
             Request::Command { lesson, line } => {
                 let place = self.enter(&lesson)?;
                 let before = latest_run();
                 done.exit = self.run_command(&place, &line)?;
-                let saved = latest_run().filter(|run| Some(run) != before.as_ref());
-                done.hash = saved.and_then(|run| read_hash(&run));
+                self.saved_run = latest_run();
+                let saved = self.saved_run.as_deref().filter(|_| self.saved_run != before);
+                done.hash = saved.and_then(read_hash);
             }
             Request::Play { lesson } => {
                 let place = self.enter(&lesson)?;
@@ -116,7 +120,8 @@ impl Engine {
             Request::View { lesson } => {
                 self.enter(&lesson)?;
                 let missing = || Failure::no_input("the run is no longer saved; run it again");
-                self.source = Some(view::load_source(&latest_run().ok_or_else(missing)?)?);
+                let run = self.saved_run.clone().or_else(latest_run).ok_or_else(missing)?;
+                self.source = Some(view::load_source(&run)?);
             }
             Request::Rows { branch, rows, until } => {
                 let source = self.source()?;

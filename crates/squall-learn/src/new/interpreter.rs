@@ -1,4 +1,4 @@
-//! Runs scripts whose `#!` line names an interpreter of another machine.
+//! Runs scripts whose `#!` line is missing, or names an interpreter of another machine.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -24,17 +24,32 @@ pub(super) fn runnable_script(script: &Path) -> Result<PathBuf, Failure> {
     // `squall learn watch` would take a newer file for an edit.
     File::options().write(true).open(&copy)?.set_modified(script.metadata()?.modified()?)?;
 
+    let (problem, remedy) = match text.starts_with("#!") {
+        true => (format!("The interpreter of {name} is not installed"), "change its first line to"),
+        false => (format!("{name} has no #! line"), "add this first line"),
+    };
     print_stderr(&format!(
-        "The interpreter of {name} is not installed, so this check runs a copy, .local-{name}.\n\
-         To run {name} itself, change its first line to: {}\n",
+        "{problem}, so this check runs a copy, .local-{name}.\n\
+         To run {name} itself, {remedy}: {}\n",
         repaired.lines().next().unwrap_or_default()
     ));
     Ok(copy)
 }
 
-/// Returns the text of a script with a new `#!` line, if its interpreter is missing and `PATH` has
-/// a substitute.
+/// Returns the text of a script with a new `#!` line, if it has none, or if its interpreter is
+/// missing and `PATH` has a substitute.
 pub(crate) fn replace_missing_interpreter(script: &Path, text: &str) -> Option<String> {
+    // The site runs a program without the line, so its download must run too.
+    if !text.is_empty() && !text.trim_start_matches('\u{feff}').starts_with("#!") {
+        let interpreter = match script.file_name()?.to_str()? {
+            "node.py" => "python3",
+            "node.ts" | "node.js" => "node",
+            _ => return None,
+        };
+        let code = text.trim_start_matches('\u{feff}');
+        return Some(format!("#!/usr/bin/env {interpreter}\n{code}"));
+    }
+
     let (line, code) = text.strip_prefix("#!")?.split_once('\n')?;
     let mut words = line.split_whitespace();
     let mut interpreter = words.next()?;

@@ -13,14 +13,16 @@
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use axum::extract::{Form, Path, Request, State};
 use axum::http::header::REFERRER_POLICY;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
+use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router, middleware};
 use clap::Parser;
 use serde::Deserialize;
@@ -46,6 +48,8 @@ use squall_terminal::out::print_stdout;
 const SECURITY_POLICY: &str = "default-src 'none'; style-src 'self' 'unsafe-inline'; img-src \
     'self' data:; script-src 'self'; connect-src 'self'; frame-src 'self'; base-uri 'none'; \
     form-action 'self' http://127.0.0.1:*; frame-ancestors 'self'";
+/// A browser that takes longer to start does not get the key.
+const LAUNCH_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
 struct Server {
@@ -66,16 +70,21 @@ pub(crate) fn serve(args: &LearnArgs, home: PathBuf, first: Option<&str>) -> Res
     let server = Arc::new(Server { course_dir, key, port, demos: OnceLock::new() });
 
     let workspace_key = generate_key()?;
+    let url = format!("http://{address}/{}", first.unwrap_or_default());
+    let full_url = format!("{url}#key={workspace_key}");
+    let launch_path = format!("/launch/{}", generate_key()?);
     let routes = router(server)
-        .merge(local::router(home, workspace_key.clone()))
+        .route(&launch_path, redirect_once(full_url.clone(), url.clone()))
+        .merge(local::router(home, workspace_key))
         .layer(middleware::from_fn(guard_request));
     let _running =
         squall_web::start(listener, routes, Limits { body_bytes: local::REQUEST_BYTES_MAX })?;
 
-    let url = format!("http://{address}/{}", first.unwrap_or_default());
-    let full_url = format!("{url}#key={workspace_key}");
     if io::stdout().is_terminal() {
-        browser::announce(&full_url, "the lessons", args.no_open)?;
+        browser::announce(&full_url, "the lessons", true)?;
+        if !args.no_open {
+            browser::open(&format!("http://{address}{launch_path}"));
+        }
     } else {
         // Scripts append paths to the first URL.
         browser::announce(&url, "the lessons", args.no_open)?;
@@ -84,6 +93,18 @@ pub(crate) fn serve(args: &LearnArgs, home: PathBuf, first: Option<&str>) -> Res
     loop {
         thread::park();
     }
+}
+
+/// Redirects the first request to `secret_url`, and all others to `url`. The browser is started
+/// with this route instead of the key, because other users can read its command line.
+fn redirect_once(secret_url: String, url: String) -> MethodRouter {
+    let is_used = Arc::new(AtomicBool::new(false));
+    let created_at = Instant::now();
+    get(async move || {
+        let is_spent =
+            is_used.swap(true, Ordering::SeqCst) || created_at.elapsed() > LAUNCH_TIMEOUT;
+        Redirect::to(if is_spent { &url } else { &secret_url })
+    })
 }
 
 fn router(server: Arc<Server>) -> Router {

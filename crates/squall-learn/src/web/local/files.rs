@@ -26,6 +26,7 @@ const DIRS_MAX: usize = 200;
 /// The directories of saved runs, installed libraries and build results.
 const GENERATED_DIRS: [&str; 9] =
     ["store", "checks", "data", "node_modules", "venv", "__pycache__", "target", "dist", "build"];
+const BUILD_FILES: [&str; 4] = ["Dockerfile", "go.mod", "package.json", "requirements.txt"];
 const SOURCE_EXTENSIONS: &str = "py ts mts js mjs cjs go rs c h cc cpp hpp cs java kt scala clj rb \
     ex exs erl hs ml swift zig lua php sh sql html css toml yaml yml";
 
@@ -124,7 +125,7 @@ fn list_sources(root: &Path) -> Vec<String> {
 fn is_source(path: &Path) -> bool {
     let extension = path.extension().unwrap_or_default();
     let is_compiled = extension == "js" && path.with_extension("ts").exists();
-    path.ends_with("Dockerfile")
+    BUILD_FILES.iter().any(|name| path.ends_with(name))
         || !is_compiled && SOURCE_EXTENSIONS.split(' ').any(|known| extension == known)
 }
 

@@ -4,6 +4,7 @@
 //! they stay in order, and start with a record separator as in RFC 7464.
 
 use std::io::{self, BufRead, BufReader, PipeReader, Read, Write};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -11,6 +12,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use axum::extract::ws::{Message, WebSocket};
+use rustix::process::{Pid, Signal, getpgrp, getpid, kill_process_group};
 use serde_json::json;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_verbatim;
@@ -37,6 +39,10 @@ pub fn run_engine_process() -> Result<u8, Failure> {
     thread::spawn(move || {
         io::stdin().lines().map_while(Result::ok).try_for_each(|line| requests.send(line)).ok();
         stop::request();
+        // No guard covers a compiler or an installer, but those are in the group that this leads.
+        if getpgrp() == getpid() {
+            kill_process_group(getpid(), Signal::TERM).ok();
+        }
     });
 
     let print_event = |event: &str| drop(print_verbatim(&format!("{EVENT_PREFIX}{event}\n")));
@@ -98,6 +104,7 @@ fn spawn_engine(home: &Path) -> io::Result<(mpsc::Sender<String>, Receiver<Strin
         .stdin(Stdio::piped())
         .stdout(writer.try_clone()?)
         .stderr(writer)
+        .process_group(0)
         .spawn()?;
 
     let (requests, request_queue) = mpsc::channel();
@@ -115,7 +122,7 @@ fn feed_and_reap(mut child: Child, requests: &mpsc::Receiver<String>) {
     let closed_at = Instant::now();
     while matches!(child.try_wait(), Ok(None)) {
         if closed_at.elapsed() > EXIT_TIMEOUT {
-            child.kill().ok();
+            kill_process_group(Pid::from_child(&child), Signal::KILL).ok();
         }
         thread::sleep(POLL_INTERVAL);
     }
