@@ -114,6 +114,31 @@ step_page() {
   SQUALL_BIN=$squall npm test
 }
 
+step_site_build() {
+  command -v micromamba >/dev/null || excuse 'micromamba is not installed' || return 0
+  use_dev_build
+  "$xtask" site --quick --bin "$squall" --out "$target/public"
+  cd site
+  PATH=$target/site-tools/toolchain/bin:$PATH cargo clippy --quiet --locked --release \
+    --target wasm32-unknown-emscripten --target-dir "$target/site" -- -D warnings
+}
+
+# Tests the result of site-build. The toolchain's Node.js runs native TypeScript nodes directly.
+step_site() {
+  command -v micromamba >/dev/null || excuse 'micromamba is not installed' || return 0
+  use_dev_build
+  mkdir -p "$scratch/site-node"
+  ln -sf "$target/site-tools/toolchain/bin/node" "$scratch/site-node"
+  export PATH=$scratch/site-node:$PATH SQUALL_BIN=$squall SQUALL_SITE=$target/public
+  cd site/tests
+  case $1 in
+    runtimes) node --test {archive,python,sessions,storage,typescript}.test.js ;;
+    mistakes) node --test --test-skip-pattern='^solution' course.test.js ;;
+    learner) npm --prefix ../../tests/browser run test:learner ;;
+    *) node --test --test-name-pattern="^solution: $1" course.test.js ;;
+  esac
+}
+
 step_containers() {
   local missing
   missing=$(as_root .ci/containers.sh --missing-feature)

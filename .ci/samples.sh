@@ -24,6 +24,7 @@ step_page_sample() {
   SQUALL_BIN=$squall npm run test:sample | tee "$scratch/page.log" | grep -v 'does not match'
   # A pattern that matches no test would otherwise pass.
   grep -q ' pass 8$' "$scratch/page.log"
+  SQUALL_BIN=$squall npm run test:workspace
 }
 
 step_client_sample() {

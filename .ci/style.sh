@@ -3,6 +3,7 @@
 
 step_format() {
   cargo fmt --all --check
+  rustfmt --check --edition 2024 site/build.rs site/src/main.rs
   rustfmt --check --edition 2024 workloads/*/starters/node.rs benches/flaky/rust/tests/real/main.rs
 }
 
@@ -27,7 +28,7 @@ step_python_style() {
   sources+=(crates/squall-workbench/src/run/shim/python/{sitecustomize.py,squall_shim})
   sources+=(crates/squall-workbench/src/run/shim/file_hooks/*.py benches/bugs/{hunt.py,*/node.py})
   sources+=(tests/harness benches/services/*.py benches/flaky/hunt.py deploy/sweep/ray_sweep.py)
-  sources+=(tests/postgres crates/squall-workbench/src/run/shim/course_hooks)
+  sources+=(tests/postgres crates/squall-workbench/src/run/shim/course_hooks site/python/squall_host)
   local tests=(tests/nodes/{beginner,gossip,quorum,unanswered}.py tests/lazy)
   tests+=(tests/clients/*.py deploy/sweep/test_ray_sweep.py benches/flaky/python)
   tests+=(tests/{applications,limits,operations,proxy,servers,shims,course})
@@ -109,6 +110,8 @@ step_go_style() {
 }
 
 step_page_style() {
+  npm --prefix site run types
+  npm --prefix site run lint
   cd tests/browser
   npm run types
   npm run lint

@@ -41,7 +41,7 @@ install_tools() {
   cargo fetch --locked --quiet
   debian_packages python3:python3 pip:python3-pip npm:npm c++:g++ curl:curl openssl:openssl \
     go:golang-go beanstalkd:beanstalkd redis-server:redis-server chromium:chromium ip:iproute2
-  debian_packages git:git shellcheck:shellcheck luacheck:lua-check
+  debian_packages git:git shellcheck:shellcheck luacheck:lua-check ps:procps
   python3 -m ensurepip --version &>/dev/null || debian_packages ensurepip:python3-venv
   # A version manager's shim would add over 100 ms to the start of every Python node.
   PATH=$(python3 -c 'import os, sys; print(os.path.dirname(sys.executable))'):$PATH
@@ -54,15 +54,17 @@ install_tools() {
   export PYTHONPATH=$tools/python NODE_PATH=$tools/node/node_modules
   PATH=$PATH:$NODE_PATH/.bin
   (cd tests/browser && npm ci --silent)
+  (cd site && npm ci --silent --ignore-scripts)
   rustc --version
   python3 --version
 }
 
 install_full_tools() {
-  debian_packages lsof:lsof ps:procps
+  debian_packages lsof:lsof unzip:unzip
   debian_packages strace:strace valgrind:valgrind json_pp:perl iptables:iptables dockerd:docker.io \
     docker-compose:docker-compose etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
   debian_packages '/usr/lib/*/faketime/libfaketimeMT.so.1:libfaketime'
+  command -v firefox >/dev/null || debian_packages firefox-esr:firefox-esr
   unpacked_package nats-server usr/sbin nats-server
   unpacked_package prometheus usr/bin promtool
   unpacked_package nginx usr/sbin nginx

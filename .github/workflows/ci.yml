@@ -14,7 +14,7 @@ permissions:
 jobs:
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 45 || 180 }}
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 45 || 300 }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -29,6 +29,8 @@ jobs:
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        uses: mamba-org/setup-micromamba@v2
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         # The full tier starts a Docker engine of its own.
         run: sudo systemctl stop docker.socket docker.service && .ci/run --full
