@@ -67,6 +67,23 @@ for (const name of readdirSync(siteDir).filter((name) => /^engine-[0-9a-f]{12}$/
 mkdirSync(join(siteDir, engineDir));
 for (const [name, bytes] of files) writeFileSync(join(siteDir, engineDir, name), bytes);
 
+/** Returns the notices of the packages in a lock file. @param {string} dir */
+function licenseNotices(dir) {
+  const { packages } = JSON.parse(readFileSync(join(dir, "package-lock.json"), "utf8"));
+  return Object.entries(packages).flatMap(([path, { version, license, dev, optional }]) => {
+    if (!path || dev || optional) return [];
+    const name = path.split("node_modules/").at(-1);
+    const notices = readdirSync(join(dir, path)).filter((file) => /^licen[sc]e/i.test(file));
+    return [
+      `${name} ${version} (${license}); source: https://www.npmjs.com/package/${name}`,
+      ...notices.map((file) => readFileSync(join(dir, path, file), "utf8")),
+    ];
+  });
+}
+
+const notices = [here, join(here, "../crates/squall-learn/editor")].flatMap(licenseNotices);
+writeFileSync(join(siteDir, "licenses.txt"), notices.join("\n\n"));
+
 const page = await build({
   ...COMMON,
   entryPoints: ["page/site.js"],

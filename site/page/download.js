@@ -29,8 +29,9 @@ They can be uploaded and graded. To check one, download your work again, or run
 /**
  * @param {Work} work @param {Starters} starters
  * @param {Record<string, string | null>} unreadable Stored data that may still contain code.
+ * @param {string} [preferred] The language that gets the usual directory of a lesson with two.
  */
-export async function createArchive(work, starters, unreadable) {
+export async function createArchive(work, starters, unreadable, preferred) {
   // The learner's own files must be available without a connection.
   const lessons = new Set(work.programs().map(({ lesson }) => lesson));
   await Promise.allSettled([...lessons].map((lesson) => starters.find(lesson)));
@@ -38,7 +39,9 @@ export async function createArchive(work, starters, unreadable) {
   const files = new Map([[PROGRESS_FILE, formatProgress(work.progress())]]);
   const dirs = new Set();
   let incomplete = "";
-  for (const { lesson, language } of work.programs()) {
+  const rank = (/** @type {string} */ language) => (language === preferred ? 0 : 1);
+  const programs = work.programs().toSorted((a, b) => rank(a.language) - rank(b.language));
+  for (const { lesson, language } of programs) {
     // squall checks one program per directory, and recognizes a directory by the lesson's number.
     const dir = dirs.has(lesson) ? `${lesson}-${language}` : lesson;
     dirs.add(dir);

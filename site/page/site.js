@@ -36,7 +36,7 @@ export function createEngine() {
 
     storage: {
       problem: () => records.problem(),
-      download: () => createArchive(work, starters, records.unreadable()),
+      download: (language) => createArchive(work, starters, records.unreadable(), language),
 
       async upload(file, confirm) {
         const summary = await restoreArchive(file, work, starters, confirm);

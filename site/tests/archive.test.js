@@ -21,7 +21,8 @@ import {
   zip,
 } from "./tabs.js";
 
-const SOLUTION = solutionJob(ECHO, "python").files[0].text;
+// The site does not need the first line, so a learner may have deleted it.
+const SOLUTION = solutionJob(ECHO, "python").files[0].text.replace(/^#!.*\n/, "");
 
 function run(cwd, program, ...args) {
   return execFileSync(program, args, { cwd, encoding: "utf8", stdio: "pipe" });

@@ -87,7 +87,7 @@ for (const lesson of exercises) {
   assert.equal(mistakes.length, MISTAKES_PER_LESSON, lesson);
   for (const { name, language, star, hint, changes } of mistakes) {
     test(`mistake: ${language} ${lesson} ${name}`, async (t) => {
-      const request = command(`learn check --json --star ${star}`);
+      const request = command(`learn check --star ${star}`);
       const job = solutionJob(lesson, language, (text) => applyChanges(text, changes), request);
       const [browser, native] = (await runBoth(job)).map((it) => it.stars[0] ?? it.last);
 

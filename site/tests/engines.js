@@ -5,7 +5,6 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
 import sirv from "sirv";
 import { BINARY, browserFile, scratch } from "../../tests/browser/squall.js";
@@ -80,9 +79,15 @@ export async function runNatively(job) {
   child.stdin.write(`${JSON.stringify(job.request)}\n`);
 
   const events = [];
-  for await (const text of createInterface(child.stdout)) {
-    events.push(text.startsWith("\x1e") ? JSON.parse(text.slice(1)) : { type: "output", text });
-    if (["done", "error"].includes(events.at(-1).type)) child.stdin.end();
+  // Node's `readline` would also split at U+2028, which the rules use in their inputs.
+  let rest = "";
+  for await (const chunk of child.stdout.setEncoding("utf8")) {
+    const lines = (rest + chunk).split("\n");
+    rest = lines.pop();
+    for (const text of lines) {
+      events.push(text.startsWith("\x1e") ? JSON.parse(text.slice(1)) : { type: "output", text });
+    }
+    if (["done", "error"].includes(events.at(-1)?.type)) child.stdin.end();
   }
   await exited;
   return summarize(events);

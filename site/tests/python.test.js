@@ -66,6 +66,11 @@ test("loading fetches each file once, and only from the site", async () => {
   assert.deepEqual(urls, [...new Set(urls.filter((url) => url.startsWith(site)))]);
 });
 
+test("a program with -u need not flush", () => {
+  const edit = (text) => text.replace("env python3", "python3 -u").replace(", flush=True", "");
+  return assertHeld(solutionJob(ECHO, "python", edit, checkStar(1)));
+});
+
 for (const [name, code] of Object.entries(programs.readers)) {
   test(`stdin can be read with ${name}`, () => assertHeld(echoJob(code)));
 }

@@ -48,7 +48,11 @@ export function writeLesson(FS, { request, files }) {
  * @param {string} text @param {string | undefined} interpreter */
 function normalize(text, interpreter) {
   const plain = text.replace(/^\uFEFF/, "").replaceAll("\r\n", "\n");
-  return interpreter ? plain.replace(/^#!.*/, `#!/usr/bin/env ${interpreter}`) : plain;
+  if (!interpreter) return plain;
+
+  // With Python's -u, a program need not flush.
+  const command = /^#!.* -u\b/.test(plain) ? `-S ${interpreter} -u` : interpreter;
+  return plain.replace(/^#!.*/, `#!/usr/bin/env ${command}`);
 }
 
 /** @param {FileSystem} FS @param {string} path */

@@ -20,6 +20,8 @@ from .unsupported import refuse
 
 # Output stays in a buffer of this size until it is flushed, as it does for a pipe.
 BUFFER_BYTES = 8192
+# The worker rewrites every first line with the flag -u to this form.
+UNBUFFERED_SHEBANG = b"#!/usr/bin/env -S python3 -u"
 
 
 class ProgramSpec(TypedDict):
@@ -84,6 +86,9 @@ class Incarnation:
         return status
 
     def _open_streams(self) -> None:
+        with io.FileIO(self._spec["program"]) as script:
+            is_unbuffered = script.read(len(UNBUFFERED_SHEBANG)) == UNBUFFERED_SHEBANG
+
         for descriptor, name in enumerate(("stdin", "stdout", "stderr")):
             raw = io.FileIO(descriptor, "r" if name == "stdin" else "w", closefd=False)
             raw.name = f"<{name}>"
@@ -91,6 +96,8 @@ class Incarnation:
             stream = io.TextIOWrapper(buffered(raw, BUFFER_BYTES), "utf-8", newline="\n")
             if name == "stderr":
                 stream.reconfigure(errors="backslashreplace", line_buffering=True)
+            elif name == "stdout" and is_unbuffered:
+                stream.reconfigure(line_buffering=True)
 
             self._streams.append(stream)
             self.process.overlay.assign(sys, **{name: stream, f"__{name}__": stream})

@@ -109,9 +109,8 @@ impl Transport for EmbeddedTransport {
         let node = &self.node;
         match (error, self.status) {
             (TurnError::Flood, _) => node.report_flood(out),
-            (TurnError::InputClosed, _) => {
-                out.push(Output::Exit { actor: node.actor, status: "input closed".to_owned() });
-            }
+            // An exit would overtake the response that the program has just flushed.
+            (TurnError::InputClosed, _) => {}
             (TurnError::Unresponsive, ProgramStatus::Exited(code)) => {
                 let tail = stderr.map_or_else(String::new, |stderr| {
                     stderr.finish();
