@@ -116,10 +116,21 @@ local function start_receiver(values)
   return select(2, read()) >= #values and sent or nil
 end
 
-local function check_duplicates_on_copies()
+local function broadcast_on_copies()
   local cluster = start_cluster()
   for _, value in ipairs(VALUES) do cluster:call("n1", { type = "broadcast", message = value }) end
   expect_convergence(cluster, VALUES)
+  return cluster
+end
+
+rule("Without faults, every value reaches every node.", function()
+  hint [[Which line of your program sends a new value to the other nodes, and which line stores it
+    there?]]
+  if not start_receiver(VALUES) then broadcast_on_copies() end
+end)
+
+local function check_duplicates_on_copies()
+  local cluster = broadcast_on_copies()
   local recorded = cluster.delivered
 
   -- Counts the messages between n2 and n3 in two seconds, while those from n1 are repeated.

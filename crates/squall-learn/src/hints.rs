@@ -12,6 +12,8 @@ use crate::exceptions::{Exception, find_first_exception};
 /// The default hint for an uncaught exception, shared by all lessons.
 const EXCEPTION_HINT: &str = "A function in your program failed with an error. The lines marked ! \
      show why, and the node's log in store/latest/node-logs shows where.";
+const HANG_HINT: &str = "Your node did not finish handling a message. Does it loop forever, or \
+     wait for something? It cannot read the next message until it has finished.";
 
 /// Returns a hint's key and text. The hints of the star at index `star` take precedence.
 pub(crate) fn lookup_hint<'f>(
@@ -41,7 +43,12 @@ pub(crate) fn select_hint<'f>(
     let (key, text) =
         rule.or_else(|| problem_names(checked).iter().chain(&verdict).find_map(of))?;
     let own = find_first_exception(run).and_then(|(_, exception)| exception_hint(&exception));
-    Some((key, own.unwrap_or(text)))
+
+    // A node that has ended without exiting on its own was killed in a handler.
+    let has_exited = checked.findings.iter().any(|(finding, _)| finding.code == "SQ06");
+    let hangs =
+        key == "SQ07" && !checked.exits.is_empty() && !has_exited && !run.plan.has_servers();
+    Some((key, own.unwrap_or(if hangs { HANG_HINT } else { text })))
 }
 
 /// Returns the hint for an exception that has nothing to do with the lesson.
@@ -52,6 +59,16 @@ pub(crate) fn exception_hint(exception: &Exception) -> Option<&'static str> {
         }
         "SyntaxError" | "IndentationError" | "TabError" if exception.place.contains(".py:") => {
             "Python cannot parse the program. Check that line and the one before it."
+        }
+        "ModuleNotFoundError" => {
+            "That module is not installed. Is it misspelled? The lesson needs no further packages."
+        }
+        "TypeError" if exception.error.ends_with("is not JSON serializable") => {
+            "JSON has no sets, bytes or objects of your own classes. Convert the value to a list, \
+             a string or a dictionary first."
+        }
+        "TypeError" if exception.error.ends_with("not a function") => {
+            "That line calls something that is not a function. Is its name misspelled?"
         }
         _ => return None,
     })

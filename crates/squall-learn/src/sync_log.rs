@@ -81,7 +81,8 @@ impl PowerLoss {
         let name = self.untracked.as_ref()?.display();
         Some(format!(
             "squall cannot see whether {name} is synced. Write it with the standard file functions \
-             of Python, Node.js or Go, and without native libraries."
+             of Python, Node.js or Go, such as open and os.fsync, and without native libraries \
+             such as SQLite."
         ))
     }
 }

@@ -3,6 +3,7 @@
 /** @import { Engine } from "./protocol.js" */
 
 import { askToConfirm, Banner, button, describeError, download, element, find } from "./dom.js";
+import { languageMenu } from "./start.js";
 import { DRAFT_PREFIX, findStoredKey } from "./stored.js";
 
 const ARCHIVE_NAME = "squall-course.zip";
@@ -30,7 +31,7 @@ export function addBackupMenu(engine) {
 
   const downloadWork = () =>
     report(async () => {
-      download(ARCHIVE_NAME, await storage.download());
+      download(ARCHIVE_NAME, await storage.download(languageMenu.value));
       const note = findStoredKey(DRAFT_PREFIX) ? DRAFT_NOTE : "";
       return `Your work is in ${ARCHIVE_NAME}.${note}`;
     });

@@ -65,13 +65,15 @@ export class CheckPanel {
     const { job, report } = await this.#run(request, "Checking…");
     if (!job) return;
 
+    // The results take space from the editor, which may now hide the line that was just edited.
+    document.querySelector(".editor:not([hidden]) .cm-activeLine")?.scrollIntoView({ block: "nearest" });
+
     const last = this.#results.at(-1);
     if (!last) {
       this.#status.show(job.done.exit === 0 ? "Passed." : "Failed.");
       report.openTerminal();
     } else if (last.hash) {
-      const label = last.verdict === "held" ? "Watch the last run" : "Watch the failure";
-      report.actions.append(createReplayButton(this.#context, job, label));
+      report.actions.append(createReplayButton(this.#context, job, replayLabel(last)));
     }
   }
 
@@ -97,9 +99,15 @@ export class CheckPanel {
   async #playCluster() {
     const lesson = this.#context.lesson.name;
     this.#stars.clear("running");
+    const previous = this.#report;
     const { job, report } = await this.#run({ type: "play", lesson }, "Starting the cluster…");
     if (!job) return;
 
+    // The learner may be playing in order to understand the last check's failure.
+    if (previous) {
+      this.#report = previous;
+      fill(this.#details, previous.root);
+    }
     this.#status.show("");
     openCluster(this.#context, job, this.#play, report.terminal.text);
   }
@@ -188,4 +196,11 @@ export class CheckPanel {
     this.#toggle.hidden = false;
     this.#toggle.setAttribute("aria-expanded", String(isShown));
   }
+}
+
+/** @param {StarEvent} result */
+function replayLabel({ verdict, steps }) {
+  if (verdict === "held") return "Watch the last run";
+  // The rule's exchange is shown in the report, and the run is a separate test.
+  return steps.length > 0 ? "Watch a run that failed too" : "Watch the failure";
 }

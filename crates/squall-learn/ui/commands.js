@@ -9,10 +9,18 @@ import { StatusLine, Terminal } from "./output.js";
 import { isStopped } from "./runner.js";
 import { createReplayButton, openCluster } from "./viewer.js";
 
+const START_NOTE = "On this page, the editor has the starter code. In a terminal:";
+
 /** @param {Context} context @param {CheckPanel | null} panel */
 export function addRunButtons(context, panel) {
   for (const place of document.querySelectorAll("div.run")) {
     if (place instanceof HTMLElement) fillPlaceholder(context, panel, place);
+  }
+
+  for (const block of panel ? document.querySelectorAll("main > :is(.terminal, .code)") : []) {
+    if (/squall learn start \w+ --lang/.test(block.textContent ?? "")) {
+      block.before(element("p", { class: "meta" }, START_NOTE));
+    }
   }
 
   for (const block of panel ? findCheckCommands(context) : []) {

@@ -134,8 +134,8 @@ export interface Engine {
   storage?: {
     /** Returns why work is not being kept, if it is not. `watch` reports changes. */
     problem(): string | null;
-    /** Returns a ZIP archive of all work. */
-    download(): Promise<Blob>;
+    /** Returns a ZIP archive of all work, in which `language` gets the lessons' usual names. */
+    download(language?: string): Promise<Blob>;
     /** Adds the work in an archive, and returns a summary. `confirm` may allow replacing code. */
     upload(file: File, confirm: (question: string) => Promise<boolean>): Promise<string>;
   };
