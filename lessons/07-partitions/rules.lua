@@ -2,8 +2,9 @@ local shared = include "6"
 local begin, broadcast, read = shared.begin, shared.broadcast, shared.read
 local deliver, idle = shared.deliver, shared.idle
 
--- Anti-entropy sends known values on purpose.
+-- The first star covers this.
 exclude "Without faults, every value reaches every node."
+-- Anti-entropy sends known values on purpose.
 exclude "A node forwards only values that are new to it."
 
 -- The nodes whose resending is tested.

@@ -11,7 +11,7 @@ import inspect from "./guest/node/inspect.js?bundle";
 import path from "./guest/node/path.js?bundle";
 import readline from "./guest/node/readline.js?bundle";
 import small from "./guest/node/small-modules.js?bundle";
-import util from "./guest/node/util.js?bundle";
+import util from "./guest/node/node-util.js?bundle";
 
 /** Returns a module that is a property of another one. @param {string} id @param {string} name */
 const partOf = (id, name) => `module.exports = require("${id}")["${name}"];`;

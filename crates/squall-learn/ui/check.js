@@ -66,7 +66,8 @@ export class CheckPanel {
     if (!job) return;
 
     // The results take space from the editor, which may now hide the line that was just edited.
-    document.querySelector(".editor:not([hidden]) .cm-activeLine")?.scrollIntoView({ block: "nearest" });
+    const activeLine = document.querySelector(".editor:not([hidden]) .cm-activeLine");
+    activeLine?.scrollIntoView({ block: "nearest" });
 
     const last = this.#results.at(-1);
     if (!last) {

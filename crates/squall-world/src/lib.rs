@@ -49,6 +49,11 @@
 //!   the remaining child processes and removes the run's temporary directory. squall does not adopt
 //!   orphans, so a program that uses the World as a library keeps its own children.
 
+#![cfg_attr(
+    target_family = "wasm",
+    allow(dead_code, reason = "only the native build calls all shared code")
+)]
+
 mod deprecated;
 mod edit;
 mod late;

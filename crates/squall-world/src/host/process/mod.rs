@@ -24,8 +24,11 @@ mod stdout_parser;
 mod torn_write;
 mod turn_host;
 
-#[cfg_attr(target_family = "wasm", path = "embedded/mod.rs")]
-#[cfg_attr(not(target_family = "wasm"), path = "native/mod.rs")]
+#[cfg(not(target_family = "wasm"))]
+#[path = "native/mod.rs"]
+pub(crate) mod platform;
+#[cfg(target_family = "wasm")]
+#[path = "embedded/mod.rs"]
 pub(crate) mod platform;
 
 #[cfg(test)]

@@ -233,8 +233,8 @@ impl ProcessHost {
         self
     }
 
-    /// Copies the node's input to `sink`, up to [`super::LOG_BYTES_MAX`]. Each incarnation begins with a
-    /// line that holds its environment, such as `{"start":{"SQUALL_LIFE":"0",…}}`.
+    /// Copies the node's input to `sink`, up to [`super::LOG_BYTES_MAX`]. Each incarnation begins
+    /// with a line that holds its environment, such as `{"start":{"SQUALL_LIFE":"0",…}}`.
     #[must_use]
     pub fn with_input_log(mut self, sink: Box<dyn Write + Send>) -> Self {
         self.input_log = Some(Log::new(sink));
