@@ -38,13 +38,13 @@ function unpack(archive) {
 
 test("a download passes learn check and learn grade, and an upload restores it", async (t) => {
   const tab = await openTab(t);
-  await edit(tab, "// Grüße\n", "typescript");
+  await edit(tab, "#!/bin/node\n// Grüße\n", "typescript");
   await edit(tab, SOLUTION);
   await upload(tab, zip({ "squall-progress.txt": "s1-leases 1\ns1-leases 2 partial\n" }));
 
   const archive = await download(tab);
   const course = unpack(archive);
-  assert.ok(statSync(join(course, ECHO, "node.py")).mode & 0o100);
+  assert.ok(statSync(join(course, "01-echo-typescript/node.ts")).mode & 0o100);
   assert.ok(statSync(join(course, "01-echo-typescript/squall.js")).size > 0);
   run(join(course, ECHO), BINARY, "learn", "check");
   assert.match(run(course, BINARY, "learn", "grade", "."), /★★★|\*\*\*/);
@@ -53,7 +53,7 @@ test("a download passes learn check and learn grade, and an upload restores it",
   assert.equal(await upload(other, archive), "Restored 2 programs and the stars of 1 lesson.");
   assert.equal(await upload(other, archive), "The archive has no new code or stars.");
   assert.deepEqual(await code(await load(other)), { "node.py": SOLUTION });
-  assert.deepEqual(await code(other, "typescript"), { "node.ts": "// Grüße\n" });
+  assert.deepEqual(await code(other, "typescript"), { "node.ts": "#!/bin/node\n// Grüße\n" });
 
   run(course, "python3", "-m", "zipfile", "--create", "../again.zip", course);
   const summary = await upload(other, readFileSync(join(course, "../again.zip")));

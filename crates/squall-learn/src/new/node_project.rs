@@ -117,7 +117,7 @@ mod tests {
         let scratch = tempfile::tempdir().expect("a temporary directory");
         let dir = scratch.path().join("files");
         assert_eq!(find_main_file(&dir), None);
-        create_files(&dir, &[("node.ts", "1".to_owned())], "typescript").unwrap();
+        create_files(&dir, &[("node.ts", "#!/bin/sh\n".to_owned())], "typescript").unwrap();
         let found = (detect_language(&dir), build(&dir.join("node.ts")).unwrap());
         assert_eq!(found, (Some("typescript"), dir.join("node.ts")));
         assert_eq!(language_name("Py"), Some("python"));
