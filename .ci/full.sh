@@ -135,7 +135,12 @@ step_site() {
     runtimes) node --test {archive,python,sessions,storage,typescript}.test.js ;;
     mistakes) node --test --test-skip-pattern='^solution' course.test.js ;;
     learner) npm --prefix ../../tests/browser run test:learner ;;
-    *) node --test --test-name-pattern="^solution: $1" course.test.js ;;
+    *)
+      node --test --test-reporter=spec --test-name-pattern="^solution: $1" course.test.js |
+        tee "$scratch/site.log"
+      # A pattern that matches no test would otherwise pass.
+      grep -q ' pass 33$' "$scratch/site.log"
+      ;;
   esac
 }
 
