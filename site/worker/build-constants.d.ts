@@ -1,4 +1,4 @@
-// What `build.js` provides to the bundles.
+// The constants and text imports that `build.js` defines for the bundles.
 
 /** The directory of the worker and its files, which is named after their contents. */
 declare const ENGINE_DIR: string;

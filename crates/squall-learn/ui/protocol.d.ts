@@ -110,7 +110,7 @@ export interface Session {
   stop(): void;
 }
 
-/** What `local.js` and the site's `site.js` return from `createEngine()`. Errors are for users. */
+/** The result of `createEngine()` in `local.js` and `site.js`. The page displays its errors. */
 export interface Engine {
   /** The local engine ignores `language`, since the directory determines it. */
   open(lesson: string, language: string): Promise<Workspace>;

@@ -1,4 +1,4 @@
-// What all of the guest's bundles need. Each has its own copy of this file, so it has no state.
+// Shared functions of the guest. Each bundle has its own copy of this file, so it holds no state.
 
 import { unavailable } from "../messages.js";
 

@@ -1,4 +1,4 @@
-//! All that the portable commands use of servers, test commands and the operating system.
+//! The portable commands' access to servers, test commands and the operating system.
 //! `browser.rs` has the same interface.
 
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! All that the portable modules use of sockets, servers and the machine. `browser.rs` has the same
+//! The portable modules' access to sockets, servers and the machine. `browser.rs` has the same
 //! interface.
 
 mod machine_load;

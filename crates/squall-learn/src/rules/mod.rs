@@ -86,7 +86,7 @@ pub(crate) struct Violation {
     /// The first exception that the program logged.
     pub(crate) exception: Option<Exception>,
     pub(crate) transcript: Transcript,
-    /// All that the program has logged.
+    /// The program's complete log.
     pub(crate) full_log: String,
     /// The end of the program's log, if the program itself failed or raised an exception.
     log: Vec<String>,

@@ -19,7 +19,7 @@
 //!   mark.
 //! - A [`Guard`] does the same cleanup if squall itself dies.
 //!
-//! # What this does not do
+//! # Limitations
 //!
 //! - It does not validate messages: the World and the workload check names, recipients and bodies.
 //! - It cannot be cloned.
