@@ -9,8 +9,8 @@ pub(super) const EXAMPLES: &str = "\
 Examples:
   squall backup monday.backup --at 127.0.0.1:13000   snapshot a running system
   squall backup rescue.backup --data queue/n1        snapshot a stopped member
-  squall restore monday.backup --data restored       start a new cluster from it
-  squall backup monday.resp --at 127.0.0.1:7001      export keys by a Redis port
+  squall restore monday.backup --data restored       create a cluster's files
+  squall backup monday.resp --at 127.0.0.1:7001      export keys as commands
   squall restore monday.resp --at 127.0.0.1:7501     import them into a store
   redis-cli -p 6379 --pipe < monday.resp             import them into Redis";
 
@@ -22,12 +22,13 @@ pub(crate) struct BackupArgs {
     /// keys are exported as Redis commands.
     #[arg(long, value_name = "ADDR", required_unless_present = "data")]
     pub(crate) at: Option<String>,
-    /// Read the directory of a stopped member, such as queue/n1; repeat it for each survivor. This
-    /// needs no majority, but misses the writes that they did not receive.
+    /// Read the data directory of a stopped member, such as queue/n1; repeat the flag for each
+    /// surviving member. No majority is needed, but the backup lacks any write that none of these
+    /// members received.
     #[arg(long, value_name = "DIR", conflicts_with = "at")]
     pub(crate) data: Vec<PathBuf>,
-    /// With --data, omit the stored files of which the survivors have too few shards, and the
-    /// groups of slots that they lack. Use a damaged log up to its first damaged record.
+    /// With --data, skip data that cannot be recovered: files with too few surviving shards, and
+    /// slot groups with no surviving replica. A damaged log is read up to its first damaged record.
     #[arg(long, requires = "data", conflicts_with = "at")]
     pub(crate) skip_lost: bool,
     #[command(flatten)]

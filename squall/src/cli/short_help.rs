@@ -35,8 +35,8 @@ const TEST: &[Summary] = &[
 
 const HUNT: &[Summary] = &[
     ("command", "A test command to repeat under varied schedules"),
-    ("budget", "How long to search, such as 10m [default: 60]"),
-    ("runs", "Number of runs, which makes the result repeatable"),
+    ("budget", "How long to search, such as 90s or 10m"),
+    ("runs", "Number of runs to search, instead of a --budget"),
     ("jobs", "Number of runs in parallel"),
 ];
 
@@ -65,7 +65,7 @@ const RUN: &[Summary] = &[
     ("data", "Data directory [default: the system's name]"),
     ("print_compose", "Print a Compose file instead of starting"),
     ("bin", "Run your own node as every member"),
-    ("workload", "The workload of that node"),
+    ("workload", "The workload that --bin implements"),
     ("me", "Start only this member"),
     ("members", "All members, as NAME=HOST:PORT,…"),
     ("listen", "Address for clients, as HOST:PORT"),
@@ -81,7 +81,7 @@ const BALANCER: &[Summary] = &[
     ("health", "Check each back end with GET PATH"),
     ("cache", "Cache responses in this much memory"),
     ("tls_cert", "Use TLS, with the certificate in this PEM file"),
-    ("tls_key", "PEM file with its private key"),
+    ("tls_key", "PEM file with the private key for --tls-cert"),
 ];
 
 const GOSSIP: &[Summary] = &[
@@ -97,9 +97,9 @@ const LEARN: &[Summary] = &[
     ("lesson", "A lesson's number or name, a session such as s1, or next"),
     ("path", "Choose a learning path, or all for the whole course"),
     ("open", "Reveal the lesson's answer or hint with this number"),
-    ("answers", "Reveal all of them, each with Enter"),
+    ("answers", "Reveal the answers and hints one at a time, with Enter"),
     ("web", "Show the lessons in a browser"),
-    ("out", "With --web, export them as a static site"),
+    ("out", "With --web, export the course as a static site"),
 ];
 
 const BACKUP: &[Summary] = &[

@@ -18,8 +18,9 @@ Examples:
 
 pub(super) const AFTER_HELP: &str = "\
 Every combination runs with the same seed and is saved like any other test run. Built-in nodes \
-run in virtual time, so latencies include messages and disks but not CPU time. Programs do too \
-with --clock virtual or --service-time. The worst verdict determines the exit code.";
+run in virtual time, so latencies include messages and disks but not CPU time. Programs run in \
+real time, unless you pass --clock virtual or --service-time. The worst verdict determines the \
+exit code.";
 
 /// Help heading for `--vary`.
 const VARY_HEADING: &str = "Combinations";

@@ -45,8 +45,8 @@ pub struct CheckArgs {
     /// File format [default: detected].
     #[arg(long, value_name = "NAME")]
     pub(crate) format: Option<String>,
-    /// How to interpret a read that returned nil: any (no result) or initial (nothing had been
-    /// written yet) [default: depends on the format].
+    /// How to interpret a read that returned nil: any (ignore the read) or initial (nothing had
+    /// been written yet) [default: depends on the format].
     #[arg(long, value_name = "RULE")]
     pub(crate) nil_read: Option<String>,
     /// How to interpret a failed cas: drop (ignore it) or observe (the value did not match)

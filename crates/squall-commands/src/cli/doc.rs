@@ -14,9 +14,9 @@ Examples:
 
 #[derive(Debug, Args)]
 pub struct DocArgs {
-    /// A verdict, finding code, workload or fault to explain, or one of the topics verdicts,
-    /// workloads, faults, protocol, errors and services. Any other value is a directory, and the
-    /// node reference is written there as workloads.md and protocol.md.
+    /// A verdict, finding code, anomaly, workload or fault to explain, or a topic: verdicts,
+    /// workloads, faults, protocol, errors or services. Any other value names a directory, to which
+    /// the node reference is written as workloads.md and protocol.md.
     #[arg(default_value = "doc", value_name = "TOPIC|DIR")]
     pub(crate) folder: PathBuf,
     /// The second word of a verdict such as `node error`.

@@ -18,17 +18,22 @@ Examples:
   squall hunt --command 'go test -run 3A'            a flaky test";
 
 pub const AFTER: &str = "\
-Each run has its own cluster size, load, latency and faults. A flag that sets one of them fixes \
-it for all runs. With --rate, --time-limit, --latency or --nemesis-interval, faults no longer \
-react to messages, which finds fewer bugs.
+A hunt on nodes varies the cluster size, load, latency and faults. A flag that sets one of them \
+fixes it for all runs. With --rate, --time-limit, --latency, --latency-dist, --nemesis-interval, \
+--pipeline or --byzantine, faults no longer react to messages, so the hunt may find fewer bugs.
 
 Exit codes:
   0    no violation was found, which is not a proof
-  1    broken: a guarantee or an assertion in a node was violated
+  1    broken: a guarantee or an assertion was violated, or the command failed
   2    no run gave a verdict, or a violation could not be reproduced
   76   a node crashed, did not start, or violated the protocol
-  69   a node cannot be started
+  69   a node or the command cannot be started
   64   usage error
+  65   malformed input, such as a cluster file or an Antithesis assertion
+  66   a file is missing
+  73   a file cannot be created
+  74   an I/O error
+  70   a bug in squall
   130  interrupted";
 
 /// Returns the text at the end of `--help`.
@@ -55,14 +60,18 @@ pub fn adapt_for_hunt(arg: Arg) -> Arg {
         "seed" => varied(arg, "Seed of the hunt [default: random, or 0 with --runs or --seeds]")
             .conflicts_with(Resettable::Reset),
         "seeds" => varied(arg, "Like --runs, but perform the runs numbered A to B-1"),
-        "shard" => varied(arg, "Perform only part I of N of the --runs, for squall merge")
+        "shard" => varied(arg, "Perform only shard I (from 0) of N of the runs; see squall merge")
             .requires(Resettable::Reset),
         "jobs" => {
             varied(arg, "Number of runs in parallel [default: number of cores; 1 in real time]")
         }
         "cluster" => arg.help(
-            "Hunt on the real servers that this TOML or Docker Compose file describes, with varied \
-             schedules in place of its own",
+            "Hunt on the real servers that this TOML or Docker Compose file describes. The hunt \
+             generates its own load and fault schedules",
+        ),
+        "clock" => arg.help(
+            "Clock for programs and servers: virtual, wall (real time), or auto, which uses \
+             virtual time where possible",
         ),
         "no_shrink" => arg.help("Report a finding without shrinking it"),
         _ => Verb::Hunt.adapt_help(arg),
@@ -75,30 +84,38 @@ pub struct HuntArgs {
     #[command(flatten)]
     pub(crate) given: ExplicitArgs,
     /// How long to search, in seconds or with a unit, such as 10m [default: 60, or 180 with
-    /// --cluster]. Shrinking gets extra time: 25% of the budget, or at least 15 s (90 s in real
-    /// time).
+    /// --cluster].
+    ///
+    /// Shrinking a finding gets extra time: a quarter of the budget, but at least 15 s (90 s for
+    /// servers in real time). With --command, counting the failures and shrinking together get a
+    /// third of the budget, but at least 20 s.
     #[arg(long, value_name = "S", help_heading = "Search", conflicts_with_all = ["runs", "seeds"])]
     pub(crate) budget: Option<String>,
-    /// Perform this many runs, however long they take. The result is the same on every machine and
-    /// for any --jobs. Examining a failure takes further runs.
+    /// Search this many runs, however long they take. Confirming and shrinking a finding take
+    /// further runs.
+    ///
+    /// In virtual time, this makes the hunt repeatable, within the limits described in
+    /// docs/testing.md#replay-guarantees.
     #[arg(long, value_name = "N", help_heading = "Search", conflicts_with = "seeds")]
     pub(crate) runs: Option<String>,
-    /// Continue after a finding, and list the distinct ones with their counts.
+    /// Continue after a finding, and list the distinct findings with their counts. Requires
+    /// --cluster or --command.
     #[arg(long, help_heading = "Search")]
     pub(crate) keep_going: bool,
     /// Disable most checks that Maelstrom lacks, such as those of committed offsets and progress.
     #[arg(long, help_heading = "Checks")]
     pub(crate) maelstrom_checks: bool,
-    /// Change the behaviors of Linux that simulated servers get besides the faults: NAME adds one,
-    /// no-NAME removes one, and none removes all [default: all but split-small-reads].
+    /// Comma-separated changes to the variations, the optional behaviors of simulated Linux: NAME
+    /// enables one, no-NAME disables one, all enables every variation, and none disables them all
+    /// [default: all except split-small-reads and, for servers, lock-switches].
     ///
-    /// Servers and a --command have thread-delays, split-reads, split-small-reads, short-writes,
-    /// time-wait, slow-syncs and directory-order. Servers also have jitter, resume-order,
-    /// clock-restart, partial-writeback and unordered-metadata. A --command also has midnight and
-    /// lock-switches, which servers get only on request.
+    /// With --cluster or --command: thread-delays, lock-switches, split-reads, split-small-reads,
+    /// short-writes, time-wait, slow-syncs and directory-order. Only with --cluster: jitter,
+    /// resume-order, clock-restart, partial-writeback and unordered-metadata. Only with --command:
+    /// midnight.
     #[arg(long, value_name = "LIST", help_heading = "Search")]
     pub(crate) variations: Option<String>,
-    /// The longest delay of a thread of a --command, from 1ms to 60s [default: 120ms].
+    /// With --command, the longest that a thread is delayed, from 1ms to 60s [default: 120ms].
     #[arg(long, value_name = "S", help_heading = "Search")]
     pub(crate) max_delay: Option<String>,
     #[command(flatten)]

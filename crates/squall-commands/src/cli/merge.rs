@@ -15,10 +15,10 @@ pub struct MergeArgs {
     /// Directories that contain the shards' run directories, at any depth.
     #[arg(required = true, value_name = "DIR")]
     pub(crate) dirs: Vec<PathBuf>,
-    /// Directory in which to save the merged sweep.
+    /// Directory in which to save the merged sweep or hunt.
     #[arg(long, default_value = "store", value_name = "DIR")]
     pub(crate) store: PathBuf,
-    /// Write a JUnit XML report, with one test case for each seed.
+    /// Write a JUnit XML report. A sweep has one test case for each seed.
     #[arg(long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
     /// Print machine-readable JSON lines.

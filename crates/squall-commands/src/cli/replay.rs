@@ -23,19 +23,20 @@ pub struct ReplayArgs {
     /// needed.json in the run's directory.
     #[arg(long)]
     pub(crate) shrink: bool,
-    /// Run only this node's program, on the input that it received.
+    /// Run only this node's program, on its recorded input.
     ///
-    /// Nothing times out, so it can stop at breakpoint() in Python, or under
-    /// NODE_OPTIONS=--inspect-brk. With --exec, this is the node on which the command runs.
+    /// Nothing times out, so you can use a debugger, such as breakpoint() in Python or
+    /// NODE_OPTIONS=--inspect-brk in Node.js. With --exec, this is the node on which the command
+    /// runs.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["shrink", "json"])]
     pub(crate) node: Option<String>,
-    /// Replay simulated servers up to --at, and run this shell command among them.
+    /// Replay simulated servers up to --at, and run this shell command inside the simulation.
     ///
     /// It may use the cluster file's placeholders, such as {db.ip}. The saved run is not changed.
     #[arg(long, value_name = "COMMAND", requires = "at")]
     #[arg(conflicts_with_all = ["shrink", "json", "log_syscalls"])]
     pub(crate) exec: Option<String>,
-    /// The time at which --exec runs, as in the report, such as 0.295s.
+    /// Virtual time at which --exec runs, as printed in the report, such as 0.295s.
     #[arg(long, value_name = "TIME", requires = "exec")]
     pub(crate) at: Option<String>,
     /// Run this program on every node [default: the plan's program, in the checkout that contains
@@ -46,11 +47,12 @@ pub struct ReplayArgs {
     /// contains the plan].
     #[arg(long, value_name = "FILE", conflicts_with = "bin", hide_short_help = true)]
     pub(crate) cluster: Option<String>,
-    /// Try the requests and faults of simulated servers in real time, on any computer.
+    /// Repeat the requests and faults of a run on simulated servers in real time. A race may not
+    /// recur.
     #[arg(long, value_name = "wall", value_parser = ["wall"], hide_possible_values = true)]
     #[arg(conflicts_with_all = ["shrink", "node", "exec", "log_syscalls"])]
     pub(crate) clock: Option<String>,
-    /// Write the system calls of this simulated server to NODE-syscalls.log in the store.
+    /// Write this simulated server's system calls to NODE-syscalls.log in the --store directory.
     #[arg(long, value_name = "NODE", conflicts_with = "node", hide_short_help = true)]
     pub(crate) log_syscalls: Option<String>,
     /// Directory in which runs are saved.

@@ -20,21 +20,25 @@ Examples:
   squall test --cluster compose.yaml --client etcd --nemesis partition,kill";
 
 pub(super) const AFTER_HELP: &str = "\
-Built-in nodes run in virtual time, which is much faster than real time and fully determined by \
-the seed. So do programs given with --bin that use squall's libraries, and Go source. Other \
-programs run in real time, unless you pass --clock virtual. Arguments after -- are passed to the \
-nodes.
+Built-in nodes, Go source and programs that use squall's libraries run in virtual time, which \
+skips idle periods and makes runs repeatable (see docs/testing.md#replay-guarantees). Other \
+nodes and servers run in real time, unless you pass --clock virtual. Arguments after -- are \
+passed to the nodes.
 
-Durations accept a unit: 500ms, 1.5s, 2m. Each flag's default unit is shown as S or MS.
+Durations accept a unit: 500ms, 1.5s, 2m. A plain number means seconds for a flag shown with \
+S, and milliseconds for one shown with MS.
 
 Exit codes:
   0    held: no guarantee was violated
-  1    broken: a guarantee was violated
+  1    broken: a guarantee was violated, or the command failed
   2    unknown, or not exercised: not enough data for a verdict
   76   a node crashed, did not start, or violated the protocol
-  69   a node cannot be started
+  69   a node or the command cannot be started
   64   usage error
-  65   corrupt data; 66 no such file; 73 cannot create a file; 74 cannot write
+  65   malformed input, such as a cluster file or an Antithesis assertion
+  66   a file is missing
+  73   a file cannot be created
+  74   an I/O error
   70   a bug in squall
   130  interrupted";
 
@@ -74,7 +78,7 @@ pub struct TestArgs {
         help_heading = "Transactions"
     )]
     pub(crate) consistency_models: Option<String>,
-    /// Number of keys in use at a time [default: 10].
+    /// Number of keys in use at a time [default: depends on the workload; 10 for transactions].
     #[arg(long, value_name = "NUM", help_heading = "Transactions")]
     pub(crate) key_count: Option<String>,
     /// Maximum operations per transaction [default: 4].
@@ -103,13 +107,14 @@ pub struct TestArgs {
     #[arg(last = true, value_name = "ARG")]
     pub(crate) args: Vec<String>,
 
-    /// Test the real servers that this TOML or Docker Compose file describes. The defaults become
-    /// 30 s and 50 requests per second, and there are more faults, such as power and
-    /// kill-leader. For examples, see squall new cluster.
+    /// Test the real servers that this TOML or Docker Compose file describes. Unless the file sets
+    /// them, --time-limit and --init-timeout then default to 30, and --rate to 50. Servers support
+    /// more faults, such as power and kill-leader. For examples, see squall new cluster.
     #[arg(long, value_name = "FILE", help_heading = "Real servers")]
     pub(crate) cluster: Option<PathBuf>,
     /// Run this shell command, such as 'go test' or 'pytest', under simulated thread schedules and
-    /// delays. It fails if its exit code is not 0, or if it exceeds --time-limit [default: 660].
+    /// delays. A run fails if the exit code is not 0, or if it exceeds --time-limit, which then
+    /// defaults to 660 s.
     #[arg(long, value_name = "COMMAND", help_heading = "Existing tests")]
     pub(crate) command: Option<String>,
     /// Do not report the Antithesis assertion with this message. Repeat the flag for several.
@@ -121,11 +126,13 @@ pub struct TestArgs {
     /// Network back end: auto, namespaces, compose or proxies [default: auto].
     #[arg(long, value_name = "KIND", help_heading = "Real servers")]
     pub(crate) network: Option<String>,
-    /// In squall play with proxies, let other programs connect: the nodes get consecutive ports
-    /// that start at their port, if those are free. The run then has no verdict.
+    /// In squall play with --network proxies, let other programs connect to the servers. Each group
+    /// of nodes gets consecutive ports, starting at its port in the cluster file, if they are free.
+    /// The run then has no verdict.
     #[arg(long, help_heading = "Real servers")]
     pub(crate) keep_ports: bool,
-    /// With --clock virtual, write this node's system calls to NODE-syscalls.log in the store.
+    /// With --clock virtual, write this server's system calls to NODE-syscalls.log in the --store
+    /// directory.
     #[arg(long, value_name = "NODE", help_heading = "Real servers")]
     pub(crate) log_syscalls: Option<String>,
     /// The value of `--variations`, which only a hunt has.
@@ -151,7 +158,8 @@ pub struct TestArgs {
     // Go's tests print their stacks when they time out, after 600 s.
     #[arg(default_value_if("command", IsPresent, "660"))]
     pub(crate) time_limit: String,
-    /// Number of clients; 2n means two per node [default: 1n; lin-kv: 2n].
+    /// Number of clients; 2n means two per node [default: depends on the workload; 1n for most, 2n
+    /// for lin-kv].
     #[arg(long, value_name = "N", help_heading = "Load")]
     pub(crate) concurrency: Option<String>,
     /// Number of times a client retries a request after a timeout. Each retry has the same id and
@@ -197,16 +205,16 @@ pub struct TestArgs {
         conflicts_with_all = ["nemesis", "nemesis_interval"]
     )]
     pub(crate) outage: Option<String>,
-    /// Make the first N nodes Byzantine: each runs twice under one identity, and partitions show
-    /// the copies to different peers. Only the honest nodes are judged.
+    /// Make the first N nodes Byzantine: each runs as two copies with one identity, and partitions
+    /// connect the copies to different peers. Only the honest nodes are checked.
     #[arg(long, value_name = "N", help_heading = "Network and faults", conflicts_with = "outage")]
     pub(crate) byzantine: Option<String>,
     /// Send each request to all nodes, and wait for this many matching replies [default for pbft:
     /// f + 1].
     #[arg(long, value_name = "N", help_heading = "Network and faults")]
     pub(crate) matching_replies: Option<String>,
-    /// Pick clients in round-robin order. By default, lin-kv picks the next client at random when
-    /// testing a program.
+    /// Pick clients in round-robin order. By default, lin-kv picks the next client at random with
+    /// --bin or --cluster.
     #[arg(long, help_heading = "Network and faults")]
     pub(crate) round_robin: bool,
     /// Inject a deliberate defect to verify that it is detected: release-before-sync, lying-disk,
@@ -220,7 +228,8 @@ pub struct TestArgs {
     /// Run every seed from A to B-1. In real time, seeds run sequentially until one fails.
     #[arg(long, value_name = "A..B", help_heading = "Seeds")]
     pub(crate) seeds: Option<String>,
-    /// Run only shard I of N equal parts of the seeds, counting from 0. squall merge combines them.
+    /// Split the seeds into N equal shards, and run only shard I, counting from 0. Combine the
+    /// results with squall merge.
     #[arg(long, value_name = "I/N", help_heading = "Seeds", requires = "seeds")]
     #[arg(conflicts_with = "double")]
     pub(crate) shard: Option<String>,
@@ -230,7 +239,7 @@ pub struct TestArgs {
     /// Number of runs, each with a new seed. The test stops at the first run that does not pass.
     #[arg(long, default_value = "1", value_name = "N", help_heading = "Seeds")]
     pub(crate) test_count: String,
-    /// Run every seed twice and check only that both runs are identical. Guarantees are not
+    /// Run each of the --seeds twice, and check that both runs are identical. Guarantees are not
     /// checked.
     #[arg(long, help_heading = "Seeds")]
     pub(crate) double: bool,
@@ -250,17 +259,18 @@ pub struct TestArgs {
     #[arg(long, value_name = "RULE", help_heading = "Checks")]
     pub(crate) nil_read: Option<String>,
 
-    /// Clock for programs and servers: virtual, wall (real time), or auto. Virtual time works for
-    /// Go source, Python, Node.js and squall's libraries, and on x86-64 Linux for any program. In a
-    /// test, auto selects it only for Go source and squall's libraries.
+    /// Clock for programs and servers: virtual, wall (real time), or auto. Virtual time supports Go
+    /// source, Python, Node.js and squall's libraries, and on Linux also other programs and servers
+    /// (see docs/simulation.md). In squall test, auto selects it for Go source, squall's
+    /// libraries and --command.
     #[arg(long, default_value = "auto", value_name = "CLOCK", help_heading = "Timeouts")]
     pub(crate) clock: String,
     /// How long a node may take to respond to init, in seconds.
     #[arg(long, default_value = "10", value_name = "S", help_heading = "Timeouts")]
     #[arg(default_value_if("cluster", IsPresent, FROM_FILE))]
     pub(crate) init_timeout: String,
-    /// How long a client waits for a response, in seconds [default: 5; lin-kv: 10 times the
-    /// latency, at least 1].
+    /// How long a client waits for a response, in seconds [default: 5 for most workloads; for
+    /// lin-kv, 10 times the latency but at least 1; with --cluster, 2].
     #[arg(long, value_name = "S", help_heading = "Timeouts")]
     pub(crate) rpc_timeout: Option<String>,
     /// Time allowed for the nodes to recover from faults before the final reads, in seconds.
@@ -286,7 +296,7 @@ pub struct TestArgs {
     /// Write the verdicts as JUnit XML, for continuous integration.
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub(crate) junit: Option<PathBuf>,
-    /// Working directory of all nodes [default: a new one for each node, also in SQUALL_DATA].
+    /// Working directory of all nodes [default: each node's own new directory, $SQUALL_DATA].
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub(crate) node_cwd: Option<String>,
 

@@ -13,7 +13,7 @@ Examples:
   squall learn start 1 --lang python    write the code of lesson 1 to 01-echo/
   squall learn check                    check the program in this directory
   squall learn --web                    read the lessons in a browser
-  squall learn setup                    read a guide; also troubleshooting";
+  squall learn setup                    read the setup guide";
 
 /// Joins command lines into the examples of a subcommand's help.
 macro_rules! examples {
@@ -24,8 +24,9 @@ pub(super) use examples;
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct LearnArgs {
-    /// Number or name of the lesson to read, next, a session from s1 to s10, or a guide: setup,
-    /// troubleshooting, stars or teaching. If omitted, the paths and lessons are listed.
+    /// What to read: a lesson's number or name, next for your next lesson, a session from s1 to
+    /// s10, or a guide (setup, troubleshooting, stars or teaching). If omitted, the paths and
+    /// lessons are listed.
     #[arg(value_name = "LESSON")]
     pub(crate) lesson: Option<String>,
     /// Switch to a learning path: tour, weekend, glomers, projects, systems or ddia. Use all to
@@ -94,16 +95,17 @@ pub enum LearnCommand {
 pub struct StartArgs {
     /// Lesson number or name.
     pub(crate) lesson: String,
-    /// Programming language, such as python, typescript, go or rust. One without a starter gets a
-    /// skeleton or the specification [default: the previous lesson's language, or python].
+    /// Programming language, such as python, typescript, go or rust. If the lesson has no starter
+    /// in that language, you get a skeleton or the specification [default: the previous lesson's
+    /// language, or python].
     #[arg(long = "lang", value_name = "LANGUAGE")]
     pub(crate) language: Option<String>,
     /// Output directory. For a session, a new directory starts from the previous solution [default:
     /// the lesson's name, or my-PROJECT].
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
-    /// Write only the specification and a run command to fill in, for any language. For the
-    /// sessions, the simulated Raft of lessons 22 to 25, and lessons 36 to 39.
+    /// Write only the specification and a run command to fill in, so that you can use any language.
+    /// Available for the sessions, and for lessons 22 to 25 and 36 to 39.
     #[arg(long)]
     pub(crate) from_scratch: bool,
     /// Write a complete program with one hidden bug, for you to find and fix.
@@ -131,11 +133,12 @@ pub struct LessonArgs {
     /// Check the containers that docker compose up has started, in a project's last session.
     #[arg(long, conflicts_with_all = ["bin", "star"])]
     pub(crate) containers: bool,
-    /// Seed of the searches and of a session's requests, as in squall learn grade.
+    /// Seed for hunts and for a session's requests. To reproduce a grade, pass the seed that squall
+    /// learn grade used.
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<String>,
-    /// Run a session's servers in real time, with this back end: namespaces or proxies [default:
-    /// virtual time if possible].
+    /// Run a session's servers in real time, with this network back end [default: virtual time if
+    /// possible].
     #[arg(long, value_name = "KIND", value_parser = ["namespaces", "proxies"])]
     pub(crate) network: Option<String>,
     /// Print machine-readable JSON lines.
@@ -146,13 +149,13 @@ pub struct LessonArgs {
 #[derive(Debug, Args)]
 #[non_exhaustive]
 pub struct GradeArgs {
-    /// One directory for each student, which has the work at any depth.
+    /// One directory per student. Each is searched recursively for exercises.
     #[arg(value_name = "DIR", required = true)]
     pub(crate) folders: Vec<PathBuf>,
-    /// Grade this lesson or session; may be repeated [default: all that are there].
+    /// Grade this lesson or session; may be repeated [default: all that are found].
     #[arg(long, value_name = "NAME")]
     pub(crate) lesson: Vec<String>,
-    /// Seed of the searches and of a session's requests [default: random].
+    /// Seed for hunts and for a session's requests [default: random].
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<String>,
     /// Write the grades to this CSV file.

@@ -16,14 +16,13 @@ Examples:
 
 #[derive(Debug, Args)]
 pub struct NewArgs {
-    /// Programming language: python, javascript, typescript, go or rust. Or cluster, for an
-    /// example of squall test --cluster.
+    /// Programming language: python, javascript, typescript, go or rust. Pass cluster instead to
+    /// generate an example for squall test --cluster.
     pub(crate) language: String,
-    /// Workload that the node implements, such as echo or broadcast. In python and typescript, you
-    /// can also generate a worker for squall run queue, or a chat-client for squall run chat; in
-    /// those and go, an adapter for squall test --cluster. After cluster: etcd, redis,
-    /// redis-sentinel, redis-cluster, postgres, sqlite, nats, beanstalkd, pysyncobj, http, shop or
-    /// squall.
+    /// Workload that the node implements, such as echo or broadcast. To generate a client instead,
+    /// pass worker or chat-client (python, typescript), or adapter (python, typescript, go). The
+    /// examples for cluster are etcd, redis, redis-sentinel, redis-cluster, postgres, sqlite, nats,
+    /// beanstalkd, pysyncobj, http, shop and squall.
     #[arg(default_value = "echo")]
     pub(crate) workload: String,
     /// Output directory [default: the workload's name].
