@@ -1,4 +1,5 @@
-//! Builds the course as a static site, with squall as WebAssembly; see `site/README.md`.
+//! Builds the course and the manual as a static site, with squall as WebAssembly; see
+//! `site/README.md`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -11,8 +12,12 @@ use crate::{Error, print_line, print_progress, root};
 const TARGET: &str = "wasm32-unknown-emscripten";
 /// The packages of conda-forge. Rust's standard library works only with certain versions of
 /// Emscripten, so change them together.
-const TOOLCHAIN: [&str; 3] =
-    ["rust=1.93.1", "rust-std-wasm32-unknown-emscripten=1.93.1", "emscripten=4.0.9"];
+const TOOLCHAIN: [&str; 4] = [
+    "rust=1.93.1",
+    "rust-std-wasm32-unknown-emscripten=1.93.1",
+    "emscripten=4.0.9",
+    "mdbook=0.5.2",
+];
 const EDITOR_BUNDLE: &str = "codemirror.js";
 
 /// The arguments of `cargo xtask site`.
@@ -65,7 +70,10 @@ pub(crate) fn build(options: &Options) -> Result<(), Error> {
     fs::copy(editor, out.join(EDITOR_BUNDLE)).map_err(io_error(&out))?;
     install_packages(&sources, &path)?;
     let module_dir = build_dir.join(TARGET).join("release");
-    tool("node").args(["build.js"]).args([module_dir, out]).run_checked().map(drop)
+    tool("node").args(["build.js"]).args([&module_dir, &out]).run_checked()?;
+
+    print_progress("rendering the manual");
+    tool("node").args(["manual/build.js"]).args([&out]).run_checked().map(drop)
 }
 
 /// Bundles CodeMirror with the npm in `path`, and returns the file.
