@@ -128,6 +128,10 @@ boot() {
     ports+=(-device "virtserialport,nr=$port,chardev=fd$port")
   done
 
+  # The guest kernel's hardening and self-tests are slow under emulation.
+  local fast='mitigations=off rodata=off init_on_alloc=0 cryptomgr.notests'
+  fast+=' initcall_blacklist=jent_mod_init'
+
   # QEMU opens its outputs by name, which would truncate a file and fail for a socket.
   mkfifo "$run"/{stdout,stderr}
   cat "$run/stdout" &
@@ -135,7 +139,7 @@ boot() {
   setpriv --pdeathsig KILL "${qemu[@]}" -nodefaults -no-reboot -display none -nic none \
     -M virt -cpu "${GUEST_CPU:-max,pauth-impdef=on}" -smp 2 -m 4G \
     -kernel "$kernel/vmlinuz" -initrd "$kernel/initrd" \
-    -append 'console=ttyAMA0 quiet panic=-1 mitigations=off cryptomgr.notests hostname=guest' \
+    -append "console=ttyAMA0 quiet panic=-1 hostname=guest $fast" \
     -serial "file:$run/console" -device virtio-serial-pci "${ports[@]}" \
     -drive "file=$run/disk,format=raw,if=virtio,cache=unsafe" 3>"$run/stdout" 4>"$run/stderr" &
   wait $! || fail 'QEMU failed'
