@@ -32,31 +32,25 @@ fi
 squall=$(realpath "${1:?usage: .ci/containers.sh SQUALL XTASK}")
 xtask=$(realpath "${2:?usage: .ci/containers.sh SQUALL XTASK}")
 dir=$(mktemp -d)
-export DOCKER_HOST=unix://$dir/socket
-engine=
+# shellcheck source=.ci/engine.sh
+source "$(dirname "$0")/engine.sh"
+
+# Debian 12 has only Compose 1, which does not work with newer engines.
+compose_command=(docker compose)
+docker compose version >/dev/null 2>&1 || compose_command=(docker-compose)
+compose_command+=(--file "$dir/compose.yaml" --project-name squall-ci)
+
+compose() {
+  "${compose_command[@]}" "$@"
+}
 
 at_end() {
-  if [[ -n $engine ]]; then
-    docker-compose --file "$dir/compose.yaml" --project-name squall-ci down --volumes || true
-    if kill "$engine"; then wait "$engine" || true; fi
-  fi
+  if [[ -f $dir/compose.yaml ]]; then compose down --volumes || true; fi
+  stop_engine
   rm -rf "$dir"
 }
 trap at_end EXIT
-
-dockerd --host "$DOCKER_HOST" --data-root "$dir/data" --exec-root "$dir/exec" \
-  --pidfile "$dir/pid" >"$dir/log" 2>&1 &
-engine=$!
-for _ in $(seq 100); do
-  docker version >/dev/null 2>&1 && break
-  kill -0 "$engine" 2>/dev/null || break
-  sleep 0.2
-done
-if ! docker version >/dev/null 2>&1; then
-  tail -3 "$dir/log"
-  echo 'the Docker engine did not start'
-  exit 1
-fi
+start_engine "$dir"
 
 # Build the image from the binary and its libraries, so that no base image is downloaded.
 mkdir -p "$dir/image/whole" "$dir/image/data"
@@ -73,10 +67,6 @@ USER 65532:65532
 ENTRYPOINT ["/squall"]
 END
 docker build --quiet --tag squall "$dir/image"
-
-compose() {
-  docker-compose --file "$dir/compose.yaml" --project-name squall-ci "$@"
-}
 
 # Starts a system. Sets $leader and $other to the ports of the leader and of another member.
 start() {
@@ -120,7 +110,7 @@ queue() {
 }
 
 chat() {
-  python3 - "$leader" "$other" "n$((leader - first + 1))" "$dir/compose.yaml" <<'END'
+  python3 - "$leader" "$other" "n$((leader - first + 1))" "${compose_command[@]}" <<'END'
 import asyncio
 import json
 import subprocess
@@ -128,7 +118,7 @@ import sys
 
 import websockets
 
-first, second, member, compose = sys.argv[1:]
+first, second, member, *compose = sys.argv[1:]
 COUNT = 20
 
 
@@ -152,8 +142,7 @@ async def speak(port, numbers, token=""):
 
 async def main():
     token = await speak(first, range(COUNT // 2))
-    kill = ["docker-compose", "--file", compose, "--project-name", "squall-ci", "kill", member]
-    subprocess.run(kill, check=True)
+    subprocess.run([*compose, "kill", member], check=True)
     # Resend the last message. Its ID must prevent a duplicate.
     await speak(second, range(COUNT // 2 - 1, COUNT), token)
 
