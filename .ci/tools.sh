@@ -62,12 +62,23 @@ install_tools() {
 install_full_tools() {
   debian_packages lsof:lsof unzip:unzip
   debian_packages strace:strace valgrind:valgrind json_pp:perl iptables:iptables dockerd:docker.io \
-    docker-compose:docker-compose etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
+    etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
+  docker compose version &>/dev/null || debian_packages docker-compose:docker-compose
+  debian_packages readelf:binutils mmdebstrap:mmdebstrap \
+    '/usr/share/keyrings/debian-archive-keyring.*:debian-archive-keyring'
   debian_packages '/usr/lib/*/faketime/libfaketimeMT.so.1:libfaketime'
   command -v firefox >/dev/null || debian_packages firefox-esr:firefox-esr
   unpacked_package nats-server usr/sbin nats-server
   unpacked_package prometheus usr/bin promtool
   unpacked_package nginx usr/sbin nginx
+}
+
+# Installs the pinned tools of `cargo xtask dist`, and makes them available to the current step.
+use_release_tools() {
+  local requirements
+  mapfile -t requirements < <(grep '^[a-z]' .ci/release-tools.txt)
+  packages pip release "${requirements[@]}"
+  export PATH=$tools/release/bin:$PATH PYTHONPATH=$tools/release
 }
 
 # unpacked_package PACKAGE DIRECTORY PROGRAM: installing the package would start a server.

@@ -1,14 +1,17 @@
-# One static binary and nothing else. Build it where the sources are:
+# One static binary and nothing else. Build it in a clone:
 #   docker build -t squall -f deploy/Dockerfile .
-FROM rust:1-alpine AS build
+ARG RUST_VERSION=1
+FROM rust:${RUST_VERSION}-alpine AS build
 RUN apk add --no-cache musl-dev && mkdir /data
 WORKDIR /squall
 COPY . .
+# The commit for `squall --version`, because the build context has no .git.
+ARG SQUALL_COMMIT
 RUN cargo build --release --locked --package squall
 
 FROM scratch
 COPY --from=build /squall/target/release/squall /squall
-# A new volume gets the owner of the folder that it hides.
+# A new volume gets the owner of the directory that it hides.
 COPY --from=build --chown=65532:65532 /data /data
 USER 65532:65532
 ENTRYPOINT ["/squall"]

@@ -23,8 +23,11 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      # New versions of Clippy add lints, so upgrade deliberately.
-      - run: rustup toolchain install 1.95 --no-self-update && rustup default 1.95
+      - name: Install the pinned Rust
+        run: |
+          version=$(.ci/rust-version.sh)
+          rustup toolchain install "$version" --no-self-update
+          rustup default "$version"
       - name: Allow the user namespaces that --cluster needs
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
@@ -45,6 +48,23 @@ jobs:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
       - run: cargo run --locked -- demo
+
+  # The README's two commands, which test the system-call layer on ARM64 hardware.
+  linux-arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - name: Install the pinned Rust
+        run: |
+          version=$(.ci/rust-version.sh)
+          rustup toolchain install "$version" --no-self-update
+          rustup default "$version"
+      - run: cargo run --locked -- demo
+      - run: cargo test --workspace --locked --no-fail-fast
 
   # The README's two commands, then lesson 1. The tests include those of real processes, except the
   # ones that are compiled only for Linux.

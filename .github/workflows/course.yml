@@ -1,4 +1,5 @@
-# Publishes the course on GitHub Pages. The repository's Pages source must be "GitHub Actions".
+# Publishes the course and the manual on GitHub Pages. The repository's Pages source must be
+# "GitHub Actions".
 name: course
 
 on:

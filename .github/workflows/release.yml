@@ -1,10 +1,27 @@
-# Builds the packages and the container image for every platform, and attaches them to the release
-# of a version tag. A manual run on a branch only keeps them as artifacts.
+# Builds the packages and the container images for every platform, and attaches them to the release
+# of a version tag. Every other run is a rehearsal, which only keeps them as artifacts.
 name: release
 
 on:
   push:
     tags: ["v*"]
+  pull_request:
+    paths:
+      - .ci/devcontainer.sh
+      - .ci/engine.sh
+      - .ci/first-lesson.sh
+      - .ci/packages.sh
+      - .ci/release-tools.txt
+      - .ci/rust-version.sh
+      - .devcontainer/**
+      - .dockerignore
+      - .github/workflows/release.yml
+      - "**/build.rs"
+      - Cargo.lock
+      - deploy/Dockerfile
+      - xtask/src/dist.rs
+  schedule:
+    - cron: "43 3 * * 1"
   workflow_dispatch:
 
 permissions:
@@ -30,7 +47,12 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - run: pip install maturin wheel ziglang
+      - name: Install the pinned Rust
+        run: |
+          version=$(.ci/rust-version.sh)
+          rustup toolchain install "$version" --no-self-update
+          rustup default "$version"
+      - run: pip install --requirement .ci/release-tools.txt
       - run: cargo xtask dist --target ${{ matrix.target }} --out dist
       - run: .ci/packages.sh dist
       - uses: actions/upload-artifact@v4
@@ -39,36 +61,54 @@ jobs:
           path: dist
           if-no-files-found: error
           overwrite: true
+          retention-days: 14
 
   image:
     strategy:
       fail-fast: false
       matrix:
+        # The generated Compose files and the manual refer to the images by these tags.
+        image: [squall, squall-dev]
+        platform: [linux-x64, linux-arm64]
         include:
+          - { image: squall, file: deploy/Dockerfile, binary: /squall }
+          - { image: squall-dev, file: .devcontainer/Dockerfile, binary: squall }
           - { runner: ubuntu-24.04, platform: linux-x64 }
           - { runner: ubuntu-24.04-arm, platform: linux-arm64 }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
+    env:
+      IMAGE: ${{ matrix.image }}
+      DOCKERFILE: ${{ matrix.file }}
+      BINARY: ${{ matrix.binary }}
+      PLATFORM: ${{ matrix.platform }}
     steps:
       - uses: actions/checkout@v5
-      # The generated Compose files refer to the image by this tag.
-      - run: docker build --tag squall --file deploy/Dockerfile .
-      - run: docker run --rm squall test -w broadcast --nemesis partition --seed 1 --store /data/store
-      - name: Save the image
+      - name: Build the image
+        run: |
+          docker build --tag "$IMAGE" --file "$DOCKERFILE" \
+            --build-arg RUST_VERSION="$(.ci/rust-version.sh)" \
+            --build-arg SQUALL_COMMIT="${GITHUB_SHA:0:7}" .
+      - if: matrix.image == 'squall'
+        run: docker run --rm squall test -w broadcast --nemesis partition --seed 1 --store /data/store
+      - if: matrix.image == 'squall-dev'
+        run: .ci/devcontainer.sh --image squall-dev
+      - name: Check the commit, and save the image
         # An explicit shell enables pipefail.
         shell: bash
         run: |
-          version=$(docker run --rm squall --version)
+          docker run --rm --entrypoint "$BINARY" "$IMAGE" --version | tee version.txt
+          read -r _ version commit <version.txt
+          test "$commit" = "(${GITHUB_SHA:0:7})"
           mkdir dist
-          docker save squall | gzip >"dist/squall-${version#squall }-$PLATFORM-image.tgz"
-        env:
-          PLATFORM: ${{ matrix.platform }}
+          docker save "$IMAGE" | gzip >"dist/$IMAGE-$version-$PLATFORM-image.tgz"
       - uses: actions/upload-artifact@v4
         with:
-          name: squall-image-${{ matrix.platform }}
+          name: ${{ matrix.image }}-image-${{ matrix.platform }}
           path: dist
           if-no-files-found: error
           overwrite: true
+          retention-days: 14
 
   # Runs even if some builds failed. Rerunning the failed jobs adds their files to the release.
   publish:
