@@ -11,18 +11,27 @@ use std::{env, fs, io};
 
 const KERNEL: &str = "../squall-kernel/src";
 /// The linker arguments for a static executable without the C library.
-const LINKER_ARGS: [&str; 4] =
-    ["-nostdlib", "-static", "-Wl,--build-id=none", "-Tloader/layout.ld"];
+const LINKER_ARGS: [&str; 5] = [
+    "-nostdlib",
+    "-static",
+    "-Wl,--build-id=none",
+    "-Wl,-z,max-page-size=4096",
+    "-Tloader/layout.ld",
+];
+const BUNDLED_LINKER_ARGS: [&str; 3] = ["-static", "-zmax-page-size=4096", "-Tloader/layout.ld"];
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=loader\ncargo::rerun-if-changed={KERNEL}");
     let variable = |name| env::var(name).unwrap_or_default();
     let (out, target) = (PathBuf::from(variable("OUT_DIR")), variable("TARGET"));
-    let is_supported = target.starts_with("x86_64-") && target.contains("-linux-");
+    let is_linux = variable("CARGO_CFG_TARGET_OS") == "linux";
+    let is_supported = ["aarch64-", "x86_64-"].iter().any(|start| target.starts_with(start));
     // Clippy checks the loader as a module of the library, and needs no executable.
     let is_linting = variable("RUSTC_WORKSPACE_WRAPPER").contains("clippy");
-    let problem = if !is_supported || is_linting {
-        "needs Linux on x86-64".to_owned()
+    let problem = if !is_linux {
+        "needs Linux".to_owned()
+    } else if !is_supported || is_linting {
+        "needs an x86-64 or ARM64 processor".to_owned()
     } else if let Err(error) = build(&out, &target) {
         println!("cargo::warning=the system-call layer was left out: {error}");
         "is not in this build of squall, because its loader could not be linked".to_owned()
@@ -52,10 +61,16 @@ fn build(out: &Path, target: &str) -> io::Result<()> {
     };
     let mut usual = loader();
     usual.args(LINKER_ARGS.map(|arg| format!("-Clink-arg={arg}")));
+    if let Some(linker) =
+        env::var_os("RUSTC_LINKER").filter(|_| env::var("HOST") != env::var("TARGET"))
+    {
+        usual.arg(format!("-Clinker={}", linker.display()));
+    }
+
     // A cross compiler may be unable to link it. Toolchains from rustup come with their own linker.
     let bundled = ["-Clinker=rust-lld", "-Clinker-flavor=ld.lld", "-Clink-self-contained=no"];
     run(&mut usual).or_else(|error| {
-        run(loader().args(bundled).args(["-Clink-arg=-static", "-Clink-arg=-Tloader/layout.ld"]))
+        run(loader().args(bundled).args(BUNDLED_LINKER_ARGS.map(|arg| format!("-Clink-arg={arg}"))))
             .map_err(|_| error)
     })
 }

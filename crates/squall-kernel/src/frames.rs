@@ -367,6 +367,8 @@ wire! {
         start: u64,
         /// Its frame pointer.
         frame: u64,
+        /// Its link register, or 0 if the architecture has none.
+        link: u64,
         /// The innermost part of the stack.
         bytes: Vec<u8>,
     }

@@ -58,9 +58,10 @@ pub trait Host {
     /// Sets a breakpoint again, if the atomic instruction is still at that address.
     fn restore_breakpoint(&mut self, _address: u64) {}
 
-    /// Returns the instruction, stack and frame pointers of a thread with this saved context.
-    fn pointers(&mut self, _thread: u32, _context: &[u8]) -> [u64; 3] {
-        [0; 3]
+    /// Returns the instruction, stack and frame pointers, and the link register, of a thread with
+    /// this saved context.
+    fn pointers(&mut self, _thread: u32, _context: &[u8]) -> [u64; 4] {
+        [0; 4]
     }
 
     /// Returns the text of the real `/proc/self/maps`.

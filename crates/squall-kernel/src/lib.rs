@@ -57,9 +57,7 @@ mod variations;
 
 pub use self::calls::{Args, Call};
 pub use self::delays::{ATOMIC_SITES, LINE_SITES};
-pub use self::disk::view::{
-    LOWER_LINK, PRIVATE_BYTES_MAX, PRIVATE_FILES_MAX, TEMP_DIRS, UPPER_DIR, WHITEOUTS_DIR,
-};
+pub use self::disk::view::{LOWER_LINK, TEMP_DIRS, UPPER_DIR, WHITEOUTS_DIR};
 pub use self::frames::{
     Command, Config, Container, CopiedFile, DelayPlan, DiskEvent, DiskFailure, Frame, Mount, NEVER,
     PinnedDelay, RawStack, Relocation, Segment, StallPoint, TURN_NS, Turn, Variations, Volume,

@@ -83,8 +83,15 @@ impl Caller<'_> {
         let threads = self.kernel.threads.iter().filter(|(_, it)| it.process == self.pid);
         let mut stacks = Vec::new();
         for (id, thread) in threads.take(THREADS_MAX) {
-            let [instruction, start, frame] = self.host.pointers(*id, &thread.context);
-            stacks.push(RawStack { thread: *id, instruction, start, frame, bytes: Vec::new() });
+            let [instruction, start, frame, link] = self.host.pointers(*id, &thread.context);
+            stacks.push(RawStack {
+                thread: *id,
+                instruction,
+                start,
+                frame,
+                link,
+                bytes: Vec::new(),
+            });
         }
 
         for RawStack { start, bytes, .. } in &mut stacks {

@@ -32,6 +32,8 @@ const MREMAP_MAYMOVE: u64 = 1;
 const MREMAP_FIXED: u64 = 2;
 const ENOMEM: i64 = -12;
 const EEXIST: i64 = -17;
+/// No supported kernel maps memory above this by default.
+const ADDRESS_MAX: u64 = 1 << 48;
 /// The search for free addresses skips an occupied area in steps of this size.
 const STEP_BYTES: u64 = 1 << 30;
 /// This many attempts cover all of [`MAPPINGS`]. The call then fails with `ENOMEM`.
@@ -92,9 +94,7 @@ pub(super) fn map([hint, length, protection, flags, fd, offset]: Args) -> i64 {
     };
     if flags & MAP_FIXED != 0 && is_reserved(hint, length) {
         refuse_reserved();
-    } else if length > MAPPINGS.end - MAPPINGS.start
-        || flags & MAP_32BIT != 0
-        || hint > HEAP.end << 1
+    } else if length > MAPPINGS.end - MAPPINGS.start || flags & MAP_32BIT != 0 || hint > ADDRESS_MAX
     {
         return ENOMEM;
     } else if flags & (MAP_FIXED | MAP_FIXED_NOREPLACE) != 0 {

@@ -121,9 +121,9 @@ impl Host for RealProcess<'_> {
         arch::atomics::set_breakpoint(address);
     }
 
-    fn pointers(&mut self, thread: u32, context: &[u8]) -> [u64; 3] {
+    fn pointers(&mut self, thread: u32, context: &[u8]) -> [u64; 4] {
         let saved = (!traps::is_running(thread) && !context.is_empty()).then_some(context);
-        let own @ [instruction, stack, _] = self.frame.pointers(saved);
+        let own @ [instruction, stack, ..] = self.frame.pointers(saved);
         let is_reading_clock = address_space::LOADER.contains(&instruction);
         arch::clock_caller(stack).filter(|_| is_reading_clock).unwrap_or(own)
     }

@@ -16,7 +16,7 @@ fn panic(info: &core::panic::PanicInfo<'_>) -> ! {
     loader::die(&alloc::format!("made the layer fail: {info}"))
 }
 
-core::arch::global_asm!(
-    include_str!("x86_64/runtime.s"),
-    start = sym loader::start,
-);
+#[cfg(target_arch = "aarch64")]
+core::arch::global_asm!(include_str!("arch/aarch64/runtime.s"), start = sym loader::start);
+#[cfg(target_arch = "x86_64")]
+core::arch::global_asm!(include_str!("arch/x86_64/runtime.s"), start = sym loader::start);

@@ -7,7 +7,7 @@
 //!                         └───────── one shared heap, which holds the model
 //! ```
 //!
-//! Syscall User Dispatch turns each call into `SIGSYS`. The handler asks the model which thread
+//! The real kernel turns each call into `SIGSYS`. The handler asks the model which thread
 //! continues, and returns into that thread's registers.
 //!
 //! # Invariants
@@ -28,9 +28,11 @@
 )]
 
 mod address_space;
+mod arch;
 mod breakpoints;
 mod heap;
 mod host;
+mod interception;
 mod processes;
 mod program;
 mod snapshot;
@@ -40,8 +42,6 @@ mod system;
 mod transport;
 mod traps;
 mod vdso;
-#[path = "x86_64/mod.rs"]
-mod x86_64;
 
 use alloc::vec::Vec;
 use core::ffi::{CStr, c_char};
@@ -49,7 +49,6 @@ use core::ffi::{CStr, c_char};
 #[cfg_attr(clippy, allow(unused_imports, reason = "only the executable has an allocator"))]
 pub(crate) use self::heap::SharedHeap;
 pub(crate) use self::transport::die;
-use self::x86_64 as arch;
 
 /// The status with which the loader exits if it cannot even report why.
 const FAILED: u64 = 125;

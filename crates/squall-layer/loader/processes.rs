@@ -30,9 +30,9 @@ pub(super) fn register_init(machine: &mut Machine) {
     let mut limits = [0_u64; 2];
     // SAFETY: both calls are given a whole `struct rlimit`.
     unsafe {
-        if call(arch::PRLIMIT, [0, RLIMIT_NOFILE, 0, (&raw mut limits) as u64]) == 0 {
+        if call(arch::PRLIMIT64, [0, RLIMIT_NOFILE, 0, (&raw mut limits) as u64]) == 0 {
             let raised = [limits[1]; 2];
-            call(arch::PRLIMIT, [0, RLIMIT_NOFILE, raised.as_ptr() as u64, 0]);
+            call(arch::PRLIMIT64, [0, RLIMIT_NOFILE, raised.as_ptr() as u64, 0]);
         }
     }
 

@@ -160,7 +160,9 @@ pub(super) fn load(program: &Program, machine: &Machine) -> Result<(u64, u64), &
         [AT_ENTRY, image.entry],
         [AT_SECURE, 0],
     ];
-    auxiliary.extend(machine.auxiliary.iter().filter(|entry| INHERITED.contains(&entry[0])));
+    for &[key, value] in machine.auxiliary.iter().filter(|entry| INHERITED.contains(&entry[0])) {
+        auxiliary.push([key, arch::restrict_auxiliary_value(key, value)]);
+    }
     system::set_process_name(program.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
     Ok((linker.entry, build_stack(program, auxiliary)?))
 }

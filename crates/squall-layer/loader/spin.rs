@@ -4,7 +4,7 @@
 //! suspended in the state of that cycle that has the smallest hash. So the moment at which the real
 //! timer fired has no influence on the run.
 
-use super::arch::SignalFrame;
+use super::arch::{HAS_HARDWARE_STEPPING, SignalFrame};
 use super::die;
 use super::state::Local;
 
@@ -20,11 +20,17 @@ const SHORT_CYCLE_STEPS: u64 = 256;
 /// A cycle must repeat for this many steps. One repeated state proves nothing, because a loop may
 /// keep its counter in memory.
 const PROOF_STEPS: u64 = 1_024;
+/// The number of recent ticks whose states are kept. Some of them are equal in any cycle that is
+/// short enough, by the birthday paradox.
+const SAMPLES_MAX: usize = 256;
 
 static TICKS: Local = Local::new(0);
 static STEPS: Local = Local::new(0);
 static PERIOD: Local = Local::new(0);
 static STATES: [Local; CYCLE_STEPS_MAX] = [const { Local::new(0) }; CYCLE_STEPS_MAX];
+static SAMPLES: [Local; SAMPLES_MAX] = [const { Local::new(0) }; SAMPLES_MAX];
+/// Whether two ticks since the last call have found the same state.
+static HAS_REPEATED: Local = Local::new(0);
 
 #[derive(PartialEq, Eq)]
 pub(super) enum Progress {
@@ -35,6 +41,7 @@ pub(super) enum Progress {
 /// Records that the running thread has made a call.
 pub(super) fn reset() {
     TICKS.set(0);
+    HAS_REPEATED.set(0);
 }
 
 /// Handles a tick that has interrupted the program. Stepping is slow, so it gets ever rarer.
@@ -42,14 +49,26 @@ pub(super) fn tick(frame: &mut SignalFrame) {
     if frame.is_stepping() {
         return;
     }
+    let is_suspect = HAS_HARDWARE_STEPPING || add_sample(frame.hash_registers());
+
     TICKS.set(TICKS.get() + 1);
     if TICKS.get() > TICKS_MAX {
         die("computed for 20 s without a system call, perhaps while waiting for another thread");
-    } else if TICKS.get() > 1 && TICKS.get().is_power_of_two() {
+    } else if is_suspect && TICKS.get() > 1 && TICKS.get().is_power_of_two() {
         STEPS.set(0);
         PERIOD.set(0);
         frame.set_stepping(true);
     }
+}
+
+/// Returns whether a state has repeated. Only then is stepping with breakpoints worth its cost.
+fn add_sample(state: u64) -> bool {
+    let count = TICKS.get() as usize;
+    if SAMPLES.iter().take(count).any(|earlier| earlier.get() == state) {
+        HAS_REPEATED.set(1);
+    }
+    SAMPLES[count % SAMPLES_MAX].set(state);
+    HAS_REPEATED.get() != 0
 }
 
 /// Handles one step.
@@ -71,7 +90,11 @@ pub(super) fn step(frame: &mut SignalFrame) -> Progress {
                 return Progress::Stuck;
             }
         }
-        _ => frame.set_stepping(false),
+        _ => {
+            frame.set_stepping(false);
+            return Progress::Unknown;
+        }
     }
+    frame.set_stepping(true);
     Progress::Unknown
 }

@@ -8,11 +8,12 @@ use core::ffi::CStr;
 use core::sync::atomic::AtomicU32;
 
 use super::arch::{
-    FCNTL, FSTAT, FUTEX, GETCWD, MEMFD_CREATE, OPEN, PRCTL, PREAD, PWRITE, READ, READLINK,
+    FCNTL, FSTAT, FUTEX, GETCWD, MEMFD_CREATE, OPENAT, PRCTL, PREAD64, PWRITE64, READ, READLINKAT,
     SENDFILE, WAIT4, WRITE, call,
 };
 
 const PATH_BYTES_MAX: usize = 4_096;
+const AT_FDCWD: u64 = (-100_i64).cast_unsigned();
 const F_DUPFD: u64 = 0;
 const F_GETFL: u64 = 3;
 const FUTEX_WAIT: u64 = 0;
@@ -28,7 +29,7 @@ fn c_string(text: &[u8]) -> Vec<u8> {
 pub(super) fn open(path: &[u8], flags: u64) -> i64 {
     let path = c_string(path);
     // SAFETY: the call only reads the path, which ends with a zero.
-    unsafe { call(OPEN, [path.as_ptr() as u64, flags, 0o600]) }
+    unsafe { call(OPENAT, [AT_FDCWD, path.as_ptr() as u64, flags, 0o600]) }
 }
 
 pub(super) fn create_memory_file(name: &CStr) -> i64 {
@@ -65,7 +66,7 @@ pub(super) unsafe fn read_exact_into(fd: u64, address: u64, length: u64, offset:
     let mut done = 0;
     while done < length {
         // SAFETY: the range lies within the one that the caller vouches for.
-        match unsafe { call(PREAD, [fd, address + done, length - done, offset + done]) } {
+        match unsafe { call(PREAD64, [fd, address + done, length - done, offset + done]) } {
             ..=0 => return false,
             count => done += count as u64,
         }
@@ -81,7 +82,7 @@ pub(super) fn write(fd: u64, bytes: &[u8]) -> i64 {
 /// Writes any memory to an offset in a file. The kernel checks the address.
 pub(super) fn write_memory_at(fd: u64, address: u64, length: u64, offset: u64) -> i64 {
     // SAFETY: the call only reads memory.
-    unsafe { call(PWRITE, [fd, address, length, offset]) }
+    unsafe { call(PWRITE64, [fd, address, length, offset]) }
 }
 
 /// Copies from an offset in one file to the position of another.
@@ -112,9 +113,9 @@ pub(super) fn duplicate(fd: u64, lowest: u64) -> i64 {
 pub(super) fn read_link(path: &[u8]) -> Result<Vec<u8>, i64> {
     let path = c_string(path);
     let mut target = vec![0; PATH_BYTES_MAX];
-    let args = [path.as_ptr() as u64, target.as_mut_ptr() as u64, target.len() as u64];
+    let args = [AT_FDCWD, path.as_ptr() as u64, target.as_mut_ptr() as u64, target.len() as u64];
     // SAFETY: the path ends with a zero, and the buffer is passed with its length.
-    let length = unsafe { call(READLINK, args) };
+    let length = unsafe { call(READLINKAT, args) };
     target.truncate(usize::try_from(length).map_err(|_| length)?);
     Ok(target)
 }

@@ -5,11 +5,11 @@ use alloc::format;
 use squall_kernel::{BreakpointAction, Call, Next, Resume};
 
 use super::address_space::{self, LOADER};
-use super::arch::{self, PRCTL, Route, SETITIMER, SIGACTION, SIGALTSTACK, SignalFrame, call};
+use super::arch::{self, PRCTL, RT_SIGACTION, Route, SETITIMER, SIGALTSTACK, SignalFrame, call};
 use super::host::RealProcess;
 use super::spin::{self, Progress};
 use super::state::{Local, PROCESS, Shared, with_shared};
-use super::{die, processes, snapshot};
+use super::{die, interception, processes, snapshot};
 
 const SIGILL: u32 = 4;
 const SIGTRAP: u32 = 5;
@@ -22,9 +22,7 @@ const SIGSYS: u32 = 31;
 /// `SA_SIGINFO`, `SA_RESTORER`, `SA_ONSTACK`, `SA_RESTART` and `SA_NODEFER`.
 const HANDLER_FLAGS: u64 = 0x5c00_0004;
 const SIG_IGN: u64 = 1;
-const TRAP_TRACE: i32 = 2;
 const PR_SET_DUMPABLE: u64 = 4;
-const PR_SET_SYSCALL_USER_DISPATCH: u64 = 59;
 const ITIMER_VIRTUAL: u64 = 1;
 const STACK_BYTES: usize = 512 << 10;
 
@@ -53,18 +51,15 @@ pub(super) fn install() -> Result<(), &'static str> {
     }
     set_action(SIGPIPE, SIG_IGN);
     // SAFETY: the call only reads the set.
-    unsafe { call(arch::SIGPROCMASK, [2, no_signals.as_ptr() as u64, 0, 8]) };
+    unsafe { call(arch::RT_SIGPROCMASK, [2, no_signals.as_ptr() as u64, 0, 8]) };
     with_shared(|shared| arch::trap_instructions(&shared.machine))?;
-    if trap_calls() {
-        return Ok(());
-    }
-    Err("needs Syscall User Dispatch, which this kernel or container lacks (it is in Linux 5.11)")
+    interception::enable()
 }
 
 fn set_action(signal: u64, handler: u64) {
     let action = [handler, HANDLER_FLAGS, arch::restorer(), 0];
     // SAFETY: the call only reads the action, whose handler is `handle` or a constant.
-    unsafe { call(SIGACTION, [signal, action.as_ptr() as u64, 0, 8]) };
+    unsafe { call(RT_SIGACTION, [signal, action.as_ptr() as u64, 0, 8]) };
 }
 
 /// Lets a signal kill the process, without a core dump.
@@ -74,20 +69,13 @@ pub(super) fn restore_default_action(signal: u64) {
     set_action(signal, 0);
 }
 
-fn trap_calls() -> bool {
-    let gate = arch::gate();
-    let args = [PR_SET_SYSCALL_USER_DISPATCH, 1, gate.start, gate.end - gate.start, 0];
-    // SAFETY: the kernel only compares addresses with this range.
-    unsafe { call(PRCTL, args) == 0 }
-}
-
 /// Restores what a process does not inherit.
 pub(super) fn begin_in_child() {
     let period = [0, spin::TICK_US, 0, spin::TICK_US];
     // SAFETY: the call only reads the period.
     unsafe { call(SETITIMER, [ITIMER_VIRTUAL, period.as_ptr() as u64, 0]) };
     forget_running_thread();
-    if !trap_calls() {
+    if !interception::enable_in_child() {
         die("started a process whose system calls cannot be trapped");
     }
 }
@@ -107,8 +95,8 @@ extern "C" fn handle(signal: u32, info: &SignalInfo, frame: &mut SignalFrame) {
         SIGSYS => handle_call(frame),
         SIGVTALRM if is_in_loader || IS_HANDLING.get() != 0 => {}
         SIGVTALRM => spin::tick(frame),
-        SIGTRAP if info.code == TRAP_TRACE && is_in_loader => frame.set_stepping(false),
-        SIGTRAP if info.code == TRAP_TRACE => {
+        SIGTRAP if frame.has_stepped(info.code) && is_in_loader => frame.set_stepping(false),
+        SIGTRAP if frame.has_stepped(info.code) => {
             if spin::step(frame) == Progress::Stuck {
                 serve(frame, |shared| shared.kernel.enter(Call::Spin, [0; 6]));
             }
@@ -123,8 +111,8 @@ extern "C" fn handle(signal: u32, info: &SignalInfo, frame: &mut SignalFrame) {
 
 /// Returns `false` if the breakpoint is the program's own.
 fn handle_breakpoint(frame: &mut SignalFrame) -> bool {
-    let Some((address, place)) = arch::atomics::identify(frame) else { return false };
     frame.set_stepping(false);
+    let Some((address, place)) = arch::atomics::identify(frame) else { return false };
     spin::reset();
     match with_shared(|shared| shared.kernel.hit_breakpoint(address, place)) {
         BreakpointAction::Switch => serve(frame, |_| {}),
@@ -135,6 +123,7 @@ fn handle_breakpoint(frame: &mut SignalFrame) -> bool {
 }
 
 fn handle_call(frame: &mut SignalFrame) {
+    frame.set_stepping(false);
     let (number, args) = frame.call();
     let is_container = with_shared(|shared| shared.kernel.is_container());
     let result = match arch::route(number, args, is_container) {
@@ -154,7 +143,6 @@ fn handle_call(frame: &mut SignalFrame) {
         Route::Break => address_space::move_break(args[0]),
         Route::Constant(result) => result,
     };
-    frame.set_stepping(false);
     frame.set_result(result);
 }
 

@@ -17,9 +17,6 @@ const SYMBOL_VERSIONS: u64 = 448;
 const VERSION: u64 = 456;
 const NAMES: u64 = 488;
 const IMAGE_BYTES: u64 = 640;
-/// The version that programs look for, and its ELF hash.
-const VERSION_NAME: &[u8] = b"\0LINUX_2.6\0";
-const VERSION_HASH: u64 = 0x3ae_75f6;
 
 #[repr(align(4096))]
 struct Image(#[allow(dead_code, reason = "it is used by address")] [u8; IMAGE_BYTES as usize]);
@@ -54,20 +51,11 @@ pub(super) extern "C" fn gettimeofday(
     0
 }
 
-extern "C" fn time(out: Option<&mut u64>) -> u64 {
-    let seconds = read_clock(CLOCK_REALTIME, 0).unwrap_or(0) / SECOND;
-    out.into_iter().for_each(|out| *out = seconds);
-    seconds
-}
-
 /// Writes the image, and returns its address.
 pub(super) fn address() -> u64 {
     let base = (&raw mut IMAGE) as u64;
-    let functions = [
-        ("__vdso_clock_gettime", arch::enter_clock_gettime as *const () as u64),
-        ("__vdso_gettimeofday", arch::enter_gettimeofday as *const () as u64),
-        ("__vdso_time", time as *const () as u64),
-    ];
+    let (version, version_hash) = arch::VDSO_VERSION;
+
     // The header of a 64-bit shared object, a readable and executable segment, and the dynamic one.
     let mut words = vec![0x0001_0102_464c_457f, 0, 1 << 32 | arch::ELF_MACHINE << 16 | 3, 0, 64, 0];
     words.extend([56 << 48 | 64 << 32, 2]);
@@ -79,17 +67,18 @@ pub(super) fn address() -> u64 {
     // One bucket, whose chain is the symbols 1, 2 and 3. Symbol 0 is empty.
     words.extend([4 << 32 | 1, 1, 3 << 32 | 2, 0]);
     words.extend([0; 3]);
-    let mut names = VERSION_NAME.to_vec();
-    for (name, function) in functions {
+    let mut names = [b"\0", version.as_bytes(), b"\0"].concat();
+    for (name, function) in arch::VDSO_FUNCTIONS {
+        let offset = (function as u64).wrapping_sub(base);
         // A global function in section 1.
-        words.extend([1 << 48 | 0x12 << 32 | names.len() as u64, function.wrapping_sub(base), 0]);
+        words.extend([1 << 48 | 0x12 << 32 | names.len() as u64, offset, 0]);
         names.extend(name.bytes().chain([0]));
     }
     // Every function has version 2, whose definition is followed by the offset of its name.
     words.extend([
         0x0002_0002_0002_0000,
         0x0001_0002_0000_0001,
-        20 << 32 | VERSION_HASH,
+        20 << 32 | version_hash,
         1 << 32,
         0,
     ]);

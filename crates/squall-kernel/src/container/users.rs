@@ -8,8 +8,9 @@ use alloc::vec::Vec;
 
 use crate::abi::{EINVAL, EPERM};
 use crate::calls::{Caller, Outcome, require};
+use crate::disk::view::PRIVATE_FILES_MAX;
 use crate::memory::integers;
-use crate::{Args, Container, PRIVATE_FILES_MAX, Stat};
+use crate::{Args, Container, Stat};
 
 /// The index of a kind of ID.
 pub(crate) const USER: usize = 0;

@@ -100,6 +100,10 @@ impl Caller<'_> {
             "/sys/devices/system/cpu/online"
             | "/sys/devices/system/cpu/possible"
             | "/sys/devices/system/cpu/present" => format!("0-{}\n", CPUS - 1),
+            // On ARM64, Redis refuses to start unless this file rules out an old kernel bug.
+            "/proc/self/smaps" if cfg!(target_arch = "aarch64") => {
+                "0-1000000000000 rw-p 00000000 00:00 0\nShared_Dirty: 4 kB\n".into()
+            }
             "/proc/self/statm" => format!("{RESIDENT_PAGES} {RESIDENT_PAGES} 0 0 0 0 0\n"),
             "/proc/self/status" => {
                 format!("Name:\tnode\nPid:\t{pid}\nVmRSS:\t{} kB\n", RESIDENT_PAGES * 4)

@@ -146,7 +146,11 @@ impl Caller<'_> {
             }
             IPC_STAT => {
                 let owner = integers(&[set.key, user, group, user, group, set.mode]);
-                let rest = words(&[0, 0, 0, set.used_at, 0, 0, 0, count as u64, 0, 0]);
+                // On x86-64, an unused word follows each of the two times.
+                let rest = match cfg!(target_arch = "x86_64") {
+                    true => words(&[0, 0, 0, set.used_at, 0, 0, 0, count as u64, 0, 0]),
+                    false => words(&[0, 0, 0, set.used_at, 0, count as u64, 0, 0]),
+                };
                 self.store(argument, &[owner, rest].concat())
             }
             // All processes have the same user, so permissions have no effect.

@@ -17,6 +17,7 @@ const SIG_DFL: u64 = 0;
 const SIG_IGN: u64 = 1;
 const SA_NOCLDSTOP: u64 = 1;
 const SA_NOCLDWAIT: u64 = 2;
+const SA_RESTORER: u64 = 0x400_0000;
 const SA_ONSTACK: u64 = 0x800_0000;
 const SA_RESTART: u64 = 0x1000_0000;
 const SA_NODEFER: u64 = 0x4000_0000;
@@ -73,7 +74,7 @@ pub(crate) struct ThreadSignals {
 pub struct Delivery {
     /// The handler's address.
     pub handler: u64,
-    /// The address to which it returns.
+    /// The address to which it returns, or 0 if the program leaves that to the vDSO.
     pub restorer: u64,
     /// The mask that `sigreturn` restores.
     pub mask: u64,
@@ -254,7 +255,7 @@ impl Caller<'_> {
             signals.mask |= (action.mask | own) & !UNBLOCKABLE;
             return Ok(Some(Delivery {
                 handler: action.handler,
-                restorer: action.restorer,
+                restorer: if action.flags & SA_RESTORER == 0 { 0 } else { action.restorer },
                 mask,
                 stack: signals.stack.filter(|_| action.flags & SA_ONSTACK != 0),
                 signal,

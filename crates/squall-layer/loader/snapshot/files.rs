@@ -10,7 +10,7 @@ use core::ops::Range;
 
 use squall_kernel::{CopiedFile, Relocation, Stat};
 
-use super::super::arch::{DUP2, FCHMOD, FLOCK, FTRUNCATE, LSEEK, plain_call};
+use super::super::arch::{DUP3, FCHMOD, FLOCK, FTRUNCATE, LSEEK, O_NOFOLLOW, plain_call};
 use super::super::host::stat_of;
 use super::super::system;
 use super::Result;
@@ -19,7 +19,6 @@ use super::image_file::{Descriptor, Extent, ImageFile, checked, copy_range, read
 /// The kernel appends this to the former path of an unnamed file.
 pub(super) const DELETED: &[u8] = b" (deleted)";
 pub(super) const O_RDWR: u64 = 2;
-const O_NOFOLLOW: u64 = 0x2_0000;
 const SEEK_CUR: u64 = 1;
 const SEEK_DATA: u64 = 3;
 const SEEK_HOLE: u64 = 4;
@@ -102,7 +101,7 @@ impl SavedFiles {
             if opened.0 == *fd {
                 opened.leak();
             } else {
-                checked(plain_call(DUP2, [opened.0, *fd]))?;
+                checked(plain_call(DUP3, [opened.0, *fd, 0]))?;
             }
             // Devices have no offset.
             plain_call(LSEEK, [*fd, *offset]);

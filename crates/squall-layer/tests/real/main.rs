@@ -1,6 +1,6 @@
 //! Runs real programs on the layer, and compares them with themselves and with the real kernel.
 
-#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod manual;
@@ -78,8 +78,12 @@ fn python(seed: u64, code: &str) -> Ending {
     simulate(seed, &[&python_path(), "-B", "-c", code])
 }
 
-/// Compiles a program of `programs.rs` and returns its path.
+/// Compiles a program of `programs.rs` and returns its path. A machine without a compiler gets the
+/// program in `$LAYER_TEST_PROGRAM`.
 fn compile(dir: &Path) -> String {
+    if let Ok(program) = std::env::var("LAYER_TEST_PROGRAM") {
+        return program;
+    }
     let (source, program) = (dir.join("programs.rs"), dir.join("programs"));
     fs::write(&source, include_str!("programs.rs")).unwrap();
     let mut rustc = RealCommand::new("rustc");
@@ -216,7 +220,7 @@ fn a_bad_address_fails_the_call_but_kills_a_program_that_uses_it() {
 fn spinning_threads_let_others_run_and_repeat_exactly() {
     let dir = tempfile::tempdir().unwrap();
     let program = compile(dir.path());
-    for mode in ["spin", "poll-clock", "counter"] {
+    for mode in ["spin", "spin-lock", "poll-clock", "counter"] {
         let first = simulate(1, &[&program, mode]);
         assert_eq!(first.status, Ok(0), "{mode}: {}", first.output);
         assert!(first.time_ns >= 3_000_000, "{mode}");

@@ -2,7 +2,7 @@
 
 #[path = "../../../squall-kernel/src/net/option_table.rs"]
 mod options;
-#[path = "../../loader/x86_64/table.rs"]
+#[path = "../../loader/arch/table.rs"]
 #[allow(dead_code, reason = "the list needs only the kind of handling")]
 mod table;
 

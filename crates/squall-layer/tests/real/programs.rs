@@ -20,6 +20,7 @@ fn main() {
     });
     match std::env::args().nth(1).as_deref() {
         Some("spin") => while !IS_SET.load(Ordering::SeqCst) {},
+        Some("spin-lock") => while !IS_SET.swap(false, Ordering::SeqCst) {},
         Some("poll-clock") => while begun.elapsed() < 2 * DELAY {},
         // A long computation is not a spin, and takes no time.
         Some("counter") => {

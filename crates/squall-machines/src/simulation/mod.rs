@@ -191,6 +191,12 @@ impl Simulation {
         squall_layer::executable().map(drop).map_err(|why| format!("the system-call layer {why}"))
     }
 
+    /// Returns a sentence on the ways in which the simulation is weaker on this computer, if any.
+    #[must_use]
+    pub fn caveat() -> Option<String> {
+        squall_layer::caveat().map(|text| format!("the system-call layer {text}"))
+    }
+
     /// Returns the best parent for the files of simulations. Restoring them is several times faster
     /// in memory, unless that is scarce, forbids programs, or the user has set `TMPDIR`.
     #[must_use]

@@ -29,8 +29,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 pub(super) use self::copy_up::Contents;
+pub(crate) use self::quota::PRIVATE_FILES_MAX;
 use self::quota::Quota;
-pub use self::quota::{PRIVATE_BYTES_MAX, PRIVATE_FILES_MAX};
 use self::sharing::Changes;
 use super::paths::{below, parent_of};
 use crate::abi::{AT_FDCWD, AT_SYMLINK_NOFOLLOW, ENOENT, S_IFDIR, S_IFLNK, S_IFMT, S_IFSOCK};

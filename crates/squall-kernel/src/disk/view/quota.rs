@@ -15,9 +15,9 @@ use crate::disk::status::entry_name;
 
 /// The limit on the bytes in the upper tree and in one machine's data directory together. Beyond
 /// it, the machine halts with [`Frame::OverQuota`].
-pub const PRIVATE_BYTES_MAX: u64 = 2 << 30;
+const PRIVATE_BYTES_MAX: u64 = 2 << 30;
 /// The limit on the number of those files, with the same effect.
-pub const PRIVATE_FILES_MAX: u64 = 400_000;
+pub(crate) const PRIVATE_FILES_MAX: u64 = 400_000;
 /// A run close to a limit is measured only after it has grown by this fraction of the limit.
 const SLACK_ONE_IN: u64 = 16;
 

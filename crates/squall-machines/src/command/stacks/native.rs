@@ -5,8 +5,8 @@ use std::fs;
 use std::rc::Rc;
 
 use gimli::{
-    BaseAddresses, CfaRule, Dwarf, EhFrame, EhFrameHdr, EndianRcSlice, LittleEndian, RegisterRule,
-    UnwindContext, UnwindSection, X86_64,
+    AArch64, BaseAddresses, CfaRule, Dwarf, EhFrame, EhFrameHdr, EndianRcSlice, LittleEndian,
+    Register, RegisterRule, UnwindContext, UnwindSection, Vendor, X86_64,
 };
 use object::read::elf::ElfFile64;
 use object::{Object, ObjectSection, ObjectSegment};
@@ -18,6 +18,10 @@ use super::Location;
 const FRAMES_MAX: usize = 128;
 const FILE_BYTES_MAX: u64 = 2 << 30;
 const POINTER_BYTES: u8 = 8;
+const IS_ARM64: bool = cfg!(target_arch = "aarch64");
+const STACK_POINTER: Register = if IS_ARM64 { AArch64::SP } else { X86_64::RSP };
+const FRAME_POINTER: Register = if IS_ARM64 { AArch64::X29 } else { X86_64::RBP };
+const RETURN_ADDRESS: Register = if IS_ARM64 { AArch64::X30 } else { X86_64::RA };
 
 type Bytes = EndianRcSlice<LittleEndian>;
 
@@ -39,14 +43,20 @@ struct Pointers {
     instruction: u64,
     stack: u64,
     frame: u64,
+    /// The link register, which is known only in the innermost frame.
+    link: Option<u64>,
 }
 
 impl Modules {
     /// `maps` is the text of the process's `/proc/self/maps`.
     pub(super) fn unwind(&mut self, maps: &str, stack: &RawStack) -> Vec<Location> {
         let mut locations = Vec::new();
-        let mut pointers =
-            Pointers { instruction: stack.instruction, stack: stack.start, frame: stack.frame };
+        let mut pointers = Pointers {
+            instruction: stack.instruction,
+            stack: stack.start,
+            frame: stack.frame,
+            link: Some(stack.link).filter(|it| *it != 0),
+        };
         for _ in 0..FRAMES_MAX {
             // The address follows a call, and may already belong to the next line.
             let Some((module, address)) = self.find(maps, pointers.instruction.wrapping_sub(1))
@@ -91,6 +101,8 @@ impl Module {
             Bytes::new(Rc::from(data.unwrap_or_default()), LittleEndian)
         };
 
+        let mut frames = EhFrame::from(section(".eh_frame"));
+        frames.set_vendor(if IS_ARM64 { Vendor::AArch64 } else { Vendor::Default });
         let dwarf = Dwarf::load(|id| Ok::<_, gimli::Error>(section(id.name())));
         Some(Self {
             segments: file
@@ -101,7 +113,7 @@ impl Module {
                 .set_eh_frame_hdr(address(".eh_frame_hdr"))
                 .set_eh_frame(address(".eh_frame")),
             index: section(".eh_frame_hdr").into(),
-            frames: section(".eh_frame").into(),
+            frames,
             lines: dwarf.and_then(addr2line::Context::from_dwarf).ok(),
         })
     }
@@ -132,7 +144,9 @@ impl Module {
             None => frames.fde_for_address(bases, address, EhFrame::cie_from_offset),
         };
         // The C library has no entry for the system call in `clone`, which is a leaf.
-        if entry.is_err() && own.stack == stack.start {
+        if let (Err(_), Some(instruction)) = (&entry, own.link) {
+            return Some(Pointers { instruction, link: None, ..own });
+        } else if entry.is_err() && !IS_ARM64 && own.stack == stack.start {
             let instruction = u64::from_le_bytes(*stack.bytes.first_chunk()?);
             return Some(Pointers {
                 instruction,
@@ -145,8 +159,8 @@ impl Module {
 
         let CfaRule::RegisterAndOffset { register, offset } = *row.cfa() else { return None };
         let top = match register {
-            X86_64::RSP => own.stack.checked_add_signed(offset)?,
-            X86_64::RBP => own.frame.checked_add_signed(offset)?,
+            STACK_POINTER => own.stack.checked_add_signed(offset)?,
+            FRAME_POINTER => own.frame.checked_add_signed(offset)?,
             _ => return None,
         };
         let saved = |register| {
@@ -155,9 +169,10 @@ impl Module {
             Some(u64::from_le_bytes(*stack.bytes.get(usize::try_from(at).ok()?..)?.first_chunk()?))
         };
         Some(Pointers {
-            instruction: saved(X86_64::RA)?,
+            instruction: saved(RETURN_ADDRESS).or(own.link)?,
             stack: top,
-            frame: saved(X86_64::RBP).unwrap_or(own.frame),
+            frame: saved(FRAME_POINTER).unwrap_or(own.frame),
+            link: None,
         })
     }
 }

@@ -3,7 +3,8 @@
 use squall_kernel::{Args, Call};
 
 use super::as_seen;
-use super::table::{CALLS, Handling, Refusal, Task};
+use super::cpu::{TABLE_COLUMN, normalize_clone_args};
+use super::table::{CALLS, Handling, NONE, Refusal, Task};
 
 /// The number of a call whose arguments are never addresses, so that it is safe to make.
 #[derive(Clone, Copy)]
@@ -11,28 +12,28 @@ pub(crate) struct PlainCall(pub(super) u64);
 
 /// Defines the numbers of the calls that the loader makes itself.
 macro_rules! numbers {
-    ($($name:ident = $number:literal),*) => { $(pub(crate) const $name: u64 = $number;)* };
+    ($($name:ident),*) => { $(pub(crate) const $name: u64 = number_by_name(stringify!($name));)* };
 }
 
 macro_rules! plain_calls {
-    ($($name:ident = $number:literal),*) => {
-        $(pub(crate) const $name: PlainCall = PlainCall($number);)*
+    ($($name:ident),*) => {
+        $(pub(crate) const $name: PlainCall = PlainCall(number_by_name(stringify!($name)));)*
     };
 }
 
 numbers! {
-    READ = 0, WRITE = 1, OPEN = 2, MMAP = 9, MUNMAP = 11, SIGACTION = 13, SIGPROCMASK = 14,
-    PREAD = 17, SCHED_YIELD = 24, MREMAP = 25, SETITIMER = 38, CLONE = 56, WAIT4 = 61, GETCWD = 79,
-    SIGALTSTACK = 131, PRCTL = 157, ARCH_PRCTL = 158, FUTEX = 202, PRLIMIT = 302, FSTAT = 5,
-    MPROTECT = 10, PWRITE = 18, MINCORE = 27, MADVISE = 28, SENDFILE = 40, FCNTL = 72,
-    READLINK = 89, MEMFD_CREATE = 319
+    CLONE, FCNTL, FSTAT, FUTEX, GETCWD, MADVISE, MEMFD_CREATE, MINCORE, MMAP, MPROTECT, MREMAP,
+    MUNMAP, OPENAT, PRCTL, PREAD64, PRLIMIT64, PWRITE64, READ, READLINKAT, RT_SIGACTION,
+    RT_SIGPROCMASK, SCHED_YIELD, SENDFILE, SETITIMER, SIGALTSTACK, WAIT4, WRITE
 }
 
 plain_calls! {
-    CLOSE = 3, LSEEK = 8, DUP2 = 33, GETPID = 39, KILL = 62, FLOCK = 73, FTRUNCATE = 77,
-    FCHMOD = 91, UMASK = 95, GETEUID = 107, GETEGID = 108, GETPPID = 110, EXIT_GROUP = 231
+    CLOSE, DUP3, EXIT_GROUP, FCHMOD, FLOCK, FTRUNCATE, GETEGID, GETEUID, GETPID, GETPPID, KILL,
+    LSEEK, UMASK
 }
 
+/// The table has no larger number.
+const NUMBER_MAX: usize = 450;
 const MADV_DONTNEED: u64 = 4;
 const MADV_FREE: u64 = 8;
 const MADV_REMOVE: u64 = 9;
@@ -57,14 +58,38 @@ static NUMBERS: [Option<u64>; CALLS.len()] = {
     let mut numbers = [None; CALLS.len()];
     let mut row = 0;
     while row < CALLS.len() {
-        assert!(row == 0 || CALLS[row - 1].0 < CALLS[row].0, "the table is sorted");
-        if let (number, _, Handling::Model(call)) = CALLS[row] {
-            numbers[call as usize] = Some(number);
+        if let (columns, _, Handling::Model(call)) = CALLS[row]
+            && columns[TABLE_COLUMN] != NONE
+        {
+            numbers[call as usize] = Some(columns[TABLE_COLUMN]);
         }
         row += 1;
     }
     numbers
 };
+
+/// The table's row for each number.
+static ROWS: [Option<usize>; NUMBER_MAX + 1] = {
+    let mut rows = [None; NUMBER_MAX + 1];
+    let mut row = 0;
+    while row < CALLS.len() {
+        let number = CALLS[row].0[TABLE_COLUMN];
+        if number != NONE {
+            assert!(rows[number as usize].replace(row).is_none(), "each number has one row");
+        }
+        row += 1;
+    }
+    rows
+};
+
+pub(super) const fn number_by_name(name: &str) -> u64 {
+    let mut row = 0;
+    while !CALLS[row].1.eq_ignore_ascii_case(name) {
+        row += 1;
+    }
+    assert!(CALLS[row].0[TABLE_COLUMN] != NONE, "the architecture has this call");
+    CALLS[row].0[TABLE_COLUMN]
+}
 
 pub(crate) fn number_of(call: Call) -> Option<u64> {
     NUMBERS[call as usize]
@@ -89,7 +114,7 @@ fn route_in_container(name: &str, args: Args) -> Option<Route> {
 
 pub(crate) fn route(number: u64, args: Args, is_container: bool) -> Route {
     let refuse = |refusal: Refusal| Route::Constant(-(refusal as i64));
-    let Ok(row) = CALLS.binary_search_by_key(&number, |row| row.0) else {
+    let Some(&Some(row)) = ROWS.get(number as usize) else {
         return refuse(Refusal::Missing);
     };
     let (_, name, handling) = CALLS[row];
@@ -97,6 +122,7 @@ pub(crate) fn route(number: u64, args: Args, is_container: bool) -> Route {
         return route;
     }
     match handling {
+        Handling::Model(Call::Clone) => Route::Model(Call::Clone, normalize_clone_args(args)),
         Handling::Model(call) => Route::Model(call, args),
         Handling::Adapted(call, adapt) => {
             let [a, b, c, d, e] = adapt(args);

@@ -7,7 +7,9 @@ use core::arch::asm;
 
 use squall_kernel::{Args, Delivery};
 
-use super::{copy_failed, copy_may_fault, read_memory, to_bytes, to_words, write_memory};
+use super::super::{
+    copy_failed, copy_may_fault, mix, read_memory, to_bytes, to_words, write_memory,
+};
 
 pub(super) const RDI: usize = 8;
 pub(super) const RSI: usize = 9;
@@ -28,6 +30,7 @@ const SAVED: usize = 18;
 const FLOATING_POINT_OFFSET: usize = 8 * (1 + SAVED);
 
 const TRAP_FLAG: u64 = 0x100;
+const TRAP_TRACE: i32 = 2;
 const DIRECTION_FLAG: u64 = 0x400;
 const SYSCALL_BYTES: u64 = 2;
 const RED_ZONE_BYTES: u64 = 128;
@@ -101,6 +104,12 @@ impl SignalFrame {
         self.registers[FLAGS] & TRAP_FLAG != 0
     }
 
+    /// Returns whether a `SIGTRAP` with this code ends a step.
+    #[allow(clippy::unused_self, reason = "ARM64 needs the frame")]
+    pub(crate) const fn has_stepped(&self, code: i32) -> bool {
+        code == TRAP_TRACE
+    }
+
     pub(crate) fn set_stepping(&mut self, is_on: bool) {
         self.registers[FLAGS] = self.registers[FLAGS] & !TRAP_FLAG | (u64::from(is_on) * TRAP_FLAG);
     }
@@ -108,9 +117,7 @@ impl SignalFrame {
     /// A loop may count in a vector register alone, so those are included.
     pub(crate) fn hash_registers(&mut self) -> u64 {
         let vectors = to_words::<32>(&self.floating_point()[XMM_REGISTERS..]);
-        let mix =
-            |hash: u64, it: &u64| (hash ^ hash >> 29 ^ it).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.registers[..=RIP].iter().chain(&vectors).fold(0, mix)
+        self.registers[..=RIP].iter().copied().chain(vectors).fold(0, mix)
     }
 
     /// Makes a copy from or to the program's memory fail, if that is what has faulted.
@@ -137,11 +144,13 @@ impl SignalFrame {
     }
 
     /// Returns the instruction, stack and frame pointers in a saved context, or else in this frame.
-    pub(crate) fn pointers(&self, context: Option<&[u8]>) -> [u64; 3] {
-        [RIP, RSP, RBP].map(|index| match context {
+    /// There is no link register.
+    pub(crate) fn pointers(&self, context: Option<&[u8]>) -> [u64; 4] {
+        let [instruction, stack, frame] = [RIP, RSP, RBP].map(|index| match context {
             Some(context) => to_words::<{ 1 + SAVED }>(context)[1 + index],
             None => self.registers[index],
-        })
+        });
+        [instruction, stack, frame, 0]
     }
 
     pub(crate) fn copy_context(&mut self, stack: Option<u64>, tls: Option<u64>) -> Vec<u8> {

@@ -4,8 +4,8 @@
 //! is atomic without it, and the thread simply continues there. The bytes are matched without a
 //! disassembler, so squall repeats a test's failure with only the breakpoints that were hit.
 
+use super::super::{SignalFrame, read_memory, write_memory};
 use super::frame::RSP;
-use super::{SignalFrame, read_memory, write_memory};
 
 const LOCK: u8 = 0xf0;
 const INT3: u8 = 0xcc;
@@ -50,7 +50,7 @@ pub(crate) fn remove_breakpoint(address: u64) {
 }
 
 /// If a trap comes from such a breakpoint, returns its address and a hash of the caller's place.
-pub(crate) fn identify(frame: &SignalFrame) -> Option<(u64, u32)> {
+pub(crate) fn identify(frame: &mut SignalFrame) -> Option<(u64, u32)> {
     let address = frame.instruction().wrapping_sub(1);
     let [_, code @ .., _] = read_atomic(address, INT3)?;
     // All callers of a lock share its instruction, but their stacks have different depths.

@@ -2,10 +2,12 @@
 
 use core::arch::x86_64::__cpuid_count;
 
-use super::super::state::{Machine, with_shared};
+use super::super::super::state::{Machine, with_shared};
+use super::super::calls::number_by_name;
+use super::super::{PRCTL, SignalFrame, call, read_memory};
 use super::frame::{RAX, RBX, RCX, RDX, RIP};
-use super::{ARCH_PRCTL, PRCTL, SignalFrame, call, read_memory};
 
+const ARCH_PRCTL: u64 = number_by_name("arch_prctl");
 const AT_HWCAP2: u64 = 26;
 const HWCAP2_FSGSBASE: u64 = 2;
 const PR_SET_TSC: u64 = 26;
