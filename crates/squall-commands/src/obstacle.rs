@@ -66,5 +66,8 @@ impl Obstacle {
 
 /// Returns the error for `--clock virtual`, given the reason why that is not possible.
 pub(crate) fn impossible(why: &str) -> Failure {
-    Failure::environment(format!("--clock virtual is not possible: {why}"))
+    Failure::environment(format!(
+        "--clock virtual is not possible: {why}{}",
+        crate::platform::container_hint()
+    ))
 }

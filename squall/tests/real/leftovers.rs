@@ -109,7 +109,7 @@ fn ctrl_c_ends_a_sweep_with_the_seeds_so_far() {
 
 /// The wrapper stands in for the first process of a container, which inherits all orphans.
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(target_os = "linux")]
 fn squall_reaps_the_processes_that_it_has_killed() {
     const WRAPPER: &str = "import ctypes, os, subprocess, sys
 ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)

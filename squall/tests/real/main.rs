@@ -31,7 +31,7 @@ mod failover;
 #[cfg(target_os = "linux")]
 mod faults;
 mod files;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(target_os = "linux")]
 mod flaky_tests;
 mod gossip;
 mod grading;
@@ -43,7 +43,7 @@ mod hunts;
 mod injected_bugs;
 mod keys_over_http;
 mod languages;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(target_os = "linux")]
 mod layer;
 mod leftovers;
 mod lessons;
@@ -58,7 +58,7 @@ mod no_library;
 mod operations;
 mod pipelines;
 mod plays;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(target_os = "linux")]
 mod private_view;
 mod process;
 #[cfg(target_os = "linux")]

@@ -19,7 +19,7 @@ fn run_program_in_mode(shell: &Shell, line: &str, program: &str, mode: &str) -> 
     run(shell, &format!("{line} --bin {} -- {mode}", path.display()))
 }
 
-const HAS_LAYER: bool = cfg!(all(target_os = "linux", target_arch = "x86_64"));
+const HAS_LAYER: bool = cfg!(target_os = "linux");
 const ECHO: &str = "test echo --node-count 3 --time-limit 2 --rate 2 --seed 1 --clock virtual";
 
 fn assert_deterministic(program: &str) {

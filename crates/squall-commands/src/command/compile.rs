@@ -26,14 +26,17 @@ case $1 in *.test) cp "$1" "$record/program" ;; esac
 printf '%s\0' "$(pwd -P)" "$@" > "$record/arguments"
 cat /proc/$$/environ > "$record/variables"
 "#;
-const CARGO_RUNNERS: [&str; 2] = [
+const CARGO_RUNNERS: [&str; 4] = [
+    "CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER",
+    "CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_RUNNER",
     "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER",
     "CARGO_TARGET_X86_64_UNKNOWN_LINUX_MUSL_RUNNER",
 ];
 /// The variables that only the build has, by the starts of their entries.
-const BUILD_VARIABLES: [&str; 9] = [
+const BUILD_VARIABLES: [&str; 10] = [
     "ANTITHESIS_",
     "CARGO_MAKEFLAGS=",
+    "CARGO_TARGET_AARCH64",
     "CARGO_TARGET_X86",
     "GOFLAGS=",
     "GOTMPDIR=",

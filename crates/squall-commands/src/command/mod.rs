@@ -35,6 +35,7 @@ use self::runner::{Runner, check_environment};
 pub(crate) use self::saved::{SavedCommand, analyze};
 use crate::cli::TestArgs;
 use crate::cli::hunt::HuntArgs;
+use crate::platform::container_hint;
 use crate::search_limits::{Extent, parse_jobs};
 use crate::servers::simulation::impossible;
 use crate::servers::variations;
@@ -87,7 +88,8 @@ pub(crate) fn run(
         && failure.cause() == Cause::NotSimulated
         && args.clock == "auto"
     {
-        print_stderr(&format!("squall: using real time: {}", escape_for_display(failure.text())));
+        let why = escape_for_display(failure.text());
+        print_stderr(&format!("squall: using real time: {why}{}", container_hint()));
         print_stderr("squall: runs in real time change the real files, so they go one at a time");
         result = attempt(false, 1);
     }

@@ -25,6 +25,7 @@ use super::{CommandPlan, WORKLOAD};
 use crate::changed_files::{BACKUP_FILE, CHANGE_LIST_FILE, Changes, Delivery};
 use crate::envelope::{Envelope, exit_code};
 use crate::hunt::{write_command_row, write_row};
+use crate::platform::simulation_caveat;
 use crate::replay::list_names;
 use crate::test::{JunitReport, run_dir_name};
 
@@ -374,6 +375,9 @@ impl Report {
             let text =
                 format!("{} in {seconds:.1} s, of which {failed} failed", pluralize(*runs, "run"));
             write_row("tried", &text, out);
+        }
+        if let Some(caveat) = simulation_caveat().filter(|_| self.is_simulated) {
+            write_row("platform", &caveat, out);
         }
         if !self.changed_inputs.is_empty() {
             write_row("differs", &list_names(&self.changed_inputs), out);

@@ -193,7 +193,8 @@ fn check_procfs() -> CheckResult {
 fn check_backends() -> Vec<CheckResult> {
     let namespaces = Backend::Namespaces.check();
     let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_supports_power_loss());
-    let remedy = "use x86-64 Linux; Go source, Python and Node.js nodes do not need it";
+    let remedy = "use the development container (docs/simulation.md#on-a-mac); Go source, Python \
+                  and Node.js nodes do not need it";
     let layer = squall_servers::Simulation::check().map_err(|why| Unavailable { why, remedy });
     let (power, power_text) = match power {
         Err(_) if layer.is_ok() => {
@@ -201,11 +202,17 @@ fn check_backends() -> Vec<CheckResult> {
         }
         power => (power, "--cluster can discard unsynced writes"),
     };
+    let layer_text = squall_servers::Simulation::caveat()
+        .unwrap_or_else(|| "--clock virtual can run any program or server".to_owned());
     let checks = [
-        ("simulation", layer, "--clock virtual can run any program or server"),
+        ("simulation", layer, &*layer_text),
         (Backend::Namespaces.name(), namespaces, "--cluster can run any server"),
         ("power", power, power_text),
-        (Backend::Compose.name(), Backend::Compose.check(), "--cluster can run Compose files"),
+        (
+            Backend::Compose.name(),
+            Backend::Compose.check(),
+            "--cluster can run Compose files in real time",
+        ),
         (Backend::Proxies.name(), Backend::Proxies.check(), "--cluster can use loopback proxies"),
     ];
     let result = |(name, check, text): (_, Result<(), Unavailable>, &str)| match check {

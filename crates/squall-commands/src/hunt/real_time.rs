@@ -11,6 +11,7 @@ use squall_workbench::{RunVerdict, SavedRunDir};
 use super::finding::{self, FindingOrigin};
 use super::report::{HuntOutcome, HuntScope};
 use super::request::HuntRequest;
+use crate::platform::container_hint;
 
 /// Performs the hunt. Only the last run, and the first with an exception, stay saved.
 pub(super) fn search(request: &HuntRequest, hunt: &mut Hunt) -> Result<HuntOutcome, Failure> {
@@ -18,9 +19,11 @@ pub(super) fn search(request: &HuntRequest, hunt: &mut Hunt) -> Result<HuntOutco
     if hunt.calibrate_in_real_time()? {
         let why = hunt.clock_choice().real_time_reason.as_deref().unwrap_or("--clock wall");
         request.check_real_time_allowed(why)?;
+        let reason = hunt.clock_choice().real_time_reason.as_ref();
+        let hint = reason.map(|_| container_hint()).unwrap_or_default();
         print_stderr(&format!(
             "squall: using real time: {}. A hunt then makes only a few runs per minute, with \
-             faults at random times, and cannot shrink a finding or replay it exactly",
+             faults at random times, and cannot shrink a finding or replay it exactly{hint}",
             escape_for_display(why)
         ));
     }

@@ -27,6 +27,7 @@ use super::request::HuntRequest;
 use super::tally::HuntTally;
 use crate::closing_line::closing_line;
 use crate::envelope::{Envelope, exit_code};
+use crate::platform::simulation_caveat;
 use crate::test::report::{self, MARGIN, ReportData};
 use crate::test::{JunitReport, Shard};
 
@@ -41,6 +42,9 @@ pub(crate) struct HuntScope {
     pub(crate) has_program: bool,
     #[serde(default)]
     pub(crate) has_servers: bool,
+    /// The limits of the simulation of servers on the computer that has made the runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) platform: Option<String>,
     /// Whether restarts were left out because the program stores nothing.
     pub(crate) lacks_restarts: bool,
     /// The files that did not count as stored data.
@@ -81,6 +85,7 @@ impl HuntScope {
             faults: faults.to_vec(),
             has_program: false,
             has_servers: plan.has_servers(),
+            platform: simulation_caveat().filter(|_| servers.clone().any(|it| it.is_simulated)),
             lacks_restarts: false,
             ignored_files: Vec::new(),
             left_out: servers.clone().flat_map(|it| it.left_out.clone()).collect(),
@@ -306,6 +311,9 @@ impl HuntOutcome {
             write_row("", &format!("{branches} of those branched from an earlier run"), out);
         }
         self.stress.iter().for_each(|stress| write_row("", &format!("plus {stress}"), out));
+        if let Some(caveat) = &self.scope.platform {
+            write_row("platform", caveat, out);
+        }
         if self.finding.is_some() {
             return;
         }

@@ -105,9 +105,10 @@ impl HuntRequest {
             Some(_) => Ok(()),
             None => Err(Failure::usage(format!(
                 "--runs and --seeds need virtual time, but this {} runs in real time: {}; use \
-                 --budget instead",
+                 --budget instead{}",
                 if self.test.cluster.is_some() { "cluster" } else { "--bin" },
-                escape_for_display(why)
+                escape_for_display(why),
+                crate::platform::container_hint()
             ))),
         }
     }

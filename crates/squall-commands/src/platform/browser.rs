@@ -27,6 +27,14 @@ fn unsupported_error() -> Failure {
     Failure::environment("this needs processes or real time, so it requires an installed squall")
 }
 
+pub(crate) const fn container_hint() -> String {
+    String::new()
+}
+
+pub(crate) const fn simulation_caveat() -> Option<String> {
+    None
+}
+
 /// Defines functions that always fail.
 macro_rules! unsupported {
     ($($name:ident($($parameter:ty),*) -> $result:ty;)*) => {$(

@@ -1,6 +1,8 @@
 //! The portable commands' access to servers, test commands and the operating system.
 //! `browser.rs` has the same interface.
 
+mod container;
+
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +10,7 @@ use std::sync::Arc;
 
 use nix::sys::resource::{UsageWho, getrusage};
 use squall_page::RunSource;
-use squall_servers::{Backend, ClusterKnob};
+use squall_servers::{Backend, ClusterKnob, Simulation};
 pub(crate) use squall_tcp::available_memory;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
@@ -16,6 +18,7 @@ use squall_view::Comparison;
 use squall_workbench::{CheckedRun, DiagramErrors, SavedRunDir, format_client_history};
 use squall_world::{ClockKind, Guard, Plan, Report};
 
+pub(crate) use self::container::container_hint;
 use crate::cli::ViewArgs;
 use crate::command::SavedCommand;
 pub(crate) use crate::command::{CommandPlan, replay as replay_command, run as run_command};
@@ -37,6 +40,11 @@ use crate::test::run_world;
 
 /// The files that simulated servers have read, for a [`Recording`].
 type FilesRead = Vec<(PathBuf, bool)>;
+
+/// Returns the text of a report's row on the limits of this computer's simulation.
+pub(crate) fn simulation_caveat() -> Option<String> {
+    Simulation::caveat()
+}
 
 /// Runs a plan on its servers. The plan then names the nodes that its faults hit.
 pub(crate) fn run_servers(

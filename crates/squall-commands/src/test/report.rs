@@ -21,6 +21,7 @@ pub(crate) use super::run_rows::run_rows;
 use super::server_report as servers;
 use super::suggestion::{Suggestion, SuggestionGoal};
 use crate::closing_line::closing_line;
+use crate::platform::simulation_caveat;
 use crate::violation_report::{
     render_anomalies, render_finding, render_first_anomaly, render_violation,
 };
@@ -521,6 +522,10 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
     }
     servers::errors(data).iter().for_each(|(name, text)| row(name, text));
     write_unmet_goals(data, paint, &mut row);
+    let has_simulated_servers = data.plan.has_servers() && data.plan.clock == ClockKind::Virtual;
+    if let Some(caveat) = simulation_caveat().filter(|_| has_simulated_servers) {
+        row("platform", &caveat);
+    }
     let seconds = data.wall_time.as_secs_f64();
     // Real-time runs are not reproducible, so their hash is omitted.
     let hash = match data.plan.clock {

@@ -241,7 +241,7 @@ impl Service {
     ) -> Result<Result<Option<DecidingRun>, String>, Failure> {
         if let Some(why) = self.real_time_reason.get() {
             let remedy = match (platform::check_simulation(), &self.options.network) {
-                (Err(_), _) => ". For a full star, check on x86-64 Linux, such as a CI runner",
+                (Err(_), _) => ". For a full star, check on Linux or in the development container",
                 (Ok(_), Some(_)) => ". For a full star, check without --network",
                 (Ok(_), None) => "",
             };

@@ -17,7 +17,7 @@ const VARIABLE: &str = "SQUALL_FAST_CLOCK";
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) const UNSUPPORTED: &str = "Its long waits need a Python, Node.js or Go server without \
-     SQLite, signal timers or a native event loop, or a check on x86-64 Linux.";
+     SQLite, signal timers or a native event loop, or a check on Linux.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {

@@ -1,7 +1,7 @@
 -- Keeps track of the parts of a rule that do not run, so that it does not count as passed.
 
 local REAL_TIME = host.is_service
-  and "Part of it needs a simulated server: check on x86-64 Linux, without --network."
+  and "Part of it needs a simulated server: check on Linux, without --network."
   or "Part of it needs virtual time: use a node library, or plain Python, Node.js or Go."
 
 function leave_out(text)

@@ -39,7 +39,7 @@ fn read_lines(shell: &Shell, path: &str) -> Vec<Value> {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(target_os = "linux")]
 #[ignore = "slow: four runs of simulated servers"]
 fn a_random_kill_can_wait_for_the_response_to_an_operation() {
     let shell = application_shell("plain", "check = 'true'", ORDER);

@@ -75,7 +75,7 @@ fn learn(shell: &Shell, args: &str) -> CommandOutput {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(target_os = "linux")]
 #[ignore = "slow: a session's search, and shrinking"]
 fn the_search_of_a_session_finds_a_missing_sync_and_replays() {
     let shell = project_shell("unsynced");
@@ -89,7 +89,7 @@ fn the_search_of_a_session_finds_a_missing_sync_and_replays() {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(target_os = "linux")]
 #[ignore = "slow: grades two sessions"]
 fn a_student_who_has_moved_on_completes_the_earlier_session() {
     let shell = project_shell("unsynced");
@@ -99,7 +99,7 @@ fn a_student_who_has_moved_on_completes_the_earlier_session() {
 }
 
 #[test]
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(target_os = "linux")]
 fn a_search_without_a_verdict_counts_as_skipped() {
     let (shell, dir) = (project_shell("append"), "projects/set/s1-disk");
     let check = "check = '[ ! -s \"$SQUALL_HISTORY\" ] || exit 3'\n";

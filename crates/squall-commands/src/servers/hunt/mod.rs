@@ -14,6 +14,7 @@ use crate::cli::hunt::HuntArgs;
 use crate::hunt::finding::SavedFinding;
 use crate::hunt::report::HuntOutcome;
 use crate::hunt::request::HuntRequest;
+use crate::platform::container_hint;
 
 impl HuntOutcome {
     fn set_findings(&mut self, findings: Vec<SavedFinding>) {
@@ -52,7 +53,8 @@ pub(crate) fn hunt_servers(
     }
     request.check_real_time_allowed(reason.as_deref().unwrap_or("--clock wall, or --network"))?;
     if let Some(why) = &reason {
-        print_stderr(&format!("squall: using real time: {}", escape_for_display(why)));
+        let hint = if args.test.clock == "wall" { String::new() } else { container_hint() };
+        print_stderr(&format!("squall: using real time: {}{hint}", escape_for_display(why)));
     }
     if args.variations.is_some() {
         print_stderr("squall: --variations has no effect in real time");
