@@ -13,7 +13,7 @@ pub(crate) fn report_panic(info: &PanicHookInfo<'_>) {
     if squall_world::is_in_node() || squall_workbench::is_drawing() {
         return;
     }
-    let mut report = format!("squall {} panicked: {info}\n", env!("CARGO_PKG_VERSION"));
+    let mut report = format!("squall {} panicked: {info}\n", env!("FULL_VERSION"));
     let args: Vec<_> = std::env::args_os().collect();
     writeln!(report, "arguments: {args:?}").ok();
     writeln!(report, "{}", std::backtrace::Backtrace::force_capture()).ok();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::measure::{Program, ScratchDir};
+use crate::measure::{Program, ScratchDir, build_debug_binary};
 use crate::{Error, print_line, root};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -35,7 +35,7 @@ pub(crate) fn io_error(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
 /// Builds the packages in `out`. Without a `target`, they hold this machine's ordinary release
 /// build, which on Linux needs a C library as new as this machine's.
 ///
-/// The binary generates its own man pages and completions, so it must run on this machine.
+/// For another platform, a debug build for this one generates the man pages and completions.
 ///
 /// # Errors
 /// Fails if maturin, Python's `wheel`, npm or tar is missing or fails.
@@ -52,7 +52,9 @@ pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
     let name = format!("squall-{VERSION}-{os}-{cpu}");
     let contents = scratch.path().join(&name);
     unpack_wheel(&wheel, &contents)?;
-    let man_pages = write_shell_files(&contents)?;
+    let generator =
+        if triple == host.trim() { contents.join("squall") } else { build_debug_binary()? };
+    let man_pages = write_shell_files(&generator, &contents)?;
     add_to_wheel(&wheel, &contents.join("share"))?;
 
     let archive = out.join(format!("{name}.tar.gz"));
@@ -89,7 +91,7 @@ pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
 fn build_wheel(target: Option<&str>, scratch: &Path) -> Result<PathBuf, Error> {
     Program::new("maturin").args(["--version"]).run().map_err(|_| {
         Error::Program(
-            "maturin is missing; install it with: pip install maturin wheel ziglang".into(),
+            "maturin is missing; install it with: pip install -r .ci/release-tools.txt".into(),
         )
     })?;
     let out = scratch.join("wheel");
@@ -126,10 +128,9 @@ fn unpack_wheel(wheel: &Path, contents: &Path) -> Result<(), Error> {
 
 /// Writes the man pages and the completions to `share` in `contents`. Returns the relative paths of
 /// the man pages.
-fn write_shell_files(contents: &Path) -> Result<Vec<String>, Error> {
-    let squall = |args: [&str; 2]| {
-        Program::new(contents.join("squall")).args(args).current_dir(contents).run_checked()
-    };
+fn write_shell_files(generator: &Path, contents: &Path) -> Result<Vec<String>, Error> {
+    let squall =
+        |args: [&str; 2]| Program::new(generator).args(args).current_dir(contents).run_checked();
     for (shell, file) in COMPLETIONS {
         let (path, script) = (contents.join("share").join(file), squall(["completions", shell])?);
         let created = fs::create_dir_all(path.parent().unwrap_or(contents));

@@ -41,7 +41,7 @@ injects network and node faults, and checks the results that clients observe.
 
 /// Learn, test and run distributed systems.
 #[derive(Debug, Parser)]
-#[command(name = "squall", version, after_help = help::EXAMPLES)]
+#[command(name = "squall", version = env!("FULL_VERSION"), after_help = help::EXAMPLES)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) verb: Option<CliCommand>,
