@@ -14,7 +14,7 @@ step_ignored_tests() {
 
 # The overlay must fit every supported version of Go.
 step_go_versions() {
-  command -v micromamba >/dev/null || excuse 'micromamba is not installed' || return 0
+  has_micromamba || return 0
   [[ -x $tools/go$1/bin/go ]] ||
     micromamba create -y -q --prefix "$tools/go$1" -c conda-forge "go-nocgo=$1"
   PATH=$tools/go$1/bin:$PATH GOTOOLCHAIN=local test_go_overlay
@@ -115,7 +115,7 @@ step_page() {
 }
 
 step_site_build() {
-  command -v micromamba >/dev/null || excuse 'micromamba is not installed' || return 0
+  has_micromamba || return 0
   use_dev_build
   "$xtask" site --quick --bin "$squall" --out "$target/public"
   cd site
@@ -125,7 +125,7 @@ step_site_build() {
 
 # Tests the result of site-build. The toolchain's Node.js runs native TypeScript nodes directly.
 step_site() {
-  command -v micromamba >/dev/null || excuse 'micromamba is not installed' || return 0
+  has_micromamba || return 0
   use_dev_build
   mkdir -p "$scratch/site-node"
   ln -sf "$target/site-tools/toolchain/bin/node" "$scratch/site-node"
@@ -133,6 +133,7 @@ step_site() {
   cd site/tests
   case $1 in
     runtimes) node --test {archive,python,sessions,storage,typescript}.test.js ;;
+    manual) node --test manual.test.js ;;
     mistakes) node --test --test-skip-pattern='^solution' course.test.js ;;
     learner | figures) npm --prefix ../../tests/browser run "test:$1" ;;
     *)
@@ -144,10 +145,20 @@ step_site() {
   esac
 }
 
-step_containers() {
+has_container_support() {
   local missing
-  missing=$(as_root .ci/containers.sh --missing-feature)
-  [[ -z $missing ]] || excuse "the kernel lacks $missing" || return 0
+  missing=$(as_root .ci/containers.sh --missing-feature) || exit
+  [[ -z $missing ]] || excuse "the kernel lacks $missing"
+}
+
+step_devcontainer() {
+  has_container_support && has_micromamba || return 0
+  use_release_build
+  as_root env PATH="$PATH" .ci/devcontainer.sh "$squall"
+}
+
+step_containers() {
+  has_container_support || return 0
   use_release_build
   as_root env PATH="$PATH" PYTHONPATH="$PYTHONPATH" .ci/containers.sh "$squall" "$xtask"
 }
@@ -253,8 +264,8 @@ step_nginx() {
 # Builds the wheel, the npm package and the archive, and runs a lesson and hunts with each.
 step_packages() {
   use_release_build
-  packages pip maturin maturin==1.17.0 wheel
-  PATH=$PATH:$tools/maturin/bin PYTHONPATH=$tools/maturin "$xtask" dist --out "$scratch/dist"
+  use_release_tools
+  "$xtask" dist --out "$scratch/dist"
   .ci/packages.sh "$scratch/dist"
 }
 

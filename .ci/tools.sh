@@ -66,6 +66,8 @@ install_full_tools() {
   docker compose version &>/dev/null || debian_packages docker-compose:docker-compose
   debian_packages readelf:binutils mmdebstrap:mmdebstrap \
     '/usr/share/keyrings/debian-archive-keyring.*:debian-archive-keyring'
+  debian_packages cpio:cpio /sbin/mke2fs:e2fsprogs aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu \
+    /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross
   debian_packages '/usr/lib/*/faketime/libfaketimeMT.so.1:libfaketime'
   command -v firefox >/dev/null || debian_packages firefox-esr:firefox-esr
   unpacked_package nats-server usr/sbin nats-server

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Checks that squall finds a bug in simulation, with few enough runs for an emulated guest. Needs
-# only squall and Python, and also runs without a guest.
+# only squall, Python, Redis and Node.js, and also runs without a guest.
 #
-#   .ci/arm64/guest.sh --file .ci/arm64 --file SQUALL .ci/arm64/checks.sh SQUALL shop|flaky|lesson
+#   .ci/arm64/guest.sh --file .ci/arm64 --file SQUALL .ci/arm64/checks.sh SQUALL PART
 set -euo pipefail
 
 fail() {
@@ -101,7 +101,20 @@ check_lesson() {
   expect 'bytes of commands.log; syncing the file would have prevented that'
 }
 
-[[ $# == 2 && $2 =~ ^(shop|flaky|lesson)$ ]] || fail 'usage: checks.sh SQUALL shop|flaky|lesson'
+# Redis inspects the kernel on ARM64, and Node.js generates code.
+check_runtimes() {
+  cat >client.js <<'EOF'
+const socket = require("net").connect(6379, "127.0.0.1");
+socket.write("PING\r\n");
+socket.on("data", (reply) => process.exit(String(reply) === "+PONG\r\n" ? 0 : 1));
+EOF
+  run 0 test --command 'redis-server & sleep 9; node client.js' --clock virtual --seed 1
+  run 0 replay latest
+  expect 'identical run'
+}
+
+[[ $# == 2 && $2 =~ ^(shop|flaky|lesson|runtimes)$ ]] ||
+  fail 'usage: checks.sh SQUALL shop|flaky|lesson|runtimes'
 [[ -x $1 ]] || fail "$1 is not executable"
 squall=$(realpath "$1")
 dir=$(mktemp -d)
