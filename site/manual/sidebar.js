@@ -14,7 +14,10 @@ export function renderSidebar(pages) {
   const unlisted = new Map(pages);
   unlisted.delete(HOME);
 
-  /** Lists the remaining matches below the last entry. @param {(path: string) => boolean} matches */
+  /**
+   * Lists the remaining matches below the last entry.
+   * @param {(path: string) => boolean} matches
+   */
   function nest(matches) {
     for (const [path, { title }] of unlisted) {
       if (!matches(path)) continue;

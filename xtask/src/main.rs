@@ -160,7 +160,7 @@ enum Task {
         /// Also run the nodes as processes, which takes seven minutes.
         #[arg(long)]
         real: bool,
-        /// Write the table to this file, usually docs/maelstrom.md.
+        /// Write the table to this file, usually benches/README.md.
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
