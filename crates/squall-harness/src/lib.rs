@@ -3,16 +3,21 @@
 //! **Internal to squall.** Every function panics if it fails. `tests/harness` is the equivalent
 //! for Python.
 
+use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::ops::{Deref, DerefMut, Range};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
 /// These lie below the ephemeral ports, so no outgoing connection takes one while its server is
 /// down.
 const PORTS: Range<u32> = 10_000..30_000;
+/// A process reserves this many ports at once, by listening on the first of them.
+const BLOCK_PORTS: u32 = 100;
+/// A process releases its older blocks.
+const BLOCKS_MAX: usize = 20;
 /// The time after which a wait fails. It is long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -72,18 +77,33 @@ impl Drop for ChildGuard {
     }
 }
 
-/// Returns a free address on the loopback interface. No two calls return the same one.
+/// Returns a free address on the loopback interface. No two calls return the same one, even in
+/// different processes, so it stays free while its server is down.
 #[must_use]
 pub fn free_address() -> SocketAddr {
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    // Processes start at different offsets, so that they rarely compete for a port.
-    let offset = std::process::id().wrapping_mul(97);
-    let next = |_| {
-        let number = offset.wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed));
-        let port = u16::try_from(PORTS.start + number % (PORTS.end - PORTS.start)).ok()?;
-        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).and_then(|it| it.local_addr()).ok()
-    };
-    PORTS.into_iter().find_map(next).expect("some port is free")
+    /// The number of ports that have been tried, and the listeners that reserve their blocks.
+    static STATE: Mutex<(u32, VecDeque<TcpListener>)> = Mutex::new((0, VecDeque::new()));
+    let (tried, reservations) = &mut *STATE.lock().expect("no earlier call has panicked");
+
+    // Processes start at different blocks, so that one rarely inherits another's closing sockets.
+    let offset = std::process::id() * BLOCK_PORTS;
+    for _ in PORTS {
+        let port = PORTS.start + (offset + *tried) % (PORTS.end - PORTS.start);
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, u16::try_from(port).expect("a port")));
+        let starts_block = tried.is_multiple_of(BLOCK_PORTS);
+        *tried += 1;
+
+        match TcpListener::bind(address) {
+            Ok(listener) if starts_block => {
+                reservations.push_front(listener);
+                reservations.truncate(BLOCKS_MAX);
+            }
+            Ok(_) => return address,
+            Err(_) if starts_block => *tried += BLOCK_PORTS - 1,
+            Err(_) => {}
+        }
+    }
+    panic!("no port is free");
 }
 
 /// Returns `count` results of [`free_address`].
