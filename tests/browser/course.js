@@ -37,9 +37,13 @@ export async function serveCourse(t, home = createHome(), env = {}) {
   };
   t.after(stop);
 
+  const urls = [];
   for await (const line of createInterface(server.stdout)) {
-    const [, base, key] = /(http:\S+)#key=(\S+)/.exec(line) ?? [];
+    urls.push(...(line.match(/http:\S+/g) ?? []));
+    const key = /#key=(\S+)/.exec(line)?.[1];
     if (!key) continue;
+    if (urls.length !== 1) throw new Error(`scripts expect one URL, but got: ${urls}`);
+    const [base] = urls;
     const urlOf = (lesson) => `${base}${lesson}#key=${key}`;
     return { base, key, home, pid: server.pid, stop, urlOf };
   }

@@ -71,7 +71,8 @@ pub(crate) fn serve(args: &LearnArgs, home: PathBuf, first: Option<&str>) -> Res
 
     let workspace_key = generate_key()?;
     let url = format!("http://{address}/{}", first.unwrap_or_default());
-    let full_url = format!("{url}#key={workspace_key}");
+    let fragment = format!("#key={workspace_key}");
+    let full_url = format!("{url}{fragment}");
     let launch_path = format!("/launch/{}", generate_key()?);
     let routes = router(server)
         .route(&launch_path, redirect_once(full_url.clone(), url.clone()))
@@ -86,9 +87,9 @@ pub(crate) fn serve(args: &LearnArgs, home: PathBuf, first: Option<&str>) -> Res
             browser::open(&format!("http://{address}{launch_path}"));
         }
     } else {
-        // Scripts append paths to the first URL.
+        // Scripts expect a single URL, and append paths to it.
         browser::announce(&url, "the lessons", args.no_open)?;
-        print_stdout(&format!("To edit and run code, open {full_url}"))?;
+        print_stdout(&format!("To edit and run code, append {fragment} to that URL"))?;
     }
     loop {
         thread::park();
