@@ -40,12 +40,12 @@ step_arm64() {
 }
 
 test_arm64_layer() {
-  local tests program=$scratch/layer-program sources=crates/squall-layer/tests/real
+  local tests program=$scratch/layer-program directory=crates/squall-layer/tests/real
   tests=$(arm64_cargo test --package squall-layer --test real --no-run --message-format json |
     sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')
   rustc --edition=2024 --target "$arm64_target" -Clinker=aarch64-linux-gnu-gcc -o "$program" \
-    "$sources/programs.rs"
+    "$directory/programs.rs"
   # This CPU is emulated twice as fast. The other parts use one with pointer authentication.
-  GUEST_CPU=neoverse-n1 .ci/arm64/guest.sh --file "$tests" --file "$program" --file "$sources" \
+  GUEST_CPU=neoverse-n1 .ci/arm64/guest.sh --file "$tests" --file "$program" --file "$directory" \
     --file docs env LAYER_TEST_PROGRAM="$program" "$tests"
 }
