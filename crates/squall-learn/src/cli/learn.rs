@@ -24,8 +24,8 @@ pub(super) use examples;
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct LearnArgs {
-    /// What to read: a lesson's number or name, next for your next lesson, a session from s1 to
-    /// s10, or a guide (setup, troubleshooting, stars or teaching). If omitted, the paths and
+    /// Page to show: a lesson's number or name, a session (s1 to s10), a guide (setup,
+    /// troubleshooting, stars or teaching), or "next" for your next lesson. By default, paths and
     /// lessons are listed.
     #[arg(value_name = "LESSON")]
     pub(crate) lesson: Option<String>,
