@@ -47,5 +47,7 @@ test_arm64_layer() {
     "$directory/programs.rs"
   # This CPU is emulated twice as fast. The other parts use one with pointer authentication.
   GUEST_CPU=neoverse-n1 .ci/arm64/guest.sh --file "$tests" --file "$program" --file "$directory" \
-    --file docs env LAYER_TEST_PROGRAM="$program" "$tests"
+    --file docs env LAYER_TEST_PROGRAM="$program" "$tests" | tee "$scratch/arm64.log"
+  # The binary would also pass if a `cfg` left its tests out on this architecture.
+  grep -q 'behave_as_on_the_real_kernel ... ok$' "$scratch/arm64.log"
 }

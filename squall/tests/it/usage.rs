@@ -201,7 +201,9 @@ fn help_has_examples_and_exit_codes() {
     shell.run("--help").assert_code(0).assert_stdout_contains("squall test broadcast");
     let welcome = shell.run("");
     welcome.assert_code(0).assert_stdout_contains("squall test echo --bin echo/node.py");
-    shell.run("--version").assert_code(0).assert_stdout_contains(env!("FULL_VERSION"));
+    let version = shell.run("--version");
+    version.assert_code(0).assert_stdout_contains(env!("CARGO_PKG_VERSION"));
+    version.assert_stdout_contains(env!("FULL_VERSION"));
 }
 
 #[test]
