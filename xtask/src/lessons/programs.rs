@@ -138,6 +138,9 @@ impl ProgramUnderTest<'_> {
                 .describe_mismatch(result, first)
                 .and_then(|_| self.describe_mismatch(result, others));
         }
+        // `SQ11: JSON has` names a built-in hint by its first words.
+        let (expected, opening) =
+            expected.split_once(": ").map_or((expected, None), |(key, words)| (key, Some(words)));
         // `lost after kill` names the hint for the symptom `lost` when a kill has occurred.
         let sign = expected.split(" after ").next().unwrap_or_default();
         if !signs.contains(&sign) {
@@ -149,7 +152,11 @@ impl ProgramUnderTest<'_> {
         let hints = self.lesson.manifest.get("hints").and_then(toml::Value::as_table);
         let wanted_hint = hints.and_then(|hints| hints.get(expected)).and_then(toml::Value::as_str);
         let hint = result["hint"].as_str();
-        (wanted_hint.is_none() || hint != wanted_hint).then(|| format!("unexpected hint: {hint:?}"))
+        let is_expected = hint.is_some_and(|hint| match opening {
+            Some(words) => hint.starts_with(words),
+            None => wanted_hint == Some(hint),
+        });
+        (!is_expected).then(|| format!("unexpected hint: {hint:?}"))
     }
 }
 
