@@ -38,7 +38,7 @@ impl Course {
         self.write(&format!("work/{file}"), &fixture(file));
         self.write("work/squall-run.toml", commands);
         if commands.contains("go ") {
-            self.write("work/go.mod", "module work\n\ngo 1.22\n");
+            self.write("work/go.mod", "module node\n\ngo 1.22\n");
         }
         self
     }
