@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::cli::StartArgs;
 use crate::course::{Lesson, LessonProgram, lessons};
-use crate::location::find_course_dir;
+use crate::location::{find_course_dir, is_dir_for_lesson};
 use crate::working_dir;
 use crate::{from_scratch, new, project};
 use squall_terminal::exit::Failure;
@@ -104,9 +104,13 @@ fn create_node(
     let dir_arg = shell_quote(&dir_arg);
     let mut text = String::new();
     write_paragraph(0, &format!("Created {names} in {dir_arg}."), &mut text);
+
+    // The name that `--dir` gives may not identify the lesson.
+    let is_identified = is_dir_for_lesson(&here.join(&dir), lesson);
+    let number = if is_identified { String::new() } else { format!(" {}", lesson.number()) };
     text.push_str(&format!(
-        "\n  cd {dir_arg}\n  squall learn check     check your program once\n  squall learn \
-         watch     check it each time you save\n"
+        "\n  cd {dir_arg}\n  squall learn check{number}     check your program once\n  squall \
+         learn watch{number}     check it each time you save\n"
     ));
     Ok(text)
 }

@@ -128,6 +128,13 @@ fn a_language_without_a_starter_gets_a_skeleton_or_the_specification() {
 }
 
 #[test]
+fn the_next_steps_name_the_lesson_unless_its_directory_does() {
+    let shell = Shell::new();
+    shell.run("learn start 2").assert_stdout_contains("squall learn check  ");
+    shell.run("learn start 2 --dir again").assert_stdout_contains("squall learn check 2  ");
+}
+
+#[test]
 fn a_misspelled_language_gets_a_suggestion() {
     for (typed, meant) in [("pyhton", "python"), ("rsut", "rust"), ("typscript", "typescript")] {
         let ended = Shell::new().run(&format!("learn start 17 --lang {typed}"));

@@ -17,7 +17,7 @@ pub(super) fn starter_checks<'a>(sandbox: &'a Sandbox, stop: &'a Lesson) -> [Che
 fn check_starter(sandbox: &Sandbox, stop: &Lesson, language: &str) -> Result<CheckFailure, Error> {
     let dir = sandbox.create_dir(&format!("stop-{}-{language}", stop.name))?;
     sandbox.run_squall(&["learn", "start", &stop.name, "--lang", language, "--dir", "."], &dir)?;
-    let ran = sandbox.run_squall(&["learn", "check", "--json"], &dir)?;
+    let ran = sandbox.run_squall(&["learn", "check", &stop.name, "--json"], &dir)?;
     fs::remove_dir_all(&dir).ok();
 
     let stars = super::parse_stars(&ran.stdout);
