@@ -67,7 +67,7 @@ SCRIPT = "return redis.call('ZSCORE', KEYS[1], ARGV[1])"
 # Commands that take no collection, key or string whose size could vary.
 WITHOUT_COLLECTION = {
     *("AUTH", "CLIENT", "HELLO", "QUIT", "READONLY", "READWRITE", "RESET", "SELECT"),
-    *("COMMAND", "CONFIG", "ECHO", "PING", "SCRIPT", "TIME"),
+    *("COMMAND", "CONFIG", "ECHO", "PING", "SCRIPT", "TIME", "WAIT"),
 }
 
 # A time in the year 2100, in seconds.
