@@ -41,7 +41,7 @@ const runBoth = (job) => Promise.all([engine.run(job), runNatively(job)]);
 function chooseMistakes(lesson) {
   const file = new URL(`../../lessons/${lesson}/mistakes.toml`, import.meta.url);
   const all = parse(readFileSync(file, "utf8"))
-    .mistake.map((mistake) => ({ language: "python", ...mistake }))
+    .mistake.map((mistake) => ({ language: "python", star: 1, ...mistake }))
     .filter((it) => it.changes && !it.program && LANGUAGES.includes(it.language));
   const firstOfEach = (key) => all.filter((it) => all.find((o) => o[key] === it[key]) === it);
   const ordered = new Set([...firstOfEach("language"), ...firstOfEach("hint"), ...all]);
