@@ -439,10 +439,9 @@ fn swapped_peer_addresses_are_harmless() {
     let [one, two] = [1, 2].map(|at: usize| cluster.members[at].peers.to_string());
     let mixed = line.replace(&one, "?").replace(&two, &one).replace('?', &two);
     cluster.start_with_command(0, cluster.shell.command(&mixed));
-    wait_until("it hears the others", || match cluster.call(0, &[b"INFO"]) {
-        RedisReply::Value(Some(info)) => {
-            !String::from_utf8(info).unwrap().contains("raft_commit:0\r")
-        }
+    // The member cannot reply, so it may never commit if its log is behind a new leader's.
+    wait_until("it hears the leader", || match cluster.call(0, &[b"INFO"]) {
+        RedisReply::Value(Some(info)) => String::from_utf8(info).unwrap().contains("raft_leader:n"),
         other => panic!("{other:?}"),
     });
     cluster.call(1, &[b"SET", b"k", b"w"]);
