@@ -71,6 +71,11 @@ impl Machine for ElectionClients {
         value.get("leader").and_then(|leader| leader.as_text()).is_none_or(|name| name == absent)
     }
 
+    /// The term keeps rising while elections fail, so a new term is not progress.
+    fn converging_part<'v>(&self, value: &'v squall_history::Value) -> &'v squall_history::Value {
+        value.get("leader").unwrap_or(value)
+    }
+
     fn copy(&self) -> Box<dyn Machine> {
         Box::new(self.clone())
     }

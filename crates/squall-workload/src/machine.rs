@@ -94,6 +94,11 @@ pub trait Machine {
         false
     }
 
+    /// Returns the part of a final read's value whose changes show that the node is catching up.
+    fn converging_part<'v>(&self, value: &'v Value) -> &'v Value {
+        value
+    }
+
     /// Returns the response fields, as a JSON object, to assume for a request type that the plan's
     /// clients do not pass on to a real server.
     fn assumed_response(&self, f: &str) -> Option<&'static str> {

@@ -7,6 +7,7 @@ use squall_harness::wait_until;
 
 use super::{run_cluster_test, shell_with_set_servers};
 use crate::process::{RunningCommand, latest_results};
+use crate::shell::Shell;
 
 const KILL: &str = r#"faults = [{ do = "kill", nodes = ["n1"], at = "2s", for = "0.2s" }]"#;
 
@@ -60,6 +61,30 @@ fn a_backlog_is_not_lost_data() {
     run_cluster_test(&shell, "test.toml --recovery 0").assert_code(0);
     assert!(shell.read("store/latest/history.edn").contains(":round 2"));
     shell.run("analyze latest").assert_code(0);
+}
+
+#[test]
+#[ignore = "needs namespaces and FUSE"]
+fn endless_elections_are_not_a_backlog() {
+    const SERVER: &str = r#"import http.server, itertools, socketserver
+terms = itertools.count()
+class Candidate(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(b'{"term": %d, "leader": null}' % next(terms))
+socketserver.TCPServer(("", 8000), Candidate).serve_forever()
+"#;
+    const CLUSTER: &str = r#"workload = "election"
+nodes.n = { count = 1, port = 8000, run = "exec python3 server.py" }
+http.leader = { ask = "GET /", 200 = { term = "/term", leader = "/leader" } }
+"#;
+    let shell = Shell::new();
+    fs::write(shell.path("server.py"), SERVER).unwrap();
+    fs::write(shell.path("test.toml"), CLUSTER).unwrap();
+    run_cluster_test(&shell, "test.toml --time-limit 1 --recovery 1")
+        .assert_code(1)
+        .assert_stdout_contains("no node knows of a leader");
 }
 
 #[test]

@@ -12,6 +12,7 @@ use squall_workload::{CheckerInput, Machine};
 use squall_world::{End, HistoryRecord, Output, Outputs, Plan, RecordKind};
 
 use super::{ClientTimer, Clients, is_read_only};
+use crate::plan::workloads;
 use crate::run::history::{build_history, without_final_reads};
 
 /// The event field that holds the number of a round, if there is more than one.
@@ -77,7 +78,7 @@ impl Clients {
         let history = build_history(&self.plan, records, &End::Done);
         if has_time
             && !is_unrepeatable
-            && is_changing(&self.plan, &history)
+            && is_changing(&self.plan, &*self.machine, &history)
             && is_broken(&history)
             && !is_broken(&without_final_reads(&history))
         {
@@ -105,18 +106,21 @@ pub(crate) fn keep_last_round_final(history: &mut History) {
 
 /// Returns whether a run repeated its final reads, and ended before they had converged.
 pub(crate) fn was_cut_short(plan: &Plan, history: &History) -> bool {
-    history.events.iter().any(|event| round(event).is_some()) && is_changing(plan, history)
+    history.events.iter().any(|event| round(event).is_some())
+        && workloads::find(&plan.workload)
+            .is_some_and(|workload| is_changing(plan, &*(workload.machine)(plan), history))
 }
 
 /// Returns whether a node has recently returned a result that it had not returned before. A worker
 /// may take as long as the recovery period between two batches.
-fn is_changing(plan: &Plan, history: &History) -> bool {
+fn is_changing(plan: &Plan, machine: &dyn Machine, history: &History) -> bool {
     let patience = Duration::from_millis(plan.phases.recovery_ms.clamp(3_000, 10_000));
     let is_result = |it: &&Event| it.kind == Kind::Ok && (it.is_final || round(it).is_some());
     let (mut seen, mut changed_ns, mut last_ns) = (SortedSet::new(), 0, None);
     for event in history.events.iter().filter(is_result) {
+        let value = machine.converging_part(&event.value);
         // The order of a set's elements may differ in every response.
-        let mut items = event.value.as_list().map_or(vec![&event.value], Vec::from_iter);
+        let mut items = value.as_list().map_or(vec![value], Vec::from_iter);
         sort::ascending(&mut items);
         if seen.insert((&event.node, &event.f, items)) {
             changed_ns = event.time;
