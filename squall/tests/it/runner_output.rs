@@ -11,7 +11,7 @@ const RECORDINGS: &str = "../crates/squall-servers/src/drivers/output/recordings
 #[test]
 fn each_runners_tests_are_counted_and_its_failures_named() {
     let mut checked = 0;
-    for runner in ["go", "rust", "pytest", "unittest", "node", "jest", "vitest", "mocha"] {
+    for runner in ["go", "rust", "pytest", "unittest", "node", "jest", "vitest", "mocha", "junit"] {
         let file =
             Path::new(env!("CARGO_MANIFEST_DIR")).join(RECORDINGS).join(format!("{runner}.txt"));
         for recording in fs::read_to_string(file).unwrap().split(">>> ").skip(1) {

@@ -40,5 +40,13 @@ pub(super) fn parse(lines: &[&str]) -> Option<Summary> {
             "(",
         )));
     }
+
+    // JUnit 4 reports ignored tests only in its progress line, as in `.E.I`.
+    for pair in lines.windows(2).filter(|pair| pair[0].starts_with("JUnit version ")) {
+        if pair[1].chars().all(|mark| ".EI".contains(mark)) {
+            let ignored = pair[1].matches('I').count() as u64;
+            summary.counts.skipped = summary.counts.skipped.saturating_add(ignored);
+        }
+    }
     Some(summary)
 }
