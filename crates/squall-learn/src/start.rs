@@ -155,9 +155,9 @@ pub(crate) fn render_readme(lesson: &Lesson) -> String {
     let task = lesson.text.split("\n## Build it\n").nth(1).unwrap_or_default();
     let task = task.split("\n## ").next().unwrap_or_default().trim();
     format!(
-        "{title}\n\n`squall learn {number}` shows the whole lesson. `squall learn check` checks \
-         the program in this directory, and `squall learn watch` does so each time you save.\n\n\
-         {task}\n"
+        "{title}\n\n`squall learn {number}` shows the whole lesson. `squall learn check {number}` \
+         checks the program in this directory, and `squall learn watch {number}` does so each time \
+         you save.\n\n{task}\n"
     )
 }
 
