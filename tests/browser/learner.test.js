@@ -139,7 +139,7 @@ async function answer(page, number, choice) {
 }
 
 async function completeExercise(page, solution) {
-  await page.waitForSelector('.start:not([hidden]), .editor');
+  await page.waitForSelector('form.start:not([hidden]), .editor');
   if (!(await page.$('.editor'))) await click(page, '.start button');
   await page.waitForSelector('.cm-content');
 

@@ -72,7 +72,7 @@ function descendants(root, all = listProcesses()) {
 
 test('lesson 1 can be completed with the keyboard alone', async (t) => {
   const course = await serveCourse(t);
-  const page = await open(t, course.urlOf(LESSON), {}, '.start');
+  const page = await open(t, course.urlOf(LESSON), {}, 'form.start');
   assert.equal(page.url(), course.base + LESSON);
   await pressButton(page, 'Skip to the editor');
   await pressButton(page, 'Start');
