@@ -7,6 +7,14 @@ step_format() {
   rustfmt --check --edition 2024 workloads/*/starters/node.rs benches/flaky/rust/tests/real/main.rs
 }
 
+# These workspaces depend on the main one, but only the full tier builds them.
+step_lock_files() {
+  local directory
+  for directory in benches{,/rpc,/simulators} examples site tests/fuzz; do
+    cargo update --quiet --workspace --locked --manifest-path "$directory/Cargo.toml"
+  done
+}
+
 # Clippy and rustdoc have their own build directory, so that they never hold the tests' build lock.
 step_clippy() {
   cargo clippy --quiet --target-dir "$target/lint" --workspace --all-targets --locked --keep-going \
