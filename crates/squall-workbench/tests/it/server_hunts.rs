@@ -1,15 +1,15 @@
 //! The hunt on servers, with an executor that starts none.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use squall_terminal::exit::Failure;
 use squall_workbench::hunt::Limits;
 use squall_workbench::server_hunt::{Executor, ServerHunt, ServerRun, Strategy};
-use squall_workbench::{Settings, plan};
-use squall_world::Plan;
+use squall_workbench::{RunVerdict, Settings, plan};
 use squall_world::real::FIRST_COMMAND_KNOB;
 use squall_world::variations::{Signal, SignalKind, Variation};
+use squall_world::{End, Plan};
 
 use crate::fixture::{run_and_check, settings};
 
@@ -72,4 +72,35 @@ fn the_first_runs_each_have_another_first_command() {
     for (number, (_, plan)) in search(20, 2).iter().take(20).enumerate() {
         assert_eq!(plan.text_knob(FIRST_COMMAND_KNOB), Some(&*format!("first_{number}")));
     }
+}
+
+/// Runs in real time, and is interrupted after its operations have succeeded.
+struct Interrupted(AtomicBool);
+
+impl Executor for Interrupted {
+    fn plan(&self, seed: u64) -> Plan {
+        Fake.plan(seed)
+    }
+
+    fn run(&self, plan: Plan, _: &[u64]) -> Result<ServerRun, Failure> {
+        let mut checked = run_and_check(&Arc::new(self.plan(0)));
+        assert_eq!(checked.word, RunVerdict::Held);
+        (checked.word, checked.end) = (RunVerdict::Unknown, End::Interrupted);
+        self.0.store(true, Ordering::Relaxed);
+        Ok(ServerRun::new(Arc::new(plan), checked))
+    }
+
+    fn is_repeatable(&self) -> bool {
+        false
+    }
+}
+
+#[test]
+fn an_interrupted_run_is_not_counted_as_held() {
+    let mut hunt = ServerHunt::default();
+    hunt.faults = vec!["kill".into()];
+    let (executor, limits) = (Interrupted(AtomicBool::new(false)), Limits::new(0..3, None, 1));
+    let mut verdicts = Vec::new();
+    hunt.search(&executor, &limits, &executor.0, &mut |it| verdicts.push(it.summary.word)).unwrap();
+    assert_eq!(verdicts, [RunVerdict::Unknown]);
 }

@@ -95,7 +95,12 @@ impl ServerHunt {
             let run = executor.run(self.full_length_plan(executor, number), &[])?;
             let run = compare_without_faults(executor, run)?;
             let is_last = self.ends_search(&run);
-            each(SearchedRun::new(number, run));
+            let mut result = SearchedRun::new(number, run);
+            if stop.load(Ordering::Relaxed) {
+                // An interrupted run may not have reached its check, so it has not held.
+                result.summary.word = result.run.checked.word;
+            }
+            each(result);
             if is_last || limits.deadline.is_some_and(|it| now() + (now() - begun) > it) {
                 break;
             }
