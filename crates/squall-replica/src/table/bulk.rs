@@ -5,26 +5,39 @@ use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::ops::Range;
 
-use super::{LEAF_ENTRIES_MAX, Leaf, Table, search_leaf};
+use super::Table;
+use super::tree::{LEAF_ENTRIES_MAX, Node, Position, merge_children};
 
-/// Adjacent leaves are merged up to this size, which leaves room for insertions.
-const MERGED_ENTRIES_MAX: usize = LEAF_ENTRIES_MAX * 3 / 4;
-
-/// The location of a range of keys.
+/// The part of a node that a range of keys covers.
+#[derive(Clone, Copy)]
 struct Extent {
-    leaves: Range<usize>,
-    /// The position of the first entry, in the first leaf.
-    start: usize,
-    /// The position after the last entry, in the last leaf.
-    end: usize,
+    start: Position,
+    /// The position after the last entry, or `None` if the range continues in the next node.
+    end: Option<Position>,
 }
 
 impl Extent {
-    /// Returns the positions that the range covers in leaf `at`, which has `len` entries.
-    const fn positions(&self, at: usize, len: usize) -> Range<usize> {
-        let start = if at == self.leaves.start { self.start } else { 0 };
-        let end = if at + 1 == self.leaves.end { self.end } else { len };
-        start..end
+    /// Returns the covered indexes of a leaf with `len` entries.
+    fn entries(self, len: usize) -> Range<usize> {
+        self.start.index..self.end.map_or(len, |end| end.index)
+    }
+
+    /// Returns the covered indexes of a branch with `len` children.
+    fn children(mut self, len: usize) -> Range<usize> {
+        self.start.path.pop()..self.end.map_or(len, |mut end| end.path.pop() + 1)
+    }
+
+    /// Returns the covered part of a child.
+    fn in_child(mut self, index: usize) -> Self {
+        if self.start.path.pop() != index {
+            self.start = Position::default();
+        }
+        if let Some(end) = &mut self.end
+            && end.path.pop() != index
+        {
+            self.end = None;
+        }
+        self
     }
 }
 
@@ -35,21 +48,24 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     /// Panics unless each key is greater than all keys before it.
     pub fn append(&mut self, entries: impl IntoIterator<Item = (K, V)>) {
         let mut entries = entries.into_iter();
-        while let Some((key, value)) = entries.next() {
+        while let Some(entry) = entries.next() {
             // The first entry starts a new leaf if the last one is full.
-            let at = self.leaves.len().saturating_sub(1);
-            let leaf = self.leaves.get(at).map_or(&[][..], |(_, leaf)| leaf);
-            assert!(leaf.last().is_none_or(|(last, _)| *last < key), "keys must ascend");
-            self.insert_at((at, Err(leaf.len())), key, value);
+            let end = self.end();
+            let last = self.root.leaf(end.path).last();
+            assert!(last.is_none_or(|last| last.0 < entry.0), "keys must ascend");
+            self.insert_at(end, entry);
 
             // The following entries fill that leaf.
-            let at = self.leaves.len() - 1;
-            let leaf = Arc::make_mut(&mut self.leaves[at].1);
-            let old_len = leaf.len();
-            leaf.reserve_exact(LEAF_ENTRIES_MAX - old_len);
+            let Position { path, index: old_len } = self.end();
+            let leaf = self.root.leaf_mut(path, 0);
+            leaf.reserve_exact(LEAF_ENTRIES_MAX + 1 - old_len);
             leaf.extend(entries.by_ref().take(LEAF_ENTRIES_MAX - old_len));
-            self.len += leaf.len() - old_len;
             assert!(leaf[old_len - 1..].is_sorted_by(|a, b| a.0 < b.0), "keys must ascend");
+
+            // Their number is known only now.
+            let added = leaf.len() - old_len;
+            self.root.leaf_mut(path, added.cast_signed());
+            self.len += added;
         }
     }
 
@@ -58,13 +74,9 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     where
         K: Borrow<Q>,
     {
-        let Some(extent) = self.extent(start, end) else { return Vec::new() };
-
-        let mut values = Vec::with_capacity(extent.leaves.len() * LEAF_ENTRIES_MAX);
-        let leaves = self.leaves.iter_mut_from(extent.leaves.start);
-        for (at, (_, leaf)) in extent.leaves.clone().zip(leaves) {
-            let positions = extent.positions(at, leaf.len());
-            values.extend(Arc::make_mut(leaf)[positions].iter_mut().map(|(_, value)| value));
+        let mut values = Vec::with_capacity(self.span(start, end).count());
+        if let Some(extent) = self.extent(start, end) {
+            self.root.collect_values(extent, &mut values);
         }
         values
     }
@@ -80,51 +92,17 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         K: Borrow<Q>,
     {
         let Some(extent) = self.extent(start, end) else { return };
-
-        let leaves = self.leaves.iter_mut_from(extent.leaves.start);
-        for (at, (first, leaf)) in extent.leaves.clone().zip(leaves) {
-            let positions = extent.positions(at, leaf.len());
-            let leaf = Arc::make_mut(leaf);
-            self.len -= leaf.extract_if(positions, |entry| should_remove(entry)).count();
-            if let Some((lowest, _)) = leaf.first() {
-                first.clone_from(lowest);
-            }
-        }
-
-        // Including the next leaf keeps repeated small removals from leaving many small leaves.
-        self.merge_leaves(extent.leaves.start..self.leaves.len().min(extent.leaves.end + 1));
+        self.len -= self.root.remove_where(extent, &mut should_remove);
+        self.root.collapse_root();
     }
 
-    /// Removes the empty leaves in a range, and merges the small ones.
-    fn merge_leaves(&mut self, range: Range<usize>) {
-        let mut retained_end = range.start;
-        for at in range.clone() {
-            let len = self.leaves[at].1.len();
-            if len == 0 {
-                continue;
-            }
-
-            let fits_in_previous = retained_end > range.start
-                && self.leaves[retained_end - 1].1.len() + len <= MERGED_ENTRIES_MAX;
-            if fits_in_previous {
-                let entries = Arc::unwrap_or_clone(self.take_leaf(at));
-                Arc::make_mut(&mut self.leaves[retained_end - 1].1).extend(entries);
-                continue;
-            }
-
-            if retained_end < at {
-                self.leaves[retained_end] = (self.leaves[at].0.clone(), self.take_leaf(at));
-            }
-            retained_end += 1;
-        }
-        self.leaves.remove_range(retained_end..range.end);
+    /// Returns the position after the last entry.
+    fn end(&self) -> Position {
+        let (path, leaf) = self.root.descend(|children| children.len() - 1);
+        Position { path, index: leaf.len() }
     }
 
-    fn take_leaf(&mut self, at: usize) -> Leaf<K, V> {
-        core::mem::take(&mut self.leaves[at].1)
-    }
-
-    /// Locates a range of keys. Returns `None` if it overlaps no leaf.
+    /// Locates a range of keys. Returns `None` for most empty ranges, so that they copy no leaf.
     fn extent<Q: Ord + ?Sized>(&self, start: &Q, end: &Q) -> Option<Extent>
     where
         K: Borrow<Q>,
@@ -133,10 +111,52 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
             return None;
         }
 
-        let last = self.leaf_index(end)?;
-        let first = self.leaf_index(start).unwrap_or(0);
-        let (Ok(start) | Err(start)) = search_leaf(&self.leaves[first].1, start);
-        let (Ok(end) | Err(end)) = search_leaf(&self.leaves[last].1, end);
-        Some(Extent { leaves: first..last + 1, start, end })
+        let start = self.lower_bound(start);
+        let end = self.lower_bound(end);
+        (start != end).then_some(Extent { start, end: Some(end) })
+    }
+}
+
+impl<K: Clone, V: Clone> Node<K, V> {
+    fn collect_values<'t>(&'t mut self, extent: Extent, values: &mut Vec<&'t mut V>) {
+        match self {
+            Self::Leaf(entries) => {
+                let covered = extent.entries(entries.len());
+                values.extend(Arc::make_mut(entries)[covered].iter_mut().map(|(_, value)| value));
+            }
+            Self::Branch(children) => {
+                let covered = extent.children(children.len());
+                for (index, child) in covered.clone().zip(&mut Arc::make_mut(children)[covered]) {
+                    child.node.collect_values(extent.in_child(index), values);
+                }
+            }
+        }
+    }
+
+    /// Returns the number of removed entries.
+    fn remove_where(
+        &mut self,
+        extent: Extent,
+        should_remove: &mut dyn FnMut(&(K, V)) -> bool,
+    ) -> usize {
+        let children = match self {
+            Self::Branch(children) => Arc::make_mut(children),
+            Self::Leaf(entries) => {
+                let covered = extent.entries(entries.len());
+                return Arc::make_mut(entries).extract_if(covered, |it| should_remove(it)).count();
+            }
+        };
+
+        let covered = extent.children(children.len());
+        let mut total = 0;
+        for index in covered.clone() {
+            let child = &mut children[index];
+            let removed = child.node.remove_where(extent.in_child(index), should_remove);
+            child.len -= removed;
+            child.update_first_key();
+            total += removed;
+        }
+        merge_children(children, covered);
+        total
     }
 }

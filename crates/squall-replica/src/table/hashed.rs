@@ -1,11 +1,12 @@
 //! Faster lookups in a table whose keys are ordered by their hashes.
 
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::hint::black_box;
+use core::ops::Range;
 
-use super::{Leaf, LeafPosition, Table};
+use super::tree::{Leaf, Path, Position};
+use super::{SearchResult, Table, in_leaf};
 
 /// The usual distances between the position that a hash predicts and the actual one.
 const PROBE_OFFSETS: [isize; 7] = [-6, -4, -2, 0, 2, 4, 6];
@@ -21,14 +22,14 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
     /// Returns the entry with the hash `number` for which `order` returns `Equal`. `order` compares
     /// a key that has this hash with the key being sought.
     pub fn find(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Option<&(K, V)> {
-        let (at, found) = self.locate_hashed(number, order);
-        self.leaves.get(at)?.1.get(found.ok()?)
+        let Position { path, index } = self.search_hashed(number, order).ok()?;
+        self.root.leaf(path).get(index)
     }
 
     /// Like [`Table::insert`], but uses the hash to find the position faster.
     pub fn insert_hashed(&mut self, key: K, value: V) -> Option<(K, V)> {
-        let spot = self.locate_hashed(key.number(), |other| other.cmp(&key));
-        self.insert_at(spot, key, value)
+        let found = self.search_hashed(key.number(), |other| other.cmp(&key));
+        self.put(found, (key, value))
     }
 
     /// Like [`Table::find`], but returns the entry for modification. `change` must not alter the
@@ -39,9 +40,8 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
         order: impl Fn(&K) -> Ordering,
         change: impl FnOnce(&mut K, &mut V) -> Option<T>,
     ) -> Option<T> {
-        let (at, found) = self.locate_hashed(number, order);
-        let place = found.ok()?;
-        let (key, value) = &mut Arc::make_mut(&mut self.leaves[at].1)[place];
+        let Position { path, index } = self.search_hashed(number, order).ok()?;
+        let (key, value) = &mut self.root.leaf_mut(path, 0)[index];
         change(key, value)
     }
 
@@ -50,13 +50,17 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
     /// A lookup waits for several cache misses in a row. Here each level is loaded for all hashes
     /// before the next, so that the misses overlap.
     pub fn prefetch(&self, numbers: &[u64], load: impl Fn(&K)) {
+        if self.is_empty() {
+            return;
+        }
+
         let locate = |&number: &u64| {
-            let (at, end) = self.leaf_for(number, |key| key.number().cmp(&number));
-            self.leaves.get(at).map(|(first, leaf)| (number, first.number(), end, leaf))
+            let (_, leaf, hashes) = self.leaf_for(number, |key| key.number().cmp(&number));
+            (number, hashes, leaf)
         };
-        let leaves: Vec<_> = numbers.iter().filter_map(locate).collect();
-        let guess = |(number, start, end, leaf): &(u64, u64, u64, &Leaf<K, V>)| {
-            interpolate(number.saturating_sub(*start), end - start, leaf.len())
+        let leaves: Vec<_> = numbers.iter().map(locate).collect();
+        let guess = |(number, hashes, leaf): &(u64, Range<u64>, &Leaf<K, V>)| {
+            interpolate(*number, hashes, leaf.len())
         };
         let guesses: Vec<usize> = leaves.iter().map(guess).collect();
         for ((.., leaf), guess) in leaves.iter().zip(&guesses) {
@@ -75,39 +79,50 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
         }
     }
 
-    /// Returns the leaf for a key with this hash, and the first hash of the next leaf.
-    fn leaf_for(&self, number: u64, order: impl Fn(&K) -> Ordering) -> (usize, u64) {
-        let guess = interpolate(number, u64::MAX, self.leaves.len());
-        let is_before = |at| self.leaves.get(at).is_some_and(|(first, _)| order(first).is_le());
-        let at = gallop_search(guess, is_before).saturating_sub(1);
-        (at, self.leaves.get(at + 1).map_or(u64::MAX, |(next, _)| next.number()))
+    /// Returns the leaf for a key with this hash, and the hashes between it and the next leaf.
+    fn leaf_for(
+        &self,
+        number: u64,
+        order: impl Fn(&K) -> Ordering,
+    ) -> (Path, &Leaf<K, V>, Range<u64>) {
+        let mut hashes = 0..u64::MAX;
+        let (path, leaf) = self.root.descend(|children| {
+            let guess = interpolate(number, &hashes, children.len());
+            let is_before =
+                |at: usize| children.get(at + 1).is_some_and(|it| order(&it.first).is_le());
+            let index = gallop_search(guess, is_before);
+
+            hashes.start = children[index].first.number();
+            if let Some(next) = children.get(index + 1) {
+                hashes.end = next.first.number();
+            }
+            index
+        });
+        (path, leaf, hashes)
     }
 
-    fn locate_hashed(&self, number: u64, order: impl Fn(&K) -> Ordering) -> LeafPosition {
+    fn search_hashed(&self, number: u64, order: impl Fn(&K) -> Ordering) -> SearchResult {
         let order = |key: &K| key.number().cmp(&number).then_with(|| order(key));
-        let (at, end) = self.leaf_for(number, order);
-        let Some((first, leaf)) = self.leaves.get(at) else { return (0, Err(0)) };
-        let guess =
-            interpolate(number.saturating_sub(first.number()), end - first.number(), leaf.len());
-        let place =
+        let (path, leaf, hashes) = self.leaf_for(number, order);
+
+        let guess = interpolate(number, &hashes, leaf.len());
+        let index =
             gallop_search(guess, |at| leaf.get(at).is_some_and(|(key, _)| order(key).is_lt()));
-        let is_there = leaf.get(place).is_some_and(|(key, _)| order(key).is_eq());
-        (at, if is_there { Ok(place) } else { Err(place) })
+        let is_there = leaf.get(index).is_some_and(|(key, _)| order(key).is_eq());
+        in_leaf(path, if is_there { Ok(index) } else { Err(index) })
     }
 }
 
-/// Scales `part` from the range `0..=whole` to `0..=count`.
-fn interpolate(part: u64, whole: u64, count: usize) -> usize {
-    let scaled = if whole == u64::MAX {
-        (u128::from(part) * count as u128) >> u64::BITS
-    } else {
-        // The highest 16 bits are exact enough for a guess, and a short division is much faster.
-        let shift = (u64::BITS - whole.leading_zeros()).saturating_sub(16);
-        let short = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
-        let product = (part.min(whole) >> shift).saturating_mul(count as u64);
-        u128::from(short(product) / short(whole >> shift).max(1))
-    };
-    usize::try_from(scaled).unwrap_or(count).min(count)
+/// Scales `number` from the range `hashes` to `0..=count`.
+#[inline]
+fn interpolate(number: u64, hashes: &Range<u64>, count: usize) -> usize {
+    let whole = hashes.end - hashes.start;
+    let part = number.saturating_sub(hashes.start).min(whole);
+
+    // The highest 16 bits are exact enough for a guess, and a short division is much faster.
+    let shift = (u64::BITS - whole.leading_zeros()).saturating_sub(16);
+    let short = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
+    (short((part >> shift) * count as u64) / short(whole >> shift).max(1)) as usize
 }
 
 /// Returns the first position that is not `is_before`, in time logarithmic in its distance from

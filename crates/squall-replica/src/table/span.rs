@@ -3,16 +3,16 @@
 use core::borrow::Borrow;
 use core::ops::Range;
 
-use super::spine::CHUNK_LEN;
-use super::{ChunkedVec, Leaf, Table, search_leaf};
+use super::Table;
+use super::tree::{Node, Path};
 
 /// Consecutive entries of a [`Table`]. [`Iterator::count`], [`Iterator::nth`] and
-/// [`DoubleEndedIterator::nth_back`] step over whole leaves and groups of leaves.
+/// [`DoubleEndedIterator::nth_back`] take logarithmic time.
 #[derive(Debug)]
 pub struct Span<'t, K, V> {
-    leaves: &'t ChunkedVec<(K, Leaf<K, V>)>,
-    /// The entries before and after those of the whole leaves in `middle`.
+    root: &'t Node<K, V>,
     front: &'t [(K, V)],
+    /// The ranks of the entries between `front` and `back`, which fill whole leaves.
     middle: Range<usize>,
     back: &'t [(K, V)],
 }
@@ -23,42 +23,48 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     where
         K: Borrow<Q>,
     {
-        let leaves = &self.leaves;
-        let Some(last) = self.leaf_index(end).filter(|_| start < end) else {
-            return Span { leaves, front: &[], middle: 0..0, back: &[] };
-        };
-        let first = self.leaf_index(start).unwrap_or(0);
-        let (front, back) = (&self.leaves[first].1, &self.leaves[last].1);
-        let (Ok(from) | Err(from)) = search_leaf(front, start);
-        let (Ok(upto) | Err(upto)) = search_leaf(back, end);
-        if first == last {
-            return Span { leaves, front: &front[from..upto], middle: 0..0, back: &[] };
+        let root = &self.root;
+        if start >= end {
+            return Span { root, front: &[], middle: 0..0, back: &[] };
         }
-        Span { leaves, front: &front[from..], middle: first + 1..last, back: &back[..upto] }
+
+        let start = self.lower_bound(start);
+        let end = self.lower_bound(end);
+        let first = root.leaf(start.path);
+        if start.path == end.path {
+            return Span { root, front: &first[start.index..end.index], middle: 0..0, back: &[] };
+        }
+        Span {
+            root,
+            front: &first[start.index..],
+            middle: root.entries_before(start.path) + first.len()..root.entries_before(end.path),
+            back: &root.leaf(end.path)[..end.index],
+        }
     }
 }
 
-impl<K, V> Span<'_, K, V> {
-    /// Drops whole leaves from one end of `middle`, as long as they have at most `count` entries in
-    /// total. Returns that total.
-    fn drop_leaves(&mut self, count: usize, from_back: bool) -> usize {
-        let mut dropped = 0;
-        while self.middle.start < self.middle.end && dropped < count {
-            let Range { start, end } = self.middle;
-            let (edge, at) = if from_back { (end, end - 1) } else { (start, start) };
-            let is_whole_group = edge % CHUNK_LEN == 0 && end - start >= CHUNK_LEN;
-            let group = is_whole_group.then(|| self.leaves.chunk_size(at, |(_, leaf)| leaf.len()));
-            let (leaves, entries) = match group {
-                Some(entries) if entries <= count - dropped => (CHUNK_LEN, entries),
-                _ => (1, self.leaves[at].1.len()),
-            };
-            if entries > count - dropped {
-                break;
+impl<K, V> Node<K, V> {
+    fn entries_before(&self, mut leaf: Path) -> usize {
+        let mut count = 0;
+        self.descend(|children| {
+            let index = leaf.pop();
+            count += children[..index].iter().map(|child| child.len).sum::<usize>();
+            index
+        });
+        count
+    }
+
+    /// Returns the leaf that contains the entry with this rank, and the entry's index in it.
+    fn select(&self, mut rank: usize) -> (&[(K, V)], usize) {
+        let (_, leaf) = self.descend(|children| {
+            let mut index = 0;
+            while rank >= children[index].len {
+                rank -= children[index].len;
+                index += 1;
             }
-            dropped += entries;
-            self.middle = if from_back { start..end - leaves } else { start + leaves..end };
-        }
-        dropped
+            index
+        });
+        (leaf, rank)
     }
 }
 
@@ -71,21 +77,23 @@ impl<'t, K, V> Iterator for Span<'t, K, V> {
     }
 
     fn nth(&mut self, mut skipped: usize) -> Option<Self::Item> {
-        while skipped >= self.front.len() {
-            skipped -= core::mem::take(&mut self.front).len();
-            skipped -= self.drop_leaves(skipped, false);
-            self.front = match self.middle.next() {
-                Some(at) => &self.leaves[at].1,
-                None if self.back.is_empty() => return None,
-                None => core::mem::take(&mut self.back),
-            };
+        if skipped >= self.front.len() {
+            skipped -= self.front.len();
+            if skipped < self.middle.len() {
+                let rank = self.middle.start + skipped;
+                (self.front, skipped) = self.root.select(rank);
+                self.middle.start = rank - skipped + self.front.len();
+            } else {
+                skipped -= core::mem::take(&mut self.middle).len();
+                self.front = core::mem::take(&mut self.back);
+            }
         }
-        self.front = &self.front[skipped..];
+        self.front = self.front.get(skipped..).unwrap_or_default();
         self.front.split_off_first()
     }
 
-    fn count(mut self) -> usize {
-        self.front.len() + self.drop_leaves(usize::MAX, false) + self.back.len()
+    fn count(self) -> usize {
+        self.front.len() + self.middle.len() + self.back.len()
     }
 }
 
@@ -96,16 +104,19 @@ impl<K, V> DoubleEndedIterator for Span<'_, K, V> {
     }
 
     fn nth_back(&mut self, mut skipped: usize) -> Option<Self::Item> {
-        while skipped >= self.back.len() {
-            skipped -= core::mem::take(&mut self.back).len();
-            skipped -= self.drop_leaves(skipped, true);
-            self.back = match self.middle.next_back() {
-                Some(at) => &self.leaves[at].1,
-                None if self.front.is_empty() => return None,
-                None => core::mem::take(&mut self.front),
-            };
+        if skipped >= self.back.len() {
+            skipped -= self.back.len();
+            if skipped < self.middle.len() {
+                let rank = self.middle.end - 1 - skipped;
+                let (leaf, index) = self.root.select(rank);
+                self.back = &leaf[..index];
+                self.middle.end = rank - index;
+                return leaf.get(index);
+            }
+            skipped -= core::mem::take(&mut self.middle).len();
+            self.back = core::mem::take(&mut self.front);
         }
-        self.back = &self.back[..self.back.len() - skipped];
+        self.back = &self.back[..self.back.len().saturating_sub(skipped)];
         self.back.split_off_last()
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::mem::replace;
+use std::rc::Rc;
 
 use squall_node::mix;
 use squall_replica::{Hashed, Table};
@@ -142,4 +143,49 @@ fn bulk_changes_match_the_model_and_leave_clones_unchanged() {
     table.remove_where(&0, &u64::MAX, |_| true);
     table.append([(1, 1)]);
     assert!(table.iter().eq(&[(1, 1)]));
+}
+
+#[test]
+fn interleaved_queues_match_the_model_and_can_be_read_by_cursor() {
+    let mut table = Table::default();
+    let mut map = BTreeMap::new();
+    for n in 0..60_000 {
+        // Each queue grows at both ends, beside the leaves of its neighbors.
+        let middle = (2 * (mix(n / 300) % 5) + 1) << 20;
+        let key = if mix(n / 200).is_multiple_of(2) { middle + n } else { middle - n };
+        assert_eq!(table.insert(key, n).map(|it| it.1), map.insert(key, n));
+
+        if n.is_multiple_of(3) {
+            let start = middle - (1 << 20);
+            let head = table.range_from(&start).next().unwrap().0;
+            assert_eq!(Some(&head), map.range(start..).next().map(|it| it.0));
+            assert_eq!(table.remove(&head).map(|it| it.1), map.remove(&head));
+        }
+    }
+
+    let mut cursor = 0;
+    for expected in map {
+        let (&entry, next) = table.entry_at(cursor).unwrap();
+        assert_eq!(entry, expected);
+        table.release(next);
+        cursor = next;
+    }
+    assert_eq!(table.entry_at(cursor), None);
+}
+
+#[test]
+fn a_small_change_beside_a_clone_does_not_copy_the_other_entries() {
+    // The reference count is the number of keys in all copies of the table.
+    let counter = Rc::new(());
+    let key = |number: u64| (number, Rc::clone(&counter));
+    let mut table = Table::default();
+    table.append((1_000..500_000).map(|number| (key(number), ())));
+
+    let _view = table.clone();
+    let before = Rc::strong_count(&counter);
+    for number in 0..300 {
+        table.insert(key(number), ());
+    }
+    table.remove_where(&key(0), &key(300), |_| true);
+    assert!(Rc::strong_count(&counter) - before < 500);
 }
