@@ -93,3 +93,4 @@ files["lessons/32-byzantine-faults"] = { read_globals = { "host.send" } }
 -- The sandbox removes `string.dump` and guards `table.insert` before any script runs.
 files["systems/raft-kv/src/script/sandbox.lua"] = { globals = { "string.dump", "table.insert" } }
 files["systems/raft-kv/src/script/guards.lua"] = { globals = { "string", "table" } }
+files["systems/raft-kv/src/script/inline.lua"] = { globals = { "table.insert" } }

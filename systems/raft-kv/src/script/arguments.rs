@@ -3,11 +3,23 @@
 use mlua::debug::Debug;
 use mlua::{Error, Function, IntoLuaMulti, Lua, LuaString, MultiValue, Result, Value};
 
-/// Maximum size of a packed string. A larger one is an error.
-pub(super) const BYTES_MAX: usize = 32 << 20;
-/// Maximum number of values that one call unpacks, just below the size of Lua's stack. More are an
-/// error.
+use super::Allowance;
+use super::lua::limit_error;
+
+/// Maximum size of an encoded value. A larger one stops the script.
+const ENCODED_BYTES_MAX: usize = 32 << 20;
+/// Maximum number of values that one call unpacks, just below the size of Lua's stack. More stop the
+/// script.
 pub(super) const RESULTS_MAX: usize = 7_900;
+pub(super) const TOO_MANY_VALUES: &str = "7,900 values in one call";
+
+/// Fails if an encoder's output is too large, or could not be passed to the interpreter anyway.
+pub(super) fn check_encoded_size(lua: &Lua, bytes: usize) -> Result<()> {
+    if bytes > ENCODED_BYTES_MAX.min(Allowance::current().interpreter_bytes) {
+        return Err(limit_error(lua, "32 MiB for one encoded value"));
+    }
+    Ok(())
+}
 
 /// 2^63, the first number that does not fit in an `i64`.
 pub(super) const I64_LIMIT: f64 = -(i64::MIN as f64);

@@ -9,7 +9,12 @@ local function restrict(library, allowed)
 end
 
 restrict(string, { byte = true, format = true, len = true, lower = true, sub = true, upper = true })
-restrict(table, { getn = true })
-restrict(host.cjson, {})
-restrict(host.cmsgpack, {})
+restrict(table, { concat = true, getn = true, insert = true })
 restrict(host.struct, {})
+
+-- An insertion at a position shifts every index up to the table's length, even across holes.
+local insert, select = table.insert, select
+function table.insert(...)
+  if select('#', ...) ~= 2 then abandon() end
+  return insert(...)
+end

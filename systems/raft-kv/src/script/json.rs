@@ -2,13 +2,20 @@
 
 mod decode;
 
+use std::io::Write;
+
 use mlua::{Error, Function, Lua, LuaString, Result, Table, Value};
 
-use super::lua::check_time;
+use super::arguments::check_encoded_size;
+use super::lua::{check_time, limit_error};
+use super::{inline, is_script_thread};
 
-/// Maximum nesting depth of an encoded value, and its maximum size. Beyond them, it is an error.
-const DEPTH_MAX: usize = 128;
-const BYTES_MAX: usize = 32 << 20;
+/// Maximum nesting depth of a value. As in Redis, a deeper one is an error.
+const DEPTH_MAX: usize = 1_000;
+/// Only a script thread has the stack for more levels.
+const SHALLOW_DEPTH_MAX: usize = 128;
+/// `%.14g` writes the integers below this in full.
+const PLAIN_INTEGER_LIMIT: u64 = 10_u64.pow(14);
 /// An array may have holes if it is at most this long, or at least half full.
 const SPARSE_LEN_MAX: i64 = 10;
 
@@ -30,6 +37,14 @@ pub(super) fn create_library(lua: &Lua) -> Result<Table> {
     Ok(library)
 }
 
+/// Returns whether a table at this depth is an error. Fails if this thread's stack is too small.
+fn is_too_deep(lua: &Lua, depth: usize) -> Result<bool> {
+    if depth > SHALLOW_DEPTH_MAX && (inline::is_active() || !is_script_thread()) {
+        return Err(limit_error(lua, "128 levels of nested JSON"));
+    }
+    Ok(depth > DEPTH_MAX)
+}
+
 /// Writes JSON. Unlike `serde_json`, it passes on strings that are not UTF-8.
 struct Encoder<'e> {
     lua: &'e Lua,
@@ -44,14 +59,15 @@ fn serialization_error(what: &str) -> Error {
 
 impl Encoder<'_> {
     fn encode_value(&mut self, value: &Value, depth: usize) -> Result<()> {
+        check_encoded_size(self.lua, self.out.len())?;
         match value {
-            _ if depth > DEPTH_MAX || self.out.len() > BYTES_MAX => {
-                return Err(serialization_error("a value that is so deep or so large"));
-            }
             _ if value.is_nil() || value.is_null() => self.out.extend(b"null"),
             Value::Boolean(flag) => self.out.extend(flag.to_string().bytes()),
             Value::Number(number) if !number.is_finite() => {
                 return Err(serialization_error("number: must not be NaN or Inf"));
+            }
+            Value::Integer(number) if number.unsigned_abs() < PLAIN_INTEGER_LIMIT => {
+                write!(self.out, "{number}")?
             }
             Value::Integer(_) | Value::Number(_) => {
                 self.out.extend(&*self.format.call::<LuaString>(("%.14g", value))?.as_bytes());
@@ -85,6 +101,10 @@ impl Encoder<'_> {
     /// Writes an array if all keys are positive integers, and otherwise an object.
     fn encode_table(&mut self, table: &Table, depth: usize) -> Result<()> {
         check_time(self.lua)?;
+        if is_too_deep(self.lua, depth)? {
+            return Err(Error::runtime(format!("Cannot serialise, excessive nesting ({depth})")));
+        }
+
         let (mut count, mut length) = (0, Some(0));
         table.for_each(|key: Value, _: Value| {
             count += 1;
@@ -122,9 +142,11 @@ impl Encoder<'_> {
             Value::Integer(_) | Value::Number(_) => b"\"",
             _ => return Err(serialization_error("table key must be a number or string")),
         };
-        self.out.extend([b",", quote].concat());
+        self.out.push(b',');
+        self.out.extend_from_slice(quote);
         self.encode_value(key, depth)?;
-        self.out.extend([quote, b":"].concat());
+        self.out.extend_from_slice(quote);
+        self.out.push(b':');
         self.encode_value(value, depth)
     }
 }

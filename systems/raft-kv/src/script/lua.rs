@@ -12,6 +12,7 @@ use mlua::{
 use squall_collections::SortedMap;
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
+use super::arguments::TOO_MANY_VALUES;
 use super::cache::sha1_hex;
 use super::patterns::{Match, MatchGuard};
 use super::{
@@ -32,6 +33,9 @@ const WORD_BYTES_KEPT: usize = 1 << 10;
 const CHUNK_NAME: &str = "@user_script";
 /// Lua's error for a failed allocation.
 const OUT_OF_MEMORY: &str = "not enough memory";
+/// Allocations fail only this far beyond the largest allowance. Lua reports a stack that cannot grow
+/// with many different messages, but the allowance has been exceeded by then.
+const STACK_RESERVE_BYTES: usize = 8 << 20;
 
 /// The state of the current run.
 #[derive(Default)]
@@ -46,11 +50,29 @@ struct RunState {
 
 impl RunState {
     /// Returns the limit that has been exceeded, if any, given the latest error.
-    fn exceeded_limit(&self, error: &Value) -> Option<String> {
-        if error_message(error) == OUT_OF_MEMORY {
-            self.exceed(Allowance::current().interpreter_limit().to_owned());
+    fn exceeded_limit(&self, lua: &Lua, error: &Value) -> Option<String> {
+        // Only the script and its commands raise tables. Any other error may stem from a smaller
+        // allowance, whatever its text, so a run with the largest must decide.
+        let allowance = Allowance::current();
+        let is_in_doubt = !allowance.is_largest && !error.is_table();
+        if is_in_doubt || error_message(error) == OUT_OF_MEMORY {
+            self.exceed(allowance.interpreter_limit().to_owned());
+        }
+
+        if self.check_memory(lua).is_ok()
+            && matches!(error.as_error().map(root_cause), Some(Error::StackError))
+        {
+            self.exceed(TOO_MANY_VALUES.to_owned());
         }
         self.exceeded.borrow().clone()
+    }
+
+    fn check_memory(&self, lua: &Lua) -> Result<()> {
+        let allowance = Allowance::current();
+        if allowance.is_largest && lua.used_memory() > allowance.interpreter_bytes {
+            return Err(self.exceed(allowance.interpreter_limit().to_owned()));
+        }
+        Ok(())
     }
 
     /// Returns the error that stops the script.
@@ -72,6 +94,13 @@ impl RunState {
 /// Fails if the script's time is up. For library functions, which execute no instructions.
 pub(super) fn check_time(lua: &Lua) -> Result<()> {
     lua.app_data_ref::<Rc<RunState>>().map_or(Ok(()), |run| run.check_time())
+}
+
+/// Returns the error for a limit that Redis does not have. A script that is correct there must not
+/// stop halfway here, so it has no effect.
+pub(super) fn limit_error(lua: &Lua, limit: &str) -> Error {
+    let run = lua.app_data_ref::<Rc<RunState>>().expect("every interpreter has a state");
+    run.exceed(limit.to_owned())
 }
 
 /// Runs a script on this thread.
@@ -109,18 +138,21 @@ struct Interpreter {
     words: Vec<Vec<u8>>,
 }
 
+fn root_cause(error: &Error) -> &Error {
+    match error {
+        Error::CallbackError { cause, .. } => root_cause(cause),
+        other => other,
+    }
+}
+
 /// Returns the message of an error value.
 fn error_message(error: &Value) -> String {
-    fn root_cause_message(error: &Error) -> String {
-        match error {
-            Error::CallbackError { cause, .. } => root_cause_message(cause),
+    match error {
+        Value::Error(error) => match root_cause(error) {
             Error::MemoryError(_) => OUT_OF_MEMORY.to_owned(),
             Error::RuntimeError(text) | Error::SyntaxError { message: text, .. } => text.clone(),
             other => other.to_string(),
-        }
-    }
-    match error {
-        Value::Error(error) => root_cause_message(error),
+        },
         Value::String(text) => text.to_string_lossy(),
         Value::Integer(number) => number.to_string(),
         Value::Number(number) => number.to_string(),
@@ -131,7 +163,8 @@ fn error_message(error: &Value) -> String {
 /// Returns the functions that `sandbox.lua` builds on.
 fn create_host_functions(lua: &Lua, run: &Rc<RunState>) -> Result<Table> {
     let (host, limits, position) = (lua.create_table()?, Rc::clone(run), Rc::clone(run));
-    let is_exhausted = move |_: &Lua, error: Value| Ok(limits.exceeded_limit(&error).is_some());
+    let is_exhausted =
+        move |lua: &Lua, error: Value| Ok(limits.exceeded_limit(lua, &error).is_some());
     let locate = move |lua: &Lua, error: Value| {
         let line = |frame: &mlua::debug::Debug<'_>| {
             frame.current_line().filter(|_| frame.source().source.as_deref() == Some(CHUNK_NAME))
@@ -215,7 +248,8 @@ impl Interpreter {
             lua.load(include_str!("inline.lua")).call::<()>((host, abandon))?;
         }
 
-        lua.set_hook(HookTriggers::new().every_nth_instruction(step), move |_, _| {
+        lua.set_hook(HookTriggers::new().every_nth_instruction(step), move |lua, _| {
+            counted.check_memory(lua)?;
             counted.check_time().map(|()| VmState::Continue)
         })?;
         // Lua 5.1 could collect a chunk's name while it parses the chunk.
@@ -248,8 +282,10 @@ impl Interpreter {
         commands: CommandExecutor<'_>,
     ) -> Result<std::result::Result<Vec<u8>, Value>> {
         let (lua, mut reply) = (&self.lua, Vec::new());
+        let allowance = Allowance::current();
         let idle_bytes = if inline::is_active() { lua.used_memory() } else { 0 };
-        lua.set_memory_limit(idle_bytes + Allowance::current().interpreter_bytes)?;
+        let reserve = if allowance.is_largest { STACK_RESERVE_BYTES } else { 0 };
+        lua.set_memory_limit(idle_bytes + allowance.interpreter_bytes + reserve)?;
 
         if !self.compiled.contains_key(job.source) {
             let chunk = lua.load(job.source).set_name(CHUNK_NAME).set_mode(ChunkMode::Text);
@@ -290,6 +326,10 @@ impl Interpreter {
             })?;
             self.start.call((script, keys, args, execute))
         })?;
+
+        // Reading the result allocates only the names of fields. If that failed, an error reply
+        // would be taken for an empty array.
+        lua.set_memory_limit(usize::MAX)?;
         if !is_ok {
             return Ok(Err(value));
         }
@@ -301,7 +341,7 @@ impl Interpreter {
     }
 
     fn error_outcome(&self, job: Job<'_>, error: &Value) -> Outcome {
-        if let Some(limit) = self.run.exceeded_limit(error) {
+        if let Some(limit) = self.run.exceeded_limit(&self.lua, error) {
             return Err(limit);
         }
         let reply = error.as_table().and_then(|table| table.raw_get::<LuaString>("err").ok());

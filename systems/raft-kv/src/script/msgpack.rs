@@ -5,7 +5,10 @@
 use mlua::{Error, Lua, LuaString, MultiValue, Result, Table, Value};
 use rmp::{Marker, decode, encode};
 
-use super::arguments::{BYTES_MAX, LibraryCall, RESULTS_MAX, create_function, truncate_to_i64};
+use super::arguments::{
+    LibraryCall, RESULTS_MAX, TOO_MANY_VALUES, check_encoded_size, create_function, truncate_to_i64,
+};
+use super::lua::limit_error;
 
 /// A table at this depth is packed as nil, as in Redis. That also ends a cycle.
 const PACK_DEPTH_MAX: usize = 16;
@@ -51,10 +54,7 @@ fn unpack(call: &LibraryCall<'_>, limit: i64, offset: i64) -> Result<MultiValue>
     let (mut decoder, mut values) = (Decoder { call, rest }, MultiValue::new());
     while !decoder.rest.is_empty() && (unpacks_all || values.len() < limit) {
         if values.len() == RESULTS_MAX {
-            return Err(call.error(
-                "stack overflow (too many return values at once; use unpack_one or unpack_limit \
-                 instead.)",
-            ));
+            return Err(limit_error(call.lua, TOO_MANY_VALUES));
         }
         values.push_back(decoder.decode_value(0)?);
     }
@@ -125,8 +125,8 @@ impl Encoder<'_> {
 
     /// Checks a number of bytes or elements against the size limit.
     fn check_length(&self, length: usize) -> Result<u32> {
-        let length = u32::try_from(length).ok().filter(|_| length <= BYTES_MAX);
-        length.ok_or_else(|| self.call.error("Packed value is too large."))
+        check_encoded_size(self.call.lua, length)?;
+        u32::try_from(length).map_err(Error::external)
     }
 }
 
@@ -192,7 +192,7 @@ impl<'d> Decoder<'d> {
 
     fn new_table(&self, depth: usize) -> Result<Table> {
         if depth > UNPACK_DEPTH_MAX {
-            return Err(self.call.error("Input is nested too deeply."));
+            return Err(limit_error(self.call.lua, "128 levels of nested MessagePack"));
         }
         self.call.lua.create_table()
     }

@@ -1,7 +1,7 @@
 -- Builds the environment of scripts, and returns the function that runs one.
 -- The interpreter is reused, so nothing that a script can reach may be writable.
 local host = ...
-local error, pcall, rawget, rawset, type = error, pcall, rawget, rawset, type
+local error, next, pcall, rawget, rawset, type = error, next, pcall, rawget, rawset, type
 
 -- Executes a command for the current script. Returns its reply, and whether that is an error.
 local execute
@@ -55,6 +55,7 @@ local function guarded_pcall(...)
   return checked(pcall(...))
 end
 
+-- The contents of each read-only table, by its empty proxy.
 local proxies = {}
 
 local function deny()
@@ -63,7 +64,7 @@ end
 
 local function readonly(contents)
   local proxy = setmetatable({}, { __index = contents, __newindex = deny, __metatable = false })
-  proxies[proxy] = true
+  proxies[proxy] = contents
   return proxy
 end
 
@@ -75,11 +76,30 @@ local function writing(write)
   end
 end
 
+-- Returns the table that a function which bypasses `__index` should read.
+local function contents_of(target, function_name)
+  if type(target) ~= 'table' then
+    local problem = "bad argument #1 to '%s' (table expected, got %s)"
+    error(problem:format(function_name, type(target)), 3)
+  end
+  return proxies[target] or target
+end
+
+local function proxy_next(target, key)
+  return next(contents_of(target, 'next'), key)
+end
+
 getmetatable('').__metatable = false
 string.dump = nil
 table.insert = writing(table.insert)
 
 local globals = {
+  next = proxy_next,
+  -- The script receives the iterator's state, which must therefore be the proxy.
+  pairs = function(target)
+    return contents_of(target, 'pairs') == target and next or proxy_next, target, nil
+  end,
+  rawget = function(target, key) return rawget(contents_of(target, 'rawget'), key) end,
   pcall = guarded_pcall,
   rawset = writing(rawset),
   -- The handler runs after the stack has unwound, where the time limit applies to it.
@@ -90,7 +110,7 @@ local globals = {
     end)(guarded_pcall(body))
   end,
 }
-for name in ([[assert error getmetatable ipairs next pairs rawequal rawget select setmetatable
+for name in ([[assert error getmetatable ipairs rawequal select setmetatable
                tonumber tostring type unpack _VERSION]]):gmatch('%S+') do
   globals[name] = _G[name]
 end

@@ -6,7 +6,8 @@
 use mlua::{Error, Lua, LuaString, MultiValue, Result, Table, Value};
 
 use super::arguments::{
-    BYTES_MAX, I64_LIMIT, LibraryCall, RESULTS_MAX, create_function, truncate_to_i64,
+    I64_LIMIT, LibraryCall, RESULTS_MAX, TOO_MANY_VALUES, check_encoded_size, create_function,
+    truncate_to_i64,
 };
 
 /// Maximum size of an integer field, as in Redis. Only its low eight bytes are significant.
@@ -57,9 +58,7 @@ fn pack(call: &LibraryCall<'_>) -> Result<LuaString> {
             FieldKind::Modifier => {}
             FieldKind::Unknown(option) => return Err(format.invalid_option_error(option)),
         }
-        if out.len() > BYTES_MAX {
-            return Err(call.error("packed string is too large"));
-        }
+        check_encoded_size(call.lua, out.len())?;
     }
     call.lua.create_string(out)
 }
@@ -103,7 +102,7 @@ fn unpack(call: &LibraryCall<'_>) -> Result<MultiValue> {
             FieldKind::Unknown(option) => return Err(format.invalid_option_error(option)),
         }
         if values.len() > RESULTS_MAX {
-            return Err(call.error("stack overflow (too many results)"));
+            return Err(super::lua::limit_error(call.lua, TOO_MANY_VALUES));
         }
         at += size;
     }

@@ -7,7 +7,7 @@ use mlua::{Error, Lua, LuaString, Result, Value};
 use serde::Deserializer;
 use serde::de::Visitor;
 
-use super::DEPTH_MAX;
+use super::is_too_deep;
 
 pub(super) fn decode(lua: &Lua, text: &[u8]) -> Result<Value> {
     let mut decoder = Decoder { lua, text, position: 0 };
@@ -46,7 +46,7 @@ impl Decoder<'_> {
             Some(b'{') => b'}',
             _ => return self.parse_literal(),
         };
-        if depth == DEPTH_MAX {
+        if is_too_deep(self.lua, depth + 1)? {
             return Err(Error::runtime("Found too many nested data structures"));
         }
         self.position += 1;
