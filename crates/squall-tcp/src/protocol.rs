@@ -64,6 +64,12 @@ pub trait Protocol {
         false
     }
 
+    /// Returns whether an encoded reply counts as an error in the metrics, although the node did not
+    /// refuse the request.
+    fn is_error_reply(&self, _reply: &[u8]) -> bool {
+        false
+    }
+
     /// Returns whether to accept the client's next request. The result may change with each request
     /// and response.
     fn takes(&self, _client: &Self::Client) -> RequestReadiness {

@@ -99,6 +99,10 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
         matches!(request, Message::Client(word) | Message::At(_, word) if word.is_slow_read())
     }
 
+    fn is_error_reply(&self, reply: &[u8]) -> bool {
+        self.inner.is_error_reply(reply)
+    }
+
     fn try_transcode_response(
         &self,
         client: &mut Dialect,

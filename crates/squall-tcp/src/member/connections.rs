@@ -396,9 +396,11 @@ impl Runtime<'_> {
         let latency = now.since(client.received_at(position));
         let protocol = &mut *self.protocol;
         let mut followup = None;
+        let mut has_failed = is_failure(message);
         client.set_response(position, &mut connection.connection, |out| {
             let start = out.len();
             followup = protocol.encode_response(id, message, out);
+            has_failed |= message.name != "error" && protocol.is_error_reply(&out[start..]);
             let is_dropped =
                 followup.is_some() || protocol.readiness(message.to) == RequestReadiness::Nothing;
             if is_dropped {
@@ -415,7 +417,7 @@ impl Runtime<'_> {
             }
             return self.inbound.follow_ups.push((client.actor, id, next));
         }
-        self.handles.statistics.connections.record(latency, is_failure(message));
+        self.handles.statistics.connections.record(latency, has_failed);
         if protocol.readiness(client.actor) == RequestReadiness::Nothing {
             client.abort_requests();
         }

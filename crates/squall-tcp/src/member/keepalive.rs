@@ -1,8 +1,9 @@
 //! Tells the other members that this one is alive while its event loop is in a long turn.
 //!
-//! Applying one command can take longer than an election timeout. During each step of the node, the
-//! loop therefore lends its links to a thread, which reports on them that the member is busy. It
-//! does so only while the loop is computing: a member that is blocked or frozen stays silent.
+//! Applying a command or encoding replies can take longer than an election timeout. While the loop
+//! works for the node or for clients, it therefore lends its links to a thread, which reports on
+//! them that the member is busy. It does so only while the loop is computing: a member that is
+//! blocked or frozen stays silent.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -35,7 +36,7 @@ pub(super) struct Keepalive {
 
 #[derive(Debug, Default)]
 struct Shared {
-    /// Empty between the node's steps.
+    /// Empty while the event loop has the links.
     links: Vec<Option<Link>>,
     stamp: Hybrid,
     /// The number of checks since the current turn began.
@@ -85,7 +86,7 @@ impl Shared {
 }
 
 impl Runtime<'_> {
-    /// Runs a step of the node, during which `self` has no links.
+    /// Runs a step that may be slow, during which `self` has no links. Calls may be nested.
     pub(super) fn with_keepalive(&mut self, step: impl FnOnce(&mut Self)) {
         let is_needed = self.peers.links.len() > 1 && self.peers.levels.common >= FEATURE_LEVEL;
         if is_needed {

@@ -221,10 +221,12 @@ impl Runtime<'_> {
             }
             self.end_grace_period(now)?;
             if self.accepts_requests() {
-                self.serve_readable_clients();
-                self.deliver_batch();
-                self.read_stalled_clients(now);
-                self.deliver_calls();
+                self.with_keepalive(|this| {
+                    this.serve_readable_clients();
+                    this.deliver_batch();
+                    this.read_stalled_clients(now);
+                    this.deliver_calls();
+                });
             }
             self.poll_syncer();
             self.fire_timers(now);
@@ -357,7 +359,7 @@ impl Runtime<'_> {
                 return;
             };
             self.inbound.readable_clients.remove(&token);
-            self.handle_event(token);
+            self.handle_input(token);
             // A paused client keeps its place at the front of the line.
             if !self.inbound.paused.contains(&token) {
                 self.inbound.last_served = token;
@@ -473,7 +475,7 @@ impl Runtime<'_> {
         }
         let now = self.now();
         self.deliver_follow_ups();
-        self.flush_clients();
+        self.with_keepalive(Self::flush_clients);
         for at in 0..self.peers.links.len() {
             if self.peers.links[at].as_mut().is_some_and(|link| link.flush(now)) {
                 self.notify_peer_gone(at, PeerHint::Disconnected);
@@ -549,7 +551,7 @@ impl Runtime<'_> {
             recorder.record_send(Timestamps { now, stamp }, to, message, fate);
         }
         if message.to.index() == self.options.me {
-            self.announce(message);
+            self.with_keepalive(|this| this.announce(message));
         } else if queued.is_none() {
             self.respond(now, message);
         }
@@ -557,9 +559,11 @@ impl Runtime<'_> {
 
     /// Passes a response to the thread or connection that is waiting for it.
     fn respond(&mut self, now: Instant, message: &Outgoing) {
-        if !self.respond_to_caller(now, message) {
-            self.respond_to_client(now, message);
-        }
+        self.with_keepalive(|this| {
+            if !this.respond_to_caller(now, message) {
+                this.respond_to_client(now, message);
+            }
+        });
     }
 }
 

@@ -50,6 +50,7 @@ pub(super) trait AnyProtocol {
         answer: &Outgoing,
         out: &mut Vec<u8>,
     ) -> Option<EncodedRequest>;
+    fn is_error_reply(&self, reply: &[u8]) -> bool;
     fn readiness(&self, client: ActorId) -> RequestReadiness;
     fn announcement_encoder(&self, news: &Outgoing) -> Option<AnnouncementEncoder<'_>>;
     fn peer_state_version(&self) -> u64;
@@ -129,6 +130,10 @@ impl<D: Protocol> AnyProtocol for Sessions<'_, D> {
         self.protocol
             .answer(client, number, decode_response(answer), out)
             .map(|next| encode_request(&next))
+    }
+
+    fn is_error_reply(&self, reply: &[u8]) -> bool {
+        self.protocol.is_error_reply(reply)
     }
 
     fn readiness(&self, client: ActorId) -> RequestReadiness {

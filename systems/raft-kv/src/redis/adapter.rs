@@ -70,6 +70,10 @@ impl Protocol for AuthenticatedRedis {
         Redis.try_transcode_response(client, number, response, out)
     }
 
+    fn is_error_reply(&self, reply: &[u8]) -> bool {
+        Redis.is_error_reply(reply)
+    }
+
     fn asked(&self, client: &mut Dialect, number: u64) {
         Redis.asked(client, number);
     }
@@ -184,6 +188,11 @@ impl Protocol for Redis {
             }
         }
         is_done
+    }
+
+    /// The error of a script is an ordinary response, because its earlier writes take effect.
+    fn is_error_reply(&self, reply: &[u8]) -> bool {
+        reply.starts_with(b"-")
     }
 
     fn asked(&self, client: &mut Dialect, number: u64) {
