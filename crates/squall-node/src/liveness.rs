@@ -5,6 +5,9 @@ use alloc::vec::Vec;
 
 use crate::{ActorId, Instant};
 
+/// The field that a node adds to its view while it is still loading its data.
+pub const LOADING_FIELD: &str = "loading";
+
 /// A report that affects failure detection or the choice of leaders.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -15,6 +18,8 @@ pub enum Liveness {
     Stopping(ActorId),
     /// This member has been busy, and has read no messages since this time.
     UnreadSince(Instant),
+    /// Another member could not serve as a leader now. The report is repeated while that lasts.
+    Unready(ActorId),
 }
 
 /// Asks the node to prepare for a planned stop. The runtime repeats it until the member exits.

@@ -157,6 +157,15 @@ impl<S: State> Sessions<S> {
         once.max(waited.map_or(0, |(&number, _)| number))
     }
 
+    /// Returns the outcome of a request that does not block, unless it can still take effect.
+    pub(crate) fn earlier_outcome(&self, client: &str, number: u64) -> Option<Outcome<S::Answer>> {
+        let session = self.clients.get(client)?;
+        if session.last_request_id == number {
+            return Some(Outcome::Duplicate(session.response.clone()));
+        }
+        (session.last_request_id > number).then_some(Outcome::Superseded)
+    }
+
     /// Returns the outcome of a blocking request, or `None` if it has none yet.
     pub(crate) fn blocking_outcome(&self, client: &str, number: u64) -> Option<Outcome<S::Answer>> {
         let known = self.blocking.get(client)?;
@@ -244,13 +253,8 @@ impl<S: State> Sessions<S> {
             }
             return Ok(Outcome::Applied(answer));
         }
-        if let Some(session) = self.clients.get(client) {
-            if session.last_request_id == last_request_id {
-                return Ok(Outcome::Duplicate(session.response.clone()));
-            }
-            if session.last_request_id > last_request_id {
-                return Ok(Outcome::Superseded);
-            }
+        if let Some(outcome) = self.earlier_outcome(client, last_request_id) {
+            return Ok(outcome);
         }
         let answer = self.execute(at, record)?;
         if let Some(bytes) = large_size::<S>(&answer) {

@@ -153,6 +153,15 @@ pub trait State: Sized {
         0
     }
 
+    /// Returns the part of [`State::bytes`] that belongs to deleted data and has yet to be freed.
+    fn garbage_bytes(&self) -> usize {
+        0
+    }
+
+    /// Frees at least `bytes` of [garbage](State::garbage_bytes), or all of it. Each member calls
+    /// this at its own pace, so it must not affect any result or digest.
+    fn free_garbage(&mut self, _bytes: usize) {}
+
     /// Returns an upper estimate of the size of a snapshot. That much disk space is set aside.
     fn snapshot_bytes(&self) -> usize {
         self.bytes()

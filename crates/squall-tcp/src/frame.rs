@@ -73,6 +73,8 @@ pub(crate) struct Heartbeat {
     pub(crate) published: serde_json::Value,
     #[serde(default)]
     pub(crate) is_stopping: bool,
+    #[serde(default)]
+    pub(crate) is_loading: bool,
 }
 
 /// The sender's knowledge of its cluster, as JSON.

@@ -15,15 +15,22 @@ impl<S: ShardedService> Groups<S> {
         self.names.len() > self.layout.copies
     }
 
+    /// Returns whether a replica is still loading, other than one that is moving here or away.
+    pub(super) fn is_loading(&self) -> bool {
+        let is_voter = |group| self.placement.members(group).is_some_and(|it| it.is_voter(self.me));
+        self.replicas.iter().any(|(group, replica)| replica.node().is_loading() && is_voter(*group))
+    }
+
     pub(super) fn record_liveness(&mut self, ctx: &mut Ctx<'_, Self>, report: &mut Liveness) {
         let now = ctx.now();
-        if let Liveness::Busy(member) | Liveness::Stopping(member) = *report
+        if let Liveness::Busy(member) | Liveness::Stopping(member) | Liveness::Unready(member) =
+            *report
             && let Some(peer) = self.peers.get_mut(&member)
         {
             peer.last_seen = now;
             self.contact.record_contact(member, now);
             // Leadership moves only to members that have been reachable for a while.
-            if matches!(report, Liveness::Stopping(_)) {
+            if !matches!(report, Liveness::Busy(_)) {
                 peer.reachable_since = now;
             }
         }

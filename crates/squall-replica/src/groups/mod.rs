@@ -716,6 +716,9 @@ impl<S: ShardedService> Node for Groups<S> {
             if recovering > 0 || knows_nothing {
                 out.set("recovering", recovering.max(1) as u64);
             }
+            if self.is_loading() {
+                out.set(squall_node::liveness::LOADING_FIELD, true);
+            }
             out.set("cluster", self.describe_cluster());
             let silent = self.names.iter().filter(|(id, _)| !self.can_reach(**id, self.last_check));
             out.set("unreachable", silent.map(|(_, name)| &**name).collect::<Vec<_>>().join(" "));

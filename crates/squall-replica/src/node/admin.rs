@@ -153,7 +153,8 @@ impl<S: Service> Group<S> {
         if retired.contains(&ctx.me()) && !core::mem::replace(&mut self.has_tried_transfer, true) {
             let heirs = self.raft.follower_lags().into_iter();
             let heirs = heirs.filter(|(it, _)| current.is_voter(*it) && !retired.contains(it));
-            if let Some((heir, _)) = heirs.min_by_key(|(_, lag)| *lag) {
+            let is_ready = |member| self.handover.is_ready(member, ctx.now());
+            if let Some((heir, _)) = heirs.min_by_key(|&(it, lag)| (!is_ready(it), lag)) {
                 self.raft.transfer_leadership(ctx, Some(heir)).ok();
             }
         }

@@ -134,7 +134,7 @@ impl<S: Service> Group<S> {
         self.state.apply(index, record)
     }
 
-    fn reply_with_outcome(
+    pub(super) fn reply_with_outcome(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         to: Sender,

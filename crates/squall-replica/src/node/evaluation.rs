@@ -254,6 +254,8 @@ impl<S: Service> Group<S> {
         } else if let Some((command, evaluation)) = (running.poll)() {
             let RunningEvaluation { request: QueuedRequest { request, timeout }, time_ms, .. } =
                 running;
+            let client = client_hash(&request);
+            let number = request.forward.id.number;
             self.propose(
                 ctx,
                 request,
@@ -262,8 +264,27 @@ impl<S: Service> Group<S> {
             );
             self.propose_batch(ctx);
             self.evaluator.slow_entry = Some(self.log_end()).filter(|end| end.index > self.applied);
+            if self.log_end() == running.after && !self.raft.is_transferring_leadership() {
+                self.refuse_queued_copies(ctx, client, number);
+            }
         } else {
             self.evaluator.running = Some(running);
+        }
+    }
+
+    /// Ends the retries of a slow request that was refused, as at the memory limit. No session has
+    /// its outcome, so each of them would be evaluated in full.
+    fn refuse_queued_copies(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        client: u64,
+        number: Option<u64>,
+    ) {
+        let is_copy =
+            |it: &QueuedRequest<S>| number.is_some() && it.request.forward.id.number == number;
+        while let Some(copy) = self.evaluator.queue.pop_from_if(client, is_copy) {
+            let refusal = retryable_refusal("the leader has refused this request: try again");
+            self.respond(ctx, copy.request.from, Err(refusal));
         }
     }
 
@@ -298,6 +319,9 @@ impl<S: Service> Group<S> {
         mut command: Command<S>,
         timeout: Option<Duration>,
     ) {
+        if let Some(outcome) = self.outcome_of_earlier_copy(&pending.forward) {
+            return self.reply_with_outcome(ctx, pending.from, outcome);
+        }
         if let Some(proposal) = self.try_evaluate_in_place(ctx, &pending, &command) {
             self.expect_large_entry();
             return self.propose(ctx, pending, proposal, timeout);

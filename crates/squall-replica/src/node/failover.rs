@@ -15,7 +15,7 @@ use squall_node::{Ctx, Duration, Instant, Refusal, Sender, hash_text};
 
 use super::forwarding::PendingRequest;
 use super::{Group, Options, Replicated};
-use crate::record::{CommandRecord, RequestMode};
+use crate::record::{CommandRecord, ForwardedRequest, RequestMode};
 use crate::service::{Service, StateOperation};
 use crate::sessions::Outcome;
 use crate::state::State;
@@ -87,6 +87,24 @@ impl<S: Service> Replicated<S> {
 }
 
 impl<S: Service> Group<S> {
+    /// Returns the outcome of a request if another copy of it has been applied. A member without a
+    /// replica sends a slow request several times.
+    pub(super) fn outcome_of_earlier_copy(
+        &self,
+        request: &ForwardedRequest<S::Message>,
+    ) -> Option<Outcome<<S::State as State>::Answer>> {
+        let recent = self.recent_responses.as_ref()?;
+        if request.origin.is_some_and(|origin| origin.mode != RequestMode::Once) {
+            return None;
+        }
+
+        let client = &request.id.owner.client;
+        let number = request.id.number?;
+        let outcome = self.state.earlier_outcome(client, number)?;
+        let response = recent.responses.get(&(hash_text(client), number));
+        Some(response.cloned().map_or(outcome, Outcome::Duplicate))
+    }
+
     /// Removes this member's own request for a command that it has applied, and returns its sender.
     pub(super) fn take_own_request(&mut self, command: &CommandRecord<'_>) -> Option<Sender> {
         let id = single_attempt_id(command)?;

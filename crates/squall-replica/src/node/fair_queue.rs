@@ -66,6 +66,26 @@ impl<T> FairQueue<T> {
         item
     }
 
+    /// Removes a client's next item, out of turn, if it satisfies `predicate`.
+    pub(super) fn pop_from_if(
+        &mut self,
+        client: u64,
+        predicate: impl FnOnce(&T) -> bool,
+    ) -> Option<T> {
+        let items = self.by_client.get_mut(&client)?;
+        if !predicate(items.front()?) {
+            return None;
+        }
+
+        let item = items.pop_front();
+        self.len -= 1;
+        if items.is_empty() {
+            self.by_client.remove(&client);
+            self.rotation.retain(|other| *other != client);
+        }
+        item
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
         self.by_client.values().flatten()
     }

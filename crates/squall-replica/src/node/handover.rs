@@ -1,10 +1,58 @@
 //! Prepares a member for a planned stop.
 
+use squall_collections::SortedMap;
 use squall_node::liveness::Drain;
-use squall_node::{ActorId, Ctx};
+use squall_node::{ActorId, Ctx, Duration, Instant};
 
 use super::{Group, Replicated};
 use crate::service::Service;
+
+/// A report that a member is not ready is valid for two heartbeats of the runtime.
+const REPORT_LIFETIME: Duration = Duration::from_millis(500);
+/// The time that the first successor gets to start its election. Each further one gets this much
+/// more, so that slow disks do not make all of them candidates at once.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(100);
+/// After this long, members that are not ready are tried too. Their reports may concern other
+/// groups, and this member is about to exit.
+const READINESS_WAIT_MAX: Duration = Duration::from_secs(4);
+
+/// The search for a successor.
+#[derive(Debug, Default)]
+pub(super) struct Handover {
+    /// When this member began to hand over, until its successor is elected.
+    started_at: Option<Instant>,
+    /// The number of transfers to each member.
+    attempts: SortedMap<ActorId, u64>,
+    next_attempt_at: Instant,
+    unready_until: SortedMap<ActorId, Instant>,
+}
+
+impl Handover {
+    pub(super) fn record_unready(&mut self, member: ActorId, now: Instant) {
+        self.unready_until.insert(member, now + REPORT_LIFETIME);
+    }
+
+    pub(super) fn is_ready(&self, member: ActorId, now: Instant) -> bool {
+        self.unready_until.get(&member).is_none_or(|until| *until <= now)
+    }
+
+    /// Returns the successor to try now, if any, given the candidates and their lags.
+    fn next_successor(&mut self, candidates: &[(ActorId, u64)], now: Instant) -> Option<ActorId> {
+        let started_at = *self.started_at.get_or_insert(now);
+        if now < self.next_attempt_at {
+            return None;
+        }
+
+        // A transfer blocks writes, so it is better to keep leading until a member is ready.
+        let is_late = now.since(started_at) >= READINESS_WAIT_MAX;
+        let eligible = candidates.iter().filter(|(it, _)| is_late || self.is_ready(*it, now));
+        let &(successor, _) = eligible.min_by_key(|(it, lag)| (self.attempts.get(it), *lag))?;
+
+        *self.attempts.entry(successor).or_default() += 1;
+        self.next_attempt_at = now + ATTEMPT_TIMEOUT.saturating_mul(self.attempts.values().sum());
+        Some(successor)
+    }
+}
 
 impl<S: Service> Group<S> {
     /// Transfers the leadership, and reports what the member should still wait for.
@@ -32,16 +80,15 @@ impl<S: Service> Group<S> {
         if count(&drain.successors) < majority {
             return;
         }
-        self.is_handing_over =
-            self.raft.is_leader() || self.is_handing_over && self.raft.leader().is_none();
-        drain.is_handing_over |= self.is_handing_over;
-
-        let is_successor = |it: &ActorId| voters.contains(it) && drain.successors.contains(it);
-        let followers = self.raft.follower_lags().into_iter().filter(|(it, _)| is_successor(it));
-        if let Some((successor, _)) = followers.min_by_key(|(_, lag)| *lag)
-            && !self.raft.is_transferring_leadership()
-        {
-            self.raft.transfer_leadership(ctx, Some(successor)).ok();
+        if self.raft.is_leader() {
+            let mut candidates = self.raft.follower_lags();
+            candidates.retain(|(it, _)| voters.contains(it) && drain.successors.contains(it));
+            if let Some(successor) = self.handover.next_successor(&candidates, ctx.now()) {
+                self.raft.transfer_leadership(ctx, Some(successor)).ok();
+            }
+        } else if self.raft.leader().is_some() {
+            self.handover.started_at = None;
         }
+        drain.is_handing_over |= self.handover.started_at.is_some();
     }
 }

@@ -1,16 +1,16 @@
 //! The memory limit. Only the leader checks it, before proposing a write: a replica applies every
 //! committed entry whatever its own limit is, so replicas cannot diverge.
 //!
-//! Stored responses share the limit with the data, and give way to it.
+//! Stored responses and deleted data share the limit with the live data, and give way to it.
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use core::sync::atomic::{AtomicUsize, Ordering};
 
-use squall_node::{Duration, Instant, View};
+use squall_node::{Ctx, Duration, Instant, View};
 use squall_raft::Index;
 
-use super::Group;
+use super::{Group, ReplicaTimer, Replicated};
 use crate::service::Service;
 use crate::state::State;
 
@@ -23,6 +23,8 @@ const RESPONSE_BYTES_MIN: usize = 16 << 20;
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 /// A large response is released after this long. Members retry a request for only 10 s.
 const RESPONSE_LIFETIME: Duration = Duration::from_secs(20);
+/// The garbage that is freed before other inputs get their turn.
+const GARBAGE_STEP_BYTES: usize = 256 << 10;
 
 /// One member's limit, shared by all its groups.
 #[derive(Clone, Debug)]
@@ -109,6 +111,27 @@ impl MemoryUsage {
 }
 
 impl<S: Service> Group<S> {
+    /// Makes sure that deleted data is freed even if no further request arrives.
+    pub(super) fn schedule_garbage_collection(&self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        if self.state.state.garbage_bytes() > 0 {
+            ctx.arm(Duration::ZERO, ReplicaTimer::Piece);
+        }
+    }
+
+    pub(super) fn collect_garbage(&mut self) {
+        self.state.state.free_garbage(GARBAGE_STEP_BYTES);
+    }
+
+    /// Frees garbage until `bytes` more fit, so that a write can follow a deletion at once.
+    pub(super) fn make_room_for(&mut self, bytes: usize) {
+        let Some(memory) = &mut self.memory else { return };
+        let state = &mut self.state.state;
+        while !memory.has_room_for(bytes) && state.garbage_bytes() > 0 {
+            state.free_garbage(GARBAGE_STEP_BYTES);
+            memory.update(self.applied, state.bytes());
+        }
+    }
+
     /// Accounts for the applied entries, and releases the responses that are too old or too many.
     pub(super) fn update_memory_usage(&mut self, now: Instant) {
         if let Some(memory) = &mut self.memory {

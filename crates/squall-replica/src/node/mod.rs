@@ -14,6 +14,7 @@ mod failover;
 mod fair_queue;
 mod forwarding;
 mod handover;
+mod loading;
 mod memory;
 mod options;
 mod order;
@@ -32,7 +33,7 @@ use core::any::Any;
 use core::fmt;
 
 use squall_collections::{SortedMap, SortedSet};
-use squall_node::liveness::Liveness;
+use squall_node::liveness::{LOADING_FIELD, Liveness};
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Sender, View, code};
 use squall_raft::{EntryId, Index, Members, Raft, Term, Timer};
 
@@ -50,6 +51,7 @@ use self::disk_space::DiskSpace;
 pub use self::disk_space::is_disk_full;
 use self::evaluation::Evaluator;
 use self::failover::RecentResponses;
+use self::handover::Handover;
 pub(crate) use self::memory::MemoryLimit;
 use self::memory::MemoryUsage;
 pub use self::memory::OUT_OF_MEMORY;
@@ -170,8 +172,9 @@ struct Group<S: Service> {
     exports: Exports<S>,
     /// Whether this member has tried to transfer leadership because it is leaving.
     has_tried_transfer: bool,
-    /// Whether this member is stopping, and its successor has yet to be elected.
-    is_handing_over: bool,
+    handover: Handover,
+    /// Whether the state has yet to catch up with the log after a start or a snapshot.
+    is_loading: bool,
     /// Present once an operator's tool has asked for them.
     digests: Option<Digests<S>>,
     restored: Option<PendingRestore>,
@@ -365,7 +368,8 @@ impl<S: Service> Replicated<S> {
             evaluator: Evaluator::new(),
             exports: Exports::new(),
             has_tried_transfer: false,
-            is_handing_over: false,
+            handover: Handover::default(),
+            is_loading: true,
         };
         if group.raft.snapshot().last != EntryId::default() {
             group.begin_restore(ctx, self.options.raft.append_bytes);
@@ -401,6 +405,12 @@ impl<S: Service> Node for Replicated<S> {
                 group.handle_leader_response(ctx, number, outcome, self.options.is_once);
             }
             Input::Timer(ReplicaTimer::Piece) => group.resume_yielded_work(ctx, &self.options),
+            // A member that could not serve yet leaves the election to the others.
+            Input::Timer(timer @ ReplicaTimer::Raft(Timer::Election))
+                if self.options.is_once && group.has_data_to_load() =>
+            {
+                ctx.arm(self.options.raft.beat, timer);
+            }
             Input::Timer(ReplicaTimer::Raft(timer)) => {
                 group.raft.step(ctx, squall_raft::Input::Timer(timer));
                 if matches!(timer, Timer::Beat(_)) {
@@ -470,6 +480,8 @@ impl<S: Service> Node for Replicated<S> {
             self.end_step(ctx);
         } else if let Some(&Liveness::UnreadSince(since)) = request.downcast_ref() {
             group.raft.record_unread_input(since, ctx.now());
+        } else if let Some(&Liveness::Unready(member)) = request.downcast_ref() {
+            group.handover.record_unready(member, ctx.now());
         } else if let Some(&Liveness::Busy(member)) = request.downcast_ref() {
             group.raft.record_busy_member(ctx, member);
             if let Some(contact) = &mut group.contact {
@@ -494,6 +506,9 @@ impl<S: Service> Node for Replicated<S> {
         group.state.state.show(&group.name, out);
         if self.options.is_once {
             group.state.state.show_statistics(out);
+            if group.is_loading {
+                out.set(LOADING_FIELD, true);
+            }
             out.set("used_memory", group.state.state.bytes() as u64);
             out.set("blocked_clients", self.blocked_count());
             out.set("quorum_followers", group.quorum_followers() as u64);
@@ -525,6 +540,7 @@ impl<S: Service> Group<S> {
     /// Resumes the work that has yielded to other inputs.
     fn resume_yielded_work(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         self.restore_snapshot_chunk(ctx, options.raft.append_bytes);
+        self.collect_garbage();
         self.start_time_slice(ctx, options.patience);
     }
 
@@ -632,7 +648,8 @@ where
             evaluator: Evaluator::new(),
             exports: Exports::new(),
             has_tried_transfer: false,
-            is_handing_over: false,
+            handover: Handover::default(),
+            is_loading: self.is_loading,
         }
     }
 }

@@ -24,7 +24,9 @@ impl<S: Service> Group<S> {
             self.evaluator.on_applied(self.applied);
             self.wake_touched_topics(ctx);
         }
+        self.update_loading_state();
         self.update_memory_usage(ctx.now());
+        self.schedule_garbage_collection(ctx);
         self.update_disk_space(ctx);
         self.maybe_tick(ctx, options.raft.beat);
         if options.is_once {

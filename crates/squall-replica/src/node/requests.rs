@@ -1,6 +1,7 @@
 //! Dispatches incoming messages, and classifies requests as reads, writes or blocking requests.
 
 use squall_node::{Ctx, Duration, FEATURE_LEVEL, Refusal, Sender};
+use squall_raft::Body;
 
 use super::forwarding::{NO_RESPONSE, PendingRequest, retryable_refusal};
 use super::{Group, Options, Replicated, clients};
@@ -43,6 +44,9 @@ impl<S: Service> Group<S> {
             }
             // These messages are valid only as responses.
             Message::ReadIndex { .. } | Message::Elsewhere => {}
+            // The leader tries another successor, or keeps its role.
+            Message::Member(squall_raft::Message { body: Body::TimeoutNow, .. })
+                if options.is_once && self.has_data_to_load() => {}
             Message::Member(message) => {
                 if S::State::KNOWS_OWNERS {
                     self.record_member_contact(from.actor, now);
@@ -138,7 +142,8 @@ impl<S: Service> Group<S> {
     fn try_rebalance(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, request: &RebalanceAction) {
         let is_done = match request {
             RebalanceAction::HandOver(heir) => {
-                self.raft.transfer_leadership(ctx, Some(*heir)).is_ok()
+                self.handover.is_ready(*heir, ctx.now())
+                    && self.raft.transfer_leadership(ctx, Some(*heir)).is_ok()
             }
             RebalanceAction::Members(members) => self.raft.change_members(ctx, members).is_ok(),
         };

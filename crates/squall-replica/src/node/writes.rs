@@ -132,6 +132,9 @@ impl<S: Service> Group<S> {
         // If space is short, the batch has no accepted command, so a tick can be appended here.
         let mut refusal =
             self.space_refusal_reason(ctx, size, (may_free, S::urgency(&forward.request)));
+        if !may_free {
+            self.make_room_for(growth);
+        }
         if let Some(memory) = self.memory.as_mut().filter(|_| !may_free && refusal.is_none()) {
             // A retried write may have been applied already, and must get its first answer.
             let RequestId { owner, number } = &forward.id;

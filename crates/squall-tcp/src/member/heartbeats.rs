@@ -5,7 +5,7 @@ use std::time::Duration as StdDuration;
 
 use serde_json::Value;
 use squall_collections::SortedMap;
-use squall_node::liveness::Liveness;
+use squall_node::liveness::{LOADING_FIELD, Liveness};
 use squall_node::{ActorId, Disk, Duration, Instant};
 
 use super::Runtime;
@@ -74,6 +74,8 @@ impl Runtime<'_> {
         let Ok(heartbeat) = serde_json::from_slice::<Heartbeat>(body) else { return };
         if heartbeat.is_stopping {
             self.report_liveness(Liveness::Stopping(from));
+        } else if heartbeat.is_loading || heartbeat.disk == DiskCondition::Stalled {
+            self.report_liveness(Liveness::Unready(from));
         }
 
         let member = from.index();
@@ -91,7 +93,14 @@ impl Runtime<'_> {
         };
         let published = self.peers.heartbeats.published.clone();
         let is_stopping = self.stopping.is_some();
-        Heartbeat { checkpoint: self.directory.checkpoint, disk, published, is_stopping }
+        let is_loading = self.driver.get().view().fields.iter().any(|(it, _)| it == LOADING_FIELD);
+        Heartbeat {
+            checkpoint: self.directory.checkpoint,
+            disk,
+            published,
+            is_stopping,
+            is_loading,
+        }
     }
 
     /// Returns whether a member is reachable. Older followers send nothing to each other, so for

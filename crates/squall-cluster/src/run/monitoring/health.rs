@@ -6,6 +6,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
+use squall_node::liveness::LOADING_FIELD;
 use squall_node::{Field, View};
 use squall_tcp::{DiskCondition, Handle, Status};
 use tokio::sync::Semaphore;
@@ -116,12 +117,13 @@ fn node_not_ready_reason(node: &View) -> Option<&'static str> {
     if field("disk_failed") == Some(&Field::Flag(true)) {
         return Some("the member's disk has stopped responding, or is no longer mounted");
     }
+    let loading = field(LOADING_FIELD).is_some().then_some("the member is still loading its data");
     // A member with many groups reports their number instead of a leader.
     match (field("groups_without_majority"), text("leader")) {
-        (Some(Field::Count(0)), _) => None,
+        (Some(Field::Count(0)), _) => loading,
         (Some(_), _) => Some("the member cannot reach a majority of every group"),
         (None, Some("")) => Some("the member has no known leader"),
-        (None, Some(_)) => None,
+        (None, Some(_)) => loading,
         (None, None) => Some("the member is starting"),
     }
 }
