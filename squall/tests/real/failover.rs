@@ -111,7 +111,7 @@ fn a_planned_stop_causes_no_error() {
     assert_eq!(end_under_load(cluster, leader, "TERM").first(), None);
 }
 
-fn get(address: SocketAddr, path: &str) -> String {
+pub(crate) fn get(address: SocketAddr, path: &str) -> String {
     let mut response = String::new();
     if let Ok(mut stream) = TcpStream::connect(address) {
         write!(stream, "GET {path} HTTP/1.0\r\nhost: {address}\r\n\r\n").unwrap();

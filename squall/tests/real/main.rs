@@ -33,6 +33,7 @@ mod faults;
 mod files;
 #[cfg(target_os = "linux")]
 mod flaky_tests;
+mod full_store;
 mod gossip;
 mod grading;
 mod guided_hunts;

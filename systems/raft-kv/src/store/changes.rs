@@ -3,7 +3,7 @@
 use squall_node::{Refusal, code};
 use squall_replica::groups::Versioned;
 
-use super::{Database, command_error, not_a_request_error};
+use super::{Database, StringRef, command_error, not_a_request_error};
 use crate::commands::{Handler, split_call};
 use crate::message::Command;
 use crate::operations::{Change, EventClasses, Expiry, Reply};
@@ -47,12 +47,14 @@ impl Database {
                     return Err(Refusal { code: code::KEY_DOES_NOT_EXIST, text });
                 }
                 Err(Some(value)) => {
-                    let [expected, value] = [expected, value].map(|it| String::from_utf8_lossy(it));
+                    let value = value.to_vec();
+                    let [expected, value] =
+                        [expected, &value].map(|it| String::from_utf8_lossy(it));
                     return Err(command_error(&format!("expected {expected}, but had {value}")));
                 }
             },
             Command::DelIfEq { key, expected } => {
-                let is_meant = self.string_value(key)? == Some(expected);
+                let is_meant = self.string_value(key)?.is_some_and(|it| it.equals(expected));
                 Command::Changed(u64::from(is_meant && self.remove(key)))
             }
             Command::Change(change) => return self.apply_change(change),
@@ -65,7 +67,7 @@ impl Database {
         match change {
             Change::Set { key, value, only_if, expiry, gives_old } => {
                 let old =
-                    if *gives_old { self.string_value(key)?.map(<[u8]>::to_vec) } else { None };
+                    if *gives_old { self.string_value(key)?.map(StringRef::to_vec) } else { None };
                 let is_meant = self.meets_existence_condition(key, *only_if);
                 if is_meant {
                     self.set(key, value, *expiry);
@@ -76,21 +78,21 @@ impl Database {
             Change::IncrBy { key, by } => self.increment_by(key, *by),
             Change::IncrByFloat { key, by } => self.increment_float(key, by),
             Change::Append { key, tail } => {
-                self.set_range(key, self.string_value(key)?.map_or(0, <[u8]>::len), tail)
+                self.set_range(key, self.string_value(key)?.map_or(0, StringRef::len), tail)
             }
             Change::SetRange { key, part, .. } if part.is_empty() => {
-                Ok(Command::Changed(self.string_value(key)?.map_or(0, <[u8]>::len) as u64))
+                Ok(Command::Changed(self.string_value(key)?.map_or(0, StringRef::len) as u64))
             }
             Change::SetRange { key, offset, part } => {
                 self.set_range(key, usize::try_from(*offset).unwrap_or(usize::MAX), part)
             }
             Change::GetDel(key) => {
-                let value = self.string_value(key)?.map(<[u8]>::to_vec);
+                let value = self.string_value(key)?.map(StringRef::to_vec);
                 self.remove(key);
                 Ok(Command::Value(value))
             }
             Change::GetEx { key, expiry } => {
-                let value = self.string_value(key)?.map(<[u8]>::to_vec);
+                let value = self.string_value(key)?.map(StringRef::to_vec);
                 let stays = match expiry {
                     Expiry::Never => self.deadlines.get(key).is_none(),
                     expiry => *expiry == Expiry::Unchanged,

@@ -9,13 +9,13 @@ use squall_node::{Refusal, hash_bytes, mix};
 use squall_replica::groups::Version;
 use squall_replica::{ApplyContext, Table};
 
-use super::ValueType;
 use super::collections::{self, Collections, wrong_type_error};
 use super::deadlines::Deadlines;
 use super::events::Events;
 use super::pair::{self, KeyValuePair, LongValue, Row};
 use super::usage::ENTRY_BYTES;
 use super::watches::Watches;
+use super::{StringRef, ValueType};
 use crate::operations::Expiry;
 
 /// Clones are cheap, both to create and to keep.
@@ -87,11 +87,10 @@ impl Database {
     pub(super) fn begin_entry(&mut self, at: ApplyContext) {
         self.deadlines.advance_clock(at.time_ms);
         self.watches.current_index = at.index.0;
-        self.collections.free_dropped_elements();
     }
 
     /// Returns the value of a key, unless it is missing or expired.
-    pub(super) fn value(&self, key: &[u8]) -> Option<&[u8]> {
+    pub(super) fn value(&self, key: &[u8]) -> Option<StringRef<'_>> {
         self.row(key).map(pair::row_value)
     }
 
@@ -109,10 +108,12 @@ impl Database {
     }
 
     /// Returns the value of a string key, if it exists. Fails if the key holds another type.
-    pub(super) fn string_value(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
+    pub(super) fn string_value(&self, key: &[u8]) -> Result<Option<StringRef<'_>>, Refusal> {
         match self.value(key) {
             // The key of a collection has an empty value.
-            Some([]) if self.collections.contains_key(key) => Err(wrong_type_error()),
+            Some(value) if value.is_empty() && self.collections.contains_key(key) => {
+                Err(wrong_type_error())
+            }
             value => Ok(value),
         }
     }
@@ -152,13 +153,13 @@ impl Database {
         }
     }
 
-    /// Pads a string with zeros to at least `length`, and lets `change` modify it. A long one is
-    /// not copied. Returns its new length.
+    /// Pads a string with zeros to at least `length`, and overwrites the bytes at the offset of each
+    /// patch. Returns its new length.
     pub(super) fn edit_string(
         &mut self,
         key: &[u8],
         length: usize,
-        change: impl FnOnce(&mut [u8]),
+        patches: &[(usize, &[u8])],
     ) -> usize {
         let is_long = self.row(key).is_some_and(|(_, long)| long.is_some());
         let long =
@@ -166,18 +167,20 @@ impl Database {
         let Some(value) = long.map(Arc::make_mut) else {
             let mut value = self.value(key).unwrap_or_default().to_vec();
             value.resize(length.max(value.len()), 0);
-            change(&mut value);
+            for (offset, bytes) in patches {
+                value[*offset..][..bytes.len()].copy_from_slice(bytes);
+            }
             self.set(key, &value, Expiry::Unchanged);
             return value.len();
         };
-        let (old, length) = (value.len(), length.max(value.len()));
-        if length > value.capacity() {
-            // Spare room makes appending cheap. It is small, since the memory limit ignores it.
-            value.reserve_exact(length - old + old / 16);
+
+        let old_length = value.contents().len();
+        let length = length.max(old_length);
+        value.pad_to(length);
+        for (offset, bytes) in patches {
+            value.write(*offset, bytes);
         }
-        value.resize(length, 0);
-        change(value);
-        self.text_bytes += length - old;
+        self.text_bytes += length - old_length;
         self.notify_key_changed(key);
         length
     }
@@ -232,7 +235,7 @@ impl Database {
     }
 
     pub(super) fn digest(&self) -> u64 {
-        let pair = |row: &Row| mix(row.0.hash) ^ hash_bytes(pair::row_value(row));
+        let pair = |row: &Row| mix(row.0.hash) ^ hash_bytes(&pair::row_value(row).contiguous());
         let pairs = self.pairs.iter().map(pair).fold(0, |sum, pair| mix(sum ^ pair));
         let version = |sum: u64, (key, it): &(Arc<[u8]>, Version)| {
             mix(sum ^ mix(hash_bytes(key)) ^ it.time_us ^ it.tie)

@@ -191,8 +191,8 @@ impl Database {
             return Err(not_a_request_error());
         };
         let deadline = self.deadlines.get(key);
-        let is_meant =
-            self.string_value(key)? == Some(expected) && (deadline.is_some() || !*only_volatile);
+        let is_meant = self.string_value(key)?.is_some_and(|it| it.equals(expected))
+            && (deadline.is_some() || !*only_volatile);
         if is_meant {
             let left = deadline.map_or(0, |it| it.due_ms.saturating_sub(self.deadlines.now_ms));
             let more = if *adds { left } else { 0 };

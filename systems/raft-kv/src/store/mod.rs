@@ -49,6 +49,7 @@ pub(crate) use database::{Database, topic_in_database};
 pub(crate) use expiry::parse_ttl_ms;
 #[cfg(feature = "doors")]
 pub(crate) use glob::{PATTERN_BYTES_MAX, matches};
+use strings::value::StringRef;
 pub(crate) use usage::is_removal_only;
 use value_type::ValueType;
 
@@ -113,7 +114,7 @@ impl Store {
     /// Returns a key's string value, with the version of its last leaderless write.
     #[must_use]
     pub fn versioned(&self, key: &[u8]) -> Versioned {
-        let value = self.first.string_value(key).unwrap_or_default().map(<[u8]>::to_vec);
+        let value = self.first.string_value(key).unwrap_or_default().map(StringRef::to_vec);
         Versioned { version: self.version(key), value }
     }
 
@@ -125,7 +126,7 @@ impl Store {
 
     /// Returns the response to a `GET` in database 0.
     pub(crate) fn get(&self, key: &[u8]) -> Result<Command, Refusal> {
-        Ok(Command::Value(self.first.string_value(key)?.map(<[u8]>::to_vec)))
+        Ok(Command::Value(self.first.string_value(key)?.map(StringRef::to_vec)))
     }
 
     /// Updates the clock and log index before an entry is applied.
@@ -139,6 +140,7 @@ impl Store {
         self.first.pairs.prefetch(&hashes, pair::KeyValuePair::prefetch);
     }
 
+    /// Returns the size of the live data, which is the same on every replica.
     fn data_bytes(&self) -> usize {
         self.databases().map(Database::data_bytes).sum()
     }
@@ -182,7 +184,8 @@ impl State for Store {
         name: &str,
         body: &[u8],
     ) -> Option<Result<Command, Refusal>> {
-        if name != "set" || self.first.events.classes.has_channel_type() {
+        if name != "set" || self.first.events.classes.has_channel_type() || self.garbage_bytes() > 0
+        {
             return None;
         }
         let mut from = Reader::new(body);
@@ -219,7 +222,17 @@ impl State for Store {
     }
 
     fn bytes(&self) -> usize {
-        self.data_bytes()
+        self.data_bytes() + self.garbage_bytes()
+    }
+
+    fn garbage_bytes(&self) -> usize {
+        self.databases().map(|database| database.collections.garbage_bytes).sum()
+    }
+
+    fn free_garbage(&mut self, mut bytes: usize) {
+        for database in self.databases_mut() {
+            bytes = bytes.saturating_sub(database.collections.free_garbage(bytes));
+        }
     }
 
     fn growth(&self, command: &Command) -> usize {

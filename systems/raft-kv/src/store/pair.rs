@@ -6,12 +6,14 @@ use std::sync::Arc;
 use squall_node::hash_bytes;
 use squall_replica::Hashed;
 
+use super::strings::value::{PagedString, StringRef};
+
 /// A value of at least this size is stored apart from its key.
 const LONG_BYTES_MIN: usize = 4 << 10;
 
 /// A value that is stored apart from its key, so that it can be changed in place or renamed without
 /// being copied. Its pair then has an empty value.
-pub(super) type LongValue = Option<Arc<Vec<u8>>>;
+pub(super) type LongValue = Option<Arc<PagedString>>;
 
 /// An entry of the table of keys.
 pub(super) type Row = (KeyValuePair, LongValue);
@@ -19,25 +21,32 @@ pub(super) type Row = (KeyValuePair, LongValue);
 pub(super) fn new_row(key: &[u8], value: &[u8]) -> Row {
     match value.len() {
         ..LONG_BYTES_MIN => (KeyValuePair::new(key, value), None),
-        _ => (KeyValuePair::new(key, &[]), Some(Arc::new(value.to_vec()))),
+        _ => (KeyValuePair::new(key, &[]), Some(Arc::new(PagedString::new(value)))),
     }
 }
 
-pub(super) fn row_value((pair, long): &Row) -> &[u8] {
-    long.as_ref().map_or_else(|| pair.key_and_value().1, |long| long.as_slice())
+pub(super) fn row_value((pair, long): &Row) -> StringRef<'_> {
+    long.as_ref().map_or_else(|| StringRef::short(pair.key_and_value().1), |long| long.contents())
 }
 
 /// Returns the size of a row's snapshot encoding.
 pub(super) fn encoded_size((pair, long): &Row) -> usize {
-    pair.bytes.len() + long.as_ref().map_or(0, |long| long.len())
+    pair.bytes.len() + long.as_ref().map_or(0, |long| long.contents().len())
 }
 
 /// Writes a row in its snapshot encoding.
 pub(super) fn write_row((pair, long): &Row, sink: &mut dyn FnMut(&[u8])) {
-    match long {
-        None => sink(&pair.bytes),
-        Some(long) => sink(&KeyValuePair::new(pair.key_and_value().0, long).bytes),
+    let Some(long) = long else { return sink(&pair.bytes) };
+    let value = long.contents();
+
+    // Replicas compare a hash of each piece, so the row must be a single one.
+    let mut bytes = Vec::with_capacity(pair.bytes.len() + value.len());
+    bytes.extend_from_slice(&pair.bytes[..pair.bytes.len() - size_of::<u32>()]);
+    bytes.extend(u32::try_from(value.len()).expect("a value is shorter than 4 GiB").to_le_bytes());
+    for (_, slice) in value.slices(0..value.len()) {
+        bytes.extend_from_slice(slice);
     }
+    sink(&bytes);
 }
 
 /// A key-value pair, stored in its snapshot encoding: key length, key, value length, value. Pairs

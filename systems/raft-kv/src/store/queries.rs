@@ -5,7 +5,7 @@ use squall_node::Refusal;
 use super::glob::Pattern;
 use super::keys::ONLY_STREAMS;
 use super::pair::KeyValuePair;
-use super::{Database, not_a_request_error};
+use super::{Database, StringRef, not_a_request_error};
 use crate::commands::{Handler, split_call};
 use crate::message::Command;
 use crate::operations::{Query, Reply, TypeFilter};
@@ -27,17 +27,17 @@ const CURSOR_BITS: u32 = 53;
 impl Database {
     pub(super) fn execute_query(&self, question: &Query) -> Result<Command, Refusal> {
         Ok(match question {
-            Query::Get(key) => Command::Value(self.string_value(key)?.map(<[u8]>::to_vec)),
+            Query::Get(key) => Command::Value(self.string_value(key)?.map(StringRef::to_vec)),
             Query::MGet(keys) => return self.get_many(keys),
             Query::Exists(keys) => {
                 Command::Changed(keys.iter().filter(|key| self.value(key).is_some()).count() as u64)
             }
             Query::StrLen(key) => {
-                Command::Changed(self.string_value(key)?.map_or(0, <[u8]>::len) as u64)
+                Command::Changed(self.string_value(key)?.map_or(0, StringRef::len) as u64)
             }
             Query::GetRange { key, first, last } => {
                 let value = self.string_value(key)?.unwrap_or_default();
-                Command::Value(Some(substring(value, *first, *last).to_vec()))
+                Command::Value(Some(substring(value, *first, *last)))
             }
             Query::DbSize => {
                 Command::Changed((self.pairs.len() - self.deadlines.expired_count()) as u64)
@@ -104,9 +104,9 @@ impl Database {
             // Keys of other types read as nil.
             let value = self.string_value(key).unwrap_or_default();
             left = left
-                .checked_sub(value.map_or(0, <[u8]>::len))
+                .checked_sub(value.map_or(0, StringRef::len))
                 .ok_or_else(|| Limit::ReplyKeys.error())?;
-            values.push(value.map(<[u8]>::to_vec));
+            values.push(value.map(StringRef::to_vec));
         }
         Ok(Command::Values(values))
     }
@@ -156,13 +156,13 @@ impl Database {
 }
 
 /// Returns the bytes from `first` to `last`, inclusive. Negative offsets count from the end.
-fn substring(value: &[u8], first: i64, last: i64) -> &[u8] {
+fn substring(value: StringRef<'_>, first: i64, last: i64) -> Vec<u8> {
     if first < 0 && last < 0 && first > last {
-        return &[];
+        return Vec::new();
     }
     let length = i64::try_from(value.len()).unwrap_or(i64::MAX);
     let place = |at: i64| if at < 0 { at.saturating_add(length).max(0) } else { at };
     let at = |place: i64| usize::try_from(place).unwrap_or(usize::MAX);
     let (first, end) = (at(place(first)), at(place(last).saturating_add(1)).min(value.len()));
-    value.get(first..end).unwrap_or_default()
+    value.copy_range(first..end)
 }

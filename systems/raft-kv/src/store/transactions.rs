@@ -1,6 +1,7 @@
 //! Execution of requests in the selected database, alone or as part of a transaction or a script.
 
 use squall_node::{Refusal, code};
+use squall_replica::State;
 
 use super::changes::response_size;
 use super::queries::RESPONSE_BYTES_MAX;
@@ -46,7 +47,20 @@ const fn split_watch_token(token: u64) -> (u8, u64) {
 }
 
 impl Store {
+    /// Executes a command, and frees as much garbage as it adds data, so that the member does not
+    /// grow while it has any.
     pub(super) fn execute(&mut self, command: &Command) -> Result<Command, Refusal> {
+        if self.garbage_bytes() == 0 {
+            return self.dispatch(command);
+        }
+
+        let bytes_before = self.bytes();
+        let answer = self.dispatch(command);
+        self.free_garbage(self.bytes().saturating_sub(bytes_before));
+        answer
+    }
+
+    fn dispatch(&mut self, command: &Command) -> Result<Command, Refusal> {
         match command {
             Command::Exec(transaction) => {
                 return match command.split_database() {

@@ -2,7 +2,8 @@
 
 use squall_replica::Table;
 
-use super::{Database, Store, VALUE_BYTES_MAX};
+use super::strings::bitmaps;
+use super::{Database, Store, StringRef, VALUE_BYTES_MAX};
 use crate::commands::{command_keys, split_call};
 use crate::message::Command;
 use crate::operations::Change;
@@ -106,24 +107,24 @@ impl Database {
 
     /// Returns how much memory a command can add beyond its own size.
     pub(super) fn max_growth(&self, command: &Command) -> usize {
+        if let Some((key, length)) = bitmaps::padded_length(command) {
+            return length.saturating_sub(self.value(key).map_or(0, StringRef::len)) + ENTRY_BYTES;
+        }
+
         match command {
             Command::Change(Change::SetRange { key, offset, .. }) => {
                 let end = usize::try_from(*offset).ok().filter(|end| *end <= VALUE_BYTES_MAX);
-                end.unwrap_or(0).saturating_sub(self.value(key).map_or(0, <[u8]>::len))
+                end.unwrap_or(0).saturating_sub(self.value(key).map_or(0, StringRef::len))
             }
             Command::Change(Change::Call(words))
                 if split_call(words).is_some_and(|(command, _)| command.copies) =>
             {
                 let size = |key: &[u8]| match self.collections.metadata(key) {
                     Some(head) => self.collections.sizes.get(head.id),
-                    None => self.value(key).map_or(0, <[u8]>::len),
+                    None => self.value(key).map_or(0, StringRef::len),
                 };
                 // The destination counts too, which overestimates the growth.
                 command_keys(words).into_iter().map(size).sum()
-            }
-            // A bit offset can extend a value to its maximum size.
-            _ if command.as_call("setbit").or_else(|| command.as_call("bitfield")).is_some() => {
-                VALUE_BYTES_MAX
             }
             Command::Change(Change::Call(words) | Change::MSet { pairs: words, .. }) => {
                 words.len() * ENTRY_BYTES

@@ -57,7 +57,7 @@ fn snapshot_preserves_all_collection_types() {
     assert_eq!(write_snapshot(&store), write_snapshot(&copy));
 }
 
-/// Later commands free its elements incrementally, but they are invisible in the meantime.
+/// Its elements are freed later, but they are invisible in the meantime.
 #[test]
 fn large_collection_disappears_immediately() {
     let mut store = Store::default();
@@ -68,9 +68,8 @@ fn large_collection_disappears_immediately() {
     store.apply(apply_context_at(0), &Command::Del(vec![b"many".to_vec()])).expect("it is there");
     assert_eq!(execute_read(&store, "scard many"), Reply::Number(0));
     assert!(write_snapshot(&store).len() > full / 2);
-    for _ in 0..20 {
-        execute_write(&mut store, "sadd many new");
-    }
+    execute_write(&mut store, "sadd many new");
+    store.free_garbage(usize::MAX);
     assert!(write_snapshot(&store).len() < 200, "{}", write_snapshot(&store).len());
     assert_eq!(execute_read(&store, "smembers many"), Reply::Set(vec![b"new".to_vec()]));
 }

@@ -10,11 +10,6 @@ use super::super::usage::{CollectionSizes, ENTRY_BYTES};
 use super::scan::{ScanIndex, index_entry};
 use crate::store::ValueType;
 
-/// Number of elements of deleted collections freed per log entry, so that deleting a large
-/// collection does not stall the member.
-const SWEEP_BATCH_SIZE: usize = 256;
-/// A batch is also freed per this many insertions, so that dropped elements cannot pile up.
-const INSERTIONS_PER_SWEEP: usize = SWEEP_BATCH_SIZE / 2;
 /// A search for one element costs about as much as visiting this many consecutive ones.
 const VISITS_PER_SEARCH: usize = 24;
 
@@ -51,7 +46,7 @@ impl CollectionMeta {
 ///   order of the elements, depends on the collection's type.
 /// - Collections in `dropped` have been deleted, but some of their elements have not been freed
 ///   yet.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::store) struct Collections {
     pub(in crate::store) metadata: Table<Arc<[u8]>, CollectionMeta>,
     pub(in crate::store) elements: Table<Arc<[u8]>, Arc<[u8]>>,
@@ -60,8 +55,19 @@ pub(in crate::store) struct Collections {
     pub(in crate::store) last_id: u64,
     /// Memory used by the collections, excluding those in `dropped`.
     pub(in crate::store) sizes: CollectionSizes,
+    /// Memory used by the remaining elements of the collections in `dropped`.
+    pub(in crate::store) garbage_bytes: usize,
     pub(in crate::store) stream_count: usize,
     pub(super) scan_index: ScanIndex,
+}
+
+impl PartialEq for Collections {
+    fn eq(&self, other: &Self) -> bool {
+        self.last_id == other.last_id
+            && self.metadata == other.metadata
+            && self.sizes == other.sizes
+            && self.live_elements().eq(other.live_elements())
+    }
 }
 
 fn element_key(number: u64, name: &[u8]) -> Vec<u8> {
@@ -79,7 +85,7 @@ pub(super) fn name_after(name: &[u8]) -> Vec<u8> {
 }
 
 /// Returns the memory used by one element.
-const fn element_size(name: &[u8], value: &[u8]) -> usize {
+pub(super) const fn element_size(name: &[u8], value: &[u8]) -> usize {
     name.len() + value.len() + ENTRY_BYTES
 }
 
@@ -124,37 +130,8 @@ impl Collections {
         Some(head)
     }
 
-    /// Deletes the collection at `key`. Its elements are freed later.
-    pub(in crate::store) fn delete_collection(&mut self, key: &[u8]) {
-        if let Some(head) = self.take_metadata(key) {
-            self.dropped.insert(head.id, ());
-            self.sizes.adjust(head.id, 0, self.sizes.get(head.id));
-        }
-    }
-
     pub(in crate::store) fn clear(&mut self) {
         *self = Self { last_id: self.last_id, ..Self::default() };
-    }
-
-    /// Frees a batch of elements of deleted collections.
-    pub(in crate::store) fn free_dropped_elements(&mut self) {
-        let Some(number) = self.dropped.iter().next().map(|(number, ())| *number) else { return };
-        let start = number.to_be_bytes();
-        let end = (number + 1).to_be_bytes();
-        let next_batch = self.elements.span(&start[..], &end[..]).nth(SWEEP_BATCH_SIZE);
-        let end = next_batch.map_or(&end[..], |(key, _)| key).to_vec();
-
-        let old_len = self.elements.len();
-        self.elements.remove_where(&start[..], &end[..], |_| true);
-        self.scan_index.sweep(number, SWEEP_BATCH_SIZE);
-        if old_len - self.elements.len() < SWEEP_BATCH_SIZE {
-            self.dropped.remove(&number);
-        }
-    }
-
-    /// Returns whether the element with this key belongs to a deleted collection.
-    pub(in crate::store) fn is_dropped(&self, key: &[u8]) -> bool {
-        key.first_chunk().is_none_or(|id| self.dropped.get(&u64::from_be_bytes(*id)).is_some())
     }
 
     /// Mixes a hash of all collections into `sum`.
@@ -166,7 +143,7 @@ impl Collections {
             let own = mix(head.id) ^ head.count ^ head.first.cast_unsigned();
             mix(sum ^ mix(hash_bytes(key)) ^ own)
         };
-        self.metadata.iter().fold(self.elements.iter().fold(sum, part), head)
+        self.metadata.iter().fold(self.live_elements().fold(sum, part), head)
     }
 
     pub(super) fn get(&self, head: CollectionMeta, name: &[u8]) -> Option<&[u8]> {
@@ -175,9 +152,6 @@ impl Collections {
 
     /// Inserts or replaces an element, and returns whether it is new.
     pub(super) fn put(&mut self, head: CollectionMeta, name: &[u8], value: &[u8]) -> bool {
-        if self.elements.len().is_multiple_of(INSERTIONS_PER_SWEEP) {
-            self.free_dropped_elements();
-        }
         let key: Arc<[u8]> = element_key(head.id, name).into();
         // The default value needs no allocation.
         let stored = if value.is_empty() { Arc::default() } else { value.into() };
@@ -205,7 +179,6 @@ impl Collections {
     ) {
         assert_eq!(head.id, self.last_id, "only the newest collection is at the end of the table");
 
-        let old_len = self.elements.len();
         let mut key = element_key(head.id, &[]);
         let mut total_size = 0;
         self.elements.append(elements.map(|(name, value)| {
@@ -219,10 +192,6 @@ impl Collections {
         }));
         self.sizes.adjust_total(head.id, total_size, 0);
         self.index_if_large(head);
-
-        for _ in 0..(self.elements.len() - old_len).div_ceil(INSERTIONS_PER_SWEEP) {
-            self.free_dropped_elements();
-        }
     }
 
     /// Visits the elements from the name `start` up to, but excluding, `end`, and removes those
@@ -338,11 +307,13 @@ impl Collections {
     ) -> Result<Option<u64>, WireError> {
         let Some(left) = left.checked_sub(1) else { return Ok(None) };
         let (name, value) = (from.bytes()?, from.bytes()?);
-        if let Some((number, name)) = name.split_first_chunk()
-            && let number = u64::from_be_bytes(*number)
-            && self.dropped.get(&number).is_none()
-        {
-            self.sizes.adjust(number, element_size(name, &value), 0);
+        if let Some((id, name)) = name.split_first_chunk() {
+            let id = u64::from_be_bytes(*id);
+            let size = element_size(name, &value);
+            match self.dropped.get(&id) {
+                Some(_) => self.garbage_bytes += size,
+                None => self.sizes.adjust(id, size, 0),
+            }
         }
         self.elements.insert(name.into(), value.into());
         Ok(Some(left))

@@ -14,6 +14,7 @@ pub(super) mod streams;
 
 mod dump;
 mod elements;
+mod garbage;
 mod random;
 mod scan;
 

@@ -28,14 +28,6 @@ type Entry = (u64, u64, Arc<[u8]>);
 #[derive(Clone, Debug, Default)]
 pub(in crate::store) struct ScanIndex(Table<Entry, ()>);
 
-impl PartialEq for ScanIndex {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for ScanIndex {}
-
 /// Returns the name under which a scan returns the element with this key, if it does.
 fn name_in_scan(head: CollectionMeta, key: &[u8]) -> Option<&[u8]> {
     match head.kind {

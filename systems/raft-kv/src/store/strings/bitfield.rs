@@ -7,7 +7,7 @@ use super::bitmaps::{bit_at, parse_offset};
 use crate::commands::Args;
 use crate::operations::Reply;
 use crate::store::calls::{CallResult, SYNTAX_ERROR, is_option, parse_integer, split};
-use crate::store::{Database, command_error};
+use crate::store::{Database, StringRef, command_error};
 
 #[derive(Clone, Copy)]
 enum Overflow {
@@ -59,14 +59,14 @@ impl Field {
         (number - min).rem_euclid(count) + min
     }
 
-    fn read(&self, value: &[u8]) -> i128 {
+    fn read(&self, value: StringRef<'_>) -> i128 {
         let bits = (self.offset..self.offset + self.width).map(|at| i128::from(bit_at(value, at)));
         self.wrap(bits.fold(0, |number, bit| number << 1 | bit))
     }
 
     /// Executes the action on a value that contains the field, and returns its reply.
     fn apply(&self, value: &mut [u8]) -> Option<i128> {
-        let (old, (min, count)) = (self.read(value), self.value_range());
+        let (old, (min, count)) = (self.read(StringRef::short(value)), self.value_range());
         let wanted = match self.action {
             FieldAction::Get => return Some(old),
             FieldAction::Set(new) if self.is_signed => new.into(),
@@ -121,6 +121,17 @@ fn parse_fields(mut args: Args<'_>) -> Result<Vec<Field>, Refusal> {
     Ok(fields)
 }
 
+/// Returns the number of bytes up to the end of the last field that is written, if any is.
+fn written_length(fields: &[Field]) -> Option<usize> {
+    let written = fields.iter().filter(|field| !matches!(field.action, FieldAction::Get));
+    written.map(|field| (field.offset + field.width).div_ceil(8)).max()
+}
+
+/// Returns the length to which valid subcommands pad their string.
+pub(super) fn padded_length(args: Args<'_>) -> Option<usize> {
+    written_length(&parse_fields(args).ok()?)
+}
+
 fn integer_or_null(number: Option<i128>) -> Reply {
     number.and_then(|number| number.try_into().ok()).map_or(Reply::Nothing, Reply::Number)
 }
@@ -141,11 +152,10 @@ impl Database {
     pub(super) fn bitfield(&mut self, _: &str, args: Args<'_>) -> CallResult {
         let ([key], args) = split(args)?;
         let (fields, old) = (parse_fields(args)?, self.string_value(key)?.unwrap_or_default());
-        let written = fields.iter().filter(|field| !matches!(field.action, FieldAction::Get));
-        let length = written.map(|field| (field.offset + field.width).div_ceil(8)).max();
+        let length = written_length(&fields);
         // The fields are applied to a copy of only the bytes that they cover.
         let (mut bytes, mut replies) = (SortedMap::new(), Vec::new());
-        let original = |at: usize| old.get(at).copied().unwrap_or(0);
+        let original = |at: usize| old.get(at).unwrap_or(0);
         for field in fields {
             let covered = field.offset / 8..(field.offset + field.width).div_ceil(8);
             let current = |at| bytes.get(&at).copied().unwrap_or_else(|| original(at));
@@ -157,9 +167,9 @@ impl Database {
         }
         bytes.retain(|at, byte| *byte != original(*at));
         if let Some(length) = length.filter(|length| *length > old.len() || !bytes.is_empty()) {
-            self.edit_string(key, length, |value| {
-                bytes.iter().for_each(|(at, byte)| value[*at] = *byte);
-            });
+            let patches: Vec<_> =
+                bytes.iter().map(|(at, byte)| (*at, std::slice::from_ref(byte))).collect();
+            self.edit_string(key, length, &patches);
         }
         Ok(Reply::List(replies))
     }

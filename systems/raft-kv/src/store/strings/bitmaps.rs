@@ -5,12 +5,13 @@ use std::ops::Range;
 use squall_node::Refusal;
 
 use crate::commands::{Args, CommandSpec, KeyPositions};
+use crate::message::Command;
 use crate::operations::{Expiry, Reply};
 use crate::store::calls::{
     CallResult, SYNTAX_ERROR, bool_reply, count_reply, exactly, is_option, parse_integer, split,
 };
 use crate::store::limits::Limit;
-use crate::store::{Database, VALUE_BYTES_MAX, command_error};
+use crate::store::{Database, StringRef, VALUE_BYTES_MAX, command_error};
 
 pub(in crate::store) const COMMANDS: &[CommandSpec] = &[
     CommandSpec::query("bitcount", -2, Database::bitcount).with_feature_level(1),
@@ -33,7 +34,7 @@ type Word = [u8; size_of::<u64>()];
 const WORD_BITS: usize = u64::BITS as usize;
 
 /// Combines an operand of `BITOP` into the result.
-type BitOperation = fn(&mut [u8], &[u8]);
+type BitOperation = fn(&mut [u8], StringRef<'_>);
 
 /// Parses an offset that is counted in units of `width` bits, and returns it in bits.
 pub(super) fn parse_offset(text: &[u8], width: usize) -> Result<usize, Refusal> {
@@ -43,12 +44,21 @@ pub(super) fn parse_offset(text: &[u8], width: usize) -> Result<usize, Refusal> 
     offset.ok_or_else(|| Limit::BitOffset.error())
 }
 
-pub(super) fn bit_at(value: &[u8], at: usize) -> bool {
+/// Returns the key of a valid `SETBIT` or `BITFIELD`, and the length to which it pads that string.
+pub(in crate::store) fn padded_length(command: &Command) -> Option<(&[u8], usize)> {
+    if let Some([key, offset, _]) = command.as_call("setbit") {
+        return Some((key, parse_offset(offset, 1).ok()? / 8 + 1));
+    }
+    let (key, args) = command.as_call("bitfield")?.split_first()?;
+    Some((key, super::bitfield::padded_length(args)?))
+}
+
+pub(super) fn bit_at(value: StringRef<'_>, at: usize) -> bool {
     value.get(at / 8).is_some_and(|byte| byte & 0x80 >> (at % 8) != 0)
 }
 
 /// Converts `[first [last [BYTE|BIT]]]` to a range of bits. Negative positions count from the end.
-fn parse_bit_range(value: &[u8], range: Args<'_>) -> Result<Range<usize>, Refusal> {
+fn parse_bit_range(value: StringRef<'_>, range: Args<'_>) -> Result<Range<usize>, Refusal> {
     let first = range.first().map_or(Ok(0), |it| parse_integer(it))?;
     let last = range.get(1).map_or(Ok(-1), |it| parse_integer(it))?;
     let unit = match range.get(2..).unwrap_or_default() {
@@ -82,6 +92,31 @@ fn split_words(value: &[u8], bits: Range<usize>) -> (Range<usize>, &[Word], Rang
     (bits.start..start, words, start + words.len() * WORD_BITS..bits.end)
 }
 
+/// Returns each contiguous slice that overlaps `bits`, after the position of its first bit, and the
+/// overlap within that slice.
+fn bit_slices(
+    value: StringRef<'_>,
+    bits: Range<usize>,
+) -> impl Iterator<Item = (usize, &[u8], Range<usize>)> {
+    let bytes = if bits.is_empty() { 0..0 } else { bits.start / 8..bits.end.div_ceil(8) };
+    value.slices(bytes).map(move |(offset, slice)| {
+        let first = 8 * offset;
+        (first, slice, bits.start.saturating_sub(first)..(bits.end - first).min(8 * slice.len()))
+    })
+}
+
+/// Returns the position of the first bit that differs from those of `flip`, which are all equal.
+fn find_bit(value: &[u8], bits: Range<usize>, flip: u8) -> Option<usize> {
+    // Skip the whole words that lack the wanted bit.
+    let (before, words, _) = split_words(value, bits.clone());
+    let skipped = words.iter().take_while(|word| **word == [flip; size_of::<Word>()]).count();
+    let rest = before.end + skipped * WORD_BITS..bits.end;
+
+    let masks = byte_masks(before).chain(byte_masks(rest));
+    let mut bytes = masks.map(|(at, mask)| (at, (value[at] ^ flip) & mask));
+    bytes.find(|(_, byte)| *byte != 0).map(|(at, byte)| 8 * at + byte.leading_zeros() as usize)
+}
+
 fn count_ones(value: &[u8], bits: Range<usize>) -> usize {
     let (before, words, after) = split_words(value, bits);
     let edges = byte_masks(before).chain(byte_masks(after));
@@ -91,12 +126,13 @@ fn count_ones(value: &[u8], bits: Range<usize>) -> usize {
 }
 
 /// Combines `operand`, padded with zeros, into `result`. It is generic so that it is vectorized.
-fn combine_bytes(result: &mut [u8], operand: &[u8], operation: impl Fn(u8, u8) -> u8) {
-    let (overlap, rest) = result.split_at_mut(operand.len());
-    for (byte, other) in overlap.iter_mut().zip(operand) {
-        *byte = operation(*byte, *other);
+fn combine_bytes(result: &mut [u8], operand: StringRef<'_>, operation: impl Fn(u8, u8) -> u8) {
+    for (offset, slice) in operand.slices(0..operand.len()) {
+        for (byte, other) in result[offset..].iter_mut().zip(slice) {
+            *byte = operation(*byte, *other);
+        }
     }
-    for byte in rest {
+    for byte in &mut result[operand.len()..] {
         *byte = operation(*byte, 0);
     }
 }
@@ -114,7 +150,7 @@ impl Database {
         let new = parse_integer(new).ok().filter(|new| matches!(new, 0 | 1));
         let new = new.ok_or_else(|| command_error("bit is not an integer or out of range"))? == 1;
         let (old, mask) =
-            (self.string_value(key)?.unwrap_or_default().get(at / 8).copied(), 0x80 >> (at % 8));
+            (self.string_value(key)?.unwrap_or_default().get(at / 8), 0x80 >> (at % 8));
         let byte = old.unwrap_or(0) & !mask | if new { mask } else { 0 };
         if old != Some(byte) {
             self.set_range(key, at / 8, &[byte])?;
@@ -134,7 +170,9 @@ impl Database {
         {
             return Ok(bool_reply(false));
         }
-        Ok(count_reply(count_ones(value, bits)))
+        Ok(count_reply(
+            bit_slices(value, bits).map(|(_, slice, bits)| count_ones(slice, bits)).sum(),
+        ))
     }
 
     fn bitpos(&self, _: &str, args: Args<'_>) -> CallResult {
@@ -149,15 +187,10 @@ impl Database {
         };
         let bits = parse_bit_range(value, range)?;
 
-        // Skip the whole words that lack the wanted bit.
-        let (before, words, _) = split_words(value, bits.clone());
-        let skipped = words.iter().take_while(|word| **word == [flip; size_of::<Word>()]).count();
-        let rest = before.end + skipped * WORD_BITS..bits.end;
-
-        let masks = byte_masks(before).chain(byte_masks(rest));
-        let mut bytes = masks.map(|(at, mask)| (at, (value[at] ^ flip) & mask));
-        Ok(match bytes.find(|(_, byte)| *byte != 0) {
-            Some((at, byte)) => count_reply(8 * at + byte.leading_zeros() as usize),
+        let found = bit_slices(value, bits.clone())
+            .find_map(|(first, slice, bits)| Some(first + find_bit(slice, bits, flip)?));
+        Ok(match found {
+            Some(position) => count_reply(position),
             // Without an explicit end, the value counts as padded with zeros.
             None if flip != 0 && range.len() < 2 && !bits.is_empty() => count_reply(bits.end),
             None => Reply::Number(-1),

@@ -93,7 +93,8 @@ impl Database {
         if (a.len() + 1).saturating_mul(b.len() + 1) > CELLS_MAX {
             return Err(Limit::LcsOperands.error());
         }
-        let mut runs = matching_runs(a, b);
+        let [a, b] = [a, b].map(|value| value.contiguous());
+        let mut runs = matching_runs(&a, &b);
         let total = runs.iter().map(|run| run[2]).sum();
         Ok(if has("idx") {
             runs.retain(|run| run[2] >= length_min);

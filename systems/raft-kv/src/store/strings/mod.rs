@@ -3,11 +3,12 @@
 mod bitfield;
 pub(super) mod bitmaps;
 mod lcs;
+pub(super) mod value;
 
 use squall_node::Refusal;
 
 use super::float::{self, FloatError};
-use super::{Database, VALUE_BYTES_MAX, command_error, parse_i64};
+use super::{Database, StringRef, VALUE_BYTES_MAX, command_error, parse_i64};
 use crate::commands::{
     CommandSpec, KeyPositions, ParseResult, Request, arity_error, parse_with_seed_and_protocol,
 };
@@ -97,8 +98,8 @@ impl Database {
         key: &[u8],
         expected: &[u8],
         new: &[u8],
-    ) -> Result<(), Option<&[u8]>> {
-        if self.value(key) == Some(expected) {
+    ) -> Result<(), Option<StringRef<'_>>> {
+        if self.value(key).is_some_and(|it| it.equals(expected)) {
             self.set(key, new, Expiry::Unchanged);
             return Ok(());
         }
@@ -117,7 +118,7 @@ impl Database {
     }
 
     pub(super) fn increment_by(&mut self, key: &[u8], by: i64) -> Result<Command, Refusal> {
-        let old = self.string_value(key)?.map_or(Some(0), parse_i64);
+        let old = self.string_value(key)?.map_or(Some(0), |it| parse_i64(&it.contiguous()));
         let old = old.ok_or_else(|| command_error("value is not an integer or out of range"))?;
         let new = old.checked_add(by);
         let new = new.ok_or_else(|| command_error("increment or decrement would overflow"))?;
@@ -126,7 +127,7 @@ impl Database {
     }
 
     pub(super) fn increment_float(&mut self, key: &[u8], by: &[u8]) -> Result<Command, Refusal> {
-        let old = self.string_value(key)?.unwrap_or(b"0");
+        let old = &*self.string_value(key)?.unwrap_or(StringRef::short(b"0")).to_vec();
         let is_number = |text| float::is_infinite(text) || float::add_decimals(b"0", text).is_ok();
         if (float::is_infinite(old) || float::is_infinite(by)) && is_number(old) && is_number(by) {
             return Err(command_error(float::INFINITY_ERROR));
@@ -153,7 +154,7 @@ impl Database {
         if end > VALUE_BYTES_MAX {
             return Err(Limit::StringSize.error());
         }
-        let length = self.edit_string(key, end, |value| value[offset..end].copy_from_slice(part));
+        let length = self.edit_string(key, end, &[(offset, part)]);
         Ok(Command::Changed(length as u64))
     }
 }
