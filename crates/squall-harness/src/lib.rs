@@ -18,8 +18,12 @@ const PORTS: Range<u32> = 10_000..30_000;
 const BLOCK_PORTS: u32 = 100;
 /// A process releases its older blocks.
 const BLOCKS_MAX: usize = 20;
-/// The time after which a wait fails. It is long enough for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(120);
+/// The timeout for a response or an event that is certain to come. It only ends a test that hangs.
+pub const TIMEOUT: Duration = Duration::from_secs(120);
+/// No load extends a limit by more than this factor, so a test that hangs still ends.
+const LOAD_FACTOR_MAX: f64 = 10.0;
+/// The factors that [`with_enough_time`] tries. After the last, the test fails.
+const TIME_FACTORS: [u64; 3] = [1, 4, 16];
 
 /// A child process that is killed when it is dropped.
 #[derive(Debug)]
@@ -132,9 +136,45 @@ pub fn wait_for_value<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
         if let Some(value) = poll() {
             return value;
         }
-        assert!(start.elapsed() < TIMEOUT, "timed out: {what}");
+        assert!(is_within_limit(start.elapsed(), TIMEOUT), "timed out: {what}");
         thread::sleep(Duration::from_millis(1));
     }
+}
+
+/// Returns whether `elapsed` is below a limit that was chosen for an idle machine. If several
+/// threads compete for each core, the limit grows by that factor.
+#[must_use]
+pub fn is_within_limit(elapsed: Duration, limit: Duration) -> bool {
+    if elapsed < limit {
+        return true;
+    }
+
+    // A machine whose load is unknown may be busy.
+    let factor = threads_per_core().unwrap_or(LOAD_FACTOR_MAX);
+    elapsed < limit.mul_f64(factor.clamp(1.0, LOAD_FACTOR_MAX))
+}
+
+/// Returns the number of runnable threads per core. It is known only on Linux.
+fn threads_per_core() -> Option<f64> {
+    let text = std::fs::read_to_string("/proc/loadavg").ok()?;
+    let fields: Vec<f64> = text.split([' ', '/']).map_while(|it| it.parse().ok()).collect();
+    let [last_minute, _, _, current, ..] = fields[..] else { return None };
+    let cores = thread::available_parallelism().ok()?.get();
+
+    // The average lags behind a load that has just begun.
+    Some(last_minute.max(current) / cores as f64)
+}
+
+/// Returns the first value of `attempt`, which gets a growing factor for its durations.
+///
+/// This is for a run of a fixed length in real time. The attempt returns `None` only if the run was
+/// too short for the precondition that `what` describes, and never because its result is wrong.
+#[track_caller]
+pub fn with_enough_time<T>(what: &str, attempt: impl FnMut(u64) -> Option<T>) -> T {
+    let Some(value) = TIME_FACTORS.into_iter().find_map(attempt) else {
+        panic!("no attempt had enough time: {what}")
+    };
+    value
 }
 
 /// Returns `thorough` if the variable `THOROUGH` is set, as in the full tier of CI, or else
