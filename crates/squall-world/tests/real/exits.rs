@@ -10,8 +10,7 @@ use crate::fixture::{ECHO, INIT, Scenario, shell_node_script};
 fn immediate_exit_is_reported_with_the_tail_of_stderr() {
     let node =
         "#!/bin/sh\nfor n in 1 2 3 4 5 6 7 8 9 10 11 12; do echo \"oops $n\" >&2; done\nexit 3\n";
-    let outcome =
-        Scenario { time_limit: Duration::from_millis(1_500), ..Scenario::from_script(node) }.run();
+    let outcome = Scenario::from_script(node).run_until_exit();
     assert_eq!(outcome.report.exits, [("n0".to_owned(), "exit status 3".to_owned())]);
     let finding = outcome.single_finding();
     assert_eq!(finding.code, "SQ06");
@@ -26,8 +25,8 @@ fn later_crash_is_reported_with_the_message_being_handled() {
         "",
         INIT,
         "echo half a line; printf '{\"src\":'; kill -9 $$",
-    ));
-    let outcome = Scenario { time_limit: Duration::from_millis(1_500), ..outcome }.run();
+    ))
+    .run_until_exit();
     assert_eq!(outcome.report.exits, [("n0".to_owned(), "signal 9 (SIGKILL)".to_owned())]);
     let findings = outcome.findings();
     let codes: Vec<_> = findings.iter().map(|finding| finding.code).collect();
@@ -39,10 +38,8 @@ fn later_crash_is_reported_with_the_message_being_handled() {
 
 #[test]
 fn messages_sent_before_exit_are_delivered() {
-    let outcome = Scenario::from_script(&shell_node_script("", INIT, &format!("{ECHO}; exit 0")));
-    let outcome =
-        Scenario { expected_responses: 2, time_limit: Duration::from_millis(1_500), ..outcome }
-            .run();
+    let outcome = Scenario::from_script(&shell_node_script("", INIT, &format!("{ECHO}; exit 0")))
+        .run_until_exit();
     assert_eq!(outcome.responses.len(), 1);
     assert_eq!(outcome.report.exits, [("n0".to_owned(), "exit status 0".to_owned())]);
     assert_eq!(outcome.single_finding().code, "SQ06");
@@ -53,8 +50,7 @@ fn exit_at_end_of_input_is_not_an_error() {
     // The node writes its withheld output just before it exits.
     let stage = Scenario::from_script(&(shell_node_script("", INIT, ECHO) + "say late 2\n"));
     let requests = vec![r#"{"type":"close"}"#.to_owned()];
-    let time_limit = Duration::from_millis(1_500);
-    let outcome = Scenario { requests, time_limit, expected_responses: 2, ..stage }.run();
+    let outcome = Scenario { requests, ..stage }.run_until_exit();
     assert!(outcome.findings().is_empty(), "{:?}", outcome.findings());
     assert_eq!(outcome.responses.len(), 1);
     assert_eq!(outcome.report.exits, [("n0".to_owned(), "exit status 0".to_owned())]);

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use squall_harness::TIMEOUT;
 use squall_history::trace::{Header, Role, TRACE_VERSION};
 use squall_node::{ActorId, Bytes, Form, Lineage, Moment, Outgoing, Token};
 use squall_world::{
@@ -16,6 +18,10 @@ use squall_world::{
 };
 
 use crate::process_table::{pids_with_variable, resident_kib};
+
+/// The delay from an exit to the end of the run. Events occur in the order of their due times, so
+/// the node's last messages are delivered first on any machine.
+const EXIT_DELAY: Duration = Duration::from_millis(10);
 
 /// A temporary directory that is removed on drop.
 #[derive(Debug)]
@@ -28,6 +34,11 @@ impl TestDir {
 
     pub(crate) fn path(&self) -> &Path {
         self.0.path()
+    }
+
+    /// Returns the file that lists the log lines and findings of all nodes so far.
+    pub(crate) fn observations(&self) -> PathBuf {
+        self.path().join("observations")
     }
 
     /// Writes an executable file and returns its path.
@@ -62,6 +73,17 @@ done
     )
 }
 
+/// Returns a shell command that waits until a log line or a finding of any node contains `text`.
+pub(crate) fn wait_for_observation(text: &str) -> String {
+    format!(r#"until grep -qF '{text}' "$OBSERVATIONS"; do sleep 0.02; done"#)
+}
+
+/// Returns a node that responds only once all of `texts` have been observed.
+pub(crate) fn observer_script(texts: &[&str]) -> String {
+    let waits: Vec<_> = texts.iter().copied().map(wait_for_observation).collect();
+    shell_node_script("", INIT, &format!("{}; {ECHO}", waits.join("; ")))
+}
+
 /// The shell command that sends a plain response to `init`.
 pub(crate) const INIT: &str = "say init_ok 1";
 pub(crate) const ECHO: &str = "say echo_ok 2";
@@ -79,6 +101,8 @@ pub(crate) struct Scenario {
     pub(crate) extra_requests: Vec<String>,
     /// The number of responses after which the run ends.
     pub(crate) expected_responses: usize,
+    /// Whether the run ends when a node exits.
+    pub(crate) ends_at_exit: bool,
     /// The time limit of the run.
     pub(crate) time_limit: Duration,
     /// Whether the client panics on the first response.
@@ -119,11 +143,17 @@ impl Scenario {
             requests: vec![r#"{"msg_id":2,"type":"echo","echo":"hi"}"#.to_owned()],
             extra_requests: Vec::new(),
             expected_responses: texts.len(),
-            time_limit: Duration::from_secs(30),
+            ends_at_exit: false,
+            time_limit: TIMEOUT,
             panics: false,
             guard: None,
             births: SpawnMode::AmongOthers,
         }
+    }
+
+    /// Runs until a node exits, regardless of its responses.
+    pub(crate) fn run_until_exit(self) -> Outcome {
+        Self { ends_at_exit: true, expected_responses: usize::MAX, ..self }.run()
     }
 
     pub(crate) fn run(mut self) -> Outcome {
@@ -150,7 +180,12 @@ impl Scenario {
             };
             let spec = process_spec(program, &self.dir, &names[at]);
             let host = processes.create_host(spec, place, Box::new(log));
-            world.assign_host(actor, Box::new(PausableHost(host)));
+            let observations = fs::File::options()
+                .create(true)
+                .append(true)
+                .open(self.dir.observations())
+                .unwrap();
+            world.assign_host(actor, Box::new(PausableHost { host, observations }));
         }
         let responses = Arc::default();
         world.assign_client_host(Box::new(Client::new(&self, names, Arc::clone(&responses))));
@@ -205,7 +240,10 @@ pub(crate) fn process_spec(program: &Path, dir: &TestDir, name: &str) -> Process
         directory: None,
         data: dir.path().join("data").join(name),
         seed: 7,
-        env: vec![("NAME".into(), name.into())],
+        env: vec![
+            ("NAME".into(), name.into()),
+            ("OBSERVATIONS".into(), dir.observations().to_str().unwrap().into()),
+        ],
     }
 }
 
@@ -221,20 +259,28 @@ pub(crate) fn marked_pids(mark: &str) -> Vec<String> {
     Vec::new()
 }
 
-/// Returns a `kill_fault` event for node `n0`.
-pub(crate) fn kill_fault(at_ms: u64, for_ms: u64) -> EventPlan {
-    build_kill_event(at_ms, for_ms, false)
+/// Returns a fault that kills `n0` this long after its first response to an echo.
+pub(crate) fn kill_fault(after_ms: u64, for_ms: u64) -> EventPlan {
+    build_kill_event(after_ms, for_ms, false)
 }
 
-/// Returns a `kill_fault` event with power loss for node `n0`.
-pub(crate) fn kill_with_power_loss(at_ms: u64, for_ms: u64) -> EventPlan {
-    build_kill_event(at_ms, for_ms, true)
+/// Returns a [`kill_fault`] with a power loss.
+pub(crate) fn kill_with_power_loss(after_ms: u64, for_ms: u64) -> EventPlan {
+    build_kill_event(after_ms, for_ms, true)
 }
 
-fn build_kill_event(at_ms: u64, for_ms: u64, power: bool) -> EventPlan {
+fn build_kill_event(after_ms: u64, for_ms: u64, power: bool) -> EventPlan {
     let words = serde_json::json!({ "kind": "one", "nodes": ["n0"], "power": power });
     let serde_json::Value::Object(words) = words else { unreachable!("a map") };
-    EventPlan { what: "kill".into(), words, ..EventPlan::at(at_ms * 1_000, for_ms * 1_000) }
+    let trigger = serde_json::json!({ "sent": "echo_ok", "from": "n0" });
+    EventPlan {
+        what: "kill".into(),
+        words,
+        at_us: None,
+        when: Some(serde_json::from_value(trigger).unwrap()),
+        after_us: Some(after_ms * 1_000),
+        ..EventPlan::at(0, for_ms * 1_000)
+    }
 }
 
 fn plan(names: &[String], events: Vec<EventPlan>) -> Plan {
@@ -278,6 +324,7 @@ struct Client {
     requests: Vec<String>,
     extra_requests: Vec<String>,
     expected_responses: usize,
+    ends_at_exit: bool,
     time_limit: Duration,
     panics: bool,
     responses: Arc<Mutex<Vec<(String, String)>>>,
@@ -289,10 +336,23 @@ impl Client {
         names: Vec<String>,
         responses: Arc<Mutex<Vec<(String, String)>>>,
     ) -> Self {
-        let (requests, extra_requests) = (stage.requests.clone(), stage.extra_requests.clone());
-        let (expected_responses, time_limit, panics) =
-            (stage.expected_responses, stage.time_limit, stage.panics);
-        Self { names, requests, extra_requests, expected_responses, time_limit, panics, responses }
+        Self {
+            names,
+            requests: stage.requests.clone(),
+            extra_requests: stage.extra_requests.clone(),
+            expected_responses: stage.expected_responses,
+            ends_at_exit: stage.ends_at_exit,
+            time_limit: stage.time_limit,
+            panics: stage.panics,
+            responses,
+        }
+    }
+
+    /// Arms a timer that ends the run.
+    fn end_after(&self, delay: Duration, token: Token, out: &mut Outputs) {
+        let after = squall_node::Duration::from_millis(u64::try_from(delay.as_millis()).unwrap());
+        let lineage = Lineage(0);
+        out.list.push(Output::Arm { actor: self.id(), token, after, lineage, name: None });
     }
 
     fn id(&self) -> ActorId {
@@ -336,11 +396,7 @@ impl Host for Client {
             HostInput::Begin => {
                 out.list.push(Output::Open { actor: self.id(), name: "c0".into() });
                 out.list.push(Output::Phase(Phase::Main));
-                let after = squall_node::Duration::from_millis(
-                    u64::try_from(self.time_limit.as_millis()).unwrap(),
-                );
-                let (token, lineage) = (Token(0), Lineage(0));
-                out.list.push(Output::Arm { actor: self.id(), token, after, lineage, name: None });
+                self.end_after(self.time_limit, Token(0), out);
                 for node in 0..self.names.len() {
                     self.init(ActorId(u32::try_from(node).unwrap()), at, out);
                 }
@@ -362,6 +418,9 @@ impl Host for Client {
             }
             HostInput::Timer { .. } => out.list.push(Output::Done),
             HostInput::Notice { node, notice: Notice::Started } => self.init(node, at, out),
+            HostInput::Notice { notice: Notice::Exited, .. } if self.ends_at_exit => {
+                self.end_after(EXIT_DELAY, Token(1), out);
+            }
             HostInput::Notice { .. } | HostInput::Synced { .. } => {}
         }
         Progress::Quiescent
@@ -378,25 +437,44 @@ impl Host for Client {
 
 /// A process host on which the messages `pause`, `resume` and `close` pause the process, resume it
 /// and close its stdin.
-struct PausableHost(ProcessHost);
+struct PausableHost {
+    host: ProcessHost,
+    observations: fs::File,
+}
+
+impl PausableHost {
+    /// Records the log lines and findings in `out`, so that nodes can wait for them.
+    fn record_observations(&mut self, out: &Outputs) {
+        for output in &out.list {
+            if let Output::Line(line) = output {
+                let text = line.finding.as_ref().map_or(&line.text, |finding| &finding.what);
+                writeln!(self.observations, "{text}").unwrap();
+            }
+        }
+    }
+}
 
 impl Host for PausableHost {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         let HostInput::Message { to, name, .. } = input else { return Progress::Quiescent };
-        match name {
-            "pause" => self.0.life(at, to, LifecycleChange::Pause, out),
-            "resume" => self.0.life(at, to, LifecycleChange::Resume, out),
-            "close" => self.0.life(at, to, LifecycleChange::CloseInput, out),
-            _ => self.0.step(at, input, out),
-        }
+        let progress = match name {
+            "pause" => self.host.life(at, to, LifecycleChange::Pause, out),
+            "resume" => self.host.life(at, to, LifecycleChange::Resume, out),
+            "close" => self.host.life(at, to, LifecycleChange::CloseInput, out),
+            _ => self.host.step(at, input, out),
+        };
+        self.record_observations(out);
+        progress
     }
 
     fn flush(&mut self) {
-        self.0.flush();
+        self.host.flush();
     }
 
     fn collect(&mut self, at: Moment, out: &mut Outputs) -> Progress {
-        self.0.collect(at, out)
+        let progress = self.host.collect(at, out);
+        self.record_observations(out);
+        progress
     }
 
     fn life(
@@ -406,7 +484,7 @@ impl Host for PausableHost {
         change: LifecycleChange,
         out: &mut Outputs,
     ) -> Progress {
-        self.0.life(at, id, change, out)
+        self.host.life(at, id, change, out)
     }
 
     fn fork(&self) -> Option<Box<dyn Host>> {

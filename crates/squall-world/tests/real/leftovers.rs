@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use squall_harness::{ChildGuard, wait_until};
 use squall_world::{Guard, SpawnMode};
 
-use crate::fixture::{ECHO, INIT, Scenario, marked_pids, shell_node_script};
+use crate::fixture::{ECHO, INIT, Scenario, marked_pids, shell_node_script, wait_for_observation};
 use crate::process_table::process_state;
 use crate::roles::helper_command;
 
@@ -86,8 +86,8 @@ fn unrelated_children_are_not_killed() {
 #[test]
 fn children_of_an_exited_node_are_killed() {
     let outcome =
-        Scenario::from_script(&shell_node_script("", INIT, &format!("{SPAWN_CHILDREN}; exit 1")));
-    let outcome = Scenario { time_limit: std::time::Duration::from_millis(1_500), ..outcome }.run();
+        Scenario::from_script(&shell_node_script("", INIT, &format!("{SPAWN_CHILDREN}; exit 1")))
+            .run_until_exit();
     assert_eq!(outcome.single_finding().code, "SQ06");
     outcome.assert_no_leftovers();
 }
@@ -99,7 +99,8 @@ pub(crate) fn run_as_squall(role: &str) {
     let stage = Scenario::from_script(&shell_node_script(
         &format!("{SPAWN_BARE_CHILD}; {SPAWN_CHILDREN}"),
         &tell,
-        &format!("sleep 0.2; {ECHO}"),
+        // The response causes the panic, which must not precede the output below.
+        &format!("{}; {ECHO}", wait_for_observation("printed")),
     ));
     let panics = role == "panic";
     let guard = (!panics).then(|| Guard::spawn(helper_command("guard")).unwrap());
@@ -111,6 +112,7 @@ pub(crate) fn run_as_squall(role: &str) {
     std::fs::write(&stage.programs[0], program).unwrap();
     let bare = stage.dir.path().join("data/n0/bare");
     let seen = mark.clone();
+    let observations = stage.dir.observations();
     let role = role.to_owned();
     std::thread::Builder::new()
         .spawn(move || {
@@ -119,6 +121,7 @@ pub(crate) fn run_as_squall(role: &str) {
             });
             println!("\nbare {}", std::fs::read_to_string(&bare).unwrap().trim());
             println!("\nready {}", std::fs::read_to_string(&seen).unwrap().trim());
+            std::fs::write(observations, "printed\n").unwrap();
             if role == "abort" {
                 std::process::abort();
             }

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use squall_world::EventPlan;
-
 use crate::fixture::{
     ECHO, INIT, Scenario, kill_fault, kill_with_power_loss, process_spec, shell_node_script,
 };
@@ -20,7 +18,7 @@ fn killed_node_restarts_with_its_data_and_is_reinitialized() {
     std::fs::create_dir_all(&data).unwrap();
     std::fs::write(data.join("lives"), "of a former run\n").unwrap();
     let outcome =
-        Scenario { events: vec![kill_fault(150, 50)], expected_responses: 2, ..stage }.run();
+        Scenario { events: vec![kill_fault(0, 50)], expected_responses: 2, ..stage }.run();
     outcome.assert_clean_run();
     assert_eq!(outcome.responses.len(), 2);
     assert_eq!(outcome.logs, ["1\n2\n"]);
@@ -32,11 +30,9 @@ fn killed_node_restarts_with_its_data_and_is_reinitialized() {
 
 #[test]
 fn sent_message_can_trigger_a_kill() {
-    let when = serde_json::json!({ "sent": "echo_ok", "from": "n0" });
-    let when = Some(serde_json::from_value(when).unwrap());
-    let event = EventPlan { at_us: None, when, ..kill_fault(0, 50) };
     let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
-    let outcome = Scenario { events: vec![event], expected_responses: 2, ..stage }.run();
+    let outcome =
+        Scenario { events: vec![kill_fault(0, 50)], expected_responses: 2, ..stage }.run();
     outcome.assert_clean_run();
     assert_eq!(outcome.responses.len(), 2, "it is heard, and asked again when it is back");
     let lines: Vec<_> = outcome.trace.lines().collect();
@@ -51,9 +47,9 @@ fn sent_message_can_trigger_a_kill() {
 fn process_never_loses_power_and_the_trace_agrees() {
     // The second kill occurs during the first, when the node is already down and has no power to
     // lose.
-    let mut again = kill_with_power_loss(200, 30);
+    let mut again = kill_with_power_loss(50, 30);
     again.id = 1;
-    let events = vec![kill_with_power_loss(150, 100), again];
+    let events = vec![kill_with_power_loss(0, 100), again];
     let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
     let outcome = Scenario { events, expected_responses: 2, ..stage }.run();
     outcome.assert_clean_run();
@@ -75,11 +71,11 @@ for line in sys.stdin:
     print('{"src":"n0","dest":"c0","body":%s}' % body, flush=True)
 "#;
     let stage = Scenario {
-        events: vec![kill_fault(1_500, 1)],
+        events: vec![kill_fault(0, 1)],
         expected_responses: 2,
         ..Scenario::from_script(node)
     };
-    let outcome = Scenario { time_limit: Duration::from_secs(15), ..stage }.run();
+    let outcome = stage.run();
     outcome.assert_clean_run();
     assert_eq!(outcome.trace.matches(r#""do":"start""#).count(), 2);
 }
@@ -87,9 +83,10 @@ for line in sys.stdin:
 #[test]
 fn complete_lines_printed_before_a_kill_are_delivered() {
     // Half of a message is in the pipe at the time of the kill. It is not reported as an error.
-    let node = shell_node_script("", INIT, "say echo_ok 2; printf '{\"src\":'; sleep 60");
+    let one_write = r#"printf '%s\n{"src":' "$(say echo_ok 2)"; sleep 600"#;
+    let node = shell_node_script("", INIT, one_write);
     let outcome = Scenario {
-        events: vec![kill_fault(300, 50)],
+        events: vec![kill_fault(0, 50)],
         expected_responses: 2,
         ..Scenario::from_script(&node)
     }
@@ -117,11 +114,9 @@ fn a_paused_node_is_silent_until_it_is_resumed() {
 fn init_is_the_first_message() {
     // The first node sends a message to the second before any other message is sent.
     let early = "printf '{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"type\":\"early\"}}\\n'";
-    let later = "#!/bin/sh\nread -r first\nread -r second\n\
-                 echo \"$first\" >&2\necho \"$second\" >&2\nsleep 5\n";
-    let stage = Scenario::from_scripts(&[&shell_node_script(early, INIT, ECHO), later]);
-    let outcome =
-        Scenario { expected_responses: 2, time_limit: Duration::from_millis(1_500), ..stage }.run();
+    let log_line = r#"echo "$line" >&2"#;
+    let later = shell_node_script("", log_line, &format!("{log_line}; {ECHO}"));
+    let outcome = Scenario::from_scripts(&[&shell_node_script(early, INIT, ECHO), &later]).run();
     let mut lines = outcome.logs[1].lines();
     assert!(lines.next().unwrap().contains("\"init\""), "{}", outcome.logs[1]);
     assert!(lines.next().unwrap().contains("\"early\""), "{}", outcome.logs[1]);

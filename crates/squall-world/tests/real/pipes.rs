@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use crate::fixture::{ECHO, INIT, Scenario, shell_node_script};
+use squall_harness::is_within_limit;
+
+use crate::fixture::{
+    ECHO, INIT, Scenario, observer_script, shell_node_script, wait_for_observation,
+};
 
 #[test]
 fn stderr_flood_is_truncated_at_the_log_limit() {
@@ -19,12 +23,10 @@ fn stderr_flood_is_truncated_at_the_log_limit() {
 
 #[test]
 fn closed_stdout_is_a_finding_and_the_node_keeps_running() {
-    let stage = Scenario::from_script(&shell_node_script(
-        "",
-        &format!("{INIT}; exec >&-"),
-        "echo still here >&2",
-    ));
-    let outcome = Scenario { time_limit: Duration::from_secs(2), ..stage }.run();
+    let node = shell_node_script("", &format!("{INIT}; exec >&-"), "echo still here >&2");
+    let observer = observer_script(&["closed its stdout", "still here"]);
+    let stage = Scenario::from_scripts(&[&node, &observer]);
+    let outcome = Scenario { expected_responses: 1, ..stage }.run();
     let finding = outcome.single_finding();
     assert_eq!(finding.code, "SQ07");
     assert!(finding.what.contains("closed its stdout"), "{}", finding.what);
@@ -35,8 +37,8 @@ fn closed_stdout_is_a_finding_and_the_node_keeps_running() {
 
 #[test]
 fn a_closed_stderr_is_noted() {
-    let stage =
-        Scenario::from_script(&shell_node_script("exec 2>&-", INIT, "sleep 0.4; say echo_ok 2"));
+    let respond = format!("{}; {ECHO}", wait_for_observation("closed its stderr"));
+    let stage = Scenario::from_script(&shell_node_script("exec 2>&-", INIT, &respond));
     let outcome = stage.run();
     outcome.assert_clean_run();
     assert!(outcome.trace.contains("closed its stderr"));
@@ -45,12 +47,12 @@ fn a_closed_stderr_is_noted() {
 #[test]
 fn a_closed_stdin_is_a_finding() {
     let node = format!(
-        "#!/bin/sh\nread -r line\n{}\nexec <&-\nsleep 5\n",
+        "#!/bin/sh\nread -r line\n{}\nexec <&-\nsleep 600\n",
         r#"printf '{"src":"n0","dest":"c0","body":{"type":"init_ok"}}\n'"#
     );
-    let stage = Scenario::from_script(&node);
+    let stage = Scenario::from_scripts(&[&node, &observer_script(&["closed its stdin"])]);
     let requests = vec![r#"{"type":"echo"}"#.to_owned(); 3];
-    let outcome = Scenario { time_limit: Duration::from_secs(2), requests, ..stage }.run();
+    let outcome = Scenario { expected_responses: 1, requests, ..stage }.run();
     assert!(
         outcome.single_finding().what.contains("closed its stdin"),
         "{}",
@@ -64,11 +66,11 @@ fn node_that_never_reads_is_reported_and_blocks_no_others() {
     // Send 90 MB to the first node, which reads nothing after `init`. The second node must still
     // respond.
     let deaf = format!(
-        "#!/bin/sh\nread -r line\n{}\nsleep 60\n",
+        "#!/bin/sh\nread -r line\n{}\nsleep 600\n",
         r#"printf '{"src":"n0","dest":"c0","body":{"type":"init_ok"}}\n'"#
     );
     let big = format!(r#"{{"type":"echo","msg_id":2,"pad":"{}"}}"#, "x".repeat(1 << 20));
-    let stage = Scenario::from_scripts(&[&deaf, PYTHON_NODE]);
+    let stage = Scenario::from_scripts(&[&deaf, &observer_script(&["is not reading its stdin"])]);
     let outcome = Scenario { extra_requests: vec![big; 90], expected_responses: 1, ..stage }.run();
     let finding = outcome.single_finding();
     assert_eq!((finding.code, &*finding.node), ("SQ07", "n0"));
@@ -82,11 +84,10 @@ fn node_that_never_reads_is_reported_and_blocks_no_others() {
 fn flood_of_undeliverable_messages_keeps_findings_and_trace_bounded() {
     let flood = "yes '{\"src\":\"n0\",\"dest\":\"n7\",\"body\":{\"type\":\"x\"}}'";
     let stage = Scenario::from_scripts(&[
-        &shell_node_script("", INIT, flood),
+        &shell_node_script("", INIT, &format!("{flood} | head -n 100000; {ECHO}")),
         &shell_node_script("", INIT, ECHO),
     ]);
-    let outcome =
-        Scenario { expected_responses: 2, time_limit: Duration::from_secs(1), ..stage }.run();
+    let outcome = stage.run();
     assert!(outcome.responses.iter().any(|(from, _)| from == "n1"));
     assert_eq!(outcome.findings().len(), 10_000);
     assert!(outcome.trace.len() < 4 << 20, "{} bytes of trace", outcome.trace.len());
@@ -103,17 +104,7 @@ fn message_flood_does_not_starve_other_nodes() {
     ]);
     let outcome = Scenario { expected_responses: 1, ..stage }.run();
     assert!(!outcome.responses.is_empty(), "nobody was heard");
-    assert!(outcome.report.end_ns < 3_000_000_000, "{} ns", outcome.report.end_ns);
+    let elapsed = Duration::from_nanos(outcome.report.end_ns);
+    assert!(is_within_limit(elapsed, Duration::from_secs(3)), "{elapsed:?}");
     outcome.assert_no_leftovers();
 }
-
-/// A node that reads quickly, but delays its response until the other node has been sent all its
-/// lines.
-const PYTHON_NODE: &str = r#"#!/usr/bin/env python3
-import sys, time
-for line in sys.stdin:
-    kind, to = ("init_ok", 1) if '"type":"init"' in line else ("echo_ok", 2)
-    if to == 2: time.sleep(0.5)
-    body = '{"type":"%s","in_reply_to":%d}' % (kind, to)
-    print('{"src":"n1","dest":"c0","body":%s}' % body, flush=True)
-"#;

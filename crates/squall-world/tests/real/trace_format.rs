@@ -1,8 +1,11 @@
 //! Valid and invalid output from nodes.
 
+use std::time::Duration;
+
+use squall_harness::is_within_limit;
 use squall_world::Finding;
 
-use crate::fixture::{ECHO, INIT, Scenario, shell_node_script};
+use crate::fixture::{ECHO, INIT, Scenario, shell_node_script, wait_for_observation};
 
 #[test]
 fn echo_round_trip() {
@@ -11,7 +14,8 @@ fn echo_round_trip() {
     let answer = r#"{"type":"echo_ok","in_reply_to":2}"#;
     assert_eq!(outcome.responses, [("n0".to_owned(), answer.to_owned())]);
     assert!(outcome.trace.contains("\"k\":\"recv\""));
-    assert!(outcome.report.end_ns < 2_000_000_000, "{} ns", outcome.report.end_ns);
+    let elapsed = Duration::from_nanos(outcome.report.end_ns);
+    assert!(is_within_limit(elapsed, Duration::from_secs(2)), "{elapsed:?}");
 }
 
 #[test]
@@ -158,8 +162,8 @@ fn message_without_a_trailing_newline_is_delivered() {
     assert_eq!(outcome.responses.len(), 1);
     // The newline may only have been late, unless the node exits without it.
     assert!(outcome.findings().is_empty());
-    let outcome =
-        Scenario::from_script(&shell_node_script("", INIT, &format!("{answer}; exit"))).run();
+    let outcome = Scenario::from_script(&shell_node_script("", INIT, &format!("{answer}; exit")))
+        .run_until_exit();
     assert!(outcome.findings().iter().any(|it| it.what.contains("newline is missing")));
 }
 
@@ -193,14 +197,16 @@ fn every_node_that_is_killed_at_the_end_reports_its_count_of_bad_lines() {
 
 #[test]
 fn unterminated_lines_do_not_starve_other_nodes() {
-    let endless = shell_node_script("", INIT, "head -c 16777216 /dev/zero | tr '\\0' x");
+    let long_line = r#"head -c 16777216 /dev/zero | tr '\0' x; echo "$NAME is done" >&2"#;
+    let endless = shell_node_script("", INIT, long_line);
     // The last node splits a line across two reads, after all the other nodes have started their
     // lines.
     let halves = concat!(
-        r#"sleep 4; printf '{"src":"n6",'; sleep 0.2; "#,
+        r#"printf '{"src":"n6",'; sleep 0.2; "#,
         r#"printf '"dest":"c0","body":{"type":"echo_ok","in_reply_to":2}}\n'"#,
     );
-    let right = shell_node_script("", INIT, halves);
+    let waits: Vec<_> = (0..6).map(|at| wait_for_observation(&format!("n{at} is done"))).collect();
+    let right = shell_node_script("", INIT, &format!("{}; {halves}", waits.join("; ")));
     let mut nodes = vec![endless.as_str(); 6];
     nodes.push(&right);
     let outcome = Scenario { expected_responses: 1, ..Scenario::from_scripts(&nodes) }.run();
