@@ -53,7 +53,7 @@ def handle(msg):
 
 
 if mistake == "starts-slowly":
-    time.sleep(0.8)
+    time.sleep(600)
 
 for line in sys.stdin:
     msg = json.loads(line)

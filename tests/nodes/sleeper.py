@@ -19,7 +19,7 @@ QUESTIONS = [
     {"type": "cancel", "timer": 6},
     {"type": "cancel", "timer": 6},
     # The first of these is due before the second, although it was asked for later.
-    {"type": "sleep", "ms": 40},
+    {"type": "sleep", "ms": 900},
     {"type": "sleep", "ms": 20},
     # What it has to refuse.
     {"type": "sleep", "ms": -1},

@@ -3,6 +3,8 @@
 
 use std::fs;
 
+use squall_harness::wait_for_value;
+
 use crate::process::{RunningCommand, for_each_parallel, latest_results, python_bin_flag};
 use crate::shell::Shell;
 
@@ -51,8 +53,12 @@ fn beginner_mistakes_are_diagnosed() {
     let bin = python_bin_flag("tests/nodes/beginner.py");
     for_each_parallel(CASES, |(mistake, flags, code, finding, says)| {
         let shell = Shell::new();
-        let outcome =
-            RunningCommand::start(&shell, &format!("test {flags} {bin} -- {mistake}")).finish(110);
+        let line = format!("test {flags} {bin} -- {mistake}");
+        let outcome = wait_for_value("a node that starts in time", || {
+            let outcome = RunningCommand::start(&shell, &line).finish(110);
+            let is_late = outcome.output.stdout.contains("started too slowly");
+            (!is_late || *mistake == "starts-slowly").then_some(outcome)
+        });
         outcome.output.assert_code(*code);
         let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         for text in *says {

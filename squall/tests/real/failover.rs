@@ -4,9 +4,8 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::thread;
-use std::time::Duration;
 
-use squall_harness::{free_address, wait_until};
+use squall_harness::{TIMEOUT, free_address, wait_for_value, wait_until};
 use squall_raft_kv::client::{Client, RedisReply};
 
 use crate::members::Cluster;
@@ -14,7 +13,6 @@ use crate::pipelines::StopOnDrop;
 use crate::process::signal;
 use crate::store::groups_per_leader;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const KEYS: usize = 16;
 const INCREMENTS: usize = 400;
 
@@ -79,13 +77,9 @@ fn start_with_leader() -> (Cluster, usize) {
         let RedisReply::Value(Some(info)) = cluster.call(*at, &[b"INFO"]) else { return false };
         String::from_utf8_lossy(&info).contains("raft_role:leader")
     };
-    let mut leader = None;
-    wait_until("a leader", || {
-        leader = (0..3).find(leads);
-        leader.is_some()
-    });
-    (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"ready", b"1"])));
-    (cluster, leader.unwrap())
+    cluster.wait_until_all_serve();
+    let leader = wait_for_value("a leader", || (0..3).find(leads));
+    (cluster, leader)
 }
 
 #[test]

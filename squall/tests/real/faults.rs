@@ -295,6 +295,7 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
 #[test]
 fn writes_are_refused_while_most_disks_are_full() {
     let stage = FaultyCluster::new();
+    stage.cluster.wait_until_all_serve();
     stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     let others: Vec<usize> = (0..MEMBER_COUNT).filter(|&at| at != leader).collect();
@@ -329,6 +330,7 @@ fn writes_are_refused_while_most_disks_are_full() {
 #[test]
 fn oversized_value_does_not_prevent_freeing_space() {
     let stage = FaultyCluster::new();
+    stage.cluster.wait_until_all_serve();
     stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     for at in (0..MEMBER_COUNT).filter(|&at| at != leader) {
@@ -346,6 +348,7 @@ fn oversized_value_does_not_prevent_freeing_space() {
 #[test]
 fn isolated_leader_steps_down_and_returns_an_error() {
     let stage = FaultyCluster::new();
+    stage.cluster.wait_until_all_serve();
     stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     for ((from, to), wire) in &stage.proxies {
@@ -368,6 +371,7 @@ fn isolated_leader_steps_down_and_returns_an_error() {
 #[test]
 fn member_reports_that_it_cannot_reach_the_leader() {
     let mut stage = FaultyCluster::new();
+    stage.cluster.wait_until_all_serve();
     stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     let (at, port) = ((leader + 1) % MEMBER_COUNT, free_port());

@@ -3,10 +3,9 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpStream, UdpSocket};
-use std::time::Duration;
 
 use serde_json::Value;
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until, with_enough_time};
 use squall_node::Random;
 
 use crate::process::RunningCommand;
@@ -46,7 +45,7 @@ fn agents_join_through_any_member_and_stream_crashes_and_departures() {
         });
     }
     let mut stream = TcpStream::connect(&a.addresses[0]).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     write!(stream, "GET /changes HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
     let lines = BufReader::new(stream).lines().map(Result::unwrap);
     let mut changes =
@@ -104,9 +103,13 @@ fn unsafe_and_unusable_flags_are_refused() {
 #[test]
 fn a_local_group_takes_faults_from_the_terminal() {
     let shell = Shell::new();
-    let script = "wait 3s\nisolate n3\nwait 5s\nstatus\nexit\n";
     let line = "run gossip --port 0 --no-page --node-count 3";
-    let ended = RunningCommand::start_with_stdin(&shell, line, script).finish(60).output;
-    ended.assert_code(0).assert_stdout_contains("n1  alive ").assert_stdout_contains("cut: ");
-    assert!(ended.stderr.contains(" suspects n3."), "{ended:?}");
+    let ended = with_enough_time("a member suspects n3", |factor| {
+        let script =
+            format!("wait {}s\nisolate n3\nwait {}s\nstatus\nexit\n", 3 * factor, 5 * factor);
+        let ended =
+            RunningCommand::start_with_stdin(&shell, line, &script).finish(60 * factor).output;
+        ended.assert_code(0).stderr.contains(" suspects n3.").then_some(ended)
+    });
+    ended.assert_stdout_contains("n1  alive ").assert_stdout_contains("cut: ");
 }

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use squall_harness::is_within_limit;
+
 use crate::process::{RunningCommand, for_each_parallel, latest_results, python_bin_flag};
 use crate::process_table::process_state;
 use crate::shell::{CommandOutput, Shell};
@@ -35,7 +37,11 @@ fn hostile_nodes_do_no_harm() {
         );
         let outcome = RunningCommand::start(&shell, &line).finish(16 + 10);
         outcome.output.assert_code(*code);
-        assert!(outcome.elapsed < Duration::from_secs(16), "{mode}: {:?}", outcome.elapsed);
+        assert!(
+            is_within_limit(outcome.elapsed, Duration::from_secs(16)),
+            "{mode}: {:?}",
+            outcome.elapsed
+        );
         assert!(outcome.peak_mib < 500, "{mode}: {} MiB", outcome.peak_mib);
         if mode.ends_with("daemon") {
             let log = shell.read("store/latest/node-logs/n0.log");

@@ -3,14 +3,12 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
 use serde_json::{Value, json};
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until};
 
 use crate::members::Cluster;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const UPGRADE_HEADERS: &str = "Connection: Upgrade\r\nUpgrade: websocket\r\n";
 const KEY_HEADER: &str = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
 

@@ -2,9 +2,8 @@
 //! client.
 
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
-use squall_harness::{ChildGuard, free_port, wait_until};
+use squall_harness::{ChildGuard, TIMEOUT, free_port, wait_until};
 use squall_raft_kv::client::{Client, RedisReply};
 
 use crate::shell::{CommandOutput, Shell};
@@ -67,7 +66,7 @@ fn keys_are_read_and_written_over_http() {
         let _member = ChildGuard::spawn(shell.command(&line).stderr(Stdio::null()));
         let ask = |parts: &[&[u8]]| {
             let address = format!("127.0.0.1:{clients}").parse().unwrap();
-            Client::connect(address, Duration::from_secs(5))?.call(parts)
+            Client::connect(address, TIMEOUT)?.call(parts)
         };
         wait_until("a client of Redis writes", || {
             matches!(ask(&[b"SET", b"greeting", b"hello"]), Ok(RedisReply::Text(_)))

@@ -10,11 +10,27 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use squall_harness::{ChildGuard, wait_until};
+use squall_harness::{ChildGuard, TIMEOUT, wait_for_value, wait_until};
 
 use crate::shell::Shell;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+/// Reads the startup message of `squall run`, and returns the first leader and all lines. After a
+/// slow election, the leader is announced after the message instead of within it.
+pub(crate) fn read_startup_message(output: &Receiver<String>) -> (String, Vec<String>) {
+    let mut lines: Vec<String> = Vec::new();
+    loop {
+        let line =
+            output.recv_timeout(TIMEOUT).unwrap_or_else(|error| panic!("{error}: {lines:#?}"));
+        lines.push(line);
+
+        let is_complete = lines.iter().any(|line| line.contains("Their data is kept"));
+        let announcement = lines.iter().find(|line| line.contains(" leads in term "));
+        if is_complete && let Some(announcement) = announcement {
+            let leader = announcement[..2].to_owned();
+            return (leader, lines);
+        }
+    }
+}
 
 /// A cluster whose terminal and page are controlled by the test.
 struct LiveCluster {
@@ -34,8 +50,7 @@ impl LiveCluster {
 
     fn start_system(system: &str) -> Self {
         let mut live = Self::spawn(system);
-        live.leader = live.wait_for_line(" leads in term ")[..2].to_owned();
-        live.wait_for_line("Their data is kept");
+        live.leader = read_startup_message(&live.output).0;
         live
     }
 
@@ -73,6 +88,19 @@ impl LiveCluster {
                 Err(error) => panic!("{part:?} was not said: {error}; {others:#?}"),
             }
         }
+    }
+
+    /// Repeats an idempotent request until it succeeds, and returns the response. A member refuses
+    /// requests during a slow election.
+    fn request_until_served(&mut self, words: &str) -> String {
+        wait_for_value(words, || {
+            self.type_line(words);
+            let line = self.wait_for_line("You");
+            ["You read", "You wrote", "You found"]
+                .iter()
+                .any(|it| line.starts_with(it))
+                .then_some(line)
+        })
     }
 
     /// Sends an HTTP request to the page. Returns the status line and the body.
@@ -126,8 +154,8 @@ fn killing_the_leader_from_the_page_loses_no_writes() {
     );
     assert_eq!(live.wait_for_line("was killed"), killed);
     assert!(!live.wait_for_line(" leads in term ").starts_with(&leader));
-    live.type_line(&format!("set x 7 at {follower}"));
-    assert_eq!(live.wait_for_line("You "), format!("You wrote x = 7 at {follower}."));
+    let response = live.request_until_served(&format!("set x 7 at {follower}"));
+    assert_eq!(response, format!("You wrote x = 7 at {follower}."));
     live.type_line(&format!("get x at {leader}"));
     assert_eq!(
         live.wait_for_line("You "),
@@ -164,8 +192,7 @@ fn script_pauses_during_wait() {
 fn opening_the_page_starts_a_load_that_leaves_other_keys_alone() {
     let mut live = LiveCluster::start();
     let at = live.leader.clone();
-    live.type_line(&format!("set load:3 mine at {at}"));
-    live.wait_for_line("You wrote");
+    live.request_until_served(&format!("set load:3 mine at {at}"));
     let said = live.post_action("load while watched").1;
     assert_eq!(said, "The background load is 12 requests per second while a page is open.");
     assert_eq!(live.wait_for_line("The background load"), said);
@@ -184,8 +211,9 @@ fn isolated_member_refuses_requests_until_healed() {
     live.type_line(&format!("set x 1 at {leader}\nisolate {leader}"));
     live.wait_for_line("was isolated");
     assert!(!live.wait_for_line(" leads in term ").starts_with(&leader));
-    live.type_line(&format!("set x 2 at {follower}\nget x at {leader}"));
-    assert_eq!(live.wait_for_line("You "), format!("You wrote x = 2 at {follower}."));
+    let response = live.request_until_served(&format!("set x 2 at {follower}"));
+    assert_eq!(response, format!("You wrote x = 2 at {follower}."));
+    live.type_line(&format!("get x at {leader}"));
     assert!(live.wait_for_line("You ").starts_with(&format!("You were refused by {leader}: ")));
     live.type_line("heal");
     live.wait_for_line("was reconnected");
@@ -227,8 +255,7 @@ fn member_that_exits_reports_the_reason() {
     live.type_line("start n1");
     let last = live.wait_for_line("n1 exited unexpectedly");
     assert!(last.contains("found thesis.txt"), "{last}");
-    live.type_line("get x at n2");
-    live.wait_for_line("You read x");
+    assert!(live.request_until_served("get x at n2").starts_with("You read x"));
 }
 
 /// The load generator detects lost data through its own reads, without assuming any outcome.
@@ -254,6 +281,9 @@ fn missing_acknowledged_writes_are_counted_as_lost() {
 #[test]
 fn typed_messages_are_posted_to_a_chat_room() {
     let mut live = LiveCluster::start_system("chat");
+    for member in ["n1", "n2", "n3"] {
+        live.request_until_served(&format!("history lobby at {member}"));
+    }
     live.type_line("say lobby hello there at n1");
     assert_eq!(live.wait_for_line("You "), "You said hello there in lobby, as message 1 at n1.");
     live.type_line("say lobby bye at n3\nhistory lobby at n2");

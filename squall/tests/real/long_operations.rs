@@ -3,16 +3,13 @@
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
 use std::{fs, thread};
 
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until};
 use squall_raft_kv::client::{Client, RedisReply};
 
 use crate::members::Cluster;
 use crate::store::{groups_per_leader, try_call};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn start_store(count: usize, founders: usize) -> Cluster {
     let mut cluster = Cluster::for_system("store", count);

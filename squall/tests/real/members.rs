@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use squall_check::linear::{self, NilRead, Options};
 use squall_check::{Outcome, Verdict};
-use squall_harness::{ChildGuard, free_address, wait_until};
+use squall_harness::{ChildGuard, TIMEOUT, free_address, wait_until};
 use squall_history::History;
 use squall_node::{Random, draw_key};
 use squall_raft_kv::client::{Client, RedisReply};
@@ -100,11 +100,18 @@ impl Cluster {
         self.shell.path(&format!("raft-kv/n{at}"))
     }
 
+    /// Waits until every member has joined and knows the leader. A write needs only a majority.
+    pub(crate) fn wait_until_all_serve(&self) {
+        for at in 0..self.members.len() {
+            self.call(at, &[b"DEL", b"absent"]);
+        }
+    }
+
     /// Retries a request to a member until the response is not an error.
     pub(crate) fn call(&self, at: usize, parts: &[&[u8]]) -> RedisReply {
         let mut answer = None;
         wait_until("an answer", || {
-            let client = Client::connect(self.members[at].clients, Duration::from_secs(5));
+            let client = Client::connect(self.members[at].clients, TIMEOUT);
             answer = client.and_then(|mut client| client.call(parts)).ok();
             answer.as_ref().is_some_and(|answer| !matches!(answer, RedisReply::Error(_)))
         });

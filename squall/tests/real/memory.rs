@@ -17,6 +17,7 @@ fn above_the_limit_writes_are_refused_and_deletes_make_room() {
             let answer = try_call(cluster, 0, &[b"SET", key, &value]);
             matches!(answer, Ok(RedisReply::Error(text)) if text.starts_with("OOM"))
         };
+        cluster.wait_until_all_serve();
         cluster.call(0, &[b"SET", b"{k}", b"small"]);
         while !is_refused(&cluster, &[b'{', b'k', b'}', count]) {
             count = count.checked_add(1).expect("25 MB were accepted");

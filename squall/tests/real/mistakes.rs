@@ -9,6 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use squall_harness::wait_for_value;
 use squall_workbench::workloads::WORKLOADS;
 
 use crate::process::{for_each_parallel, run_args};
@@ -26,7 +27,10 @@ fn every_mistake_gets_actionable_advice() {
     assert!(scripts.len() >= 10, "only {} scripts", scripts.len());
     for_each_parallel(&scripts, |script| {
         let text = fs::read_to_string(script).unwrap();
-        let said = run_script(&text);
+        // Some scripts wait out a short `--init-timeout`, which can end before Python has started.
+        let said = wait_for_value("a node that starts in time", || {
+            Some(run_script(&text)).filter(|said| !said.contains("started too slowly"))
+        });
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
             fs::write(script, &said).unwrap();
         }

@@ -6,10 +6,9 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
 use std::{io, thread};
 
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until};
 use squall_node::{Random, draw_key};
 use squall_raft_kv::client::{Client, RedisReply};
 use squall_raft_kv::slot;
@@ -17,7 +16,6 @@ use squall_raft_kv::slot;
 use crate::members::{Cluster, round_count};
 use crate::store::groups_per_leader;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
 const KEYS: u64 = 16;
 /// Number of `SET`/`GET` pairs per pipeline.
 const PAIRS: u64 = 400;

@@ -4,9 +4,8 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::Stdio;
-use std::time::Duration;
 
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until};
 
 use crate::process::RunningCommand;
 use crate::shell::{CommandOutput, Shell};
@@ -56,8 +55,8 @@ fn programs_in_virtual_time_can_be_rewound() {
 fn blocking_command_blocks_neither_the_page_nor_ctrl_c() {
     let shell = Shell::new();
     shell.run("new python broadcast").assert_code(0);
-    let line =
-        "play broadcast --bin broadcast/node.py --node-count 2 --rate 0 --page 0 --clock wall";
+    let line = "play broadcast --bin broadcast/node.py --node-count 2 --rate 0 --page 0 \
+                --clock wall --rpc-timeout 600";
     // A paused node does not respond, so the read blocks.
     for (words, last) in
         [("wait 10m\n", "> wait 10m\n"), ("pause n1\nread at n1\n", "> read at n1\n")]
@@ -67,12 +66,13 @@ fn blocking_command_blocks_neither_the_page_nor_ctrl_c() {
         let out = shell.read("out");
         let address = out.strip_prefix("http://").and_then(|url| url.split('/').next()).unwrap();
         let mut stream = TcpStream::connect(address).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let request = format!("GET /rows HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).unwrap();
         assert!(answer.starts_with("HTTP/1.1 200 OK"), "{answer}");
+        assert!(shell.read("out").ends_with(last), "the command has ended: {}", shell.read("out"));
         running.signal("INT");
         // An interrupted session has no final verdict, which does not count as a failure.
         running.finish(60).output.assert_code(0).assert_stdout_contains("interrupted");

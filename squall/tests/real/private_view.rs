@@ -8,7 +8,7 @@ use std::process::Stdio;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use squall_harness::wait_until;
+use squall_harness::{ChildGuard, wait_until};
 
 use crate::flaky_tests::run;
 use crate::shell::Shell;
@@ -50,7 +50,14 @@ fn read_from_archive(archive: &Path, file: &Path) -> String {
 
 #[test]
 fn a_hunt_leaves_the_project_and_the_home_directory_intact_however_it_ends() {
-    for signal in [None, Some(Signal::SIGINT), Some(Signal::SIGKILL)] {
+    let endings: [(&str, Option<Signal>, &[i32]); 4] = [
+        ("--runs 4", None, &[0]),
+        // The verdict is unknown if the budget ends during the first run.
+        ("--budget 0.3", None, &[0, 2]),
+        ("--runs 1000000", Some(Signal::SIGINT), &[]),
+        ("--runs 1000000", Some(Signal::SIGKILL), &[]),
+    ];
+    for (extent, signal, codes) in endings {
         let (shell, others) = (Shell::new(), Shell::new());
         let [home, scratch] = ["home", "scratch"].map(|name| others.path(name));
         let dirs = [shell.path(""), home.clone()];
@@ -63,20 +70,19 @@ fn a_hunt_leaves_the_project_and_the_home_directory_intact_however_it_ends() {
         };
         let before = snapshot();
 
-        let budget = if signal.is_some() { 600 } else { 1 };
-        let mut command = shell.command(&format!("hunt --jobs 2 --budget {budget}"));
+        let mut command = shell.command(&format!("hunt --jobs 2 {extent}"));
         command.args(["--command", VANDAL, "--store"]).arg(others.path("store"));
         command.env("HOME", &home).env("TMPDIR", &scratch).stdout(Stdio::null());
-        let mut squall = command.spawn().unwrap();
+        let mut squall = ChildGuard::spawn(&mut command);
         if let Some(signal) = signal {
             wait_until("a run to change a file", || has_file_named(&scratch, "new"));
             kill(Pid::from_raw(squall.id().cast_signed()), signal).unwrap();
         }
 
         let status = squall.wait().unwrap();
-        assert!(signal.is_some() || status.success());
+        assert!(signal.is_some() || codes.contains(&status.code().unwrap()), "{extent}: {status}");
         wait_until("the views to be removed", || fs::read_dir(&scratch).unwrap().next().is_none());
-        assert_eq!(snapshot(), before, "{signal:?}");
+        assert_eq!(snapshot(), before, "{extent}, {signal:?}");
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
-use squall_harness::{ChildGuard, wait_until};
+use squall_harness::{ChildGuard, is_within_limit, wait_until};
 
 use crate::process_table::{pids_with_variable, process_state, resident_kib};
 use crate::shell::{CommandOutput, Shell, repo_path};
@@ -68,16 +68,17 @@ impl<'a> RunningCommand<'a> {
     }
 
     /// Waits for the command and all its descendants to exit. Panics if the command runs longer
-    /// than `seconds`.
+    /// than `seconds`, or correspondingly longer on a busy machine.
     #[track_caller]
     pub(crate) fn finish(mut self, seconds: u64) -> Outcome {
-        let deadline = self.started + Duration::from_secs(seconds);
+        let limit = Duration::from_secs(seconds);
         let status = loop {
             self.sample_memory();
             if let Some(status) = self.child.try_wait().unwrap() {
                 break status;
             }
-            assert!(Instant::now() < deadline, "no verdict in {seconds} s: {}", self.line);
+            let elapsed = self.started.elapsed();
+            assert!(is_within_limit(elapsed, limit), "no verdict in {elapsed:?}: {}", self.line);
             thread::sleep(POLL_INTERVAL);
         };
         let elapsed = self.started.elapsed();

@@ -8,18 +8,16 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
-use std::time::Duration;
 
 use serde_json::{Value, json};
-use squall_harness::{ChildGuard, free_port, wait_until};
+use squall_harness::{ChildGuard, TIMEOUT, free_port, wait_until};
 use squall_queue::client::{Client, Reply};
 
 use crate::doc_examples::find_code_block;
-use crate::http_requests::send;
+use crate::http_requests::{send, wait_until_ready};
+use crate::live::read_startup_message;
 use crate::shell::Shell;
 use crate::starters::run_shell_command;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A queue cluster whose terminal is controlled by the test.
 struct QueueCluster {
@@ -43,22 +41,19 @@ impl QueueCluster {
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let (says, output) = mpsc::channel();
         thread::spawn(move || lines.map_while(Result::ok).all(|line| says.send(line).is_ok()));
-        let mut queue = Self {
-            shell,
-            child,
-            output,
-            leader: String::new(),
-            members: Vec::new(),
-            beanstalk: Vec::new(),
-        };
-        queue.leader = queue.wait_for_line(" leads in term ")[..2].to_owned();
+        let (leader, message) = read_startup_message(&output);
+        let mut queue =
+            Self { shell, child, output, leader, members: Vec::new(), beanstalk: Vec::new() };
         for name in ["n1", "n2", "n3"] {
-            let line = queue.wait_for_line(&format!("  {name}  http"));
+            let line =
+                message.iter().find(|line| line.contains(&format!("  {name}  http"))).unwrap();
             let mut words = line.split_whitespace().map(str::to_owned);
             queue.members.push(words.nth(1).unwrap());
             queue.beanstalk.push(words.nth(1).unwrap());
         }
-        queue.wait_for_line("Their data is kept");
+        for member in &queue.members {
+            wait_until_ready(member.trim_start_matches("http://").parse().unwrap(), "/stats");
+        }
         queue
     }
 
@@ -203,7 +198,7 @@ fn node_and_python_need_only_their_standard_library() {
 fn repeatedly_failing_job_does_not_starve_others() {
     let queue = QueueCluster::start("--no-workers", &[]);
     let mut client = TcpStream::connect(format!("127.0.0.1:{}", queue.beanstalk[0])).unwrap();
-    client.write_all(b"put 0 0 10 6\r\npoison\r\n").unwrap();
+    client.write_all(b"put 0 0 600 6\r\npoison\r\n").unwrap();
     let mut answer = String::new();
     BufReader::new(client).read_line(&mut answer).unwrap();
     assert!(answer.starts_with("INSERTED"), "{answer}");

@@ -5,17 +5,17 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_for_value, wait_until};
 use squall_raft_kv::client::{Client, RedisReply};
 
 use crate::members::Cluster;
+use crate::pipelines::StopOnDrop;
 use crate::shell::CommandOutput;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
 /// A timeout that is shorter than a member's wait for a leader.
 const SHORT_TIMEOUT: Duration = Duration::from_millis(800);
 
@@ -119,6 +119,7 @@ pub(crate) fn exchange_bytes(address: SocketAddr, requests: &[u8], ends: bool) -
 fn pipelined_requests_get_complete_responses() {
     let cluster = Cluster::new_started(3);
     let big = vec![b'x'; 1 << 20];
+    cluster.wait_until_all_serve();
     cluster.call(0, &[b"SET", b"big", &big]);
     for member in &cluster.members {
         let address = member.clients;
@@ -175,6 +176,7 @@ const GARBAGE: [&[u8]; 5] = [
 #[test]
 fn garbage_on_either_port_is_harmless() {
     let mut cluster = Cluster::new_started(3);
+    cluster.wait_until_all_serve();
     cluster.call(0, &[b"SET", b"k", b"before"]);
     let ports: Vec<SocketAddr> =
         cluster.members.iter().flat_map(|member| [member.clients, member.peers]).collect();
@@ -197,6 +199,7 @@ fn garbage_on_either_port_is_harmless() {
 #[test]
 fn idle_connections_do_not_lock_out_a_member() {
     let mut cluster = Cluster::new_started(3);
+    cluster.wait_until_all_serve();
     cluster.call(0, &[b"SET", b"k", b"before"]);
     cluster.kill(2);
     let peers = [0, 1].map(|at: usize| cluster.members[at].peers);
@@ -384,6 +387,7 @@ fn member_recovers_after_losing_its_files() {
 #[test]
 fn two_of_five_members_recover_at_once() {
     let mut cluster = Cluster::new_started(5);
+    cluster.wait_until_all_serve();
     cluster.call(0, &[b"SET", b"k", b"before"]);
     (3..5).for_each(|at| cluster.kill(at));
     (3..5).for_each(|at| fs::remove_dir_all(cluster.data_dir(at)).unwrap());
@@ -569,22 +573,32 @@ fn reads_survive_a_leader_crash() {
         RedisReply::Value(Some(info)) => String::from_utf8(info).unwrap().contains("role:leader"),
         _ => false,
     };
-    let leader = (0..3).find(leads).unwrap();
+    let leader = wait_for_value("a leader", || (0..3).find(leads));
     let other = cluster.members[(leader + 1) % 3].clients;
     let reads = AtomicU32::new(0);
+    let is_over = AtomicBool::new(false);
     thread::scope(|scope| {
+        let stop = StopOnDrop(&is_over);
         let reading = scope.spawn(|| {
             let mut client = Client::connect(other, TIMEOUT).unwrap();
-            let begun = Instant::now();
-            while begun.elapsed() < Duration::from_secs(1) {
+            while !is_over.load(Ordering::Relaxed) {
                 let asked = Instant::now();
                 let answer = client.call(&[b"GET", b"k"]).unwrap();
                 assert!(answer == value || asked.elapsed() > SHORT_TIMEOUT, "{answer:?}");
-                reads.fetch_add(1, Ordering::Relaxed);
+                if answer == value {
+                    reads.fetch_add(1, Ordering::Relaxed);
+                }
             }
         });
-        wait_until("somebody reads", || reads.load(Ordering::Relaxed) > 100);
+        let wait_for_reads = || {
+            let goal = reads.load(Ordering::Relaxed) + 100;
+            wait_until("reads", || reads.load(Ordering::Relaxed) > goal || reading.is_finished());
+        };
+
+        wait_for_reads();
         cluster.kill(leader);
+        wait_for_reads();
+        drop(stop);
         reading.join().unwrap();
     });
 }
@@ -593,7 +607,7 @@ fn reads_survive_a_leader_crash() {
 #[test]
 fn concurrent_large_writes_are_all_accepted() {
     let cluster = Cluster::new_started(3);
-    cluster.call(0, &[b"SET", b"k", b"v"]);
+    cluster.wait_until_all_serve();
     let value = [b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$262144\r\n", &[b'x'; 262_144][..], b"\r\n"];
     let requests = value.concat().repeat(16);
     thread::scope(|scope| {

@@ -134,7 +134,13 @@ fn a_script_can_make_many_calls_and_search_long_strings() {
                   for key in (('1,2,3,4,'):rep(10000)):gmatch('(%d+)%s*,') do \
                     removed = removed + redis.call('del', key, key .. ':logs') \
                   end return removed";
-    assert_eq!(eval(&cluster, 0, source), RedisReply::Number(4));
+    // A script that is stopped for lack of a CPU has no effect, so it can be repeated.
+    let reply =
+        squall_harness::wait_for_value("enough CPU time", || match eval(&cluster, 0, source) {
+            RedisReply::Error(text) if text.contains("waits for a CPU") => None,
+            reply => Some(reply),
+        });
+    assert_eq!(reply, RedisReply::Number(4));
     assert_eq!(cluster.call(0, &[b"DBSIZE"]), RedisReply::Number(29_996));
 }
 

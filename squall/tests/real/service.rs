@@ -3,11 +3,10 @@
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
-use std::time::Duration;
 
 use serde_json::Value;
 use squall_cluster::Client;
-use squall_harness::ChildGuard;
+use squall_harness::{ChildGuard, TIMEOUT};
 
 use crate::shell::Shell;
 
@@ -37,7 +36,7 @@ impl Service {
     /// Sends a request to the last address, and returns the response's body.
     pub(crate) fn request(&self, path: &str, body: Option<Value>) -> Value {
         let mut client = Client::new(vec![format!("http://{}", self.addresses.last().unwrap())]);
-        client.request(path, body.as_ref(), Duration::from_secs(10)).unwrap().body
+        client.request(path, body.as_ref(), TIMEOUT).unwrap().body
     }
 
     pub(crate) fn log(&self) -> String {

@@ -4,9 +4,8 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::Stdio;
-use std::time::Duration;
 
-use squall_harness::ChildGuard;
+use squall_harness::{ChildGuard, TIMEOUT};
 
 use crate::shell::{CommandOutput, Shell};
 
@@ -29,7 +28,7 @@ impl Server {
     /// Sends `request` verbatim and returns the entire response.
     fn send_raw(&self, request: &str) -> Vec<u8> {
         let mut stream = TcpStream::connect(self.address).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.write_all(request.as_bytes()).unwrap();
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).unwrap();

@@ -5,16 +5,15 @@ use std::io;
 use std::process::Command;
 use std::time::Duration;
 
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until};
 use squall_raft_kv::client::{Client, RedisReply};
 use squall_raft_kv::workload::Load;
 
 use crate::members::{Cluster, assert_history_holds};
 use crate::shell::CommandOutput;
 
-/// Timeout for a request to a member.
-const TIMEOUT: Duration = Duration::from_secs(5);
-
+/// The time after which a client of the load records an unknown outcome.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of hash slots per group. Some groups have one more.
 const SLOTS_PER_GROUP: u32 = 16_384 / 12;
 
@@ -84,7 +83,7 @@ const numbers = [...Array(50).keys()];
 "#;
 
 pub(crate) fn try_call(cluster: &Cluster, at: usize, parts: &[&[u8]]) -> io::Result<RedisReply> {
-    Client::connect(cluster.members[at].clients, Duration::from_secs(5))?.call(parts)
+    Client::connect(cluster.members[at].clients, TIMEOUT)?.call(parts)
 }
 
 /// Returns the number of groups that each leader leads, as seen by the member `at`.
@@ -199,15 +198,13 @@ fn member_without_a_quorum_serves_only_stale_reads() {
         cluster.call(1, &[b"SET", b"x", b"1"]);
         let value = RedisReply::Value(Some(b"1".to_vec()));
         let peek = |cluster: &Cluster, question: &[&[u8]]| {
-            let mut client =
-                Client::connect(cluster.members[0].clients, Duration::from_secs(20)).unwrap();
+            let mut client = Client::connect(cluster.members[0].clients, TIMEOUT).unwrap();
             assert_eq!(client.call(&[b"READONLY"]).unwrap(), RedisReply::Text("OK".into()));
             client.call(question).unwrap()
         };
         wait_until("it is there", || peek(&cluster, &[b"GET", b"x"]) == value);
         (1..3).for_each(|at| cluster.kill(at));
-        let mut client =
-            Client::connect(cluster.members[0].clients, Duration::from_secs(20)).unwrap();
+        let mut client = Client::connect(cluster.members[0].clients, TIMEOUT).unwrap();
         let answer = client.call(&[b"GET", b"x"]).unwrap();
         assert!(matches!(answer, RedisReply::Error(_)), "{system}: {answer:?}");
         wait_until("a stale read", || peek(&cluster, &[b"GET", b"x"]) == value);
@@ -258,7 +255,7 @@ fn write_without_a_majority_survives_a_restart_and_replicates() {
         cluster.call(1, &[b"SET", key.as_bytes(), b"old"]);
     }
     (1..3).for_each(|at| cluster.kill(at));
-    let mut client = Client::connect(cluster.members[0].clients, Duration::from_secs(20)).unwrap();
+    let mut client = Client::connect(cluster.members[0].clients, TIMEOUT).unwrap();
     let mut ask = |line: &str| {
         let parts: Vec<_> = line.split(' ').map(str::as_bytes).collect();
         client.call(&parts).unwrap()
@@ -301,7 +298,8 @@ fn backup_restores_all_keys_into_another_store() {
     }
     old.call(0, &[b"HSET", b"h", b"field", b""]);
     old.call(0, &[b"PEXPIREAT", b"h", b"33000000000000"]);
-    let load = Load { members: old.addresses(), clients: 3, keys: 8, seed: 1, patience: TIMEOUT };
+    let load =
+        Load { members: old.addresses(), clients: 3, keys: 8, seed: 1, patience: LOAD_TIMEOUT };
     let load = load.start();
     wait_until("writes", || load.writes() > 10);
     let (from, to) = (old.members[0].clients, new.members[0].clients);

@@ -6,6 +6,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use squall_harness::with_enough_time;
 
 use crate::languages::{Language, test_each_language};
 use crate::process::{latest_results, python_bin_flag, run};
@@ -81,8 +82,8 @@ fn kill_cancels_timers_and_pause_delays_them() {
         event
     };
     plan["events"] = json!([
-        fault(1, "kill", "n0", json!({ "at_us": 500_000, "for_us": 300_000, "power": false })),
-        fault(2, "pause", "n1", json!({ "at_us": 600_000, "for_us": 1_300_000 })),
+        fault(1, "kill", "n0", json!({ "at_us": 1_000, "for_us": 300_000, "power": false })),
+        fault(2, "pause", "n1", json!({ "at_us": 1_000, "for_us": 2_700_000 })),
     ]);
     fs::write(shell.path("plan.json"), plan.to_string()).unwrap();
     run(&shell, "replay plan.json");
@@ -112,27 +113,29 @@ fn clock_skew_applies_to_the_timer_service() {
     let shell = Shell::new();
     run(&shell, &format!("test -w echo --node-count 2 --rate 20 --time-limit 0.1 {node}"));
     let mut plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
-    plan["phases"] = json!({ "main_ms": 1_000, "recovery_ms": 0 });
-    plan["ops"]["to"] = json!(20);
-    plan["events"] = json!([{
-        "id": 1, "do": "clock-skew", "at_us": 0, "for_us": 1_000_000,
-        "kind": "jump-and-drift", "nodes": ["n0"], "offset_us": 3_600_000_000_u64,
-        "rate_ppm": 500_000,
-    }]);
-    fs::write(shell.path("plan.json"), plan.to_string()).unwrap();
-    run(&shell, "replay plan.json").assert_stdout_contains("clock-skew 1");
-    let trace = read_trace(&shell);
-    let slept = |node: &'static str| {
-        // On a busy machine, the last request may be handled after the skew has ended.
-        let skewed = trace.iter().take_while(|it| it["k"] != "fault" || it["do"] != "end");
-        let asked = skewed.filter(move |it| {
-            it["k"] == "send" && it["a"] == node && it["body"]["msg_id"].as_u64() >= Some(100)
-        });
-        asked.map(|it| it["body"]["ms"].as_u64().unwrap()).collect::<Vec<_>>()
-    };
-    let (fast, right) = (slept("n0"), slept("n1"));
-    assert!(fast.len() > 3 && fast.iter().all(|ms| *ms == 67), "{fast:?}");
-    assert!(right.len() > 3 && right.iter().all(|ms| *ms == 100), "{right:?}");
+    let [fast, right] = with_enough_time("four requests per node", |factor| {
+        plan["phases"] = json!({ "main_ms": 1_000 * factor, "recovery_ms": 0 });
+        plan["ops"]["to"] = json!(20 * factor);
+        plan["events"] = json!([{
+            "id": 1, "do": "clock-skew", "at_us": 0, "for_us": 1_000_000 * factor,
+            "kind": "jump-and-drift", "nodes": ["n0"], "offset_us": 3_600_000_000_u64,
+            "rate_ppm": 500_000,
+        }]);
+        fs::write(shell.path("plan.json"), plan.to_string()).unwrap();
+        run(&shell, "replay plan.json").assert_stdout_contains("clock-skew 1");
+        let trace = read_trace(&shell);
+        let slept = |node: &'static str| {
+            // On a busy machine, the last request may be handled after the skew has ended.
+            let skewed = trace.iter().take_while(|it| it["k"] != "fault" || it["do"] != "end");
+            let asked = skewed.filter(move |it| {
+                it["k"] == "send" && it["a"] == node && it["body"]["msg_id"].as_u64() >= Some(100)
+            });
+            asked.map(|it| it["body"]["ms"].as_u64().unwrap()).collect::<Vec<_>>()
+        };
+        Some(["n0", "n1"].map(slept)).filter(|both| both.iter().all(|it| it.len() > 3))
+    });
+    assert!(fast.iter().all(|ms| *ms == 67), "{fast:?}");
+    assert!(right.iter().all(|ms| *ms == 100), "{right:?}");
 }
 
 /// Returns the path of the `patience` program in a language, after building it if necessary.

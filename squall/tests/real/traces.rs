@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::process::Stdio;
-use std::time::Duration;
 
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until};
 use squall_history::trace::{Header, Kind, Line};
 use squall_raft_kv::client::{Client, RedisReply};
 
@@ -27,7 +26,7 @@ fn every_cause_comes_before_its_effect() {
     });
     let members = [(); 3].map(|()| SocketAddr::from(([127, 0, 0, 1], ports.next().unwrap())));
     let ask = |at: usize, parts: &[&[u8]]| {
-        let client = Client::connect(members[at], Duration::from_secs(5));
+        let client = Client::connect(members[at], TIMEOUT);
         client.and_then(|mut client| client.call(parts)).ok()
     };
     let mut written = 0;
@@ -37,6 +36,12 @@ fn every_cause_comes_before_its_effect() {
         written >= WRITES
     });
     let value = Some(RedisReply::Value(Some(b"value".to_vec())));
+    // The writes needed only a majority, so one member may not have joined yet.
+    wait_until("all members serve", || {
+        (0..3).all(|at| {
+            ask(at, &[b"GET", b"key"]).is_some_and(|it| !matches!(it, RedisReply::Error(_)))
+        })
+    });
     for _ in 0..READS {
         (0..3).for_each(|at| assert_eq!(ask(at, &[b"GET", b"key"]), value));
     }

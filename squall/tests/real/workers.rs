@@ -2,14 +2,11 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
 
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until};
 use squall_raft_kv::client::{Client, RedisReply};
 
 use crate::members::Cluster;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn info(cluster: &Cluster, at: usize, name: &str) -> u64 {
     let RedisReply::Value(Some(text)) = cluster.call(at, &[b"INFO"]) else { panic!("no INFO") };

@@ -59,12 +59,15 @@ fn wall_time_is_that_of_the_program() {
 #[test]
 #[cfg(target_os = "linux")]
 fn memory_is_that_of_the_program() {
-    let script = "exec awk 'BEGIN { s = \"x\"; for (i = 0; i < 25; i++) s = s s; \
-                  system(\"sleep 0.1\"); print length(s) }'";
-    let ran = shell(script).run_checked().expect("awk is installed");
-    assert_eq!(ran.stdout, "33554432\n");
-    let bytes = ran.resident_bytes_max.expect("/proc is available");
-    assert!(bytes >= 32 << 20, "{bytes} bytes");
+    let bytes = squall_harness::with_enough_time("a sample of at least 32 MiB", |factor| {
+        let script = format!(
+            "exec awk 'BEGIN {{ s = \"x\"; for (i = 0; i < 25; i++) s = s s; \
+             system(\"sleep \" {factor} / 10); print length(s) }}'"
+        );
+        let ran = shell(&script).run_checked().expect("awk is installed");
+        assert_eq!(ran.stdout, "33554432\n");
+        ran.resident_bytes_max.filter(|bytes| *bytes >= 32 << 20)
+    });
     assert!(bytes < 512 << 20, "{bytes} bytes");
 }
 

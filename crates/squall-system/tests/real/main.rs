@@ -5,10 +5,9 @@
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_harness::free_address;
+use squall_harness::{TIMEOUT, free_address};
 use squall_system::axum::routing::{get, post};
 use squall_system::axum::{Json, Router};
 use squall_system::{ApplyContext, Client, Error, Group, Refusal, System, refuse, serve};
@@ -70,7 +69,7 @@ fn send_request(address: &str, change: Option<i64>) -> (u16, String) {
     let mut client = Client::new(vec![address.to_owned()]);
     let path = if change.is_some() { "/change" } else { "/cents" };
     loop {
-        match client.request(path, change.map(Into::into).as_ref(), Duration::from_secs(5)) {
+        match client.request(path, change.map(Into::into).as_ref(), TIMEOUT) {
             Ok(reply) if reply.status != 503 => return (reply.status, reply.body.to_string()),
             _ => thread::yield_now(),
         }

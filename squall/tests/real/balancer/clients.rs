@@ -1,11 +1,10 @@
 //! Third-party clients and servers, and squall's own systems, on both sides of the balancer.
 
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::json;
 use squall_cluster::Client;
-use squall_harness::wait_until;
+use squall_harness::{TIMEOUT, wait_until};
 
 use crate::members::Cluster;
 use crate::service::Service;
@@ -26,7 +25,7 @@ fn the_queue_keeps_one_address_when_a_member_is_killed() {
     let to: Vec<_> = cluster.addresses().iter().map(ToString::to_string).collect();
     let balancer = Service::start(&format!("run balancer --port 0 --to {}", to.join(",")));
     let mut client = Client::new(vec![format!("http://{}", balancer.addresses[0])]);
-    let mut ask = |path: &str, body| client.request(path, body, Duration::from_secs(10)).unwrap();
+    let mut ask = |path: &str, body| client.request(path, body, TIMEOUT).unwrap();
     let (task, mut id) = (json!({ "type": "email", "payload": {} }), None);
     wait_until("a task is added", || {
         id = ask("/task", Some(&task)).body["taskId"].as_str().map(str::to_owned);

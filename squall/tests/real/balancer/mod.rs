@@ -81,7 +81,7 @@ fn only_idempotent_requests_are_repeated_after_a_broken_response() {
 fn any_request_is_repeated_if_it_was_not_sent_and_none_after_a_timeout() {
     let ((stuck, barrier), closed) =
         (blocking_origin(""), squall_cluster::ReservedPort::new(0).unwrap());
-    let to = format!("--to {} --timeout 100ms --policy round-robin", closed.address);
+    let to = format!("--to {} --timeout 1 --policy round-robin", closed.address);
     let balancer = start_balancer(&[&stuck], &to);
     assert_eq!(receive(send(&balancer, "POST /", "")).0, 504);
     barrier.wait();

@@ -4,7 +4,8 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::Duration;
+
+use squall_harness::TIMEOUT;
 
 use crate::service::Service;
 
@@ -71,7 +72,7 @@ pub(super) fn start_balancer(origins: &[&Origin], flags: &str) -> Service {
 
 pub(super) fn connect_and_write(balancer: &Service, bytes: &str) -> TcpStream {
     let mut stream = TcpStream::connect(&balancer.addresses[0]).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     // The balancer may refuse a request before it has all of it.
     stream.write_all(bytes.as_bytes()).ok();
     stream

@@ -2,13 +2,15 @@
 
 use std::fs;
 
+use squall_harness::with_enough_time;
+
 use super::applications::{ORDER, application_shell, run};
 use crate::process::RunningCommand;
 use crate::shell::Shell;
 
 /// Returns a shell whose check passes before the load, and afterwards runs `command`.
 fn shell_with_check(command: &str) -> Shell {
-    let settings = "init_timeout = 6\ncheck = '[ ! -s \"$SQUALL_HISTORY\" ] || sh check.sh'";
+    let settings = "check = '[ ! -s \"$SQUALL_HISTORY\" ] || sh check.sh'";
     let shell = application_shell("plain", settings, ORDER);
     fs::write(shell.path("check.sh"), command).unwrap();
     shell
@@ -48,10 +50,18 @@ fn a_crashed_check_is_an_error_in_the_test_and_a_failed_assertion_is_not() {
 fn an_unsettled_check_is_repeated_and_a_hung_one_is_stopped() {
     run(&shell_with_check("echo >> attempts; [ $(wc -l < attempts) -ge 3 ] || exit 2"))
         .assert_code(0);
-    run(&shell_with_check("exit 2")).assert_code(2).assert_stdout_contains("did not settle");
-    run(&shell_with_check("exec tail -f /dev/null"))
-        .assert_code(2)
-        .assert_stdout_contains("did not finish");
+
+    for (command, text) in
+        [("exit 2", "did not settle"), ("exec tail -f /dev/null", "did not finish")]
+    {
+        // The check's timeout also limits the start of the server.
+        let ended = with_enough_time("the server starts", |factor| {
+            let flags = format!("test.toml --network proxies --init-timeout {}", 4 * factor);
+            let ended = super::run_cluster_test(&shell_with_check(command), &flags);
+            (ended.code != Some(69)).then_some(ended)
+        });
+        ended.assert_code(2).assert_stdout_contains(text);
+    }
 }
 
 #[test]

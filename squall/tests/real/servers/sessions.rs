@@ -39,8 +39,7 @@ const HUNT: &str = r#"hunt = ["--runs 4 --time-limit 3 --rate 5 --recovery 1 --n
 /// Only the second star of the first session has a hunt.
 fn project_shell(storage: &str) -> Shell {
     let shell = Shell::new();
-    let free_port =
-        std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let free_port = squall_harness::free_port();
     for (session, hunt) in [("s1-disk", HUNT), ("s2-memory", "")] {
         let stars = ["", hunt, ""].map(|hunt| STAR.replace("HUNT", hunt)).concat();
         let dir = shell.path(&format!("projects/set/{session}"));

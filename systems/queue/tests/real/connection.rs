@@ -2,17 +2,15 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
-/// Read timeout. A healthy server always replies sooner.
-const READ_TIMEOUT: Duration = Duration::from_secs(20);
+use squall_harness::TIMEOUT;
 
 pub(crate) struct Connection(BufReader<TcpStream>);
 
 impl Connection {
     pub(crate) fn open(address: SocketAddr) -> Self {
         let stream = TcpStream::connect(address).expect("somebody listens");
-        stream.set_read_timeout(Some(READ_TIMEOUT)).expect("a time-out");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("a time-out");
         stream.set_nodelay(true).expect("no delay");
         Self(BufReader::new(stream))
     }

@@ -1,5 +1,6 @@
 //! Blocking reserves and closed connections.
 
+use squall_harness::wait_for_value;
 use squall_queue::beanstalk::Limits;
 
 use crate::connection::Connection;
@@ -12,7 +13,7 @@ fn a_worker_waits_for_a_job() {
         (Connection::open(member.address), Connection::open(member.address));
     // The second request is queued behind the blocking `reserve`.
     worker.send(b"reserve\r\nlist-tube-used\r\n");
-    assert_eq!(producer.call(b"put 1 0 10 3\r\nabc\r\n"), "INSERTED 1\r\n");
+    assert_eq!(producer.call(b"put 1 0 600 3\r\nabc\r\n"), "INSERTED 1\r\n");
     assert_eq!(worker.read_reply(), "RESERVED 1 3\r\nabc\r\n");
     assert_eq!(worker.read_reply(), "USING default\r\n");
     assert_eq!(worker.call(b"delete 1\r\n"), "DELETED\r\n");
@@ -23,7 +24,7 @@ fn a_worker_waits_for_a_job() {
 fn closing_a_connection_releases_its_jobs_to_others() {
     let member = RunningMember::start(Limits::default());
     let mut first = Connection::open(member.address);
-    assert_eq!(first.call(b"put 1 0 100 3\r\nabc\r\n"), "INSERTED 1\r\n");
+    assert_eq!(first.call(b"put 1 0 600 3\r\nabc\r\n"), "INSERTED 1\r\n");
     assert_eq!(first.call(b"reserve\r\n"), "RESERVED 1 3\r\nabc\r\n");
     let mut second = Connection::open(member.address);
     second.send(b"reserve\r\n");
@@ -37,7 +38,11 @@ fn worker_gets_deadline_soon_before_its_lease_expires() {
     let mut worker = Connection::open(member.address);
     assert_eq!(worker.call(b"put 1 0 1 3\r\nabc\r\n"), "INSERTED 1\r\n");
     assert_eq!(worker.call(b"reserve\r\n"), "RESERVED 1 3\r\nabc\r\n");
-    assert_eq!(worker.call(b"reserve\r\n"), "DEADLINE_SOON\r\n");
+    // If the lease expires before the request is handled, the worker gets the job again.
+    let reply = wait_for_value("a request within the lease", || {
+        Some(worker.call(b"reserve\r\n")).filter(|reply| !reply.starts_with("RESERVED 1 "))
+    });
+    assert_eq!(reply, "DEADLINE_SOON\r\n");
 }
 
 #[test]

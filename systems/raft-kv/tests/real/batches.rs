@@ -47,7 +47,9 @@ fn run_client(address: SocketAddr, client: usize) {
 fn concurrent_pipelines_and_transactions_lose_no_update() {
     let mut group = Group::start("batches");
     // `MOVE` is accepted once every member is known to support batches.
-    group.request_with_retry(0, &["MOVE", "missing", "1"]);
+    for at in 0..3 {
+        group.request_with_retry(at, &["MOVE", "missing", "1"]);
+    }
     group.request_with_retry(0, &["SET", "n", "0"]);
     thread::scope(|scope| {
         for (client, &address) in group.clients.iter().cycle().take(CLIENTS).enumerate() {

@@ -13,7 +13,10 @@ fn value_reply(text: &str) -> RedisReply {
 #[test]
 fn restoring_an_old_copy_loses_no_writes() {
     let mut group = Group::start("copies");
-    group.request_with_retry(0, &["SET", "a", "old"]);
+    // A member can join a new group only while all the others are up.
+    for at in 0..3 {
+        group.request_with_retry(at, &["SET", "a", "old"]);
+    }
     group.stop_member(0);
     let kept = group.dir.join("copy");
     copy_dir(&group.data_dir(0), &kept);

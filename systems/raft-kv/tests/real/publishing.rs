@@ -8,7 +8,9 @@ use crate::group::Group;
 #[test]
 fn subscribers_of_all_members_are_reached_and_counted() {
     let mut group = Group::start("publishing");
-    group.request_with_retry(0, &["SET", "all", "there"]);
+    for at in 0..3 {
+        group.request_with_retry(at, &["SET", "all", "there"]);
+    }
     let [mut publisher, mut first, mut second] =
         [0, 1, 2].map(|at| Connection::open(group.clients[at]));
     first.pipeline(&[parse_request("SUBSCRIBE news")]);
