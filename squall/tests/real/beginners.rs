@@ -17,7 +17,7 @@ const CASES: &[Case] = &[
     ("none", ECHO, 0, "", &["held"]),
     (
         "starts-slowly",
-        "-w echo --node-count 1 --time-limit 1 --init-timeout 0.2",
+        "-w echo --node-count 1 --time-limit 1 --init-timeout 0.2 --clock wall",
         76,
         "SQ03",
         &["started too slowly: after 0.2 s", "--init-timeout"],
