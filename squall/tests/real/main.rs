@@ -23,6 +23,8 @@ mod certificates;
 mod chat;
 mod chat_access;
 mod cluster;
+#[cfg(target_os = "linux")]
+mod delivery;
 mod doc_examples;
 mod doctor;
 mod extremes;

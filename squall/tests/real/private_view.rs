@@ -123,8 +123,11 @@ fn one_test_delivers_its_report_but_removes_and_loses_nothing() {
     add_files(&shell.path(""));
     let script = "mkdir out; echo report > out/junit.xml; echo changed > notes.txt; rm -r docs";
     run(&shell, "test", script).assert_code(0).assert_stdout_contains("out/junit.xml");
-    assert_eq!([shell.read("out/junit.xml"), shell.read("notes.txt")], ["report\n", "changed\n"]);
+    assert_eq!([shell.read("out/junit.xml"), shell.read("notes.txt")], ["report\n", "original"]);
     assert_eq!(shell.read("docs/guide.txt"), "original");
+
+    run(&shell, "test", "mkdir -p out; echo changed > notes.txt").assert_code(0);
+    assert_eq!(shell.read("notes.txt"), "changed\n");
     let archive = shell.path("store/latest/replaced-files.zip");
     assert_eq!(read_from_archive(&archive, &shell.path("notes.txt")), "original");
 
@@ -150,10 +153,12 @@ fn a_delivery_spares_other_links_and_what_a_killed_command_has_changed() {
     add_files(&shell.path(""));
     fs::hard_link(shell.path("notes.txt"), shell.path("work.txt")).unwrap();
     run(&shell, "test", "sed -i s/original/changed/ work.txt").assert_code(0);
+    assert_eq!(shell.read("work.txt"), "original");
+    fs::remove_file(shell.path("work.txt")).unwrap();
     run(&shell, "test", "echo changed > notes.txt; kill -9 $$").assert_code(1);
     run(&shell, "test", "mv docs old; mkdir docs; : > docs/guide.txt").assert_code(0);
-    let texts = ["work.txt", "notes.txt", "docs/guide.txt"].map(|name| shell.read(name));
-    assert_eq!(texts, ["changed", "original", "original"]);
+    let texts = ["notes.txt", "docs/guide.txt"].map(|name| shell.read(name));
+    assert_eq!(texts, ["original"; 2]);
 
     fs::write(shell.path("notes.txt-wal"), "").unwrap();
     run(&shell, "test", ": > notes.txt; rm notes.txt-wal; mkdir .git; : > .git/index")

@@ -225,7 +225,8 @@ impl Report {
                 self.delivery = changes.deliver(&|_| true, Some(&dir.path));
                 self.warnings.append(&mut self.delivery.errors);
             }
-            let delivered = BTreeSet::from_iter(self.delivery.files.iter().cloned());
+            let delivered = self.delivery.files.iter().chain(&self.delivery.removed);
+            let delivered = BTreeSet::from_iter(delivered.cloned());
             self.private_changes = changes.lasting_paths();
             self.private_changes.retain(|path| !delivered.contains(path));
         }
@@ -417,6 +418,9 @@ impl Report {
         let quoted = shell_quote(&dir.to_string_lossy()).into_owned();
         if !self.delivery.files.is_empty() {
             write_row("wrote", &list_names(&self.delivery.files), out);
+        }
+        if !self.delivery.removed.is_empty() {
+            write_row("removed", &list_names(&self.delivery.removed), out);
         }
         if self.delivery.has_backup {
             write_command_row("originals", &format!("{quoted}/{BACKUP_FILE}"), out);

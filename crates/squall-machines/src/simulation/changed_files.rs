@@ -128,6 +128,12 @@ impl ChangedFiles {
         changes
     }
 
+    /// Returns whether the real file with these attributes has changed since the run began.
+    #[must_use]
+    pub fn has_changed_since_start(&self, file: &Metadata) -> bool {
+        change_time(file) > Some(self.dir.created)
+    }
+
     /// Adds the real entries of a directory that the view lacks.
     fn list_removals(&self, directory: &PendingDir, changes: &mut Vec<FileChange>) {
         let upper = self.upper_path(&directory.path);
@@ -147,7 +153,7 @@ impl ChangedFiles {
                 kind: ChangeKind::Removed,
                 copy: None,
                 is_temporary: false,
-                is_tracked: false,
+                is_tracked: self.tracked_paths.contains(&path),
                 is_outdated: false,
                 path,
             });
@@ -171,6 +177,9 @@ impl ChangedFiles {
         let has_other_type = old.as_ref().is_some_and(|old| old.file_type() != new.file_type());
         let is_replacement = parent.is_replacement || has_other_type && !is_in_place;
         let kind = match (&old, lower) {
+            (Some(old), _) if is_in_place && old.is_dir() && !has_same_mode(old, &new) => {
+                Some(ChangeKind::Modified)
+            }
             _ if is_in_place => None,
             _ if is_replacement => Some(ChangeKind::Replaced),
             (_, Some(lower)) => Some(ChangeKind::Renamed(lower.components().collect())),
@@ -185,7 +194,7 @@ impl ChangedFiles {
         let is_tracked = parent.is_tracked || self.tracked_paths.contains(&path);
         if let Some(kind) = kind {
             let (path, copy) = (path.clone(), Some(copy));
-            let is_outdated = old.is_some_and(|old| change_time(&old) > Some(self.dir.created));
+            let is_outdated = old.is_some_and(|old| self.has_changed_since_start(&old));
             changes.push(FileChange {
                 path,
                 kind,
@@ -234,18 +243,25 @@ fn sorted_names(directory: &Path) -> BTreeSet<PathBuf> {
 
 /// Compares two files of the same type.
 fn is_unchanged(old_path: &Path, old: &Metadata, new_path: &Path, new: &Metadata) -> bool {
-    // The copy of another user's file may have other write permissions for its owner.
-    const COMPARED_MODE_BITS: u32 = 0o7577;
-
     if new.is_symlink() {
         fs::read_link(old_path).ok() == fs::read_link(new_path).ok()
     } else if new.is_file() {
-        (old.mode() ^ new.mode()) & COMPARED_MODE_BITS == 0
+        has_same_mode(old, new)
             && old.len() == new.len()
             && has_same_bytes(old_path, new_path).unwrap_or(false)
     } else {
-        true
+        has_same_mode(old, new)
     }
+}
+
+fn has_same_mode(old: &Metadata, new: &Metadata) -> bool {
+    const OWNER_WRITE: u32 = 0o200;
+    const OTHERS_WRITE: u32 = 0o022;
+
+    // The owner of a copy may write to it if the user could write to the original in any role.
+    let only_others_write = old.mode() & OWNER_WRITE == 0 && old.mode() & OTHERS_WRITE != 0;
+    let ignored = if old.uid() != new.uid() || only_others_write { OWNER_WRITE } else { 0 };
+    (old.mode() ^ new.mode()) & !ignored == 0
 }
 
 fn has_same_bytes(first: &Path, second: &Path) -> io::Result<bool> {
