@@ -34,6 +34,10 @@ pub(crate) enum HolderRole {
     Clear(PathBuf),
     /// Runs a shell command as an ordinary user.
     Unprivileged(String),
+    /// Creates the namespaces of a confined shell command, and starts `ConfinedInit` in them.
+    Confine { command: String, mount_point: PathBuf },
+    /// Builds a read-only root at an empty directory, and runs a shell command in it.
+    ConfinedInit { command: String, mount_point: PathBuf },
 }
 
 /// The identity of a machine in namespaces.

@@ -24,6 +24,8 @@ mod chat;
 mod chat_access;
 mod cluster;
 #[cfg(target_os = "linux")]
+mod confined_run;
+#[cfg(target_os = "linux")]
 mod delivery;
 mod doc_examples;
 mod doctor;

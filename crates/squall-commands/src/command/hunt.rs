@@ -147,18 +147,18 @@ fn explain_constant_failure(runner: &Runner, found: &TestRun) -> Result<Explanat
     // A confined run cannot report assertions, and fails if it writes to the project.
     let mut status = StatusLine::new();
     status.set("every run failed; trying the command outside the simulation, with read-only files");
-    let real = assertions.failures.is_empty().then(|| runner.run_confined()).flatten();
-    Ok(match real.map(|real| real.verdict) {
-        Some(RunVerdict::Held) => (
+    Ok(if assertions.failures.is_empty() && runner.passes_confined() {
+        (
             RunVerdict::Unknown,
             "Every simulated run failed, but one outside the simulation did not, so the command \
              needs something that the simulation lacks. To repeat it in real time, where it \
              changes the real files, add --clock wall.",
-        ),
-        _ => (
+        )
+    } else {
+        (
             RunVerdict::Broken,
             "The command fails every time in the simulation. If it passes when you run it \
              yourself, it needs something that the simulation lacks; add --clock wall.",
-        ),
+        )
     })
 }

@@ -4,7 +4,6 @@
 //! and the report of a run without nodes, clients or history.
 
 mod compile;
-mod confined;
 mod decision;
 mod finding;
 mod hunt;

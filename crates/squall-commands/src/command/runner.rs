@@ -18,7 +18,7 @@ use squall_world::ProcessPool;
 use tempfile::TempDir;
 
 use super::inputs::Inputs;
-use super::{CommandPlan, WORKLOAD, compile, confined};
+use super::{CommandPlan, WORKLOAD, compile};
 use crate::servers::simulation::{Project, Scratch};
 use crate::test::run_dir_name;
 
@@ -152,17 +152,15 @@ impl Runner {
         self.plan = saved.clone();
     }
 
-    /// Runs the command once on the real kernel, with read-only files and no network. Returns
-    /// `None` if this computer cannot confine it in that way.
-    pub(super) fn run_confined(&self) -> Option<TestRun> {
+    /// Returns whether the command passes on the real kernel, with read-only files and no access
+    /// to servers. If this computer cannot confine it in that way, it is not run.
+    pub(super) fn passes_confined(&self) -> bool {
         let mut command = self.original.clone();
-        command.script = confined::confine(&command.script, &self.store_stand_in);
         command.time_limit_ms = command.time_limit_ms.min(CONFINED_MS_MAX);
 
-        let result = command.run_in_real_time(&stop::is_requested, &mut |_, _| {}).ok()?;
-        let details = Details::new(result, SdkRecords::default());
-        let has_started = details.text.lines().any(|line| line == confined::MARKER);
-        details.judge(Schedule::default(), false).ok().filter(|_| has_started)
+        let Ok(result) = command.run_confined(&stop::is_requested) else { return false };
+        let run = Details::new(result, SdkRecords::default()).judge(Schedule::default(), false);
+        run.is_ok_and(|run| run.verdict == RunVerdict::Held)
     }
 
     /// Runs a simulated command under a schedule, or else the original one in real time.

@@ -11,6 +11,7 @@ use tokio::task::LocalSet;
 use tokio::time::{Instant, timeout};
 
 use super::{CommandRun, Ending, OUTPUT_BYTES_MAX, SdkSink, TestCommand};
+use crate::protocol::HolderRole;
 use crate::{Backend, LaunchSpec, Links, Machines, MachinesConfig, Status};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
@@ -33,6 +34,23 @@ impl TestCommand {
         run.output = std::fs::read(log).unwrap_or_default();
         run.output.drain(..run.output.len().saturating_sub(OUTPUT_BYTES_MAX));
         Ok(run)
+    }
+
+    /// Runs the command in real time, with read-only files and no access to any server outside it.
+    /// The exit code is 0 only if the command could be confined, and has then succeeded.
+    ///
+    /// # Errors
+    /// Fails if its holder cannot be started.
+    pub fn run_confined(&self, is_cancelled: &dyn Fn() -> bool) -> io::Result<CommandRun> {
+        let dir = TempDir::new_in(&self.scratch_dir)?;
+        let mount_point = dir.path().canonicalize()?;
+        let [subcommand, role] =
+            HolderRole::Confine { command: self.script.clone(), mount_point }.args();
+
+        let squall = std::env::current_exe()?.to_string_lossy().into_owned();
+        let words = ["exec", squall.as_str(), subcommand.as_str(), role.as_str()];
+        let script = shlex::try_join(words).map_err(io::Error::other)?;
+        Self { script, ..self.clone() }.run_in_real_time(is_cancelled, &mut |_, _| {})
     }
 
     async fn supervise(

@@ -24,7 +24,7 @@ pub(super) fn error_context<E: Display>(what: &str) -> impl FnOnce(E) -> io::Err
 }
 
 /// Enters a new user namespace as `id`, along with the namespaces in `others`.
-fn enter_user_namespace(id: u32, others: CloneFlags) -> io::Result<()> {
+pub(super) fn enter_user_namespace(id: u32, others: CloneFlags) -> io::Result<()> {
     let (user, group) = (geteuid(), getegid());
     unshare(CloneFlags::CLONE_NEWUSER | others)
         .map_err(error_context("create a user namespace"))?;

@@ -5,6 +5,8 @@
 //! it, so nothing outlives squall even if squall is killed.
 
 #[cfg(target_os = "linux")]
+mod confinement;
+#[cfg(target_os = "linux")]
 mod disk;
 #[cfg(target_os = "linux")]
 mod linux;
@@ -12,6 +14,10 @@ mod linux;
 mod network;
 mod process_tree;
 mod processes;
+#[cfg(target_os = "linux")]
+mod read_only_root;
+#[cfg(target_os = "linux")]
+mod seccomp;
 mod streams;
 
 use std::fs;
@@ -93,6 +99,12 @@ pub fn main(role: &str) -> io::Result<()> {
         HolderRole::Clear(dir) => fs::remove_dir_all(dir),
         #[cfg(target_os = "linux")]
         HolderRole::Unprivileged(command) => linux::run_unprivileged(&command),
+        #[cfg(target_os = "linux")]
+        HolderRole::Confine { command, mount_point } => confinement::run(command, mount_point),
+        #[cfg(target_os = "linux")]
+        HolderRole::ConfinedInit { command, mount_point } => {
+            confinement::run_as_init(&command, &mount_point)
+        }
         #[cfg(not(target_os = "linux"))]
         _ => Err(io::Error::other("namespaces exist only on Linux")),
     }

@@ -167,7 +167,7 @@ fn check_module_docs(tree: &Tree) -> Vec<Finding> {
 /// The loader of the system-call layer, which cannot use any crate.
 const LOADER: &str = "crates/squall-layer/loader/";
 /// No crate that we use wraps seccomp notifications.
-const SECCOMP_FILTER: &str = "crates/squall-machines/src/holder/disk/syncfs.rs";
+const SECCOMP_FILTER: &str = "crates/squall-machines/src/holder/seccomp.rs";
 const WASM_IMPORTS: &str = "site/src/imports.rs";
 
 /// Only the loader, the seccomp filter and the WebAssembly imports may use `unsafe`.

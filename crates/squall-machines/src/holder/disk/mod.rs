@@ -3,8 +3,6 @@
 //! The kernel drops a file's cached pages whenever the file is opened, so a restarted server cannot
 //! read discarded data.
 
-mod syncfs;
-
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
@@ -73,7 +71,7 @@ pub(super) fn mount(at: &Path, power: PowerSwitch) -> io::Result<Box<dyn Volatil
         Session::from_fd(disk.clone(), device.into(), SessionACL::All, Config::default())?;
     thread::spawn(move || session.run());
     let shared = disk.clone();
-    syncfs::intercept(at.to_owned(), move || {
+    super::seccomp::intercept_syncs(at.to_owned(), move || {
         shared.sync_if_powered(Tree::sync_all).unwrap_or_default();
     })
     .map_err(error_context("intercept syncfs"))?;

@@ -1,7 +1,4 @@
-//! Makes `sync(2)` and `syncfs(2)` reach the disk.
-//!
-//! The kernel does not pass these calls to an unprivileged FUSE file system, so a seccomp filter
-//! hands them to the holder instead (see `seccomp_unotify(2)`).
+//! The seccomp filters for the processes that a holder starts.
 
 #![expect(unsafe_code, reason = "nix has no wrappers for seccomp notifications")]
 
@@ -22,53 +19,101 @@ const ARCHITECTURE: u32 = match (cfg!(target_arch = "x86_64"), cfg!(target_arch 
     _ => 0,
 };
 
+/// The offset of the call's number in `seccomp_data`.
+const NUMBER_OFFSET: u32 = 0;
+/// The offset of the architecture in `seccomp_data`.
+const ARCHITECTURE_OFFSET: u32 = 4;
+/// The offset of the first argument's lower half in `seccomp_data`, on both architectures.
+const ARGUMENT_OFFSET: u32 = 16;
+/// The calls of the x32 ABI have numbers from this one on.
+const X32_FIRST_NUMBER: u32 = 0x4000_0000;
+
 nix::ioctl_readwrite!(receive, b'!', 0, seccomp_notif);
 nix::ioctl_readwrite!(respond, b'!', 1, seccomp_notif_resp);
 
 /// Calls `sync` whenever a process that this thread later starts syncs the file system at `mount`.
 /// If the kernel cannot do that, the calls fail instead, so that no server relies on them.
-pub(super) fn intercept(mount: PathBuf, sync: impl Fn() + Send + 'static) -> io::Result<()> {
+///
+/// The kernel does not pass `sync(2)` and `syncfs(2)` to an unprivileged FUSE file system, so a
+/// filter hands them to the holder instead (see `seccomp_unotify(2)`).
+pub(super) fn intercept_syncs(mount: PathBuf, sync: impl Fn() + Send + 'static) -> io::Result<()> {
     let (sender, listener) = channel();
     // A thread that already exists is exempt from the filter.
     thread::spawn(move || {
         listener.recv().map(|listener| serve_notifications(&listener, &mount, &sync))
     });
-    match install_seccomp_filter(
-        libc::SECCOMP_RET_USER_NOTIF,
-        libc::SECCOMP_FILTER_FLAG_NEW_LISTENER,
-    ) {
+    match install_sync_filter(libc::SECCOMP_RET_USER_NOTIF, libc::SECCOMP_FILTER_FLAG_NEW_LISTENER)
+    {
         // SAFETY: with this flag, the result is a new descriptor that nothing else owns.
         Ok(descriptor) => drop(sender.send(unsafe { OwnedFd::from_raw_fd(descriptor) })),
         Err(_) => {
-            install_seccomp_filter(libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(), 0)?;
+            install_sync_filter(libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(), 0)?;
         }
     }
     Ok(())
 }
 
-/// Installs a filter that applies `action` to both system calls.
-fn install_seccomp_filter(action: u32, flags: libc::c_ulong) -> nix::Result<RawFd> {
-    let step = |code: u32, k: u32, jt: u8, jf: u8| sock_filter {
-        code: u16::try_from(code).unwrap_or_default(),
-        jt,
-        jf,
-        k,
-    };
-    let load = |offset| step(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset, 0, 0);
-    let skip = |value, if_equal, otherwise| {
-        step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, value, if_equal, otherwise)
-    };
-    let number = |call: c_long| u32::try_from(call).unwrap_or_default();
-    // `seccomp_data` has the call's number at offset 0, and the architecture at offset 4.
-    let mut steps = [
-        load(4),
+/// Limits this thread's later processes to the sockets that a network namespace isolates.
+pub(super) fn refuse_host_sockets() -> nix::Result<()> {
+    const FAMILIES: [i32; 4] = [libc::AF_UNIX, libc::AF_INET, libc::AF_INET6, libc::AF_NETLINK];
+
+    let allow = finish(libc::SECCOMP_RET_ALLOW);
+    let fail = |error: i32| finish(libc::SECCOMP_RET_ERRNO | error.cast_unsigned());
+
+    // Other ABIs and `io_uring` can create a socket without the call that is checked below.
+    let mut steps = vec![
+        load(ARCHITECTURE_OFFSET),
         skip(ARCHITECTURE, 0, 3),
-        load(0),
+        load(NUMBER_OFFSET),
+        step(libc::BPF_JMP | libc::BPF_JGE | libc::BPF_K, X32_FIRST_NUMBER, 1, 0),
+        skip(number(libc::SYS_io_uring_setup), 0, 1),
+        fail(libc::ENOSYS),
+    ];
+
+    steps.extend([skip(number(libc::SYS_socket), 1, 0), allow, load(ARGUMENT_OFFSET)]);
+    for family in FAMILIES {
+        steps.extend([skip(family.cast_unsigned(), 0, 1), allow]);
+    }
+    steps.push(fail(libc::EAFNOSUPPORT));
+    install(&mut steps, 0).map(drop)
+}
+
+/// Installs a filter that applies `action` to `sync` and `syncfs`.
+fn install_sync_filter(action: u32, flags: libc::c_ulong) -> nix::Result<RawFd> {
+    let mut steps = [
+        load(ARCHITECTURE_OFFSET),
+        skip(ARCHITECTURE, 0, 3),
+        load(NUMBER_OFFSET),
         skip(number(libc::SYS_sync), 2, 0),
         skip(number(libc::SYS_syncfs), 1, 0),
-        step(libc::BPF_RET | libc::BPF_K, libc::SECCOMP_RET_ALLOW, 0, 0),
-        step(libc::BPF_RET | libc::BPF_K, action, 0, 0),
+        finish(libc::SECCOMP_RET_ALLOW),
+        finish(action),
     ];
+    install(&mut steps, flags)
+}
+
+fn step(code: u32, k: u32, jt: u8, jf: u8) -> sock_filter {
+    sock_filter { code: u16::try_from(code).unwrap_or_default(), jt, jf, k }
+}
+
+fn load(offset: u32) -> sock_filter {
+    step(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset, 0, 0)
+}
+
+/// Skips a number of steps, which depends on whether `value` was loaded.
+fn skip(value: u32, if_equal: u8, otherwise: u8) -> sock_filter {
+    step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, value, if_equal, otherwise)
+}
+
+fn finish(action: u32) -> sock_filter {
+    step(libc::BPF_RET | libc::BPF_K, action, 0, 0)
+}
+
+fn number(call: c_long) -> u32 {
+    u32::try_from(call).unwrap_or_default()
+}
+
+fn install(steps: &mut [sock_filter], flags: libc::c_ulong) -> nix::Result<RawFd> {
     let len = u16::try_from(steps.len()).unwrap_or_default();
     let program = sock_fprog { len, filter: steps.as_mut_ptr() };
     // SAFETY: `program` describes `steps`, and both outlive the call, which copies them.
