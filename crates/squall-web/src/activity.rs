@@ -11,7 +11,7 @@ use tokio::time::Instant;
 static IS_DRAINING: LazyLock<watch::Sender<bool>> = LazyLock::new(watch::Sender::default);
 static UNFINISHED_COUNT: AtomicUsize = AtomicUsize::new(0);
 
-/// Makes the servers take no further requests. Returns whether they have finished the earlier ones.
+/// Makes the servers take no further connections. Returns whether the earlier ones have finished.
 #[must_use]
 pub fn drain() -> bool {
     IS_DRAINING.send_replace(true);

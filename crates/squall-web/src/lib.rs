@@ -31,6 +31,7 @@ mod access;
 mod activity;
 mod keep_alive;
 mod linger;
+mod retirement;
 mod server;
 
 pub use access::{AccessControl, OriginFilter, PasswordValidator, Tls};

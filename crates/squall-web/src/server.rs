@@ -16,13 +16,14 @@ use hyper_util::service::TowerToHyperService;
 use squall_disk::{has_critical_descriptor, has_reserved_descriptor};
 use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
 use tokio::net::TcpStream;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::access::require_password;
 use crate::activity::{Unfinished, wait_for_drain};
 use crate::cross_site::require_allowed_origin;
 use crate::linger::LingeringStream;
+use crate::retirement::Retirement;
 use crate::{AccessControl, Error, Limits, Tls};
 
 /// Maximum number of connections; at the limit, new ones wait until one closes.
@@ -215,50 +216,104 @@ async fn serve(
     tls: Option<Tls>,
     mut ends: watch::Receiver<()>,
 ) {
+    let is_for_clients = !matches!(serve_mode, ServeMode::Monitoring(_));
+    let listening = is_for_clients.then(Unfinished::begin);
+    let (draining, is_draining) = watch::channel(false);
+    let acceptor = Acceptor { serve_mode, tls, ends: ends.clone(), is_draining };
+
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX as usize));
     loop {
         let next = async {
-            let place = Arc::clone(&places).acquire_owned().await;
-            (place, listener.accept().await)
+            let place = Arc::clone(&places).acquire_owned().await.ok()?;
+            Some((listener.accept().await.ok()?.0, place))
         };
-        let (place, stream) = tokio::select! {
+        tokio::select! {
             _ = ends.changed() => break,
-            () = wait_for_drain(), if !matches!(serve_mode, ServeMode::Monitoring(_)) => break,
-            (place, accepted) = next => match accepted {
-                Ok((stream, _)) => (place, stream),
-                Err(_) => {
-                    sleep(ACCEPT_RETRY_DELAY).await;
-                    continue;
-                }
+            () = wait_for_drain(), if is_for_clients => break,
+            next = next => match next {
+                Some((stream, place)) => acceptor.admit(stream, place),
+                None => sleep(ACCEPT_RETRY_DELAY).await,
             },
-        };
-        if !serve_mode.has_descriptor_for(&stream) {
-            if let (None, Ok(mut stream)) = (&tls, stream.into_std()) {
-                stream.write_all(TOO_MANY_CONNECTIONS).ok();
-            }
-            continue;
         }
-        let (serve_mode, tls, ends) = (serve_mode.clone(), tls.clone(), ends.clone());
-        tokio::spawn(async move {
-            // Nagle's algorithm can delay small responses by 40 ms. If the connection is already
-            // broken, a later call reports it.
-            stream.set_nodelay(true).ok();
-            crate::enable_keep_alive(&stream);
-            match tls {
-                None => serve_mode.serve_connection(stream, ends).await,
-                // Drop clients that stay silent or fail the TLS handshake.
-                Some(tls) => {
-                    if let Ok(stream) = tls.accept(stream).await {
-                        serve_mode.serve_connection(stream, ends).await;
-                    }
-                }
-            }
-            drop(place);
-        });
     }
-    drop(listener);
+
+    // The listener closes first, so that the clients that are told to reconnect are refused.
+    acceptor.admit_backlog(listener, &places).ok();
+    draining.send_replace(true);
+    drop(listening);
+
     ends.changed().await.ok();
     timeout(SHUTDOWN_TIMEOUT, places.acquire_many(CONNECTIONS_MAX)).await.ok();
+}
+
+/// Starts the tasks of a server's connections.
+#[derive(Clone)]
+struct Acceptor {
+    serve_mode: ServeMode,
+    tls: Option<Tls>,
+    ends: watch::Receiver<()>,
+    is_draining: watch::Receiver<bool>,
+}
+
+impl Acceptor {
+    /// Admits the connections that the kernel has completed, and closes the listener. That would
+    /// reset them, although their clients may have sent a request.
+    fn admit_backlog(
+        &self,
+        listener: tokio::net::TcpListener,
+        places: &Arc<Semaphore>,
+    ) -> io::Result<()> {
+        // Tokio's own `accept` would miss the connections since its last poll for events.
+        let listener = listener.into_std()?;
+        for stream in listener.incoming().map_while(Result::ok).take(CONNECTIONS_MAX as usize) {
+            let Ok(place) = Arc::clone(places).try_acquire_owned() else { break };
+            stream.set_nonblocking(true)?;
+            self.admit(TcpStream::from_std(stream)?, place);
+        }
+        Ok(())
+    }
+
+    fn admit(&self, stream: TcpStream, place: OwnedSemaphorePermit) {
+        if !self.serve_mode.has_descriptor_for(&stream) {
+            if let (None, Ok(mut stream)) = (&self.tls, stream.into_std()) {
+                stream.write_all(TOO_MANY_CONNECTIONS).ok();
+            }
+            return;
+        }
+
+        // A stopping member waits for as long as a request may still arrive.
+        let takes_requests = matches!(self.serve_mode, ServeMode::Http(_) | ServeMode::Raw(_));
+        let unfinished = takes_requests.then(Unfinished::begin);
+        let retirement = Retirement::new(self.is_draining.clone());
+        let mut connection = Box::pin(self.clone().serve_stream(stream, retirement.clone()));
+        tokio::spawn(async move {
+            let _place = place;
+            tokio::select! {
+                biased;
+                () = &mut connection => return,
+                () = retirement.wait_until_due() => drop(unfinished),
+            }
+            connection.await;
+        });
+    }
+
+    async fn serve_stream(self, stream: TcpStream, retirement: Retirement) {
+        // Nagle's algorithm can delay small responses by 40 ms. If the connection is already
+        // broken, a later call reports it.
+        stream.set_nodelay(true).ok();
+        crate::enable_keep_alive(&stream);
+
+        let Self { serve_mode, tls, ends, .. } = self;
+        match tls {
+            None => serve_mode.serve_connection(stream, ends, retirement).await,
+            // Drop clients that stay silent or fail the TLS handshake.
+            Some(tls) => {
+                if let Ok(stream) = tls.accept(stream).await {
+                    serve_mode.serve_connection(stream, ends, retirement).await;
+                }
+            }
+        }
+    }
 }
 
 impl ServeMode {
@@ -274,11 +329,14 @@ impl ServeMode {
         self,
         mut stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         mut ends: watch::Receiver<()>,
+        retirement: Retirement,
     ) {
         match self {
-            Self::Http(router) => serve_http(stream, router, ends, true).await,
-            Self::Monitoring(router) => serve_http(stream, router, ends, false).await,
-            Self::Raw(router) => serve_http(LingeringStream::new(stream), router, ends, true).await,
+            Self::Http(router) => serve_http(stream, router, ends, retirement, true).await,
+            Self::Monitoring(router) => serve_http(stream, router, ends, retirement, false).await,
+            Self::Raw(router) => {
+                serve_http(LingeringStream::new(stream), router, ends, retirement, true).await;
+            }
             Self::Tunnel(to) => {
                 let Ok(mut inside) = TcpStream::connect(to).await else { return };
                 inside.set_nodelay(true).ok();
@@ -296,18 +354,19 @@ async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     router: Router,
     mut ends: watch::Receiver<()>,
+    retirement: Retirement,
     is_for_clients: bool,
 ) {
+    let retired = retirement.clone().wait_until_due();
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
-        let unfinished = is_for_clients.then(Unfinished::begin);
+        let exchange = is_for_clients.then(|| retirement.begin_exchange());
         let response = router.call(request);
         async move {
-            let response = response.await;
-            if let (Some(unfinished), Ok(response)) = (unfinished, &response) {
-                unfinished.record(response);
-            }
-            response
+            response.await.map(|response| match exchange {
+                Some(exchange) => exchange.finish(response),
+                None => response,
+            })
         }
     });
 
@@ -318,9 +377,10 @@ async fn serve_http(
         .with_upgrades();
     let mut connection = pin!(connection);
     tokio::select! {
+        biased;
         _ = &mut connection => return,
         _ = ends.changed() => connection.as_mut().graceful_shutdown(),
-        () = wait_for_drain(), if is_for_clients => connection.as_mut().graceful_shutdown(),
+        () = retired => connection.as_mut().graceful_shutdown(),
     }
     connection.await.ok();
 }

@@ -62,6 +62,7 @@ mod mistakes;
 mod no_library;
 mod operations;
 mod pipelines;
+mod planned_stops;
 mod plays;
 #[cfg(target_os = "linux")]
 mod private_view;

@@ -31,7 +31,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of idle connections to one back end. Further ones are closed.
 const IDLE_CONNECTIONS_MAX: usize = 512;
 /// The idle timeout assumed of a back end that announces none. It is Gunicorn's, the shortest among
-/// common servers.
+/// common servers. A stopping member of squall's systems keeps its idle connections as long.
 const KEEP_ALIVE_DEFAULT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_MAX: Duration = Duration::from_secs(60);
 /// How long after a request a client's close may be passed on. Many servers drop a request when its
