@@ -27,6 +27,8 @@ pub(super) struct Clients {
     /// Disconnected clients, each with its last request ID and the time when the leader was
     /// notified.
     leaving: SortedMap<Owner, (u64, Option<Instant>)>,
+    /// The leader to which `leaving` was last reported.
+    notified_leader: Option<ActorId>,
     /// When the leader was last notified of a new era.
     era_announced_at: Option<Instant>,
     /// When this member last heard from each of the others. Used only while it leads.
@@ -54,6 +56,7 @@ impl Clients {
             era: (incarnation as u64) << 32,
             connected: SortedMap::new(),
             leaving: SortedMap::new(),
+            notified_leader: None,
             era_announced_at: None,
             last_seen: SortedMap::new(),
             last_expiry_check: now,
@@ -63,6 +66,11 @@ impl Clients {
     /// Returns the origin to attach to a request from one of this member's clients.
     pub(super) const fn origin(&self, member: ActorId, mode: RequestMode) -> Origin {
         Origin { member, era: self.era, mode }
+    }
+
+    /// Returns whether a client has disconnected, and the state has yet to be notified.
+    pub(super) fn has_pending_departures(&self) -> bool {
+        !self.leaving.is_empty()
     }
 
     /// Records a request from a client. Returns the ID of the client's first request.
@@ -123,8 +131,10 @@ impl<S: Service> Group<S> {
             self.clients.era_announced_at = Some(now);
             departures.push(Departure::Era { member: me, era: self.clients.era - 1 });
         }
+        // A leader that is handing over drops proposals, so its successor is notified at once.
+        let is_new_leader = self.clients.notified_leader.replace(leader) != Some(leader);
         for (owner, (last, sent_at)) in &mut self.clients.leaving {
-            if is_due(*sent_at) {
+            if is_new_leader || is_due(*sent_at) {
                 *sent_at = Some(now);
                 departures.push(Departure::Client {
                     member: me,

@@ -9,7 +9,9 @@ use crate::client::ConnectionStage;
 
 /// The member exits after this long, even with unfinished work. Docker allows 10 s by default.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(5);
-/// The interval at which it checks the work of other threads.
+/// Clients are disconnected after this long in any case, which leaves time to release their jobs.
+const CLIENT_TIME_MAX: Duration = Duration::from_millis(4_500);
+/// The interval at which the member checks the work of other threads.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The interval at which long polls are ended. Their handlers may start new ones at once.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -17,11 +19,13 @@ const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);
 /// resets the connection, which discards the output that the kernel has not sent.
 const LINGER_TIME: Duration = Duration::from_millis(100);
 
+const UNFINISHED_MESSAGE: &str = "stopping with unfinished requests or an incomplete handover";
+
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StopTimes {
     started_at: Instant,
     next_expiry: Instant,
-    /// When the member first had no more work.
+    /// When the member first had no more work for its own connections.
     done_at: Option<Instant>,
 }
 
@@ -51,18 +55,37 @@ impl Runtime<'_> {
         let has_unsent_effects = !self.effects.list.is_empty();
         self.handle_control_request(&mut drain);
 
-        let are_servers_idle = self.handles.drain_servers.is_none_or(|is_idle| is_idle());
-        let is_done = are_servers_idle
-            && !drain.is_handing_over
+        let is_node_done = !drain.is_handing_over
             && !self.has_waiting_clients(drain.has_requests || has_unsent_effects);
-        let has_lingered = is_done && now.since(*times.done_at.get_or_insert(now)) >= LINGER_TIME;
+        let has_lingered =
+            is_node_done && now.since(*times.done_at.get_or_insert(now)) >= LINGER_TIME;
         self.stopping = Some(times);
 
-        let is_late = now.since(times.started_at) >= DRAIN_TIME_MAX;
-        if is_late && !is_done {
-            self.log("stopping with unfinished requests or an incomplete handover".to_owned());
+        // The node must see its clients leave, or their reserved jobs would wait until this member
+        // is presumed dead. It reports that work in the next step.
+        let elapsed = now.since(times.started_at);
+        let has_clients = !self.inbound.by_actor.is_empty();
+        if has_clients && (has_lingered || elapsed >= CLIENT_TIME_MAX) {
+            if !is_node_done {
+                self.log(UNFINISHED_MESSAGE.to_owned());
+            }
+            self.disconnect_clients();
         }
-        is_late || has_lingered || is_done && self.inbound.by_actor.is_empty()
+
+        let are_servers_idle = self.handles.drain_servers.is_none_or(|is_idle| is_idle());
+        let is_done = is_node_done && are_servers_idle && !has_clients;
+        let is_late = elapsed >= DRAIN_TIME_MAX;
+        if is_late && !is_done {
+            self.log(UNFINISHED_MESSAGE.to_owned());
+        }
+        is_done || is_late
+    }
+
+    fn disconnect_clients(&mut self) {
+        let tokens: Vec<_> = self.inbound.by_actor.values().copied().collect();
+        for token in tokens {
+            self.disconnect(token);
+        }
     }
 
     /// Closes the listener, and each connection once its accepted requests are answered.
